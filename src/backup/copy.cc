@@ -17,6 +17,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/files.h"
 #include "keyspace/traits.h"
+#include "resilience/backoff.h"
 #include "runtime/real/real_world.h"
 
 namespace coterie::cli {
@@ -26,7 +27,6 @@ namespace {
 constexpr Duration kFindPatience = 800ms;
 constexpr Duration kFindTimeoutMax = 8s;
 constexpr Duration kBlockPatience = 20s;
-constexpr Duration kPause = 500ms;
 constexpr Duration kUnreadableGrace = 15s;  // the node of a fragment may be restarting
 
 using Place = BackupSource;
@@ -249,6 +249,7 @@ template <class Work>
 Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
   std::set<std::string> avoided;
   Instant patience = MonotonicNow() + copy.retry_for;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   for (Duration timeout = kFindPatience;;) {
     const Result<std::vector<Place>> places = PlacesOf(copy, keyspace, avoided, timeout);
     // The only nodes with a copy may be slow to respond, or far away.
@@ -257,7 +258,7 @@ Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
     if (!places) done = std::unexpected(places.error());
     if (places) done = work(*places, avoided, patience);
     if (done || !MayPass(done.error()) || MonotonicNow() >= patience) return done;
-    SleepFor(kPause);
+    SleepFor(backoff.Next());
   }
 }
 

@@ -3,13 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "backup/object_audit.h"
 #include "backup/place.h"
 #include "base/coding.h"
-#include "client/hex.h"
+#include "base/text.h"
 #include "client/process.h"
 #include "security/base64.h"
 #include "security/scram.h"
@@ -31,11 +30,7 @@ std::unexpected<Error> Damaged(std::string message) {
   return Fail(ErrorCode::kDamagedBackup, std::move(message));
 }
 
-std::uint64_t Number(const std::string& hex) {
-  std::uint64_t value = 0;
-  std::from_chars(hex.data(), hex.data() + hex.size(), value, 16);
-  return value;
-}
+std::uint64_t Number(const std::string& hex) { return text::ParseUnsigned(hex, 16).value_or(0); }
 
 Json ToJson(const BackupPart& part) {
   Json item = Json::Object();
@@ -244,7 +239,8 @@ Result<BackupKey> ReadBackupKey(const std::string& path) {
   if (!text) return Fail(ErrorCode::kInvalidArgument, fmt::format("{} cannot be read.", path));
   std::string digits = *text;
   while (!digits.empty() && digits.back() == '\n') digits.pop_back();
-  const auto secret = digits.size() == 2 * security::kSealKeyBytes ? FromHex(digits) : std::nullopt;
+  const auto secret =
+      digits.size() == 2 * security::kSealKeyBytes ? text::HexDecode(digits) : std::nullopt;
   if (secret) return BackupKey{*secret};
   if (text->size() == security::kSealKeyBytes) return BackupKey{std::move(*text)};
   return Fail(ErrorCode::kInvalidArgument,

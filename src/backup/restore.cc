@@ -17,6 +17,7 @@
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "mesh/keys.h"
+#include "resilience/backoff.h"
 
 namespace coterie::cli {
 namespace {
@@ -140,7 +141,8 @@ Result<bool> Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup
 
 /// It waits briefly, since the nodes of a new cluster have yet to report their versions.
 Status AwaitSharedBlobs(const RestoreSpec& spec) {
-  for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(200ms)) {
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(backoff.Next())) {
     COT_ASSIGN(const Json status,
                AskCluster(spec.cluster, {.method = "GET", .path = "/status"}, kChangePatience));
     const auto version = static_cast<std::uint32_t>(status["active_version"].Int());

@@ -9,13 +9,14 @@
 
 #include "client/process.h"
 #include "keyspace/promise.h"
+#include "resilience/backoff.h"
 
 namespace coterie::cli {
 namespace {
 
 constexpr Duration kSurvivorTimeout = 20s;
-constexpr Duration kSurvivorPause = 500ms;
-constexpr int kSurvivorAttempts = 3;
+constexpr Duration kSurvivorPollInterval = 500ms;
+constexpr int kSurvivorAttempts = 4;
 
 bool IsActiveReplica(const Json& keyspace, std::int64_t shard, const NodeView& node) {
   for (const Json& each : keyspace["shards"].items()) {
@@ -33,7 +34,7 @@ bool IsActiveReplica(const Json& keyspace, std::int64_t shard, const NodeView& n
 std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& node,
                                          const Json& keyspace, Json& method) {
   std::vector<SurvivingReplica> replicas;
-  for (std::int64_t backlog_before = INT64_MAX;; SleepFor(kSurvivorPause)) {
+  for (std::int64_t backlog_before = INT64_MAX;; SleepFor(kSurvivorPollInterval)) {
     const auto listed = AskSurvivor(session, node, keyspace["name"].Text(), "salvage=replicas");
     if (!listed) break;
     const Json document = Json::Parse(*listed).value_or(Json());
@@ -151,6 +152,7 @@ Json MethodOfOlderNodes(const Json& keyspace) {
 Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
                                 const std::string& keyspace, const std::string& query,
                                 const std::string& body) {
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (int attempt = 1;; ++attempt) {
     Result<std::string> response =
         session.Ask({.node = node.admin,
@@ -162,7 +164,7 @@ Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
     if (response || attempt == kSurvivorAttempts) return response;
     const ErrorCode code = response.error().code;
     if (code == ErrorCode::kInvalidArgument || code == ErrorCode::kTooFewReplicas) return response;
-    SleepFor(kSurvivorPause);
+    SleepFor(backoff.Next());
   }
 }
 

@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/files.h"
 #include "node/kind/stream_admin.h"
+#include "runtime/memory_budget.h"
 #include "service/backup/cut.h"
 #include "service/backup/operations.h"
 
@@ -16,16 +17,23 @@ namespace coterie::node {
 using runtime::Task;
 
 namespace {
-constexpr Duration kVersionPause = 100ms;
 constexpr Duration kLook = 1s;  // much less than a replica that has left stays for who holds it
-constexpr Duration kRestMax = 10ms;  // however long the process itself stood still
+/// A full block, the page that overfills it, and the copy that is sent.
+constexpr std::size_t kBlockReadBytes = 4U << 20;
+constexpr Duration kBlockMemoryTimeout = 10s;
+/// Beside the request: its records, and the commands that are made of them.
+constexpr std::size_t kRestoredCopies = 2;
 /// Of what comes back by one command.
 constexpr std::size_t kRecordsAtOnce = 1000;
 constexpr std::size_t kBytesAtOnce = 256u << 10;
 }  // namespace
 
 struct Backups::Held {
-  explicit Held(backup::CutPtr c) : cut(std::move(c)) {}
+  Held(runtime::World& world, const std::string& keyspace)
+      : job(world, backup::BackupJobSpec("backup of keyspace " + keyspace)),
+        kept(world.memory().Charge(runtime::MemoryConsumer::kBackground)) {}
+  runtime::Job job;
+  runtime::MemoryCharge kept;  ///< for `last`
   backup::CutPtr cut;
   storage::BackupBlockWriter block;  ///< has what was read when reading it failed
   bool busy = false;
@@ -74,6 +82,9 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   place.alone = what.alone;
   place.skip_unreadable = what.skip_unreadable;
   place.filter = std::move(what.filter);
+  const auto held = std::make_shared<Held>(host_.world, place.keyspace);
+  place.job = &held->job;
+  const backup::IdleAtExit step(held->job);
   const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
   backup::Operations::Selection selection{.all_shards = backup::AllShardsOf(*view.keyspace),
                                           .shards = std::move(what.shards),
@@ -92,7 +103,7 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
               .moment = (*cut)->moment(),
               .revision = (*cut)->revision(),
               .at_ms = (*cut)->at_ms()};
-  const auto held = std::make_shared<Held>(std::move(*cut));
+  held->cut = std::move(*cut);
   held->asked_at = host_.world.Now();
   held_[begun.cut] = held;
   if (scope_.empty()) scope_.Spawn(Upkeep());
@@ -114,6 +125,9 @@ Task<Result<std::string>> Backups::Block(std::uint64_t cut, std::uint64_t number
     ~Busy() { of.busy = false; }
     Held& of;
   } busy(*held);
+  runtime::Reservation memory(host_.world, runtime::MemoryConsumer::kBackground);
+  COT_CO_TRY(co_await memory.Admit(kBlockReadBytes, host_.world.Now() + kBlockMemoryTimeout));
+  backup::IdleAtExit step(held->job);
   if (!held->ended && !held->block.full()) {
     COT_CO_ASSIGN(const bool more, co_await held->cut->Read(&held->block));
     held->ended = !more;
@@ -121,6 +135,10 @@ Task<Result<std::string>> Backups::Block(std::uint64_t cut, std::uint64_t number
   held->asked_at = host_.world.Now();
   held->last = held->block.Finish(held->next++, held->ended);
   held->done = held->ended && held->block.empty();
+  held->kept.Resize(held->last.size());
+  step.progress = {.done = held->last.size(),
+                   .backlog = held->done ? 0 : held->last.size(),
+                   .position = fmt::format("block {}", held->next)};
   co_return held->last;
 }
 
@@ -149,6 +167,11 @@ Task<void> Backups::Upkeep() {
 }
 
 Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
+  // The request that holds the block was admitted, and must not wait for more with it.
+  const runtime::MemoryCharge copies = host_.world.memory().Charge(
+      runtime::MemoryConsumer::kBackground, kRestoredCopies * bytes.size());
+  runtime::Job job(host_.world, backup::BackupJobSpec("restore of keyspace " + part.keyspace));
+  co_await job.Pace({.backlog = bytes.size()});
   const View view = host_.shards.directory().Find(part.keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, std::move(part.keyspace));
   backup::Returned returned{.backup = part.backup,
@@ -158,7 +181,9 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   COT_CO_ASSIGN(returned.block, storage::ReadBackupBlock(bytes));
   const backup::Place place = PlaceOf(std::move(part.keyspace), std::move(part.prefix));
   const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
-  co_return co_await operations.Import(&place, std::move(returned), &bytes, deadline);
+  COT_CO_TRY(co_await operations.Import(&place, std::move(returned), &bytes, deadline));
+  job.Idle({.done = bytes.size()});
+  co_return Ok();
 }
 
 Task<std::vector<KeyspaceStatus>> Backups::Survey(std::optional<Instant> recount_until) {
@@ -222,19 +247,14 @@ Task<Result<std::vector<std::string>>> Backups::FindLastCopies(
   co_return all;
 }
 
-runtime::SleepUntil backup::Rest(runtime::World& world, Instant began) {
-  const Duration took = std::min(world.BootNow() - began, kRestMax);
-  // Twice, since the executor's time is that of the turn's beginning.
-  return runtime::Sleep(world.executor(), 2 * took + Duration(1));
-}
-
 Task<Status> backup::AwaitVersion(const Place* place, std::uint32_t version, Instant deadline) {
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (place->directory.map()->active_version < version) {
     if (place->world.Now() >= deadline) {
       co_return Fail(ErrorCode::kUnimplemented,
                      "Some node of the cluster runs an older version, which cannot restore.");
     }
-    co_await runtime::Sleep(place->world.executor(), kVersionPause);
+    co_await runtime::Sleep(place->world.executor(), backoff.Next());
   }
   co_return Ok();
 }

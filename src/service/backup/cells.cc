@@ -19,9 +19,7 @@ namespace {
 
 constexpr std::size_t kRecordsAtOnce = 1000;
 constexpr std::size_t kWrittenAtOnce = 256;  // about a millisecond
-constexpr Duration kWritePause = 2ms;
 constexpr int kWriteBacks = 3;
-constexpr Duration kStablePause = 50ms;
 constexpr std::size_t kEditsAtOnce = 200;
 
 bool Has(const std::vector<ShardId>& shards, ShardId shard) {
@@ -56,10 +54,9 @@ class CellsCut final : public Cut {
         reader_ = std::make_unique<cells::ContentsReader>(store_.engine(), view_.get(),
                                                           shards_[next_++], policy_, wall_ms_);
       }
-      const Instant began = place_.world.BootNow();
       COT_CO_ASSIGN(const bool more, reader_->ReadSome(kRecordsAtOnce, visit));
       if (!more) reader_.reset();
-      co_await Rest(place_.world, began);
+      co_await NextStep(*place_.job);
     }
     co_return true;
   }
@@ -81,6 +78,7 @@ Task<Status> AwaitStable(const Place* place, const std::vector<placement::Shard>
                          Instant deadline) {
   Cells& cells = *place->directory.cells();
   const std::uint64_t asked_ms = clock::MiddleMs(place->world.DateNow());
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   for (const placement::Shard& shard : *shards) {
     while (clock::PhysicalMs(cells.StableTime(shard)) <= asked_ms) {
       if (!cells.Serves(shard)) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
@@ -89,20 +87,20 @@ Task<Status> AwaitStable(const Place* place, const std::vector<placement::Shard>
                        fmt::format("node {} has not said what it has, which may be nowhere else",
                                    place->directory.map()->NameOf(cells.StableWaitsFor(shard))));
       }
-      co_await runtime::Sleep(place->world.executor(), kStablePause);
+      co_await runtime::Sleep(place->world.executor(), backoff.Next());
     }
   }
   co_return Ok();
 }
 
 /// Brings what is changed in memory into the engine, all but what changes meanwhile.
-Task<Status> WriteBack(runtime::World* world, cells::Store* store) {
+Task<Status> WriteBack(runtime::Job* job, cells::Store* store) {
   for (int i = 0; i < kWriteBacks; ++i) {
     // The journal is kept from where it was: this sweep does not know what of it is durable.
     store->BeginWriteBack(store->journal_position());
     for (bool more = true; more;) {
       COT_CO_ASSIGN(more, store->ContinueWriteBack(kWrittenAtOnce));
-      if (more) co_await runtime::Sleep(world->executor(), kWritePause);
+      if (more) co_await NextStep(*job);
     }
   }
   co_return Ok();
@@ -120,7 +118,7 @@ Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant 
   Cells& cells = *place.directory.cells();
   const bool asks = !place.alone && !COT_BACKUP_MUTANT(kTakeUnheard);
   if (asks) COT_CO_TRY(co_await AwaitStable(&place, &wanted, deadline));
-  COT_CO_TRY(co_await WriteBack(&place.world, &cells.store()));
+  COT_CO_TRY(co_await WriteBack(place.job, &cells.store()));
   // One turn from here on: what is in the engine then is one state.
   shards.clear();
   for (const placement::Shard& shard : wanted) {

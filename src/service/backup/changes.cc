@@ -48,7 +48,6 @@ class KvChanges final : public Cut {
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
     while (!over_ && !block->full()) {
       if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      const Instant began = place_.world.BootNow();
       COT_CO_ASSIGN(const kv::Watcher::Events events, watcher_->Poll(kReadBytes));
       for (const mvccpb::Event& event : events.events) {
         over_ = over_ || event.kv().mod_revision() > revision_;
@@ -58,7 +57,7 @@ class KvChanges final : public Cut {
         Add(event, *block);
       }
       over_ = over_ || !watcher_->pending();
-      co_await Rest(place_.world, began);
+      co_await NextStep(*place_.job);
     }
     co_return !over_;
   }

@@ -13,6 +13,7 @@
 #include "node/control/operator_control.h"
 #include "node/kind/logged_shard.h"
 #include "node/route/directory.h"
+#include "runtime/jobs.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
 #include "service/backup/restore_protocol.h"
@@ -43,9 +44,9 @@ class Cut {
   virtual std::int64_t revision() const { return 0; }
   /// Of one that is partitioned by range: milliseconds since 1970; else 0.
   virtual std::uint64_t at_ms() const { return 0; }
-  /// Adds records to `block` until it is full; false: that was all. In short turns, with Rest in
-  /// between. Errors: kNotReplica, and those of reading: after those it goes on where it was, with
-  /// the same `block`.
+  /// Adds records to `block` until it is full; false: that was all. In short steps of
+  /// Place::job. Errors: kNotReplica, and those of reading: after those it goes on where it was,
+  /// with the same `block`.
   virtual runtime::Task<Result<bool>> Read(storage::BackupBlockWriter* block) = 0;
   /// What it reads has not left this node.
   virtual bool IsHere() const { return true; }
@@ -68,11 +69,31 @@ struct Place {
   std::string prefix{};          ///< of the names of its streams, which backups do not have
   bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
   ExportFilter filter{};
+  runtime::Job* job = nullptr;  ///< for a cut, which it outlives; of the same reactor
 };
 
-/// `co_await Rest(world, began)` after each step of reading that began then, by BootNow: until
-/// sockets have been looked at, and for as long as the step took, the node is there for others.
-runtime::SleepUntil Rest(runtime::World& world, Instant began);
+/// Of a backup or restore, such as "backup of keyspace main". Operators wait for it, and it keeps
+/// history from being purged, so it is urgent early.
+inline runtime::JobSpec BackupJobSpec(std::string subject) {
+  return {
+      .kind = runtime::JobKind::kBackup, .subject = std::move(subject), .urgent_backlog = 1U << 20};
+}
+
+/// Ends a step of reading. The size of the rest is unknown, so the backlog is about one block.
+inline runtime::Task<void> NextStep(runtime::Job& job) { return job.Pace({.backlog = 512U << 10}); }
+
+/// Makes a job idle when a request ends, also by an error, since the next one is up to the client.
+class IdleAtExit {
+ public:
+  explicit IdleAtExit(runtime::Job& job) : job_(job) {}
+  IdleAtExit(const IdleAtExit&) = delete;
+  ~IdleAtExit() { job_.Idle(std::move(progress)); }
+
+  runtime::JobProgress progress;
+
+ private:
+  runtime::Job& job_;
+};
 
 /// Soon, in a new cluster. Error kUnimplemented.
 runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, Instant deadline);

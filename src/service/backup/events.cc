@@ -43,10 +43,9 @@ class EventsCut final : public Cut {
     };
     while (!block->full()) {
       if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      const Instant began = place_.world.BootNow();
       COT_CO_ASSIGN(const bool more, reader_.ReadSome(visit));
       if (!more) co_return false;
-      co_await Rest(place_.world, began);
+      co_await NextStep(*place_.job);
     }
     co_return true;
   }

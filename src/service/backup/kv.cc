@@ -39,14 +39,13 @@ class KvCut final : public Cut {
       block->Add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
     }
     while (!block->full()) {
-      const Instant began = place_.world.BootNow();
       COT_CO_ASSIGN(const auto part, co_await reader_->NextPart());
       if (!part) co_return false;
       std::string_view rest = *part;
       while (const auto next = kv::RangeReader::NextKeyValue(rest)) {
         block->Add(next->key, {.kind = BackupKind::kKeyValue, .bytes = next->bytes});
       }
-      co_await Rest(place_.world, began);
+      co_await NextStep(*place_.job);
     }
     co_return true;
   }

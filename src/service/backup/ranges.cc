@@ -67,6 +67,7 @@ class RangesCut final : public Cut {
       // Checking chunks adds no rows, and the client waits for the block.
       if (place_.skip_unreadable && place_.world.Now() >= began + kCheckingMax) break;
       if (span_ == spans_.size() && chunks_.empty()) co_return false;
+      co_await NextStep(*place_.job);
       co_await Hold();
       const TransactionOptions then{.as_of =
                                         COT_BACKUP_MUTANT(kReadNow) ? clock::HybridTime() : at_};

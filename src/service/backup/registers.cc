@@ -99,6 +99,7 @@ class RegistersCut final : public Cut {
                                .bytes = Encode(known)});
       }
       after_ = keys.back();
+      co_await NextStep(*place_.job);
     }
     co_return true;
   }
@@ -129,7 +130,7 @@ class SurvivingRegistersCut final : public Cut {
       }
       after_ = std::move(page.resume_after);
       if (!after_) ++next_;
-      co_await runtime::Yield(place_.world.executor());
+      co_await NextStep(*place_.job);
     }
     co_return true;
   }

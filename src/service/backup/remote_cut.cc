@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "node/route/shard_client.h"
@@ -26,14 +27,19 @@ struct CutHolder {
   };
 
   Task<Result<Opened>> Open(Place place, OpenCut open_cut, std::vector<ShardId> shards) {
+    job.emplace(place.world, BackupJobSpec("shards for a backup of keyspace " + place.keyspace));
+    place.job = &*job;
+    const IdleAtExit step(*job);
     COT_CO_ASSIGN(cut, co_await open_cut(std::move(place), std::move(shards)));
     co_return Opened{cut->moment(), cut->revision()};
   }
   Task<Result<Filled>> Read(storage::BackupBlockWriter block) {
+    const IdleAtExit step(*job);
     Result<bool> more = co_await cut->Read(&block);
     co_return Filled{std::move(block), std::move(more)};
   }
 
+  std::optional<runtime::Job> job;
   CutPtr cut;
 };
 

@@ -42,8 +42,9 @@ Status StreamShardReader::TakeView(const StreamPlaces::Decisions& decisions) {
 }
 
 runtime::Task<Result<StreamShardReader::Rows>> StreamShardReader::ReadSome(std::string partition) {
+  co_await NextStep(job_);
+  const IdleAtExit step(job_);
   COT_CO_TRY(CheckSameReplica());
-  const Instant began = world_.BootNow();
   if (reader_ == nullptr) {
     streams::ContentsReader::Omitted omitted = omitted_[partition];
     reader_ = std::make_unique<streams::ContentsReader>(*here_.engine, view_.get(),
@@ -55,7 +56,6 @@ runtime::Task<Result<StreamShardReader::Rows>> StreamShardReader::ReadSome(std::
   };
   COT_CO_ASSIGN(read.more, reader_->ReadSome(visit));
   if (!read.more) reader_.reset();
-  co_await Rest(world_, began);
   co_return read;
 }
 

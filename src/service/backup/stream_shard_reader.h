@@ -17,7 +17,11 @@ namespace coterie::node::backup {
 class StreamShardReader {
  public:
   StreamShardReader(runtime::World& world, Kind& ordered, ShardId shard)
-      : world_(world), ordered_(ordered), shard_(shard) {}
+      : ordered_(ordered),
+        shard_(shard),
+        job_(world, BackupJobSpec("backup of stream shard " + std::to_string(shard.value))) {
+    job_.Idle({});
+  }
 
   /// Returns when the replica has all that was acknowledged before.
   runtime::Task<Status> CatchUp(Instant deadline);
@@ -40,9 +44,9 @@ class StreamShardReader {
  private:
   Status CheckSameReplica() const;
 
-  runtime::World& world_;
   Kind& ordered_;
   const ShardId shard_;
+  runtime::Job job_;
   LoggedShard here_;
   std::shared_ptr<const streams::TransactionEnds> ends_;  // until the view is taken
   std::unique_ptr<storage::ReadView> view_;

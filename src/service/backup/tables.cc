@@ -22,7 +22,8 @@ constexpr Duration kReadTimeout = 30s;
 class TablesCut final : public Cut {
  public:
   TablesCut(const Place& place, const placement::Keyspace& keyspace)
-      : client_(place.world, place.shards),
+      : job_(*place.job),
+        client_(place.world, place.shards),
         keyspace_(keyspace),
         key_prefixes_(place.filter.key_prefixes),
         table_(keyspace_.schema->tables.begin()) {
@@ -56,7 +57,6 @@ class TablesCut final : public Cut {
         ++table_;
         continue;
       }
-      const Instant began = world.BootNow();
       request_.table = {table_->first, table_->second.revision};
       tables::ReadReply reply;
       if (const std::uint32_t replicas = replicas_[shard_bound_]; replicas > 0) {
@@ -65,7 +65,7 @@ class TablesCut final : public Cut {
                                               AnyReplicas(replicas), world.Now() + kReadTimeout));
       }
       Advance(reply, *block);
-      co_await Rest(world, began);
+      co_await NextStep(job_);
     }
     co_return true;
   }
@@ -111,6 +111,7 @@ class TablesCut final : public Cut {
     block.Add(tables::PartitionKeyOf(partition), {storage::BackupKind::kTableRow, expires, bytes});
   }
 
+  runtime::Job& job_;
   TableClient client_;
   const placement::Keyspace keyspace_;
   const std::vector<std::string> key_prefixes_;
