@@ -45,10 +45,15 @@ runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpEx
                                             const files::Entry* entry, ByteRange range, int status,
                                             std::function<void()> describe) {
   const bool head = exchange->method() == "HEAD";
-  std::optional<runtime::Semaphore::Permit> permit;
-  if (!head && entry->object->size() > files::kInlineBytesMax) {
-    COT_CO_ASSIGN(auto admitted, co_await service->AdmitTransfer(entry->bucket.redundancy()));
-    permit.emplace(std::move(admitted));
+  // Whole frames are read, however short the range is.
+  const std::uint64_t bytes = head ? 0 : entry->object->size();
+  files::Transfer transfer{.buffers = net::ReserveIn(exchange->memory())};
+  if (bytes > files::kInlineBytesMax) {
+    COT_CO_ASSIGN(transfer,
+                  co_await service->AdmitTransfer(exchange->memory(), entry->bucket.redundancy(),
+                                                  bytes, entry->object->ByteSizeLong()));
+  } else if (!transfer.buffers.TryAdmit(bytes)) {
+    COT_CO_TRY(co_await service->Reserve(&transfer.buffers, bytes));
   }
   files::ObjectReader reader(*service, *entry->object, range.offset, head ? 0 : range.length);
   COT_CO_ASSIGN(std::string first, co_await reader.Next());
@@ -61,6 +66,12 @@ runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpEx
     // Neither a cached file nor a fast client suspends this.
     co_await runtime::Yield(service->world().executor());
   }
+}
+
+files::FileError RefusalOf(const Error& refusal) {
+  const bool busy =
+      refusal.code == ErrorCode::kTooManyClients || refusal.code == ErrorCode::kOverloaded;
+  return {busy ? files::kSlowDown : files::kAccessDenied, Describe(refusal)};
 }
 
 std::string RequestUrl(net::HttpExchange& exchange) {

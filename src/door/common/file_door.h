@@ -16,6 +16,9 @@ using NewFileHandler = net::StreamingHttpServer::Handler (*)(files::Service&, no
 std::unique_ptr<Door> NewFileDoor(const Host& host, std::string_view protocol,
                                   NewFileHandler new_handler);
 
+/// The error for a client that the server does not serve.
+files::FileError RefusalOf(const Error& refusal);
+
 struct ByteRange {
   std::uint64_t offset = 0;
   std::uint64_t length = 0;

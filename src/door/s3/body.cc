@@ -2,11 +2,14 @@
 #include "base/coding.h"
 #include "base/user_text.h"
 #include "model/files/checksum.h"
-#include "model/files/redundancy.h"
 #include "security/base64.h"
 
 namespace coterie::door::s3 {
 namespace {
+
+/// The text as it grows, the parser's copy, and a response that repeats it.
+constexpr std::size_t kDocumentCopies = 4;
+constexpr std::size_t kXmlNodeBytes = 128;
 
 /// The algorithm and value of each checksum header. The value of one in the trailer is "".
 std::vector<std::pair<std::string, std::string>> StatedChecksums(const Request& request) {
@@ -92,10 +95,11 @@ FileStatus RequestBody::Verify() const {
 Task<FileResult<std::string>> ReadDocument(Request* request, std::size_t bytes_max) {
   COT_CO_ASSIGN(RequestBody body,
                 RequestBody::Open(*request, !request->query.contains("uploadId")));
-  // A longer document counts as a transfer, and anonymous clients must not use those up.
+  // Anonymous clients must not use up the memory of requests.
   if (request->caller.access.on() && !request->caller.identity)
     bytes_max = std::min(bytes_max, kDocumentBytesMax);
-  std::optional<runtime::Semaphore::Permit> permit;
+  const std::size_t expected = std::min<std::uint64_t>(body.size.value_or(bytes_max), bytes_max);
+  COT_CO_TRY(co_await request->service->Reserve(&request->memory, kDocumentCopies * expected));
   std::string document;
   for (std::string buffer(8192, '\0');;) {
     COT_CO_ASSIGN(const std::size_t count, co_await body.Read(buffer));
@@ -104,13 +108,12 @@ Task<FileResult<std::string>> ReadDocument(Request* request, std::size_t bytes_m
     if (document.size() > bytes_max)
       co_return Refuse({"MaxMessageLengthExceeded"},
                        "The body is longer than " + std::to_string(bytes_max) + " bytes.");
-    if (permit || document.size() <= kDocumentBytesMax) continue;
-    const Redundancy single = MakeRedundancy(1, 0);
-    COT_CO_ASSIGN(auto admitted, co_await request->service->AdmitTransfer(single));
-    permit.emplace(std::move(admitted));
   }
   for (auto& [algorithm, value] : body.digests) value = ChecksumOf(algorithm, document);
   COT_CO_TRY(body.Verify());
+  // Each element, text or attribute becomes a node, however short it is.
+  const auto nodes = std::ranges::count_if(document, [](char c) { return c == '<' || c == '='; });
+  COT_CO_TRY(co_await request->service->Reserve(&request->memory, kXmlNodeBytes * nodes));
   co_return document;
 }
 

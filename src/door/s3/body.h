@@ -16,7 +16,7 @@ class RequestBody final : public Body {
   FileStatus Verify() const override;
 
  private:
-  explicit RequestBody(net::HttpExchange& http) : http_(&http) {}
+  explicit RequestBody(net::HttpExchange& http) : http_(&http) { memory = http.memory(); }
 
   net::HttpExchange* http_;
   std::optional<ChunkedDecoder> chunks_;
@@ -26,7 +26,7 @@ class RequestBody final : public Body {
 };
 
 inline constexpr std::size_t kDocumentBytesMax = 256u << 10;
-/// The whole body. Error MaxMessageLengthExceeded.
+/// The whole body, with memory reserved for parsing it. Errors: MaxMessageLengthExceeded, SlowDown.
 Task<FileResult<std::string>> ReadDocument(Request* request,
                                            std::size_t bytes_max = kDocumentBytesMax);
 /// Enough for 10,000 parts or 1,000 keys.

@@ -30,7 +30,8 @@ Task<FileResult<ListPage>> ListRequested(Request* request, Table table, std::str
                          request->Parameter("delimiter"),
                          std::move(after_key),
                          std::move(after_id),
-                         std::min(limit, kPageEntriesMax)};
+                         std::min(limit, kPageEntriesMax),
+                         &request->memory};
   COT_CO_ASSIGN(Listing listing, co_await Transact<kReadOnly>(request->service, List, &list));
   ListPage page{std::move(listing)};
   page.truncated &= limit > 0;

@@ -35,7 +35,8 @@ AsyncReply CopyPart(Request* request, std::uint32_t number) {
       co_return Refuse({"InvalidRange"}, "The range is not within the source.");
     range = {*first, *last - *first + 1};
   }
-  CopiedBody body(*request->service, *source.object, range.offset, range.length);
+  CopiedBody body(*request->service, request->http.memory(), *source.object, range.offset,
+                  range.length);
   COT_CO_ASSIGN(const Object part,
                 co_await UploadPart(request->service, &request->path,
                                     request->Parameter("uploadId"), number, &body));
@@ -124,6 +125,10 @@ AsyncReply OnListParts(Request* request) {
   COT_CO_ASSIGN(Parts listed,
                 co_await Transact<kReadOnly>(request->service, ListParts, &request->path,
                                              request->Parameter("uploadId"), marker, limit + 1));
+  // The parts, and the copies of the response.
+  constexpr std::size_t kListedPartBytes = 1024;
+  if (!request->memory.TryGrow(kListedPartBytes * listed.parts.size()))
+    co_return std::unexpected(request->memory.Refuse().error());
   const bool truncated = listed.parts.size() > limit;
   if (truncated) listed.parts.pop_back();
   const std::string owner = UserXml(listed.upload.owner());

@@ -18,6 +18,8 @@ struct Request {
   net::QueryParameters query;
   Path path{};  ///< guarded for the operation's action
   std::optional<SignatureChain> chain{};
+  /// For its document or its listing, until the response is sent.
+  runtime::Reservation memory = net::ReserveIn(http.memory());
 
   /// Both give "" for what is missing.
   std::string Header(std::string_view name) const {

@@ -39,9 +39,7 @@ Action ActionOf(const Operation& operation, bool of_version) {
 }
 
 AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* name) {
-  if (refusal != nullptr)
-    co_return Refuse(refusal->code == ErrorCode::kTooManyClients ? kSlowDown : kAccessDenied,
-                     Describe(*refusal));
+  if (refusal != nullptr) co_return std::unexpected(RefusalOf(*refusal));
   Path& path = request->path;
   path = ReadPath(request->http, request->service->config().s3_domain);
   COT_CO_TRY(CheckKey(path.key));
@@ -57,6 +55,7 @@ AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* na
         COT_CO_TRY(allowed);
     }
     COT_CO_TRY(Authenticate(*request));
+    COT_CO_TRY(request->caller.Admit());
   }
   const Action action = ActionOf(*operation, !request->Parameter("versionId").empty());
   path = request->caller.PathFor(

@@ -15,7 +15,8 @@ AsyncReply CopyRequested(Request* request, Write write) {
                          .write = std::move(write),
                          .keep_headers = request->Header("x-amz-metadata-directive") != "REPLACE",
                          .keep_tags = request->Header("x-amz-tagging-directive") != "REPLACE",
-                         .checksum_algorithm = std::move(algorithm)};
+                         .checksum_algorithm = std::move(algorithm),
+                         .memory = request->http.memory()};
   COT_CO_ASSIGN(const CopyResult result, co_await CopyObject(request->service, &copy));
   AddSourceVersion(request->http, result.source);
   AddVersion(request->http, result.copy);

@@ -15,12 +15,15 @@ namespace {
 /// Jobs split their input by it.
 constexpr std::uint64_t kBlockBytes = 128u << 20;
 constexpr std::size_t kListingBytesMax = 64u << 20;
+/// The array as it grows, the two objects around it, and the response.
+constexpr std::size_t kListingCopies = 5;
 
 class UploadBody final : public Body {
  public:
   /// Null: it is empty.
   explicit UploadBody(net::HttpExchange* http) : http_(http) {
     size = http ? text::ParseUnsigned(http->Header("content-length").value_or("")) : 0;
+    if (http != nullptr) memory = http->memory();
   }
   Task<FileResult<std::size_t>> Read(std::span<char> into) override {
     if (http_ == nullptr) co_return 0;
@@ -106,8 +109,9 @@ AsyncReply GetFileStatus(Request* request) {
   co_return Field("FileStatus", StatusOf("", *entry.object, entry.bucket));
 }
 
-Task<FileResult<Listing>> ListPage(Request* request, std::string after) {
-  const ListRequest list{.path = PathToInspect(*request), .after_key = after};
+Task<FileResult<Listing>> ListPage(Request* request, std::string after,
+                                   runtime::Reservation* memory) {
+  const ListRequest list{.path = PathToInspect(*request), .after_key = after, .memory = memory};
   if (!request->bucket.empty())
     co_return co_await Transact<kReadOnly>(request->service, ListDirectory, &list);
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(request->service));
@@ -122,14 +126,21 @@ Task<FileResult<Listing>> ListPage(Request* request, std::string after) {
 
 template <bool kBatch>
 AsyncReply ListStatus(Request* request) {
+  runtime::Reservation page_memory = net::ReserveIn(request->http.memory());
+  runtime::Reservation copies = net::ReserveIn(request->http.memory());
   json::Array statuses;
   Listing page{.last_key = request->query["startafter"]};
   do {
     if (statuses.text().size() > kListingBytesMax)
       co_return Refuse(kInvalidRequest, "The listing is larger than 64 MiB. Use LISTSTATUS_BATCH.");
-    COT_CO_ASSIGN(page, co_await ListPage(request, page.last_key));
+    COT_CO_ASSIGN(page, co_await ListPage(request, page.last_key, &page_memory));
     for (const Listed& entry : page.entries)
       statuses.Add(StatusOf(entry.key, entry.object, page.bucket));
+    // A single page has its response reserved already.
+    const std::size_t needed = kListingCopies * statuses.text().size();
+    const bool pages = !kBatch && (page.truncated || copies.bytes() > 0);
+    if (pages && !copies.TryGrow(needed - copies.bytes()))
+      co_return std::unexpected(copies.Refuse().error());
     co_await runtime::Yield(request->service->world().executor());
   } while (!kBatch && page.truncated);
   const json::Object listed{{"FileStatuses", json::Object{{"FileStatus", statuses}}}};
@@ -146,12 +157,13 @@ AsyncReply GetContentSummary(Request* request) {
   // Each is a directory, and where its listing continues.
   std::vector<std::pair<std::string, std::string>> pending{
       {request->bucket + '/' + request->key, ""}};
+  runtime::Reservation page_memory = net::ReserveIn(request->http.memory());
   while (!pending.empty()) {
     const auto [path, after] = pending.back();
     pending.pop_back();
     Request below = *request;
     std::tie(below.bucket, below.key) = SplitPath(path);
-    COT_CO_ASSIGN(const Listing page, co_await ListPage(&below, after));
+    COT_CO_ASSIGN(const Listing page, co_await ListPage(&below, after, &page_memory));
     if (page.truncated) pending.emplace_back(path, page.last_key);
     const Redundancy& redundancy = page.bucket.redundancy();
     for (const Listed& entry : page.entries) {

@@ -45,9 +45,7 @@ Reply ToException(const FileError& error, const Request& request) {
 AsyncReply Dispatch(Request* request, node::Logins* logins, const Error* refusal,
                     std::string_view* name) {
   net::HttpExchange& http = request->http;
-  if (refusal != nullptr)
-    co_return Refuse(refusal->code == ErrorCode::kTooManyClients ? kSlowDown : kAccessDenied,
-                     Describe(*refusal));
+  if (refusal != nullptr) co_return std::unexpected(RefusalOf(*refusal));
   if (!http.path().starts_with(kRoot))
     co_return Refuse(kNoSuchKey, "The path of a request must begin with /webhdfs/v1.");
   if (http.Header("origin"))
@@ -66,6 +64,7 @@ AsyncReply Dispatch(Request* request, node::Logins* logins, const Error* refusal
                        Describe(identity.error()));
     }
     request->caller.identity = *identity;
+    COT_CO_TRY(request->caller.Admit());
   }
   const std::string wanted = user_text::Lowercase(request->query["op"]);
   for (const Operation& operation : Operations()) {

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::pair<std::uint32_t, std::uint32_t> kSchemes[] = {{1, 0}, {1, 1}, {1, 2}, {1, 3},
                                                                 {1, 4}, {2, 1}, {3, 2}, {6, 3}};
+static_assert(std::ranges::all_of(kSchemes,
+                                  [](auto one) { return one.first + one.second <= kWidthMax; }));
 constexpr std::uint32_t kDefaultWidth = 3;
 
 }  // namespace

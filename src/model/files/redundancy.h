@@ -13,6 +13,9 @@
 // How a chunk is divided into fragments, and which nodes they go to.
 namespace coterie::files {
 
+/// The most fragments of a chunk, under any valid redundancy.
+inline constexpr std::uint32_t kWidthMax = 9;
+
 Redundancy MakeRedundancy(std::uint32_t data, std::uint32_t parity);
 inline std::uint32_t WidthOf(const Redundancy& redundancy) {
   return redundancy.data() + redundancy.parity();

@@ -24,6 +24,11 @@ bool IsDeniedByOtherName(Action action, const Bucket& bucket, const std::string&
 
 }  // namespace
 
+FileStatus Caller::Admit() const {
+  if (identity) COT_TRY(access.AdmitRequest(*identity));
+  return {};
+}
+
 bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                  const Object* object) const {
   if (!access.on()) return true;

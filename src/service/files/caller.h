@@ -31,6 +31,8 @@ struct Caller {
   std::optional<node::Identity> identity{};  ///< nullopt: it is anonymous
 
   std::string user() const { return identity ? identity->user : ""; }
+  /// Counts the request against its user's rate. Error SlowDown.
+  FileStatus Admit() const;
   /// By grants, the bucket's policy and ACLs. For ListBucket `key` is the prefix.
   bool May(Action action, const Bucket& bucket, const std::string& key, const Object* object) const;
   /// The same, with an entry in the audit log for a refusal. Error AccessDenied.

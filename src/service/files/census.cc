@@ -13,7 +13,6 @@ namespace {
 
 constexpr Duration kWatchInterval = 250ms;
 constexpr Duration kRestAfterChange = 50ms;
-constexpr Duration kRestAfterFailure = 500ms;
 // Rests follow the number of rows, not the time taken, which includes waits for elections.
 constexpr Duration kRequestedRestMin = 100ms;
 constexpr Duration kRequestedRestPerRow = std::chrono::microseconds(25);
@@ -316,21 +315,29 @@ Duration Census::RestWhenIdle() const {
 }
 
 Instant Census::NextPassAt() const {
-  if (failed_) return ended_ + kRestAfterFailure;
+  if (failed_) return ended_;
   if (!last_ || last_->epoch != epoch_) return ended_ + kRestAfterChange;
   return ended_ + (requested_ ? RestOnRequest() : RestWhenIdle());
 }
 
 Task<void> Census::Run() {
   runtime::World& world = service_.world();
+  while (service_.generation() == 0) co_await map_changed_.Wait();
+  // Health reports wait for it, so it is urgent early.
+  PassJob job(world, {.kind = runtime::JobKind::kStatistics,
+                      .subject = "file chunks",
+                      .urgent_backlog = kQuickPassRowsMax});
   for (;;) {
-    while (service_.generation() == 0) co_await map_changed_.Wait();
+    while (service_.generation() == 0) {
+      job.Idle();
+      co_await map_changed_.Wait();
+    }
     Observe();
     ChunkCensus census{
         .membership = membership_, .number = ++passes_, .epoch = epoch_, .began = world.Now()};
     running_since_ = census.began;
     requested_ = repairing_ = false;
-    const FileResult<bool> counted = co_await Count(&census);
+    const FileResult<bool> counted = co_await Count(&census, &job);
     running_since_.reset();
     ended_ = world.Now();
     if (!std::exchange(failed_, !counted) && !counted)
@@ -338,11 +345,14 @@ Task<void> Census::Run() {
     if (counted.value_or(false) && census.membership.generation == service_.generation())
       Publish(std::move(census));
     counted_.NotifyAll();
+    job.set_backlog(0);
+    const FileStatus status = counted ? FileStatus() : std::unexpected(counted.error());
+    co_await job.EndPass(status);
     while (world.Now() < NextPassAt()) co_await wanted_.WaitUntil(NextPassAt());
   }
 }
 
-Task<FileResult<bool>> Census::Count(ChunkCensus* census) {
+Task<FileResult<bool>> Census::Count(ChunkCensus* census, PassJob* job) {
   if (census->membership.up.empty()) co_return Refuse(kUnavailable, "This node is no member.");
   co_await InspectDisks(census);
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(&service_));
@@ -354,10 +364,18 @@ Task<FileResult<bool>> Census::Count(ChunkCensus* census) {
     COT_CO_ASSIGN(CensusPage page, co_await Transact<kReadOnly>(&service_, ReadCensusPage, part));
     Observe();
     if (census->epoch != epoch_ && ++restarts_ <= kCensusRestartsMax) co_return false;
+    COT_ASSERT(page.committed.size() == page.chunks.items.size());
     for (std::size_t i = 0; i < page.committed.size(); ++i)
       COT_CO_TRY(co_await pass.Add(&page.chunks.items[i], page.committed[i]));
     part.begin = std::move(page.chunks.next);
-    co_await runtime::Yield(service_.world().executor());
+    const std::uint64_t expected = last_ ? last_->rows : 0;
+    job->set_backlog(expected - std::min(expected, census->rows));
+    // The result is not held up for the turn of a step that will not come.
+    if (part.begin.empty() || part.begin >= part.end) {
+      job->Idle(page.committed.size());
+    } else {
+      co_await job->Step(page.committed.size());
+    }
   }
   census->new_conversions = converter_.Observe(buckets, conversions);
   restarts_ = 0;
@@ -389,6 +407,10 @@ Task<void> Census::InspectDisks(ChunkCensus* census) {
 }
 
 void Census::Publish(ChunkCensus census) {
+  COT_ASSERT(!last_ || last_->number < census.number);
+  COT_ASSERT(census.restored <= census.chunks && census.chunks <= census.rows);
+  COT_ASSERT(census.by_rows.unreadable <= census.by_rows.degraded);
+  COT_ASSERT(census.in_care.unreadable <= census.in_care.degraded);
   const bool was_degraded = last_ && last_->in_care.degraded > 0;
   if (was_degraded != (census.in_care.degraded > 0)) {
     service_.world().log().Info(

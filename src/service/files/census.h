@@ -110,7 +110,7 @@ class Census {
   Task<void> Watch();
   Task<void> Run();
   /// False: it gave up, because the membership changed.
-  Task<FileResult<bool>> Count(ChunkCensus* census);
+  Task<FileResult<bool>> Count(ChunkCensus* census, PassJob* job);
   Task<void> InspectDisks(ChunkCensus* census);
   void Publish(ChunkCensus census);
   void CollectMetrics(MetricSamples& out) const;

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "base/text.h"
 #include "model/files/redundancy.h"
 #include "model/files/rules.h"
 #include "runtime/at_once.h"
@@ -12,12 +14,15 @@
 #include "service/files/listing.h"
 #include "service/files/references.h"
 #include "service/files/uploads.h"
+#include "storage/job_position.h"
 
 namespace coterie::files {
 namespace {
 
 constexpr Knob kRemovedAtOnce{"files.removed_at_once", 200};
 constexpr Knob kCollectionsAtOnce{"files.collections_at_once", 16};
+constexpr Knob kCollectionsInStep{"files.collections_in_step", 256};
+constexpr Knob kVersionsInStep{"files.versions_in_step", 128};
 
 std::uint32_t RemovedAtOnce() { return static_cast<std::uint32_t>(kRemovedAtOnce.value()); }
 
@@ -63,14 +68,17 @@ Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) 
 
 using Step = Task<FileResult<bool>> (*)(Metadata*, const txn::Item*);
 
-Task<void> RepeatStep(Service* service, Step step, const txn::Item* row, FileStatus* failure) {
+Task<void> RepeatStep(Service* service, Step step, const txn::Item* row, PassJob* job,
+                      FileStatus* failure) {
   FileResult<bool> ended = false;
-  while (*failure && ended && !*ended && !service->IsBeingRestored())
+  while (*failure && ended && !*ended && !service->IsBeingRestored()) {
     ended = co_await Transact(service, step, row);
+    if (ended && !*ended) co_await job->Step(RemovedAtOnce());
+  }
   if (!ended) *failure = std::unexpected(ended.error());
 }
 
-Task<FileStatus> WorkOff(Service* service, Table table, Step step) {
+Task<FileStatus> WorkOff(Service* service, Table table, Step step, PassJob* job) {
   FileStatus status;
   for (txn::ScanPart part{RowKey(table), PrefixEnd(RowKey(table)), PageRowsMax()};
        status && !part.begin.empty();) {
@@ -81,29 +89,42 @@ Task<FileStatus> WorkOff(Service* service, Table table, Step step) {
              (table == Table::kGarbage &&
               ParseRow<Garbage>(row.value()).value_or(Garbage()).due_ms() > service->NowMs());
     });
-    const auto work = [&](std::size_t i) {
-      return RepeatStep(service, step, &page.items[i], &status);
-    };
-    co_await runtime::ForEachAtOnce(&service->world().executor(), page.items.size(),
-                                    kCollectionsAtOnce.value(), &work);
+    std::span rest(page.items);
+    do {
+      job->set_backlog(rest.size() + (page.next.empty() ? 0 : page.items.size()));
+      const std::span some = rest.first(std::min(rest.size(), kCollectionsInStep.value()));
+      rest = rest.subspan(some.size());
+      const auto work = [&](std::size_t i) {
+        return RepeatStep(service, step, &some[i], job, &status);
+      };
+      co_await runtime::ForEachAtOnce(&service->world().executor(), some.size(),
+                                      kCollectionsAtOnce.value(), &work);
+      if (status) co_await job->Step(some.size());
+    } while (status && !rest.empty());
     part.begin = std::move(page.next);
   }
+  if (status) job->set_backlog(0);
   co_return status;
 }
 
 /// One pass over a bucket.
 class RulePass {
  public:
-  RulePass(Service& service, const Bucket& bucket) : service_(service), bucket_(bucket) {}
+  /// It stores "bucket/key" in `position` when it has judged all versions up to that key.
+  RulePass(Service& service, const Bucket& bucket, PassJob& job, storage::JobPosition& position)
+      : service_(service), bucket_(bucket), job_(job), position_(position) {}
 
-  Task<FileStatus> Run() {
-    ListRequest request{.path = PathOf(""), .table = Table::kVersions};
+  Task<FileStatus> Run(std::string after_key) {
+    ListRequest request{.path = PathOf(""), .table = Table::kVersions, .after_key = after_key};
     COT_CO_TRY(co_await VisitListing(&service_, request,
                                      [this](const Listed* next) { return Advance(next); }));
     COT_CO_TRY(co_await Advance(nullptr));
     request.table = Table::kUploads;
+    request.after_key.clear();
     COT_CO_TRY(co_await VisitListing(&service_, request,
                                      [this](const Listed* upload) { return VisitUpload(upload); }));
+    // It has seen only a part of the bytes, so the quota is left to the next pass.
+    if (!after_key.empty()) co_return FileStatus();
     const auto is_full = [this](const Bucket& bucket) {
       return bucket.bytes_max() > 0 && bytes_ >= bucket.bytes_max();
     };
@@ -129,8 +150,17 @@ class RulePass {
     if (last_ && IsExpired(bucket_, last_->key, last_->object, rank_, service_.NowMs())) {
       const FileStatus expired = co_await Transact(&service_, Expire, this);
       if (!expired && expired.error().cause) co_return expired;
+      if (expired) ++expired_;
     } else if (last_) {
       bytes_ += last_->object.size();
+    }
+    if (last_ && rank_.oldest && position_.due())
+      co_await position_.Save(bucket_.name() + '/' + last_->key);
+    if (++judged_ % kVersionsInStep.value() == 0 || next == nullptr) {
+      // The rest is unknown, and is taken to be like the versions so far.
+      job_.set_backlog(next == nullptr ? 0 : expired_);
+      co_await job_.Step(expired_ - reported_);
+      reported_ = expired_;
     }
     rank_ = rank_.oldest || !last_ ? VersionRank()
                                    : VersionRank{rank_.newer + 1, last_->object.modified_ms()};
@@ -177,6 +207,7 @@ class RulePass {
 
   // An upload that is gone by now is no error, and any other is tried again in the next pass.
   Task<FileStatus> VisitUpload(const Listed* upload) {
+    if (++judged_ % kVersionsInStep.value() == 0) co_await job_.Step();
     const Path path = PathOf(upload->key);
     if (IsAbandoned(bucket_, upload->key, upload->object, service_.NowMs())) {
       std::ignore = co_await Transact(&service_, AbortUpload, &path, upload->object.upload());
@@ -189,6 +220,11 @@ class RulePass {
 
   Service& service_;
   const Bucket& bucket_;
+  PassJob& job_;
+  storage::JobPosition& position_;
+  std::uint64_t judged_ = 0;
+  std::uint64_t expired_ = 0;
+  std::uint64_t reported_ = 0;  // of those, to the job
   std::optional<Listed> last_;
   VersionRank rank_;
   std::uint64_t bytes_ = 0;
@@ -196,25 +232,34 @@ class RulePass {
 
 }  // namespace
 
-Task<FileStatus> EmptyTrash(Service* service) { return WorkOff(service, Table::kTrash, EmptySome); }
-
-Task<FileStatus> ReleaseReferences(Service* service) {
-  return WorkOff(service, Table::kReleased, RemoveReference);
+Task<FileStatus> EmptyTrash(Service* service, PassJob* job) {
+  return WorkOff(service, Table::kTrash, EmptySome, job);
 }
 
-Task<FileStatus> CollectBlobs(Service* service) {
-  return WorkOff(service, Table::kGarbage, CollectSome);
+Task<FileStatus> ReleaseReferences(Service* service, PassJob* job) {
+  return WorkOff(service, Table::kReleased, RemoveReference, job);
 }
 
-Task<FileStatus> EnforceBucketRules(Service* service) {
+Task<FileStatus> CollectBlobs(Service* service, PassJob* job) {
+  return WorkOff(service, Table::kGarbage, CollectSome, job);
+}
+
+Task<FileStatus> EnforceBucketRules(Service* service, PassJob* job) {
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(service));
   if (service->IsBeingRestored()) co_return FileStatus();
+  storage::JobPosition position(service->world(), service->config().data_dir, "file-lifecycle");
+  const std::string stored = co_await position.Load();
+  std::string_view after_key = stored;
+  const std::string_view first_bucket = text::Cut(after_key, '/');
   for (const Bucket& bucket : buckets) {
     if (bucket.lifecycle().empty() && bucket.bytes_max() == 0) continue;
-    RulePass pass(*service, bucket);
-    const FileStatus passed = co_await pass.Run();
+    if (bucket.name() < first_bucket) continue;
+    RulePass pass(*service, bucket, *job, position);
+    const FileStatus passed =
+        co_await pass.Run(std::string(bucket.name() == first_bucket ? after_key : ""));
     if (!passed && passed.error().cause) co_return passed;
   }
+  co_await position.Save("");
   co_return FileStatus();
 }
 

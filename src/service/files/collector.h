@@ -1,5 +1,6 @@
 #pragma once
 
+#include "service/files/pass_job.h"
 #include "service/files/service.h"
 
 namespace coterie::files {
@@ -7,12 +8,12 @@ namespace coterie::files {
 // One node at a time runs these, but it is safe if several do.
 
 /// Empties the directories that were unlinked.
-Task<FileStatus> EmptyTrash(Service* service);
+Task<FileStatus> EmptyTrash(Service* service, PassJob* job);
 /// Removes the references of deleted objects to shared blobs.
-Task<FileStatus> ReleaseReferences(Service* service);
+Task<FileStatus> ReleaseReferences(Service* service, PassJob* job);
 /// Removes the rows of the blobs that are due. Each node then removes its files (repairer.h).
-Task<FileStatus> CollectBlobs(Service* service);
-/// Applies the lifecycle rules and quotas of all buckets.
-Task<FileStatus> EnforceBucketRules(Service* service);
+Task<FileStatus> CollectBlobs(Service* service, PassJob* job);
+/// Applies the lifecycle rules and quotas of all buckets. A long pass resumes after a restart.
+Task<FileStatus> EnforceBucketRules(Service* service, PassJob* job);
 
 }  // namespace coterie::files

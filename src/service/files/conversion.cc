@@ -131,6 +131,7 @@ Task<FileResult<bool>> Reencode(Service* service, std::string id, Chunk source, 
   for (std::vector<NodeId> candidates = service->OpenNodes();;) {
     COT_CO_ASSIGN(const Chunk layout,
                   PlaceFragments(*service, EmptyLayout(source, target), candidates));
+    COT_ASSERT(HoldersOf(layout).size() == WidthOf(target));
     const ConversionEdit announce = [&](Chunk& chunk) {
       source = chunk;
       if (COT_FILES_MUTANT(kConvertInPlace)) ReplaceFragments(chunk, layout);

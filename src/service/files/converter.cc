@@ -20,7 +20,7 @@ constexpr std::uint64_t kNewBucketMs = 60'000;
 struct BucketLabelling {
   Task<FileStatus> VisitPrefix(std::string prefix) {
     const auto visit = [this](const txn::Item* row) { return VisitObject(row); };
-    co_return co_await VisitRows(service, prefix, PrefixEnd(prefix), visit);
+    co_return co_await VisitRows(service, prefix, PrefixEnd(prefix), visit, job);
   }
 
   Task<FileStatus> VisitObject(const txn::Item* row) {
@@ -38,14 +38,17 @@ struct BucketLabelling {
   Service* service = nullptr;
   std::string bucket;
   bool* changed = nullptr;
+  PassJob* job = nullptr;
 };
 
 /// The first of the chunk's buckets that has this redundancy. Requires: there is one.
 const std::string& BucketWith(const Chunk& chunk, const Redundancies& buckets,
                               const Redundancy& redundancy) {
-  return *std::ranges::find_if(chunk.buckets(), [&](const std::string& name) {
+  const auto found = std::ranges::find_if(chunk.buckets(), [&](const std::string& name) {
     return buckets.contains(name) && IsSame(buckets.at(name), redundancy);
   });
+  COT_ASSERT(found != chunk.buckets().end());
+  return *found;
 }
 
 }  // namespace
@@ -95,7 +98,8 @@ bool Converter::Observe(const std::vector<Bucket>& buckets, const ConversionCoun
   unlabelled_ = counts.unlabelled;
   orphans_ = std::min(orphans_, unlabelled_);
   labelling_due_ = service_.IsFirstReachable() && unlabelled_ > orphans_;
-  converting_due_ = counts.own > 0;
+  own_ = counts.own;
+  converting_due_ = own_ > 0;
   growth_due_ = false;
   for (const Bucket& bucket : buckets) {
     Progress& progress = observed[bucket.name()];
@@ -114,9 +118,10 @@ bool Converter::Observe(const std::vector<Bucket>& buckets, const ConversionCoun
   return has_work() && (!had_work || any_altered);
 }
 
-Task<FileStatus> Converter::RunPass(std::function<void()> on_changed) {
+Task<FileStatus> Converter::RunPass(PassJob* job, std::function<void()> on_changed) {
+  job->set_backlog(own_ + (labelling_due_ ? unlabelled_ : 0));
   if (labelling_due_) {
-    Pass labelling;
+    Pass labelling{job};
     COT_CO_TRY(co_await LabelAll(&labelling));
     // An object that was renamed during a pass is found by the next. If that finds none, the rest
     // belongs to no object, as after a restore that was cut short.
@@ -125,13 +130,14 @@ Task<FileStatus> Converter::RunPass(std::function<void()> on_changed) {
       orphans_since_ms_ = service_.NowMs();
     }
     labelling_due_ = false;
+    job->set_backlog(own_);
     on_changed();
   }
   if (!converting_due_) co_return FileStatus();
-  Pass pass;
+  Pass pass{job};
   const std::string all = RowKey(Table::kChunks);
   const auto visit = [this, &pass](const txn::Item* row) { return VisitChunk(row, &pass); };
-  FileStatus visited = co_await VisitRows(&service_, all, PrefixEnd(all), visit);
+  FileStatus visited = co_await VisitRows(&service_, all, PrefixEnd(all), visit, job);
   for (auto& [name, progress] : buckets_) progress.waits_for = pass.failures[name];
   if (pass.changed) on_changed();
   co_return visited;
@@ -140,7 +146,7 @@ Task<FileStatus> Converter::RunPass(std::function<void()> on_changed) {
 Task<FileStatus> Converter::LabelAll(Pass* pass) {
   const Redundancies buckets = redundancies_;
   for (const auto& [name, redundancy] : buckets) {
-    BucketLabelling labelling{&service_, name, &pass->changed};
+    BucketLabelling labelling{&service_, name, &pass->changed, pass->job};
     const std::vector<std::string> prefixes{
         BucketPrefix(Table::kUploads, name), BucketPrefix(Table::kObjects, name),
         RowKey(Table::kObjects, name) + ':', BucketPrefix(Table::kVersions, name)};
@@ -170,7 +176,7 @@ Task<FileStatus> Converter::VisitChunk(const txn::Item* row, Pass* pass) {
     service_.world().metrics().counter(Metric::kChunkEvents, {"converted"}).Add();
     const bool only_row = wanted->data() == 1 && chunk.redundancy().data() == 1 &&
                           wanted->parity() > chunk.redundancy().parity();
-    if (!only_row) co_await ThrottleRepair(&service_, chunk.size());
+    co_await pass->job->Throttle(only_row ? 0 : chunk.size(), service_.config().chunk_repair_rate);
   }
   co_return FileStatus();
 }

@@ -10,6 +10,7 @@
 
 #include "coterie/txn.pb.h"
 #include "service/files/conversion.h"
+#include "service/files/pass_job.h"
 
 namespace coterie::files {
 
@@ -50,12 +51,13 @@ class Converter {
   /// Whether this node is to call GrowBuckets.
   bool growth_due() const { return growth_due_; }
   /// Does the work that the last census has found. Calls `on_changed` if that is now out of date.
-  Task<FileStatus> RunPass(std::function<void()> on_changed);
+  Task<FileStatus> RunPass(PassJob* job, std::function<void()> on_changed);
   /// By name.
   const std::map<std::string, Progress>& buckets() const { return buckets_; }
 
  private:
   struct Pass {
+    PassJob* job = nullptr;
     bool changed = false;
     std::map<std::string, std::string> failures{};  // by bucket
   };
@@ -65,6 +67,7 @@ class Converter {
   Service& service_;
   std::map<std::string, Progress> buckets_;
   Redundancies redundancies_;
+  std::uint64_t own_ = 0;  // as ConversionCounts::own
   std::uint64_t unlabelled_ = 0;
   std::uint64_t orphans_ = 0;  // of those, as many as no object was found for
   std::uint64_t orphans_since_ms_ = 0;

@@ -182,7 +182,7 @@ Task<FileResult<CopyResult>> CopyObject(Service* service, const CopyRequest* req
     if (attempt->copy) co_return CopyResult{std::move(attempt->source), std::move(*attempt->copy)};
     if (reads == kSourceReadsMax)
       co_return Refuse(kSlowDown, "The source was replaced each time that it was being copied.");
-    CopiedBody body(*service, attempt->source, 0, attempt->source.size());
+    CopiedBody body(*service, request->memory, attempt->source, 0, attempt->source.size());
     body.checksum_algorithm = AlgorithmOf(*request, attempt->source);
     Task<FileResult<Object>> reading = attempt->shares
                                            ? DigestBody(service, &attempt->destination, &body)

@@ -19,7 +19,8 @@ struct CopyRequest {
   Write write;
   bool keep_headers = true;  ///< the source's, instead of the write's
   bool keep_tags = true;
-  std::string checksum_algorithm{};  ///< "": the source's
+  std::string checksum_algorithm{};            ///< "": the source's
+  const net::RequestMemory* memory = nullptr;  ///< where the buffers count
 };
 struct CopyResult {
   Object source;

@@ -70,7 +70,8 @@ Task<FileResult<std::optional<FragmentMove>>> DropFragments(Metadata* metadata, 
   co_return std::nullopt;
 }
 
-Task<FileStatus> EvacuateChunk(Service* service, std::string id, const Evacuation* evacuation) {
+Task<FileStatus> EvacuateChunk(Service* service, std::string id, const Evacuation* evacuation,
+                               PassJob* job) {
   for (bool immovable = false;;) {
     COT_CO_ASSIGN(const std::optional<FragmentMove> next,
                   co_await Transact(service, DropFragments, id, evacuation, immovable));
@@ -88,13 +89,14 @@ Task<FileStatus> EvacuateChunk(Service* service, std::string id, const Evacuatio
     }
     if (immovable) continue;
     service->world().metrics().counter(Metric::kChunkEvents, {"moved"}).Add();
-    co_await ThrottleRepair(service, next->chunk.size());
+    co_await job->Throttle(next->chunk.size(), service->config().chunk_repair_rate);
   }
 }
 
 }  // namespace
 
-Task<FileStatus> Evacuate(Service* service, Evacuation evacuation) {
+Task<FileStatus> Evacuate(Service* service, Evacuation evacuation, PassJob* job) {
+  std::size_t left = evacuation.chunks.size();
   for (const std::string& id : evacuation.chunks) {
     // A drain may have been cancelled meanwhile.
     const placement::ClusterMapPtr map = service->directory().map();
@@ -102,8 +104,11 @@ Task<FileStatus> Evacuate(Service* service, Evacuation evacuation) {
       return !map->nodes.contains(node) || !map->nodes.at(node).draining;
     });
     if (evacuation.draining.empty()) break;
-    COT_CO_TRY(co_await EvacuateChunk(service, id, &evacuation));
+    job->set_backlog(left--);
+    co_await job->Step();
+    COT_CO_TRY(co_await EvacuateChunk(service, id, &evacuation, job));
   }
+  job->set_backlog(0);
   co_return FileStatus();
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "service/files/pass_job.h"
 #include "service/files/service.h"
 
 namespace coterie::files {
@@ -18,6 +19,6 @@ struct Evacuation {
 /// deleted objects, and of unfinished rebuilds and conversions. Each is dropped if its chunk can do
 /// without it, or else moved. An upload is ended only if neither is possible. One node at a time
 /// runs it, but it is safe if several do.
-Task<FileStatus> Evacuate(Service* service, Evacuation evacuation);
+Task<FileStatus> Evacuate(Service* service, Evacuation evacuation, PassJob* job);
 
 }  // namespace coterie::files

@@ -18,9 +18,13 @@ using StreamPtr = std::unique_ptr<runtime::Stream>;
 using MovingPtr = std::unique_ptr<runtime::MovingStream>;
 
 constexpr Duration kConnectOnFirstTimeout = 10s;
+// No event tells of a due row or of a file that no row lists, so passes look for them. An idle node
+// spends a tenth of its time on that at most.
 constexpr Duration kPassIntervalMin = 10s;
 constexpr Duration kPassIntervalMax = std::chrono::minutes(5);
 constexpr int kRestPerPass = 9;
+constexpr std::uint64_t kUrgentChunks = 100;
+constexpr std::uint64_t kUrgentRows = 2000;
 
 Task<Result<MovingPtr>> ConnectAndDepart(node::Transport* transport, NodeId node,
                                          runtime::World* from, const runtime::World* to) {
@@ -89,31 +93,43 @@ void FileStorage::Accept(StreamPtr stream) {
 void FileStorage::Start() {
   census_.Start();
   scope_.Spawn(RemoveDropped());
-  scope_.Spawn(Repeat([this] { return repairer_.RunPass(); }, /*on_findings=*/true));
-  scope_.Spawn(Repeat([this] { return Collect(); }, /*on_findings=*/false));
-  scope_.Spawn(Repeat([this] { return Grow(); }, /*on_findings=*/true));
-  scope_.Spawn(Repeat([this] { return FreeDrainingNodes(); }, /*on_findings=*/true));
-  const auto convert = [this] {
-    return census_.converter().RunPass([this] { census_.Invalidate(); });
-  };
-  scope_.Spawn(Repeat(convert, /*on_findings=*/true));
+  using enum runtime::JobKind;
+  scope_.Spawn(Repeat({kRepair, "file fragments", kUrgentChunks}, &FileStorage::Repair,
+                      /*on_findings=*/true));
+  scope_.Spawn(
+      Repeat({kPurge, "deleted files", kUrgentRows}, &FileStorage::Collect, /*on_findings=*/false));
+  scope_.Spawn(Repeat({kExpiry, "bucket lifecycle rules", kUrgentRows}, &FileStorage::Expire,
+                      /*on_findings=*/false));
+  scope_.Spawn(Repeat({kBackfill, "bucket redundancy"}, &FileStorage::Grow, /*on_findings=*/true));
+  scope_.Spawn(Repeat({kRepair, "uploads on draining nodes", kUrgentChunks},
+                      &FileStorage::FreeDrainingNodes, /*on_findings=*/true));
+  scope_.Spawn(
+      Repeat({kBackfill, "file chunk conversion"}, &FileStorage::Convert, /*on_findings=*/true));
 }
 
-Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_findings) {
+Task<void> FileStorage::Repeat(runtime::JobSpec spec,
+                               Task<FileStatus> (FileStorage::*pass)(PassJob*), bool on_findings) {
   runtime::World& world = host_.world;
   const Duration least = std::min(kPassIntervalMin, first_.config().chunk_repair_delay);
+  while (first_.generation() == 0) co_await host_.operators.changed().Wait();
+  PassJob job(world, std::move(spec));
   for (std::string reported;;) {
-    while (first_.generation() == 0 || first_.IsBeingRestored())
+    co_await job.Step();
+    if (first_.generation() == 0 || first_.IsBeingRestored()) {
+      job.Idle();
       co_await host_.operators.changed().Wait();
+      continue;
+    }
     const Instant began = world.Now();
     const std::uint64_t findings = census_.findings();
-    const FileStatus passed = co_await pass();
+    const FileStatus passed = co_await (this->*pass)(&job);
     const std::string error = passed ? "" : passed.error().message;
     if (std::exchange(reported, error) != error && !passed)
       world.log().Warn("files", "background work was interrupted: {}", error);
     const Duration rest = passed ? (world.Now() - began) * kRestPerPass : least;
     const Duration pause =
         std::clamp(rest, least, std::min(kPassIntervalMax, first_.config().chunk_repair_delay));
+    co_await job.EndPass(passed);
     if (!on_findings) {
       co_await runtime::Sleep(world.executor(), pause);
     } else if (census_.findings() == findings) {
@@ -122,29 +138,39 @@ Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_f
   }
 }
 
-Task<FileStatus> FileStorage::Collect() {
+Task<FileStatus> FileStorage::Collect(PassJob* job) {
   if (!first_.IsFirstReachable() || !host_.world.date().settled()) co_return FileStatus();
-  COT_CO_TRY(co_await EmptyTrash(&first_));
-  COT_CO_TRY(co_await ReleaseReferences(&first_));
+  COT_CO_TRY(co_await EmptyTrash(&first_, job));
+  COT_CO_TRY(co_await ReleaseReferences(&first_, job));
   // A backup holds the keyspace's history, and needs the chunks of that time too.
   const node::PolicyPtr policy = host_.operators.policy();
   const auto held =
       policy->settings.find({keyspace::kFilesKeyspace, std::string(node::kHeldSetting)});
   if (held == policy->settings.end() || text::ParseUnsigned(held->second) < first_.NowMs())
-    COT_CO_TRY(co_await CollectBlobs(&first_));
-  co_return co_await EnforceBucketRules(&first_);
-}
-
-Task<FileStatus> FileStorage::Grow() {
-  if (!census_.converter().growth_due()) co_return FileStatus();
-  COT_CO_TRY(co_await GrowBuckets(&first_, &host_.operators));
-  census_.Invalidate();
+    COT_CO_TRY(co_await CollectBlobs(&first_, job));
   co_return FileStatus();
 }
 
-Task<FileStatus> FileStorage::FreeDrainingNodes() {
+Task<FileStatus> FileStorage::Expire(PassJob* job) {
+  if (!first_.IsFirstReachable() || !host_.world.date().settled()) co_return FileStatus();
+  co_return co_await EnforceBucketRules(&first_, job);
+}
+
+Task<FileStatus> FileStorage::Convert(PassJob* job) {
+  return census_.converter().RunPass(job, [this] { census_.Invalidate(); });
+}
+
+Task<FileStatus> FileStorage::Grow(PassJob* job) {
+  if (!census_.converter().growth_due()) co_return FileStatus();
+  COT_CO_TRY(co_await GrowBuckets(&first_, &host_.operators));
+  census_.Invalidate();
+  job->Idle(1);
+  co_return FileStatus();
+}
+
+Task<FileStatus> FileStorage::FreeDrainingNodes(PassJob* job) {
   if (!first_.IsFirstReachable()) co_return FileStatus();
-  co_return co_await Evacuate(&first_, census_.PlanEvacuation());
+  co_return co_await Evacuate(&first_, census_.PlanEvacuation(), job);
 }
 
 // Shard IDs are never used again, so an older generation than the map knows is of a dropped

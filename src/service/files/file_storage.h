@@ -35,11 +35,16 @@ class FileStorage {
 
  private:
   void Accept(std::unique_ptr<runtime::Stream> stream);
-  /// `on_findings`: the next pass begins as soon as the census finds work.
-  Task<void> Repeat(std::function<Task<FileStatus>()> pass, bool on_findings);
-  Task<FileStatus> Collect();
-  Task<FileStatus> Grow();
-  Task<FileStatus> FreeDrainingNodes();
+  /// Runs a job from when the metadata keyspace exists. `on_findings`: its next pass begins as soon
+  /// as the census finds work.
+  Task<void> Repeat(runtime::JobSpec spec, Task<FileStatus> (FileStorage::*pass)(PassJob*),
+                    bool on_findings);
+  Task<FileStatus> Repair(PassJob* job) { return repairer_.RunPass(job); }
+  Task<FileStatus> Collect(PassJob* job);
+  Task<FileStatus> Expire(PassJob* job);
+  Task<FileStatus> Grow(PassJob* job);
+  Task<FileStatus> Convert(PassJob* job);
+  Task<FileStatus> FreeDrainingNodes(PassJob* job);
   Task<void> RemoveDropped();
 
   const Host host_;

@@ -74,6 +74,13 @@ Task<Status> ServeRequest(Service* service, net::TimedStream* connection) {
       request.fragments(0).index() >= 32) {
     co_return Fail(ErrorCode::kMalformed, "a request for a fragment");
   }
+  // The connection, the file, and the connection to the next node.
+  const auto descriptors = co_await service->AdmitPeer(request.fragments_size() > 1 ? 3 : 2);
+  if (descriptors == nullptr) co_return Fail(ErrorCode::kOverloaded);
+  // The transfer was admitted where it began, and a refusal here would cost it a fragment.
+  const runtime::MemoryCharge frames = service->world().memory().Charge(
+      runtime::MemoryConsumer::kFiles,
+      (request.fragments_size() > 1 ? 2 : 1) * chunks::kFrameBytes);
   if (request.operation() == FragmentRequest::WRITE)
     co_return co_await ServeWrite(service, connection, std::move(request));
   COT_CO_TRY(co_await SendNumber(connection, 0));
@@ -115,6 +122,7 @@ Task<void> Pipeline::Open() {
 }
 
 Task<void> Pipeline::Append(std::string frame) {
+  COT_ASSERT(frame.size() <= chunks::kFrameBytes);
   if (next_ != nullptr) {
     std::string sent = file_ == nullptr ? std::exchange(frame, {}) : frame;
     if (const Status passed = co_await SendMessage(next_.get(), std::move(sent)); !passed)
@@ -137,6 +145,7 @@ Task<std::uint32_t> Pipeline::Seal() {
 }
 
 Task<Result<std::string>> FragmentReader::Next() {
+  COT_ASSERT(rest_.frames() > 0);
   if (file_ == nullptr && IsLocal(*service_, rest_)) {
     COT_CO_ASSIGN(file_, co_await service_->store().Open(NameOf(rest_)));
   } else if (file_ == nullptr && connection_ == nullptr) {

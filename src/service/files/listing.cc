@@ -16,6 +16,20 @@ Result<Listed> ParseListed(std::string key, const txn::Item& row) {
   return listed;
 }
 
+/// Reserves for one more entry of a page. False: the page is to end before it. The first entry
+/// always fits, so that a listing makes progress.
+bool ReserveListed(const ListRequest& request, const Listing& page, std::size_t key_bytes,
+                   std::size_t object_bytes) {
+  // A response escapes the key, and is copied twice while it is built.
+  constexpr std::size_t kListedBytes = 1024;
+  constexpr std::size_t kKeyCopies = 6;
+  if (request.memory == nullptr) return true;
+  const std::size_t bytes = kListedBytes + (kKeyCopies * key_bytes) + object_bytes;
+  if (!page.entries.empty() || !page.prefixes.empty()) return request.memory->TryGrow(bytes);
+  request.memory->Resize(bytes);
+  return true;
+}
+
 /// The keys of one table of a bucket. A directory's row ends with '/', so a walk of a tree in depth
 /// gives the same order as a flat bucket has.
 class KeyCursor {
@@ -133,7 +147,8 @@ Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
       if (after_id == "null" && !object.versioned()) after_id = id;
       continue;
     }
-    listing.truncated = listing.entries.size() + listing.prefixes.size() == request->limit;
+    listing.truncated = listing.entries.size() + listing.prefixes.size() == request->limit ||
+                        !ReserveListed(*request, listing, next->key.size(), object.ByteSizeLong());
     if (listing.truncated) break;
     listing.last_key = next->key;
     listing.last_id = std::move(id);
@@ -143,6 +158,7 @@ Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
       listing.prefixes.push_back(std::move(next->key));
     }
   }
+  COT_ASSERT(listing.entries.size() + listing.prefixes.size() <= request->limit);
   co_return listing;
 }
 
@@ -164,8 +180,11 @@ Task<FileResult<Listing>> ListDirectory(Metadata* metadata, const ListRequest* r
     COT_CO_ASSIGN(const txn::Item* const row, co_await cursor.Peek());
     listing.truncated = row != nullptr;
     if (row == nullptr || listing.entries.size() == request->limit) co_return listing;
-    listing.last_key = row->key().substr(prefix.size());
-    COT_CO_ASSIGN(listing.entries.emplace_back(), ParseListed(listing.last_key, *row));
+    COT_CO_ASSIGN(Listed next, ParseListed(row->key().substr(prefix.size()), *row));
+    if (!ReserveListed(*request, listing, next.key.size(), next.object.ByteSizeLong()))
+      co_return listing;
+    listing.last_key = next.key;
+    listing.entries.push_back(std::move(next));
   }
 }
 

@@ -14,6 +14,9 @@ struct ListRequest {
   std::string after_key{};
   std::string after_id{};  ///< a version or upload of that key; "": after all of them
   std::uint32_t limit = 1000;
+  /// Is set to what the page takes, with its response. While memory is short the page ends early.
+  /// Null: nothing is counted.
+  runtime::Reservation* memory = nullptr;
 };
 
 struct Listed {

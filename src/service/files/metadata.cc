@@ -55,8 +55,10 @@ Task<FileStatus> RunTransaction(Service* service, TransactionBody body, txn::Iso
   if (service->generation() == 0)
     COT_CO_TRY(co_await service->directory().control().Newest(deadline));
   if (service->generation() == 0) co_return NoSuchBucket();
+  const runtime::MemoryAccount account(service->world(), runtime::MemoryConsumer::kFiles);
   FileStatus refusal;
   const auto attempt = [&](node::RangeTransaction& rows) {
+    rows.ChargeTo(account);
     return RunAttempt({*service, rows, service->NowMs()}, &body, &refusal);
   };
   const auto committed = co_await service->directory().ranges()->Run(keyspace::kFilesKeyspace,
@@ -98,13 +100,17 @@ Task<FileResult<txn::ScanPage>> ReadPage(Metadata* metadata, txn::ScanPart part)
 }
 
 Task<FileStatus> VisitRows(Service* service, std::string begin, std::string end,
-                           std::function<Task<FileStatus>(const txn::Item*)> visit) {
+                           std::function<Task<FileStatus>(const txn::Item*)> visit, PassJob* job) {
   for (txn::ScanPart part{std::move(begin), std::move(end), PageRowsMax()};
        !part.begin.empty() && part.begin < part.end;) {
     COT_CO_ASSIGN(txn::ScanPage page, co_await Transact<kReadOnly>(service, ReadPage, part));
     for (const txn::Item& row : page.items) COT_CO_TRY(co_await visit(&row));
     part.begin = std::move(page.next);
-    co_await runtime::Yield(service->world().executor());
+    if (job != nullptr) {
+      co_await job->Step();
+    } else {
+      co_await runtime::Yield(service->world().executor());
+    }
   }
   co_return FileStatus();
 }

@@ -7,6 +7,7 @@
 
 #include "base/knob.h"
 #include "node/kind/ranges.h"
+#include "service/files/pass_job.h"
 #include "service/files/service.h"
 
 namespace coterie::files {
@@ -85,7 +86,10 @@ class RowCursor {
   /// Null at the end. The row is valid until the next call of this.
   Task<Result<const txn::Item*>> Peek();
   /// Requires: Peek has returned a row.
-  void Pop() { ++position_; }
+  void Pop() {
+    COT_ASSERT(position_ < page_.items.size());
+    ++position_;
+  }
   /// Only moves forward.
   void SkipTo(const std::string& key);
 
@@ -100,8 +104,10 @@ class RowCursor {
 Task<FileResult<std::vector<std::optional<std::string>>>> ReadRows(Metadata* metadata,
                                                                    std::vector<std::string> keys);
 Task<FileResult<txn::ScanPage>> ReadPage(Metadata* metadata, txn::ScanPart part);
-/// Calls `visit` for each row in [begin, end), outside any transaction, until one fails.
+/// Calls `visit` for each row in [begin, end), outside any transaction, until one fails. Each
+/// page is a step of `job`, unless that is null.
 Task<FileStatus> VisitRows(Service* service, std::string begin, std::string end,
-                           std::function<Task<FileStatus>(const txn::Item*)> visit);
+                           std::function<Task<FileStatus>(const txn::Item*)> visit,
+                           PassJob* job = nullptr);
 
 }  // namespace coterie::files

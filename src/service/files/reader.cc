@@ -123,6 +123,7 @@ Task<FileStatus> ChunkReader::ReadConverted(std::vector<std::string>* cells) {
 }
 
 Task<FileResult<std::vector<std::string>>> ChunkReader::Next(std::size_t cells) {
+  COT_ASSERT(!done());
   const std::uint32_t data = chunk_.redundancy().data();
   if (cells == 0) cells = data;
   for (const bool reload : {false, true}) {
@@ -195,6 +196,7 @@ Task<FileResult<std::string>> ObjectReader::Next() {
     skip_ -= skipped;
     bytes.resize(std::min<std::uint64_t>(bytes.size(), skipped + std::min(left_, size - offset_)));
     bytes.erase(0, skipped);
+    COT_ASSERT(bytes.size() <= left_ && offset_ + bytes.size() <= size);
     offset_ += bytes.size();
     left_ -= bytes.size();
     if (!bytes.empty()) co_return bytes;

@@ -70,14 +70,14 @@ bool IsInCare(const Service& service, const Chunk& chunk) {
   return service.IsFirstReachable();
 }
 
-Task<void> ThrottleRepair(Service* service, std::uint64_t bytes) {
-  co_await runtime::Sleep(
-      service->world().executor(),
-      std::chrono::microseconds(bytes * 1'000'000 / service->config().chunk_repair_rate));
-}
-
 Task<FileResult<std::vector<NodeId>>> WriteFragments(Service* service, std::string id, Chunk source,
                                                      Chunk layout) {
+  // Redundancy must not wait for clients. A job rebuilds one chunk at a time, and so does an
+  // upload.
+  const runtime::MemoryCharge buffers = service->world().memory().Charge(
+      runtime::MemoryConsumer::kBackground,
+      (BufferedFrames(source.redundancy()) + BufferedFrames(layout.redundancy())) *
+          std::min<std::size_t>(source.size(), chunks::kFrameBytes));
   std::vector<Pipeline> pipelines;
   pipelines.reserve(layout.fragments_size());
   std::uint32_t roles = 0;

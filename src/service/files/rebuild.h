@@ -18,8 +18,6 @@ const Fragment* FragmentOn(const Chunk& chunk, NodeId node);
 bool RemoveFragments(Chunk& chunk, const std::function<bool(const Fragment&)>& matches);
 /// A chunk is in the care of its first holder that is up, or else of the first node that is.
 bool IsInCare(const Service& service, const Chunk& chunk);
-/// Waits for as long as that many bytes take at `chunk_repair_rate`.
-Task<void> ThrottleRepair(Service* service, std::uint64_t bytes);
 
 /// Writes the fragments of `layout`, which its row must list already, from those of `source`.
 /// Returns the nodes that failed; if there are any, the other fragments may be incomplete too.

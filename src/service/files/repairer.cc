@@ -15,13 +15,16 @@ namespace {
 
 /// A node gives fragments away while it has this much more than another, as a fraction of its own.
 constexpr std::uint64_t kImbalanceShare = 10;
+constexpr std::size_t kFilesRemovedInStep = 256;
 
 std::uint64_t FragmentBytes(const Chunk& chunk) { return chunk.size() / chunk.redundancy().data(); }
 
 }  // namespace
 
 Repairer::Repairer(Service& service, Census& census)
-    : service_(service), census_(census), scrubbed_until_ms_(service.NowMs()) {}
+    : service_(service),
+      census_(census),
+      stored_schedule_(service.world(), service.config().data_dir, "file-scrub") {}
 
 void Repairer::WatchNodes() {
   const placement::ClusterMapPtr map = service_.directory().map();
@@ -81,6 +84,25 @@ std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
   return std::nullopt;
 }
 
+Task<bool> Repairer::Scrub(std::string id, const Chunk* chunk, const Fragment* own) {
+  job_->Idle();
+  co_await scrub_job_->Step();
+  const Status intact = co_await VerifyFragment(&service_, RequestFor(service_, id, *chunk, *own));
+  const std::uint64_t bytes = intact ? FragmentBytes(*chunk) : 0;
+  service_.world().metrics().counter(Metric::kChunkIoBytes, {"scrub"}).Add(bytes);
+  co_await scrub_job_->Throttle(bytes, service_.config().chunk_repair_rate);
+  scrub_job_->Idle();
+  schedule_changed_ = true;
+  co_await job_->Step();
+  co_return intact.has_value();
+}
+
+Task<void> Repairer::SaveSchedule() {
+  if (!std::exchange(schedule_changed_, false)) co_return;
+  schedule_stored_ = true;
+  co_await stored_schedule_.Save(schedule_->Encode());
+}
+
 Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
   // A blob without a garbage row is committed, so all its listed files were complete once.
   const std::vector keys{RowKey(Table::kChunks, id),
@@ -91,10 +113,8 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
   Metrics& metrics = service_.world().metrics();
   bool damaged = false;
   if (const Fragment* const own = FragmentOn(chunk, service_.self()); own != nullptr && scrub) {
-    const Status intact = co_await VerifyFragment(&service_, RequestFor(service_, id, chunk, *own));
+    const bool intact = co_await Scrub(id, &chunk, own);
     damaged = !intact || marked;
-    if (intact) metrics.counter(Metric::kChunkIoBytes, {"scrub"}).Add(FragmentBytes(chunk));
-    if (intact) co_await ThrottleRepair(&service_, FragmentBytes(chunk));
   }
   const auto count_usable = [&] {
     return std::ranges::count_if(HoldersOf(chunk),
@@ -107,6 +127,9 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
     const Fragment* const own = FragmentOn(chunk, service_.self());
     const std::optional<Job> job = Plan(chunk, damaged ? own : nullptr, refused);
     if (!job) break;
+    // A node never gets a second fragment of a chunk.
+    COT_ASSERT(job->index < WidthOf(chunk.redundancy()));
+    COT_ASSERT(!RangeContains(HoldersOf(chunk, job->index), job->target));
     FileResult<Chunk> rebuilt = co_await RebuildFragment(&service_, id, job->index, job->target);
     if (!rebuilt) {
       refused.push_back(job->target);
@@ -121,15 +144,15 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
     census_.NoteRepair();
     chunk = std::move(*rebuilt);
     metrics.counter(Metric::kChunkEvents, {job->moves ? "moved" : "rebuilt"}).Add();
-    co_await ThrottleRepair(&service_, chunk.size());
+    co_await job_->Throttle(chunk.size(), service_.config().chunk_repair_rate);
   }
   co_return FileStatus();
 }
 
-Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listing* files) {
+Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, unsigned partition,
+                                      chunks::Store::Listing* files) {
   COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row->value()));
   const std::string id(RestOf(row->key()));
-  const std::uint64_t interval_ms = service_.config().chunk_scrub_interval / 1ms;
   bool scrub = false;
   std::uint32_t reachable = 0;
   bool marked = false;
@@ -141,10 +164,9 @@ Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listi
     const auto file =
         files->extract(chunks::FragmentName{.chunk = id, .id = fragment.id()}.FileName());
     if (!complete || fragment.node() != service_.self().value) continue;
-    // Each fragment has its own time in the interval, so no schedule needs to be stored.
-    const std::uint64_t phase = fragment.id() % interval_ms;
+    if (!schedule_stored_) schedule_changed_ = true;
     scrub = !file || file.mapped().corrupt ||
-            (scrubbed_until_ms_ + phase) / interval_ms != (pass_began_ms_ + phase) / interval_ms;
+            schedule_->IsDue(partition, fragment.id(), pass_began_ms_);
     marked = file && file.mapped().corrupt;
   }
   for (const Fragment& fragment : chunk.converting())
@@ -167,21 +189,36 @@ Task<FileStatus> Repairer::VisitPartition(unsigned partition) {
   const auto bound = [partition](unsigned low) {
     return RowKey(Table::kChunks) + static_cast<char>(partition << 4 | low);
   };
-  COT_CO_TRY(co_await VisitRows(&service_, bound(0), PrefixEnd(bound(15)),
-                                [&](const txn::Item* row) { return VisitChunk(row, &files); }));
+  COT_CO_TRY(co_await VisitRows(
+      &service_, bound(0), PrefixEnd(bound(15)),
+      [&](const txn::Item* row) { return VisitChunk(row, partition, &files); }, job_));
+  schedule_->Complete(partition, pass_began_ms_);
+  scrub_job_->set_backlog(schedule_->EstimateDue(own_fragments_, pass_began_ms_));
+  scrub_job_->Idle();
   if (COT_FILES_MUTANT(kListFilesLate)) {
     co_await runtime::Sleep(service_.world().executor(), 2s);
     files = co_await service_.store().List(generation, partition);
     std::erase_if(files, [&seen](const auto& file) { return seen.contains(file.first); });
   }
+  std::size_t collected = 0;
   for (const auto& [name, listed] : files) {
     const Status removed = co_await service_.store().Remove(generation, name, listed);
-    if (removed) service_.world().metrics().counter(Metric::kChunkEvents, {"collected"}).Add();
+    if (!removed) continue;
+    service_.world().metrics().counter(Metric::kChunkEvents, {"collected"}).Add();
+    if (++collected % kFilesRemovedInStep == 0) co_await job_->Step();
   }
   co_return FileStatus();
 }
 
-Task<FileStatus> Repairer::RunPass() {
+Task<FileStatus> Repairer::RunPass(PassJob* job) {
+  job_ = job;
+  if (!schedule_) {
+    const std::string stored = co_await stored_schedule_.Load();
+    schedule_stored_ = !stored.empty();
+    schedule_.emplace(service_.config().chunk_scrub_interval / 1ms, stored, service_.NowMs());
+    scrub_job_.emplace(service_.world(), runtime::JobSpec{.kind = runtime::JobKind::kScrub,
+                                                          .subject = "file fragments"});
+  }
   const placement::ClusterMapPtr map = service_.directory().map();
   bytes_.clear();
   draining_.clear();
@@ -189,11 +226,19 @@ Task<FileStatus> Repairer::RunPass() {
     if (node.draining) draining_.insert(id);
   }
   pass_began_ms_ = service_.NowMs();
+  const ChunkCensus* const census = census_.last();
+  const bool holds = census != nullptr && census->holders.contains(service_.self());
+  own_fragments_ = holds ? census->holders.at(service_.self()).fragments : 0;
+  job->set_backlog((census == nullptr ? 0 : census->in_care.degraded) +
+                   (draining_.contains(service_.self()) ? own_fragments_ : 0));
+  scrub_job_->set_backlog(schedule_->EstimateDue(own_fragments_, pass_began_ms_));
   for (unsigned partition = 0; partition < chunks::kPartitions; ++partition) {
     WatchNodes();
     COT_CO_TRY(co_await VisitPartition(partition));
+    if (stored_schedule_.due()) co_await SaveSchedule();
   }
-  scrubbed_until_ms_ = pass_began_ms_;
+  co_await SaveSchedule();
+  co_await scrub_job_->EndPass({});
   // The counts of a pass that has moved fragments are out of date.
   loads_ = std::exchange(changed_, false) ? decltype(loads_)() : bytes_;
   co_return FileStatus();

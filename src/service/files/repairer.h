@@ -8,6 +8,8 @@
 
 #include "service/files/census.h"
 #include "service/files/metadata.h"
+#include "service/files/scrub_schedule.h"
+#include "storage/job_position.h"
 
 namespace coterie::files {
 
@@ -17,7 +19,7 @@ class Repairer {
  public:
   Repairer(Service& service, Census& census);
 
-  Task<FileStatus> RunPass();
+  Task<FileStatus> RunPass(PassJob* job);
 
  private:
   struct Job {
@@ -31,14 +33,26 @@ class Repairer {
                           const std::vector<NodeId>& refused) const;
   std::optional<Job> PlanMove(const Chunk& chunk, const std::vector<NodeId>& candidates) const;
   Task<FileStatus> VisitPartition(unsigned partition);
-  Task<FileStatus> VisitChunk(const txn::Item* row, chunks::Store::Listing* files);
+  Task<FileStatus> VisitChunk(const txn::Item* row, unsigned partition,
+                              chunks::Store::Listing* files);
+  /// Whether the fragment is intact.
+  Task<bool> Scrub(std::string id, const Chunk* chunk, const Fragment* own);
+  /// Stores the schedule if a restart would repeat or miss work without it.
+  Task<void> SaveSchedule();
   /// `marked`: a read has failed on this node's fragment.
   Task<FileStatus> Tend(std::string id, bool scrub, bool marked);
 
   Service& service_;
   Census& census_;
   std::map<NodeId, Instant> silent_since_;
-  std::uint64_t scrubbed_until_ms_;
+  PassJob* job_ = nullptr;  // of this pass
+  // Both exist from the first pass on.
+  std::optional<PassJob> scrub_job_;
+  std::optional<ScrubSchedule> schedule_;
+  storage::JobPosition stored_schedule_;
+  bool schedule_stored_ = false;
+  bool schedule_changed_ = false;
+  std::uint64_t own_fragments_ = 0;  // by the census before this pass
   std::uint64_t pass_began_ms_ = 0;
   std::map<NodeId, std::uint64_t> loads_;  // of the last pass, and this node's moves since
   bool changed_ = false;                   // in this pass

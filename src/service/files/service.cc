@@ -6,6 +6,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/files.h"
 #include "model/files/redundancy.h"
+#include "node/host/descriptors.h"
 #include "service/files/fragments.h"
 #include "storage/chunks/directories.h"
 
@@ -19,10 +20,19 @@ constexpr Duration kAdmissionTimeout = 45s;
 constexpr Duration kHopTimeout = 10s;
 constexpr Duration kIdleConnectionsKept = 10s;
 constexpr std::size_t kIdleConnectionsMax = 32;
-/// Transfers that begin here get this share of the memory, and those of other nodes as much again.
-constexpr std::size_t kBufferShare = 6;
+
+/// A fragment takes about one descriptor where its transfer begins, and two where it is stored.
+std::size_t ThirdOfTransferDescriptors(runtime::World& world, const node::NodeConfig& config) {
+  const std::size_t all = node::SharesOf(world.DescriptorsMax()).transfers;
+  return std::max<std::size_t>(all / 3 / std::max(config.reactors, 1u), 1);
+}
 
 }  // namespace
+
+std::size_t BufferedFrames(const Redundancy& redundancy) {
+  // Beside the stripe: the frame that is being read, and the copy that is being sent.
+  return 2 + (redundancy.data() == 1 ? 0 : WidthOf(redundancy));
+}
 
 Service::Service(runtime::World& world, node::ShardClient& shards, const node::NodeConfig& config,
                  const std::vector<std::string>& former_directories, Connect connect)
@@ -32,8 +42,8 @@ Service::Service(runtime::World& world, node::ShardClient& shards, const node::N
       connect_(std::move(connect)),
       store_(world, chunks::ConfiguredDirectories(config.data_dir, config.chunk_dirs),
              config.disk_reserve, former_directories),
-      buffers_(world.executor(), 1 + config.memory / kBufferShare / std::max(config.reactors, 1u) /
-                                         chunks::kFrameBytes) {}
+      own_descriptors_(world.executor(), ThirdOfTransferDescriptors(world, config)),
+      peer_descriptors_(world.executor(), 2 * ThirdOfTransferDescriptors(world, config)) {}
 
 std::uint64_t Service::generation() const {
   const node::View view = directory().Find(keyspace::kFilesKeyspace);
@@ -69,12 +79,29 @@ std::vector<NodeId> Service::OpenNodes() const {
   return nodes;
 }
 
-Task<FileResult<runtime::Semaphore::Permit>> Service::AdmitTransfer(const Redundancy& redundancy) {
-  const std::size_t frames = 1 + (redundancy.data() == 1 ? 1 : WidthOf(redundancy));
-  auto permit = co_await buffers_.Acquire(frames, world_.Now() + kAdmissionTimeout);
-  if (permit == nullptr)
+Task<FileResult<Transfer>> Service::AdmitTransfer(const net::RequestMemory* memory,
+                                                  Redundancy redundancy, std::uint64_t bytes,
+                                                  std::size_t more_buffered) {
+  if (!IsValid(redundancy)) co_return Refuse(kInternalError, "The bucket's metadata is damaged.");
+  const Instant deadline = world_.Now() + kAdmissionTimeout;
+  // Descriptors come first, since other protocols wait for memory too.
+  Transfer transfer{.buffers = net::ReserveIn(memory)};
+  transfer.descriptors = co_await own_descriptors_.Acquire(WidthOf(redundancy), deadline);
+  if (transfer.descriptors == nullptr)
     co_return Refuse(kSlowDown, "This node has too many transfers in progress.");
-  co_return permit;
+  const std::size_t frame = std::min<std::uint64_t>(bytes, chunks::kFrameBytes);
+  const std::size_t buffered = (BufferedFrames(redundancy) * frame) + more_buffered;
+  COT_CO_TRY(co_await transfer.buffers.Grow(buffered, deadline));
+  co_return transfer;
+}
+
+Task<FileStatus> Service::Reserve(runtime::Reservation* reservation, std::size_t bytes) {
+  COT_CO_TRY(co_await reservation->Grow(bytes, world_.Now() + kAdmissionTimeout));
+  co_return FileStatus();
+}
+
+Task<runtime::Semaphore::Permit> Service::AdmitPeer(std::size_t descriptors) {
+  return peer_descriptors_.Acquire(descriptors, world_.Now() + kHopTimeout / 2);
 }
 
 Task<Result<std::unique_ptr<net::TimedStream>>> Service::Call(const FragmentRequest* request) {

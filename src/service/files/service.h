@@ -9,6 +9,7 @@
 
 #include "base/feature.h"
 #include "model/files/rows.h"
+#include "net/request_memory.h"
 #include "net/timed_stream.h"
 #include "node/host/config.h"
 #include "node/route/shard_client.h"
@@ -19,6 +20,15 @@ namespace coterie::files {
 using runtime::Task;
 
 class Census;
+
+/// The most frames that a transfer buffers with this redundancy.
+std::size_t BufferedFrames(const Redundancy& redundancy);
+
+/// What a transfer holds until it ends.
+struct Transfer {
+  runtime::Semaphore::Permit descriptors{nullptr, {0}};
+  runtime::Reservation buffers{};
+};
 
 /// File storage on one reactor: what the functions of this module share.
 class Service {
@@ -58,8 +68,14 @@ class Service {
   /// The reachable nodes that are not draining, in random order.
   std::vector<NodeId> OpenNodes() const;
 
-  /// Waits until a transfer may hold its buffers. Error SlowDown.
-  Task<FileResult<runtime::Semaphore::Permit>> AdmitTransfer(const Redundancy& redundancy);
+  /// Waits until a transfer of `bytes` may hold its buffers, which count in `memory` together with
+  /// `more_buffered`, and its descriptors. Error SlowDown.
+  Task<FileResult<Transfer>> AdmitTransfer(const net::RequestMemory* memory, Redundancy redundancy,
+                                           std::uint64_t bytes, std::size_t more_buffered = 0);
+  /// Waits for memory as long as a transfer does. Error SlowDown.
+  Task<FileStatus> Reserve(runtime::Reservation* reservation, std::size_t bytes);
+  /// For another node's request. Null: this node has too many.
+  Task<runtime::Semaphore::Permit> AdmitPeer(std::size_t descriptors);
 
   /// Sends a request to the node of its first fragment, and returns the connection once that node
   /// has acknowledged it. Errors: kConnectFailed, kConnectionClosed, kTimedOut.
@@ -79,7 +95,10 @@ class Service {
   chunks::Store store_;
   Census* census_ = nullptr;
   std::function<void()> on_alteration_ = [] {};
-  runtime::Semaphore buffers_;  // in frames
+  // Descriptors. They are apart, so that two nodes with all their own transfers under way can still
+  // serve each other's.
+  runtime::Semaphore own_descriptors_;
+  runtime::Semaphore peer_descriptors_;
   std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
   runtime::Scope closing_;
   runtime::Scope serving_;

@@ -64,8 +64,7 @@ FileStatus Assemble(const Completion& completion, std::map<std::uint32_t, Object
     }
     if (last != nullptr && last->size() < kPartBytesMin)
       return Refuse({"EntityTooSmall"}, "Every part but the last must have at least 5 MiB.");
-    for (std::size_t i = 0; i < part.etag().size(); i += 2)
-      digests += static_cast<char>(text::ParseUnsigned(part.etag().substr(i, 2), 16).value_or(0));
+    digests += text::HexDecode(part.etag()).value_or("");
     Blob& blob = *object.add_blobs() = part.blobs(0);
     part.clear_blobs();
     object.set_size(object.size() + blob.size());

@@ -102,8 +102,10 @@ class ChunkWriter {
 
   /// `cells`: full frames, but for the chunk's last.
   Task<void> Append(std::vector<std::string> cells) {
+    COT_ASSERT(!cells.empty() && cells.size() <= data_cells());
     const std::size_t bytes = (cells.size() - 1) * kFrameDataBytes + cells.back().size();
     size_ += bytes;
+    COT_ASSERT(size_ <= kChunkBytes);
     if (data_cells() > 1) {
       if (bytes < data_cells() * kFrameDataBytes) cells = Equalized(cells);
       cells.resize(WidthOf(chunk_.redundancy()));
@@ -117,6 +119,7 @@ class ChunkWriter {
   }
 
   Task<FileStatus> Seal() {
+    COT_ASSERT(size_ > 0 && durable_ == 0);
     const auto seal = [this](std::size_t i) { return SealPipeline(i); };
     co_await runtime::ForEachAtOnce(&service_.world().executor(), pipelines_.size(),
                                     pipelines_.size(), &seal);
@@ -163,6 +166,7 @@ class ChunkWriter {
         *requests.front().add_fragments() = fragment;
       }
     }
+    COT_ASSERT(std::cmp_less_equal(chunk_.fragments_size(), kWidthMax));
     return requests;
   }
 
@@ -279,6 +283,8 @@ Task<FileStatus> WriteBlob(Service* service, const Bucket* bucket, Body* body, B
     COT_CO_TRY(co_await chunk.Seal());
   }
   blob->set_size(framer.size());
+  // The bytes are either in chunks, which the ID names, or all in the blob itself.
+  COT_ASSERT(blob->data().size() == (blob->id().empty() ? blob->size() : 0));
   co_return framer.Finish();
 }
 
@@ -291,6 +297,11 @@ void SetDigests(Body& body, std::uint64_t size, Object& object) {
 
 }  // namespace
 
+// The chunks of the source may have the widest code.
+std::size_t CopiedBody::buffered() const {
+  return std::min<std::uint64_t>(2 * source_bytes_, kWidthMax * chunks::kFrameBytes);
+}
+
 Task<FileResult<std::size_t>> CopiedBody::Read(std::span<char> into) {
   if (taken_ == piece_.size()) {
     COT_CO_ASSIGN(piece_, co_await reader_.Next());
@@ -302,11 +313,13 @@ Task<FileResult<std::size_t>> CopiedBody::Read(std::span<char> into) {
 }
 
 Task<FileResult<Object>> StoreBody(Service* service, const Bucket* bucket, Body* body) {
-  const Redundancy& redundancy = bucket->redundancy();
-  runtime::Semaphore::Permit permit;
-  if (body->size.value_or(UINT64_MAX) > kInlineBytesMax) {
-    if (!IsValid(redundancy)) co_return Refuse(kInternalError, "The bucket's metadata is damaged.");
-    COT_CO_ASSIGN(permit, co_await service->AdmitTransfer(redundancy));
+  const std::uint64_t bytes = body->size.value_or(UINT64_MAX);
+  Transfer transfer{.buffers = net::ReserveIn(body->memory)};
+  if (bytes > kInlineBytesMax) {
+    COT_CO_ASSIGN(transfer, co_await service->AdmitTransfer(body->memory, bucket->redundancy(),
+                                                            bytes, body->buffered()));
+  } else if (const std::size_t held = bytes + body->buffered(); !transfer.buffers.TryAdmit(held)) {
+    COT_CO_TRY(co_await service->Reserve(&transfer.buffers, held));
   }
   Object object;
   Blob& blob = *object.add_blobs();
@@ -319,7 +332,9 @@ Task<FileResult<Object>> StoreBody(Service* service, const Bucket* bucket, Body*
 }
 
 Task<FileResult<Object>> DigestBody(Service* service, const Bucket* bucket, Body* body) {
-  COT_CO_ASSIGN(const auto permit, co_await service->AdmitTransfer(bucket->redundancy()));
+  COT_CO_ASSIGN(const Transfer transfer,
+                co_await service->AdmitTransfer(body->memory, bucket->redundancy(),
+                                                body->size.value_or(UINT64_MAX), body->buffered()));
   Framer framer(*service, *body);
   for (;;) {
     COT_CO_ASSIGN(const std::string frame, co_await framer.Next());

@@ -18,8 +18,11 @@ class Body {
   virtual Task<FileResult<std::size_t>> Read(std::span<char> into) = 0;
   /// Called once all is read and `digests` has its values. An error abandons the upload.
   virtual FileStatus Verify() const { return {}; }
+  /// What it holds while it is read.
+  virtual std::size_t buffered() const { return 0; }
 
-  std::optional<std::uint64_t> size;  ///< if it is known in advance
+  const net::RequestMemory* memory = nullptr;  ///< where its transfer's buffers count
+  std::optional<std::uint64_t> size;           ///< if it is known in advance
   std::map<std::string, std::string, std::less<>> digests{
       {"md5", ""}};                ///< to compute, by algorithm
   std::string checksum_algorithm;  ///< to store with the object; "": none
@@ -28,14 +31,18 @@ class Body {
 /// A part of an existing object, as for ObjectReader.
 class CopiedBody final : public Body {
  public:
-  CopiedBody(Service& service, const Object& object, std::uint64_t offset, std::uint64_t length)
-      : reader_(service, object, offset, length) {
+  CopiedBody(Service& service, const net::RequestMemory* request, const Object& object,
+             std::uint64_t offset, std::uint64_t length)
+      : reader_(service, object, offset, length), source_bytes_(object.size()) {
+    memory = request;
     size = length;
   }
+  std::size_t buffered() const override;
   Task<FileResult<std::size_t>> Read(std::span<char> into) override;
 
  private:
   ObjectReader reader_;
+  const std::uint64_t source_bytes_;
   std::string piece_;
   std::size_t taken_ = 0;
 };
