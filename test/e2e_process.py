@@ -170,6 +170,13 @@ def too_few_descriptors_are_named_at_the_start():
         claim(served and code == 0, "the soft limit is raised to the hard one", text)
 
 
+def eight_reactors_start_with_the_descriptors_of_the_manual():
+    with tempfile.TemporaryDirectory() as home:
+        code, text, served = start("--data-dir", f"{home}/d", *LISTEN, "--reactors", "8", "--memory", "2GiB",
+                                   limits=["prlimit", "--nofile=4096:4096"])
+        claim(served and code == 0, "it serves", text)
+
+
 def too_little_memory_is_named():
     refused = 0
     for mebibytes in (*range(80, 160),  # in this range the loader, the allocator or a static constructor is the first to fail
@@ -361,6 +368,7 @@ def nodes_may_be_told_names():
 
 if __name__ == "__main__":
     main(idle_connections_do_not_end_a_node, too_few_descriptors_are_named_at_the_start, too_little_memory_is_named,
+         eight_reactors_start_with_the_descriptors_of_the_manual,
          too_few_threads_are_named, too_small_files_are_named, signals_end_a_node_that_still_waits,
          signals_end_a_node_that_reads_its_settings, signals_end_a_node_that_replays_its_log, nodes_may_be_told_names,
          the_largest_requests_are_taken, the_error_of_the_date_is_what_its_source_says)
