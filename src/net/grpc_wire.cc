@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/assert.h"
+#include "base/text.h"
 
 namespace coterie::net {
 
@@ -51,7 +52,7 @@ GrpcMessageReader::Event GrpcMessageReader::Next(std::string_view& bytes, std::s
 void GrpcMessageReader::Reset() {
   need_ = 0;
   prefix_have_ = 0;
-  body_.clear();
+  std::string().swap(body_);
 }
 
 std::string TooLargeText(std::size_t bytes, std::size_t bytes_max) {
@@ -71,13 +72,6 @@ constexpr std::array<TimeoutUnit, 6> kUnits{{{'n', 1},
                                              {'M', 60'000'000'000},
                                              {'H', 3'600'000'000'000}}};
 constexpr std::int64_t kTimeoutValueMax = 99'999'999;
-
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
 
 }  // namespace
 
@@ -106,35 +100,8 @@ std::string FormatGrpcTimeout(Duration timeout) {
   return fmt::format("{}H", kTimeoutValueMax);
 }
 
-std::string PercentEncode(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (const char c : text) {
-    if (c >= 0x20 && c <= 0x7e && c != '%') {
-      out.push_back(c);
-    } else {
-      fmt::format_to(std::back_inserter(out), "%{:02X}", static_cast<unsigned char>(c));
-    }
-  }
-  return out;
-}
-
-std::string PercentDecode(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '%' && text.size() - i > 2) {
-      const int high = HexDigit(text[i + 1]);
-      const int low = HexDigit(text[i + 2]);
-      if (high >= 0 && low >= 0) {
-        out.push_back(static_cast<char>(high << 4 | low));
-        i += 2;
-        continue;
-      }
-    }
-    out.push_back(text[i]);
-  }
-  return out;
+std::string EncodeGrpcMessage(std::string_view message) {
+  return text::PercentEncode(message, R"( !"#$&'()*+,/:;<=>?@[\]^`{|})");
 }
 
 void OutQueue::PushMessage(std::string message) {
@@ -169,7 +136,7 @@ void OutQueue::Take(std::size_t count, std::string& to) {
     offset_ += take;
     count -= take;
     if (offset_ < piece.size()) continue;
-    piece.body = {};
+    std::string().swap(piece.body);
     offset_ = 0;
     ++first_;
   }

@@ -55,9 +55,7 @@ std::optional<Duration> ParseGrpcTimeout(std::string_view text);
 std::string FormatGrpcTimeout(Duration timeout);
 
 /// grpc-message is percent-encoded: bytes outside 0x20..0x7e and '%' become %XX.
-std::string PercentEncode(std::string_view text);
-/// Malformed escapes stay as they are, as the format demands.
-std::string PercentDecode(std::string_view text);
+std::string EncodeGrpcMessage(std::string_view message);
 
 /// Bytes that wait to be sent on one stream, in order. Holds what it is given without copying it.
 class OutQueue {
@@ -67,6 +65,8 @@ class OutQueue {
   /// Queues `bytes` as they are.
   void PushRaw(std::string bytes);
   std::size_t bytes() const { return bytes_; }
+  /// What has been taken of the first piece, which stays allocated until its end.
+  std::size_t taken_of_first() const { return offset_; }
   /// Appends the first `count` bytes to `to`. Requires: count <= bytes().
   void Take(std::size_t count, std::string& to);
   void Clear();

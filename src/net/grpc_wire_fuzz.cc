@@ -4,6 +4,7 @@
 
 #include "base/testing/fuzzer.h"
 #include "net/grpc_wire.h"
+#include "base/text.h"
 
 // Message framing gives the same messages whatever the cut, and the header codecs take any text.
 COT_FUZZER(net_grpc_wire_fuzz)(const std::uint8_t* bytes, std::size_t size) {
@@ -30,8 +31,8 @@ COT_FUZZER(net_grpc_wire_fuzz)(const std::uint8_t* bytes, std::size_t size) {
     return seen;
   };
   if (read(cut) != read(all.size() + 1)) std::abort();
-  if (PercentDecode(PercentEncode(all)) != all) std::abort();
-  PercentDecode(all);
+  if (text::PercentDecode(EncodeGrpcMessage(all), false) != all) std::abort();
+  text::PercentDecode(all, false);
   if (const auto timeout = ParseGrpcTimeout(all); timeout && timeout->count() < 0) std::abort();
   return 0;
 }

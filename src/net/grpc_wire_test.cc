@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "base/text.h"
 
 namespace coterie::net {
 namespace {
@@ -49,11 +50,11 @@ TEST(GrpcTimeout, FormatRoundsUp) {
 }
 
 TEST(PercentEncoding, GoldenAndRoundTrip) {
-  EXPECT_EQ(PercentEncode("a b%c\n\xc3\xa9"), "a b%25c%0A%C3%A9");
-  EXPECT_EQ(PercentDecode("%41%4a%zz%4"), "AJ%zz%4");
+  EXPECT_EQ(EncodeGrpcMessage("a b%c\n\xc3\xa9"), "a b%25c%0A%C3%A9");
+  EXPECT_EQ(text::PercentDecode("%41%4a%zz%4", false), "AJ%zz%4");
   std::string all;
   for (int c = 0; c < 256; ++c) all.push_back(static_cast<char>(c));
-  EXPECT_EQ(PercentDecode(PercentEncode(all)), all);
+  EXPECT_EQ(text::PercentDecode(EncodeGrpcMessage(all), false), all);
 }
 
 // Messages come out whole and in order however the bytes are cut.

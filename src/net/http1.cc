@@ -94,8 +94,13 @@ std::expected<std::optional<Http1Message>, int> Http1Parser::Next() {
   }
   state_ = State::kStartLine;
   head_bytes_ = 0;
-  continue_wanted_ = false;
+  continue_wanted_ = discards_ = false;
   return std::exchange(message_, {});
+}
+
+void Http1Parser::DiscardBody() {
+  discards_ = true;
+  std::string().swap(message_.body);
 }
 
 std::expected<std::optional<Http1Message>, int> Http1Parser::NextHead() {
@@ -288,7 +293,7 @@ Http1Parser::Step Http1Parser::EndHead() {
 Http1Parser::Step Http1Parser::TakeBody(State next) {
   const std::size_t take =
       static_cast<std::size_t>(std::min<std::uint64_t>(need_, buffered_bytes()));
-  message_.body.append(buffer_, position_, take);
+  if (!discards_) message_.body.append(buffer_, position_, take);
   position_ += take;
   need_ -= take;
   if (need_ > 0) return false;

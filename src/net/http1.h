@@ -44,6 +44,12 @@ class Http1Parser {
   bool mid_message() const { return state_ != State::kStartLine || position_ < buffer_.size(); }
   std::size_t buffered_bytes() const { return buffer_.size() - position_; }
 
+  /// The size of the current message's body, as far as it has arrived or is announced.
+  std::size_t announced_bytes() const { return message_.body.size() + need_; }
+  bool in_body() const { return state_ != State::kStartLine && state_ != State::kHeaders; }
+  /// Next returns the current message without its body.
+  void DiscardBody();
+
   // Instead of Next, for bodies that are not held whole. Errors: as Next.
 
   /// The next message without its body. Requires: the body before it has ended.
@@ -96,6 +102,7 @@ class Http1Parser {
   int minor_version_ = 1;
   bool ended_ = false;
   bool no_body_ = false;
+  bool discards_ = false;
   bool continue_wanted_ = false;
   std::optional<int> failed_;
   Http1Message message_;

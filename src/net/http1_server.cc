@@ -26,7 +26,7 @@ void Append(std::string& to, std::string bytes) {
 }  // namespace
 
 Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function<void()> flush,
-                                             std::string client, std::string certificate, bool tls)
+                                             std::string client, std::string certificate, bool tls, std::function<void()> disconnect)
     : shared_(shared),
       flush_(std::move(flush)),
       client_(std::move(client)),
@@ -34,6 +34,10 @@ Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function
       tls_(tls),
       parser_(Http1Parser::Role::kServer, shared.limits.header_bytes_max,
               shared.limits.body_bytes_max),
+      disconnect_(std::move(disconnect)),
+      replies_(shared.world, shared.limits.consumer),
+      reply_memory_(replies_, disconnect_),
+      admission_(shared.world, shared.limits, disconnect_, [this] { Pump(); flush_(); }),
       room_(shared.world.executor()) {}
 
 Http1ServerConnection::~Http1ServerConnection() {
@@ -50,21 +54,32 @@ bool Http1ServerConnection::OnInput(std::string_view bytes) {
 bool Http1ServerConnection::OnEof() {
   eof_ = true;
   if (ends_with_client_) Abandon();
-  if (!frame_) last_ = true;
+  if (!busy()) last_ = true;
   return !finished();
 }
 
 void Http1ServerConnection::Produce(std::string& out) {
+  writing_ = out_.size();
   Append(out, std::exchange(out_, {}));
   room_.NotifyAll();
 }
 
 bool Http1ServerConnection::wants_input() const {
-  if (out_.size() > shared_.limits.connection_send_buffer_max) return false;
-  return !last_ && (!frame_ || parser_.buffered_bytes() < kAheadBytesMax);
+  if (!MayQueueReply()) return false;
+  // A request that waits for memory stays in the socket.
+  if (admission_.waiting() && !next_) return false;
+  return !last_ && (!busy() || parser_.buffered_bytes() < kAheadBytesMax);
 }
 
-void Http1ServerConnection::OnWritten() { Pump(); }
+bool Http1ServerConnection::MayQueueReply() const {
+  if (out_.size() > shared_.limits.connection_send_buffer_max) return false;
+  return out_.size() <= runtime::kSmallAccountBytes || !MemoryIsScarce(shared_.world);
+}
+
+void Http1ServerConnection::OnWritten() {
+  writing_ = 0;
+  Pump();
+}
 
 void Http1ServerConnection::Drain() {
   draining_ = true;
@@ -76,21 +91,37 @@ void Http1ServerConnection::Drain() {
 void Http1ServerConnection::Pump() {
   if (pumping_) return;
   pumping_ = true;
-  while (!frame_ && !last_ && out_.size() <= shared_.limits.connection_send_buffer_max) {
-    std::expected<std::optional<Http1Message>, int> next = parser_.Next();
-    if (!next) {
-      Refuse(next.error());
-      break;
-    }
-    if (!*next) {
-      if (parser_.TakeContinue()) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
-      if (eof_) last_ = true;
-      break;
-    }
-    Start(std::move(**next));
+  while (!busy() && !last_ && MayQueueReply() && TakeRequest()) {
+    Start(*std::exchange(next_, std::nullopt));
   }
   pumping_ = false;
+  CountReplies();
   if (!out_.empty() || last_) flush_();
+}
+
+bool Http1ServerConnection::TakeRequest() {
+  if (!next_) {
+    std::expected<std::optional<Http1Message>, int> parsed = parser_.Next();
+    if (!parsed) {
+      Refuse(parsed.error());
+      return false;
+    }
+    next_ = std::move(*parsed);
+  }
+  if (next_ || parser_.in_body()) {
+    const std::size_t bytes = next_ ? next_->body.size() : parser_.announced_bytes();
+    if (!admission_.Cover(RequestBytes(shared_.limits, bytes)) && admission_.waiting()) return false;
+    if (next_) {
+      admission_.Arrived();
+      return true;
+    }
+    // A refused body is read to its end, or the client might never see the response.
+    if (admission_.refusal()) parser_.DiscardBody();
+    admission_.AwaitClient(bytes);
+  }
+  if (parser_.TakeContinue()) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
+  if (eof_) last_ = true;
+  return false;
 }
 
 void Http1ServerConnection::Start(Http1Message message) {
@@ -103,6 +134,7 @@ void Http1ServerConnection::Start(Http1Message message) {
   if (const auto& refusal = shared_.refusal) {
     return Answer({refusal->status, "text/plain; charset=utf-8", refusal->text + "\n"});
   }
+  if (const auto& why = admission_.refusal()) return Answer(HttpRefusalOf(shared_.limits, *why));
   if (!shared_.http) return Answer({404, "text/plain; charset=utf-8", "not found\n"});
   record_.Arrived(shared_.world.Now());
   method_ = MethodLabel(message.method);
@@ -118,6 +150,7 @@ void Http1ServerConnection::Start(Http1Message message) {
   request.tls = tls_;
   request.body = std::move(message.body);
   request.events = this;
+  request.memory = &admission_.memory();
   request.client = client_;
   request.certificate = certificate_;
   frame_ = Handle(this, std::move(request)).handle;
@@ -163,6 +196,7 @@ HandlerFrame Http1ServerConnection::Handle(Http1ServerConnection* connection, Ht
 void Http1ServerConnection::BeginEvents(std::string_view content_type) {
   COT_ASSERT(!events_begun_);
   events_begun_ = true;
+  ReleaseWhileWaiting(&admission_.memory());
   if (!chunks_) keep_alive_ = false;
   out_ += EncodeHttp1EventsHead(content_type, chunks_, keep_alive_);
   flush_();
@@ -172,8 +206,10 @@ runtime::Task<void> Http1ServerConnection::Send(std::string bytes) {
   COT_ASSERT(events_begun_);
   if (bytes.empty()) co_return;  // an empty chunk is the end
   out_ += chunks_ ? EncodeHttp1Chunk(bytes) : bytes;
+  std::string().swap(bytes);
+  CountReplies();
   flush_();
-  while (out_.size() > shared_.limits.stream_send_buffer_max) co_await room_.Wait();
+  while (out_.size() > shared_.limits.stream_send_buffer_max || !MayQueueReply()) co_await room_.Wait();
 }
 
 void Http1ServerConnection::Answer(HttpResponse response) {
@@ -182,12 +218,16 @@ void Http1ServerConnection::Answer(HttpResponse response) {
   } else if (chunks_) {
     out_ += EncodeHttp1Chunk("");
   }
+  admission_.Reset();
+  CountReplies();
   if (!keep_alive_) last_ = true;
   Pump();
   flush_();
 }
 
 void Http1ServerConnection::Refuse(int status) {
+  admission_.Reset();
+  parser_.DiscardBody();
   HttpResponse response;
   response.status = status;
   const std::size_t limit = status == 413   ? shared_.limits.body_bytes_max

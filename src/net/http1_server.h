@@ -3,6 +3,7 @@
 #include <coroutine>
 #include <functional>
 #include <string>
+#include <optional>
 
 #include "net/handler_frame.h"
 #include "net/http1.h"
@@ -10,6 +11,7 @@
 #include "net/request_record.h"
 #include "net/transport.h"
 #include "runtime/scope.h"
+#include "net/server_memory.h"
 
 namespace coterie::net {
 
@@ -18,8 +20,9 @@ namespace coterie::net {
 class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
  public:
   /// `client`: its address; `certificate`: whose it showed; `tls`: the connection is encrypted.
+  /// `disconnect` closes it.
   Http1ServerConnection(ServerShared& shared, std::function<void()> flush, std::string client = {},
-                        std::string certificate = {}, bool tls = false);
+                        std::string certificate = {}, bool tls = false, std::function<void()> disconnect = {});
   ~Http1ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;
@@ -31,12 +34,16 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
 
   /// The request under way is the last.
   void Drain();
-  bool busy() const { return static_cast<bool>(frame_); }
+  bool busy() const { return frame_ || admission_.waiting(); }
   bool mid_request() const { return parser_.mid_message(); }
 
  private:
   static HandlerFrame Handle(Http1ServerConnection* connection, HttpRequest request);
   void Pump();
+  /// Takes the next request into `next_`. False: it is incomplete, or waits for memory.
+  bool TakeRequest();
+  bool MayQueueReply() const;
+  void CountReplies() { reply_memory_.Update(out_.size() + writing_); }
   void Start(Http1Message message);
   void Answer(HttpResponse response);
   void Refuse(int status);
@@ -58,7 +65,13 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   std::string_view method_;
   Headers trace_;  // its traceparent
   Http1Parser parser_;
+  std::optional<Http1Message> next_;  // whole, and waiting for memory
   std::string out_;
+  std::size_t writing_ = 0;  // bytes of the write under way
+  const std::function<void()> disconnect_;
+  const runtime::MemoryAccount replies_;
+  ReplyMemory reply_memory_;
+  RequestAdmission admission_;
   bool keep_alive_ = true;  // of the request under way
   bool head_only_ = false;
   bool chunks_ = true;             // its client takes a body in chunks

@@ -30,13 +30,15 @@ ServerCall& CallOf(Http2Stream& stream) { return static_cast<ServerCall&>(stream
 
 Http2ServerConnection::Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                                              std::function<std::size_t()> in_flight,
-                                             std::string client, std::string certificate, bool tls)
+                                             std::string client, std::string certificate, bool tls, std::function<void()> disconnect)
     : shared_(shared),
       flush_(std::move(flush)),
       in_flight_(std::move(in_flight)),
       client_(std::move(client)),
       certificate_(std::move(certificate)),
       tls_(tls),
+      disconnect_(std::move(disconnect)),
+      replies_(shared.world, shared.limits.consumer),
       session_(OptionsOf(shared.limits), *this) {}
 
 Http2ServerConnection::~Http2ServerConnection() {
@@ -52,6 +54,10 @@ Http2ServerConnection::~Http2ServerConnection() {
 bool Http2ServerConnection::OnInput(std::string_view bytes) {
   received_ = true;
   if (!session_.Receive(bytes, shared_.world.Now())) ended_ = true;
+  while (runtime::ListNode* node = receiving_.front()) {
+    node->Unlink();
+    static_cast<ServerCall::ReadyNode*>(node)->call->AwaitRest();
+  }
   StartReady();
   return !ended_;
 }
@@ -80,6 +86,13 @@ void Http2ServerConnection::Drain() {
 void Http2ServerConnection::Ping() {
   session_.Ping();
   Flush();
+}
+
+bool Http2ServerConnection::HoardsReplies() const {
+  if (replies_.bytes() <= shared_.limits.stream_send_buffer_max) return false;
+  const runtime::MemoryPool& pool = *shared_.world.memory().pool();
+  return replies_.bytes() > pool.limit() / 64 &&
+         pool.used(runtime::MemoryPool::Class::kLarge) > pool.limit() / 4 * 3;
 }
 
 /// Handlers wait while the connection holds more answers than it may: answers they would only add

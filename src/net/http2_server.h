@@ -41,10 +41,11 @@ struct ServerShared {
 class Http2ServerConnection final : public ByteProtocol, private Http2Events {
  public:
   /// `flush` is called when there may be something to send. `client`: its address; `certificate`:
-  /// whose it showed; `tls`: the connection is encrypted.
+  /// whose it showed; `tls`: the connection is encrypted. `disconnect` closes it.
   Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                         std::function<std::size_t()> in_flight, std::string client = {},
-                        std::string certificate = {}, bool tls = false);
+                        std::string certificate = {}, bool tls = false,
+ std::function<void()> disconnect = {});
   ~Http2ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;
@@ -88,6 +89,8 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   bool OverSendBound() const {
     return moving_bytes_ > SendBound() || queued_bytes_ / kUnreadMax > SendBound();
   }
+  /// Whether the client has left so much unread that a node short of memory starts no call of it.
+  bool HoardsReplies() const;
   void StartReady();
 
   ServerShared& shared_;
@@ -96,6 +99,8 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   const std::string client_;
   const std::string certificate_;
   const bool tls_;
+  const std::function<void()> disconnect_;
+  const runtime::MemoryAccount replies_;
   std::size_t open_count_ = 0;
   std::size_t running_ = 0;
   std::size_t queued_bytes_ = 0;
@@ -107,6 +112,7 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   Http2Session session_;
   runtime::ListNode open_;   // of ServerCall
   runtime::ListNode ready_;  // calls whose handler is to be started, in order of arrival
+  runtime::ListNode receiving_;  // calls that have got bytes during this OnInput
   std::vector<std::unique_ptr<ServerCall>> pool_;
 };
 

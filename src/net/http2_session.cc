@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "net/grpc_trailers.h"
+#include "base/text.h"
 
 namespace coterie::net {
 namespace {
@@ -64,7 +65,7 @@ bool StoreGrpcHeader(MessageHead& head, std::string_view name, std::string_view 
     const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
     head.grpc_status = error == std::errc{} && end == value.data() + value.size() ? number : 2;
   } else if (name == "grpc-message") {
-    head.grpc_message = PercentDecode(value);
+    head.grpc_message = text::PercentDecode(value, false);
   } else {
     return name == "grpc-accept-encoding";
   }
@@ -285,7 +286,7 @@ struct Http2Session::Callbacks {
 
   static void SubmitTrailers(nghttp2_session* session, Http2Stream& stream) {
     const ToldStatus told = SplitTrailers(stream.trailers.message);
-    const std::string message = PercentEncode(told.message);
+    const std::string message = EncodeGrpcMessage(told.message);
     std::vector<nghttp2_nv> nvs = {ToNv({"grpc-status", StatusText(stream.trailers.code), true})};
     if (!message.empty()) nvs.push_back(ToNv({"grpc-message", message}));
     for (const auto& [name, value] : told.trailers) nvs.push_back(ToNv({name, value}));

@@ -15,6 +15,8 @@ constexpr std::size_t kExchangeHeadBytesMax = 64u << 10;
 constexpr std::size_t kExchangeReadBytes = 16u << 10;
 /// Up to this size a body is sent with its head, and one that the handler has not read is skipped.
 constexpr std::size_t kSmallBodyBytes = 64u << 10;
+constexpr std::size_t kExchangeReservedBytes = 4U << 10;
+constexpr Duration kExchangeAdmissionTimeout = 10s;
 constexpr Duration kLingerMax = 5s;
 
 runtime::Task<Status> FeedParser(TimedStream* stream, Http1Parser* parser) {
@@ -43,12 +45,18 @@ std::optional<std::string_view> HttpExchange::Header(std::string_view name) cons
                                       : std::optional<std::string_view>(found->second);
 }
 
+void HttpExchange::AwaitClient(std::optional<runtime::ClientWait>& wait, std::size_t bytes) {
+  if (memory_ == nullptr || wait) return;
+  wait.emplace(memory_->account, bytes, [this] { stream_.stream().Close(); });
+}
+
 runtime::Task<Result<std::size_t>> HttpExchange::Read(std::span<char> into) {
   if (parser_.TakeContinue()) COT_CO_TRY(co_await stream_.Write("HTTP/1.1 100 Continue\r\n\r\n"));
-  for (;;) {
+  for (std::optional<runtime::ClientWait> wait;;) {
     const std::expected<std::size_t, int> buffered = parser_.TakeBodyPart(into);
     if (!buffered) co_return Fail(ErrorCode::kMalformed, "the chunks of the request body");
     if (*buffered > 0 || parser_.body_ended()) co_return *buffered;
+    AwaitClient(wait, into.size());
     const std::size_t direct = std::min<std::uint64_t>(parser_.body_bytes_ahead(), into.size());
     if (direct >= kExchangeReadBytes) {
       COT_CO_ASSIGN(const std::size_t read, co_await stream_.ReadSome(into.first(direct)));
@@ -95,7 +103,14 @@ runtime::Task<Status> HttpExchange::Begin(int status, std::uint64_t length, std:
 
 runtime::Task<Status> HttpExchange::Write(std::string bytes) {
   unsent_ -= bytes.size();
-  return stream_.Write(std::move(bytes));
+  // Bytes that the handler has reserved are not counted twice.
+  runtime::Reservation unreserved = ReserveIn(memory_);
+  if (memory_ != nullptr) {
+    unreserved.Resize(bytes.size() - std::min(bytes.size(), memory_->account.bytes()));
+  }
+  std::optional<runtime::ClientWait> wait;
+  AwaitClient(wait, bytes.size());
+  co_return co_await stream_.Write(std::move(bytes));
 }
 
 runtime::Task<Status> HttpExchange::Respond(int status, std::string body) {
@@ -110,7 +125,8 @@ class StreamingHttpServer::Client final : public Connection {
       : server_(server),
         address_(ToText(stream->peer())),
         stream_(server.world_.executor(), std::move(stream), kIdleTimeout),
-        refusal_(std::move(refusal)) {}
+        refusal_(std::move(refusal)),
+        memory_(server.world_, server.consumer_) {}
 
   runtime::Task<void> Run() override {
     runtime::World& world = server_.world_;
@@ -147,13 +163,21 @@ class StreamingHttpServer::Client final : public Connection {
 
  private:
   runtime::Task<bool> Serve(Http1Message head) {
-    HttpExchange exchange(stream_, parser_, std::move(head));
+    HttpExchange exchange(stream_, parser_, std::move(head), &memory_);
     RequestRecord record;
     record.Arrived(server_.world_.Now());
     record.Started(server_.world_.Now());
     busy_ = true;
+    Status admitted;
+    if (refusal_) {
+      admitted = std::unexpected(*refusal_);
+    } else if (!memory_.request.TryAdmit(kExchangeReservedBytes)) {
+      admitted = co_await memory_.request.Admit(kExchangeReservedBytes,
+                                                server_.world_.Now() + kExchangeAdmissionTimeout);
+    }
     const std::string_view name =
-        co_await server_.handler_(&exchange, refusal_ ? &*refusal_ : nullptr);
+        co_await server_.handler_(&exchange, admitted ? nullptr : &admitted.error());
+    memory_.request.Resize(0);
     busy_ = false;
     record.EndedHttp(server_.world_, {server_.protocol_, name, address_, exchange.headers()},
                      exchange.status());
@@ -164,6 +188,7 @@ class StreamingHttpServer::Client final : public Connection {
   const std::string address_;
   TimedStream stream_;
   const std::optional<Error> refusal_;
+  RequestMemory memory_;
   Http1Parser parser_{Http1Parser::Role::kServer, kExchangeHeadBytesMax, INT64_MAX};
   bool busy_ = false;
   bool draining_ = false;

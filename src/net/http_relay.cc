@@ -48,12 +48,19 @@ struct RelayedHead {
   runtime::Lane* client_lane = nullptr;
   runtime::Lane* handler_lane = nullptr;
   std::shared_ptr<ClientEnd> end;
+  runtime::MemoryConsumer consumer = runtime::MemoryConsumer::kAdmin;
+  runtime::MemoryCharge in_transit{};
   Instant deadline = Instant::max();
   std::string path{};
   Headers headers{};
   std::string client{};
   std::string certificate{};
 
+  /// A request has one account at a time, since it must not wait in one while it holds another.
+  void TakeOver(RequestMemory& memory) {
+    in_transit = client_lane->world().memory().Charge(consumer, memory.request.bytes());
+    memory.request.Resize(0);
+  }
   void Copy(const GrpcContext& context) {
     deadline = context.deadline;
     path = context.path;
@@ -83,12 +90,17 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
  public:
   explicit RelayedCall(RelayedHead head)
       : head_(std::move(head)),
+        memory_(head_.handler_lane->world(), head_.consumer),
         context_{.deadline = head_.deadline,
                  .path = head_.path,
                  .headers = &head_.headers,
                  .client = head_.client,
-                 .certificate = head_.certificate},
-        arrived_(head_.handler_lane->world().executor()) {}
+                 .certificate = head_.certificate,
+ .memory = &memory_},
+        arrived_(head_.handler_lane->world().executor()) {
+ memory_.request.Resize(head_.in_transit.bytes());
+ head_.in_transit.Resize(0);
+}
 
   const GrpcContext& context() const override { return context_; }
   std::size_t buffered() const override { return unconfirmed_bytes_; }
@@ -136,6 +148,7 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
   }
 
   void BeginEvents(std::string_view content_type) override {
+    ReleaseWhileWaiting(&memory_);
     Post([type = std::string(content_type)](const ClientEnd& end) {
       end.events->BeginEvents(type);
     });
@@ -171,7 +184,8 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
     arrived_.NotifyAll();
   }
 
-  const RelayedHead head_;
+  RelayedHead head_;
+  RequestMemory memory_;
   const GrpcContext context_;
   std::size_t unconfirmed_bytes_ = 0;
   bool filled_window_ = false;
@@ -196,12 +210,8 @@ Task<GrpcStatus> RunRelayed(const StreamHandler* handler, RelayedHead head) {
 Task<HttpResponse> RunRelayed(const HttpHandler* handler, RelayedHead head, HttpRequest request) {
   RelayedCall call(std::move(head));
   request.events = &call;
+  request.memory = call.context().memory;
   co_return co_await (*handler)(std::move(request));
-}
-
-std::size_t RelayedBytes(const Headers& headers, std::size_t rest) {
-  for (const auto& [name, value] : headers) rest += name.size() + value.size();
-  return rest;
 }
 
 }  // namespace
@@ -236,13 +246,10 @@ Task<GrpcReply> HttpRelay::Unary(const UnaryHandler* handler, const GrpcContext*
   if (IsOverloaded())
     co_return std::unexpected(GrpcStatus{GrpcCode::kUnavailable, kRelayOverloaded});
   const OpenClientEnd end({.parts = context->parts});
-  RelayedHead head{&here_, &home_, end.get()};
+  RelayedHead head{&here_, &home_, end.get(), server_.limits().consumer};
+  head.TakeOver(*context->memory);
   head.Copy(*context);
-  const std::size_t bytes = RelayedBytes(head.headers, request.size());
-  *queued_bytes_ += bytes;
-  auto run = [handler, head = std::move(head), request = std::move(request), bytes,
-              queued = queued_bytes_]() mutable {
-    *queued -= bytes;
+  auto run = [handler, head = std::move(head), request = std::move(request)]() mutable {
     return RunRelayed(handler, std::move(head), std::move(request));
   };
   co_return co_await runtime::CallOnLane<GrpcReply>(&here_, &home_, std::move(run));
@@ -251,12 +258,9 @@ Task<GrpcReply> HttpRelay::Unary(const UnaryHandler* handler, const GrpcContext*
 Task<GrpcStatus> HttpRelay::Streaming(const StreamHandler* handler, GrpcStream* stream) {
   if (IsOverloaded()) co_return GrpcStatus{GrpcCode::kUnavailable, kRelayOverloaded};
   const OpenClientEnd end({.stream = stream});
-  RelayedHead head{&here_, &home_, end.get()};
+  RelayedHead head{&here_, &home_, end.get(), server_.limits().consumer};
   head.Copy(stream->context());
-  const std::size_t bytes = RelayedBytes(head.headers, 0);
-  *queued_bytes_ += bytes;
-  auto run = [handler, head = std::move(head), bytes, queued = queued_bytes_]() mutable {
-    *queued -= bytes;
+  auto run = [handler, head = std::move(head)]() mutable {
     return RunRelayed(handler, std::move(head));
   };
   co_return co_await runtime::CallOnLane<GrpcStatus>(&here_, &home_, std::move(run));
@@ -265,11 +269,9 @@ Task<GrpcStatus> HttpRelay::Streaming(const StreamHandler* handler, GrpcStream* 
 Task<HttpResponse> HttpRelay::Page(const HttpHandler* handler, HttpRequest request) {
   if (IsOverloaded()) co_return HttpResponse{.status = 503, .body = kRelayOverloaded};
   const OpenClientEnd end({.events = request.events});
-  const std::size_t bytes = RelayedBytes(request.headers, request.body.size());
-  *queued_bytes_ += bytes;
-  auto run = [handler, head = RelayedHead{&here_, &home_, end.get()}, request = std::move(request),
-              bytes, queued = queued_bytes_]() mutable {
-    *queued -= bytes;
+  RelayedHead head{&here_, &home_, end.get(), server_.limits().consumer};
+  head.TakeOver(*request.memory);
+  auto run = [handler, head = std::move(head), request = std::move(request)]() mutable {
     return RunRelayed(handler, std::move(head), std::move(request));
   };
   co_return co_await runtime::CallOnLane<HttpResponse>(&here_, &home_, std::move(run));

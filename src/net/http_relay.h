@@ -1,8 +1,5 @@
 #pragma once
 
-#include <atomic>
-#include <cstddef>
-#include <memory>
 #include <string>
 
 #include "net/grpc.h"
@@ -16,9 +13,6 @@ namespace coterie::net {
 /// and flow control reach the handlers as they do on their own lane.
 class HttpRelay {
  public:
-  /// Of requests whose handlers have not started. Beyond it, requests are refused as unavailable.
-  static constexpr std::size_t kQueuedBytesMax = std::size_t{256} << 20;
-
   /// On `here`. `origin` is on `home`, and outlives both lanes' tasks.
   HttpRelay(runtime::Lane& here, runtime::Lane& home, const HttpServer& origin);
 
@@ -31,12 +25,10 @@ class HttpRelay {
                                  std::string request);
   runtime::Task<GrpcStatus> Streaming(const StreamHandler* handler, GrpcStream* stream);
   runtime::Task<HttpResponse> Page(const HttpHandler* handler, HttpRequest request);
-  bool IsOverloaded() const { return home_.full() || *queued_bytes_ > kQueuedBytesMax; }
+  bool IsOverloaded() const { return home_.full(); }
 
   runtime::Lane& here_;
   runtime::Lane& home_;
-  const std::shared_ptr<std::atomic<std::size_t>> queued_bytes_ =
-      std::make_shared<std::atomic<std::size_t>>(0);
   const GrpcMethods methods_;
   HttpServer server_;
 };

@@ -60,6 +60,8 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
   bool OnEof() override { return inner() != nullptr && inner()->OnEof(); }
   void Produce(std::string& out) override {
     if (inner() != nullptr) inner()->Produce(out);
+    // A request whose wait for memory has ended has its time to arrive from then on.
+    if (http1_ && phase_ == Phase::kBusy) UpdateTimer();
   }
   bool wants_input() const override { return inner() == nullptr || inner()->wants_input(); }
   bool finished() const override { return inner() != nullptr && inner()->finished(); }
@@ -107,13 +109,14 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
     head_.append(bytes);
     const std::size_t compared = std::min(head_.size(), kPreface.size());
     const auto flush = [this] { transport_.ScheduleFlush(); };
+    const auto disconnect = [this] { transport_.Abort(); };
     if (std::string_view(head_).substr(0, compared) != kPreface.substr(0, compared)) {
       http1_ = std::make_unique<Http1ServerConnection>(shared_, flush, ToText(transport_.peer()),
-                                                       certificate_, tls_);
+                                                       certificate_, tls_, disconnect);
     } else if (compared == kPreface.size()) {
       http2_ = std::make_unique<Http2ServerConnection>(
           shared_, flush, [this] { return transport_.in_flight(); }, ToText(transport_.peer()),
-          certificate_, tls_);
+          certificate_, tls_, disconnect);
     } else {
       return true;
     }

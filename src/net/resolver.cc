@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "runtime/sync.h"
+#include "resilience/backoff.h"
 
 namespace coterie::net {
 
@@ -57,11 +58,11 @@ runtime::Task<Result<std::vector<std::string>>> Resolver::Resolve(std::string ho
   if (IsIpAddress(host)) co_return std::vector<std::string>(1, host);
   COT_CO_ASSIGN(const std::shared_ptr<Lookup> lookup, Start(host));
   // The library reports completion only by a signal or on a thread that unblocks all signals.
-  for (Duration pause = 1ms; lookup->running(); pause = std::min<Duration>(2 * pause, 20ms)) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry); lookup->running();) {
     if (world_.Now() >= deadline) {
       co_return Fail(ErrorCode::kTimedOut, fmt::format("'{}' was not resolved in time.", host));
     }
-    co_await runtime::Sleep(world_.executor(), pause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
   const int error = gai_error(&lookup->request);
   std::vector<std::string> addresses;

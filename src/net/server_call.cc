@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "net/grpc_trailers.h"
+#include "base/text.h"
 
 namespace coterie::net {
 namespace {
@@ -58,10 +59,13 @@ HttpRefusal RefusalFor(ErrorCode why) {
 ServerCall::ServerCall(Http2ServerConnection& connection)
     : connection_(connection),
       reader_(connection.shared_.limits.message_bytes_max),
+      admission_(connection.shared_.world, connection.shared_.limits, connection.disconnect_,
+                 [this] { OnAdmission(); }),
+      reply_memory_(connection.replies_, connection.disconnect_),
       deadline_(*this),
       incoming_(connection.shared_.world.executor()),
       room_(connection.shared_.world.executor()) {
-  ready_node.call = this;
+  ready_node.call = receiving_node_.call = this;
 }
 
 ServerCall::~ServerCall() {
@@ -89,6 +93,10 @@ void ServerCall::OnHead() {
   }
   if (!connection_.shared_.http) return RefuseHttp(404, "not found\n");
   kind_ = Kind::kHttp;
+  const auto length = std::ranges::find(head.headers, "content-length", &Headers::value_type::first);
+  if (length == head.headers.end()) return;
+  content_length_ = std::min<std::uint64_t>(text::ParseUnsigned(length->second).value_or(0),
+                                            connection_.shared_.limits.body_bytes_max);
 }
 
 void ServerCall::ClassifyGrpc() {
@@ -123,6 +131,7 @@ void ServerCall::ClassifyGrpc() {
   context_.headers = &head.headers;
   context_.deadline = Instant::max();
   context_.parts = unary_ != nullptr ? this : nullptr;
+  context_.memory = &admission_.memory();
   context_.client = connection_.client_;
   context_.certificate = connection_.certificate_;
   if (head.timeout) {
@@ -148,9 +157,48 @@ void ServerCall::OnBytes(std::string_view bytes) {
     if (request_.size() > connection_.shared_.limits.body_bytes_max)
       RefuseHttp(413, fmt::format("body too large: the limit is {} bytes\n",
                                   connection_.shared_.limits.body_bytes_max));
-    return;
+  } else {
+    OnGrpcBytes(bytes);
   }
-  OnGrpcBytes(bytes);
+  if (finished_ || !Admit()) return;
+  if (!receiving_node_.linked()) connection_.receiving_.PushBack(receiving_node_);
+}
+
+std::size_t ServerCall::AnnouncedBytes() const {
+  if (kind_ == Kind::kHttp) return std::max(content_length_, request_.size());
+  // The claim is unchecked, and that of the last message, until the prefix is whole.
+  return held_whole_ + (reader_.partial_bytes() > 0 ? reader_.claimed_bytes() : 0);
+}
+
+bool ServerCall::Admit() {
+  const std::size_t bytes = AnnouncedBytes();
+  // A stream's handler takes one message at a time, so those in the inbox exist only once.
+  const std::size_t needed =
+      kind_ == Kind::kStreaming ? bytes : RequestBytes(connection_.shared_.limits, bytes);
+  if (admission_.Cover(needed, bytes)) return true;
+  if (admission_.refusal()) RefuseForMemory(*admission_.refusal());
+  return false;
+}
+
+void ServerCall::OnAdmission() {
+  if (!Admit()) return;
+  AwaitRest();
+  if (remote_ended || kind_ == Kind::kStreaming) OnRemoteEnded();
+  connection_.StartReady();
+}
+
+void ServerCall::AwaitRest() {
+  const bool owes = kind_ != Kind::kStreaming || !reader_.between_messages();
+  if (owes && !remote_ended && !finished_) admission_.AwaitClient(AnnouncedBytes());
+}
+
+void ServerCall::RefuseForMemory(const Error& why) {
+  const HttpLimits& limits = connection_.shared_.limits;
+  if (kind_ != Kind::kHttp) return Refuse(GrpcRefusalOf(limits, why));
+  HttpResponse response = HttpRefusalOf(limits, why);
+  Stop();
+  DropRequest();
+  FinishHttp(std::move(response));
 }
 
 void ServerCall::OnGrpcBytes(std::string_view bytes) {
@@ -164,6 +212,7 @@ void ServerCall::OnGrpcBytes(std::string_view bytes) {
         held_whole_ += message.size();
         Held(held_whole_);
         if (kind_ == Kind::kStreaming) {
+          admission_.Arrived();
           inbox_.push_back(std::move(message));
           incoming_.NotifyAll();
         } else if (request_whole_) {
@@ -194,14 +243,15 @@ void ServerCall::OnRemoteEnded() {
   if (kind_ == Kind::kStreaming) {
     incoming_.NotifyAll();
   } else if (kind_ == Kind::kHttp) {
-    Ready();
+    if (Admit()) Ready();
   } else if (kind_ == Kind::kUnary) {
     if (!request_whole_) return Refuse({GrpcCode::kInternal, "a unary call without a message"});
-    Ready();
+    if (Admit()) Ready();
   }
 }
 
 void ServerCall::Ready() {
+  admission_.Arrived();
   record_.Arrived(connection_.shared_.world.Now());
   if (!ready_node.linked()) connection_.ready_.PushBack(ready_node);
 }
@@ -211,6 +261,7 @@ void ServerCall::Ready() {
 void ServerCall::Start() {
   COT_ASSERT(!frame_);
   COT_ASSERT(!ready_node.linked());
+  if (connection_.HoardsReplies()) return RefuseForMemory(admission_.memory().request.Refuse().error());
   record_.Started(connection_.shared_.world.Now());
   if (kind_ == Kind::kUnary) {
     frame_ = RunUnary(this, std::move(request_)).handle;
@@ -230,6 +281,7 @@ void ServerCall::Start() {
     request.tls = connection_.tls_;
     request.body = std::move(request_);
     request.events = this;
+    request.memory = &admission_.memory();
     request.client = connection_.client_;
     request.certificate = connection_.certificate_;
     frame_ = RunHttp(this, std::move(request)).handle;
@@ -277,6 +329,7 @@ void ServerCall::FrameEnded() {
   COT_ASSERT(frame_);
   frame_ = {};
   --connection_.running_;
+  admission_.Reset();
 }
 
 HandlerFrame ServerCall::RunUnary(ServerCall* call, std::string request) {
@@ -307,7 +360,10 @@ HandlerFrame ServerCall::RunHttp(ServerCall* call, HttpRequest request) {
 }
 
 runtime::Task<std::optional<std::string>> ServerCall::Receive() {
-  while (inbox_first_ == inbox_.size() && !remote_ended) co_await incoming_.Wait();
+  admission_.Lower(AnnouncedBytes());  // the handler is done with the previous message
+  while (admission_.waiting() || (inbox_first_ == inbox_.size() && !remote_ended)) {
+    co_await incoming_.Wait();
+  }
   if (inbox_first_ == inbox_.size()) co_return std::nullopt;
   std::string message = std::move(inbox_[inbox_first_++]);
   if (inbox_first_ == inbox_.size()) {
@@ -343,6 +399,7 @@ runtime::Task<void> ServerCall::Send(std::string message) {
 runtime::Task<std::size_t> ServerCall::Room() {
   const auto crowded = [this] { return connection_.queued_bytes_ > connection_.SendBound(); };
   while (MustWait() || (crowded() && Shut())) co_await room_.Wait();
+  if (MemoryIsScarce(connection_.shared_.world)) co_return kRoomMin;
   if (!crowded()) co_return connection_.shared_.limits.stream_send_buffer_max;
   co_return std::max(kRoomMin, connection_.SendBound() / connection_.open_count_);
 }
@@ -363,6 +420,7 @@ bool ServerCall::Shut() const { return headers_sent && connection_.session_.Wind
 /// the connection holds too much, each of its streams may hold its share.
 bool ServerCall::MustWait() const {
   if (out.bytes() == 0) return false;
+  if (out.bytes() > kRoomMin && MemoryIsScarce(connection_.shared_.world)) return true;
   return out.bytes() > connection_.shared_.limits.stream_send_buffer_max ||
          (connection_.queued_bytes_ > connection_.SendBound() &&
           out.bytes() > connection_.SendBound() / connection_.open_count_);
@@ -418,7 +476,7 @@ void ServerCall::Finish(GrpcStatus status) {
   if (!headers_sent && status.code != GrpcCode::kOk) {
     const std::string code = fmt::format("{}", static_cast<int>(status.code));
     const ToldStatus told = SplitTrailers(status.message);
-    const std::string message = PercentEncode(told.message);
+    const std::string message = EncodeGrpcMessage(told.message);
     std::vector<HeaderField> fields = {
         kGrpcHead[0], {"content-type", AnswerType(head.content_type)}, {"grpc-status", code}};
     if (!message.empty()) fields.push_back({"grpc-message", message});
@@ -452,6 +510,7 @@ void ServerCall::FinishUnary(GrpcReply reply) {
 }
 
 void ServerCall::BeginEvents(std::string_view content_type) {
+  ReleaseWhileWaiting(&admission_.memory());
   const HeaderField fields[] = {{":status", "200", true}, {"content-type", content_type}};
   connection_.session_.Respond(*this, fields, true);
   connection_.Flush();
@@ -483,25 +542,29 @@ void ServerCall::FinishHttp(HttpResponse response) {
 /// Ends the call whatever its handler is doing; its frame is destroyed.
 void ServerCall::Refuse(GrpcStatus status) {
   Stop(status.code);
-  kind_ = Kind::kRefused;
-  Held(0);
-  request_.clear();
-  inbox_.clear();
-  inbox_first_ = 0;
-  connection_.session_.Consume(*this, unconsumed);
+  DropRequest();
   if (!finished_) Finish(std::move(status));
 }
 
 void ServerCall::RefuseHttp(int status, std::string body) {
   Stop();
-  kind_ = Kind::kRefused;
-  Held(0);
-  request_.clear();
-  connection_.session_.Consume(*this, unconsumed);
+  DropRequest();
   if (!finished_) FinishHttp({status, "text/plain; charset=utf-8", std::move(body)});
 }
 
+void ServerCall::DropRequest() {
+  kind_ = Kind::kRefused;
+  Held(0);
+  admission_.Reset();
+  reader_.Reset();
+  std::string().swap(request_);
+  inbox_.clear();
+  inbox_first_ = 0;
+  connection_.session_.Consume(*this, unconsumed);
+}
+
 void ServerCall::Account() {
+  reply_memory_.Update(out.bytes(), out.taken_of_first());
   connection_.queued_bytes_ += out.bytes();
   COT_ASSERT(connection_.queued_bytes_ >= accounted_);
   connection_.queued_bytes_ -= accounted_;
@@ -526,7 +589,9 @@ void ServerCall::Recycle() {
   ResetStream();
   Account();
   Held(0);
-  held_whole_ = 0;
+  receiving_node_.Unlink();
+  admission_.Reset();
+  held_whole_ = content_length_ = 0;
   kind_ = Kind::kUndecided;
   finished_ = request_whole_ = false;
   parts_left_.reset();
@@ -534,7 +599,7 @@ void ServerCall::Recycle() {
   streaming_ = nullptr;
   context_ = {};
   reader_.Reset();
-  if (request_.capacity() > kPooledBytesMax) request_ = {};
+  if (request_.capacity() > kPooledBytesMax) std::string().swap(request_);
   request_.clear();
   inbox_.clear();
   inbox_first_ = 0;

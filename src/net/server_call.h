@@ -8,6 +8,7 @@
 #include "net/handler_frame.h"
 #include "net/http2_server.h"
 #include "net/request_record.h"
+#include "net/server_memory.h"
 
 namespace coterie::net {
 
@@ -33,6 +34,8 @@ class ServerCall final : public Http2Stream,
   void OnRemoteEnded();
   void OnSent();
   void OnWindow();
+  /// After the input at hand: starts the client's time if a request is incomplete.
+  void AwaitRest();
   /// Runs the handler until its first suspension. Requires: readied and not yet started.
   void Start();
   /// Destroys the handler's frame, if it runs. `why`: what became of the call.
@@ -72,6 +75,12 @@ class ServerCall final : public Http2Stream,
 
   void ClassifyGrpc();
   void OnGrpcBytes(std::string_view bytes);
+  /// Reserves what has arrived and what is announced. False: the call waits, or has been refused.
+  bool Admit();
+  void OnAdmission();
+  void RefuseForMemory(const Error& why);
+  std::size_t AnnouncedBytes() const;
+  void DropRequest();
   void Ready();
   void OnDeadline();
   /// The answer's end for gRPC; trailers-only if nothing was sent yet.
@@ -107,6 +116,10 @@ class ServerCall final : public Http2Stream,
   std::string request_;             // unary's only message, or an HTTP body
   std::vector<std::string> inbox_;  // streaming: messages not yet received
   std::size_t inbox_first_ = 0;
+  std::size_t content_length_ = 0;  // of plain HTTP; 0: unknown
+  ReadyNode receiving_node_;
+  RequestAdmission admission_;
+  ReplyMemory reply_memory_;
   DeadlineTimer deadline_;
   RequestRecord record_;            // but for streaming calls
   runtime::Notification incoming_;  // a message, or the end of the client's side
