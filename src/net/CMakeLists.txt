@@ -1,7 +1,7 @@
 coterie_library(coterie_net
   SOURCES frame.cc grpc.cc grpc_trailers.cc grpc_wire.cc http2_session.cc transport.cc http2_server.cc server_call.cc
           http1.cc http1_server.cc http_server.cc grpc_client.cc http_call.cc http_exchange.cc timed_stream.cc
-          http_url.cc outgoing.cc request_record.cc resolver.cc service_client.cc http_relay.cc server_memory.cc
+          http_url.cc outgoing.cc request_record.cc resolver.cc service_client.cc http_relay.cc server_memory.cc server_call_admission.cc
   DEPS coterie_runtime coterie_security coterie_resilience nghttp2)
 coterie_test(net_test SOURCES frame_test.cc grpc_wire_test.cc http1_test.cc http2_server_test.cc grpc_test.cc
   DEPS coterie_door_common)

@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "base/testing/fuzzer.h"
-#include "net/grpc_wire.h"
 #include "base/text.h"
+#include "net/grpc_wire.h"
 
 // Message framing gives the same messages whatever the cut, and the header codecs take any text.
 COT_FUZZER(net_grpc_wire_fuzz)(const std::uint8_t* bytes, std::size_t size) {

@@ -42,10 +42,10 @@ struct HttpRequest {
   std::string query;   ///< after '?', undecoded
   Headers headers;
   std::string body;
-  HttpEvents* events = nullptr;  ///< of a request that is served; valid while its handler runs
-  std::string client = {};       ///< of a request that is served: its address
-  std::string certificate = {};  ///< and whose it showed; "": none
-  bool tls = false;              ///< of a request that is served: it arrived over TLS
+  HttpEvents* events = nullptr;     ///< of a request that is served; valid while its handler runs
+  std::string client = {};          ///< of a request that is served: its address
+  std::string certificate = {};     ///< and whose it showed; "": none
+  bool tls = false;                 ///< of a request that is served: it arrived over TLS
   RequestMemory* memory = nullptr;  ///< of a request that is served: for ReserveIn
 };
 struct HttpResponse {

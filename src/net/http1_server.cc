@@ -26,7 +26,8 @@ void Append(std::string& to, std::string bytes) {
 }  // namespace
 
 Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function<void()> flush,
-                                             std::string client, std::string certificate, bool tls, std::function<void()> disconnect)
+                                             std::string client, std::string certificate, bool tls,
+                                             std::function<void()> disconnect)
     : shared_(shared),
       flush_(std::move(flush)),
       client_(std::move(client)),
@@ -37,7 +38,11 @@ Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function
       disconnect_(std::move(disconnect)),
       replies_(shared.world, shared.limits.consumer),
       reply_memory_(replies_, disconnect_),
-      admission_(shared.world, shared.limits, disconnect_, [this] { Pump(); flush_(); }),
+      admission_(shared.world, shared.limits, disconnect_,
+                 [this] {
+                   Pump();
+                   flush_();
+                 }),
       room_(shared.world.executor()) {}
 
 Http1ServerConnection::~Http1ServerConnection() {
@@ -110,7 +115,8 @@ bool Http1ServerConnection::TakeRequest() {
   }
   if (next_ || parser_.in_body()) {
     const std::size_t bytes = next_ ? next_->body.size() : parser_.announced_bytes();
-    if (!admission_.Cover(RequestBytes(shared_.limits, bytes)) && admission_.waiting()) return false;
+    if (!admission_.Cover(RequestBytes(shared_.limits, bytes)) && admission_.waiting())
+      return false;
     if (next_) {
       admission_.Arrived();
       return true;
@@ -209,7 +215,8 @@ runtime::Task<void> Http1ServerConnection::Send(std::string bytes) {
   std::string().swap(bytes);
   CountReplies();
   flush_();
-  while (out_.size() > shared_.limits.stream_send_buffer_max || !MayQueueReply()) co_await room_.Wait();
+  while (out_.size() > shared_.limits.stream_send_buffer_max || !MayQueueReply())
+    co_await room_.Wait();
 }
 
 void Http1ServerConnection::Answer(HttpResponse response) {

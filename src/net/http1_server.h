@@ -2,16 +2,16 @@
 
 #include <coroutine>
 #include <functional>
-#include <string>
 #include <optional>
+#include <string>
 
 #include "net/handler_frame.h"
 #include "net/http1.h"
 #include "net/http2_server.h"
 #include "net/request_record.h"
+#include "net/server_memory.h"
 #include "net/transport.h"
 #include "runtime/scope.h"
-#include "net/server_memory.h"
 
 namespace coterie::net {
 
@@ -22,7 +22,8 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   /// `client`: its address; `certificate`: whose it showed; `tls`: the connection is encrypted.
   /// `disconnect` closes it.
   Http1ServerConnection(ServerShared& shared, std::function<void()> flush, std::string client = {},
-                        std::string certificate = {}, bool tls = false, std::function<void()> disconnect = {});
+                        std::string certificate = {}, bool tls = false,
+                        std::function<void()> disconnect = {});
   ~Http1ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;

@@ -30,7 +30,8 @@ ServerCall& CallOf(Http2Stream& stream) { return static_cast<ServerCall&>(stream
 
 Http2ServerConnection::Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                                              std::function<std::size_t()> in_flight,
-                                             std::string client, std::string certificate, bool tls, std::function<void()> disconnect)
+                                             std::string client, std::string certificate, bool tls,
+                                             std::function<void()> disconnect)
     : shared_(shared),
       flush_(std::move(flush)),
       in_flight_(std::move(in_flight)),

@@ -45,7 +45,7 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                         std::function<std::size_t()> in_flight, std::string client = {},
                         std::string certificate = {}, bool tls = false,
- std::function<void()> disconnect = {});
+                        std::function<void()> disconnect = {});
   ~Http2ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;
@@ -110,8 +110,8 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   bool ended_ = false;  // nothing is read or started any more
   bool received_ = false;
   Http2Session session_;
-  runtime::ListNode open_;   // of ServerCall
-  runtime::ListNode ready_;  // calls whose handler is to be started, in order of arrival
+  runtime::ListNode open_;       // of ServerCall
+  runtime::ListNode ready_;      // calls whose handler is to be started, in order of arrival
   runtime::ListNode receiving_;  // calls that have got bytes during this OnInput
   std::vector<std::unique_ptr<ServerCall>> pool_;
 };

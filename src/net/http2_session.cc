@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "net/grpc_trailers.h"
 #include "base/text.h"
+#include "net/grpc_trailers.h"
 
 namespace coterie::net {
 namespace {

@@ -4,8 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include "runtime/lane_call.h"
-
 namespace coterie::net {
 
 using runtime::Task;
@@ -70,11 +68,6 @@ struct RelayedHead {
   }
 };
 
-template <class T>
-Task<Result<T>> AsRelayResult(Task<T> task) {
-  co_return co_await std::move(task);
-}
-
 Task<void> SendToClient(const ClientEnd& end, std::string bytes) {
   if (end.stream != nullptr) return end.stream->Send(std::move(bytes));
   return end.events->Send(std::move(bytes));
@@ -96,11 +89,11 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
                  .headers = &head_.headers,
                  .client = head_.client,
                  .certificate = head_.certificate,
- .memory = &memory_},
+                 .memory = &memory_},
         arrived_(head_.handler_lane->world().executor()) {
- memory_.request.Resize(head_.in_transit.bytes());
- head_.in_transit.Resize(0);
-}
+    memory_.request.Resize(head_.in_transit.bytes());
+    head_.in_transit.Resize(0);
+  }
 
   const GrpcContext& context() const override { return context_; }
   std::size_t buffered() const override { return unconfirmed_bytes_; }
@@ -168,9 +161,7 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
   /// Never returns if the call has ended: the handler's cancellation is on its way then.
   template <class T, class Work>
   Task<T> Call(Work work) {
-    auto make = [end = head_.end, work = std::move(work)]() mutable {
-      return AsRelayResult<T>(work(*end));
-    };
+    auto make = [end = head_.end, work = std::move(work)]() mutable { return work(*end); };
     Result<T> result = co_await runtime::internal::AskIn<T>(
         head_.handler_lane, head_.client_lane, Instant::max(),
         [end = head_.end] { return end->scope; }, std::move(make));
@@ -252,7 +243,7 @@ Task<GrpcReply> HttpRelay::Unary(const UnaryHandler* handler, const GrpcContext*
   auto run = [handler, head = std::move(head), request = std::move(request)]() mutable {
     return RunRelayed(handler, std::move(head), std::move(request));
   };
-  co_return co_await runtime::CallOnLane<GrpcReply>(&here_, &home_, std::move(run));
+  co_return *co_await runtime::Ask<GrpcReply>(&here_, &home_, Instant::max(), std::move(run));
 }
 
 Task<GrpcStatus> HttpRelay::Streaming(const StreamHandler* handler, GrpcStream* stream) {
@@ -263,7 +254,7 @@ Task<GrpcStatus> HttpRelay::Streaming(const StreamHandler* handler, GrpcStream* 
   auto run = [handler, head = std::move(head)]() mutable {
     return RunRelayed(handler, std::move(head));
   };
-  co_return co_await runtime::CallOnLane<GrpcStatus>(&here_, &home_, std::move(run));
+  co_return *co_await runtime::Ask<GrpcStatus>(&here_, &home_, Instant::max(), std::move(run));
 }
 
 Task<HttpResponse> HttpRelay::Page(const HttpHandler* handler, HttpRequest request) {
@@ -274,7 +265,7 @@ Task<HttpResponse> HttpRelay::Page(const HttpHandler* handler, HttpRequest reque
   auto run = [handler, head = std::move(head), request = std::move(request)]() mutable {
     return RunRelayed(handler, std::move(head), std::move(request));
   };
-  co_return co_await runtime::CallOnLane<HttpResponse>(&here_, &home_, std::move(run));
+  co_return *co_await runtime::Ask<HttpResponse>(&here_, &home_, Instant::max(), std::move(run));
 }
 
 }  // namespace coterie::net

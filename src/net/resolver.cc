@@ -8,8 +8,8 @@
 #include <array>
 #include <utility>
 
-#include "runtime/sync.h"
 #include "resilience/backoff.h"
+#include "runtime/sync.h"
 
 namespace coterie::net {
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "net/grpc_trailers.h"
 #include "base/text.h"
+#include "net/grpc_trailers.h"
 
 namespace coterie::net {
 namespace {
@@ -93,7 +93,8 @@ void ServerCall::OnHead() {
   }
   if (!connection_.shared_.http) return RefuseHttp(404, "not found\n");
   kind_ = Kind::kHttp;
-  const auto length = std::ranges::find(head.headers, "content-length", &Headers::value_type::first);
+  const auto length =
+      std::ranges::find(head.headers, "content-length", &Headers::value_type::first);
   if (length == head.headers.end()) return;
   content_length_ = std::min<std::uint64_t>(text::ParseUnsigned(length->second).value_or(0),
                                             connection_.shared_.limits.body_bytes_max);
@@ -164,43 +165,6 @@ void ServerCall::OnBytes(std::string_view bytes) {
   if (!receiving_node_.linked()) connection_.receiving_.PushBack(receiving_node_);
 }
 
-std::size_t ServerCall::AnnouncedBytes() const {
-  if (kind_ == Kind::kHttp) return std::max(content_length_, request_.size());
-  // The claim is unchecked, and that of the last message, until the prefix is whole.
-  return held_whole_ + (reader_.partial_bytes() > 0 ? reader_.claimed_bytes() : 0);
-}
-
-bool ServerCall::Admit() {
-  const std::size_t bytes = AnnouncedBytes();
-  // A stream's handler takes one message at a time, so those in the inbox exist only once.
-  const std::size_t needed =
-      kind_ == Kind::kStreaming ? bytes : RequestBytes(connection_.shared_.limits, bytes);
-  if (admission_.Cover(needed, bytes)) return true;
-  if (admission_.refusal()) RefuseForMemory(*admission_.refusal());
-  return false;
-}
-
-void ServerCall::OnAdmission() {
-  if (!Admit()) return;
-  AwaitRest();
-  if (remote_ended || kind_ == Kind::kStreaming) OnRemoteEnded();
-  connection_.StartReady();
-}
-
-void ServerCall::AwaitRest() {
-  const bool owes = kind_ != Kind::kStreaming || !reader_.between_messages();
-  if (owes && !remote_ended && !finished_) admission_.AwaitClient(AnnouncedBytes());
-}
-
-void ServerCall::RefuseForMemory(const Error& why) {
-  const HttpLimits& limits = connection_.shared_.limits;
-  if (kind_ != Kind::kHttp) return Refuse(GrpcRefusalOf(limits, why));
-  HttpResponse response = HttpRefusalOf(limits, why);
-  Stop();
-  DropRequest();
-  FinishHttp(std::move(response));
-}
-
 void ServerCall::OnGrpcBytes(std::string_view bytes) {
   std::string message;
   while (!bytes.empty() && !finished_) {
@@ -261,7 +225,8 @@ void ServerCall::Ready() {
 void ServerCall::Start() {
   COT_ASSERT(!frame_);
   COT_ASSERT(!ready_node.linked());
-  if (connection_.HoardsReplies()) return RefuseForMemory(admission_.memory().request.Refuse().error());
+  if (connection_.HoardsReplies())
+    return RefuseForMemory(admission_.memory().request.Refuse().error());
   record_.Started(connection_.shared_.world.Now());
   if (kind_ == Kind::kUnary) {
     frame_ = RunUnary(this, std::move(request_)).handle;
@@ -420,7 +385,9 @@ bool ServerCall::Shut() const { return headers_sent && connection_.session_.Wind
 /// the connection holds too much, each of its streams may hold its share.
 bool ServerCall::MustWait() const {
   if (out.bytes() == 0) return false;
-  if (out.bytes() > kRoomMin && MemoryIsScarce(connection_.shared_.world)) return true;
+  // A client that blocks its handler then has a large account, so it can be disconnected.
+  if (out.bytes() > runtime::kSmallAccountBytes && MemoryIsScarce(connection_.shared_.world))
+    return true;
   return out.bytes() > connection_.shared_.limits.stream_send_buffer_max ||
          (connection_.queued_bytes_ > connection_.SendBound() &&
           out.bytes() > connection_.SendBound() / connection_.open_count_);

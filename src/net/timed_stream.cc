@@ -1,5 +1,6 @@
 #include "net/timed_stream.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace coterie::net {
@@ -10,8 +11,17 @@ TimedStream::TimedStream(runtime::Executor& executor, std::unique_ptr<runtime::S
   watch_.Spawn(Watch());
 }
 
+void TimedStream::set_timeout(Duration timeout) {
+  if (std::exchange(timeout_, timeout) <= timeout || timed_out_) return;
+  watch_.Cancel();
+  watch_.Spawn(Watch());
+}
+
 runtime::Task<void> TimedStream::Watch() {
-  while (executor_.Now() < deadline_) co_await runtime::Sleep(executor_, 1s);
+  // A call that begins during a sleep has its deadline after the end of that sleep.
+  while (executor_.Now() < deadline_) {
+    co_await runtime::SleepUntil(executor_, std::min(deadline_, executor_.Now() + timeout_));
+  }
   timed_out_ = true;
   stream_->Close();
 }

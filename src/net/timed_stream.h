@@ -21,7 +21,7 @@ class TimedStream {
   runtime::Task<Result<std::string>> Read(std::size_t size);
   runtime::Task<Status> Write(std::string bytes);
 
-  void set_timeout(Duration timeout) { timeout_ = timeout; }
+  void set_timeout(Duration timeout);
   runtime::Stream& stream() { return *stream_; }
 
  private:

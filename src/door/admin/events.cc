@@ -10,6 +10,7 @@
 
 #include "base/coding.h"
 #include "base/masked_json.h"
+#include "base/text.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "model/events/applier.h"
@@ -208,7 +209,7 @@ Result<std::string> RequiredMember(const Call& call, std::string_view name) {
 }
 
 std::string Decoded(const Call& call, std::string_view name) {
-  return net::PercentDecode(call.Query(name).value_or(""));
+  return text::PercentDecode(call.Query(name).value_or(""), false);
 }
 
 /// What a query wants to read; of a time the position that it had.

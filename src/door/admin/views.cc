@@ -10,6 +10,7 @@
 
 #include "access/revoke.h"
 #include "base/feature.h"
+#include "base/text.h"
 #include "door/admin/call.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
@@ -266,7 +267,7 @@ AsyncResponse GetView(Call* call) {
 AsyncResponse GetViewRow(Call* call) {
   const node::ViewHost views = ViewsOf(*call);
   const std::string& name = call->name();
-  const std::string key = net::PercentDecode(call->arguments[1]);
+  const std::string key = text::PercentDecode(call->arguments[1], false);
   COT_CO_ASSIGN(std::optional<view::Definition> computed, co_await FindLive(call, name));
   if (!computed) {
     const Status there = co_await AwaitProgress(call);

@@ -4,13 +4,13 @@
 #include <optional>
 #include <utility>
 
+#include "resilience/backoff.h"
 #include "runtime/lane.h"
 #include "security/credentials.h"
 
 namespace coterie::door {
 
 namespace {
-constexpr Duration kAcceptPause = 100ms;
 // For one that is refused: to ask, where the protocol wants that, and to take the answer.
 constexpr Duration kRefusalPatience = 2s;
 // For a client to prove who it is.
@@ -54,15 +54,16 @@ void Acceptor::Serve(std::unique_ptr<runtime::Listener> listener,
 }
 
 runtime::Task<void> Acceptor::AcceptFrom(std::unique_ptr<runtime::Listener> listener) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     Result<std::unique_ptr<runtime::Stream>> stream = co_await listener->Accept();
     if (stream) {
+      backoff.Reset();
       Admit(std::move(*stream));
       if (credentials_ != nullptr) co_await credentials_->Turn();
       continue;
     }
     if (!world_.connections().MayAcceptAfter(stream.error(), door_)) co_return;
-    co_await runtime::Sleep(world_.executor(), kAcceptPause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 

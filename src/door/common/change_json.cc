@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/json_quote.h"
+#include "json/writer.h"
 
 namespace coterie::door {
 
@@ -13,19 +13,22 @@ std::string ChangeJson(std::string_view keyspace, const feed::Change& change) {
                          : held           ? "d"
                          : holds          ? "c"
                                           : "t";
-  const std::string time = change.time_ms() == 0 ? "null" : fmt::format("{}", change.time_ms());
   const auto text = [&](const std::string& bytes) {
-    return change.table().empty() ? Quote(bytes) : bytes;
+    return change.table().empty() ? json::Value(bytes) : json::Value::Raw(bytes);
   };
-  const std::string more =
-      change.table().empty() ? "" : fmt::format(R"("table":{},)", Quote(change.table()));
-  return fmt::format(
-      R"({{"op":"{}","key":{},"before":{},"after":{},"ts_ms":{},"source":{{"keyspace":{},{})"
-      R"("shard":{},"position":"{}"}},"transaction":{{"id":"{}"}}{}}})",
-      op, text(change.key()), change.has_before() ? text(change.before()) : "null",
-      change.has_after() ? text(change.after()) : "null", time, Quote(keyspace), more,
-      change.shard(), change.position(), change.at(),
-      change.mutation().empty() ? "" : R"(,"mutation":)" + change.mutation());
+  json::Object source{{"keyspace", keyspace}};
+  if (!change.table().empty()) source.Add("table", change.table());
+  source.Add({{"shard", change.shard()}, {"position", fmt::to_string(change.position())}});
+  json::Object event{
+      {"op", op},
+      {"key", text(change.key())},
+      {"before", held ? text(change.before()) : json::Value()},
+      {"after", holds ? text(change.after()) : json::Value()},
+      {"ts_ms", change.time_ms() == 0 ? json::Value() : json::Value(change.time_ms())},
+      {"source", source},
+      {"transaction", json::Object{{"id", fmt::to_string(change.at())}}}};
+  if (!change.mutation().empty()) event.Add("mutation", json::Value::Raw(change.mutation()));
+  return event.text();
 }
 
 }  // namespace coterie::door

@@ -4,6 +4,7 @@
 #include "door/dns/responder.h"
 #include "net/timed_stream.h"
 #include "node/host/advertised.h"
+#include "runtime/memory_budget.h"
 #include "service/mesh/control_plane.h"
 
 namespace coterie::door::dns {
@@ -54,15 +55,22 @@ class DnsDoor final : public Door, net::StreamServer {
     Task<Status> ServeQuery() {
       co_await runtime::Yield(door_.host_.world.executor());
       COT_CO_ASSIGN(const std::string length, co_await stream_.Read(2));
-      COT_CO_ASSIGN(const std::string query,
-                    co_await stream_.Read(static_cast<std::uint8_t>(length[0]) << 8 |
-                                          static_cast<std::uint8_t>(length[1])));
+      const std::size_t size =
+          static_cast<std::uint8_t>(length[0]) << 8 | static_cast<std::uint8_t>(length[1]);
+      runtime::World& world = door_.host_.world;
+      const runtime::MemoryAccount account(world, runtime::MemoryConsumer::kMesh);
+      runtime::Reservation memory(account);
+      if (!memory.TryAdmit(size))
+        COT_CO_TRY(co_await memory.Admit(size, world.Now() + kIdleTimeout));
+      const runtime::ClientWait wait(account, size, [this] { Close(); });
+      COT_CO_ASSIGN(const std::string query, co_await stream_.Read(size));
       Zone zone = door_.ZoneFor(stream_.stream().peer());
       zone.refused = zone.refused || refused_;
       std::string response = Respond(zone, query, /*tcp=*/true);
       if (response.empty()) co_return Fail(ErrorCode::kMalformed);
       response.insert(response.begin(), {static_cast<char>(response.size() >> 8),
                                          static_cast<char>(response.size())});
+      memory.Resize(size + response.size());
       co_return co_await stream_.Write(std::move(response));
     }
 

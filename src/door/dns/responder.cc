@@ -27,14 +27,8 @@ std::string AddressBytes(const std::string& address) {
 }
 
 std::string AddressFromHex(std::string_view hex) {
-  std::string bytes;
   if (hex.size() != 8 && hex.size() != 32) return "";
-  for (; !hex.empty(); hex.remove_prefix(2)) {
-    const auto byte = text::ParseUnsigned(hex.substr(0, 2), 16);
-    if (!byte) return "";
-    bytes += static_cast<char>(*byte);
-  }
-  return bytes;
+  return text::HexDecode(hex).value_or("");
 }
 
 /// For a query whose question cannot be repeated.
