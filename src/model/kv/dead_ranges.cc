@@ -106,8 +106,9 @@ DeadRangeScan::DeadRangeScan(DeadRanges& ranges, std::string_view begin, std::st
 std::string DeadRangeScan::Skip(std::string_view position) {
   std::string to(position);
   while (next_ && to >= next_->begin) {
+    // The Engine has stepped through a range that lies behind the position, over its tombstones.
+    keys_ += next_->end > to ? kKeysOfKnownRange : DeadRanges::kKeysMin;
     if (next_->end > to) to = std::move(next_->end);
-    keys_ += kKeysOfKnownRange;
     next_ = ranges_.First(to, end_, revision_);
   }
   return to;
@@ -117,6 +118,11 @@ void DeadRangeScan::PassLive(std::string_view prefix) {
   EndRun(prefix);
   static const std::string suffix = layout::AfterVersions({});
   run_begin_.assign(prefix).append(suffix);  // without an allocation for each key
+}
+
+void DeadRangeScan::End() {
+  if (next_) keys_ += DeadRanges::kKeysMin;  // as in Skip
+  EndRun(end_);
 }
 
 void DeadRangeScan::EndRun(std::string_view position) {

@@ -73,6 +73,8 @@ class DeadRangeScan {
   const std::string& after_live() const { return run_begin_; }
   /// The scan has looked at everything before `position`.
   void EndRun(std::string_view position);
+  /// The scan has looked at everything.
+  void End();
 
  private:
   DeadRanges& ranges_;

@@ -12,6 +12,8 @@ namespace {
 
 // So many records are stepped over before a seek is cheaper.
 constexpr int kStepsBeforeSeek = 6;
+// The purged versions of a key that was put so often may be a long run of the Engine's tombstones.
+constexpr std::int64_t kVersionsBeforeSeek = 64;
 
 std::unexpected<Error> Corrupt(std::string_view record) {
   return Fail(ErrorCode::kCorruptState, "kv record " + Hex(record));
@@ -186,6 +188,8 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
     // Next would make the Engine step over its own tombstones of purged records.
     if (live && dead.Reached(dead.after_live())) {
       more = SeekPastDead(cursor, dead, dead.after_live(), end);
+    } else if (live && parsed->head.version > kVersionsBeforeSeek) {
+      cursor.Seek(layout::AfterVersions(done));
     } else {
       cursor.Next();
     }
@@ -194,7 +198,7 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
     if (stop != nullptr && !done.empty()) stop->next = layout::AfterVersions(done);
     return read;
   }
-  dead.EndRun(end);
+  dead.End();
   return Ok();
 }
 

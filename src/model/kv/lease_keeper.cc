@@ -156,6 +156,15 @@ Instant LeaseKeeper::NextDeadline() const {
   return state_->by_deadline.begin()->first;
 }
 
+std::size_t LeaseKeeper::CountExpired(Instant now, std::size_t max) const {
+  std::size_t count = 0;
+  for (const auto& [deadline, id] : state_->by_deadline) {
+    if (!state_->leading || deadline > now || count == max) break;
+    ++count;
+  }
+  return count;
+}
+
 std::vector<std::int64_t> LeaseKeeper::ByEnd() const {
   std::vector<std::int64_t> ids;
   ids.reserve(state_->by_deadline.size());

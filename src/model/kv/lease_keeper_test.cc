@@ -35,6 +35,8 @@ TEST(LeaseKeeper, HandsOutOnce) {
   LeaseKeeper keeper(kv.store);
   for (const std::int64_t id : {1, 2, 3}) kv.Grant(id, 10 + 3 - id);
   keeper.OnLeadership(true, At(0));
+  EXPECT_EQ(keeper.CountExpired(At(20), 9), 3U);
+  EXPECT_EQ(keeper.CountExpired(At(20), 2), 2U);
   EXPECT_EQ(keeper.TakeExpired(At(20), 2, 5s), (std::vector<std::int64_t>{3, 2}));
   EXPECT_EQ(keeper.Renew(3, At(20)), std::nullopt);
   EXPECT_EQ(keeper.Renew(1, At(20)), std::nullopt);  // over, though not handed out yet

@@ -316,6 +316,21 @@ TEST(Work, PurgeIsProportionalToGarbage) {
   EXPECT_LT(kv.engine.steps - before, 30u);
 }
 
+// The purge job's figures: the backlog falls to 0, and the garbage is estimated in bytes.
+TEST(Work, PurgeReportsItsProgress) {
+  Kv kv;
+  for (int i = 0; i < 500; ++i) kv.Put("k", std::string(999, 'v'));
+  EXPECT_EQ(kv.store.written_bytes(), 500'000U);
+  EXPECT_EQ(kv.store.purge_progress().backlog, 0U);
+  kv.Compact(kv.store.revision());
+  EXPECT_GE(kv.store.purge_progress().backlog, 500U);
+  kv.PurgeAll(100);
+  const Store::PurgeProgress progress = kv.store.purge_progress();
+  EXPECT_EQ(progress.backlog, 0U);
+  EXPECT_EQ(progress.changes, 500U);
+  EXPECT_NEAR(static_cast<double>(progress.bytes), 499'000, 5'000);
+}
+
 // Ten thousand watchers of other keys: a put makes none of them pending, and none has lost
 // anything.
 TEST(Work, ManyWatchers) {

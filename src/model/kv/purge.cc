@@ -13,6 +13,16 @@ namespace {
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
+/// A scan sees nothing of purged keys, although the Engine steps over their tombstones. So a run
+/// of them is recorded while it is visible, and the first scan that passes it learns the whole gap.
+Status RecordDeletedRun(StoreState& state, std::string_view from) {
+  History history(*state.engine, state.cache, state.dead, nullptr);
+  History::Stop stop{.records_max = History::Stop::kRecordsMin, .next = {}};
+  return history.ScanSome(
+      layout::KeyPrefix(from), layout::SpaceEnd(layout::kKeys), state.meta.revision,
+      [](const VersionView&) { return false; }, stop);
+}
+
 }  // namespace
 
 // Walks the event log up to the compacted revision and deletes what each event made garbage: the
@@ -28,23 +38,43 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   if (cursor.finished >= compacted) return false;
   storage::Batch batch;
   std::size_t seen = 0;
+  std::uint64_t versions = 0;
+  std::size_t deletions = 0;
+  std::string first_deleted;
   EventReader at(*state_->engine, cursor.next, compacted + 1);
   for (; at.Valid() && seen < records_max; at.Next(), ++seen) {
     const auto [revision, sub] = at.position();
     const layout::ParsedEvent& event = at.event();
     if (event.prev_mod != 0) batch.Delete(layout::KeyRecord(event.key, event.prev_mod));
+    if (event.prev_mod != 0) ++versions;
+    if (!event.put && (deletions++ == 0 || event.key < first_deleted)) first_deleted = event.key;
     if (!event.put) batch.Delete(layout::KeyRecord(event.key, revision));
     if (revision < compacted && at.is_last_of_record()) batch.Delete(std::string(at.record()));
     cursor.next = {revision, sub + 1};
   }
   COT_TRY(at.status());
+  if (deletions >= DeadRanges::kKeysMin) COT_TRY(RecordDeletedRun(*state_, first_deleted));
   const bool more = at.Valid();
   if (!more) cursor = {.next = {std::max<Revision>(compacted, 0), 0}, .finished = compacted};
   batch.Put(layout::PurgeRecord(), layout::EncodePurge(cursor));
   COT_TRY(state_->engine->Write(std::move(batch)));
   state_->purge = cursor;
+  state_->purged_changes += seen;
+  state_->purged_bytes += versions * state_->recent_put_bytes / StoreState::kRecentPuts;
   return more;
 }
+
+Store::PurgeProgress Store::purge_progress() const {
+  const layout::PurgeCursor& cursor = state_->purge;
+  const Revision compacted = state_->meta.compacted;
+  const Revision left = cursor.finished >= compacted ? 0 : compacted + 1 - cursor.next.revision;
+  return {.next = cursor.next.revision,
+          .backlog = static_cast<std::uint64_t>(std::max<Revision>(left, 0)),
+          .changes = state_->purged_changes,
+          .bytes = state_->purged_bytes};
+}
+
+std::uint64_t Store::written_bytes() const { return state_->written_bytes; }
 
 // The versions that a reader at or after the compacted revision can see, oldest reader included, up
 // to `revision`; so what PurgeSome has or has not deleted yet does not count.

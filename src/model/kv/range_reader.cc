@@ -131,6 +131,7 @@ struct RangeReader::State {
   bool Measures(const VersionView& version);
   void Gather(const VersionView& version);
   void KeepFirst();
+  Status Reserve();
   void Finish();
   std::string Tail() const;
 
@@ -213,6 +214,24 @@ void RangeReader::State::KeepFirst() {
   for (const auto& kv : gathered->kvs) gathered_bytes += kv.key().size() + kv.value().size() + 64;
 }
 
+Status RangeReader::State::Reserve() {
+  runtime::Reservation* const memory = options.memory;
+  const std::size_t bytes =
+      ordered ? gathered_bytes +
+                    (AnswerBudget::kPairBytes * static_cast<std::size_t>(gathered->kvs.size()))
+              : kv_bytes;
+  const std::size_t more = memory == nullptr ? 0 : bytes - std::min(bytes, memory->bytes());
+  if (ordered) {
+    if (more > 0 && !memory->TryGrow(more)) return memory->Refuse();
+  } else if (holding &&
+             (bytes > options.held_bytes_max || (more > 0 && !memory->TryGrowOptional(more)))) {
+    holding = false;
+    held.clear();
+    if (memory != nullptr) memory->Resize(0);
+  }
+  return Ok();
+}
+
 /// Everything was seen.
 void RangeReader::State::Finish() {
   measured = true;
@@ -265,13 +284,10 @@ Result<bool> RangeReader::Measure() {
     }
     return s.kv_bytes + s.gathered_bytes < stop_at;
   }));
-  if (s.holding && s.kv_bytes > s.options.held_bytes_max) {
-    s.holding = false;
-    s.held.clear();
-  }
   if (s.gathered_bytes > s.options.ordered_bytes_max || s.kv_bytes > s.options.answer_bytes_max) {
     return Fail(ErrorCode::kTooLarge, "the answer of a range");
   }
+  COT_TRY(s.Reserve());
   if (end || enough) s.Finish();
   return s.measured;
 }

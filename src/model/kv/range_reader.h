@@ -9,6 +9,7 @@
 
 #include "etcd/rpc.pb.h"
 #include "model/kv/store.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::kv {
 
@@ -23,6 +24,9 @@ struct RangeReaderOptions {
   /// The answer is read once, while it is taken: nobody needs to know its size or its count before,
   /// and it has none. For ranges in the order of their keys, without a limit.
   bool unmeasured = false;
+  /// Grows with what is held or ordered. Without memory the answer is read a second time, and an
+  /// ordered one is refused with kOverloaded. It outlives the reader; null: nothing is reserved.
+  runtime::Reservation* memory = nullptr;
 };
 
 /// One Range at a fixed revision, in steps that are short turns, with bounded memory. First the

@@ -55,6 +55,11 @@ struct StoreState {
   storage::Engine* engine = nullptr;
   layout::Meta meta;
   layout::PurgeCursor purge;
+  std::uint64_t purged_changes = 0;  ///< this and the next two: see Store::PurgeProgress
+  std::uint64_t purged_bytes = 0;
+  std::uint64_t recent_put_bytes = 0;  ///< the sum over about the last kRecentPuts puts
+  static constexpr std::uint64_t kRecentPuts = 64;
+  std::uint64_t written_bytes = 0;
   ImportState import;
   std::optional<Unfinished> unfinished;
   StagedTxn staged;

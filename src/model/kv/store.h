@@ -169,6 +169,16 @@ class Store final : public model::StateMachine {
   /// Deletes some of what compaction made garbage; true if there is more. Called by the driver when
   /// idle; invisible to readers, and may differ between replicas in progress but not in result.
   Result<bool> PurgeSome(std::size_t records_max);
+  struct PurgeProgress {
+    Revision next = 0;          ///< the revision that PurgeSome looks at next
+    std::uint64_t backlog = 0;  ///< compacted revisions that it has not finished
+    std::uint64_t changes = 0;  ///< that it has passed since this object was created
+    std::uint64_t bytes = 0;    ///< that it has deleted since then, by the size of recent puts
+  };
+  PurgeProgress purge_progress() const;
+  /// The keys and values of all changes since this object was created. History grows by as much,
+  /// so a caller that compacts can bound it in bytes. Differs between replicas.
+  std::uint64_t written_bytes() const;
 
   std::uint64_t approximate_bytes() const;
   std::size_t watchers() const;
@@ -207,6 +217,8 @@ class LeaseKeeper {
   std::vector<std::int64_t> TakeExpired(Instant now, std::size_t max, Duration retry);
   /// When TakeExpired next has something; Instant::max() if never.
   Instant NextDeadline() const;
+  /// How many leases TakeExpired has now, counted up to `max`.
+  std::size_t CountExpired(Instant now, std::size_t max) const;
   /// All leases, the one that ends soonest first.
   std::vector<std::int64_t> ByEnd() const;
 

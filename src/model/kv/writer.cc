@@ -46,6 +46,10 @@ void Writer::Record(std::string_view key, const Head& old, const Head& head,
   }
   ++changes_;
   ++changed_;
+  const std::size_t bytes = key.size() + value.size();
+  state_.written_bytes += bytes;
+  if (head.live())
+    state_.recent_put_bytes += bytes - (state_.recent_put_bytes / StoreState::kRecentPuts);
   if (client_here_) {
     state_.cache.Set(key, head, value);
   } else {

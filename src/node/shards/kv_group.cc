@@ -1,7 +1,10 @@
 #include "node/shards/kv_group.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
+#include "base/knob.h"
 #include "model/kv/prefetch.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -9,10 +12,14 @@
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kPurgeRecords = 256;
+constexpr Knob kKvPurgeRecords("kv_purge_records", 256);
+// Collects the compactions of a while, and keeps other commands from waking the job one by one.
+constexpr Duration kKvPurgeDelay = 500ms;
 constexpr std::uint64_t kReclaimRecords = 50'000;
-constexpr Duration kPurgePause = 5ms;
-constexpr Duration kPurgeIdle = 500ms;
+// Less garbage is reclaimed too, if it is a large part of the store, but not often.
+constexpr std::uint64_t kReclaimBytesMin = 256U << 10;
+constexpr std::uint64_t kPurgedRecordBytes = 128;
+constexpr Duration kReclaimInterval = 10s;
 }  // namespace
 
 KvGroup::KvGroup(const GroupHost& host, std::uint64_t cluster_id, Machines machines)
@@ -29,6 +36,7 @@ runtime::Task<Result<std::unique_ptr<KvGroup>>> KvGroup::Open(
   std::unique_ptr<KvGroup> kv(new KvGroup(*host, cluster_id, std::move(machines)));
   COT_CO_ASSIGN(kv->group_, co_await RaftGroup::Open(host, shard, &kv->store_, std::move(home),
                                                      std::move(recovered), std::move(start)));
+  kv->shard_ = shard;
   kv->leases_ = std::make_unique<LeaseService>(host->world, shard, kv->store_,
                                                kv->group_->replica(), host->transport);
   co_return std::move(kv);
@@ -39,7 +47,10 @@ void KvGroup::Start() {
       [this](std::string_view command) { kv::PrefetchCommand(store_, command); });
   group_->Start();
   leases_->Start();
-  scope_.Spawn(PurgeLoop());
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kPurge,
+                                .subject = fmt::format("key-value shard {}", shard_.value)},
+                               [this] { return PurgeStep(); }));
 }
 
 void KvGroup::SetQuota(const std::string& keyspace, const Quota& quota) {
@@ -68,26 +79,45 @@ runtime::Task<Status> KvGroup::Reclaim() {
   co_return Ok();
 }
 
-runtime::Task<void> KvGroup::PurgeLoop() {
-  std::uint64_t purged = 0;  // since space was last asked for
-  for (;;) {
-    while (storage::StallOf(world_) == storage::WriteStall::kStop) {
-      co_await runtime::Sleep(world_.executor(), kPurgeIdle);
-    }
-    auto more =
-        co_await storage::ReadWithoutBlocking([this] { return store_.PurgeSome(kPurgeRecords); });
-    if (more && *more) purged += kPurgeRecords;
-    Status reclaimed = Ok();
-    if (more && !*more && purged >= kReclaimRecords) {
-      purged = 0;
-      reclaimed = co_await Reclaim();
-    }
-    if (!more || !reclaimed)
-      co_return group_->replica().OnDamage(more ? reclaimed.error() : more.error());
-    // Only a command can give it more to do.
-    if (!*more) co_await group_->replica().applied_changed().Wait();
-    co_await runtime::Sleep(world_.executor(), *more ? kPurgePause : kPurgeIdle);
+Instant KvGroup::ReclaimDue() const {
+  const kv::Store::PurgeProgress now = store_.purge_progress();
+  const std::uint64_t records = now.changes - reclaimed_.changes;
+  if (records >= kReclaimRecords) return world_.Now();
+  const std::uint64_t bytes = now.bytes - reclaimed_.bytes + (records * kPurgedRecordBytes);
+  const bool pays = bytes >= kReclaimBytesMin && bytes >= store_.approximate_bytes() / 4;
+  return pays ? reclaimed_at_ + kReclaimInterval : Instant::max();
+}
+
+runtime::Task<Result<runtime::JobStep>> KvGroup::PurgeStep() {
+  using runtime::JobStep;
+  const kv::Store::PurgeProgress before = store_.purge_progress();
+  if (before.backlog > 0 && storage::StallOf(world_) == storage::WriteStall::kStop) {
+    co_return Fail(ErrorCode::kOverloaded, "The storage engine has stopped writes.");
   }
+  const Result<bool> more = co_await storage::ReadWithoutBlocking(
+      [this] { return store_.PurgeSome(kKvPurgeRecords.value()); });
+  const kv::Store::PurgeProgress after = store_.purge_progress();
+  runtime::JobProgress progress{.done = after.changes - before.changes,
+                                .backlog = after.backlog,
+                                .position = fmt::format("revision {}", after.next)};
+  Status healthy = more ? Ok() : std::unexpected(more.error());
+  const Instant due = more && !*more ? ReclaimDue() : Instant::max();
+  const bool reclaims = due <= world_.Now();
+  if (reclaims) {
+    reclaimed_ = after;
+    reclaimed_at_ = world_.Now();
+    healthy = co_await Reclaim();
+  }
+  if (!healthy) {
+    group_->replica().OnDamage(healthy.error());
+    co_return JobStep::Finished();
+  }
+  if (*more || reclaims) co_return JobStep::Continue(std::move(progress));
+  // A reader of an old revision holds the rest back, and tells nobody when it ends.
+  if (after.backlog > 0) co_return JobStep::IdleFor(kKvPurgeDelay, std::move(progress));
+  co_return JobStep::IdleUntil(group_->replica().applied_changed(), kKvPurgeDelay,
+                               std::move(progress),
+                               due == Instant::max() ? Duration::max() : due - world_.Now());
 }
 
 std::vector<Member> KvGroup::members() const {

@@ -8,6 +8,7 @@
 #include "node/shards/lease_service.h"
 #include "node/shards/model_group.h"
 #include "node/shards/quota_watch.h"
+#include "runtime/jobs.h"
 
 namespace coterie::node {
 
@@ -46,7 +47,9 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
 
  private:
   KvGroup(const GroupHost& host, std::uint64_t cluster_id, Machines machines);
-  runtime::Task<void> PurgeLoop();
+  runtime::Task<Result<runtime::JobStep>> PurgeStep();
+  /// When the engine should give back the space of what was purged; max: there is too little.
+  Instant ReclaimDue() const;
 
   runtime::World& world_;
   const std::uint64_t cluster_id_;
@@ -55,6 +58,9 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
   std::unique_ptr<RaftGroup> group_;
   std::unique_ptr<LeaseService> leases_;
   std::unique_ptr<QuotaWatch> quota_;  // null: there is none
+  ShardId shard_;
+  kv::Store::PurgeProgress reclaimed_;  // when space was last asked for
+  Instant reclaimed_at_ = Instant::min();
   runtime::Scope scope_;
 };
 

@@ -1,17 +1,23 @@
 #include "node/shards/lease_service.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 
+#include "base/knob.h"
 #include "coterie/command.pb.h"
 #include "coterie/peer.pb.h"
 #include "model/kv/command_codec.h"
 #include "node/host/mutants.h"
+#include "resilience/backoff.h"
+#include "runtime/at_once.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kRevocationsAtOnce = 256;  // in a quarter of a second
+constexpr Knob kRevocationsAtOnce("lease_revocations_at_once", 256);
+constexpr std::size_t kUrgentExpiredLeases = 10'000;
 constexpr Duration kRevocationRetry = 3s;
 // How late a grant, a renewal or an expiry may be noticed; leases are granted in whole seconds.
 constexpr Duration kGranularity = 250ms;
@@ -35,7 +41,11 @@ void LeaseService::Start() {
                            return AnswerCounts(std::move(body), deadline);
                          });
   scope_.Spawn(LeadershipLoop());
-  scope_.Spawn(ExpiryLoop());
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kExpiry,
+                                .subject = fmt::format("leases of shard {}", shard_.value),
+                                .urgent_backlog = kUrgentExpiredLeases},
+                               [this] { return ExpiryStep(); }));
 }
 
 void LeaseService::FollowLeadership() {
@@ -55,22 +65,34 @@ runtime::Task<void> LeaseService::LeadershipLoop() {
   }
 }
 
-runtime::Task<void> LeaseService::ExpiryLoop() {
-  for (;;) {
-    FollowLeadership();
-    keeper_.Refresh(world_.Now());
-    if (leading_term_ != Term()) {
-      co_await ExpireOnce();
-    } else {
-      co_await LearnCounts();
-    }
-    const bool idle = keeper_.Counts(std::nullopt, 1, world_.Now()).empty();
-    const bool settled = leading_term_ == Term() || heard_term_ == leading_term_;
-    // Grants are commands, and so is what a new leader begins with.
-    if (idle && settled) co_await replica_.applied_changed().Wait();
-    const Instant next = world_.Now() + kGranularity;
-    co_await replica_.leadership_changed().WaitUntil(next);
+runtime::Task<Result<runtime::JobStep>> LeaseService::ExpiryStep() {
+  using runtime::JobStep;
+  FollowLeadership();
+  keeper_.Refresh(world_.Now());
+  runtime::JobProgress progress;
+  if (leading_term_ != Term()) {
+    progress.done = co_await ExpireOnce();
+  } else {
+    co_await LearnCounts();
   }
+  FollowLeadership();
+  const Instant now = world_.Now();
+  keeper_.Refresh(now);
+  if (!paused_) progress.backlog = keeper_.CountExpired(now, kUrgentExpiredLeases);
+  if (progress.done > 0 && progress.backlog > 0) co_return JobStep::Continue(std::move(progress));
+  const bool has_leases = !keeper_.Counts(std::nullopt, 1, now).empty();
+  const bool settled = leading_term_ != Term()
+                           ? heard_term_ == leading_term_ && !(paused_ && has_leases)
+                           : !has_leases || (learned_term_ == replica_.status().term &&
+                                             learned_loads_ == keeper_.loads());
+  const Instant next = keeper_.NextDeadline();
+  if (!settled || next <= now + kGranularity) {
+    co_return JobStep::IdleFor(kGranularity, std::move(progress));
+  }
+  // Grants and renewals are commands, and so is what a new leader begins with.
+  co_return JobStep::IdleUntil(
+      replica_.applied_changed(), kGranularity, std::move(progress),
+      next == Instant::max() ? Duration::max() : next - now - kGranularity);
 }
 
 void LeaseService::PauseExpiry(bool paused) {
@@ -78,18 +100,24 @@ void LeaseService::PauseExpiry(bool paused) {
   paused_ = paused;
 }
 
-runtime::Task<void> LeaseService::ExpireOnce() {
+runtime::Task<std::uint64_t> LeaseService::ExpireOnce() {
   if (heard_term_ != leading_term_) {
     const Instant deadline = world_.Now() + kCountsPatience;
     const Status confirmed = co_await Confirm(deadline);
-    if (!confirmed) co_return;
+    if (!confirmed) co_return 0;
   }
-  if (paused_) co_return;
+  if (paused_) co_return 0;
   const Instant now = world_.Now();
   keeper_.Refresh(now);
-  for (const std::int64_t id : keeper_.TakeExpired(now, kRevocationsAtOnce, kRevocationRetry)) {
-    scope_.Spawn(Revoke(id, leading_term_));
-  }
+  const std::vector<std::int64_t> ids =
+      keeper_.TakeExpired(now, kRevocationsAtOnce.value(), kRevocationRetry);
+  std::uint64_t revoked = 0;
+  const auto revoke = [&, term = leading_term_](std::size_t i) {
+    return Revoke(ids[i], term, &revoked);
+  };
+  if (!ids.empty())
+    co_await runtime::ForEachAtOnce(&world_.executor(), ids.size(), ids.size(), &revoke);
+  co_return revoked;
 }
 
 runtime::Task<Status> LeaseService::Confirm(Instant deadline) {
@@ -156,7 +184,7 @@ runtime::Task<Result<std::string>> LeaseService::AnswerCounts(std::string body, 
   co_return answer.SerializeAsString();
 }
 
-runtime::Task<void> LeaseService::Revoke(std::int64_t id, Term term) {
+runtime::Task<void> LeaseService::Revoke(std::int64_t id, Term term, std::uint64_t* revoked) {
   kv::Command command;
   command.mutable_lease_revoke()->set_id(id);
   const Instant deadline = world_.Now() + kRevocationRetry;
@@ -166,6 +194,7 @@ runtime::Task<void> LeaseService::Revoke(std::int64_t id, Term term) {
                     ? replica_.Propose(std::move(bytes), deadline)
                     : replica_.ProposeInTerm(std::move(bytes), term, deadline);
   auto answer = co_await std::move(revoke);
+  if (answer) ++*revoked;
   if (!answer) world_.log().Debug("lease", "revoking {}: {}", id, Describe(answer.error()));
 }
 
@@ -208,17 +237,16 @@ runtime::Task<Result<std::string>> LeaseService::Answer(Method method, std::stri
 
 runtime::Task<Result<std::int64_t>> LeaseService::AskLeader(Method method, std::int64_t id,
                                                             Instant deadline) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     const ReplicaStatus status = replica_.status();
     Result<std::int64_t> answer = Fail(ErrorCode::kNoLeader);
     if (status.leading) {
       answer = co_await Here(method, id, deadline);
-    } else if (replica_.LeaderToAsk() != NodeId()) {
+    } else {
       peer::LeaseQuestion question;
       question.set_id(id);
       const Instant try_until = std::min(deadline, world_.Now() + 1s);
-      auto reply = co_await transport_.Call(status.leader, method, question.SerializeAsString(),
-                                            try_until, shard_);
+      auto reply = co_await replica_.CallLeader(method, question.SerializeAsString(), try_until);
       if (reply) {
         peer::LeaseAnswer parsed;
         if (!parsed.ParseFromString(*reply)) co_return Fail(ErrorCode::kMalformed, "lease answer");
@@ -227,8 +255,8 @@ runtime::Task<Result<std::int64_t>> LeaseService::AskLeader(Method method, std::
       answer = std::unexpected(std::move(reply.error()));
     }
     // Renewing twice is renewing once, so every failure may be tried again.
-    if (answer || world_.Now() + 50ms >= deadline) co_return answer;
-    const Instant pause = world_.Now() + 50ms;
+    const Instant pause = world_.Now() + backoff.Next();
+    if (answer || pause >= deadline) co_return answer;
     co_await replica_.leadership_changed().WaitUntil(pause);
   }
 }

@@ -2,6 +2,7 @@
 
 #include "model/kv/store.h"
 #include "node/ordered/raft_replica.h"
+#include "runtime/jobs.h"
 
 namespace coterie::node {
 
@@ -27,13 +28,13 @@ class LeaseService {
 
  private:
   runtime::Task<void> LeadershipLoop();
-  runtime::Task<void> ExpiryLoop();
+  runtime::Task<Result<runtime::JobStep>> ExpiryStep();
   /// While leading: revokes what ran out, from the moment that everything of earlier terms was
-  /// heard here.
-  runtime::Task<void> ExpireOnce();
+  /// heard here. Returns how many it has revoked.
+  runtime::Task<std::uint64_t> ExpireOnce();
   /// While following: takes over the counts of a leader that is new to this replica.
   runtime::Task<void> LearnCounts();
-  runtime::Task<void> Revoke(std::int64_t id, Term term);
+  runtime::Task<void> Revoke(std::int64_t id, Term term, std::uint64_t* revoked);
   runtime::Task<Result<std::int64_t>> AskLeader(Method method, std::int64_t id, Instant deadline);
   runtime::Task<Result<std::string>> Answer(Method method, std::string body, Instant deadline);
   runtime::Task<Result<std::string>> AnswerCounts(std::string body, Instant deadline);

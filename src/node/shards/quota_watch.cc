@@ -3,15 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "node/settings/full.h"
+#include "resilience/backoff.h"
+#include "runtime/jobs.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kRecordsPerStep = 1'000;
+constexpr Knob kQuotaCountRecords("quota_count_records", 1'000, 64);
+// For the backlog of a count, since the number of keys is what it has to find out.
+constexpr std::uint64_t kAssumedKeyBytes = 128;
 constexpr std::size_t kBytesPerStep = 256u << 10;
-constexpr Duration kAgain = 100ms;
 constexpr Duration kLook = 1s;
 /// The condition ends when so much is used: it does not come and go with every key.
 constexpr double kOver = 0.95;
@@ -67,16 +71,17 @@ void QuotaWatch::Judge() {
 }
 
 runtime::Task<void> QuotaWatch::Loop() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     if (!leading()) {
       co_await replica_.leadership_changed().Wait();
       continue;
     }
     const Status counted = co_await CountWhileLeading();
+    if (count_) backoff.Reset();
     count_.reset();
     Judge();
     // Its past was compacted before it was followed: it is counted anew.
-    if (!counted) co_await runtime::Sleep(world_.executor(), kAgain);
+    if (!counted) co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 
@@ -86,10 +91,19 @@ runtime::Task<Status> QuotaWatch::CountAll(QuotaCount* count, kv::Revision revis
     count->Add(key, value);
     return true;
   };
-  const auto step = [&] { return store_.VisitSome(kAll, kAll, progress, kRecordsPerStep, add); };
-  while (!progress.done && leading()) {
+  const auto step = [&] {
+    return store_.VisitSome(kAll, kAll, progress, kQuotaCountRecords.value(), add);
+  };
+  runtime::Job job(
+      world_, {.kind = runtime::JobKind::kStatistics, .subject = "quota of keyspace " + keyspace_});
+  const std::uint64_t expected = store_.approximate_bytes() / kAssumedKeyBytes;
+  for (std::uint64_t steps = 1; !progress.done && leading(); ++steps) {
+    const std::uint64_t before = count->use().keys;
     COT_CO_TRY(co_await storage::ReadWithoutBlocking(step));
-    co_await runtime::Yield(world_.executor());
+    const std::uint64_t keys = count->use().keys;
+    co_await job.Pace({.done = keys - before,
+                       .backlog = progress.done ? 0 : std::max(expected, keys + 1) - keys,
+                       .position = fmt::format("step {} at revision {}", steps, revision)});
   }
   co_return Ok();
 }
