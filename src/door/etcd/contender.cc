@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "door/etcd/mutants.h"
+#include "resilience/backoff.h"
 #include "runtime/waits.h"
 
 namespace coterie::door::etcd {
@@ -17,7 +18,6 @@ using runtime::Task;
 
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 constexpr std::int64_t kLeaseSeconds = 60;  // [etcd client/v3/concurrency/session.go]
-constexpr Duration kPause = 200ms;          // before what found no leader is tried again
 constexpr std::size_t kPolledBytes = 4u << 10;
 
 /// Whether what failed so may do better later.
@@ -121,7 +121,7 @@ Task<void> Contender::Enter(Shared* shared, std::shared_ptr<Place> place, std::s
 Task<void> Contender::Leave(Shared* shared, std::shared_ptr<Place> place) {
   runtime::Executor& executor = shared->keyspace.world().executor();
   co_await runtime::Yield(executor);  // whoever destroys the Contender goes first
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     GrpcCode outcome = GrpcCode::kOk;
     if (place->own_lease) {
       etcdserverpb::LeaseRevokeRequest request;
@@ -141,7 +141,7 @@ Task<void> Contender::Leave(Shared* shared, std::shared_ptr<Place> place) {
       if (!deleted) outcome = deleted.error().code;
     }
     if (!MayPass(outcome)) co_return;
-    co_await runtime::Sleep(executor, kPause);
+    co_await runtime::Sleep(executor, backoff.Next());
   }
 }
 
@@ -179,10 +179,10 @@ Task<Contender::Answer> Contender::FindKey(bool linearizable, EtcdError lost) {
   request.set_key(place_->key);
   request.set_keys_only(true);
   request.set_serializable(!linearizable);
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     auto found = co_await CallOwn<RangeResponse>(&shared_, kRange, request);
     if (!found && MayPass(found.error().code)) {
-      co_await runtime::Sleep(shared_.keyspace.world().executor(), kPause);
+      co_await runtime::Sleep(shared_.keyspace.world().executor(), backoff.Next());
       continue;
     }
     if (!found) co_return std::unexpected(std::move(found.error()));
@@ -205,6 +205,7 @@ Task<void> Contender::AwaitDeletion(std::string other, kv::Revision after) {
       co_await runtime::Yield(executor);  // a long history, in turns
     } else {
       co_await wake.Wait();
+      shared_.wakeups.Add();
     }
   }
   runtime::Waits* const waits = co_await runtime::CurrentWaits();

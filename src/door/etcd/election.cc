@@ -28,6 +28,7 @@ Task<GrpcReply> Campaign(Shared& shared, const GrpcContext& context, std::string
   v3electionpb::CampaignRequest request;
   if (!Decode(bytes, request)) co_return std::unexpected(MalformedRequest("CampaignRequest"));
   const WaitingCaller caller(shared, context);
+  net::ReleaseWhileWaiting(context.memory);
   Contender contender(shared, request.name(), request.lease());
   auto won = co_await contender.Win(request.value(), EtcdError::kElectionNotLeader);
   if (!won) co_return std::unexpected(std::move(won.error()));

@@ -48,7 +48,10 @@ struct EtcdDoor::Services {
         server(shared.keyspace.world(),
                {.message_bytes_max = shared.options.request_bytes_max + kMessageOverhead,
                 .body_bytes_max = 2 * (shared.options.request_bytes_max + kMessageOverhead),
-                .door = kName},
+                .door = kName,
+                .consumer = runtime::MemoryConsumer::kEtcd,
+                .overloaded_http = GatewayOverloaded,
+                .overloaded_grpc = StatusOf},
                served, pages),
         acceptor(shared.keyspace.world(), kName, server) {
     shared.methods = &methods;

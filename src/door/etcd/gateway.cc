@@ -1,6 +1,5 @@
 // The JSON gateway: every method of the gRPC services by a path of its own, on the same port
 // [grpc-gateway v2]. It translates; the services' own handlers do the rest.
-#include <fmt/format.h>
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
@@ -9,9 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_quote.h"
+#include "door/etcd/answer_memory.h"
 #include "door/etcd/json.h"
 #include "door/etcd/services.h"
+#include "json/writer.h"
 #include "net/grpc_wire.h"
 #include "net/http1.h"
 
@@ -31,6 +31,9 @@ constexpr std::string_view kJson = "application/json";
 constexpr std::size_t kInlineBytesMax = 64u << 10;
 // An answer is held three times over here, and nobody can take it in parts.
 constexpr std::size_t kAnswerBytesMax = 32u << 20;
+
+// Base64 makes the last copy larger.
+constexpr std::size_t kGatewayCopies = kAnswerCopies + 1;
 
 struct Method {
   std::string path;  // "/etcdserverpb.KV/Range"
@@ -98,21 +101,22 @@ int HttpStatusOf(GrpcCode code) {
 
 /// With the fields of etcd 3.4 to 3.6: those of later ones are fewer.
 HttpResponse ErrorAnswer(const GrpcStatus& status) {
-  const std::string text = Quote(status.message);
-  return {.status = HttpStatusOf(status.code),
-          .content_type = std::string(kJson),
-          .body = fmt::format(R"({{"error":{0},"message":{0},"code":{1}}})", text,
-                              static_cast<int>(status.code))};
+  const json::Object body{{"error", status.message},
+                          {"message", status.message},
+                          {"code", static_cast<int>(status.code)}};
+  return {
+      .status = HttpStatusOf(status.code), .content_type = std::string(kJson), .body = body.text()};
 }
 
 /// The same as the last value of a stream.
 std::string ErrorEvent(const GrpcStatus& status) {
   const int http = HttpStatusOf(status.code);
-  return fmt::format(R"({{"error":{{"grpc_code":{0},"code":{0},"http_code":{1},"http_status":{2},)"
-                     R"("message":{3}}}}})"
-                     "\n",
-                     static_cast<int>(status.code), http, Quote(net::ReasonOf(http)),
-                     Quote(status.message));
+  const json::Object error{{"grpc_code", static_cast<int>(status.code)},
+                           {"code", static_cast<int>(status.code)},
+                           {"http_code", http},
+                           {"http_status", net::ReasonOf(http)},
+                           {"message", status.message}};
+  return json::Object{{"error", error}}.text() + '\n';
 }
 
 // ---- translation
@@ -164,6 +168,7 @@ struct Call {
     }
     context.path = path;
     context.headers = &metadata;
+    context.memory = request.memory;
     context.client = client = request.client;
     context.certificate = certificate = request.certificate;
   }
@@ -189,12 +194,16 @@ Task<std::optional<T>> Timely(Shared* shared, Instant deadline, Task<T> task) {
 /// Takes an answer that comes in parts, if it is not too large.
 class WholeAnswer final : public net::GrpcParts {
  public:
-  void Begin(std::size_t bytes) override {
-    bytes_ = bytes;
-    if (!too_large()) whole.reserve(bytes);
-  }
+  WholeAnswer(const net::GrpcContext& context, Instant deadline)
+      : memory(net::ReserveIn(context.memory)), deadline_(deadline) {}
+  void Begin(std::size_t bytes) override { bytes_ = bytes; }
   Task<bool> Part(std::string bytes, Duration) override {
     if (too_large()) co_return false;
+    if (whole.empty()) {
+      reserved = co_await memory.Grow(kGatewayCopies * bytes_, deadline_);
+      if (!reserved) co_return false;
+      whole.reserve(bytes_);
+    }
     whole += bytes;
     co_return true;
   }
@@ -205,14 +214,17 @@ class WholeAnswer final : public net::GrpcParts {
     return {GrpcCode::kResourceExhausted, net::TooLargeText(bytes_, kAnswerBytesMax)};
   }
   std::string whole;
+  runtime::Reservation memory;
+  Status reserved;
 
  private:
+  const Instant deadline_;
   std::size_t bytes_ = 0;
 };
 
 Task<HttpResponse> ServeUnary(Shared* shared, const Method* method, Call* call,
                               std::string message) {
-  WholeAnswer parts;
+  WholeAnswer parts(call->context, DeadlineOf(*shared, call->context));
   call->context.parts = &parts;
   const net::UnaryHandler* handler = shared->served->FindUnary(method->path);
   COT_ASSERT(handler != nullptr);
@@ -220,9 +232,12 @@ Task<HttpResponse> ServeUnary(Shared* shared, const Method* method, Call* call,
                                (*handler)(call->context, std::move(message)));
   if (reply && *reply && parts.whole.empty()) parts.Measure((*reply)->size());
   if (parts.too_large()) co_return ErrorAnswer(parts.Refusal());
+  if (!parts.reserved) co_return GatewayOverloaded(parts.reserved.error());
   if (!reply) co_return ErrorAnswer(StatusOf(EtcdError::kDeadlineExceeded));
   if (!*reply) co_return ErrorAnswer(reply->error());
   std::string answer = parts.whole.empty() ? std::move(**reply) : std::move(parts.whole);
+  // It may be that of a write, which cannot be refused any more.
+  if (answer.size() > kSmallAnswerBytes) parts.memory.Resize(kGatewayCopies * answer.size());
   auto json = co_await Write(shared, method->types, std::move(answer));
   if (!json) co_return ErrorAnswer(Untranslatable(std::move(json.error())));
   co_return HttpResponse{.content_type = std::string(kJson), .body = std::move(*json)};
@@ -245,9 +260,13 @@ class JsonStream final : public net::GrpcStream {
     co_return std::move(requests_[next_++]);
   }
   Task<void> Send(std::string message) override {
-    auto json = co_await Write(&shared_, method_.types, std::move(message));
-    std::string line = json ? fmt::format("{{\"result\":{}}}\n", *json)
-                            : ErrorEvent(Untranslatable(std::move(json.error())));
+    runtime::Reservation memory = net::ReserveIn(call_.context.memory);
+    memory.Resize(kGatewayCopies * message.size());
+    auto text = co_await Write(&shared_, method_.types, std::move(message));
+    std::string line =
+        text ? json::Object{{"result", json::Value::Raw(std::move(*text))}}.text() + '\n'
+             : ErrorEvent(Untranslatable(std::move(text.error())));
+    memory.Resize(0);
     co_await SendLine(std::move(line));
   }
   Task<void> SendLine(std::string line) {
@@ -271,6 +290,7 @@ class JsonStream final : public net::GrpcStream {
 
 Task<HttpResponse> ServeStream(Shared* shared, const Method* method, Call* call,
                                std::vector<std::string> requests, net::HttpEvents* events) {
+  net::ReleaseWhileWaiting(call->context.memory);
   JsonStream stream(*shared, *method, *call, std::move(requests), *events);
   const net::StreamHandler* handler = shared->served->FindStreaming(method->path);
   COT_ASSERT(handler != nullptr);
@@ -300,6 +320,13 @@ std::optional<GrpcStatus> RefusalOf(const HttpRequest& request, const Method* me
 
 bool IsGatewayPath(std::string_view path) {
   return path.starts_with("/v3/") || path.starts_with("/v3beta/");
+}
+
+HttpResponse GatewayOverloaded(const Error& why) {
+  HttpResponse response = net::OverloadedResponse(why);
+  response.content_type = kJson;
+  response.body = ErrorAnswer(StatusOf(why)).body;
+  return response;
 }
 
 Task<HttpResponse> ServeGateway(Shared* shared, HttpRequest request) {

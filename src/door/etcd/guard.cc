@@ -293,10 +293,12 @@ Task<Answer> RunGuarded(Shared* shared, const Rule* rule, const GrpcContext* con
                         const std::string* bytes, Next next) {
   const auto identity = Identify(*shared, *context);
   std::optional<GrpcStatus> refusal;
-  if (identity) {
-    refusal = co_await Check(shared, rule, context, &*identity, bytes);
-  } else {
+  if (!identity) {
     refusal = identity.error();
+  } else if (const Status within = shared->options.access->AdmitRequest(*identity); !within) {
+    refusal = StatusOf(within.error());
+  } else {
+    refusal = co_await Check(shared, rule, context, &*identity, bytes);
   }
   const std::string user = identity ? identity->user : "";
   const std::string request = rule->need == Need::kRoot ? TextOf(*rule, *bytes) : "";

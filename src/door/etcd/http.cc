@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "door/etcd/services.h"
+#include "json/writer.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -95,7 +96,8 @@ Task<HttpResponse> Health(Shared* shared, std::string query) {
   }
   HttpResponse page;  // in etcd's content type: text/plain
   page.status = reason.empty() ? 200 : 503;
-  page.body = fmt::format(R"({{"health":"{}","reason":"{}"}})", reason.empty(), reason);
+  page.body =
+      json::Object{{"health", reason.empty() ? "true" : "false"}, {"reason", reason}}.text();
   if (!reason.empty()) page.body += '\n';
   co_return page;
 }
@@ -159,8 +161,8 @@ Task<HttpResponse> Serve(Shared* shared, HttpRequest request) {
     const std::string minor = version.substr(0, version.rfind('.')) + ".0";
     HttpResponse page;
     page.content_type = "application/json";
-    page.body = fmt::format(R"({{"etcdserver":"{}","etcdcluster":"{}","storage":"{}"}})", version,
-                            minor, minor);
+    page.body =
+        json::Object{{"etcdserver", version}, {"etcdcluster", minor}, {"storage", minor}}.text();
     co_return page;
   }
   if (request.path == "/health") {

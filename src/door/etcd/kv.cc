@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "door/etcd/answer_memory.h"
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
 #include "model/kv/command_codec.h"
@@ -44,10 +45,28 @@ Task<GrpcReply> Put(Shared& shared, const GrpcContext& context, std::string byte
                                             PatienceOf(shared, context));
 }
 
+/// Proposes a command whose response is that of `request`, once there is memory for the response.
+template <class Response>
+Task<GrpcReply> ProposeReserved(Shared* shared, const GrpcContext* context, std::string command,
+                                std::unique_ptr<etcdserverpb::TxnRequest> request) {
+  runtime::Reservation memory = net::ReserveIn(context->memory);
+  auto failure =
+      co_await ReserveAnswer(shared, request.get(), &memory, DeadlineOf(*shared, *context));
+  if (failure) co_return std::unexpected(std::move(*failure));
+  co_return co_await Propose<Response>(shared, std::move(command), PatienceOf(*shared, *context));
+}
+
 Task<GrpcReply> DeleteRange(Shared& shared, const GrpcContext& context, std::string bytes) {
   auto refusal = RefusalOfWrite<etcdserverpb::DeleteRangeRequest>(shared, context, bytes,
                                                                   "DeleteRangeRequest");
   if (refusal) return Ready(std::unexpected(std::move(*refusal)));
+  if (etcdserverpb::DeleteRangeRequest request;
+      Decode(bytes, request) && request.prev_kv() && !request.range_end().empty()) {
+    auto txn = std::make_unique<etcdserverpb::TxnRequest>();
+    *txn->add_success()->mutable_request_delete_range() = std::move(request);
+    return ProposeReserved<etcdserverpb::DeleteRangeResponse>(
+        &shared, &context, kv::EncodeDeleteRange(bytes), std::move(txn));
+  }
   return Propose<etcdserverpb::DeleteRangeResponse>(&shared, kv::EncodeDeleteRange(bytes),
                                                     PatienceOf(shared, context));
 }
@@ -56,9 +75,20 @@ Task<GrpcReply> ReadTxn(Shared& shared, const GrpcContext& context,
                         std::unique_ptr<etcdserverpb::TxnRequest> request) {
   auto failure = co_await AwaitState(&shared, &context, kv::Store::IsSerializable(*request));
   if (failure) co_return std::unexpected(std::move(*failure));
-  auto response = co_await shared.keyspace.ReadTxn(std::move(*request));
-  if (!response) co_return Fails(response.error());
-  co_return Encode(shared, *response);
+  const Instant deadline = DeadlineOf(shared, context);
+  runtime::Reservation memory = net::ReserveIn(context.memory);
+  if (MayReturnMuch(*request))
+    failure = co_await ReserveAnswer(&shared, request.get(), &memory, deadline);
+  if (failure) co_return std::unexpected(std::move(*failure));
+  for (;;) {
+    auto response = co_await shared.keyspace.ReadTxn(*request);
+    if (!response) co_return Fails(response.error());
+    const std::size_t size = response->ByteSizeLong();
+    if (CoverAnswer(memory, size)) co_return Encode(shared, *response);
+    etcdserverpb::TxnResponse().Swap(&*response);
+    const Status reserved = co_await AwaitAnswerMemory(&memory, kAnswerCopies * size, deadline);
+    if (!reserved) co_return Fails(reserved.error());
+  }
 }
 
 Task<GrpcReply> Txn(Shared& shared, const GrpcContext& context, std::string bytes) {
@@ -78,6 +108,10 @@ Task<GrpcReply> Txn(Shared& shared, const GrpcContext& context, std::string byte
   const auto& version = shared.options.active_version;
   if (version && HasFeature(version(), Feature::kCommandOptions)) {
     kv::AppendOptions(command, {.pausable = true, .term = {}});
+  }
+  if (MayReturnMuch(request)) {
+    return ProposeReserved<etcdserverpb::TxnResponse>(
+        &shared, &context, std::move(command), std::make_unique<etcdserverpb::TxnRequest>(request));
   }
   return Propose<etcdserverpb::TxnResponse>(&shared, std::move(command),
                                             PatienceOf(shared, context));

@@ -20,6 +20,7 @@ Task<GrpcReply> Lock(Shared& shared, const GrpcContext& context, std::string byt
   v3lockpb::LockRequest request;
   if (!Decode(bytes, request)) co_return std::unexpected(MalformedRequest("LockRequest"));
   const WaitingCaller caller(shared, context);
+  net::ReleaseWhileWaiting(context.memory);
   Contender contender(shared, request.name(), request.lease());
   auto won = co_await contender.Win("", EtcdError::kSessionExpired);
   if (!won) co_return std::unexpected(std::move(won.error()));

@@ -1,7 +1,9 @@
 // KV's ranges: read in turns however large they are, and sent as their client takes them.
+#include <algorithm>
 #include <utility>
 
 #include "base/coding.h"
+#include "door/etcd/answer_memory.h"
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
 
@@ -81,11 +83,18 @@ Task<std::optional<net::GrpcStatus>> MeasureRange(Shared* shared, node::KvCursor
 
 Task<GrpcReply> ReadRange(Shared* shared, const GrpcContext& context,
                           etcdserverpb::RangeRequest request) {
-  auto reader = co_await shared->keyspace.OpenRange(std::move(request));
+  runtime::Reservation memory = net::ReserveIn(context.memory);
+  auto reader = co_await shared->keyspace.OpenRange(std::move(request), {.memory = &memory});
   if (!reader) co_return Fails(reader.error());
   std::optional<LongRange> long_range;
   auto failure = co_await MeasureRange(shared, reader->get(), &long_range);
   if (failure) co_return std::unexpected(std::move(*failure));
+  // What the reader does not hold is read again: whole, or one part at a time.
+  const std::size_t bytes = std::min((*reader)->bytes(), 2 * kWholeAnswerMax);
+  if (memory.bytes() == 0 && !CoverAnswer(memory, bytes)) {
+    const Status reserved = co_await memory.Grow(bytes, DeadlineOf(*shared, context));
+    if (!reserved) co_return Fails(reserved.error());
+  }
   GrpcReply reply = co_await SendRange(shared, reader->get(), context.parts);
   co_return reply;
 }
@@ -107,13 +116,21 @@ Task<GrpcReply> Range(Shared& shared, const GrpcContext& context, std::string by
   if (refusal) co_return std::unexpected(std::move(*refusal));
   auto failure = co_await AwaitState(&shared, &context, request.serializable());
   if (failure) co_return std::unexpected(std::move(*failure));
-  if (request.range_end().empty()) {
-    auto response = co_await shared.keyspace.Range(std::move(request));
-    if (!response) co_return Fails(response.error());
-    co_return Encode(shared, *response);
+  if (!request.range_end().empty()) {
+    GrpcReply reply = co_await ReadRange(&shared, context, std::move(request));
+    co_return reply;
   }
-  GrpcReply reply = co_await ReadRange(&shared, context, std::move(request));
-  co_return reply;
+  const Instant deadline = DeadlineOf(shared, context);
+  for (runtime::Reservation memory = net::ReserveIn(context.memory);;) {
+    auto response = co_await shared.keyspace.Range(std::exchange(request, {}));
+    if (!response) co_return Fails(response.error());
+    const std::size_t size = response->kvs().empty() ? 0 : response->kvs(0).value().size();
+    if (CoverAnswer(memory, size)) co_return Encode(shared, *response);
+    etcdserverpb::RangeResponse().Swap(&*response);
+    const Status reserved = co_await AwaitAnswerMemory(&memory, size, deadline);
+    if (!reserved) co_return Fails(reserved.error());
+    Decode(bytes, request);
+  }
 }
 
 /// RangeStream's answer, a RangeStreamResponse each: `RangeResponse range_response = 1`.
@@ -181,7 +198,8 @@ Task<net::GrpcStatus> RangeStream(Shared& shared, net::GrpcStream& stream) {
   auto failure = RefusalOfRange(shared, stream.context(), request);
   if (!failure) failure = co_await AwaitState(&shared, &stream.context(), request.serializable());
   if (failure) co_return std::move(*failure);
-  auto reader = co_await shared.keyspace.OpenRange(std::move(request));
+  runtime::Reservation memory = net::ReserveIn(stream.context().memory);
+  auto reader = co_await shared.keyspace.OpenRange(std::move(request), {.memory = &memory});
   if (!reader) co_return StatusOf(reader.error());
   std::optional<LongRange> long_range;
   failure = co_await MeasureRange(&shared, reader->get(), &long_range);

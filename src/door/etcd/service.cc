@@ -123,12 +123,20 @@ net::GrpcStatus MalformedRequest(std::string_view type) {
           "grpc: error unmarshalling request: not a " + std::string(type)};
 }
 
-runtime::Task<void> EndWithoutLeader(Shared* shared, runtime::Slot<net::GrpcStatus>* done) {
+namespace {
+runtime::Task<void> CheckForLeader(Shared* shared) {
   int missed = 0;
-  while (missed < kNoLeaderChecksMax) {
+  do {
     co_await runtime::Sleep(shared->keyspace.world().executor(), shared->options.election_timeout);
     missed = shared->status().leader == NodeId(0) ? missed + 1 : 0;
-  }
+    if (missed >= kNoLeaderChecksMax) shared->leaderless.NotifyAll();
+  } while (shared->leaderless.has_waiters());
+}
+}  // namespace
+
+runtime::Task<void> EndWithoutLeader(Shared* shared, runtime::Slot<net::GrpcStatus>* done) {
+  if (shared->leader_checks.empty()) shared->leader_checks.Spawn(CheckForLeader(shared));
+  co_await shared->leaderless.Wait();
   done->Set(StatusOf(EtcdError::kNoLeader));
 }
 

@@ -37,7 +37,12 @@ class Turns {
 /// What every service of the door stands on. Lives as long as the door.
 struct Shared {
   Shared(node::KvClient k, EtcdDoorOptions o)
-      : keyspace(std::move(k)), options(std::move(o)), turns(keyspace.world().executor()) {}
+      : keyspace(std::move(k)),
+        options(std::move(o)),
+        turns(keyspace.world().executor()),
+        wakeups(keyspace.world().metrics().counter(Metric::kWakeups, {"etcd"})),
+        watchers(keyspace.world().memory().Charge(runtime::MemoryConsumer::kCatalogs)),
+        leaderless(keyspace.world().executor()) {}
 
   /// Of this node's replica, which is always there.
   node::KvStatus status() const { return *keyspace.status(); }
@@ -45,6 +50,10 @@ struct Shared {
   node::KvClient keyspace;
   EtcdDoorOptions options;
   Turns turns;
+  Counter& wakeups;
+  runtime::MemoryCharge watchers;             ///< of all streams
+  runtime::Notification leaderless;           ///< see EndWithoutLeader
+  runtime::Scope leader_checks;               ///< one task for all that wait for `leaderless`
   std::size_t long_ranges = 0;                ///< being answered now
   bool snapshot_busy = false;                 ///< one is being sent
   const net::GrpcMethods* methods = nullptr;  ///< the door's own, once it is made: nobody is asked

@@ -31,6 +31,8 @@ std::optional<std::string> CriticalCondition(Shared& shared, std::string_view qu
 /// The JSON gateway: the same methods under paths of their own ("/v3/kv/range").
 bool IsGatewayPath(std::string_view path);
 runtime::Task<net::HttpResponse> ServeGateway(Shared* shared, net::HttpRequest request);
+/// 503 with Retry-After, and "too many requests" in the gateway's JSON.
+net::HttpResponse GatewayOverloaded(const Error& why);
 /// Figures of `own`, a page of this node's metrics, under the names that etcd has for them.
 std::string EtcdMetrics(Shared& shared, std::string_view own);
 /// The plain HTTP pages, the gateway's among them.

@@ -98,7 +98,8 @@ void AddSmallRecords(Shared& shared, const std::vector<kv::LeaseInfo>& leases, P
 }
 
 /// Which keys there are, and how large. `reader` keeps their versions from being purged.
-Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, node::KvCursor* reader, Plan* plan) {
+Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, node::KvCursor* reader, Plan* plan,
+                                            runtime::Reservation* memory) {
   for (;;) {
     const auto measured = co_await reader->Measure();
     if (!measured) co_return StatusOf(measured.error());
@@ -120,6 +121,9 @@ Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, node::KvCursor* read
     if (held > kIndexBytesMax) {
       co_return GrpcStatus{net::GrpcCode::kResourceExhausted, "Snapshot: there are too many keys"};
     }
+    // The vector's spare capacity and the file's layout take as much again.
+    if (!memory->TryGrow((2 * held) - memory->bytes()))
+      co_return StatusOf(memory->Refuse().error());
     co_await shared->turns.Next();
   }
 }
@@ -251,14 +255,16 @@ Task<GrpcStatus> Snapshot(Shared& shared, net::GrpcStream& stream) {
   etcdserverpb::RangeRequest everything;
   everything.set_key(std::string(1, '\0'));
   everything.set_range_end(std::string(1, '\0'));
-  const auto reader = co_await shared.keyspace.OpenRange(std::move(everything));
+  runtime::Reservation memory = net::ReserveIn(stream.context().memory);
+  const auto reader =
+      co_await shared.keyspace.OpenRange(std::move(everything), {.held_bytes_max = 0});
   if (!reader) co_return StatusOf(reader.error());
   const auto plan = std::make_shared<Plan>();
   plan->revision = (*reader)->store_revision();
   const auto leases = co_await shared.keyspace.Leases();
   if (!leases) co_return StatusOf(leases.error());
   AddSmallRecords(shared, *leases, *plan);
-  failure = co_await ReadEntries(&shared, reader->get(), plan.get());
+  failure = co_await ReadEntries(&shared, reader->get(), plan.get(), &memory);
   if (failure) co_return std::move(*failure);
   co_await shared.keyspace.world().Offload([plan] { plan->Make(); });
   GrpcStatus status = co_await SendFile(&shared, plan, &stream);

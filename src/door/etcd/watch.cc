@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "door/etcd/answer_memory.h"
 #include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "storage/nonblocking_read.h"
@@ -17,6 +18,10 @@ using runtime::Task;
 
 constexpr Duration kSyncedCheckInterval = 100ms;  // while a progress request waits
 constexpr std::int64_t kInvalidWatchId = -1;      // of refusals and of answers to progress requests
+
+// A watcher with its task, and its place in the store's index. Both also have its keys.
+constexpr std::size_t kWatcherBytes = 640;
+constexpr std::size_t kAllWatchersBytesMax = std::size_t{256} << 20;
 
 constexpr std::string_view kEmptyRange = "mvcc: watcher range is empty";
 constexpr std::string_view kDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
@@ -51,12 +56,22 @@ kv::Revision CompactedRevisionIn(const Error& error) {
 }  // namespace
 
 struct WatchSession::Entry : runtime::ListNode {
-  Entry(runtime::Executor& executor, std::int64_t watch_id) : id(watch_id), wake(executor) {}
+  Entry(Shared& shared, std::int64_t watch_id, kv::WatchSpec watched)
+      : all(shared.watchers),
+        id(watch_id),
+        spec(std::move(watched)),
+        wake(shared.keyspace.world().executor()) {
+    all.Resize(all.bytes() + BytesOf(spec));
+  }
+  ~Entry() { all.Resize(all.bytes() - BytesOf(spec)); }
+  static std::size_t BytesOf(const kv::WatchSpec& spec) {
+    return kWatcherBytes + (3 * (spec.key.size() + spec.range_end.size()));
+  }
 
+  runtime::MemoryCharge& all;
   const std::int64_t id;
-  std::string key, range_end;
+  const kv::WatchSpec spec;      // nothing is known of the watcher's keys before its start
   std::uint64_t allowed_at = 0;  // the users' revision in which it was; 0: nobody asked
-  kv::Revision start = 0;        // as asked for; nothing is known of the watcher's keys before it
   bool fragment = false;
   bool progress_notify = false;
   bool quiet = true;                         // nothing was sent since the last progress turn
@@ -69,6 +84,7 @@ struct WatchSession::Entry : runtime::ListNode {
 WatchSession::WatchSession(Shared& shared, net::GrpcStream& stream)
     : shared_(shared),
       stream_(stream),
+      events_memory_(shared.keyspace.world(), runtime::MemoryConsumer::kEtcd),
       work_(shared.keyspace.world().executor()),
       room_(shared.keyspace.world().executor()),
       done_(shared.keyspace.world().executor()) {}
@@ -121,18 +137,17 @@ void WatchSession::Create(const etcdserverpb::WatchCreateRequest& request) {
   if (request.watch_id() != 0 && entries_.contains(request.watch_id()))
     return RefuseCreate(kDuplicateId);
   if (entries_.size() >= shared_.options.watchers_max) return RefuseCreate(kTooManyWatchers);
+  if (shared_.watchers.bytes() + Entry::BytesOf(spec) > kAllWatchersBytesMax)
+    return RefuseCreate(TextOf(EtcdError::kTooManyRequests));
   if (const std::string reason = RefusalOfKeys(spec.key, spec.range_end); !reason.empty())
     return RefuseCreate(reason);
 
   const std::int64_t id = ChooseId(request.watch_id());
   auto& slot = entries_[id];
   COT_ASSERT(slot == nullptr);
-  slot = std::make_unique<Entry>(shared_.keyspace.world().executor(), id);
+  slot = std::make_unique<Entry>(shared_, id, spec);
   Entry& entry = *slot;
-  entry.key = spec.key;
-  entry.range_end = spec.range_end;
   entry.allowed_at = IsGuarded(shared_) ? shared_.options.access->users().revision : 0;
-  entry.start = spec.start;
   entry.fragment = request.fragment();
   entry.progress_notify = request.progress_notify();
   etcdserverpb::WatchResponse created;
@@ -199,7 +214,7 @@ bool WatchSession::MayGoOn(Entry& entry) {
   if (!IsGuarded(shared_)) return true;
   const std::uint64_t revision = shared_.options.access->users().revision;
   if (entry.allowed_at == revision) return true;
-  std::string reason = RefusalOfKeys(entry.key, entry.range_end);
+  std::string reason = RefusalOfKeys(entry.spec.key, entry.spec.range_end);
   entry.allowed_at = revision;
   if (reason.empty()) return true;
   etcdserverpb::WatchResponse canceled;
@@ -218,6 +233,7 @@ bool WatchSession::MayGoOn(Entry& entry) {
 Task<void> WatchSession::FollowWakes(Entry* entry) {
   for (;;) {
     co_await entry->wake.Wait();
+    shared_.wakeups.Add();
     MarkReady(*entry);
     work_.NotifyAll();
   }
@@ -245,15 +261,24 @@ Task<void> WatchSession::SendAnswers() {
         continue;
       }
       attempts = {};
+      if (const std::size_t wanted = std::exchange(wanted_bytes_, 0); wanted > 0) {
+        // A watcher is never refused. After a timeout it joins the queue again.
+        std::ignore = co_await AwaitAnswerMemory(&events_memory_, wanted,
+                                                 executor.Now() + shared_.options.read_patience);
+        continue;
+      }
       // A long stretch of history without events for a watcher is not walked in one go.
       if (messages.empty()) co_await runtime::Yield(executor);
       while (!messages.empty()) {
         std::string message = std::move(messages.front());
         messages.pop_front();
+        events_memory_.Shrink(std::min(message.size(), events_memory_.bytes()));
         co_await stream_.Send(std::move(message));
       }
+      events_memory_.Resize(0);
       continue;
     }
+    events_memory_.Resize(0);
     if (progress_requested_ && TakeRequestedProgress()) continue;
     if (executor.Now() >= next_progress_) {
       TakeDueProgress();
@@ -291,6 +316,7 @@ std::deque<std::string> WatchSession::TakeEvents(std::size_t room) {
     entry.caught_up_at = shared_.status().revision;
     return messages;
   }
+  if (!ReserveEvents(entry, polled->events)) return messages;
   entry.quiet = false;
   if (entry.watcher->pending()) MarkReady(entry);  // behind the others: they have their turn first
   std::span<mvccpb::Event> rest(polled->events);
@@ -309,6 +335,23 @@ std::deque<std::string> WatchSession::TakeEvents(std::size_t room) {
     rest = rest.subspan(count);
   }
   return messages;
+}
+
+// A revision can have any size, which is known only once it has been read.
+bool WatchSession::ReserveEvents(Entry& entry, std::span<const mvccpb::Event> events) {
+  std::size_t bytes = 0;
+  for (const mvccpb::Event& event : events) {
+    bytes += event.kv().key().size() + event.kv().value().size() + event.prev_kv().value().size();
+  }
+  if (CoverAnswer(events_memory_, bytes)) return true;
+  wanted_bytes_ = bytes;
+  kv::WatchSpec again = entry.spec;
+  again.start = events.front().kv().mod_revision();
+  entry.watcher = shared_.keyspace.Watch(std::move(again), entry.wake);
+  // It stays the first, or another watcher would take the memory for which it waits.
+  runtime::ListNode* const first = ready_.front();
+  (first != nullptr ? *first : ready_).PushBack(entry);
+  return false;
 }
 
 std::string WatchSession::EncodeEvents(std::int64_t id, kv::Revision revision,
@@ -341,7 +384,7 @@ void WatchSession::EndCompacted(Entry& entry, const Error& error) {
 
 bool WatchSession::Synced(Entry& entry) const {
   const kv::Revision now = shared_.status().revision;
-  if (entry.linked() || now < entry.start) return false;
+  if (entry.linked() || now < entry.spec.start) return false;
   return !entry.watcher->pending() || entry.caught_up_at == now;
 }
 

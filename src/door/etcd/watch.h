@@ -47,6 +47,8 @@ class WatchSession {
   /// if it had none.
   std::deque<std::string> TakeEvents(std::size_t room);
   void EndCompacted(Entry& entry, const Error& error);
+  /// False: there is no memory for them, and the watcher will read them again.
+  bool ReserveEvents(Entry& entry, std::span<const mvccpb::Event> events);
   std::string EncodeEvents(std::int64_t id, kv::Revision revision, std::span<mvccpb::Event> events,
                            bool more_fragments);
 
@@ -62,6 +64,8 @@ class WatchSession {
 
   Shared& shared_;
   net::GrpcStream& stream_;
+  runtime::Reservation events_memory_;      // of events that are read and not sent
+  std::size_t wanted_bytes_ = 0;            // for which it has to wait
   std::optional<node::Identity> identity_;  // once it was asked for
   runtime::Notification work_;              // the sender has something to look at
   runtime::Notification room_;              // answers_ is under its bound again
