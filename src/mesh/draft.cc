@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/assert.h"
 #include "base/feature.h"
 #include "mesh/rules.h"
 #include "mesh/splits.h"
@@ -83,8 +84,11 @@ Result<Reply> Draft::Apply(const Command& command) {
   if (!done || !reply.conflict().empty()) {
     RollBack(steps);
     bytes_ = bytes;
+    COT_ASSERT(registry_.bytes() == memory);
   }
   if (steps_.size() == steps) --index_;
+  COT_ASSERT(steps_.empty() == (bytes_ == 0));
+  COT_ASSERT(steps_.empty() == (index_ == registry_.index()));
   COT_TRY(done);
   return reply;
 }
@@ -126,7 +130,7 @@ Status Draft::Run(const Command& command, Reply& reply) {
       NoteCalls(*this, command.note_calls());
       return Ok();
     case Command::kForgetCaller:
-      Remove(command.forget_caller());
+      if (command.forget_caller().starts_with(kCallers)) Remove(command.forget_caller());
       return Ok();
     case Command::ACTION_NOT_SET:
       break;
@@ -169,6 +173,7 @@ void Draft::Remove(const std::string& key) {
 }
 
 void Draft::RollBack(std::size_t steps) {
+  COT_ASSERT(steps <= steps_.size());
   for (; steps_.size() > steps; steps_.pop_back())
     registry_.Set(steps_.back().key, steps_.back().before);
 }

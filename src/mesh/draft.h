@@ -63,6 +63,7 @@ class Draft {
 inline constexpr char kAgentCheck[] = "serfHealth";
 /// The conflict of a lock request whose session does not exist.
 inline constexpr char kInvalidSession[] = "invalid session";
+inline constexpr std::size_t kTransactionReplyBytesMax = 16u << 20;
 
 // catalog_commands.cc
 void EnsureHost(Draft& draft, const Command& command);

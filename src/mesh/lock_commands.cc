@@ -1,12 +1,11 @@
 // The commands on Consul's keys and sessions.
 #include <fmt/format.h>
 #include <utility>
+#include "base/assert.h"
 #include "mesh/draft.h"
 
 namespace coterie::mesh {
 namespace {
-
-constexpr std::size_t kTransactionReplyBytesMax = 16u << 20;
 
 Status CheckSessionAlive(const Registry& registry, const Session& session) {
   if (registry.Find(HostKey(session.host())) == nullptr)
@@ -60,6 +59,9 @@ void WriteEntry(Draft& draft, const KeyOperation& operation, Record record) {
   entry.set_value(operation.entry().value());
   entry.set_flags(operation.entry().flags());
   if (operation.verb() == KeyOperation::LOCK) {
+    // A lock has one holder, which is a live session.
+    COT_ASSERT(entry.session().empty() || entry.session() == operation.entry().session());
+    COT_ASSERT(draft.registry().Find(SessionKey(operation.entry().session())) != nullptr);
     if (entry.session().empty()) entry.set_lock_index(entry.lock_index() + 1);
     entry.set_session(operation.entry().session());
   } else if (operation.verb() == KeyOperation::UNLOCK) {
@@ -127,6 +129,7 @@ void DestroySession(Draft& draft, const std::string& id) {
     delay.set_lock_delay_ms(session.lock_delay_ms());
     draft.Put(std::move(delay));
   }
+  COT_ASSERT(draft.registry().Scan(LocksPrefix(id)).empty());
 }
 
 void InvalidateSessions(Draft& draft, const std::string& host) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include "base/assert.h"
 #include "base/contains.h"
 #include "mesh/mutants.h"
 
@@ -34,6 +35,12 @@ std::size_t MemoryOf(const Record& record) {
   const std::size_t parts =
       5 + (record.checks_size() * 6) + instance.tags_size() + instance.meta_size();
   return record.ByteSizeLong() + (parts * 100);
+}
+
+/// Those that a proxy asks about for each of its resources. No other topic begins with one.
+bool IsIndexedTopic(std::string_view topic) {
+  return topic == kConfigTopic ||
+         (topic.starts_with(kServices) && topic != kServices && topic.ends_with('/'));
 }
 
 std::string DefinitionOf(const Record* record) {
@@ -160,6 +167,10 @@ std::shared_ptr<const Policy> Registry::PolicyOf(const std::string& service) con
 
 bool Registry::ChangedSince(std::uint64_t index, std::string_view prefix) const {
   if (index < log_floor_ || index > index_) return true;
+  if (IsIndexedTopic(prefix)) {
+    const auto found = latest_.find(prefix);
+    return found != latest_.end() && found->second > index;
+  }
   for (const auto& [at, topic] : log_ | std::views::reverse) {
     if (at <= index) break;
     if (topic.starts_with(prefix)) return true;
@@ -168,10 +179,14 @@ bool Registry::ChangedSince(std::uint64_t index, std::string_view prefix) const 
 }
 
 RecordPtr Registry::Set(const std::string& key, const RecordPtr& record) {
+  COT_ASSERT(!key.starts_with('@'));  // the secondary index follows from the records
+  COT_ASSERT(record == nullptr || record->key() == key);
   const auto found = records_.find(key);
   RecordPtr previous = found == records_.end() ? nullptr : found->second;
   if (previous != nullptr) {
-    bytes_ -= MemoryOf(*previous);
+    const std::size_t bytes = MemoryOf(*previous);
+    COT_ASSERT(bytes <= bytes_);
+    bytes_ -= bytes;
     for (const std::string& one : KeysOfRecord(*previous)) {
       // Within one commit, a check's ID can pass to a record that was set earlier.
       if (Find(one) == previous.get()) records_.erase(one);
@@ -179,6 +194,8 @@ RecordPtr Registry::Set(const std::string& key, const RecordPtr& record) {
   }
   policies_.erase(key);
   if (key == kSettingsKey) settings_ = DefaultSettings();
+  COT_ASSERT(!records_.contains(key));
+  COT_ASSERT(records_.empty() == (bytes_ == 0));
   if (record == nullptr) return previous;
   bytes_ += MemoryOf(*record);
   for (std::string& one : KeysOfRecord(*record)) records_[std::move(one)] = record;
@@ -200,7 +217,7 @@ void Registry::AddTopics(const Record& record, std::set<std::string>& topics) co
   }
 }
 
-void Registry::Commit(const Changes& changes, std::uint64_t index) {
+std::set<std::string> Registry::Commit(const Changes& changes, std::uint64_t index) {
   std::set<std::string> topics;
   std::map<std::string, bool> used_mutual_tls;
   for (const auto& [key, record] : changes) {
@@ -218,8 +235,17 @@ void Registry::Commit(const Changes& changes, std::uint64_t index) {
     if (used != UsesMutualTls(service)) topics.insert(kConfigTopic);
   }
   index_ = index;
-  for (const std::string& topic : topics) log_.emplace_back(index, topic);
-  for (; log_.size() > kLogMax; log_.pop_front()) log_floor_ = log_.front().first;
+  for (const std::string& topic : topics) {
+    log_.emplace_back(index, topic);
+    if (IsIndexedTopic(topic)) latest_[topic] = index;
+  }
+  for (; log_.size() > kLogMax; log_.pop_front()) {
+    log_floor_ = log_.front().first;
+    const auto found = latest_.find(log_.front().second);
+    if (found != latest_.end() && found->second == log_floor_) latest_.erase(found);
+  }
+  COT_ASSERT(latest_.size() <= log_.size());
+  return topics;
 }
 
 void PreferSite(std::vector<Endpoint>& endpoints, std::string_view site) {

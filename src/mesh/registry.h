@@ -84,7 +84,8 @@ class Registry {
   RecordPtr Set(const std::string& key, const RecordPtr& record);
   /// Declares that the calls of Set so far have built the state at `index`.
   void FinishLoad(std::uint64_t index) { index_ = log_floor_ = index; }
-  void Commit(const Changes& changes, std::uint64_t index);
+  /// Returns the topics that have changed.
+  std::set<std::string> Commit(const Changes& changes, std::uint64_t index);
 
  private:
   static constexpr std::size_t kLogMax = 1u << 15;
@@ -96,7 +97,8 @@ class Registry {
   Settings settings_ = DefaultSettings();
   std::size_t bytes_ = 0;
   std::uint64_t index_ = kEmptyIndex;
-  std::deque<std::pair<std::uint64_t, std::string>> log_;  // complete above log_floor_
+  std::deque<std::pair<std::uint64_t, std::string>> log_;     // complete above log_floor_
+  std::map<std::string, std::uint64_t, std::less<>> latest_;  // in `log_`, of indexed topics
   std::uint64_t log_floor_ = kEmptyIndex;
 };
 

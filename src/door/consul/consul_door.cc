@@ -91,7 +91,7 @@ net::HttpResponse ErrorResponse(const Error& error) {
     case ErrorCode::kTooLarge:
       return {.status = 413, .body = error.message};
     case ErrorCode::kOverloaded:
-      return {.status = 429, .body = error.message};
+      return {.status = 429, .body = error.message, .headers = {{"retry-after", "1"}}};
     case ErrorCode::kKeyNotFound:
       return {.status = 500, .body = error.message};
     default:
@@ -106,14 +106,17 @@ class ConsulDoor final : public Door {
       : host_(host),
         agent_(AgentOf(host)),
         logins_(host.world, host.access, kName),
-        server_(host.world, {.body_bytes_max = 1u << 20, .door = kName}, no_methods_,
-                [this](net::HttpRequest http) { return Handle(std::move(http)); }),
+        server_(
+            host.world,
+            {.body_bytes_max = 1u << 20, .door = kName, .consumer = runtime::MemoryConsumer::kMesh},
+            no_methods_, [this](net::HttpRequest http) { return Handle(std::move(http)); }),
         acceptor_(host.world, kName, server_) {}
   Acceptor& acceptor() override { return acceptor_; }
 
  private:
   Task<net::HttpResponse> Handle(net::HttpRequest http) {
     Request request{host_, agent_, logins_, std::move(http), {host_.access}};
+    request.memory = net::ReserveIn(request.http.memory);
     for (std::string_view query = request.http.query; !query.empty();) {
       std::string_view value = text::Cut(query, '&');
       const std::string_view name = text::Cut(value, '=');
@@ -122,6 +125,7 @@ class ConsulDoor final : public Door {
     if (request.http.method == "GET" && request.Has("index")) request.http.events->EndWithClient();
     Result<net::HttpResponse> served = co_await Dispatch(&request);
     net::HttpResponse response = served ? std::move(*served) : ErrorResponse(served.error());
+    if (!served && request.lacks_memory) response = net::OverloadedResponse(served.error());
     response.headers.emplace_back("x-content-type-options", "nosniff");
     if (served && request.index != 0) {
       const mesh::Mirror& mirror = host_.mesh->mirror();
@@ -160,6 +164,7 @@ class ConsulDoor final : public Door {
     }
     // Clients test a connection with this request, before they have a token.
     if (&route->handler != StatusLeader) COT_CO_TRY(co_await request->Authenticate());
+    if (const auto& user = request->caller.identity) COT_CO_TRY(host_.access.AdmitRequest(*user));
     request->name =
         text::PercentDecode(std::string_view(http.path).substr(route->path.size()), false);
     if (request->name.empty() && route->path.ends_with('/') && route->path != kKeysPath)

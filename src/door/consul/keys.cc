@@ -14,6 +14,7 @@ using mesh::KeyOperation;
 constexpr std::size_t kValueBytesMax = 512u << 10;
 constexpr std::size_t kKeyBytesMax = 4096;
 constexpr std::size_t kOperationsMax = 128;
+constexpr std::size_t kUnreservedValueBytes = 4U << 10;
 
 Status CheckOperation(const KeyOperation& operation) {
   const mesh::Entry& entry = operation.entry();
@@ -106,6 +107,20 @@ std::string ConflictText(const KeyOperation& operation, const std::string& confl
   }
 }
 
+/// The values that a transaction would return now.
+std::size_t BytesReturned(const mesh::Registry& registry, const mesh::KeyTransaction& transaction) {
+  std::size_t bytes = 0;
+  for (const KeyOperation& operation : transaction.operations()) {
+    if (operation.verb() > KeyOperation::GET_TREE) continue;
+    for (const mesh::RecordPtr& record : registry.Scan(mesh::EntryKey(operation.entry().key()))) {
+      bytes += record->ByteSizeLong();
+      if (bytes > mesh::kTransactionReplyBytesMax) return bytes;
+      if (operation.verb() == KeyOperation::GET) break;
+    }
+  }
+  return bytes;
+}
+
 Response ListKeys(Request* request) {
   const std::string prefix = mesh::EntryKey(request->name);
   COT_CO_TRY(co_await request->Read(prefix));
@@ -140,8 +155,11 @@ Response GetKeys(Request* request) {
   COT_CO_TRY(permitted());
   COT_CO_TRY(co_await request->Read(key, /*one_key=*/true));
   COT_CO_TRY(permitted());
-  const Record* const record = request->registry().Find(key);
-  if (record == nullptr) co_return net::HttpResponse{.status = 404};
+  const auto found = request->registry().Scan(key);
+  const mesh::RecordPtr record = found.empty() ? nullptr : found.front();
+  if (record == nullptr || record->key() != key) co_return net::HttpResponse{.status = 404};
+  if (const std::size_t bytes = record->entry().value().size(); bytes > kUnreservedValueBytes)
+    COT_CO_TRY(co_await request->ReserveResponse(bytes));
   if (request->Has("raw")) co_return net::HttpResponse{.body = record->entry().value()};
   co_return JsonResponse(json::Array().Add(EntryJson(*record)));
 }
@@ -176,6 +194,9 @@ Response Transact(Request* request) {
   COT_CO_TRY(body.Finish());
   for (const KeyOperation& operation : transaction.operations())
     COT_CO_TRY(CheckOperation(operation));
+  // The reply exists as records too. Once the command is sent, it cannot be refused any more.
+  COT_CO_TRY(
+      co_await request->ReserveResponse(2 * BytesReturned(request->registry(), transaction)));
   COT_CO_ASSIGN(const mesh::Reply reply, co_await request->Execute(command));
   json::Object response;
   if (std::ranges::all_of(transaction.operations(),

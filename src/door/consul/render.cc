@@ -21,7 +21,9 @@ json::Object WeightsJson(const mesh::Instance& instance) {
   return {{"Passing", instance.passing_weight()}, {"Warning", instance.warning_weight()}};
 }
 
-json::Value NoProxy() { return json::Value::Raw(R"({"MeshGateway":{},"Expose":{}})"); }
+json::Value NoProxy() {
+  return json::Object{{"MeshGateway", json::Object()}, {"Expose", json::Object()}};
+}
 
 void AddTaggedAddresses(json::Object& object, std::string_view name,
                         const mesh::Instance& instance) {

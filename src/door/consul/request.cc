@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include "node/settings/setting_text.h"
 #include "runtime/waits.h"
@@ -14,6 +15,8 @@ constexpr Duration kWaitMax = std::chrono::minutes(10);
 constexpr Duration kRecheckInterval = 5s;
 constexpr std::size_t kBytesInOneTurn = 64u << 10;
 constexpr std::size_t kResponseBytesMax = 64u << 20;
+// While it grows, as the body, and in the connection's buffer.
+constexpr std::size_t kResponseCopies = 3;
 
 Result<Duration> DurationParameter(const Request& request, std::string_view name, Duration absent) {
   const std::string text = request.Get(name);
@@ -66,19 +69,24 @@ Task<Status> Refresh(mesh::ControlPlane* plane, Freshness freshness) {
   co_return synced;
 }
 
-/// Returns after any change of the registry, or at `until`. The holder of a lock learns of its loss
-/// only by its blocking query, so that must not stay silent on a node that hears of no changes.
-Task<Status> AwaitChange(Request* request, Freshness freshness, Instant until) {
+/// Returns when the subscription is notified, or at `until`. The holder of a lock learns of its
+/// loss only by its blocking query, so that must not stay silent on a node that hears of no
+/// changes.
+Task<Status> AwaitChange(Request* request, mesh::Subscription* subscription, Freshness freshness,
+                         Instant until) {
   mesh::ControlPlane& plane = *request->host.mesh;
   const Duration silence_max = freshness.stale
                                    ? std::max(freshness.tolerated, mesh::kRegistryTimeout)
                                    : mesh::kRegistryTimeout;
-  const Duration left = silence_max - plane.mirror().age();
-  if (left <= Duration::zero())
+  if (plane.mirror().age() >= silence_max)
     co_return Fail(ErrorCode::kNoLeader, "The service registry is unreachable from this node.");
-  const Instant wake = std::min(until, plane.world().Now() + std::min(left, kRecheckInterval));
-  const bool changed = co_await plane.mirror().changed().WaitUntil(wake);
-  if (changed) co_return Ok();
+  // The control plane reports a mirror that lags, but not a token that expires.
+  const bool rechecks = request->host.access.on() || !plane.mirror().shard();
+  const Instant wake = rechecks ? std::min(until, plane.world().Now() + kRecheckInterval) : until;
+  const std::uint64_t index = plane.registry().index();
+  const bool notified = co_await subscription->wake().WaitUntil(wake);
+  plane.world().metrics().counter(Metric::kWakeups, {"consul"}).Add();
+  if (notified && index != plane.registry().index()) co_return Ok();
   // Without a keyspace, the mirror has no age.
   if (!freshness.stale && !plane.mirror().shard()) COT_CO_TRY(co_await plane.Sync());
   co_return co_await request->Authenticate();
@@ -98,9 +106,20 @@ bool MatchesParameters(const Request& request, const mesh::Record& record) {
   });
 }
 
-Result<bool> Admits(const Request& request, const json::Value& response, const json::Object& item) {
+/// A guess at its size as JSON.
+std::size_t RenderedBytes(const mesh::Record& record, bool with_value) {
+  if (!record.has_entry()) return 1024;
+  return 128 + record.key().size() + (with_value ? record.entry().value().size() / 3 * 4 : 0);
+}
+
+Result<bool> Admits(Request& request, const json::Value& response, const json::Object& item) {
   if (response.text().size() > kResponseBytesMax)
     return Fail(ErrorCode::kTooLarge, "The response would exceed 64 MiB.");
+  const std::size_t bytes = kResponseCopies * (response.text().size() + item.text().size());
+  if (bytes > request.memory.bytes() && !request.memory.TryGrow(bytes - request.memory.bytes())) {
+    request.lacks_memory = true;
+    return request.memory.Refuse();
+  }
   return request.filter ? request.filter(item.text()) : true;
 }
 
@@ -174,12 +193,20 @@ Task<Status> Request::Read(std::string topic, bool one_key) {
   };
   const Instant began = host.world.Now();
   Status waited;
+  std::optional<mesh::Subscription> subscription;
   while (waited && !has_changed()) {
     if (host.world.Now() >= until) {
       index = seen;
       break;
     }
-    waited = co_await AwaitChange(this, freshness, until);
+    if (!subscription) {
+      subscription.emplace(mirror.subscriptions());
+      one_key ? subscription->AddTopic(topic) : subscription->AddPrefix(topic);
+      net::ReleaseWhileWaiting(http.memory);
+    }
+    waited = co_await AwaitChange(this, &*subscription, freshness, until);
+    // The registry's log may not reach back to the last check any more.
+    if (!subscription->TakeChanged()) checked = registry().index();
   }
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteLongPoll(waits, std::min(host.world.Now(), until) - began);
@@ -199,8 +226,15 @@ Task<Status> Request::ReadLocal() const {
   co_return co_await host.mesh->Sync();
 }
 
+Task<Status> Request::ReserveResponse(std::size_t bytes) {
+  Status reserved = co_await memory.Grow(kResponseCopies * std::min(bytes, kResponseBytesMax),
+                                         host.world.Now() + mesh::kRegistryTimeout);
+  lacks_memory = !reserved;
+  co_return reserved;
+}
+
 Task<Status> Request::ForEach(std::string prefix,
-                              std::function<Status(const mesh::Record&)> visit) const {
+                              std::function<Status(const mesh::Record&)> visit) {
   const auto range = registry().Scan(prefix);
   std::vector<mesh::RecordPtr> records(range.begin(), range.end());
   // Without coordinates, all that is known is that a node is nearest to itself.
@@ -211,6 +245,9 @@ Task<Status> Request::ForEach(std::string prefix,
     std::rotate(records.begin(), first, std::find_if_not(first, records.end(), near));
   }
   std::size_t bytes = 0;
+  const bool with_values = !Has("keys");
+  for (const mesh::RecordPtr& record : records) bytes += RenderedBytes(*record, with_values);
+  COT_CO_TRY(co_await ReserveResponse(std::exchange(bytes, 0)));
   for (const mesh::RecordPtr& record : records) {
     if (caller.MayRead(*record) && MatchesParameters(*this, *record)) COT_CO_TRY(visit(*record));
     bytes += record->entry().value().size() + 256;
@@ -221,20 +258,20 @@ Task<Status> Request::ForEach(std::string prefix,
   co_return Ok();
 }
 
-Status Request::Add(json::Array& list, const json::Object& item) const {
+Status Request::Add(json::Array& list, const json::Object& item) {
   COT_ASSIGN(const bool admitted, Admits(*this, list, item));
   if (admitted) list.Add(item);
   return Ok();
 }
 
-Status Request::Add(json::Object& map, const std::string& key, const json::Object& item) const {
+Status Request::Add(json::Object& map, const std::string& key, const json::Object& item) {
   COT_ASSIGN(const bool admitted, Admits(*this, map, item));
   if (admitted) map.Add(key, item);
   return Ok();
 }
 
 Response Request::List(std::string prefix,
-                       std::function<json::Object(const mesh::Record&)> render) const {
+                       std::function<json::Object(const mesh::Record&)> render) {
   json::Array list;
   const auto add = [&](const mesh::Record& record) { return Add(list, render(record)); };
   COT_CO_TRY(co_await ForEach(std::move(prefix), add));

@@ -33,7 +33,9 @@ struct Request {
   std::string name{};  ///< the rest of the path after the route's, decoded
   std::multimap<std::string, std::string, std::less<>> query{};
   Filter filter{};
-  std::uint64_t index = 0;  ///< for X-Consul-Index; 0: the response has none
+  std::uint64_t index = 0;        ///< for X-Consul-Index; 0: the response has none
+  runtime::Reservation memory{};  ///< of the response while it is being built
+  bool lacks_memory = false;
 
   const mesh::Registry& registry() const { return host.mesh->registry(); }
   const std::string& datacenter() const { return registry().settings().datacenter(); }
@@ -59,14 +61,17 @@ struct Request {
     return host.mesh->Execute(&caller, std::move(command));
   }
 
+  /// Waits until there is memory for a response of about `bytes`. Error kOverloaded.
+  Task<Status> ReserveResponse(std::size_t bytes);
+
   /// Visits the records below `prefix` that the client may read and that match `tag` and
   /// `node-meta`, as they are at the call. Other requests run in between.
-  Task<Status> ForEach(std::string prefix, std::function<Status(const mesh::Record&)> visit) const;
+  Task<Status> ForEach(std::string prefix, std::function<Status(const mesh::Record&)> visit);
   /// Both add `item` if it passes the filter.
-  Status Add(json::Array& list, const json::Object& item) const;
-  Status Add(json::Object& map, const std::string& key, const json::Object& item) const;
+  Status Add(json::Array& list, const json::Object& item);
+  Status Add(json::Object& map, const std::string& key, const json::Object& item);
   /// The records of ForEach as a filtered list.
-  Response List(std::string prefix, std::function<json::Object(const mesh::Record&)> render) const;
+  Response List(std::string prefix, std::function<json::Object(const mesh::Record&)> render);
 };
 
 using Handler = Response(Request* request);

@@ -3,12 +3,15 @@
 #include <set>
 #include <utility>
 #include "door/xds/streams.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::xds {
 namespace {
 
-constexpr Duration kPushInterval = 25ms;  // changes within it go out together
-constexpr Duration kIdlePollInterval = 10s;
+constexpr Duration kPushInterval = 25ms;   // changes within it go out together
+constexpr Duration kTimersInterval = 10s;  // while the subscriber has any
+constexpr Duration kCredentialsInterval = 1s;
+constexpr Duration kPushMemoryTimeout = 60s;
 constexpr Duration kCutOffStreamLife = 10s;
 constexpr Duration kCallsRenewal = std::chrono::hours(1);
 
@@ -19,8 +22,13 @@ class DiscoveryStream {
         plane_(client.plane),
         world_(plane_.world()),
         proxy_(std::move(proxy)),
+        memory_(world_, runtime::MemoryConsumer::kMesh),
+        subscription_(plane_.mirror().subscriptions()),
         wake_(world_.executor()),
-        rerouted_(world_.executor()) {}
+        rerouted_(world_.executor()) {
+    proxy_->unaffected = [this] { return polled_ && !subscription_.changed(); };
+  }
+  ~DiscoveryStream() { proxy_->unaffected = nullptr; }
 
   Task<Status> Run() {
     runtime::Scope scope;
@@ -34,11 +42,20 @@ class DiscoveryStream {
                        "This node is cut off from the cluster; connect to another.");
       COT_CO_TRY(co_await client_.Authenticate());
       if (proxy_->subscriber.wants_secrets()) COT_CO_TRY(co_await RenewSecrets());
-      if (std::exchange(due_, false) || world_.Now() >= polled + kIdlePollInterval) {
+      const bool timed = proxy_->subscriber.has_timers();
+      if (std::exchange(due_, false) || (timed && world_.Now() >= polled + kTimersInterval)) {
         polled = world_.Now();
         COT_CO_TRY(co_await Push());
       }
-      if (!due_) co_await wake_.WaitUntil(world_.Now() + 1s);
+      if (due_) continue;
+      // Tokens and certificates expire without an event.
+      if (client_.caller.access.on() || proxy_->subscriber.wants_secrets()) {
+        co_await wake_.WaitUntil(world_.Now() + kCredentialsInterval);
+      } else if (proxy_->subscriber.has_timers()) {
+        co_await wake_.WaitUntil(polled + kTimersInterval);
+      } else {
+        co_await wake_.Wait();
+      }
     }
     co_return failure_;
   }
@@ -46,6 +63,7 @@ class DiscoveryStream {
  private:
   void Wake() {
     due_ = true;
+    polled_ = false;
     wake_.NotifyAll();
   }
 
@@ -61,10 +79,10 @@ class DiscoveryStream {
 
   Task<void> WatchRegistry() {
     for (;;) {
-      const std::uint64_t index = plane_.registry().index();
+      while (!subscription_.TakeChanged()) co_await subscription_.wake().Wait();
+      world_.metrics().counter(Metric::kWakeups, {"xds"}).Add();
       Wake();
       co_await runtime::Sleep(world_.executor(), kPushInterval);
-      if (index == plane_.registry().index()) co_await plane_.mirror().changed().Wait();
     }
   }
 
@@ -72,6 +90,7 @@ class DiscoveryStream {
   /// fails or comes late, its connections only share their fate with those of unknown callers.
   Task<void> NoteCalls() {
     std::set<std::string> noted;
+    resilience::Backoff backoff(resilience::kBackgroundRetry);
     for (Instant renewal = world_.Now();;) {
       if (destinations_.empty() ||
           (world_.Now() < renewal && std::ranges::includes(noted, destinations_))) {
@@ -85,9 +104,12 @@ class DiscoveryStream {
       noted = destinations_;
       renewal = world_.Now() + kCallsRenewal;
       const Result<mesh::Reply> stored = co_await plane_.writer().Submit(std::move(command));
-      if (stored) continue;
+      if (stored) {
+        backoff.Reset();
+        continue;
+      }
       noted.clear();
-      co_await runtime::Sleep(world_.executor(), kIdlePollInterval);
+      co_await runtime::Sleep(world_.executor(), backoff.Next(world_.random()));
     }
   }
 
@@ -162,16 +184,45 @@ class DiscoveryStream {
       readable = [this](const std::string& service) {
         return client_.caller.May(access::kRead, mesh::Object::kService, service);
       };
-    COT_CO_ASSIGN(const auto responses, proxy_->subscriber.Poll(world_.Now(), readable));
+    std::size_t needed = 0;
+    std::size_t lacking = 0;
+    const auto reserve = [&](std::size_t bytes) {
+      const std::size_t total = needed + (2 * bytes);  // as a message, and serialized
+      const bool fits = total <= memory_.bytes() || memory_.TryAdmit(total - memory_.bytes());
+      (fits ? needed : lacking) = total;
+      return fits;
+    };
+    COT_CO_ASSIGN(auto responses, proxy_->subscriber.Poll(world_.Now(), readable, reserve));
+    Subscribe();
     COT_CO_TRY(CheckHidden());
     served_ = served_ || !responses.empty();
     std::set<std::string> destinations;
     if (MayNoteCalls()) destinations = proxy_->subscriber.Destinations();
     if (std::exchange(destinations_, destinations) != destinations) rerouted_.NotifyAll();
     COT_CO_TRY(plane_.proxies().Account(*proxy_));
-    for (const api::DiscoveryResponse& response : responses)
-      co_await client_.stream.Send(response.SerializeAsString());
-    co_return Ok();
+    // The last one waits for the client without a reservation: the connection counts it.
+    for (; !responses.empty(); responses.erase(responses.begin())) {
+      std::string message = std::exchange(responses.front(), {}).SerializeAsString();
+      if (responses.size() == 1) memory_.Resize(0);
+      co_await client_.stream.Send(std::move(message));
+    }
+    memory_.Resize(0);
+    if (lacking == 0) co_return Ok();
+    Wake();
+    co_await client_.stream.Room();
+    co_return co_await memory_.Admit(lacking, world_.Now() + kPushMemoryTimeout);
+  }
+
+  /// Right after a Poll, so that no change falls between the two.
+  void Subscribe() {
+    polled_ = true;
+    std::set<std::string> topics = proxy_->subscriber.Topics();
+    if (topics == topics_) return;
+    topics_ = std::move(topics);
+    subscription_.Clear();
+    for (const std::string& topic : topics_) subscription_.AddTopic(topic);
+    if (client_.workload.sidecar)
+      subscription_.AddPrefix(mesh::CallersPrefix(client_.workload.service));
   }
 
   Client& client_;
@@ -186,6 +237,10 @@ class DiscoveryStream {
   bool synced_ = false;
   bool served_ = false;
   std::set<std::string> destinations_;
+  std::set<std::string> topics_;
+  bool polled_ = false;  // since the last Wake
+  runtime::Reservation memory_;
+  mesh::Subscription subscription_;
   runtime::Notification wake_;
   runtime::Notification rerouted_;
 };
@@ -203,6 +258,8 @@ Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
   const Status authenticated = co_await client->Authenticate();
   if (!authenticated) client->plane.proxies().NoteRetry(about);
   COT_CO_TRY(authenticated);
+  if (const auto& user = client->caller.identity)
+    COT_CO_TRY(client->caller.access.AdmitRequest(*user));
   COT_CO_ASSIGN(auto proxy, client->plane.proxies().Add(client->workload, std::move(about)));
   COT_CO_TRY(proxy->subscriber.OnRequest(request));
   co_return proxy;

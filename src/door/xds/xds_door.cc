@@ -9,7 +9,10 @@ namespace coterie::door::xds {
 namespace {
 
 constexpr char kName[] = "xds";
-constexpr net::HttpLimits kLimits{.streams_max = 1024, .door = kName, .keepalive_interval = 30s};
+constexpr net::HttpLimits kLimits{.streams_max = 1024,
+                                  .door = kName,
+                                  .keepalive_interval = 30s,
+                                  .consumer = runtime::MemoryConsumer::kMesh};
 
 net::GrpcCode CodeOf(ErrorCode code) {
   switch (code) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include "base/assert.h"
 #include "mesh/mutants.h"
 
 namespace coterie::xds {
@@ -164,9 +165,13 @@ Result<Resources> Subscriber::FindAll(Type type, const std::set<std::string>& na
 std::set<std::string> Subscriber::ClustersToHave(const Resources& listeners,
                                                  const Resources& routes, Instant now) {
   if (COT_MESH_MUTANT(kDropUsedCluster)) last_used_.clear();
+  std::set<std::string_view> in_use;
   const auto use = [&](const Resources& resources) {
     for (const auto& [name, resource] : resources) {
-      for (const std::string& cluster : resource->clusters) last_used_[cluster] = now;
+      for (const std::string& cluster : resource->clusters) {
+        last_used_[cluster] = now;
+        in_use.insert(cluster);
+      }
     }
   };
   use(listeners);
@@ -179,6 +184,8 @@ std::set<std::string> Subscriber::ClustersToHave(const Resources& listeners,
   for (const std::string& cluster : inherited_) last_used_[cluster] = now;
   if (HasAccepted(kListener, listeners) && HasAccepted(kRoute, routes)) inherited_.clear();
   std::erase_if(last_used_, [now](const auto& used) { return used.second + kClusterGrace < now; });
+  COT_ASSERT(in_use.size() <= last_used_.size());
+  has_unused_clusters_ = in_use.size() < last_used_.size();
   std::set<std::string> clusters = upstreams_;
   for (const auto& [cluster, used] : last_used_) clusters.insert(cluster);
   return clusters;
@@ -207,10 +214,11 @@ void Subscriber::HoldBack(Resources& resources) const {
   });
 }
 
-void Subscriber::Respond(Type type, const Resources& wanted, Instant now,
+void Subscriber::Respond(Type type, const Resources& wanted, Instant now, const Reserve& reserve,
                          std::vector<DiscoveryResponse>& responses) {
   Subscription& state = types_[type];
   if (!state.requested || !state.nonce.empty()) return;
+  COT_ASSERT(state.in_flight.empty());  // one response of a type is outstanding at most
   Resources changed;
   for (const auto& [name, resource] : wanted) {
     if (!Holds(state.sent, resource)) changed.emplace(name, resource);
@@ -220,12 +228,16 @@ void Subscriber::Respond(Type type, const Resources& wanted, Instant now,
   // The cause of a rejection may pass, as when a port was in use.
   const bool retries = !state.rejection.empty() && now >= state.sent_at + kRejectionRetry;
   if (changed.empty() && !list_changed && !retries) return;
+  // The client may have dropped the good resources of a response together with a bad one.
+  const Resources& due = IsComplete(type) || !state.rejection.empty() ? wanted : changed;
+  std::size_t bytes = 0;
+  for (const auto& [name, resource] : due) bytes += resource->bytes.size();
+  if (reserve && !reserve(bytes)) return;
   state.sent_at = now;
   // Envoy does not use a changed cluster until it has received the endpoints again.
   for (const auto& [name, resource] : changed) types_[kEndpoints].sent.erase(resource->endpoints);
   if (IsComplete(type)) state.sent.clear();
-  // The client may have dropped the good resources of a response together with a bad one.
-  state.in_flight = IsComplete(type) || !state.rejection.empty() ? wanted : changed;
+  state.in_flight = due;
   state.nonce = std::to_string(next_nonce_++);
   state.responded = true;
   DiscoveryResponse& response = responses.emplace_back();
@@ -242,7 +254,8 @@ void Subscriber::Respond(Type type, const Resources& wanted, Instant now,
   }
 }
 
-Result<std::vector<DiscoveryResponse>> Subscriber::Poll(Instant now, const Readable& readable) {
+Result<std::vector<DiscoveryResponse>> Subscriber::Poll(Instant now, const Readable& readable,
+                                                        const Reserve& reserve) {
   readable_ = readable;
   const auto accepted = [this](Type type) { return HasAccepted(type, wanted_[type]); };
   // Under steady change a client is never current, but it still makes progress.
@@ -269,13 +282,21 @@ Result<std::vector<DiscoveryResponse>> Subscriber::Poll(Instant now, const Reada
       std::erase_if(ready,
                     [&](const auto& one) { return !types_[type].names.contains(one.first); });
     if (!IsComplete(type) || ready.size() == wanted_[type].size())
-      Respond(type, ready, now, responses);
+      Respond(type, ready, now, reserve, responses);
     if (accepted(type)) types_[type].rejection.clear();
   }
   current_ = std::ranges::all_of(kTypes, accepted) &&
              wanted_[kSecret].size() == types_[kSecret].names.size();
   if (current_) acknowledged_ = polled_;
   return responses;
+}
+
+std::set<std::string> Subscriber::Topics() const {
+  std::set<std::string> topics{mesh::kConfigTopic};
+  if (wants_secrets()) topics.insert(mesh::kAuthorityKey);
+  for (const auto& [name, resource] : wanted_[kEndpoints])
+    topics.insert(mesh::ServicePrefix(ServiceOf(name)));
+  return topics;
 }
 
 std::size_t Subscriber::size() const {

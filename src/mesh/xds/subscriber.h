@@ -33,8 +33,15 @@ class Subscriber {
   /// Whether the client may read a service. Empty: it may read all.
   using Readable = std::function<bool(const std::string& service)>;
   /// The responses that are due, in the order to send them. A service that the client may not read
-  /// appears to have no policy and no instances. Error kTooLarge.
-  Result<std::vector<DiscoveryResponse>> Poll(Instant now, const Readable& readable = {});
+  /// appears to have no policy and no instances. Error kTooLarge. A response for whose bytes
+  /// `reserve` returns false is left for a later call.
+  using Reserve = std::function<bool(std::size_t bytes)>;
+  Result<std::vector<DiscoveryResponse>> Poll(Instant now, const Readable& readable = {},
+                                              const Reserve& reserve = {});
+  /// The registry's topics on which the last Poll depends, beside the CallersPrefix of a sidecar.
+  std::set<std::string> Topics() const;
+  /// Whether a later Poll can have responses although nothing has changed.
+  bool has_timers() const { return has_unused_clusters_ || !rejection().empty(); }
 
   const Workload& workload() const { return workload_; }
   bool wants_secrets() const { return !types_[kSecret].names.empty(); }
@@ -81,7 +88,7 @@ class Subscriber {
   bool HasAccepted(Type type, const Resources& resources) const;
   bool HasCluster(const std::string& name) const;
   void HoldBack(Resources& resources) const;
-  void Respond(Type type, const Resources& wanted, Instant now,
+  void Respond(Type type, const Resources& wanted, Instant now, const Reserve& reserve,
                std::vector<DiscoveryResponse>& responses);
 
   ResourceCache& cache_;
@@ -101,6 +108,7 @@ class Subscriber {
   std::uint64_t acknowledged_ = 0;
   std::uint64_t polled_ = 0;  // the index of `wanted_`
   bool current_ = false;
+  bool has_unused_clusters_ = false;  // in `last_used_`
 };
 
 }  // namespace coterie::xds

@@ -18,6 +18,7 @@ struct Interleaving {
     requests.assign(first.begin(), first.end());
     responses.clear();
     subscriber.emplace(cache, *Workload::Parse(first.front().node()));
+    due = true;
   }
 
   void Change() {
@@ -46,12 +47,26 @@ struct Interleaving {
     if (!requests.empty() && random.Chance(0.6)) {
       ASSERT_TRUE(subscriber->OnRequest(requests.front()));
       requests.pop_front();
+      due = true;
     }
     if (!responses.empty() && random.Chance(0.6)) {
       std::ranges::copy(proxy.Receive(responses.front()), std::back_inserter(requests));
       responses.pop_front();
     }
-    std::ranges::copy(*subscriber->Poll(now), std::back_inserter(responses));
+    if (!on_demand) {
+      std::ranges::copy(*subscriber->Poll(now), std::back_inserter(responses));
+      return;
+    }
+    for (const std::string& topic : subscriber->Topics())
+      due = due || registry.ChangedSince(polled, topic);
+    if (!std::exchange(due, false) && !subscriber->has_timers()) return;
+    polled = registry.index();
+    const auto reserve = [this](std::size_t) {
+      const bool fits = random.Chance(0.7);
+      due = due || !fits;
+      return fits;
+    };
+    std::ranges::copy(*subscriber->Poll(now, {}, reserve), std::back_inserter(responses));
   }
 
   std::set<std::uint32_t> Expected() const {
@@ -72,6 +87,9 @@ struct Interleaving {
   Instant now{};
   std::map<std::uint32_t, std::uint64_t> tags{};
   std::optional<std::uint64_t> routed{};
+  bool on_demand = false;  // it polls as a stream does, and is sometimes short of memory
+  bool due = true;
+  std::uint64_t polled = 0;
 };
 
 // However changes, messages and reconnections interleave: a route never lacks its cluster, a proxy
@@ -90,6 +108,22 @@ TEST(MeshSubscriber, MakesBeforeItBreaks) {
       ASSERT_LE(run.responses.size(), kTypes.size());
     }
     ASSERT_EQ(run.subscriber->acknowledged(), run.registry.index()) << "seed " << seed;
+  }
+}
+
+// A subscriber that is polled only for its topics, requests and timers misses no change.
+TEST(MeshSubscriber, TopicsCoverAllThatConcernsIt) {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    Interleaving run{.random = Random(seed), .on_demand = true};
+    run.Reconnect();
+    for (int step = 0; step < 500; ++step) {
+      if (step < 400 && run.random.Chance(0.05)) run.Change();
+      run.Step();
+      ASSERT_TRUE(run.proxy.Ports()) << "seed " << seed << " step " << step;
+      ASSERT_TRUE(!run.subscriber->current() || run.proxy.Ports() == run.Expected())
+          << "seed " << seed << " step " << step;
+    }
+    ASSERT_TRUE(run.subscriber->current() && !run.subscriber->has_timers()) << "seed " << seed;
   }
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <set>
+#include <tuple>
 #include <utility>
 #include "base/feature.h"
 #include "mesh/fields.h"
@@ -15,6 +16,9 @@ namespace {
 
 constexpr std::size_t kInstancesTried = 3;
 constexpr Duration kReportTimeout = 2s;
+constexpr Duration kSubscribersCheckInterval = 500ms;
+// From this age on, subscribers look at the mirror themselves, each with its own limit.
+constexpr Duration kMirrorLagging = 3s;
 
 /// Leaves out the fields that nodes of format version 10 do not know.
 Status RestrictToVersion10(Command& command) {
@@ -67,6 +71,27 @@ void ControlPlane::Start() {
   mirror_.Start();
   writer_.Start();
   checker_.Start();
+  scope_.Spawn(WatchForSubscribers());
+}
+
+Task<void> ControlPlane::WatchForSubscribers() {
+  Subscriptions& subscriptions = mirror_.subscriptions();
+  const auto state = [this] {
+    return std::tuple(parts_.users.users()->revision, has_rules(), mirror_.shard().has_value(),
+                      registry().index() == Registry::kEmptyIndex);
+  };
+  bool changed = false;
+  for (auto seen = state();;) {
+    if (subscriptions.empty()) {
+      co_await subscriptions.added().Wait();
+      seen = state();
+    }
+    co_await runtime::Sleep(world().executor(), kSubscribersCheckInterval);
+    // Twice, because AccessControl may learn of new users a moment after their store.
+    const auto now = state();
+    const bool changed_before = std::exchange(changed, std::exchange(seen, now) != now);
+    if (changed || changed_before || mirror_.age() > kMirrorLagging) subscriptions.NotifyAll();
+  }
 }
 
 std::set<std::string> ControlPlane::LiveNodeNames() const {

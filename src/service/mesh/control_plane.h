@@ -52,6 +52,8 @@ class ControlPlane {
   Result<std::vector<runtime::Address>> Resolve(const std::string& host);
 
  private:
+  /// Looks, on behalf of all subscribers, for the changes that concern them and have no topic.
+  Task<void> WatchForSubscribers();
   Task<Result<std::string>> ServePeer(std::string body, Instant deadline);
   Task<void> FetchReport(NodeId node, Result<Report>* report);
 
@@ -62,6 +64,7 @@ class ControlPlane {
   WorkloadCa ca_;
   Proxies proxies_;
   std::shared_ptr<const Metrics::Source> metrics_;
+  runtime::Scope scope_;
 };
 
 }  // namespace coterie::mesh

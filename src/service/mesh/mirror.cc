@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/assert.h"
 #include "base/feature.h"
 #include "mesh/mutants.h"
+#include "resilience/backoff.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::mesh {
 namespace {
@@ -32,7 +35,9 @@ Mirror::Mirror(runtime::World& world, node::ShardClient& shards, node::Feeds& fe
       feeds_(feeds),
       keyspace_(world, shards.directory(), kMeshKeyspace),
       confirmed_(world.Now()),
-      changed_(world.executor()) {}
+      changed_(world.executor()),
+      subscriptions_(world.executor()),
+      memory_(world.memory().Charge(runtime::MemoryConsumer::kCatalogs)) {}
 
 void Mirror::Start() { scope_.Spawn(Run()); }
 
@@ -58,14 +63,16 @@ Task<void> Mirror::Run() {
     confirmed_ = world_.Now();
     runtime::Scope confirming;
     confirming.Spawn(Confirm());
-    while (shard() == source_) {
+    for (resilience::Backoff backoff(resilience::kRoutingRetry); shard() == source_;) {
       co_await Follow(*source_);
-      co_await runtime::Sleep(world_.executor(), 20ms);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
     }
     // The keyspace was dropped, and may have been restored since.
     registry_ = Registry();
     loaded_ = false;
     newest_ = 0;
+    memory_.Resize(0);
+    subscriptions_.NotifyAll();
     changed_.NotifyAll();
   }
 }
@@ -82,6 +89,7 @@ Task<void> Mirror::Follow(ShardId followed) {
   std::string position(node::Feeds::kStart);
   std::unique_ptr<node::Feed> feed;
   Progress progress;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   // A feed can be attached to a replica that is cut off while others are reachable.
   for (Instant advanced = world_.Now();
        shard() == followed && world_.Now() < advanced + kFeedStallMax;) {
@@ -92,9 +100,10 @@ Task<void> Mirror::Follow(ShardId followed) {
     if (!page) {
       if (node::IsOver(page.error())) co_return;
       feed.reset();
-      co_await runtime::Sleep(world_.executor(), 100ms);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
       continue;
     }
+    backoff.Reset();
     position = page->next();
     for (const feed::Change& change : page->changes()) {
       if (!Take(change, progress)) co_return;
@@ -119,12 +128,15 @@ bool Mirror::Take(const feed::Change& change, Progress& progress) {
   const std::uint64_t index = text::ParseUnsigned(change.after()).value_or(Registry::kEmptyIndex);
   if (progress.loading) {
     if (!change.scanned()) return false;  // the first write, or the end of a restore
+    COT_ASSERT(progress.pending.empty());
     registry_ = *std::exchange(progress.loading, std::nullopt);
     registry_.FinishLoad(index);
     loaded_ = true;
+    subscriptions_.NotifyAll();
   } else {
-    registry_.Commit(std::exchange(progress.pending, {}), index);
+    subscriptions_.Notify(registry_.Commit(std::exchange(progress.pending, {}), index));
   }
+  memory_.Resize(registry_.bytes());
   changed_.NotifyAll();
   return true;
 }

@@ -6,7 +6,9 @@
 #include "node/kind/feeds.h"
 #include "node/route/kv_client.h"
 #include "node/route/shard_client.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
+#include "service/mesh/subscriptions.h"
 
 namespace coterie::mesh {
 
@@ -36,6 +38,7 @@ class Mirror {
 
   Registry& registry() { return registry_; }
   runtime::Notification& changed() { return changed_; }
+  Subscriptions& subscriptions() { return subscriptions_; }
   /// False: the registry has not been loaded since the start, and must not be taken for empty.
   bool ready() const;
   /// The registry has every write that was acknowledged more than this long ago.
@@ -69,6 +72,8 @@ class Mirror {
   std::uint64_t newest_ = 0;  // index that is known to exist
   Instant confirmed_;
   runtime::Notification changed_;
+  Subscriptions subscriptions_;
+  runtime::MemoryCharge memory_;  // of `registry_`
   runtime::Scope scope_;
 };
 

@@ -1,4 +1,5 @@
 #include "service/mesh/proxies.h"
+#include "base/assert.h"
 
 #include <utility>
 
@@ -43,8 +44,10 @@ Result<std::shared_ptr<Proxies::Proxy>> Proxies::Add(xds::Workload workload, Rep
   const auto place = proxies_.emplace(proxies_.end(), xds::Subscriber(cache_, std::move(workload)),
                                       std::move(about));
   return std::shared_ptr<Proxy>(&*place, [this, place](const Proxy* proxy) {
+    COT_ASSERT(proxy->resources <= resources_);
     resources_ -= proxy->resources;
     proxies_.erase(place);
+    COT_ASSERT(!proxies_.empty() || resources_ == 0);
   });
 }
 
@@ -80,7 +83,8 @@ void Proxies::NoteRetry(const Report::Proxy& about) {
 
 Report::Proxy Proxies::ReportOf(const Proxy& proxy) const {
   Report::Proxy one = proxy.about;
-  one.set_acknowledged(proxy.subscriber.acknowledged());
+  const bool has_all = proxy.subscriber.current() && proxy.unaffected && proxy.unaffected();
+  one.set_acknowledged(has_all ? registry_.index() : proxy.subscriber.acknowledged());
   one.set_current(proxy.subscriber.current());
   one.set_rejection(RejectionOf(proxy));
   for (const std::string& service : proxy.subscriber.Services()) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -21,6 +22,8 @@ class Proxies {
     Report::Proxy about;
     std::size_t resources = 0;
     std::string lacks{};  ///< the grant for want of which a service is hidden from it
+    /// Whether nothing that concerns it has changed since its last Poll. Empty: unknown.
+    std::function<bool()> unaffected{};
   };
   struct Traffic {
     std::uint64_t requests = 0;

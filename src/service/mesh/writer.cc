@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/assert.h"
 #include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "mesh/mutants.h"
@@ -17,6 +18,7 @@ constexpr std::size_t kBatchCommandsMax = 256;
 constexpr std::size_t kBatchBytes = 256u << 10;
 constexpr Duration kExpiryInterval = 500ms;
 constexpr Duration kHistoryKept = std::chrono::minutes(30);
+constexpr std::size_t kHistoryBytesKept = std::size_t{16} << 20;
 
 std::string SerializeChanges(const Changes& changes, std::uint64_t from, std::uint64_t to) {
   etcdserverpb::TxnRequest txn;
@@ -75,7 +77,29 @@ Writer::Writer(Mirror& mirror, LiveNodes live_nodes)
     : mirror_(mirror),
       world_(mirror.world()),
       live_nodes_(std::move(live_nodes)),
+      expiry_done_(world_.executor()),
       queued_(world_.executor()) {}
+
+void Writer::Start() {
+  scope_.Spawn(Run());
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kExpiry,
+                                .subject = "sessions and checks of the service registry",
+                                .urgent_backlog = 10'000},
+                               [this] { return ExpiryStep(); }));
+}
+
+Task<Result<runtime::JobStep>> Writer::ExpiryStep() {
+  using runtime::JobStep;
+  if (!mirror_.shard()) co_return JobStep::IdleUntil(mirror_.shards().directory().changed(), {});
+  expiry_due_ = true;
+  expired_ = {};
+  queued_.NotifyAll();
+  co_await expiry_done_.Wait();
+  COT_CO_ASSIGN(const runtime::JobProgress progress, expired_);
+  if (progress.done > 0 && progress.backlog > 0) co_return JobStep::Continue(progress);
+  co_return JobStep::IdleFor(kExpiryInterval, progress);
+}
 
 bool Writer::leads() const {
   const auto status = mirror_.keyspace().status();
@@ -130,9 +154,12 @@ Task<void> Writer::Run() {
   for (;;) {
     while (!mirror_.shard()) {
       compact_to_ = 0;
+      expiry_due_ = false;
+      expiry_done_.NotifyAll();
       co_await mirror_.shards().directory().changed().Wait();
     }
-    if (queue_.empty()) co_await queued_.WaitUntil(next_expiry_);
+    if (!expiry_due_) expiry_done_.NotifyAll();
+    if (queue_.empty() && !expiry_due_) co_await queued_.Wait();
     if (mirror_.shards().directory().control().IsBeingRestored(kMeshKeyspace)) {
       // Afterwards it takes over as a new writer does, so all TTLs count from then.
       FailQueued(Fail(ErrorCode::kBeingRestored, kMeshKeyspace).error());
@@ -141,7 +168,8 @@ Task<void> Writer::Run() {
     // An empty keyspace is left alone, since a backup may be about to be restored into it.
     if (leads() && (!queue_.empty() || mirror_.registry().index() != Registry::kEmptyIndex)) {
       co_await WriteBatch();
-      if (world_.Now() >= next_compaction_) co_await Compact();
+      if (world_.Now() >= next_compaction_ || history_bytes_ > kHistoryBytesKept)
+        co_await Compact();
     } else {
       FailQueued(Fail(ErrorCode::kNotLeader, kMeshKeyspace).error());
     }
@@ -151,7 +179,7 @@ Task<void> Writer::Run() {
 
 void Writer::FailQueued(const Error& error) {
   written_ = 0;
-  next_expiry_ = world_.Now() + kExpiryInterval;
+  expiry_due_ = false;
   for (const auto& queued : std::exchange(queue_, {})) {
     if (const auto request = queued.lock()) request->reply.Set(std::unexpected(error));
   }
@@ -164,9 +192,13 @@ Task<void> Writer::WriteBatch() {
     if (!synced) co_return FailQueued(synced.error());
   }
   Batch batch = Prepare();
+  COT_ASSERT(batch.from == mirror_.registry().index() && batch.from <= batch.to);
+  COT_ASSERT(batch.changes.empty() || batch.from < batch.to);
   if (batch.from == batch.to && batch.replies.empty()) co_return;
   const Status committed = co_await Commit(&batch, deadline);
   written_ = committed ? batch.to : 0;
+  if (batch.expired.done > 0 && committed) expired_ = batch.expired;
+  if (batch.expired.done > 0 && !committed) expired_ = std::unexpected(committed.error());
   for (auto& [request, reply] : batch.replies) {
     if (reply) reply->set_index(batch.to);
     request->reply.Set(committed ? std::move(reply) : std::unexpected(committed.error()));
@@ -192,14 +224,17 @@ Writer::Batch Writer::Prepare() {
     if (batch.replies.emplace_back(request, draft.Apply(request->command)).second)
       expiry_.Renew(request->command);
   }
-  if (world_.Now() >= next_expiry_) {
-    next_expiry_ = world_.Now() + kExpiryInterval;
-    for (const Command& command :
-         takes_over ? std::vector<Command>() : expiry_.Due(registry, world_.Now(), live_nodes_())) {
-      if (draft.bytes() >= 2 * kBatchBytes) break;
-      std::ignore = draft.Apply(command);
+  // A new writer has not seen the renewals, so it expires nothing with its first batch.
+  if (std::exchange(expiry_due_, false) && !takes_over) {
+    for (const Command& command : expiry_.Due(registry, world_.Now(), live_nodes_())) {
+      if (draft.bytes() >= 2 * kBatchBytes) {
+        ++batch.expired.backlog;
+      } else if (draft.Apply(command)) {
+        ++batch.expired.done;
+      }
     }
   }
+  history_bytes_ += draft.bytes();
   batch.changes = draft.changes();
   // A new writer always advances the index, which stops the previous one from renewing or expiring.
   batch.to = std::max(draft.index(), batch.from + (takes_over ? 1 : 0));
@@ -227,6 +262,7 @@ Task<Status> Writer::Commit(const Batch* batch, Instant deadline) {
 
 Task<void> Writer::Compact() {
   next_compaction_ = world_.Now() + kHistoryKept;
+  history_bytes_ = 0;
   const auto status = mirror_.keyspace().status();
   if (!status) co_return;
   etcdserverpb::CompactionRequest request;

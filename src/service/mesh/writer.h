@@ -10,6 +10,7 @@
 #include <vector>
 #include "mesh/draft.h"
 #include "mesh/expiry.h"
+#include "runtime/jobs.h"
 #include "service/mesh/mirror.h"
 
 namespace coterie::mesh {
@@ -23,7 +24,7 @@ class Writer {
  public:
   /// `mirror` outlives it.
   Writer(Mirror& mirror, LiveNodes live_nodes);
-  void Start() { scope_.Spawn(Run()); }
+  void Start();
 
   /// On any node. Creates the keyspace if there is none, and usually returns once this node's
   /// mirror has the change. Errors: those of Draft::Apply and KvClient::Propose.
@@ -40,12 +41,15 @@ class Writer {
     std::uint64_t from = 0;
     std::uint64_t to = 0;
     Changes changes;
+    runtime::JobProgress expired;
     std::vector<std::pair<std::shared_ptr<Request>, Result<Reply>>> replies;
   };
 
   bool leads() const;
   Task<Status> CreateKeyspace(Instant deadline);
   Task<void> Run();
+  /// Has the next batch expire what is due, and waits for that batch.
+  Task<Result<runtime::JobStep>> ExpiryStep();
   Task<void> WriteBatch();
   Batch Prepare();
   Task<Status> Commit(const Batch* batch, Instant deadline);
@@ -58,9 +62,12 @@ class Writer {
   std::deque<std::weak_ptr<Request>> queue_;  // of a caller that has given up, nothing is written
   Expiry expiry_;
   std::uint64_t written_ = 0;  // while the registry has this index, `expiry_` has seen all renewals
-  Instant next_expiry_;
+  bool expiry_due_ = false;
+  Result<runtime::JobProgress> expired_;  // by the last batch that expired anything
+  runtime::Notification expiry_done_;
   Instant next_compaction_;
   kv::Revision compact_to_ = 0;
+  std::size_t history_bytes_ = 0;  // written since `compact_to_`
   runtime::Notification queued_;
   runtime::Scope scope_;
 };
