@@ -11,6 +11,7 @@
 
 #include "import/redis_changes.h"
 #include "import/redis_target.h"
+#include "resilience/backoff.h"
 #include "runtime/disk.h"
 
 namespace coterie::cli {
@@ -20,7 +21,7 @@ using runtime::Task;
 
 constexpr std::size_t kTogetherBytes = 256u << 10;  // of one transaction
 constexpr std::size_t kTogetherMax = 1000;
-constexpr Duration kPause = 500ms;
+constexpr Duration kNextChangeTimeout = 500ms;
 constexpr int kTriesMax = 120;
 constexpr std::size_t kRecopiedMax = 1000;  // keys in one transaction at the server
 constexpr Duration kForgetEvery = 60s;
@@ -70,8 +71,9 @@ class Writer {
     }
     AddCommand(make, {"SET", marker_, number, "EX", "86400"});
     AddCommand(make, {"EXEC"});
+    resilience::Backoff backoff(resilience::kPeerRetry);
     for (int tries = 1; tries <= kTriesMax; ++tries) {
-      if (tries > 1) co_await runtime::Sleep(world_->executor(), kPause);
+      if (tries > 1) co_await runtime::Sleep(world_->executor(), backoff.Next());
       const auto seen = co_await target_->Ask(look, 2);
       if (!seen || seen->front() != "+OK\r\n") continue;
       if (seen->back() == fmt::format("${}\r\n{}\r\n", number.size(), number)) co_return Ok();
@@ -145,7 +147,7 @@ class Follower {
         COT_CO_TRY(co_await Recopy());
         co_await ForgetOldDeadlines();
       }
-      const Duration timeout = selection_.empty() ? kPause : Duration(0);
+      const Duration timeout = selection_.empty() ? kNextChangeTimeout : Duration(0);
       COT_CO_ASSIGN(const RedisSource::Change words, co_await source_->Next(timeout));
       if (words) COT_CO_TRY(selection_.Add(*words));
       const bool full = selection_.bytes() >= kTogetherBytes || selection_.size() >= kTogetherMax;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "import/redis_target.h"
+#include "resilience/backoff.h"
 #include "runtime/disk.h"
 
 namespace coterie::cli {
@@ -16,8 +17,8 @@ using runtime::Task;
 
 constexpr std::size_t kReadBytes = 256u << 10;
 constexpr std::size_t kTakenBytesMax = 4u << 20;  // are kept before what waits is moved forward
-constexpr Duration kSourcePause = 1s;
-constexpr int kSourceTriesMax = 60;
+constexpr Duration kSourcePollInterval = 1s;
+constexpr int kSourceTriesMax = 35;  // about a minute
 
 std::uint64_t NumberIn(std::string_view text) {
   std::uint64_t number = 0;
@@ -179,7 +180,8 @@ Task<Status> RedisSource::Snapshot(std::string path) {
 Task<Status> RedisSource::Receive() {
   std::vector<char> buffer(kReadBytes);
   for (;;) {
-    while (waiting() > kPendingBytesMax) co_await runtime::Sleep(world_->executor(), kSourcePause);
+    while (waiting() > kPendingBytesMax)
+      co_await runtime::Sleep(world_->executor(), kSourcePollInterval);
     COT_CO_ASSIGN(const std::size_t got, co_await stream_->Read(buffer));
     if (got == 0) co_return Ok();
     input_.append(buffer.data(), got);
@@ -200,8 +202,9 @@ Task<void> RedisSource::KeepReceiving() {
 }
 
 Task<Status> RedisSource::Resume() {
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (int tries = 1; tries <= kSourceTriesMax; ++tries) {
-    co_await runtime::Sleep(world_->executor(), kSourcePause);
+    co_await runtime::Sleep(world_->executor(), backoff.Next());
     Result<Connection> again = co_await Connect();
     if (!again) continue;
     const std::string next = std::to_string(offset_ + waiting() + 1);
@@ -227,7 +230,7 @@ Task<Status> RedisSource::Resume() {
 // So it knows that somebody is there, and INFO there tells how far.
 Task<void> RedisSource::Acknowledge() {
   for (;;) {
-    co_await runtime::Sleep(world_->executor(), kSourcePause);
+    co_await runtime::Sleep(world_->executor(), kSourcePollInterval);
     std::string command;
     AddCommand(command, {"REPLCONF", "ACK", std::to_string(offset_)});
     const std::shared_ptr<runtime::Stream> stream = stream_;
@@ -266,8 +269,9 @@ Task<Result<std::uint64_t>> RedisSource::ServerOffset() {
 
 Task<Result<std::vector<std::string>>> RedisSource::Query(std::string commands, std::size_t count) {
   constexpr Duration kTimeout = 60s;
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (int tries = 1; tries <= kSourceTriesMax; ++tries) {
-    if (tries > 1) co_await runtime::Sleep(world_->executor(), kSourcePause);
+    if (tries > 1) co_await runtime::Sleep(world_->executor(), backoff.Next());
     if (!queries_) {
       Result<Connection> made = co_await Connect();
       if (!made) continue;

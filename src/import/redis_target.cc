@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "resilience/backoff.h"
 #include "runtime/sync.h"
 
 namespace coterie::cli {
@@ -18,8 +19,7 @@ using runtime::Task;
 
 constexpr Duration kPatience = 20s;  // for the replies to one slice
 constexpr std::size_t kSliceBytes = 256u << 10;
-constexpr Duration kTargetPause = 1s;
-constexpr int kTargetTriesMax = 60;
+constexpr int kTargetTriesMax = 35;  // about a minute
 
 }  // namespace
 
@@ -91,12 +91,13 @@ Task<Result<std::vector<std::string>>> RedisTarget::Ask(std::string commands, st
 
 Task<Result<std::vector<std::string>>> RedisTarget::AskForGood(std::string commands,
                                                                std::size_t replies) {
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (int tries = 1;; ++tries) {
     Result<std::vector<std::string>> got = co_await Ask(commands, replies);
     const bool for_good =
         got ? std::ranges::none_of(*got, MayPass) : got.error().code == ErrorCode::kNoKeyspace;
     if (for_good || tries == kTargetTriesMax) co_return got;
-    co_await runtime::Sleep(world_->executor(), kTargetPause);
+    co_await runtime::Sleep(world_->executor(), backoff.Next());
   }
 }
 
