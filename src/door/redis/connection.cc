@@ -49,6 +49,22 @@ void AddCondition(const Conditions& conditions, std::string& reply) {
   reply.insert(reply.size() - 2, fmt::format(" {}: {}", info.name, info.meaning));
 }
 
+/// `out` with each reply at its place; `bytes` in all. A lone reply is not copied.
+std::string WithReplies(const std::string& out, const std::vector<std::size_t>& places,
+                        std::vector<std::string> replies, std::size_t bytes) {
+  if (out.empty() && replies.size() == 1) return std::move(replies.front());
+  std::string merged;
+  merged.reserve(bytes);
+  std::size_t copied = 0;
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    merged.append(out, copied, places[i] - copied);
+    merged += std::exchange(replies[i], {});
+    copied = places[i];
+  }
+  merged.append(out, copied);
+  return merged;
+}
+
 }  // namespace
 
 Connection::Connection(DoorState& door, std::uint64_t the_id,
@@ -61,9 +77,11 @@ Connection::Connection(DoorState& door, std::uint64_t the_id,
       stream_(std::move(stream)),
       parser_({.bulk_bytes_max = door.options.limits.bulk_bytes_max,
                .request_bytes_max = 4 * door.options.limits.bulk_bytes_max}),
+      account_(door.world, runtime::MemoryConsumer::kRedis),
       user_(std::make_unique<ConnectionUser>(door, *this, security::PeerNameOf(*stream_))),
       blocked_(door.world.executor()),
       written_(door.world.executor()) {
+  context_.memory = {.world = &door.world, .account = account_};
   if (door.place != nullptr) crossings_ = std::make_unique<LaneCrossings>(door);
   if (door.residences != nullptr) residence_ = std::make_unique<Residence>();
   door_.connections.emplace(id, this);
@@ -74,7 +92,6 @@ Connection::~Connection() {
   door_.publisher.Forget(*this);
   door_.tracking.Forget(*this);
   if (monitors) --door_.monitors;
-  door_.input_bytes -= input_accounted_;
   door_.output_bytes -= output_accounted_;
   door_.connections.erase(id);
 }
@@ -115,7 +132,7 @@ void Connection::Reset() {
   adjusted_.reset();
   EndTransaction();
   user_->Forget();
-  context_ = Context{};
+  context_ = Context{.memory = context_.memory};
   *session_ = {};
   reads_chosen_ = false;
 }
@@ -208,6 +225,7 @@ Connection::Stop Connection::BeginAll() {
   context_.deadline = last_command_at + door_.options.RequestTimeout();
   if (out_.empty()) unsent_since_ = last_command_at;
   if (traveller_ != nullptr && MustGoBack()) return Stop::kLeaving;
+  context_.memory.large = account_.bytes() > door_.world.memory().pool()->limit() / 16;
   std::size_t expected = 0;
   for (std::size_t begun = 0; begun < limits.batch_commands_max; ++begun) {
     if (closing_) return Stop::kClosing;
@@ -220,6 +238,8 @@ Connection::Stop Connection::BeginAll() {
       closing_ = lingering_ = true;
       return Stop::kClosing;
     }
+    request_wait_.reset();
+    admitted_bytes_ = 0;
     if (!suspended_.empty() && !MayBeginBeside(parser_.words())) return Stop::kSuspended;
     if (door_.pause.Holds(parser_.words(), last_command_at)) return Stop::kPaused;
     if (expected > 0) {
@@ -294,6 +314,7 @@ runtime::Task<void> Connection::RunSuspended() {
     std::string reply;
     if ((command.flags & kBlocking) != 0) {
       in_blocking_command_ = true;
+      ReleaseInputWhileBlocked();
       Reauthorize();  // users may have changed while earlier replies were sent
       reply = co_await RunWhileThere(std::move(run));
       in_blocking_command_ = false;
@@ -317,17 +338,10 @@ runtime::Task<void> Connection::RunSuspended() {
   const Instant now = door_.world.Now();
   const Duration took = now - last_command_at - std::exchange(blocked_.waited, {});
   waits.Begin(runtime::Waits::For::kNothing, now);
-  const bool silent = reply_mode != ReplyMode::kOn;
-  if (reply_mode == ReplyMode::kSkip) reply_mode = ReplyMode::kOn;
   std::size_t bytes = out_.size();
   for (std::size_t i = 0; i < replies.size(); ++i) {
     LimitReply(*waited[i].command, replies[i], 0, bytes);
     bytes += replies[i].size();
-  }
-  std::string merged;
-  merged.reserve(bytes + behind_.size());
-  std::size_t copied = 0;
-  for (std::size_t i = 0; i < replies.size(); ++i) {
     if (replies[i].starts_with('-')) {
       ++door_.stats.errors;
       door_.records.Error(waited[i].command, replies[i]);
@@ -335,13 +349,10 @@ runtime::Task<void> Connection::RunSuspended() {
     }
     door_.records.Answered(waited[i], took, waits, replies[i], peer);
     door_.records.Found(*waited[i].command, replies[i]);
-    merged.append(out_, copied, places[i] - copied);
-    if (!silent) merged += replies[i];
-    copied = places[i];
   }
-  merged.append(out_, copied);
-  merged += std::exchange(behind_, {});
-  out_ = std::move(merged);
+  if (reply_mode == ReplyMode::kOn) out_ = WithReplies(out_, places, std::move(replies), bytes);
+  if (reply_mode == ReplyMode::kSkip) reply_mode = ReplyMode::kOn;
+  out_ += std::exchange(behind_, {});
   running_ = false;
 }
 
@@ -362,7 +373,6 @@ runtime::Task<void> Connection::ReadOn(bool* gone, runtime::Notification* change
   const std::size_t most = leaving_ ? door_.options.limits.output_bytes_max : kReadOnBytesMax;
   while (input_.unread().size() < most) {
     const std::span<char> room = input_.Room(parser_.wanted());
-    if (!ReserveInput()) co_return;
     Result<std::size_t> got = co_await stream_->Read(room);
     if (!got || *got == 0) {
       *gone = true;
@@ -371,6 +381,7 @@ runtime::Task<void> Connection::ReadOn(bool* gone, runtime::Notification* change
       co_return;
     }
     input_.Commit(*got);
+    input_memory_.Resize(input_memory_.bytes() + *got);
     door_.stats.input_bytes += *got;
   }
 }
@@ -397,7 +408,9 @@ runtime::Task<void> Connection::Acknowledge() {
   std::vector<std::string_view> crossed;
   if (crossings_ != nullptr && !crossings_->empty()) crossed = co_await crossings_->Run();
   std::string settled;
-  if (!crossed.empty()) settled.reserve(2 * out_.size() + crossed.size() * crossed.front().size());
+  std::size_t crossed_bytes = 0;
+  for (const std::string_view reply : crossed) crossed_bytes += reply.size();
+  if (!crossed.empty()) settled.reserve(out_.size() + std::min(crossed_bytes, kUnrefusedBytes));
   std::size_t copied = 0;
   std::size_t published = 0, answered_of[2] = {0, 0};
   std::size_t crossing = 0;
@@ -411,7 +424,7 @@ runtime::Task<void> Connection::Acknowledge() {
       if (reply.starts_with('-')) {
         settled += Failed(held.command, std::string(reply));
       } else {
-        settled += reply;
+        AppendCrossed(*held.command, reply, settled);
       }
       continue;
     }
@@ -438,18 +451,12 @@ runtime::Task<void> Connection::Acknowledge() {
     settled += Failed(held.command, std::move(refusal));
     copied = held.end;
   }
+  if (!crossed.empty()) crossings_->Release();
   held_.clear();
   published_.clear();
   if (copied == 0 && settled.empty()) co_return;
   settled.append(out_, copied);
   out_ = std::move(settled);
-}
-
-bool Connection::ReserveInput() {
-  const std::size_t now = input_.capacity() > InputBuffer::kChunkMax ? input_.capacity() : 0;
-  door_.input_bytes += now;
-  door_.input_bytes -= std::exchange(input_accounted_, now);
-  return now == 0 || door_.input_bytes <= door_.options.limits.input_bytes_max;
 }
 
 runtime::Task<void> Connection::Run() {
@@ -458,18 +465,18 @@ runtime::Task<void> Connection::Run() {
       co_await LiveElsewhere();
       if (closing_) break;
     } else {
-      const std::span<char> room = input_.Room(parser_.wanted());
-      if (!ReserveInput()) {
-        Reply(out_).Error("ERR input of all clients is over its bound: send less at once");
-        lingering_ = true;
-        break;
+      bool admitted = SettleInput();
+      if (!admitted) admitted = co_await AdmitLargeRequest();
+      if (closing_) break;
+      if (admitted) {
+        reading_ = true;
+        Result<std::size_t> got = co_await stream_->Read(input_.Room(parser_.wanted()));
+        reading_ = false;
+        if (!got || *got == 0) break;
+        input_.Commit(*got);
+        CountInput();
+        door_.stats.input_bytes += *got;
       }
-      reading_ = true;
-      Result<std::size_t> got = co_await stream_->Read(room);
-      reading_ = false;
-      if (!got || *got == 0) break;
-      input_.Commit(*got);
-      door_.stats.input_bytes += *got;
     }
     for (Stop stop = Stop::kBound; stop != Stop::kInputEnd && stop != Stop::kClosing;) {
       stop = RunBatch();
@@ -478,6 +485,7 @@ runtime::Task<void> Connection::Run() {
         const bool may_wait = (suspended_.front().context.command->flags & kBlocking) != 0;
         const bool crossing = crossings_ != nullptr && !crossings_->empty();
         if (overdue || may_wait || crossing) co_await SettleEarlier();
+        input_.Shrink();  // the commands have copies of their arguments
         co_await RunSuspended();
         continue;
       }
@@ -492,6 +500,9 @@ runtime::Task<void> Connection::Run() {
     if (residence_ != nullptr) NoteRead();
   }
   if (away()) co_return;
+  request_wait_.reset();
+  if (!leaving_) input_ = {};
+  input_memory_.Resize(input_.unread().size());
   if (!out_.empty()) co_await Settle();
   bool gone = false;
   runtime::Notification changed(door_.world.executor());

@@ -2,15 +2,18 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "door/common/input_buffer.h"
+#include "door/redis/wire/namespace.h"
 #include "door/redis/wire/request_parser.h"
 #include "net/stream_server.h"
 #include "node/route/client_session.h"
+#include "runtime/memory_budget.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -177,12 +180,21 @@ class Connection final : public net::StreamServer::Connection {
   runtime::Task<void> Settle();
   /// Waits until the client has taken more; false: it did not, and is disconnected.
   runtime::Task<bool> AwaitTaken();
-  std::size_t OutputBound() const;
+  /// Whether the node has memory for another batch of replies beside those that are unread.
+  bool HasRoomForReplies();
+  /// Waits until it has, or until the client has read nearly all.
+  runtime::Task<void> AwaitRoomForReplies();
+  std::size_t HeldOutputBytes() const;
+  /// Makes sure that so many bytes beside HeldOutputBytes() are reserved. False: they are not.
+  bool ReserveOutput(std::size_t more);
   void AccountOutput();
+  void ExpectReading();
   /// Replaces the reply to `command`, which begins at `begin` in `out`, with an error if it is too
-  /// large, or is large while the node's clients have not taken too much. `before`: bytes of this
-  /// batch's earlier replies.
+  /// large, or if it is a read's and the node has no memory for it. `before`: bytes of this
+  /// batch's earlier replies, including all of out_ if that is not `out`.
   void LimitReply(const Command& command, std::string& out, std::size_t begin, std::size_t before);
+  /// Adds a reply from another lane to `settled`, within LimitReply.
+  void AppendCrossed(const Command& command, std::string_view reply, std::string& settled);
   /// Takes what a client still sends after its last reply: it would not see that otherwise.
   runtime::Task<void> Linger();
   /// The same for the replies before those of suspended commands.
@@ -192,7 +204,22 @@ class Connection final : public net::StreamServer::Connection {
   std::string Failed(const Command* command, std::string reply);
   runtime::Task<void> Flush();
   runtime::Task<void> FlushPushes();
-  bool ReserveInput();
+
+  // connection_input.cc
+  /// Before a read, releases what the finished commands held. False: the request that is being
+  /// received is large, and needs AdmitLargeRequest.
+  bool SettleInput();
+  /// After a read.
+  void CountInput();
+  /// Reserves for as much of the request as is known. False: it was skipped and refused.
+  runtime::Task<bool> AdmitLargeRequest();
+  runtime::Task<void> SkipRequest(Error why);
+  void ExpectRequest(std::size_t bytes);
+  std::size_t QueuedBytes() const;
+  /// For a command between MULTI and EXEC. False, with the error in `reply`: there is no memory.
+  bool ReserveQueued(const Command& row, Words words, Reply& reply);
+  void ReleaseInputWhileBlocked();
+
   void AskFor(const std::optional<keyspace::ReadConsistency>& read);
 
   bool MayRunOnAnyLane(const Command& command);
@@ -216,7 +243,15 @@ class Connection final : public net::StreamServer::Connection {
   std::unique_ptr<runtime::Stream> stream_;
   RequestParser parser_;
   InputBuffer input_;
-  std::size_t input_accounted_ = 0;
+  // A connection that moves to another lane is another object there, with an account of that lane.
+  runtime::MemoryAccount account_;
+  runtime::Reservation input_memory_{account_};
+  runtime::Reservation queue_memory_{account_};
+  runtime::Reservation output_memory_{account_};
+  std::optional<runtime::ClientWait> request_wait_;
+  std::optional<runtime::ClientWait> reply_wait_;
+  std::size_t admitted_bytes_ =
+      0;  // of a large request, when request_wait_ began; 0: there is none
   std::size_t output_accounted_ = 0;
   Context context_;
   Transaction transaction_;
@@ -248,6 +283,7 @@ class Connection final : public net::StreamServer::Connection {
   Instant unsent_since_;  // when the oldest reply in out_ was begun
   std::string outbox_;    // may be written as it is
   std::size_t sending_bytes_ = 0;
+  std::size_t sending_buffer_bytes_ = 0;  // held until all of it is written
   bool writing_ = false;
   bool reading_ = false;  // nothing is under way: it may be ended
   bool closing_ = false;

@@ -184,6 +184,10 @@ bool Connection::BeginOne(Words words) {
     return false;
   }
   if (discarding_ && Discards(*row, reply)) return false;
+  if (transaction_.queueing() && !ReserveQueued(*row, words, reply)) {
+    transaction_.OnRefused();
+    return false;
+  }
   if ((row->kinds & kDoor) == 0) return BeginOnKeyspace(*row, words, reply);
   if ((row->kinds & ~kDoor) != 0) RefreshKeyspace();
   if (IsAboutKeyspace(*row, words, context_.keyspace)) return BeginOnKeyspace(*row, words, reply);

@@ -8,6 +8,7 @@
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
 #include "model/redis/reply/reply_limits.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -18,9 +19,7 @@ constexpr Duration kLingerMax = 60s;
 constexpr Duration kLingerPause = 2s;
 /// Written at once; then the client is seen to have taken it.
 constexpr std::size_t kWriteMax = 1u << 20;
-/// While the node's clients have not taken too much, a batch may have this much in large replies.
-constexpr std::size_t kOverloadedBatchBytes = 4u << 20;
-constexpr std::size_t kSmallReplyBytes = 64u << 10;
+constexpr std::size_t kSmallReplyBytes = 4u << 10;
 
 struct Discarding {
   explicit Discarding(runtime::Executor& executor) : ended(executor) {}
@@ -42,54 +41,98 @@ runtime::Task<void> Discard(runtime::Stream* stream, Discarding* state) {
 
 }  // namespace
 
-std::size_t Connection::OutputBound() const {
-  const RedisDoorLimits& limits = door_.options.limits;
-  return door_.output_bytes > limits.all_output_bytes_max ? limits.batch_bytes_max
-                                                          : limits.output_bytes_max;
+std::size_t Connection::HeldOutputBytes() const {
+  return (sending_bytes_ > 0 ? sending_buffer_bytes_ : 0) + outbox_.size() + out_.size() +
+         behind_.size();
+}
+
+bool Connection::ReserveOutput(std::size_t more) {
+  const std::size_t bytes = HeldOutputBytes() + more;
+  return bytes <= output_memory_.bytes() || output_memory_.TryGrow(bytes - output_memory_.bytes());
 }
 
 void Connection::AccountOutput() {
-  const std::size_t now = output_bytes() > kWriteMax ? output_bytes() : 0;
+  const std::size_t held = HeldOutputBytes();
+  output_memory_.Resize(held);
+  const std::size_t now = held > kUnrefusedBytes ? held : 0;
   door_.output_bytes += now;
   door_.output_bytes -= std::exchange(output_accounted_, now);
   if (traveller_ != nullptr) TellSighting();
 }
 
+void Connection::ExpectReading() {
+  if (reply_wait_) return;
+  reply_wait_.emplace(account_, output_bytes(), [this] {
+    ++door_.stats.untaken;
+    Close();
+  });
+}
+
 void Connection::LimitReply(const Command& command, std::string& out, std::size_t begin,
                             std::size_t before) {
   const std::size_t bytes = out.size() - begin;
-  if (bytes <= kSmallReplyBytes) return;
-  const std::size_t untaken_max = door_.options.limits.all_output_bytes_max;
-  const bool of_keys = MayChange(command) || (command.flags & kRead) != 0;
-  const bool overloaded =
-      of_keys && before + bytes > kOverloadedBatchBytes && door_.output_bytes > untaken_max;
-  if (!overloaded && !ExceedsReplyLimit(out)) return;
-  const Outcome outcome = (command.flags & kRead) != 0 ? Outcome::kNotApplied : Outcome::kUnknown;
-  const Error error =
-      ExceedsReplyLimit(out)
-          ? ReplyTooLarge(outcome)
-          : Error{ErrorCode::kOverloaded, outcome,
-                  fmt::format("clients have not read more than {} bytes of replies", untaken_max)};
+  if (bytes <= kSmallReplyBytes || before + bytes <= kUnrefusedBytes) return;
+  const bool read = (command.flags & kRead) != 0;
+  if (!ExceedsReplyLimit(out)) {
+    const std::size_t beside = before + bytes - out_.size();
+    if (ReserveOutput(beside)) return;
+    if (!read) return output_memory_.Resize(HeldOutputBytes() + beside);  // it has taken effect
+  }
+  const Error error = ExceedsReplyLimit(out)
+                          ? ReplyTooLarge(read ? Outcome::kNotApplied : Outcome::kUnknown)
+                          : output_memory_.Refuse().error();
   out.resize(begin);
   out.shrink_to_fit();
   Reply(out, context_.protocol).Error(error);
 }
 
+void Connection::AppendCrossed(const Command& command, std::string_view reply,
+                               std::string& settled) {
+  if (settled.size() + reply.size() <= kUnrefusedBytes) {
+    settled += reply;
+    return;
+  }
+  std::string limited(reply);
+  LimitReply(command, limited, 0, out_.size() + settled.size());
+  settled += limited;
+}
+
 runtime::Task<void> Connection::Settle() {
   if (!held_.empty()) co_await Acknowledge();
-  if (outbox_.empty()) {
+  if (outbox_.empty() && !out_.empty()) {
     outbox_.swap(out_);
   } else {
     outbox_ += out_;
     out_.clear();
   }
-  if (outbox_.empty()) co_return;
-  if (!writing_) writers_.Spawn(Flush());
+  if (out_.capacity() > kUnrefusedBytes) out_.shrink_to_fit();
+  if (outbox_.empty()) {
+    if (output_memory_.bytes() > 0) AccountOutput();
+    co_return;
+  }
+  if (writing_) {
+    ExpectReading();
+  } else {
+    writers_.Spawn(Flush());
+  }
   AccountOutput();
-  while (!closing_ && output_bytes() > OutputBound()) {
+  while (!closing_ && output_bytes() > door_.options.limits.output_bytes_max) {
     const bool taken = co_await AwaitTaken();
     if (!taken) break;
   }
+  if (!HasRoomForReplies()) co_await AwaitRoomForReplies();
+}
+
+bool Connection::HasRoomForReplies() {
+  const std::size_t batch = door_.options.limits.batch_bytes_max;
+  return closing_ || output_bytes() <= batch || runtime::Reservation(account_).TryGrow(batch);
+}
+
+// A client that writes its whole pipeline before it reads goes on when others release memory. If
+// they do not, reply_wait_ ends the connection.
+runtime::Task<void> Connection::AwaitRoomForReplies() {
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  while (!HasRoomForReplies()) co_await written_.WaitUntil(door_.world.Now() + backoff.Next());
 }
 
 runtime::Task<bool> Connection::AwaitTaken() {
@@ -122,7 +165,9 @@ runtime::Task<void> Connection::Flush() {
     writing_ = true;
     std::string bytes = std::exchange(outbox_, {});
     door_.stats.output_bytes += bytes.size();
-    for (sending_bytes_ = bytes.size(); sending_bytes_ > 0;) {
+    sending_buffer_bytes_ = sending_bytes_ = bytes.size();
+    if (sending_bytes_ > InputBuffer::kChunk) ExpectReading();
+    while (sending_bytes_ > 0) {
       const std::size_t n = std::min(sending_bytes_, kWriteMax);
       std::string part =
           n == bytes.size() ? std::move(bytes) : bytes.substr(bytes.size() - sending_bytes_, n);
@@ -134,9 +179,11 @@ runtime::Task<void> Connection::Flush() {
         continue;
       }
       sending_bytes_ = 0;
-      outbox_.clear();
+      outbox_ = std::string();
+      AccountOutput();
       Close();
     }
+    reply_wait_.reset();
     writing_ = false;
     written_.NotifyAll();
   }
@@ -152,7 +199,12 @@ runtime::Task<void> Connection::FlushPushes() {
 void Connection::Push(std::string_view message) {
   if (closing_) return;
   if (!user_->MayListen()) return Close();
-  if (output_bytes() + message.size() > door_.options.limits.push_bytes_max) {
+  // A message cannot be refused, and its publisher's request may be what fills the budget. So one
+  // subscriber's worth of unread output on this reactor needs no room there.
+  const std::size_t bytes_max = door_.options.limits.push_bytes_max;
+  const std::size_t bytes = output_bytes() + message.size();
+  const bool free = bytes <= kUnrefusedBytes || door_.output_bytes + message.size() <= bytes_max;
+  if (bytes > bytes_max || (!free && !ReserveOutput(message.size()))) {
     ++door_.stats.untaken;
     door_.world.log().Warn("redis", "client {} at {} does not take its messages: disconnected", id,
                            peer);
@@ -165,9 +217,11 @@ void Connection::Push(std::string_view message) {
   }
   if (!out_.empty()) {
     out_ += message;  // behind the answer to the SUBSCRIBE that it came by
-    return;
+    return AccountOutput();
   }
   outbox_ += message;
+  AccountOutput();
+  if (writing_) ExpectReading();
   if (push_scheduled_ || writing_) return;  // whoever writes takes this, too
   push_scheduled_ = true;
   writers_.Spawn(FlushPushes());
@@ -178,6 +232,7 @@ void Connection::PushBehind(std::string_view message, bool own_write) {
   if (!waits || behind_.size() + message.size() > door_.options.limits.push_bytes_max)
     return Push(message);
   behind_ += message;
+  AccountOutput();
 }
 
 runtime::Task<void> Connection::Linger() {

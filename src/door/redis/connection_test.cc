@@ -161,9 +161,10 @@ TEST_F(ConnectionTest, UnreadRepliesStopTheInput) {
   EXPECT_EQ(answers, 300'000u);
 }
 
-// The same when the outputs of all clients together are over their bound.
+// The same when the outputs of all clients together fill the node's memory budget.
 TEST_F(ConnectionTest, UntakenRepliesOfAllAreBounded) {
-  Start(1, {.all_output_bytes_max = 4u << 20});
+  Start(1);
+  world.memory().pool()->SetLimit(4u << 20);
   std::vector<std::unique_ptr<Client>> clients;
   std::string pings;
   for (int i = 0; i < 400'000; ++i) pings += "PING\r\n";

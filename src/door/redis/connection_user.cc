@@ -43,6 +43,14 @@ bool OnlyLooks(const Command& command) {
   return of_door && (command.flags & (kWrite | kAdmin)) == 0;
 }
 
+/// Whether it decides how later commands run. If such a one were refused for the user's rate, the
+/// rest of its pipeline would run on another keyspace, or unguarded.
+bool SetsUpConnection(const Command& command) {
+  return command.id == CommandId::kSelect || command.id == CommandId::kClient ||
+         command.id == CommandId::kCoterie ||
+         (command.group == "transactions" && command.id != CommandId::kExec);
+}
+
 std::string_view ReasonText(Denial::Reason reason) {
   if (reason == Denial::Reason::kKey) return "key";
   return reason == Denial::Reason::kChannel ? "channel" : "command";
@@ -110,7 +118,7 @@ bool ConnectionUser::Judges(const Command& command, Words words, Reply& reply) {
   const std::string_view name = keyspace == nullptr ? std::string_view() : keyspace->promise.name;
   const ChannelAccess channels = command.group == "pubsub" ? Channels(*rights) : ChannelAccess();
   Denial denial = Judge(*rights, Rules(), name, command, words, channels);
-  if (denial.reason == Denial::Reason::kNone) return true;
+  if (denial.reason == Denial::Reason::kNone) return WithinLimits(*identity, command, reply);
   reply.Error(denial.ErrorText());
   const std::string error = denial.ErrorText();
   access.audit().Note({.door = "redis",
@@ -123,6 +131,29 @@ bool ConnectionUser::Judges(const Command& command, Words words, Reply& reply) {
   door_.NoteDenied({std::string(ReasonText(denial.reason)), std::move(denial.object),
                     identity->user, connection_.peer, 1, door_.world.Now()});
   return false;
+}
+
+bool ConnectionUser::CountAs(const node::Identity& identity, Reply& reply) {
+  if (identity.user == counted_as_) return true;
+  Result<node::UserConnection> counted = door_.options.access->Connect(identity);
+  if (!counted) {  // clients know these first words, and retry
+    reply.Error(fmt::format("ERR max number of clients reached: {}", Describe(counted.error())));
+    return false;
+  }
+  counted_ = std::move(*counted);
+  counted_as_ = identity.user;
+  return true;
+}
+
+// A client with a certificate, or of a default user without a password, never logs in.
+bool ConnectionUser::WithinLimits(const node::Identity& identity, const Command& command,
+                                  Reply& reply) {
+  if (command.id == CommandId::kHello) return true;  // it may name another user
+  if (!CountAs(identity, reply)) return false;
+  if (SetsUpConnection(command)) return true;
+  const Status admitted = door_.options.access->AdmitRequest(identity);
+  if (!admitted) reply.Error(admitted.error());
+  return admitted.has_value();
 }
 
 bool ConnectionUser::Takes(const Command& command, Words words) {
@@ -200,6 +231,9 @@ bool ConnectionUser::MayUseAll(std::string_view keyspace) {
   if (!IsAsked()) return true;
   const access::Rights* const rights = CurrentRights();
   if (rights == nullptr || !door_.options.access->Current()) return false;
+  // Only the first lane counts requests.
+  const access::User* const user = door_.options.access->users().Find(name());
+  if (user != nullptr && user->requests_per_second != 0) return false;
   return rights->root() || (!Rules().restricts() && rights->AllowsAll(access::kRead, keyspace) &&
                             rights->AllowsAll(access::kWrite, keyspace));
 }
@@ -211,10 +245,11 @@ Task<std::string> ConnectionUser::Run(Context context, OwnedWords words) {
   return RunAcl(&door_, std::string(name()), context.protocol, context.deadline, std::move(words));
 }
 
-Task<bool> ConnectionUser::LogIn(std::string name, std::string password) {
+Task<bool> ConnectionUser::LogIn(std::string name, std::string password, Reply* reply) {
   auto identity = co_await door_.options.access->LogIn(std::move(name), std::move(password),
                                                        {"redis", connection_.peer});
-  if (!identity) co_return false;
+  if (!identity) reply->Error(kWrongPassword);
+  if (!identity || !CountAs(*identity, *reply)) co_return false;
   identity_ = std::move(*identity);
   rules_.reset();
   channels_.reset();
@@ -237,12 +272,8 @@ Task<std::string> ConnectionUser::Authenticate(Context context, OwnedWords words
     reply.Error(kNoPassword);
     co_return out;
   }
-  const bool in = co_await LogIn(named ? words[1] : std::string(kDefault), words.back());
-  if (in) {
-    reply.Ok();
-  } else {
-    reply.Error(kWrongPassword);
-  }
+  const bool in = co_await LogIn(named ? words[1] : std::string(kDefault), words.back(), &reply);
+  if (in) reply.Ok();
   co_return out;
 }
 
@@ -251,11 +282,12 @@ Task<std::string> ConnectionUser::Hello(Context context, OwnedWords words) {
   const std::size_t at = AuthIn(views);
   std::string out;
   Reply reply(out, context.protocol);
-  const bool in = door_.options.access != nullptr && co_await LogIn(words[at + 1], words[at + 2]);
-  if (!in) {
+  if (door_.options.access == nullptr) {
     reply.Error(kWrongPassword);
     co_return out;
   }
+  const bool in = co_await LogIn(words[at + 1], words[at + 2], &reply);
+  if (!in) co_return out;
   std::vector<std::string_view> rest(views.begin(),
                                      views.begin() + static_cast<std::ptrdiff_t>(at));
   rest.insert(rest.end(), views.begin() + static_cast<std::ptrdiff_t>(at + 3), views.end());

@@ -37,11 +37,14 @@ class ConnectionUser final : public Executor {
   bool MayRead(std::string_view keyspace, std::string_view key);
   /// Why a command that was allowed when it began is not allowed now; "": it still is.
   std::string Recheck(const Command& command, Words words);
-  /// Whether it may do anything with the keys of that keyspace, as far as it is known now.
+  /// Whether it may do anything with the keys of that keyspace at any rate, as far as it is known
+  /// now.
   bool MayUseAll(std::string_view keyspace);
   /// RESET: as when it connected.
   void Forget() {
     identity_.reset();
+    counted_.reset();
+    counted_as_.clear();
     rules_.reset();
     channels_.reset();
   }
@@ -65,7 +68,12 @@ class ConnectionUser final : public Executor {
   /// The name of the connection's keyspace; "": it has none.
   std::string_view KeyspaceName() const;
   ChannelAccess Channels(const access::Rights& rights);
-  runtime::Task<bool> LogIn(std::string name, std::string password);
+  /// Counts the connection as that user's. False, with the error written: it is at its limit.
+  bool CountAs(const node::Identity& identity, Reply& reply);
+  /// Applies the user's limits to a command that it may run; false as above.
+  bool WithinLimits(const node::Identity& identity, const Command& command, Reply& reply);
+  /// False, with the error written: it is as it was.
+  runtime::Task<bool> LogIn(std::string name, std::string password, Reply* reply);
   runtime::Task<std::string> Authenticate(Context context, OwnedWords words);
   runtime::Task<std::string> Hello(Context context, OwnedWords words);
 
@@ -73,7 +81,9 @@ class ConnectionUser final : public Executor {
   Connection& connection_;
   const std::string certificate_;
   std::optional<node::Identity> identity_;  // what was said
-  std::optional<AclRules> rules_;           // as of rules_revision_
+  node::UserConnection counted_;
+  std::string counted_as_;
+  std::optional<AclRules> rules_;  // as of rules_revision_
   std::uint64_t rules_revision_ = 0;
   struct KnownChannels {
     std::uint64_t users_revision = 0, map_version = 0;

@@ -95,7 +95,6 @@ struct DoorState final : net::StreamServer, node::KeyCommands {
   const Instant started;
   RedisDoorStats stats;
   CommandRecords records;
-  std::size_t input_bytes = 0;          // capacity of large input buffers
   std::size_t output_bytes = 0;         // of large outputs that are not taken
   std::optional<Instant> http_told_at;  // when the log was last told of a browser
   std::uint64_t next_client = 1;

@@ -35,7 +35,6 @@ std::unique_ptr<const LaneDoors> OpenLaneDoors(const RedisDoorOptions& options, 
     there.lanes = nullptr;
     there.access = nullptr;        // clients are asked on the first lane
     there.read_default = nullptr;  // whoever is there asks its own replicas only
-    there.limits.all_output_bytes_max /= doors->size();
     there.place = std::make_shared<const LanePlace>(LanePlace{i, doors.get(), beside.cell_lanes});
     beside.lane->Post([door = doors->at(i).get(), there = std::move(there)] {
       auto made = std::make_shared<DoorState>(door->lane->world(), there);
@@ -200,10 +199,13 @@ Task<Answers> LaneCrossings::RunOn(std::size_t lane, Context context, Batch batc
   const WrittenWords words(answers->words, commands.size());
   Executor* const rest =
       place.number == 0 ? static_cast<Executor*>(door_.cells.get()) : door_.first_lane.get();
+  WorkingMemory memory(door_.world, context.memory);
   for (std::size_t i = answers->ends.size(); i < commands.size(); ++i) {
     context.command = commands[i];
     if (answers->replies.size() > kPipelineReplyBytesMax) {
       Reply(answers->replies, context.protocol).Error(PipelineTooLarge());
+    } else if (const Status room = memory.Reserve(answers->replies.size()); !room) {
+      Reply(answers->replies, context.protocol).Error(room.error());
     } else {
       answers->replies += co_await rest->Run(context, OwnedWords(words[i].begin(), words[i].end()));
     }

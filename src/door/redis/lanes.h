@@ -55,6 +55,8 @@ class LaneCrossings {
 
   /// Runs what was added; the encoded replies, in order, valid until this is called again.
   runtime::Task<std::vector<std::string_view>> Run();
+  /// Frees those replies.
+  void Release() { answers_.clear(); }
 
   /// What one lane is sent.
   struct Batch {

@@ -44,7 +44,7 @@ std::string Encoded(const Context& context, const Error& error) {
 
 /// On the first lane, for a connection of it that is on another.
 Task<Result<std::string>> RunForConnection(DoorState* door, std::uint64_t id, Instant deadline,
-                                           OwnedWords words) {
+                                           RequestAccount memory, OwnedWords words) {
   const auto found = door->connections.find(id);
   if (found == door->connections.end()) co_return Fail(ErrorCode::kConnectionClosed, "the client");
   const auto session = found->second->session();  // the connection may end before this does
@@ -52,6 +52,7 @@ Task<Result<std::string>> RunForConnection(DoorState* door, std::uint64_t id, In
   if (context.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, "It was dropped.");
   context.session = session.get();
   context.deadline = deadline;
+  context.memory = memory.On(door->world);
   const std::vector<std::string_view> views(words.begin(), words.end());
   const std::uint8_t kind = KindOf(context.keyspace->promise);
   Executor* const executor = door->ExecutorOf(*context.command, kind, views);
@@ -96,8 +97,9 @@ Task<std::string> FirstLaneCommands::Run(Context context, OwnedWords words) {
   const Instant deadline = context.deadline;
   const Result<std::string> reply = co_await runtime::Ask<std::string>(
       place_.here().lane, place_.first().lane, deadline,
-      [&first = place_.first(), id = context.client, deadline, words = std::move(words)]() mutable {
-        return RunForConnection(first.state, id, deadline, std::move(words));
+      [&first = place_.first(), id = context.client, deadline, memory = context.memory,
+       words = std::move(words)]() mutable {
+        return RunForConnection(first.state, id, deadline, memory, std::move(words));
       });
   co_return reply ? *reply : Encoded(context, reply.error());
 }
@@ -167,6 +169,7 @@ Task<void> Connection::LiveElsewhere() {
     residence.settled_after = kSettledAfterMax;
     co_return;
   }
+  SettleInput();
   const auto seen = std::make_shared<Sighting>();
   seen->last_command_at = last_command_at.time_since_epoch().count();
   seen->last_command = last_command;
@@ -203,6 +206,7 @@ Task<void> Connection::LiveElsewhere() {
   }
   if (closing_) co_return;
   Put(input_, back->input);
+  CountInput();
   for (const auto& [log, revision] : back->revisions) {
     if (revision.empty()) session_->unnoted.insert(log);
     session_->seen[log].Join(revision);
@@ -261,7 +265,7 @@ void Connection::Arrive(Traveller traveller) {
 }
 
 bool Connection::MustGoBack() const {
-  if (parser_.wanted() > InputBuffer::kChunkMax) return true;  // bounded over all clients there
+  if (parser_.wanted() > InputBuffer::kChunkMax) return true;
   if (leaving_) return true;
   if (COT_MIGRATION_MUTANT(kStayAway)) return false;
   return door_.place->first().state->residences->recalls() != traveller_->recalls ||

@@ -126,7 +126,8 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       publisher(directory.self(), options.transport, [this] { return NodesOf(directory); }),
       subscribers(world, directory.self(), options.transport, publisher,
                   [this] { return NodesOf(directory); }),
-      forwarder(*options.router, options.peers != nullptr ? options.peers : options.transport,
+      forwarder(world, *options.router,
+                options.peers != nullptr ? options.peers : options.transport,
                 [this](const Command& command, std::uint8_t kind, Words words) {
                   return ExecutorOf(command, kind, words);
                 }),

@@ -32,14 +32,11 @@ namespace coterie::door::redis {
 /// Bounds and times of the door.
 struct RedisDoorLimits {
   std::size_t bulk_bytes_max = 64u << 20;
-  std::size_t input_bytes_max = 1u << 30;    ///< unparsed, of all connections
   std::size_t batch_bytes_max = 256u << 10;  ///< of replies before they are written
   std::size_t batch_commands_max = 4096;     ///< begun before others have their turn
   std::size_t push_bytes_max = 64u << 20;    ///< unwritten messages of a subscriber
   /// Replies that a client has not taken: over it, it is not read.
   std::size_t output_bytes_max = 64u << 20;
-  /// The same of all connections: over it, each may have batch_bytes_max.
-  std::size_t all_output_bytes_max = 1u << 30;
   /// A client that is not read and takes nothing for so long is disconnected.
   Duration output_patience = 60s;
   Duration request_timeout = node::kRequestTimeout;  ///< of a command that waits

@@ -205,13 +205,22 @@ void Tracking::Enable(Connection& connection, Words words, Reply& reply) {
   reply.Ok();
 }
 
+Tracking::Tracking(DoorState& door)
+    : door_(door), memory_(door.world.memory().Charge(runtime::MemoryConsumer::kRedis)) {}
+
+void Tracking::CountMemory() {
+  constexpr std::size_t kEntryBytes = 112;  // a node of the map, and its vector of readers
+  memory_.Resize(key_bytes_ + (kEntryBytes * keys_) + (sizeof(std::uint64_t) * items_));
+}
+
 void Tracking::Forget(Connection& connection) {
   if (connection.tracking == nullptr) return;
   connection.tracking.reset();
   clients_.erase(connection.id);
   if (!clients_.empty()) return;  // its keys go when they change
   keyspaces_.clear();
-  keys_ = items_ = 0;
+  keys_ = items_ = key_bytes_ = 0;
+  CountMemory();
 }
 
 // -- what they read
@@ -302,15 +311,18 @@ bool Tracking::Remember(const std::string& keyspace, std::string_view key, std::
   if (found == followed.readers.end()) {
     found = followed.readers.emplace(key, Readers()).first;
     ++keys_;
+    key_bytes_ += key.size();
   }
   if (std::ranges::find(found->second, client) != found->second.end()) return false;
   found->second.push_back(client);
   ++items_;
+  CountMemory();
   while (OverKeyLimit() && followed.readers.size() > 1) DropOne(followed, key);
   return true;
 }
 
 bool Tracking::OverKeyLimit() const {
+  if (memory_.bytes() > door_.world.memory().pool()->limit() / 4) return true;
   const auto max = ParseInteger(door_.config.at(std::string(kMaxSetting))).value_or(kKeysMax);
   return max > 0 && keys_ > static_cast<std::size_t>(max);
 }
@@ -328,7 +340,9 @@ void Tracking::InvalidateAll(const std::string& keyspace) {
 void Tracking::Erase(Followed& followed, std::map<std::string, Readers, std::less<>>::iterator at) {
   --keys_;
   items_ -= at->second.size();
+  key_bytes_ -= at->first.size();
   followed.readers.erase(at);
+  CountMemory();
 }
 
 // As if it had changed: one after the other, over all of them.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "door/redis/wire/namespace.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "service/redis/executor.h"
 #include "service/redis/following.h"
@@ -51,7 +52,7 @@ class Tracking {
   static constexpr std::size_t kKeysMax = 1'000'000;  ///< as Redis has it; CONFIG SET changes it
   static constexpr std::string_view kMaxSetting = "tracking-table-max-keys";
 
-  explicit Tracking(DoorState& door) : door_(door) {}
+  explicit Tracking(DoorState& door);
   Tracking(const Tracking&) = delete;
 
   /// CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO.
@@ -98,6 +99,7 @@ class Tracking {
   void Take(const std::string& keyspace, const ordered::Changes& changes);
   void TellLost(const std::string& keyspace, bool flushed = false);
   bool OverKeyLimit() const;
+  void CountMemory();
   void TellPrefixes(const std::string& keyspace, const ordered::Changes& changes);
   /// `keys` null: everything.
   void Tell(Connection& client, const std::vector<std::string_view>* keys, bool own_write = false);
@@ -106,6 +108,8 @@ class Tracking {
   std::set<std::uint64_t> clients_;
   std::map<std::string, Followed> keyspaces_;
   std::size_t keys_ = 0, items_ = 0;
+  std::size_t key_bytes_ = 0;
+  runtime::MemoryCharge memory_;
 };
 
 }  // namespace coterie::door::redis

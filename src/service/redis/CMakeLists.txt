@@ -2,7 +2,7 @@ coterie_library(coterie_node_redis
   SOURCES all_keys.cc blocked_clients.cc commands.cc expiring_keys.cc following.cc forwarded_jobs.cc garbage.cc history.cc
           large_jobs.cc large_reads.cc large_removals.cc leader_jobs.cc other_database.cc paxos.cc queues.cc raft.cc range_jobs.cc
           range_keys.cc range_lines.cc read_records.cc register_view.cc submit.cc transaction.cc user_registers.cc waiting.cc
-          other_reactor.cc
+          other_reactor.cc expiry.cc expiry_passes.cc keyspace_jobs.cc
   DEPS coterie_model_redis_commands coterie_node_route fmt::fmt)
 
 coterie_test(node_redis_mutants_test SOURCES mutants_test.cc
@@ -16,5 +16,5 @@ coterie_test(node_redis_test
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc scripts_peer_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_net coterie_placement coterie_sql_fold coterie_storage)
-coterie_test(node_redis_range_commands_test SOURCES field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
+coterie_test(node_redis_range_commands_test SOURCES expiry_test.cc field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql_fold coterie_storage)

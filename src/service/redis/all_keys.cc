@@ -20,7 +20,8 @@ constexpr int kScansMax = 3;
 }  // namespace
 
 Task<Status> RaftJobs::VisitAll(
-    KeyRange range, kv::Revision revision, Instant deadline,
+    KeyRange range, kv::Revision revision, Instant deadline, WorkingMemory* memory,
+    const std::string* reply,
     std::function<void(std::string_view record, std::string_view value)> visit) {
   kv::Store::VisitProgress progress{.revision = revision, .next = {}};
   for (storage::ReadAttempts attempts; !progress.done;) {
@@ -37,6 +38,7 @@ Task<Status> RaftJobs::VisitAll(
       return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep.value(),
                                          each);
     });
+    COT_CO_TRY(memory->Reserve(reply->capacity()));
     if (attempts.missed()) {
       co_await attempts.Fetch();
       continue;
@@ -66,17 +68,20 @@ Task<std::set<std::string, std::less<>>> RaftJobs::Gone(std::vector<std::string>
 }
 
 Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant deadline,
-                               AllFound* found) {
+                               WorkingMemory* memory, AllFound* found) {
+  const std::string* const reply = &found->encoded;
   std::set<std::string, std::less<>> gone;
   if (found->pattern) {
     const std::int64_t now_ms = DateMilliseconds(world_);
     std::vector<std::string> expired;
-    COT_CO_TRY(co_await VisitAll(Expiries(), revision, deadline, [&](auto record, auto value) {
-      const auto expiry = DecodeExpiry(value);
-      if (!expiry || expiry->due_ms() > now_ms) return;
-      std::string key = KeyOfExpiry(record);
-      if (GlobMatch(*found->pattern, key)) expired.push_back(std::move(key));
-    }));
+    COT_CO_TRY(co_await VisitAll(Expiries(), revision, deadline, memory, reply,
+                                 [&](auto record, auto value) {
+                                   const auto expiry = DecodeExpiry(value);
+                                   if (!expiry || expiry->due_ms() > now_ms) return;
+                                   std::string key = KeyOfExpiry(record);
+                                   if (GlobMatch(*found->pattern, key))
+                                     expired.push_back(std::move(key));
+                                 }));
     if (!expired.empty()) gone = co_await Gone(std::move(expired), deadline);
   }
   const auto add = [&](std::string_view key) {
@@ -85,18 +90,19 @@ Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant dead
     if (found->pattern) Reply(found->encoded, protocol).Bulk(key);
   };
   for (const KeyRange& range : {EscapedStrings(), PlainStrings()}) {
-    COT_CO_TRY(co_await VisitAll(range, revision, deadline, [&](auto record, auto) {
+    COT_CO_TRY(co_await VisitAll(range, revision, deadline, memory, reply, [&](auto record, auto) {
       const auto key = KeyOfString(record);
       if (key) add(*key);
     }));
   }
-  COT_CO_TRY(co_await VisitAll(Headers(), revision, deadline,
+  COT_CO_TRY(co_await VisitAll(Headers(), revision, deadline, memory, reply,
                                [&](auto record, auto) { add(KeyOfHeader(record)); }));
   co_return Ok();
 }
 
 Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int protocol,
-                                    Instant deadline) {
+                                    Instant deadline, RequestAccount account) {
+  WorkingMemory memory(world_, std::move(account));
   for (int scans = 1;; ++scans) {
     node::KvKeyspace* keyspace = keyspace_();
     const Error absent{ErrorCode::kNotReplica, Outcome::kNotApplied,
@@ -108,7 +114,7 @@ Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int prot
     if (keyspace == nullptr) co_return Encoded(absent, protocol);
     AllFound found{.pattern = pattern};
     const kv::Revision revision = keyspace->store().revision();
-    const Status visited = co_await FindAll(revision, protocol, deadline, &found);
+    const Status visited = co_await FindAll(revision, protocol, deadline, &memory, &found);
     if (!visited && visited.error().code == ErrorCode::kCompacted && scans < kScansMax) continue;
     if (!visited) co_return Encoded(visited.error(), protocol);
     std::string out;
@@ -132,7 +138,7 @@ Task<void> RaftJobs::CompactHistory() {
   request.set_revision(*at);
   // Refused or lost: another node was faster, or the next round sees to it.
   auto answer = co_await keyspace->replica().Propose(
-      kv::EncodeCompaction(request.SerializeAsString()), world_.Now() + Duration(5s));
+      kv::EncodeCompaction(request.SerializeAsString()), world_.Now() + kJobWriteTimeout);
   static_cast<void>(answer);
 }
 

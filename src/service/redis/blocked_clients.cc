@@ -7,12 +7,14 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/metrics.h"
 #include "base/status.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/pops.h"
 #include "model/redis/commands/view.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
+#include "resilience/backoff.h"
 #include "service/redis/blocked_client.h"
 #include "service/redis/waiting.h"
 
@@ -23,12 +25,11 @@ using runtime::Task;
 
 /// Who listens asks anew after so long: a replica that has left this node is gone 30 s later.
 constexpr Duration kListens = 20s;
-/// After a failure.
-constexpr Duration kTryPause = 100ms;
-constexpr Duration kListenPause = 1s;
 /// A replica that is cut off reports no changes either, so a long silence is checked with a read.
 constexpr Duration kProbeAfter = 15s;
 constexpr Duration kProbeTimeout = 10s;
+/// One read speaks for all lines whose silence ends within this time.
+constexpr Duration kProbeSharedFor = 2s;
 /// What is longer has no end.
 constexpr std::int64_t kTimeoutMsMax = std::int64_t{100} * 365 * 86'400'000;
 
@@ -94,6 +95,7 @@ struct BlockedClients::Waiter {
   Duration patience{};       ///< of one try
   std::uint64_t number = 0;  ///< by arrival
   Line* turn = nullptr;      ///< where it is to try, or does
+  resilience::Backoff backoff{resilience::kPeerRetry};
 };
 
 struct BlockedClients::Line {
@@ -266,6 +268,7 @@ Task<std::string> BlockedClients::Wait(Context context, Waiter* waiter) {
 Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
   Line& line = *waiter->turn;  // there as long as somebody is in it
   const std::uint64_t news = line.news;
+  world_.metrics().counter(Metric::kWakeups, {"redis"}).Add();
   context.deadline = world_.Now() + waiter->patience;
   context.operation = kTakes;
   OwnedWords words = WithSource(*context.command, waiter->words, line.name.first);
@@ -274,7 +277,8 @@ Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
     reply = "-NOGROUP the consumer group this client was blocked on no longer exists\r\n";
   }
   const bool failed = MayPass(reply);
-  if (failed) co_await runtime::Sleep(world_.executor(), kTryPause);
+  if (failed) co_await runtime::Sleep(world_.executor(), waiter->backoff.Next());
+  if (!failed) waiter->backoff.Reset();
   const bool nothing = IsNull(reply);
   if (line.news == news && nothing) line.count = 0;
   if (line.news == news && !nothing && !reply.starts_with('-')) {
@@ -297,6 +301,7 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
   context.listens = true;
   Listens listens{.since = 0, .ends = !line->name.second.empty()};
   Instant heard_at = world_.Now();
+  resilience::Backoff backoff(resilience::kPeerRetry);
   for (;;) {
     if (world_.Now() - heard_at >= kProbeAfter) {
       const std::string failure = co_await Probe(context, line->name.first);
@@ -313,6 +318,7 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
     const auto held = DecodeHeld(BytesOf(reply));
     if (held) {
       heard_at = world_.Now();
+      backoff.Reset();
       listens.since = held->revision;
       Note(*line, *held);
       GiveTurns(*line);
@@ -322,21 +328,25 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
       const std::string error = reply.substr(1, reply.size() - 3);
       for (const auto& [number, waiter] : line->waiters) waiter->client.End(error);
     }
-    co_await runtime::Sleep(world_.executor(), kListenPause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 
 Task<std::string> BlockedClients::Probe(Context context, std::string key) {
+  if (world_.Now() < probed_until_) co_return "";
   context.operation.clear();
   context.listens = false;
   context.deadline = world_.Now() + kProbeTimeout;
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     OwnedWords words = {"TYPE", key};
     const std::string reply = co_await run_(context, std::move(words));
-    if (!reply.starts_with('-')) co_return "";
-    if (world_.Now() + kListenPause >= context.deadline)
-      co_return reply.substr(1, reply.size() - 3);
-    co_await runtime::Sleep(world_.executor(), kListenPause);
+    if (!reply.starts_with('-')) {
+      probed_until_ = world_.Now() + kProbeSharedFor;
+      co_return "";
+    }
+    const Duration pause = backoff.Next();
+    if (world_.Now() + pause >= context.deadline) co_return reply.substr(1, reply.size() - 3);
+    co_await runtime::Sleep(world_.executor(), pause);
   }
 }
 

@@ -68,6 +68,7 @@ class BlockedClients {
   Cursors& cursors_;
   const RunCommand run_;
   std::uint64_t arrived_ = 0;
+  Instant probed_until_ = Instant::min();
   std::map<LineName, std::unique_ptr<Line>> lines_;  // none is empty
 };
 

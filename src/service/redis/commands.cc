@@ -16,6 +16,7 @@
 #include "model/redis/words/range_kind.h"
 #include "node/route/client_session.h"
 #include "node/route/directory.h"
+#include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "service/redis/blocked_clients.h"
 #include "service/redis/commands_state.h"
@@ -49,7 +50,6 @@ std::string Encoded(int protocol, const Error& error) {
 /// out whether it would have heard of any.
 constexpr Duration kFollows = 8s;
 constexpr Duration kToConfirm = 3s;
-constexpr Duration kFollowPause = 1s;  ///< after a failure
 
 const std::string& NameOf(const Context& context) { return context.keyspace->promise.name; }
 
@@ -129,7 +129,7 @@ Task<std::string> ScanAllKeys(RaftJobs& jobs, const Context& context, const Owne
   }
   std::optional<std::string> pattern;
   if (context.command->id == CommandId::kKeys) pattern = words[1];
-  return jobs.AllKeys(std::move(pattern), context.protocol, context.deadline);
+  return jobs.AllKeys(std::move(pattern), context.protocol, context.deadline, context.memory);
 }
 
 /// The payload of one bulk string; nullopt if `reply` is anything else.
@@ -270,9 +270,11 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
   Job job{.protocol = context.protocol,
           .deadline = context.deadline,
           .client = context.client,
-          .exec = true};
+          .exec = true,
+          .memory = context.memory};
   if (context.forwarded && words.back() == ordered::kForwardedJobsWord) {
-    std::string replies = co_await Jobs(context).ServeForwarded(std::move(context.operation));
+    std::string replies =
+        co_await Jobs(context).ServeForwarded(std::move(context.operation), context.memory);
     co_return replies;
   }
   if (context.transaction == nullptr) {
@@ -378,6 +380,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
   std::string queue(QueueOf(*context.command, words));
   Job job{.protocol = context.protocol, .deadline = context.deadline, .client = context.client};
   job.script_read = context.script_read;
+  job.memory = std::exchange(context.memory, {});
   if (context.operation == ordered::kTakes) {
     job.awaited = ordered::AwaitedBy(*context.command, words);
   }
@@ -402,7 +405,7 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     if (const auto other = OtherReactorOf(requests.front().context)) {
       co_return co_await RunOnReactor(*other, std::move(requests));
     }
-    PipelineReplies forwarded;
+    PipelineReplies forwarded(world, requests.front().context.memory);
     for (Request& request : requests) {
       if (forwarded.RefuseIfFull()) continue;
       std::string reply = co_await PassOn(std::move(request.context), std::move(request.words));
@@ -421,6 +424,7 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     if (!queue.empty() && QueueOf(*context.command, request.words) != queue) queue.clear();
     Job job{.protocol = context.protocol, .deadline = context.deadline, .client = context.client};
     job.script_read = context.script_read;
+    job.memory = std::exchange(request.context.memory, {});
     job.commands.push_back({context.command, std::move(request.words)});
     in_order.push_back(std::move(job));
   }
@@ -435,28 +439,6 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     reads.Note();
   }
   co_return replies;
-}
-
-Task<void> OrderedCommands::State::Sweep(std::string keyspace) {
-  constexpr Duration kPause = 100ms;     // between steps
-  constexpr Duration kRound = 1000ms;    // between passes
-  constexpr int kGarbagePartsMax = 100;  // in one step
-  std::string after;
-  bool garbage = false;
-  for (;;) {
-    co_await runtime::Sleep(world.executor(), after.empty() && !garbage ? kRound : kPause);
-    if (parts.directory != nullptr && parts.directory->control().IsBeingRestored(keyspace))
-      continue;
-    // No client of this node may have used the keyspace yet.
-    const placement::ClusterMapPtr map = parts.map ? parts.map() : nullptr;
-    if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, *found);
-    garbage = true;
-    for (int i = 0; garbage && i < kGarbagePartsMax; ++i) {
-      garbage = co_await Jobs(keyspace).CollectGarbage();
-    }
-    after = co_await Jobs(keyspace).Sweep(std::move(after));
-    if (after.empty()) co_await Jobs(keyspace).CompactHistory();
-  }
 }
 
 OrderedCommands::OrderedCommands(runtime::World& world, Parts parts)
@@ -527,7 +509,7 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
         state_->world, state_->cursors, state_->scripting, visible, std::move(requests));
     co_return replies;
   }
-  PipelineReplies one_by_one;
+  PipelineReplies one_by_one(state_->world, front.memory);
   for (Request& request : requests) {  // the map changed between them, or they are passed on
     if (one_by_one.RefuseIfFull()) continue;
     std::string reply = co_await Run(std::move(request.context), std::move(request.words));
@@ -546,13 +528,6 @@ Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Contex
   co_return ordered::DecodeExpiring(reply);
 }
 
-void OrderedCommands::SweepExpired(std::string keyspace) {
-  runtime::Scope& sweep = state_->sweeps[keyspace];
-  sweep.Spawn(state_->Sweep(std::move(keyspace)));
-}
-
-void OrderedCommands::EndSweep(const std::string& keyspace) { state_->sweeps.erase(keyspace); }
-
 Task<void> OrderedCommands::Follow(Context context,
                                    std::function<void(const ordered::Changes&)> take) {
   context.keyspace = context.map->Find(NameOf(context));  // that of the map lasts
@@ -569,6 +544,7 @@ Task<void> OrderedCommands::Follow(Context context,
 }
 
 Task<void> OrderedCommands::State::Follow(Context context, std::int64_t since, Take take) {
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (;;) {
     context.operation = ordered::EncodeFollows(since);
     context.deadline = world.Now() + kFollows;
@@ -577,10 +553,11 @@ Task<void> OrderedCommands::State::Follow(Context context, std::int64_t since, T
     const auto changes = ordered::DecodeChanges(BytesOf(reply));
     if (!changes) {
       take({.revision = 0, .lost = true, .keys = {}});
-      co_await runtime::Sleep(world.executor(), kFollowPause);
+      co_await runtime::Sleep(world.executor(), backoff.Next());
       since = 0;
       continue;
     }
+    backoff.Reset();
     since = changes->revision;
     co_await runtime::Yield(world.executor());  // whoever made them here is noted by then
     take(*changes);

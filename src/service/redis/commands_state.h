@@ -40,7 +40,8 @@ struct OrderedCommands::State {
   using Take = std::function<void(const ordered::Changes&)>;
   /// The changes after `since`; 0: from now on, beginning with a loss.
   runtime::Task<void> Follow(Context context, std::int64_t since, Take take);
-  runtime::Task<void> Sweep(std::string keyspace);
+  using JobStepOf = runtime::Task<Result<runtime::JobStep>> (ordered::RaftJobs::*)();
+  runtime::Task<Result<runtime::JobStep>> RunJobStep(std::string keyspace, JobStepOf step);
   ordered::BlockedClients& Blocked(const std::string& keyspace);
 
   // other_reactor.cc

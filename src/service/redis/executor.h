@@ -15,6 +15,7 @@
 #include "node/kind/cells.h"
 #include "placement/cluster_map.h"
 #include "runtime/task.h"
+#include "service/redis/request_memory.h"
 
 namespace coterie::node {
 struct ClientSession;
@@ -53,6 +54,7 @@ struct Context {
   const placement::Shard* only = nullptr;
   /// Of a script whose client tracks keys. Becomes false if it is known to have read nothing.
   std::shared_ptr<bool> script_read;
+  RequestAccount memory = {};
 };
 
 /// A command that waits.

@@ -14,12 +14,16 @@ namespace {
 // Of one transaction, so that a replica applies it in one turn.
 constexpr Knob kGarbageRecordsMax{"redis.garbage_records", 400};
 constexpr std::size_t kGarbageBytesMax = 4u << 20;
-constexpr Duration kGarbageTimeout = 5s;
+constexpr std::size_t kGarbageRecordBytes = 32;  // of a deletion in the history, beside its key
+// The backlog is estimated from the first garbage records. A collection has one only if it had
+// more than a thousand elements.
+constexpr std::uint64_t kGarbageKeysCounted = 100;
+constexpr std::uint64_t kGarbageRecordsOfKey = 1000;
 
 /// The part of `range` that one transaction removes; nullopt: the range is empty.
-Result<std::optional<KeyRange>> FirstGarbagePart(const kv::Store& store, const KeyRange& range) {
+Result<std::optional<KeyRange>> FirstGarbagePart(const kv::Store& store, const KeyRange& range,
+                                                 std::size_t& records) {
   std::string last;
-  std::size_t records = 0;
   std::size_t bytes = 0;
   COT_TRY(store.VisitRange(range.begin, range.end, [&](auto record, auto value, kv::Revision) {
     last = record;
@@ -31,51 +35,65 @@ Result<std::optional<KeyRange>> FirstGarbagePart(const kv::Store& store, const K
 }
 
 /// Erases the next part of the garbage of `key`, or its garbage record once none is left.
-Status EraseSomeGarbage(const kv::Store& store, const std::string& key, KvTransaction& kv) {
+/// Returns the number of records.
+Result<std::size_t> EraseSomeGarbage(const kv::Store& store, const std::string& key,
+                                     KvTransaction& kv) {
   // Creating the key again erases the garbage record, and so makes this transaction fail.
   kv.Get(GarbageRecord(key));
   if (!kv.Get(HeaderRecord(key))) {  // only an etcd client can have put both
     for (const KeyRange& range : {Elements(key), Scores(key)}) {
-      COT_ASSIGN(const auto part, FirstGarbagePart(store, range));
+      std::size_t records = 0;
+      COT_ASSIGN(const auto part, FirstGarbagePart(store, range, records));
       if (!part) continue;
       kv.Erase(*part);
-      return Ok();
+      return records;
     }
   }
   kv.Erase(GarbageRecord(key));
-  return Ok();
+  return 1;
 }
 
 }  // namespace
 
-runtime::Task<bool> RaftJobs::CollectGarbage() {
+runtime::Task<Result<runtime::JobStep>> RaftJobs::PurgeSome() {
+  using runtime::JobStep;
+  scripting_.CountCache();  // SCRIPT LOAD and FLUSH on any reactor change it
+  co_await CompactHistory();
   node::KvKeyspace* const keyspace = keyspace_();
-  if (keyspace == nullptr || !keyspace->replica().status().leading) co_return false;
-  if (large_running_) co_return false;
+  if (keyspace == nullptr || !keyspace->replica().status().leading || lock_holder_ != nullptr) {
+    no_garbage_at_ = 0;
+    co_return JobStep::IdleFor(kIdleCheckInterval);
+  }
   const kv::Store& store = keyspace->store();
+  if (store.revision() == no_garbage_at_) co_return JobStep::IdleFor(kIdleCheckInterval);
   const KeyRange all = Garbage();
-  std::optional<std::string> key;
-  const auto first = [&](std::string_view record, std::string_view, kv::Revision) {
-    key = record.substr(all.begin.size());
-    return false;
+  std::string key;
+  std::uint64_t keys = 0;
+  const auto count = [&](std::string_view record, std::string_view, kv::Revision) {
+    if (keys == 0) key = record.substr(all.begin.size());
+    return ++keys < kGarbageKeysCounted;
   };
   storage::ReadAttempts attempt;
-  const Status found = attempt.Run([&] { return store.VisitRange(all.begin, all.end, first); });
+  const Status found = attempt.Run([&] { return store.VisitRange(all.begin, all.end, count); });
   if (attempt.missed()) {
-    co_await attempt.Fetch();
-    co_return true;  // the caller tries again at once
+    co_await attempt.Fetch();  // the next step finds it cached
+    co_return JobStep::Continue({});
   }
-  if (!found || !key) co_return false;
+  COT_CO_TRY(found);
+  if (keys == 0) {
+    no_garbage_at_ = store.revision();
+    co_return JobStep::IdleFor(kIdleCheckInterval);
+  }
   Objects objects(store, surroundings());
   Prepare(objects, store);
-  if (!EraseSomeGarbage(store, *key, objects.kv())) co_return false;
-  auto command = objects.kv().Encode();
-  if (!command) co_return false;
-  auto answer =
-      co_await keyspace->replica().Propose(std::move(*command), world_.Now() + kGarbageTimeout);
-  if (!answer || !Succeeded(**answer).value_or(false)) co_return false;  // retried in a second
-  history_.OnChange();
-  co_return true;
+  COT_CO_ASSIGN(const std::size_t records, EraseSomeGarbage(store, key, objects.kv()));
+  COT_CO_ASSIGN(std::string command, objects.kv().Encode());
+  COT_CO_ASSIGN(const auto answer, co_await keyspace->replica().Propose(
+                                       std::move(command), world_.Now() + kJobWriteTimeout));
+  COT_CO_ASSIGN(const bool erased, Succeeded(*answer));
+  if (!erased) co_return Fail(ErrorCode::kContended, "The deleted key was created again.");
+  history_.OnChange(records * (key.size() + kGarbageRecordBytes));
+  co_return JobStep::Continue({.done = records, .backlog = keys * kGarbageRecordsOfKey});
 }
 
 }  // namespace coterie::redis::ordered

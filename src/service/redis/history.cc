@@ -1,6 +1,7 @@
 #include "service/redis/history.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace coterie::redis::ordered {
 
@@ -13,11 +14,23 @@ std::optional<kv::Revision> HistoryPolicy::Decide(Instant now, kv::Revision revi
     marks_.pop_front();
   }
   const auto most = static_cast<kv::Revision>(bound_.revisions_max);
-  const kv::Revision target = std::min(std::max(old_, revision - most), revision);
-  if (changes_ < kWorthIt || target - compacted < static_cast<kv::Revision>(kWorthIt)) {
-    return std::nullopt;
+  if (changes_ >= kWorthIt || bytes_ >= kWorthItBytes) {
+    changes_ = 0;
+    written_until_ = revision;
+    kept_bytes_ += bytes_;
+    sizes_.push_back({revision, std::exchange(bytes_, 0)});
   }
-  changes_ = 0;
+  kv::Revision target = std::min(std::max(old_, revision - most), revision);
+  bool worth_it = target - compacted >= static_cast<kv::Revision>(kWorthIt);
+  while (!sizes_.empty() &&
+         (sizes_.front().until <= std::max(target, compacted) || kept_bytes_ > bound_.bytes_max)) {
+    target = std::clamp(sizes_.front().until, target, revision);
+    kept_bytes_ -= sizes_.front().bytes;
+    sizes_.pop_front();
+    worth_it = true;
+  }
+  // It goes on after the last write, until what Redis commands have left behind is gone.
+  if (!worth_it || target <= compacted || compacted >= written_until_) return std::nullopt;
   return target;
 }
 

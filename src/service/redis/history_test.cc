@@ -28,6 +28,25 @@ TEST(HistoryPolicy, KeepsTheYoungAndNotTooMany) {
   EXPECT_EQ(policy.Decide(now, revision, compacted), revision - 10'000);
 }
 
+// A few large writes are compacted by their bytes, and the rest once it is old.
+TEST(HistoryPolicy, BoundsBytesAndFinishesAfterTheLastWrite) {
+  constexpr std::uint64_t kValueBytes = 32U << 20;
+  HistoryPolicy policy({.kept = 300s, .revisions_max = 100'000, .bytes_max = 4 * kValueBytes});
+  Instant now{};
+  kv::Revision revision = 1;
+  kv::Revision compacted = -1;
+  for (int i = 0; i < 20; ++i, now += 1s) {
+    policy.OnChange(kValueBytes);
+    compacted = policy.Decide(now, ++revision, compacted).value_or(compacted);
+  }
+  EXPECT_EQ(compacted, revision - 4);
+  for (int i = 0; i < 320; ++i, now += 1s) {
+    compacted = policy.Decide(now, revision, compacted).value_or(compacted);
+  }
+  EXPECT_EQ(compacted, revision);
+  EXPECT_EQ(policy.Decide(now + 3600s, revision + 1'000'000, compacted), std::nullopt);
+}
+
 // What etcd clients alone change is theirs to compact; and 0 keeps everything.
 TEST(HistoryPolicy, LeavesOthersAlone) {
   HistoryPolicy quiet({.kept = 1s, .revisions_max = 1});

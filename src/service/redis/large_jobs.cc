@@ -20,6 +20,8 @@ using runtime::Task;
 constexpr Knob kSnapshotStep{"redis.snapshot_step", 512};
 constexpr int kLargeTriesMax = 4;
 constexpr Duration kStagedEntryTimeout = 30s;
+/// For a job that has spent its timeout waiting for other large jobs.
+constexpr Duration kMemoryWaitMin = 1s;
 
 /// Calls its visitors only between two reads of the store, so that they may suspend the fiber.
 class SnapshotRecords final : public Records {
@@ -125,12 +127,26 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
   const Instant deadline = world_.Now() + kLargeTimeout;
   const bool writes = std::ranges::any_of(
       job->commands, [](const QueuedCommand& queued) { return MayChange(*queued.command); });
+  WorkingMemory memory(world_, job->memory);
+  const Instant memory_deadline = std::max(job->deadline, world_.Now() + kMemoryWaitMin);
+  std::size_t refused_bytes = 0;
   for (int tries = 0; tries < kLargeTriesMax; ++tries) {
+    if (refused_bytes != 0) {
+      // It cannot wait with what it has read, so it starts again with room for twice as much.
+      const Status admitted =
+          co_await memory.Await(2 * std::exchange(refused_bytes, 0), memory_deadline);
+      if (!admitted) co_return FailureReply(*job, admitted.error());
+    }
     node::KvKeyspace* const keyspace = keyspace_();
     if (keyspace == nullptr) {
       co_return FailureReply(*job, {ErrorCode::kNotReplica, Outcome::kNotApplied, {}});
     }
     LargeAttempt attempt(*this, keyspace->store(), deadline);
+    attempt.objects->kv().reserve = [&memory, &refused_bytes](std::size_t bytes) {
+      Status reserved = memory.Reserve(bytes);
+      if (!reserved) refused_bytes = bytes;
+      return reserved;
+    };
     if (writes) lock_holder_ = &attempt.objects->kv();
     // A record was written between the snapshot and its first read. That cannot happen again.
     if (tries > 0) attempt.objects->kv().LockAll();
@@ -143,6 +159,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
       };
       co_await world_.Offload(std::move(free));
     }
+    if (!reply && refused_bytes != 0 && tries + 1 < kLargeTriesMax) continue;
     if (!reply) co_return FailureReply(*job, reply.error());
     if (*reply) co_return std::move(**reply);
   }
@@ -155,6 +172,8 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
   std::string reply;
   std::function<void()> work = [&] {
     reply = Execute(objects, *job);
+    // A script's reply need not come from records.
+    if (reply.size() > 2 * kv.charged_bytes()) kv.Charge(reply.size() / kRequestCopies);
     if (!kv.error() && kv.changed()) kv.Stage(attempt->builder);
   };
   co_await attempt->run->Run(std::move(work), attempt->deadline);
@@ -169,7 +188,7 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
     if (!happened && StopsDeferring(objects, happened.error())) co_return std::nullopt;
     if (!happened) co_return std::unexpected(happened.error());
     if (!*happened) co_return std::nullopt;
-    history_.OnChange();
+    history_.OnChange(kv.bytes());
   }
   if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(attempt->records.revision());
   SendMessages(objects);
@@ -216,6 +235,10 @@ Task<Status> RaftJobs::FinishStaged() {
 Task<std::optional<std::string>> RaftJobs::AwaitOrRunLarge(const Job* job, bool large,
                                                            Instant* deadline) {
   const Instant began = world_.Now();
+  // Trying it again would only read up to the limit of a turn, in every waiter after every job.
+  while (large && large_running_ && world_.Now() - began < kLargeTimeout) {
+    co_await large_ended_.Wait();
+  }
   if (!large_running_) {
     if (!large) co_return std::nullopt;
     std::string reply = co_await RunLarge(job);

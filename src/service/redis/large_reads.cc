@@ -77,12 +77,13 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     const kv::Store& store = keyspace_()->store();
     const kv::Revision revision = store.revision();
     if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(revision);
+    WorkingMemory memory(world_, job->memory);
     std::string body;
     Reply elements(body, job->protocol);
     std::size_t count = 0;
     const bool sorted = whole.type == ObjectType::kSortedSet;
     const Status visited = co_await VisitAll(
-        sorted ? Scores(key) : Elements(key), revision, job->deadline,
+        sorted ? Scores(key) : Elements(key), revision, job->deadline, &memory, &body,
         [&](std::string_view record, std::string_view value) {
           const std::string_view name = sorted ? std::string_view() : ElementOf(key, record);
           const bool list = whole.type == ObjectType::kList;
@@ -98,7 +99,8 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     std::string out;
     Reply reply(out, job->protocol);
     ReplyHead(reply, whole, count);
-    co_return out + body;
+    body.insert(0, out);
+    co_return body;
   }
   co_return std::nullopt;
 }

@@ -239,7 +239,7 @@ Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> job
   co_return done;
 }
 
-Task<std::string> RaftJobs::ServeForwarded(std::string encoded) {
+Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount memory) {
   auto request = DecodeForwardedJobs(encoded, world_.Now());
   encoded = std::string();
   if (!request) co_return Encoded({ErrorCode::kMalformed, Outcome::kNotApplied, "jobs"}, 2);
@@ -253,7 +253,10 @@ Task<std::string> RaftJobs::ServeForwarded(std::string encoded) {
   }
   std::vector<std::shared_ptr<bool>> script_read;
   script_read.reserve(request->jobs.size());
-  for (const Job& job : request->jobs) script_read.push_back(job.script_read);
+  for (Job& job : request->jobs) {
+    script_read.push_back(job.script_read);
+    job.memory = memory;
+  }
   Submitted done = co_await Submit(std::move(request->key), std::move(request->jobs));
   node::KvKeyspace* const keyspace = keyspace_();
   ForwardedReplies replies{.revision = keyspace != nullptr ? keyspace->store().revision() : 0};

@@ -7,7 +7,7 @@
 
 #include "node/route/client_session.h"
 #include "node/route/kv_reactor.h"
-#include "runtime/lane_call.h"
+#include "runtime/lane.h"
 #include "service/redis/commands_state.h"
 #include "session/seen.h"
 
@@ -72,11 +72,13 @@ Task<std::vector<std::string>> OrderedCommands::State::RunOnReactor(std::size_t 
   auto run = [find = parts.on_reactor, reactor, batch = std::move(batch)]() mutable {
     return find(reactor).state_->ServeReactor(std::move(batch));
   };
-  ReactorBatch done = co_await runtime::CallOnLane<ReactorBatch>(
-      locator.reactor(locator.index()).lane, locator.reactor(reactor).lane, std::move(run));
+  Result<ReactorBatch> done = co_await runtime::Ask<ReactorBatch>(
+      locator.reactor(locator.index()).lane, locator.reactor(reactor).lane, Instant::max(),
+      std::move(run));
+  COT_ASSERT(done.has_value());  // only a deadline makes the call fail
   for (const auto& [original, copy] : script_reads) *original = *copy;
-  if (session != nullptr && done.session) CopyLogSession(*done.session, log, *session);
-  co_return std::move(done.replies);
+  if (session != nullptr && done->session) CopyLogSession(*done->session, log, *session);
+  co_return std::move(done->replies);
 }
 
 Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
@@ -85,7 +87,11 @@ Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
   const std::string name = requests.front().context.keyspace->promise.name;
   const ShardId log = requests.front().context.keyspace->shards.front().id;
   node::ClientSession* const session = batch.session ? &*batch.session : nullptr;
-  for (Request& request : requests) request.context.session = session;
+  const RequestAccount memory = requests.front().context.memory.On(world);
+  for (Request& request : requests) {
+    request.context.session = session;
+    request.context.memory = memory;
+  }
   const node::ShardLocator& locator = *parts.directory->locator();
   if (KindOf(requests.front().context.keyspace->promise) == kRegisters) {
     OrderedCommands& commands = parts.on_reactor(locator.index());
@@ -131,8 +137,9 @@ Task<void> OrderedCommands::State::FollowOnReactor(std::size_t reactor, Context 
   auto relay = [find = parts.on_reactor, reactor, home = locator.index(), context, deliver] {
     return find(reactor).state_->RelayChanges(home, context, deliver);
   };
-  std::ignore = co_await runtime::CallOnLane<Status>(
-      locator.reactor(locator.index()).lane, locator.reactor(reactor).lane, std::move(relay));
+  std::ignore =
+      co_await runtime::Ask<void>(locator.reactor(locator.index()).lane,
+                                  locator.reactor(reactor).lane, Instant::max(), std::move(relay));
 }
 
 Task<Status> OrderedCommands::State::RelayChanges(std::size_t reactor, Context context,

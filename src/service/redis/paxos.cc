@@ -113,6 +113,7 @@ Task<std::string> RunMGet(Round* round) {
   std::string out;
   Reply reply(out, round->context.protocol);
   reply.Array(round->words.size() - 1);
+  WorkingMemory memory(round->world, round->context.memory);
   for (std::size_t i = 1; i < round->words.size(); ++i) {
     auto read = co_await round->registers.Read(round->words[i], round->context.deadline);
     if (!read) co_return Encoded(*round, read.error());
@@ -124,6 +125,8 @@ Task<std::string> RunMGet(Round* round) {
       reply.Null();
     }
     if (ExceedsReplyLimit(out)) co_return Encoded(*round, ReplyTooLarge());
+    const Status reserved = memory.Reserve(out.capacity());
+    if (!reserved) co_return Encoded(*round, reserved.error());
     if (round->pipeline_bytes == nullptr) continue;
     *round->pipeline_bytes += object.value.size();  // the MGETs of a pipeline grow side by side
     if (*round->pipeline_bytes > kPipelineReplyBytesMax)
@@ -422,17 +425,22 @@ Task<Status> RunChain(Pipeline* pipeline, std::string key, std::vector<std::size
   co_return Ok();
 }
 
-Task<Status> AnswerChain(Pipeline* pipeline, std::string key, std::vector<std::size_t> chain) {
+Task<Status> AnswerChain(Pipeline* pipeline, WorkingMemory* memory, std::string key,
+                         std::vector<std::size_t> chain) {
   const Status status = co_await RunChain(pipeline, std::move(key), chain);
   for (std::size_t i = 0; !status && i < chain.size(); ++i) {
     std::string& reply = pipeline->replies[chain[i]];
     reply.clear();
     Reply(reply, pipeline->requests[chain[i]].context.protocol).Error(status.error());
   }
+  for (const std::size_t place : chain) {
+    const Context& context = pipeline->requests[place].context;
+    memory->Keep(pipeline->replies[place], (context.command->flags & kRead) != 0, context.protocol);
+  }
   co_return Ok();
 }
 
-Task<Status> AnswerOfSeveral(Pipeline* pipeline, std::size_t place) {
+Task<Status> AnswerOfSeveral(Pipeline* pipeline, WorkingMemory* memory, std::size_t place) {
   Request& request = pipeline->requests[place];
   const Command& command = *request.context.command;
   const int protocol = request.context.protocol;
@@ -446,6 +454,7 @@ Task<Status> AnswerOfSeveral(Pipeline* pipeline, std::size_t place) {
       reply = ordered::Encoded(PipelineTooLarge(Outcome::kUnknown), protocol);
     }
   }
+  memory->Keep(reply, (command.flags & kRead) != 0, protocol);
   pipeline->replies[place] = std::move(reply);
   co_return Ok();
 }
@@ -456,6 +465,7 @@ Task<std::vector<std::string>> RunTogetherOnRegisters(runtime::World& world, Cur
                                                       Scripting& scripting, Registers& registers,
                                                       std::vector<Request> requests) {
   const std::size_t size = requests.size();
+  WorkingMemory memory(world, requests.front().context.memory);
   Pipeline pipeline{world, cursors, scripting, registers, std::move(requests), {}};
   pipeline.replies.resize(size);
   for (std::size_t next = 0; next < size;) {
@@ -463,10 +473,10 @@ Task<std::vector<std::string>> RunTogetherOnRegisters(runtime::World& world, Cur
     while (next < size && Join(wave, pipeline.requests[next], next)) ++next;
     std::vector<Task<Status>> chains;
     for (auto& [key, chain] : wave.of_one_key) {
-      chains.push_back(AnswerChain(&pipeline, key, std::move(chain)));
+      chains.push_back(AnswerChain(&pipeline, &memory, key, std::move(chain)));
     }
     for (const std::size_t place : wave.of_several) {
-      chains.push_back(AnswerOfSeveral(&pipeline, place));
+      chains.push_back(AnswerOfSeveral(&pipeline, &memory, place));
     }
     static_cast<void>(co_await All(world.executor(), std::move(chains)));
   }

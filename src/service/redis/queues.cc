@@ -50,8 +50,11 @@ Task<std::vector<std::string>> RaftJobs::ChangeInOrder(std::string key, std::vec
   if (COT_ORDERED_MUTANT(kPipelineApart)) std::ranges::reverse(queued);
   Enqueue(key, queued);
   std::vector<std::string> replies;
+  WorkingMemory memory(world_, group.front()->job.memory);
+  std::size_t bytes = 0;
   for (const auto& waiting : group) {
     std::string reply = co_await waiting->reply.Wait();
+    memory.Count(bytes += reply.size());
     replies.push_back(std::move(reply));
   }
   group.back()->Account(waits);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
@@ -112,6 +111,8 @@ bool RaftJobs::ServeLog(ShardId log) {
   if (log <= log_) return log == log_;  // shard ids only grow
   log_ = log;
   history_.Reset();
+  expiry_ = {};
+  no_garbage_at_ = 0;
   counts_.Clear();
   writers_.clear();
   ForgetSettings();
@@ -190,6 +191,25 @@ std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& job
   return replies;
 }
 
+// After the commit it would be too late to refuse.
+bool RaftJobs::ReserveReplies(const Jobs& jobs, Happened& happened,
+                              std::vector<WorkingMemory>& held) {
+  for (std::size_t i = 0; i < happened.replies.size(); ++i) {
+    const Job& job = *jobs[i];
+    const std::size_t bytes = happened.replies[i].size();
+    if (bytes <= runtime::kSmallAccountBytes / 4) continue;
+    const bool after_many = job.pipeline_bytes && *job.pipeline_bytes > kUnrefusedBytes;
+    const Status reserved =
+        held.emplace_back(world_, job.memory).Reserve(after_many ? kUnrefusedBytes + bytes : bytes);
+    if (reserved) continue;
+    happened.replies.resize(i + 1);
+    happened.replies[i] = Encoded(reserved.error(), job.protocol);
+    happened.outcome = Happened::kRefused;
+    return false;
+  }
+  return true;
+}
+
 void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   KvTransaction& kv = objects.kv();
   kv.may_be_mini = minitransactions;
@@ -243,6 +263,8 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     co_return happened;
   }
   if (objects.kv().error()) co_return std::unexpected(*objects.kv().error());
+  std::vector<WorkingMemory> reply_memory;
+  if (!ReserveReplies(*jobs, happened, reply_memory)) co_return happened;
   if (!objects.kv().changed()) {
     happened.outcome = fresh ? Happened::kYes : Happened::kNothingToCompare;
     if (fresh) SendMessages(objects);
@@ -267,7 +289,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     happened.overtaken = objects.kv().Overtaken();
     co_return happened;
   }
-  history_.OnChange();
+  history_.OnChange(objects.kv().bytes());
   NoteWriters(**answer, *jobs, happened.replies.size());
   SendMessages(objects);
   co_return happened;
@@ -309,6 +331,10 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
           max = std::max<std::size_t>(max / 2, 1);
         break;
       case Happened::kDropped:
+        break;
+      case Happened::kRefused:
+        max = happened->replies.size() - 1;
+        if (max == 0) co_return std::move(happened->replies);
         break;
       case Happened::kLarge:
       case Happened::kLocked: {
@@ -382,18 +408,20 @@ Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, J
   const std::shared_ptr<const int> under_way = blind_;
   node::KvKeyspace* keyspace = keyspace_();
   if (keyspace == nullptr) co_return Encoded(NoReplica(), job.protocol);
+  const std::size_t bytes = command.size();
   auto answer = co_await keyspace->replica().Propose(std::move(command), job.deadline);
   if (!answer) co_return FailureReply(job, answer.error());
   const auto happened = Succeeded(**answer);
   if (!happened) co_return Encoded(happened.error(), job.protocol);
   if (!*happened) co_return std::string(kJobNotRun);  // only a forwarded job is bound to a term
-  history_.OnChange();
+  history_.OnChange(bytes);
   NoteWriters(**answer, {&job}, 1);
   co_return reply;
 }
 
 Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
-  PipelineReplies replies;
+  if (jobs.empty()) co_return std::vector<std::string>();
+  PipelineReplies replies(world_, jobs.front().memory);
   while (replies.size() < jobs.size()) {
     if (replies.RefuseIfFull()) continue;
     const std::size_t first = replies.size();
@@ -458,58 +486,6 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
     keys = std::move(objects.overdue);
   }
   co_return Ok();
-}
-
-Task<std::string> RaftJobs::Sweep(std::string after) {
-  // Also of what has gone, whose records stay for a while.
-  constexpr Knob kLookedAt{"redis.sweep_records", 1000, 8};
-  constexpr Knob kRemoved{"redis.sweep_keys", 200, 4};
-  counts_.Forget();
-  node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr || !keyspace->replica().status().leading) co_return std::string();
-  if (large_running_) co_return after;
-  if (kv::StagedTxnOf(keyspace->store()).phase == kv::StagedTxn::kCommitting) {
-    (void)co_await FinishStaged();  // its proposer may have failed
-    co_return after;
-  }
-  if (!world_.date().settled()) co_return std::string();
-  Objects objects(keyspace->store(), surroundings());
-  Prepare(objects, keyspace->store());
-  std::vector<std::string> past;
-  const KeyRange range = Expiries();
-  kv::Store::VisitProgress progress{.revision = keyspace->store().revision(),
-                                    .next = std::move(after)};
-  const auto visit = [&](std::string_view record, std::string_view value, kv::Revision) {
-    const auto expiry = DecodeExpiry(value);
-    if (expiry && expiry->due_ms() <= objects.now_ms()) past.emplace_back(record);
-    return past.size() < kRemoved.value();
-  };
-  storage::ReadAttempts attempt;
-  const Status visited = attempt.Run([&] {
-    return keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt.value(), visit);
-  });
-  if (attempt.missed()) {  // the next round finds it cached
-    co_await attempt.Fetch();
-    co_return std::move(progress.next);
-  }
-  if (!visited) co_return std::string();
-  for (const std::string& record : past) {
-    // Finding it removes it if it has expired; else the record is of an earlier state of the key.
-    const auto& object = objects.Find(KeyOfExpiry(record));
-    const bool expires = object.expires_at_ms != 0 || object.fields_due_ms != 0;
-    if (!expires && objects.kv().Get(record)) objects.kv().Erase(record);
-  }
-  std::string next = std::move(progress.next);
-  if (!objects.kv().changed()) co_return next;
-  auto command = objects.kv().Encode();
-  if (!command) co_return next;
-  auto answer =
-      co_await keyspace->replica().Propose(std::move(*command), world_.Now() + Duration(5s));
-  if (!answer) StopsDeferring(objects, answer.error());
-  // Lost against another change: the next round sees to it.
-  if (answer && Succeeded(**answer).value_or(false)) SendMessages(objects);
-  (void)co_await RemoveExpired(std::move(objects.overdue), world_.Now() + Duration(5s));
-  co_return next;
 }
 
 }  // namespace coterie::redis::ordered

@@ -19,6 +19,7 @@
 #include "model/redis/commands/scripting.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/log_reads.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
@@ -26,6 +27,7 @@
 #include "runtime/world.h"
 #include "service/redis/executor.h"
 #include "service/redis/expiring_keys.h"
+#include "service/redis/expiry_passes.h"
 #include "service/redis/history.h"
 #include "service/redis/waiting.h"
 
@@ -71,6 +73,7 @@ struct Job {
   std::shared_ptr<std::size_t> pipeline_bytes = {};
   std::shared_ptr<bool> script_read = {};  ///< see Context
   std::optional<JobOrigin> origin = {};
+  RequestAccount memory = {};
 };
 
 /// A job that stands in a line, and whoever waits for its reply.
@@ -151,7 +154,7 @@ class RaftJobs {
   /// ChangeInOrder at the leader. Runs here what the leader is known not to have run.
   runtime::Task<Submitted> Submit(std::string key, std::vector<Job> jobs);
   /// Runs an encoded ForwardedJobs and returns an encoded ForwardedReplies.
-  runtime::Task<std::string> ServeForwarded(std::string request);
+  runtime::Task<std::string> ServeForwarded(std::string request, RequestAccount memory);
 
   /// The same for jobs that are likely not to change anything, and need the same: none sees an
   /// older state than the one before it.
@@ -166,7 +169,7 @@ class RaftJobs {
 
   /// KEYS, or DBSIZE if there is no pattern, at one revision and in short turns.
   runtime::Task<std::string> AllKeys(std::optional<std::string> pattern, int protocol,
-                                     Instant deadline);
+                                     Instant deadline, RequestAccount account);
   /// Scans in short turns, and not at one revision.
   runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);
   /// WATCH.
@@ -181,16 +184,14 @@ class RaftJobs {
   /// A setting of the keyspace was changed here; elsewhere that is known within kSettingsKept.
   void ForgetSettings() { events_until_ = {}; }
   static constexpr Duration kSettingsKept = 100ms;
-  /// One pass over what may have expired, if this node leads, from `after` on; where to go on, ""
-  /// at the end.
-  runtime::Task<std::string> Sweep(std::string after);
+  /// One step of the job that removes expired keys while this node leads.
+  runtime::Task<Result<runtime::JobStep>> ExpireSome();
   /// Removes what has expired of these keys, by as many transactions as it takes. Errors: those of
   /// a proposal, as not applied: nothing that a client has asked for is.
   runtime::Task<Status> RemoveExpired(std::set<std::string> keys, Instant deadline);
-  /// Removes one part of a deleted large collection, if this node leads; false: it removed nothing.
-  runtime::Task<bool> CollectGarbage();
-  /// Compacts what HistoryBound does not keep, if commands have come through this node.
-  runtime::Task<void> CompactHistory();
+  /// One step of the job that compacts the history and, while this node leads, removes the
+  /// elements of deleted large collections.
+  runtime::Task<Result<runtime::JobStep>> PurgeSome();
 
  private:
   using Group = std::vector<std::shared_ptr<Waiting>>;
@@ -207,24 +208,50 @@ class RaftJobs {
     std::string encoded;
     std::vector<std::string> expired;
   };
-  /// Visits all of `range` at `revision`.
+  /// Visits all of `range` at `revision`. Between steps, `memory` follows the size of `reply`.
   runtime::Task<Status> VisitAll(
-      KeyRange range, kv::Revision revision, Instant deadline,
+      KeyRange range, kv::Revision revision, Instant deadline, WorkingMemory* memory,
+      const std::string* reply,
       std::function<void(std::string_view record, std::string_view value)> visit);
   runtime::Task<Status> FindAll(kv::Revision revision, int protocol, Instant deadline,
-                                AllFound* found);
+                                WorkingMemory* memory, AllFound* found);
   /// Of these keys, those that are gone now that they were looked for.
   runtime::Task<std::set<std::string, std::less<>>> Gone(std::vector<std::string> keys,
                                                          Instant deadline);
   /// What became of one try.
   struct Happened {
     /// kLarge, kLocked: the last job that has a reply is too large for one turn, or writes what a
-    /// large job holds. Nothing has happened.
-    enum Outcome : std::uint8_t { kYes, kNothingToCompare, kLost, kDropped, kLarge, kLocked };
+    /// large job holds. Nothing has happened. kRefused: likewise, and its reply is the error that
+    /// there is no memory for it.
+    enum Outcome : std::uint8_t {
+      kYes,
+      kNothingToCompare,
+      kLost,
+      kDropped,
+      kLarge,
+      kLocked,
+      kRefused
+    };
     Outcome outcome = kYes;
     std::vector<std::string> replies;  ///< of the first jobs
     Places overtaken;                  ///< jobs that are to blame if it was lost
   };
+
+  // expiry.cc
+  struct Expiring {
+    ExpiryPasses passes{50us};
+    std::pair<Term, kv::Revision> seen{};  ///< the state of the keyspace at the last check
+    std::string from{};                    ///< with `next`, where the pass goes on
+    std::string next{};
+    std::vector<std::string> due{};  ///< expiry records of the last page, the next one last
+    unsigned halvings = 0;           ///< of the batch, after conflicts
+    bool scanned = false;            ///< a pass has run since the job was last idle
+  };
+  /// Both require: this node leads.
+  runtime::Task<Result<runtime::JobStep>> FindDue();
+  runtime::Task<Result<runtime::JobStep>> RemoveDue();
+  /// Compacts what HistoryBound does not keep, if commands have come through this node.
+  runtime::Task<void> CompactHistory();
 
   // queues.cc
   bool IsApart(const std::string& key);
@@ -280,6 +307,8 @@ class RaftJobs {
   runtime::Task<Result<Happened>> TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
                                           Instant deadline);
   static std::vector<std::string> ExecuteSome(Objects& objects, const Jobs& jobs, std::size_t max);
+  /// Reserves the large ones of `happened.replies`. False: it is kRefused now.
+  bool ReserveReplies(const Jobs& jobs, Happened& happened, std::vector<WorkingMemory>& held);
   static std::string Execute(Objects& objects, const Job& job);
   /// How what `objects`, a view of `store`, does may be told to the log.
   void Prepare(Objects& objects, const kv::Store& store) const;
@@ -302,6 +331,8 @@ class RaftJobs {
   const std::function<node::KvKeyspace*()> keyspace_;
   ShardId log_;
   HistoryPolicy history_;
+  Expiring expiry_;
+  kv::Revision no_garbage_at_ = 0;  // the revision of the last look that found none
   Instant defer_removals_from_{};
   EventClasses events_ = 0;
   Instant events_until_{};                         // then they are read anew

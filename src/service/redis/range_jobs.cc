@@ -84,7 +84,8 @@ RangeJobs::RangeJobs(runtime::World& world, Cursors& cursors, Scripting& scripti
       scripting_(scripting),
       ranges_(std::move(ranges)),
       keyspace_(std::move(keyspace)) {
-  scope_.Spawn(Sweep());
+  scope_.Spawn(runtime::RunJob(
+      &world_, ExpiryJobOf(keyspace_), [this] { return ExpireSome(); }, kIdleCheckInterval));
 }
 
 Task<Result<clock::HybridTime>> RangeJobs::Transact(node::Ranges::Body body, Instant deadline) {
@@ -169,7 +170,9 @@ Task<Status> RangeJobs::Try(RangeTransaction* transaction, const std::vector<Job
     co_return Ok();
   }
   Draw draw{.now_ms = DateMilliseconds(world_), .seed = world_.random().Next()};
+  WorkingMemory memory(world_, first.memory);
   for (;;) {
+    COT_CO_TRY(memory.Reserve(kRequestCopies * records.bytes()));
     std::optional<NotRead> missing;
     try {
       COT_CO_ASSIGN(*decided, Execute(records, *jobs, *overdue, draw));
@@ -184,6 +187,9 @@ Task<Status> RangeJobs::Try(RangeTransaction* transaction, const std::vector<Job
     }
     COT_CO_TRY(co_await records.Read(transaction, std::move(*missing)));
   }
+  std::size_t reply_bytes = 0;
+  for (const std::string& reply : decided->replies) reply_bytes += reply.size();
+  COT_CO_TRY(memory.Reserve(reply_bytes));
   for (auto& [place, value] : decided->writes) {
     COT_CO_TRY(value ? transaction->Put(std::move(place), std::move(*value))
                      : transaction->Remove(std::move(place)));
@@ -210,6 +216,8 @@ Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs
   Decided decided;
   std::set<std::string> overdue;
   const auto body = [this, jobs, &overdue, &decided](RangeTransaction& transaction) {
+    const RequestAccount& memory = jobs->front().memory;
+    if (memory.world == &world_) transaction.ChargeTo(*memory.account);
     return Try(&transaction, jobs, &overdue, &decided);
   };
   const Instant deadline = std::ranges::max_element(*jobs, {}, &Job::deadline)->deadline;
@@ -217,7 +225,7 @@ Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs
     auto at = co_await Transact(body, deadline);
     if (!at && !overdue.empty()) at.error().outcome = Outcome::kNotApplied;  // as for the jobs
     if (!at) co_return std::unexpected(std::move(at.error()));
-    expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
+    passes_.Expect(decided.expires_at_ms);
     SendMessages(scripting_, std::move(decided.messages));
     if (scripting_.publishing.expired) scripting_.publishing.expired(decided.expired_keys);
     if (!decided.overdue) co_return Done{std::move(decided.replies), *at};
@@ -227,10 +235,11 @@ Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs
 Task<Result<std::string>> RangeJobs::RunIn(RangeTransaction* transaction, QueuedCommand command) {
   std::vector<Job> jobs(1);
   jobs.front().commands.push_back(std::move(command));
+  jobs.front().memory.exempt = true;  // the transaction's owner has an account of its own
   Decided decided;
   for (std::set<std::string> overdue;; overdue = std::move(*decided.overdue)) {
     COT_CO_TRY(co_await Try(transaction, &jobs, &overdue, &decided));
-    expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
+    passes_.Expect(decided.expires_at_ms);
     if (!decided.overdue) co_return std::move(decided.replies.front());
   }
 }
@@ -238,7 +247,7 @@ Task<Result<std::string>> RangeJobs::RunIn(RangeTransaction* transaction, Queued
 Task<std::vector<std::string>> RangeJobs::RunAll(std::vector<Job> jobs) {
   auto done = co_await Decide(&jobs);
   if (done) co_return std::move(done->replies);
-  PipelineReplies replies;
+  PipelineReplies replies(world_, jobs.front().memory);
   const bool of_one = IsOfOneJob(done.error());
   for (Job& job : jobs) {
     if (replies.RefuseIfFull()) continue;

@@ -57,7 +57,7 @@ class RangeJobs {
     /// No job was done: fields that have expired go first, of these hashes too.
     std::optional<std::set<std::string>> overdue;
   };
-  static constexpr std::int64_t kNever = INT64_MAX;
+  static constexpr std::int64_t kNever = ExpiryPasses::kNever;
   struct Done {
     std::vector<std::string> replies;
     clock::HybridTime at;
@@ -100,12 +100,13 @@ class RangeJobs {
   // range_keys.cc
   /// KEYS, or DBSIZE if there is no pattern, at one moment and in short turns.
   runtime::Task<std::string> AllKeys(std::optional<std::string> pattern, int protocol,
-                                     Instant deadline);
+                                     Instant deadline, RequestAccount account);
   /// FLUSHDB: at once, or, of more than 10,000 records, one part after the other.
   runtime::Task<std::string> Flush(int protocol, Instant deadline);
-  /// Removes keys that have expired and nobody asks for, if commands have come through this node.
-  runtime::Task<void> Sweep();
-  runtime::Task<Status> SweepSome(KeyReader* reader, Instant deadline);
+  /// One step of the job that removes expired keys, once commands have come through this node.
+  runtime::Task<Result<runtime::JobStep>> ExpireSome();
+  /// Returns how many keys of the next page were due.
+  runtime::Task<Result<std::size_t>> SweepSome(Instant deadline);
   runtime::Task<Status> FlushSome(std::string* from, Instant deadline);
 
   runtime::World& world_;
@@ -113,7 +114,8 @@ class RangeJobs {
   Scripting& scripting_;
   const std::function<node::Ranges*()> ranges_;
   const std::string keyspace_;
-  std::int64_t expires_at_ms_ = 0;     // the first key to do so; 0: it is not known
+  ExpiryPasses passes_{100us};
+  KeyReader sweep_{"", ""};            // of the present pass
   std::map<std::string, Line> lines_;  // by key; each has a driver
   SampleIndexes sample_indexes_;
   runtime::Scope scope_;

@@ -41,8 +41,9 @@ struct AllFound {
 };
 
 Task<Status> FindAll(RangeTransaction* transaction, const std::optional<std::string>* pattern,
-                     std::int64_t now_ms, AllFound* found) {
+                     std::int64_t now_ms, WorkingMemory* memory, AllFound* found) {
   *found = {};
+  std::size_t bytes = 0;
   KeyReader reader("", "");
   while (!reader.done()) {
     COT_CO_ASSIGN(auto records, co_await reader.Next(transaction, 0));
@@ -50,11 +51,13 @@ Task<Status> FindAll(RangeTransaction* transaction, const std::optional<std::str
       if (*pattern && !GlobMatch(**pattern, one.key)) continue;
       if (one.record != ExpiryRecord(one.key)) {
         ++found->count;
+        if (*pattern) bytes += sizeof(std::string) + (2 * one.key.size());  // also in the reply
         if (*pattern) found->keys.push_back(std::move(one.key));
       } else if (*pattern && ExpiryIn(one).value_or(INT64_MAX) <= now_ms) {
         found->expired.push_back(std::move(one.key));
       }
     }
+    COT_CO_TRY(memory->Reserve(bytes));
   }
   co_return Ok();
 }
@@ -89,15 +92,16 @@ Task<std::string> RangeJobs::RunOne(Context context, OwnedWords words) {
     Reply(reply, context.protocol)
         .Error(RefusalOf(command, kRanges, "without BLOCK it is served, and with it by raft ones"));
   } else if (command.id == CommandId::kKeys) {
-    reply = co_await AllKeys(std::move(words[1]), context.protocol, context.deadline);
+    reply =
+        co_await AllKeys(std::move(words[1]), context.protocol, context.deadline, context.memory);
   } else if (command.id == CommandId::kDbsize && context.operation == ExpiringKeys::kOperation) {
     reply = co_await EncodeExpiring(CountExpiring(context.deadline));
   } else if (command.id == CommandId::kDbsize) {
-    reply = co_await AllKeys(std::nullopt, context.protocol, context.deadline);
+    reply = co_await AllKeys(std::nullopt, context.protocol, context.deadline, context.memory);
   } else if (Flushes(command, words)) {
     reply = co_await Flush(context.protocol, context.deadline);
   } else {
-    Job job{.protocol = context.protocol, .deadline = context.deadline};
+    Job job{.protocol = context.protocol, .deadline = context.deadline, .memory = context.memory};
     job.commands.push_back({&command, std::move(words)});
     reply = co_await Run(std::move(job));
   }
@@ -105,11 +109,12 @@ Task<std::string> RangeJobs::RunOne(Context context, OwnedWords words) {
 }
 
 Task<std::string> RangeJobs::AllKeys(std::optional<std::string> pattern, int protocol,
-                                     Instant deadline) {
+                                     Instant deadline, RequestAccount account) {
+  WorkingMemory memory(world_, std::move(account));
   AllFound found;
   const std::int64_t now_ms = DateMilliseconds(world_);
   const auto body = [&](RangeTransaction& transaction) {
-    return FindAll(&transaction, &pattern, now_ms, &found);
+    return FindAll(&transaction, &pattern, now_ms, &memory, &found);
   };
   const auto at = co_await Transact(body, deadline);
   if (!at) co_return Encoded(at.error(), protocol);
@@ -173,47 +178,45 @@ Task<std::string> RangeJobs::Flush(int protocol, Instant deadline) {
   co_return out;
 }
 
-Task<Status> RangeJobs::SweepSome(KeyReader* reader, Instant deadline) {
+Task<Result<std::size_t>> RangeJobs::SweepSome(Instant deadline) {
   std::vector<KeyReader::Record> records;
-  KeyReader moved = *reader;
+  KeyReader moved = sweep_;
   const auto body = [&](RangeTransaction& transaction) {
-    return ReadSome(&transaction, *reader, &moved, &records);
+    return ReadSome(&transaction, sweep_, &moved, &records);
   };
   COT_CO_TRY(co_await Transact(body, deadline));
   if (being_restored()) co_return Fail(ErrorCode::kBeingRestored);
+  // Keys that cannot be removed now are left to the next pass, so that they hold up no others.
+  sweep_ = std::move(moved);
+  passes_.NotePage();
   std::vector<std::string> past;
   const std::int64_t now_ms = DateMilliseconds(world_);
   for (KeyReader::Record& one : records) {
-    const std::int64_t at_ms = ExpiryIn(one).value_or(kNever);
-    if (at_ms <= now_ms) {
-      past.push_back(std::move(one.key));
-    } else {
-      expires_at_ms_ = std::min(expires_at_ms_, at_ms);
-    }
+    if (passes_.Note(ExpiryIn(one).value_or(kNever), now_ms)) past.push_back(std::move(one.key));
   }
-  if (!past.empty()) COT_CO_TRY(co_await Watch(std::move(past), deadline));
-  *reader = std::move(moved);
-  co_return Ok();
+  const std::size_t due = past.size();
+  if (due > 0) COT_CO_TRY(co_await Watch(std::move(past), deadline));
+  co_return due;
 }
 
-Task<void> RangeJobs::Sweep() {
-  constexpr Duration kPause = 100ms;  // between steps
-  constexpr Duration kRound = 1s;     // between passes, at least
-  constexpr Duration kPatience = 5s;
-  for (;;) {
-    co_await runtime::Sleep(world_.executor(), kRound);
-    if (!world_.date().settled() || DateMilliseconds(world_) < expires_at_ms_) continue;
-    expires_at_ms_ = kNever;
-    KeyReader reader("", "");
-    while (!reader.done()) {
-      const Status swept = co_await SweepSome(&reader, world_.Now() + kPatience);
-      if (!swept) {  // the next round sees to it, unless the keyspace was dropped
-        expires_at_ms_ = swept.error().code == ErrorCode::kNoKeyspace ? kNever : 0;
-        break;
-      }
-      co_await runtime::Sleep(world_.executor(), kPause);
-    }
+Task<Result<runtime::JobStep>> RangeJobs::ExpireSome() {
+  using runtime::JobStep;
+  if (ranges_() == nullptr || being_restored() || !world_.date().settled()) {
+    co_return JobStep::IdleFor(kIdleCheckInterval);
   }
+  if (!passes_.running()) {
+    if (!passes_.Begin(world_.Now(), DateMilliseconds(world_))) {
+      co_return JobStep::IdleFor(kIdleCheckInterval);
+    }
+    sweep_ = KeyReader("", "");
+  }
+  Result<std::size_t> removed = co_await SweepSome(world_.Now() + kJobWriteTimeout);
+  const bool dropped = !removed && removed.error().code == ErrorCode::kNoKeyspace;
+  if (dropped || sweep_.done()) passes_.End(world_.Now());
+  if (!removed && !dropped) co_return std::unexpected(std::move(removed.error()));
+  runtime::JobProgress progress = passes_.Progress(removed.value_or(0), 0);
+  if (passes_.running()) co_return JobStep::Continue(std::move(progress));
+  co_return JobStep::IdleFor(kIdleCheckInterval, std::move(progress));
 }
 
 }  // namespace coterie::redis::ordered

@@ -48,6 +48,7 @@ Task<std::vector<std::string>> RangeJobs::RunTogether(std::vector<Request> reque
     const Context& context = request.context;
     Job& job = jobs.emplace_back();
     job.protocol = context.protocol;
+    job.memory = context.memory;
     job.deadline = context.deadline;
     job.commands.push_back({context.command, std::move(request.words)});
   }

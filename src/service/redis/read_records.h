@@ -69,6 +69,8 @@ class ReadRecords final : public Records {
   /// Reads together what keys are, and single elements of them.
   runtime::Task<Status> Expect(node::RangeTransaction* transaction, std::set<std::string> keys,
                                std::vector<std::string> elements);
+  /// Of what has been read.
+  std::size_t bytes() const { return bytes_; }
 
  private:
   static constexpr kv::Revision kStored = 1;  ///< of all that is there: transactions compare

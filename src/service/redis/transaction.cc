@@ -20,6 +20,18 @@ std::size_t Transaction::queued() const { return state_->queued.size(); }
 void Transaction::OnRefused() { state_->aborted = state_->open; }
 void Transaction::Reset() { state_->Close(); }
 
+std::size_t Transaction::bytes() const {
+  std::size_t bytes = state_->memory_bytes;
+  for (const ordered::Watched& one : state_->watched) bytes += one.key.size();
+  return bytes;
+}
+
+std::size_t Transaction::BytesOf(Words words) {
+  std::size_t bytes = sizeof(ordered::QueuedCommand);
+  for (const std::string_view word : words) bytes += sizeof(std::string) + word.size();
+  return bytes;
+}
+
 bool Transaction::State::Begin(const Context& context, Words words, Reply& reply) {
   switch (context.command->id) {
     case CommandId::kMulti:
@@ -76,6 +88,7 @@ void Transaction::State::Queue(const Context& context, Words words, Reply& reply
                                    kCommandsMax, bytes_max));
   }
   bytes += size;
+  memory_bytes += BytesOf(words);
   queued.push_back({context.command, OwnedWords(words.begin(), words.end())});
   reply.Simple("QUEUED");
 }

@@ -26,6 +26,10 @@ class Transaction {
   bool queueing() const;
   /// How many there are.
   std::size_t queued() const;
+  /// The memory that they and the watched keys take.
+  std::size_t bytes() const;
+  /// What one more command adds to that.
+  static std::size_t BytesOf(Words words);
   /// The door refused a command (unknown, word count, not of this kind of keyspace): if open, EXEC
   /// will answer EXECABORT.
   void OnRefused();

@@ -13,7 +13,8 @@ struct Transaction::State {
   bool aborted = false;  ///< a command could not be queued
   std::vector<ordered::QueuedCommand> queued;
   std::size_t bytes = 0;
-  std::string keyspace;  ///< of what is watched
+  std::size_t memory_bytes = 0;  ///< of `queued`
+  std::string keyspace;          ///< of what is watched
   std::vector<ordered::Watched> watched;
 
   /// MULTI, DISCARD, UNWATCH, and what is said while it is open. False: it is for
@@ -22,7 +23,7 @@ struct Transaction::State {
   void Close() {
     open = aborted = false;
     queued.clear();
-    bytes = 0;
+    bytes = memory_bytes = 0;
     watched.clear();
   }
 

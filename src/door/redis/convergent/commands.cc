@@ -13,14 +13,13 @@
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/command_keys.h"
+#include "resilience/backoff.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
 namespace coterie::door::redis {
 namespace {
 
-/// Between attempts at a key that is removed in parts.
-constexpr Duration kRemovalPause = 20ms;
 constexpr std::string_view kSpreadKeys =
     "CROSSSLOT The keys are of shards on different nodes: give them one {tag} to keep them "
     "together";
@@ -212,7 +211,8 @@ Step CellCommands::Execute(const Context& context, Words words, std::string& out
     Reply(out, context.protocol).Error(Damaged(Outcome::kUnknown));
     return Step::kDone;
   }
-  if (call.being_removed && world_.Now() + kRemovalPause < context.deadline) {
+  if (call.being_removed &&
+      world_.Now() + resilience::kRoutingRetry.max_backoff < context.deadline) {
     out.resize(before);
     return Step::kSuspend;
   }
@@ -241,9 +241,9 @@ runtime::Task<std::string> CellCommands::ExecuteHere(Context context, OwnedWords
     }
   }
   Step step = Execute(context, views, out, ticket);
-  while (step == Step::kSuspend) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry); step == Step::kSuspend;) {
     if (!leaderless_.store().failure()) co_return Encoded(context, Damaged(Outcome::kNotApplied));
-    co_await runtime::Sleep(world_.executor(), kRemovalPause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
     // Its shard may have moved; then the write is refused.
     step = Execute(context, views, out, ticket);
   }
@@ -310,7 +310,7 @@ runtime::Task<std::vector<std::string>> CellCommands::WriteTogether(std::vector<
     if (prepared.back()) std::ranges::move(*own, std::back_inserter(keys));
   }
   const Status refreshed = co_await Refresh(requests.front().context, std::move(keys));
-  PipelineReplies pipeline;
+  PipelineReplies pipeline(world_, requests.front().context.memory);
   std::vector<node::WriteTicket> tickets(requests.size());
   for (std::size_t i = 0; i < requests.size(); ++i) {
     if (pipeline.RefuseIfFull()) continue;
@@ -336,7 +336,7 @@ runtime::Task<std::vector<std::string>> CellCommands::WriteTogether(std::vector<
 }
 
 runtime::Task<std::vector<std::string>> CellCommands::ReadTogether(std::vector<Request> requests) {
-  PipelineReplies pipeline;
+  PipelineReplies pipeline(world_, requests.front().context.memory);
   std::vector<runtime::Task<Status>> refreshes;
   std::vector<std::size_t> whose;
   for (std::size_t i = 0; i < requests.size(); ++i) {
@@ -382,7 +382,7 @@ runtime::Task<std::vector<std::string>> CellCommands::RunTogether(std::vector<Re
     whose.push_back(i);
   }
   const std::vector<Status> refreshed = co_await All(world_.executor(), std::move(refreshes));
-  PipelineReplies replies;
+  PipelineReplies replies(world_, requests.front().context.memory);
   for (std::size_t i = 0, next = 0; i < requests.size(); ++i) {
     if (replies.RefuseIfFull()) continue;
     const Context& context = requests[i].context;

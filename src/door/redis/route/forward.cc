@@ -77,15 +77,6 @@ std::string Encoded(int protocol, const Error& error) {
   return out;
 }
 
-/// The transport would drop a larger reply, and the caller would time out.
-runtime::Task<Result<std::string>> FitsMessage(runtime::Task<Result<std::string>> serve) {
-  constexpr std::size_t kBytesMax = 63u << 20;
-  Result<std::string> reply = co_await std::move(serve);
-  if (!reply || reply->size() <= kBytesMax) co_return reply;
-  co_return FailUnknown(ErrorCode::kTooLarge, "the reply from another node is larger than " +
-                                                  std::to_string(kBytesMax) + " bytes");
-}
-
 }  // namespace
 
 std::string Encode(const ForwardedCommand& command) {
@@ -148,15 +139,33 @@ Result<ForwardedCommand> DecodeForwarded(std::string_view body) {
   return command;
 }
 
-Forwarder::Forwarder(node::ShardClient& router, node::Peers* peers, FindExecutor find)
-    : router_(router), find_(std::move(find)) {
+Forwarder::Forwarder(runtime::World& world, node::ShardClient& router, node::Peers* peers,
+                     FindExecutor find)
+    : world_(world), router_(router), find_(std::move(find)) {
   if (peers == nullptr) return;
   peers->OnCall(node::Method::kRedisCommand,
                 [this](NodeId from, std::string body, Instant deadline) {
-                  auto serve = Serve(from, std::move(body), deadline);
-                  if (from == router_.directory().self()) return serve;
-                  return FitsMessage(std::move(serve));
+                  if (from != router_.directory().self())
+                    return ServePeer(from, std::move(body), deadline);
+                  // The reactor that it comes from has admitted it.
+                  const RequestAccount origin{.large = body.size() > kUnrefusedBytes};
+                  return Serve(from, std::move(body), deadline, origin.On(world_));
                 });
+}
+
+// The request is in memory already, so waiting would only keep it there for longer.
+runtime::Task<Result<std::string>> Forwarder::ServePeer(NodeId from, std::string body,
+                                                        Instant deadline) {
+  // The transport would drop a larger reply, and the caller would time out.
+  constexpr std::size_t kBytesMax = 63u << 20;
+  RequestAccount memory = RequestAccount().On(world_);
+  runtime::Reservation request(*memory.account);
+  if (!request.TryGrow(kRequestCopies * body.size())) co_return request.Refuse();
+  if (!memory.account->large()) request.Resize(0);  // it may be a long poll
+  Result<std::string> reply = co_await Serve(from, std::move(body), deadline, memory);
+  if (!reply || reply->size() <= kBytesMax) co_return reply;
+  co_return FailUnknown(ErrorCode::kTooLarge, "the reply from another node is larger than " +
+                                                  std::to_string(kBytesMax) + " bytes");
 }
 
 runtime::Task<std::string> Forwarder::RunWhereServed(Context context, OwnedWords words,
@@ -229,8 +238,8 @@ runtime::Task<Result<std::string>> Forwarder::CallAt(NodeId node, Context contex
   co_return reply;
 }
 
-runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string body,
-                                                    Instant deadline) {
+runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string body, Instant deadline,
+                                                    RequestAccount memory) {
   COT_CO_ASSIGN(ForwardedCommand command, DecodeForwarded(body));
   COT_CO_TRY(co_await router_.InTime(from, command.sent_ms, command.keyspace));
   // Calls from other nodes arrive on the first reactor.
@@ -249,7 +258,7 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
                                    .write = command.write,
                                    .seen = command.session};
   const auto run = [&](node::View view, const placement::Shard& shard) {
-    return Execute(std::move(view), &shard, &command, deadline);
+    return Execute(std::move(view), &shard, &command, deadline, memory);
   };
   Result<std::string> reply = co_await router_.Serve(std::move(passed), std::cref(run));
   co_return reply;
@@ -257,7 +266,8 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
 
 runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
                                                       const placement::Shard* shard,
-                                                      ForwardedCommand* command, Instant deadline) {
+                                                      ForwardedCommand* command, Instant deadline,
+                                                      RequestAccount memory) {
   Context context;
   context.command = FindCommand(command->words[0]);
   // A transaction comes as one EXEC with all of its commands, which OrderedCommands reads.
@@ -274,6 +284,7 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
   context.operation = command->operation;
   context.fresh_ms = command->fresh_ms;
   context.forwarded = true;
+  context.memory = std::move(memory);
   if (command->whole_keyspace) context.only = shard;
   node::ClientSession asked;  // of a log: whoever reads it waits for what the client has seen
   const keyspace::Agreement agreement = keyspace::TraitsOf(context.keyspace->promise).agreement;
@@ -294,6 +305,9 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
     node::Cells& cells = *router_.directory().cells();
     Status acknowledged = co_await cells.Acknowledged(ticket, context.deadline);
     if (!acknowledged) co_return std::unexpected(acknowledged.error());
+  }
+  if ((context.command->flags & kRead) != 0) {
+    WorkingMemory(world_, context.memory).Keep(reply, /*read=*/true, context.protocol);
   }
   if (context.session == nullptr) co_return reply;
   clock::VersionVector& seen = asked.seen[shard->id];

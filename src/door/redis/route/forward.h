@@ -41,7 +41,8 @@ class Forwarder {
  public:
   using FindExecutor = std::function<Executor*(const Command&, std::uint8_t kind, Words words)>;
   /// All outlive it. `peers` may be null: a node alone. Registers for Method::kRedisCommand.
-  Forwarder(node::ShardClient& router, node::Peers* peers, FindExecutor find);
+  Forwarder(runtime::World& world, node::ShardClient& router, node::Peers* peers,
+            FindExecutor find);
 
   /// Runs `here` if this node serves the shard of `key`, else has a replica run the command; again
   /// with a newer map if the shard has moved. Answers the encoded reply, errors included.
@@ -59,14 +60,19 @@ class Forwarder {
 
   /// Runs here what another node passed on. Errors: kMalformed, and those of
   /// node::ShardClient::InTime and Serve.
-  runtime::Task<Result<std::string>> Serve(NodeId from, std::string body, Instant deadline);
+  runtime::Task<Result<std::string>> Serve(NodeId from, std::string body, Instant deadline,
+                                           RequestAccount memory);
 
  private:
+  /// Serve for another node, within this one's memory budget and the size of a message.
+  runtime::Task<Result<std::string>> ServePeer(NodeId from, std::string body, Instant deadline);
   runtime::Task<std::string> Ask(placement::Shard shard, Context context, OwnedWords words,
                                  bool whole_keyspace);
   runtime::Task<Result<std::string>> Execute(node::View view, const placement::Shard* shard,
-                                             ForwardedCommand* command, Instant deadline);
+                                             ForwardedCommand* command, Instant deadline,
+                                             RequestAccount memory);
 
+  runtime::World& world_;
   node::ShardClient& router_;
   const FindExecutor find_;
 };

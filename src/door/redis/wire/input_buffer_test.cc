@@ -86,5 +86,42 @@ TEST(InputBuffer, ClaimsCostNothing) {
   EXPECT_LE(cost.capacity_max, 2 * 100'100 + InputBuffer::kChunk);
 }
 
+// A request that is given up ends at its last byte however reads cut it, takes no memory meanwhile,
+// and leaves the next one whole.
+TEST(InputBuffer, SkippedRequestsKeepTheStreamInStep) {
+  Random random(11);
+  for (int round = 0; round < 200; ++round) {
+    const std::string skipped = Request(2 + random.Below(6), random.Below(40'000));
+    const std::string all = skipped + Request(3, 5);
+    std::string_view input = all;
+    InputBuffer buffer;
+    RequestParser parser({});
+    const auto read = [&](std::size_t most) {
+      const std::span<char> room = buffer.Room(0);
+      const std::size_t n = std::min({room.size(), input.size(), most});
+      std::copy_n(input.begin(), n, room.begin());
+      input.remove_prefix(n);
+      buffer.Commit(n);
+    };
+    read(4 + random.Below(skipped.size() - 4));
+    ASSERT_EQ(parser.Next(buffer.unread()), RequestParser::State::kMore);
+    ASSERT_TRUE(parser.in_array());
+    std::size_t dropped = 0;
+    for (auto state = RequestParser::State::kMore; state != RequestParser::State::kRequest;) {
+      std::size_t bytes = 0;
+      state = parser.Skip(buffer.unread(), bytes);
+      ASSERT_NE(state, RequestParser::State::kError);
+      buffer.Consume(bytes);
+      dropped += bytes;
+      ASSERT_LT(buffer.unread().size(), 64U);
+      read(1 + random.Below(round % 2 == 0 ? 40 : 50'000));
+    }
+    EXPECT_EQ(dropped, skipped.size());
+    read(input.size());
+    ASSERT_EQ(parser.Next(buffer.unread()), RequestParser::State::kRequest);
+    EXPECT_EQ(parser.words().size(), 3U);
+  }
+}
+
 }  // namespace
 }  // namespace coterie::door::redis

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "door/redis/wire/namespace.h"
 #include "model/redis/reply/text.h"
 
@@ -11,17 +12,10 @@ namespace {
 
 bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 /// The character that the escape after '\' at `in` stands for; steps over it.
 char Unescape(std::string_view& in) {
-  if (in.size() >= 3 && in[0] == 'x' && HexDigit(in[1]) >= 0 && HexDigit(in[2]) >= 0) {
-    const int byte = HexDigit(in[1]) * 16 + HexDigit(in[2]);
+  if (in.size() >= 3 && in[0] == 'x' && text::HexDigit(in[1]) >= 0 && text::HexDigit(in[2]) >= 0) {
+    const int byte = text::HexDigit(in[1]) * 16 + text::HexDigit(in[2]);
     in.remove_prefix(3);
     return static_cast<char>(byte);
   }
@@ -114,6 +108,15 @@ RequestParser::State RequestParser::Fail(std::string_view error) {
   return State::kError;
 }
 
+void RequestParser::ClearWords() {
+  constexpr std::size_t kKeptWordsMax = 4096;
+  ranges_.clear();
+  words_.clear();
+  if (ranges_.capacity() <= kKeptWordsMax) return;
+  ranges_.shrink_to_fit();
+  words_.shrink_to_fit();
+}
+
 RequestParser::State RequestParser::Next(std::string_view input) {
   if (!error_.empty()) return State::kError;
   if (!busy_) {
@@ -121,8 +124,7 @@ RequestParser::State RequestParser::Next(std::string_view input) {
     scanned_ = 0;
     missing_ = 0;
     bulk_size_ = kNone;
-    ranges_.clear();
-    words_.clear();
+    ClearWords();
     wanted_ = 1;
     if (input.empty()) return State::kMore;
     busy_ = true;
@@ -163,24 +165,56 @@ RequestParser::State RequestParser::ArrayHeader(std::string_view input) {
   return State::kRequest;
 }
 
+RequestParser::State RequestParser::BulkLength(std::string_view input) {
+  if (at_ >= input.size()) {
+    wanted_ = at_ + 1;
+    return State::kMore;
+  }
+  if (input[at_] != '$') {
+    const char what[] = {input[at_], '\''};
+    return Fail("expected '$', got '" + std::string(what, 2));
+  }
+  std::int64_t size = 0;
+  const State state = Number(input, size, "too big bulk count string", "invalid bulk length");
+  if (state != State::kRequest) return state;
+  if (size < 0 || static_cast<std::uint64_t>(size) > limits_.bulk_bytes_max)
+    return Fail("invalid bulk length");
+  if (static_cast<std::size_t>(size) + at_ > limits_.request_bytes_max)
+    return Fail("too big request");
+  bulk_size_ = static_cast<std::size_t>(size);
+  return State::kRequest;
+}
+
+RequestParser::State RequestParser::Skip(std::string_view input, std::size_t& skipped) {
+  ClearWords();
+  State state = State::kRequest;
+  while (missing_ > 0 && state == State::kRequest) {
+    if (bulk_size_ == kNone) {
+      state = BulkLength(input);
+      continue;
+    }
+    const std::size_t bytes = std::min(input.size() - at_, bulk_size_ + 2 - bulk_skipped_);
+    at_ += bytes;
+    bulk_skipped_ += bytes;
+    if (bulk_skipped_ < bulk_size_ + 2) {
+      state = State::kMore;
+      continue;
+    }
+    bulk_skipped_ = 0;
+    bulk_size_ = kNone;
+    --missing_;
+  }
+  skipped = at_;
+  at_ = scanned_ = 0;
+  wanted_ = 1;
+  busy_ = state == State::kMore;
+  return state;
+}
+
 RequestParser::State RequestParser::Bulk(std::string_view input) {
   if (bulk_size_ == kNone) {
-    if (at_ >= input.size()) {
-      wanted_ = at_ + 1;
-      return State::kMore;
-    }
-    if (input[at_] != '$') {
-      const char what[] = {input[at_], '\''};
-      return Fail("expected '$', got '" + std::string(what, 2));
-    }
-    std::int64_t size = 0;
-    const State state = Number(input, size, "too big bulk count string", "invalid bulk length");
+    const State state = BulkLength(input);
     if (state != State::kRequest) return state;
-    if (size < 0 || static_cast<std::uint64_t>(size) > limits_.bulk_bytes_max)
-      return Fail("invalid bulk length");
-    if (static_cast<std::size_t>(size) + at_ > limits_.request_bytes_max)
-      return Fail("too big request");
-    bulk_size_ = static_cast<std::size_t>(size);
   }
   wanted_ = at_ + bulk_size_ + 2;
   if (input.size() < wanted_) return State::kMore;

@@ -47,6 +47,12 @@ class RequestParser {
   std::string_view error() const { return error_; }  ///< as Redis words it, with its "ERR"
   /// How much longer `input` must at least become for the next step.
   std::size_t wanted() const { return wanted_; }
+  /// After kMore: whether the request is an array whose length is known, and its complete words.
+  bool in_array() const { return busy_ && missing_ > 0; }
+  std::size_t words_found() const { return ranges_.size(); }
+  /// In place of Next, gives up the request: the caller drops `skipped` bytes of `input`, and calls
+  /// again with more after kMore. kRequest: it has ended. Requires: in_array().
+  State Skip(std::string_view input, std::size_t& skipped);
 
  private:
   static constexpr std::size_t kNone = ~std::size_t{0};
@@ -56,6 +62,9 @@ class RequestParser {
 
   State Array(std::string_view input);
   State ArrayHeader(std::string_view input);
+  /// Sets bulk_size_ from the length line at at_: kRequest once that is there.
+  State BulkLength(std::string_view input);
+  void ClearWords();
   /// The bulk string at at_: kRequest once it is all there.
   State Bulk(std::string_view input);
   State Line(std::string_view input);
@@ -72,6 +81,7 @@ class RequestParser {
   bool busy_ = false;              // in the middle of a request
   std::size_t missing_ = 0;        // words that have not come
   std::size_t bulk_size_ = kNone;  // of the word at at_, once its length is known
+  std::size_t bulk_skipped_ = 0;   // of its bytes and its line end
   std::size_t at_ = 0;
   std::size_t scanned_ = 0;  // up to here there is no end of the present line
   std::size_t wanted_ = 0;

@@ -101,9 +101,26 @@ bool KvTransaction::Locks(const std::string& record) const {
   return found != buffer_.end() && found->second.guard.has_value();
 }
 
+void KvTransaction::ReserveCharged() {
+  constexpr std::size_t kCopies =
+      3;  // in the buffer, in the command, and in its reply or log entry
+  constexpr std::size_t kStepBytes = 256u << 10;
+  const std::size_t bytes =
+      (kCopies * (charged_bytes_ + small_charged_bytes_ + bytes_)) + script_bytes_;
+  if (!reserve || error_ || bytes <= reserved_bytes_ + kStepBytes) return;
+  reserved_bytes_ = bytes;
+  Note(reserve(bytes));
+}
+
+void KvTransaction::ChargeScript(std::size_t bytes) {
+  script_bytes_ = bytes;
+  ReserveCharged();
+}
+
 void KvTransaction::ChargeLarge(std::size_t bytes) {
   constexpr std::size_t kSmallBytesMax = 256;
   (bytes <= kSmallBytesMax ? small_charged_bytes_ : charged_bytes_) += bytes;
+  ReserveCharged();
   on_work();
   if (!interruptible) return;
   if (charged_bytes_ + bytes_ > kWorkingBytesMax) Refuse(WorkingSetTooLarge());

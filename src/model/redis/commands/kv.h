@@ -61,6 +61,8 @@ class KvTransaction {
   bool may_grow = false;
   /// Set for a large transaction, on a snapshot of a store. Called often; may suspend the fiber.
   std::function<void()> on_work;
+  /// Of a large transaction: reserves so many bytes in all. An error ends the transaction.
+  std::function<Status(std::size_t bytes)> reserve;
   /// The large transaction that is in progress. Writing a record that it Locks makes this
   /// blocked().
   const KvTransaction* lock_holder = nullptr;
@@ -142,6 +144,9 @@ class KvTransaction {
   /// Counts memory that a command takes, against kWorkingBytesMax. Reads and writes count
   /// themselves.
   void Charge(std::size_t bytes);
+  std::size_t charged_bytes() const { return charged_bytes_; }
+  /// Counts the heap of a large transaction's interpreter. Never throws.
+  void ChargeScript(std::size_t bytes);
   /// Several jobs share it: what is read first from now on is read for this one.
   void BeginJob(std::size_t job) { job_ = job; }
   /// Those for which something was read that the store no longer has so.
@@ -191,6 +196,7 @@ class KvTransaction {
   void Write(const std::string& record, Buffered& buffered, std::optional<std::string> value);
   std::string EncodeMini() const;
   void ChargeLarge(std::size_t bytes);
+  void ReserveCharged();
   void Block();
   bool Erased(const std::string& record) const;
 
@@ -208,6 +214,8 @@ class KvTransaction {
   std::size_t visited_ = 0;
   std::size_t charged_bytes_ = 0;
   std::size_t small_charged_bytes_ = 0;  // of a large transaction
+  std::size_t script_bytes_ = 0;
+  std::size_t reserved_bytes_ = 0;
   std::size_t largest_record_ = 0;
   bool outgrown_ = false;
   bool blocked_ = false;

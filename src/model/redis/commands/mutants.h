@@ -8,21 +8,22 @@
 namespace coterie::redis::ordered {
 enum class Mutant {
   kNone,
-  kWatchTheStore,   ///< EXEC compares with the store, not with what its batch wrote before it
-  kGuardNothing,    ///< what was read is not compared when the transaction comes to its place
-  kScanUnguarded,   ///< what comes to be among records that were passed is not compared
-  kNoBarrier,       ///< what changes nothing is answered from whatever state is here
-  kHalfScripts,     ///< what a script that is ended for its bounds has changed stays
-  kPipelineApart,   ///< the commands of a pipeline run side by side, in no order
-  kGroupUnguarded,  ///< how far a consumer group has read is not compared when a delivery comes
-  kStaleCounts,     ///< what changes in a large collection after it was counted is not followed
-  kStaleFunction,   ///< a function is called as it was read, whatever was loaded before its place
-  kFollowFromNow,   ///< what changes between two questions of who follows is not told
-  kBelieveTheLost,  ///< a batch is answered although others were faster and it did not happen
-  kKeepTurn,        ///< a client that leaves a line while it is its turn lets nobody else try
-  kWatchNothing,    ///< in a keyspace of ranges EXEC does not ask who has written what is watched
-  kKeepDeadline,    ///< a field that is set anew expires when its old value would have
-  kAnswerOverdue,   ///< commands are answered though not all fields that have expired are gone
+  kWatchTheStore,    ///< EXEC compares with the store, not with what its batch wrote before it
+  kGuardNothing,     ///< what was read is not compared when the transaction comes to its place
+  kScanUnguarded,    ///< what comes to be among records that were passed is not compared
+  kNoBarrier,        ///< what changes nothing is answered from whatever state is here
+  kHalfScripts,      ///< what a script that is ended for its bounds has changed stays
+  kPipelineApart,    ///< the commands of a pipeline run side by side, in no order
+  kGroupUnguarded,   ///< how far a consumer group has read is not compared when a delivery comes
+  kStaleCounts,      ///< what changes in a large collection after it was counted is not followed
+  kStaleFunction,    ///< a function is called as it was read, whatever was loaded before its place
+  kFollowFromNow,    ///< what changes between two questions of who follows is not told
+  kBelieveTheLost,   ///< a batch is answered although others were faster and it did not happen
+  kKeepTurn,         ///< a client that leaves a line while it is its turn lets nobody else try
+  kWatchNothing,     ///< in a keyspace of ranges EXEC does not ask who has written what is watched
+  kKeepDeadline,     ///< a field that is set anew expires when its old value would have
+  kAnswerOverdue,    ///< commands are answered though not all fields that have expired are gone
+  kForgetDeadlines,  ///< a pass over the deadlines does not note when the next key expires
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::redis::ordered

@@ -301,6 +301,7 @@ void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only)
   run.steps_max = steps_max - std::min(steps_max, view.script_steps);
   run.seed = view.random().Next() >> 16;
   const auto taken = interpreter->Execute(run, caller, call.reply);
+  view.scripting()->CountCache();
   view.script_steps += taken.steps;
   if (view.objects() != nullptr) view.objects()->kv().AddWork(taken.steps / kStepsOfRecord);
   if (caller.lacks()) throw NotRead(*caller.lacks());

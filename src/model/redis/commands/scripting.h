@@ -9,6 +9,7 @@
 
 #include "model/redis/commands/view.h"
 #include "model/redis/scripts/interpreter.h"
+#include "runtime/memory_budget.h"
 #include "runtime/world.h"
 
 namespace coterie::redis::ordered {
@@ -27,10 +28,13 @@ struct Scripting {
   Scripting(runtime::World& the_world, Publishing the_publishing)
       : world(the_world),
         publishing(std::move(the_publishing)),
-        interpreter([&the_world] { return the_world.BootNow(); }) {}
+        interpreter([&the_world] { return the_world.BootNow(); }),
+        cache_(the_world.memory().Charge(runtime::MemoryConsumer::kCatalogs)) {}
 
   /// The date of all nodes in microseconds; no script is told the same as another.
   std::int64_t NextDate();
+  /// Counts what the interpreter keeps between scripts in the node's budget.
+  void CountCache() { cache_.Resize(interpreter.memory_bytes()); }
 
   runtime::World& world;
   const Publishing publishing;
@@ -38,6 +42,7 @@ struct Scripting {
 
  private:
   std::int64_t last_date_ = 0;
+  runtime::MemoryCharge cache_;
 };
 
 /// Runs a script or function that the interpreter keeps as a part of the call's transaction, and

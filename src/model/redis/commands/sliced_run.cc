@@ -45,6 +45,7 @@ void SlicedRun::SetInCommand(bool in_command) {
 scripts::Interpreter& SlicedRun::interpreter() {
   if (interpreter_) return *interpreter_;
   return interpreter_.emplace([this] {
+    if (interpreter_) kv_.ChargeScript(interpreter_->memory_bytes());
     Tick();
     if (kv_.error()) script_clock_ += std::chrono::milliseconds(2 * kScriptCpuMsMax);  // ends it
     return script_clock_;

@@ -72,6 +72,9 @@ void Reply::Integer(std::int64_t value) { Header(out_, ':', value); }
 void Reply::Bulk(std::string_view bytes) {
   if (ExceedsReplyLimit(out_)) return;
   Header(out_, '$', static_cast<std::int64_t>(bytes.size()));
+  // Otherwise the line end would move a long value to a buffer of twice the size.
+  if (out_.size() + bytes.size() + 2 > out_.capacity())
+    out_.reserve(out_.size() + bytes.size() + 2);
   out_.append(bytes);
   out_.append("\r\n");
 }
@@ -128,12 +131,6 @@ Error PipelineTooLarge(Outcome outcome) {
 Error WorkingSetTooLarge() {
   return {ErrorCode::kTooLarge, Outcome::kNotApplied,
           fmt::format("the command reads or computes more than {} bytes", kWorkingBytesMax)};
-}
-
-bool PipelineReplies::RefuseIfFull() {
-  if (bytes_ <= kPipelineReplyBytesMax) return false;
-  Reply(replies_.emplace_back()).Error(PipelineTooLarge());
-  return true;
 }
 
 std::string FormatDouble(double value) {

@@ -1,10 +1,7 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "base/status.h"
 
@@ -25,23 +22,5 @@ inline bool ExceedsReplyLimit(std::string_view out) { return out.size() > kReply
 Error ReplyTooLarge(Outcome outcome = Outcome::kNotApplied);
 Error PipelineTooLarge(Outcome outcome = Outcome::kNotApplied);
 Error WorkingSetTooLarge();
-
-/// Collects the replies to pipelined commands in order.
-class PipelineReplies {
- public:
-  void Add(std::string reply) {
-    bytes_ += reply.size();
-    replies_.push_back(std::move(reply));
-  }
-  /// If the replies are over kPipelineReplyBytesMax, adds an error for the next command and returns
-  /// true: that command must not be run.
-  bool RefuseIfFull();
-  std::size_t size() const { return replies_.size(); }
-  std::vector<std::string> Take() { return std::move(replies_); }
-
- private:
-  std::vector<std::string> replies_;
-  std::size_t bytes_ = 0;
-};
 
 }  // namespace coterie::redis

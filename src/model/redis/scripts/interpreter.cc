@@ -175,6 +175,10 @@ std::string Interpreter::Keep(std::string_view text, Reply& reply) {
   return sha1;
 }
 
+std::size_t Interpreter::memory_bytes() const {
+  return state_->machine.memory + state_->kept_bytes;
+}
+
 std::string Interpreter::LibraryId(std::string_view text) { return "library " + Sha1Hex(text); }
 
 std::optional<Interpreter::Library> Interpreter::KeepLibrary(std::string_view text, Host& host,

@@ -59,6 +59,8 @@ class Interpreter {
   /// `sha1` in lower case.
   bool Keeps(const std::string& sha1) const;
   void Forget();
+  /// Of Lua's heap and of the kept texts.
+  std::size_t memory_bytes() const;
   /// The text of a script that is kept, until the next change; nullopt: it is not.
   std::optional<std::string_view> TextOf(const std::string& sha1) const;
   /// Has `other` keep a script or library that is kept here. False: it is not, or cannot be.
