@@ -119,6 +119,16 @@ TEST_F(RedisMemory, StalledClientsAreDisconnectedUnderPressure) {
   EXPECT_TRUE(writer.closed());
 }
 
+// Subscriptions count in the budget for as long as they last, and cannot take all of it.
+TEST_F(RedisMemory, SubscriptionsAreBounded) {
+  Client client(world, NodeId(1));
+  for (const char* name : {"a", "b"}) client.Ask({"SUBSCRIBE", name + value});
+  EXPECT_TRUE(IsRefusal(client.Ask("SUBSCRIBE c")));
+  EXPECT_EQ(client.Ask("RESET"), "+RESET");
+  EXPECT_EQ(world.memory().pool()->charged(runtime::MemoryConsumer::kRedis), 0U);
+  EXPECT_TRUE(client.Ask("SUBSCRIBE c").contains(":1"));
+}
+
 // One push wakes one of the clients that wait for its key.
 TEST_F(RedisMemory, OnePushWakesOneClient) {
   std::vector<std::unique_ptr<Client>> blocked;

@@ -34,6 +34,9 @@ std::set<std::string, std::less<>>& NamesOf(Connection& connection, Topic topic)
   }
 }
 
+/// Its name is kept by the connection and by the node, in three nodes of trees.
+std::size_t SubscriptionBytes(std::string_view name) { return 256 + (2 * name.size()); }
+
 /// A message as it goes to one connection, in its protocol.
 std::string Encoded(int protocol, std::initializer_list<std::string_view> parts) {
   std::string out;
@@ -46,8 +49,11 @@ std::string Encoded(int protocol, std::initializer_list<std::string_view> parts)
 }  // namespace
 
 Publisher::Publisher(NodeId self, node::Transport* transport,
-                     std::function<std::vector<NodeId>()> other_nodes)
-    : self_(self), transport_(transport), other_nodes_(std::move(other_nodes)) {
+                     std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory)
+    : self_(self),
+      transport_(transport),
+      other_nodes_(std::move(other_nodes)),
+      memory_(std::move(memory)) {
   if (transport_ == nullptr) return;
   transport_->OnMessage(node::FrameType::kPublish, [this](NodeId, std::string_view body) {
     const auto channel = GetLengthPrefixed(body);
@@ -69,6 +75,7 @@ Publisher::Subscribed& Publisher::Of(Topic topic) {
 void Publisher::Subscribe(Connection& connection, Topic topic, std::string_view name) {
   if (!NamesOf(connection, topic).emplace(name).second) return;
   Of(topic)[std::string(name)].emplace(connection.id, &connection);
+  memory_.Resize(memory_.bytes() + SubscriptionBytes(name));
   ReportCount(topic, name);
 }
 
@@ -78,6 +85,7 @@ void Publisher::Unsubscribe(Connection& connection, Topic topic, std::string_vie
   if (found == names.end()) return;
   Remove(Of(topic), connection, name);
   ReportCount(topic, name);
+  memory_.Resize(memory_.bytes() - SubscriptionBytes(name));
   names.erase(found);
 }
 
@@ -87,6 +95,7 @@ void Publisher::Forget(Connection& connection) {
     for (const std::string& name : names) {
       Remove(Of(topic), connection, name);
       ReportCount(topic, name);
+      memory_.Resize(memory_.bytes() - SubscriptionBytes(name));
     }
     names.clear();
   }
@@ -196,7 +205,12 @@ void Told(const Connection& connection, Topic topic, Reply& reply, std::string_v
   reply.Integer(CountOf(connection, topic));
 }
 
-void Join(Publisher& publisher, Connection& connection, Topic topic, Words words, Reply& reply) {
+void Join(DoorState& door, Connection& connection, Topic topic, Words words, Reply& reply) {
+  Publisher& publisher = door.publisher;
+  if (publisher.bytes() > door.world.memory().pool()->limit() / 2) {
+    return reply.Error(Error{ErrorCode::kOverloaded, Outcome::kNotApplied,
+                             "Subscriptions are using half of the node's request_memory."});
+  }
   for (const std::string_view name : words.subspan(1)) {
     publisher.Subscribe(connection, topic, name);
     Told(connection, topic, reply, name);
@@ -234,11 +248,11 @@ void RunPubSubCommand(DoorState& door, Connection& connection, Words words, Repl
   Publisher& publisher = door.publisher;
   switch (connection.last_command->id) {
     case CommandId::kSubscribe:
-      return Join(publisher, connection, Topic::kChannel, words, reply);
+      return Join(door, connection, Topic::kChannel, words, reply);
     case CommandId::kPsubscribe:
-      return Join(publisher, connection, Topic::kPattern, words, reply);
+      return Join(door, connection, Topic::kPattern, words, reply);
     case CommandId::kSsubscribe:
-      return Join(publisher, connection, Topic::kShard, words, reply);
+      return Join(door, connection, Topic::kShard, words, reply);
     case CommandId::kUnsubscribe:
       return Leave(publisher, connection, Topic::kChannel, words, reply);
     case CommandId::kPunsubscribe:

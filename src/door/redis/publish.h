@@ -8,6 +8,7 @@
 
 #include "base/ids.h"
 #include "node/host/transport.h"
+#include "runtime/memory_pool.h"
 
 namespace coterie::door::redis {
 
@@ -22,7 +23,7 @@ class Publisher {
  public:
   /// `transport` may be null: a node alone. Registers for FrameType::kPublish.
   Publisher(NodeId self, node::Transport* transport,
-            std::function<std::vector<NodeId>()> other_nodes);
+            std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory);
 
   void Subscribe(Connection& connection, Topic topic, std::string_view name);
   void Unsubscribe(Connection& connection, Topic topic, std::string_view name);
@@ -44,6 +45,8 @@ class Publisher {
   std::vector<std::string> Patterns() const;
   std::size_t patterns() const { return patterns_.size(); }
   std::size_t channels() const { return channels_.size(); }
+  /// What the subscriptions take.
+  std::size_t bytes() const { return memory_.bytes(); }
   std::uint64_t messages() const { return messages_; }
   /// Sends a message to the subscribers of this node only, and returns their number.
   std::size_t Deliver(std::string_view channel, std::string_view message);
@@ -60,6 +63,7 @@ class Publisher {
   node::Transport* transport_;
   std::function<std::vector<NodeId>()> other_nodes_;
   Subscribed channels_, patterns_, shards_;
+  runtime::MemoryCharge memory_;
   CountChanged count_changed_;
   std::map<std::string, std::size_t, std::less<>> mirrored_channels_, mirrored_patterns_;
   std::uint64_t messages_ = 0;

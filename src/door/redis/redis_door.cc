@@ -123,7 +123,9 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       records(world, NoteSlowOf(options.place)),
       config(InitialConfig(options)),
       pause(world.executor()),
-      publisher(directory.self(), options.transport, [this] { return NodesOf(directory); }),
+      publisher(
+          directory.self(), options.transport, [this] { return NodesOf(directory); },
+          world.memory().Charge(runtime::MemoryConsumer::kRedis)),
       subscribers(world, directory.self(), options.transport, publisher,
                   [this] { return NodesOf(directory); }),
       forwarder(world, *options.router,
