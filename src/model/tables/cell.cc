@@ -1,5 +1,8 @@
 #include "model/tables/cell.h"
 
+#include "base/assert.h"
+#include "base/coding.h"
+
 namespace coterie::tables {
 namespace {
 constexpr std::size_t kHeadBytes = 9;
@@ -16,6 +19,19 @@ std::string EncodeCell(const CellView& cell) {
       bytes.push_back(static_cast<char>(cell.ends_s >> 8 * i));
   }
   return bytes.append(cell.value);
+}
+
+std::string EncodeEmptied(const CellView& expired) {
+  COT_ASSERT(expired.state == CellView::State::kExpiring);
+  std::string end;
+  PutVarint(end, EndOf(expired));
+  return EncodeCell({.timestamp = expired.timestamp, .state = expired.state, .value = end});
+}
+
+std::uint64_t EndOf(const CellView& cell) {
+  std::string_view value = cell.value;
+  const bool emptied = cell.state == CellView::State::kExpiring && cell.ends_s == 0;
+  return emptied ? GetVarint(value).value_or(0) : cell.ends_s;
 }
 
 std::optional<CellView> DecodeCell(std::string_view bytes) {

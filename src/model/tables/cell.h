@@ -36,6 +36,12 @@ struct CellView {
   }
 };
 
+/// An expired cell without its value. It has the expiry 0, so it loses only to cells that beat the
+/// original or have expired before it.
+std::string EncodeEmptied(const CellView& expired);
+/// When a cell that is not live expired or was deleted, also if it has been emptied.
+std::uint64_t EndOf(const CellView& cell);
+
 std::string EncodeCell(const CellView& cell);
 /// nullopt: it is malformed.
 std::optional<CellView> DecodeCell(std::string_view bytes);

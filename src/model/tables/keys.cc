@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "base/assert.h"
 #include "base/coding.h"
 
 namespace coterie::tables {
@@ -97,6 +98,12 @@ std::string KindPrefix(TableId table, std::string_view partition, RecordKind kin
 
 std::string RowKey(std::string_view row) { return std::string(row) + kRowMark; }
 
+std::string ElementPrefix(std::string_view row, ColumnId column) {
+  std::string prefix = std::string(row) + kElementMark;
+  PutBigEndian32(prefix, column);
+  return prefix;
+}
+
 std::string ElementKey(std::string_view row, ColumnId column, std::string_view path) {
   std::string key;
   key.reserve(row.size() + path.size() + kElementOverhead);
@@ -140,6 +147,7 @@ std::optional<RecordKey> ParseRecordKey(std::string_view key) {
 }
 
 Slice DeletedSlice(const RecordKey& key) {
+  COT_ASSERT(key.kind == RecordKind::kRangeDeletion);
   std::string_view rest = key.clustering;
   std::string end = *GetEscaped(rest);
   return {std::string(rest), std::move(end)};

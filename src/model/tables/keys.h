@@ -56,6 +56,8 @@ std::string TablePrefix(TableId table);
 std::string KindPrefix(TableId table, std::string_view partition, RecordKind kind);
 /// `row` is a KindPrefix of rows followed by a clustering key.
 std::string RowKey(std::string_view row);
+/// The prefix of the keys of a collection's elements.
+std::string ElementPrefix(std::string_view row, ColumnId column);
 std::string ElementKey(std::string_view row, ColumnId column, std::string_view path);
 std::string RangeDeletionKey(TableId table, std::string_view partition, const Slice& slice);
 

@@ -13,6 +13,9 @@ TEST(TableStoreMutants, Deletions) {
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kIgnoreRangeDeletions));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kPurgeUnstable));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kJoinPurged));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kKeepDeadRun));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kSkipRowDeletion));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kStaleRangeDeletions));
 }
 
 }  // namespace

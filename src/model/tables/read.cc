@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <span>
 #include <tuple>
+#include <iterator>
 #include <utility>
 
 #include "base/contains.h"
@@ -11,6 +12,7 @@
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
+#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -39,6 +41,11 @@ class RowAssembler {
   /// How many cells a deletion or a dropped column has hidden.
   std::size_t hidden() const { return hidden_; }
 
+  /// Grows with each live cell.
+  std::size_t live() const { return row_.cells.size() + (row_.marker ? 1 : 0); }
+  /// When the last of its expired cells expired.
+  std::uint64_t expired_s() const { return expired_s_; }
+
   /// False: the record is malformed.
   bool Add(const RecordKey& key, std::string_view fields) {
     crdt::LwwReader reader(fields);
@@ -51,8 +58,11 @@ class RowAssembler {
         deleted_ = cell->timestamp;
       } else if (cell->IsLive(now_s_)) {
         AddLive(key, field.id, *cell);
-      } else if (field.id != kLiveField) {
-        deleted_columns_.emplace_back(ColumnOf(field.id), cell->timestamp);
+      } else {
+        if (cell->state == CellView::State::kExpiring) {
+          expired_s_ = std::max(expired_s_, cell->ends_s);
+        }
+        if (field.id != kLiveField) deleted_columns_.emplace_back(ColumnOf(field.id), cell->timestamp);
       }
     }
     return !reader.malformed();
@@ -100,23 +110,37 @@ class RowAssembler {
   std::vector<std::pair<ColumnId, Timestamp>> deleted_columns_;
   bool has_elements_ = false;
   std::size_t hidden_ = 0;
+  std::uint64_t expired_s_ = 0;
   std::size_t bytes_ = 0;
 };
 
 class Reader {
  public:
   Reader(const storage::Engine& engine, const std::string& shard, const ReadRequest& request,
-         std::span<const ColumnId> dropped)
-      : request_(request),
+         std::span<const ColumnId> dropped, DeadRuns& dead, RangeDeletionCache& range_deletions)
+      : shard_(shard),
+        dead_(dead),
+        range_deletions_(range_deletions),
+        request_(request),
         dropped_(dropped),
         table_(TablePrefix(request.table.id)),
         cursor_(engine, shard, table_ + request.from,
                 request.single       ? PrefixEnd(table_ + request.from)
                 : request.to.empty() ? PrefixEnd(table_)
-                                     : table_ + request.to) {}
+                                     : table_ + request.to,
+ &dead, request.now_s) {}
 
   /// The key prefixes of the rows in which Run stepped over many hidden cells.
   const std::vector<std::string>& rows_to_sweep() const { return rows_to_sweep_; }
+
+  /// The key prefixes of the partitions of which Run read many range deletions.
+  const std::vector<std::string>& partitions_to_cache() const { return partitions_to_cache_; }
+  /// After Run.
+  std::vector<DeadRun> TakeDeadRuns() {
+    std::vector<DeadRun> runs = cursor_.TakeDeadRuns();
+    std::ranges::move(reverse_runs_, std::back_inserter(runs));
+    return runs;
+  }
 
   Result<ReadReply> Run() {
     while (cursor_.Valid()) {
@@ -166,17 +190,24 @@ class Reader {
     // Backwards, a row's elements would come before the deletions that hide them.
     const bool turns = reverse && cursor_.record().column.has_value();
     if (turns) cursor_.Seek(prefix());
+    bool passed_row_record = false;  // as dead, which it is only if all elements are
     while (IsAt(partition, kind) && cursor_.record().clustering == row.clustering()) {
       const std::size_t before = row.bytes();
+      const std::size_t live = row.live();
       const bool decoded = row.Add(cursor_.record(), cursor_.fields());
       too_large_ = before > Store::kRowBytesMax && row.bytes() > before;
       if (too_large_ || !decoded) cursor_.SetCorrupt();
       if (reverse && !turns) {
         cursor_.Prev();
+      } else if (cursor_.Valid() && row.live() == live) {
+        passed_row_record |= !cursor_.record().column;
+        cursor_.NextFromDead(row.expired_s());
       } else {
+        if (std::exchange(passed_row_record, false)) cursor_.Revive(RowKey(prefix()));
         cursor_.Next();
       }
     }
+    row_expired_s_ = row.expired_s();
     if (turns) cursor_.SeekForPrev(prefix());
     if (row.hidden() >= kHiddenCellsMin.value()) rows_to_sweep_.push_back(prefix());
     bytes_ += row.bytes() + row.clustering().size();
@@ -190,8 +221,13 @@ class Reader {
     if (resumes) remaining = RemainingSlices(request_, partition.id);
     const std::vector<Slice>& slices = resumes ? remaining : request_.slices;
     const std::size_t steps = cursor_.steps();
-    const Deletions deletions(cursor_, slices.empty() ? Slice().end : slices.front().begin,
-                              nullptr);
+    const bool has_deletions = cursor_.record().kind <= RecordKind::kRangeDeletion;
+    const Deletions deletions(
+        cursor_, slices.empty() ? Slice().end : slices.front().begin, nullptr,
+        has_deletions ? range_deletions_.Find(shard_ + table_ + partition.id) : nullptr);
+    if (cursor_.steps() - steps > RangeDeletionCache::RecordsMin() + 1) {
+      partitions_to_cache_.push_back(table_ + partition.id);
+    }
     if (!progressed_) skipped_steps_ = cursor_.steps() - steps;
     if (IsAt(partition, RecordKind::kStaticRow)) {
       partition.statics = ReadRow(partition, deletions.partition(), false);
@@ -203,7 +239,10 @@ class Reader {
       const Slice& slice = slices[request_.reverse ? slices.size() - 1 - i : i];
       if (request_.reverse) cursor_.SeekForPrev(rows + slice.end);
       if (!request_.reverse && !slice.begin.empty()) cursor_.SkipTo(rows + slice.begin);
-      if (ReadSlice(partition, slice, deletions, last)) continue;
+      if (request_.reverse) backward_ = {.run = {.end = shard_ + rows + slice.end}};
+      const bool whole = ReadSlice(partition, slice, deletions, last);
+      CloseBackwardRun();
+      if (whole) continue;
       if (last) partition.resume = ResumeAfter(*last, request_.reverse);
       return last.has_value();
     }
@@ -222,6 +261,9 @@ class Reader {
       Row row = ReadRow(partition, deleted, request_.reverse);
       if (!cursor_.Valid() && !cursor_.status()) return false;
       last = row.clustering;
+      // A bound from a paging state can lie within a row, which is then not read whole.
+      if (request_.reverse) NoteBackward(partition, row.clustering,
+                                         row.empty() && !slice.end.starts_with(row.clustering));
       if (row.empty()) continue;
       ++rows_;
       partition.rows.push_back(std::move(row));
@@ -229,12 +271,47 @@ class Reader {
     return cursor_.Valid() || cursor_.status();
   }
 
+  void NoteBackward(const Partition& partition, const std::string& clustering, bool dead) {
+    const std::string row =
+        shard_ + KindPrefix(request_.table.id, partition.id, RecordKind::kRow) + clustering;
+    backward_.run.begin = dead ? row : row + kAfterPrefix;
+    if (dead) {
+      ++backward_.rows;
+      backward_.run.from_s = std::max(backward_.run.from_s, row_expired_s_);
+    } else {
+      CloseBackwardRun();
+      backward_.run.end = RowKey(row);
+    }
+  }
+
+  void CloseBackwardRun() {
+    const DeadRun& run = backward_.run;
+    if (!run.begin.empty() && run.begin < run.end &&
+        (backward_.rows >= DeadRuns::RecordsMin() || dead_.Touches(run.begin, run.end))) {
+      reverse_runs_.push_back(run);
+    }
+    backward_ = {};
+  }
+
+  /// The dead rows that a reverse read has just passed.
+  struct BackwardRun {
+    DeadRun run;
+    std::size_t rows = 0;
+  };
+
+  const std::string& shard_;
+  const DeadRuns& dead_;
+  RangeDeletionCache& range_deletions_;
   const ReadRequest& request_;
   const std::span<const ColumnId> dropped_;
   const std::string table_;
   Cursor cursor_;
   ReadReply reply_;
   std::vector<std::string> rows_to_sweep_;
+  std::vector<std::string> partitions_to_cache_;
+  BackwardRun backward_{};
+  std::vector<DeadRun> reverse_runs_;
+  std::uint64_t row_expired_s_ = 0;  // of the last row
   std::string unread_;  // the partitions from here on are not in the reply
   bool progressed_ = false;
   bool too_large_ = false;
@@ -250,8 +327,13 @@ Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request,
   COT_TRY(FlushPending());
   if (!request.single && !request.to.empty() && request.from >= request.to) return ReadReply();
   Shard& shard = shards_.at(id);
-  Reader reader(*engine_, shard.prefix, request, dropped);
+  Reader reader(*engine_, shard.prefix, request, dropped, dead_runs_, range_deletions_);
   Result<ReadReply> reply = reader.Run();
+  COT_ASSERT(!reply || !request.single || reply->partitions.size() <= 1);
+  for (DeadRun& run : reader.TakeDeadRuns()) dead_runs_.Add(std::move(run));
+  for (const std::string& partition : reader.partitions_to_cache()) {
+    if (reply) CacheRangeDeletions(shard, partition, SIZE_MAX);
+  }
   for (const std::string& row : reader.rows_to_sweep()) ScheduleSweep(shard, row);
   if (!reply && reply.error().code != ErrorCode::kTooLarge) {
     std::ignore = Checked(std::unexpected(reply.error()));

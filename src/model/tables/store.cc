@@ -11,6 +11,7 @@
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
+#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -71,7 +72,9 @@ Status Store::Checked(Status status) {
 }
 
 Status Store::OpenShard(ShardId id) {
+  COT_ASSERT(engine_ != nullptr);
   Shard shard{.prefix = EngineKey(kRecordSpace, id)};
+  ForgetPartition(shard, "");
   COT_ASSIGN(const auto state, engine_->Get(EngineKey(kStateSpace, id)));
   if (state) {
     VarintReader in(*state);
@@ -89,6 +92,7 @@ Status Store::OpenShard(ShardId id) {
 Status Store::DropShard(ShardId id) {
   shards_.erase(id);
   const std::string prefix = EngineKey(kRecordSpace, id);
+  range_deletions_.Forget(prefix);
   pending_.DeleteRange(prefix, PrefixEnd(prefix));
   pending_.Delete(EngineKey(kStateSpace, id));
   COT_TRY(FlushPending());
@@ -126,32 +130,42 @@ Result<std::string> Store::Get(const Shard& shard, std::string_view key) {
   return std::move(*stored).value_or("");
 }
 
-void Store::Merge(std::string key, std::string_view fields) {
+bool Store::CountMerge(std::string_view key) {
   const std::uint64_t hash = XXH3_64bits(key.data(), key.size());
   MergeCount& count = merge_counts_[hash % merge_counts_.size()];
   const auto fingerprint = static_cast<std::uint32_t>(hash >> 32);
   if (count.fingerprint != fingerprint) count = {.fingerprint = fingerprint};
-  if (++count.merges % kMergesMax.value() == 0 && FlushPending()) {
+  return ++count.merges % kMergesMax.value() == 0;
+}
+
+bool Store::Merge(std::string key, std::string_view fields) {
+  const bool hot = CountMerge(key);
+  if (hot && FlushPending()) {
     storage::ReadAttempts attempts;
     const auto stored = attempts.Run([&] { return engine_->Get(key); });
     std::string joined;
     if (!attempts.missed() && stored && *stored && crdt::JoinLwwMaps(**stored, fields, joined)) {
       pending_.Put(std::move(key), std::move(joined));
-      return;
+      return true;
     }
   }
   pending_.Merge(std::move(key), std::string(fields));
+  return hot;
 }
 
 void Store::NoteCells(Shard& shard, std::string_view key, std::string_view fields) {
+  COT_ASSERT(!fields.empty());
   shard.changed = true;
+  shard.written_bytes += key.size() + fields.size();
+  ++shard.records;
+  UpdateCaches(shard, key, fields);
   crdt::LwwReader reader(fields);
   crdt::LwwField field;
   while (reader.Next(field)) {
     const CellView cell = *DecodeCell(field.value);
     shard.newest = std::max(shard.newest, cell.timestamp);
     if (cell.state == CellView::State::kLive) continue;
-    shard.due_s = std::min(shard.due_s, cell.ends_s + kGraceMinSeconds);
+    shard.due_s = std::min(shard.due_s, EndOf(cell) + kGraceMinSeconds);
   }
   if (field.id != kDeletionField || shard.deleted.size() >= kDeletedPartitionsMax.value()) return;
   const RecordKey record = *ParseRecordKey(key);
@@ -183,13 +197,21 @@ Status Store::Apply(const leaderless::MutationView& mutation) {
       return Fail(ErrorCode::kMalformed, "a record of a table");
     }
   }
-  for (const auto& [key, fields] : mutation.cells) {
+  std::vector<std::size_t> hot;
+  for (std::size_t i = 0; i < mutation.cells.size(); ++i) {
+    const auto& [key, fields] = mutation.cells[i];
     NoteCells(shard, key, fields);
     std::string engine_key;
     engine_key.reserve(shard.prefix.size() + key.size());
     engine_key.append(shard.prefix).append(key);
-    Merge(std::move(engine_key), fields);
+    // Each range deletion has a key of its own, so they are counted by partition.
+    const RecordKey record = *ParseRecordKey(key);
+    const bool hot_partition =
+        record.kind == RecordKind::kRangeDeletion &&
+        CountMerge(key.substr(0, kTableBytes + record.partition.size()));
+    if (Merge(std::move(engine_key), fields) || hot_partition) hot.push_back(i);
   }
+  LearnFromWrite(shard, mutation, hot);
   shard.applied.Include(mutation.dot);
   shard.changed = true;
   return pending_.bytes() < kPendingBytesMax.value() ? failure_ : FlushPending();
@@ -226,6 +248,7 @@ Status Store::JoinCell(ShardId id, std::string_view key, std::string_view cell) 
     if (!arriving.empty()) Merge(engine_key, arriving);
   } else {
     COT_ASSIGN(const std::string stored, Get(shard, key));
+    ForgetPartition(shard, key.substr(0, kTableBytes + ParseRecordKey(key)->partition.size()));
     std::string joined;
     // Likewise, what the other replica has applied and lacks was deleted.
     crdt::JoinLwwMaps(Unseen(stored, theirs, cell), arriving, joined);

@@ -11,6 +11,8 @@
 #include "model/tables/requests.h"
 #include "placement/table_schema.h"
 #include "replication/leaderless/shard_store.h"
+#include "model/tables/dead_runs.h"
+#include "model/tables/range_deletions.h"
 #include "storage/engine.h"
 
 namespace coterie::tables {
@@ -18,8 +20,8 @@ namespace coterie::tables {
 using clock::VersionVector;
 
 /// The tables of all wide-column shards on one reactor. A write goes to the engine as a merge,
-/// without a read; durability is the journal's. Nothing suspends, and reads may run inside
-/// storage::ReadAttempts.
+/// and only a hot key is read now and then; durability is the journal's. Nothing suspends, and
+/// reads may run inside storage::ReadAttempts.
 class Store final : public leaderless::ShardStore {
  public:
   /// Once, before all else. `engine` outlives this.
@@ -69,10 +71,15 @@ class Store final : public leaderless::ShardStore {
     const VersionVector& stable;
     const placement::TableSchema& schema;
     std::uint64_t now_s = 0;
+    bool empties_expired = false;  ///< every node can read EncodeEmptied
   };
   /// Does one step of removing deleted and expired data, and returns whether there was work. A
   /// cache miss undoes the step.
   Result<bool> Sweep(ShardId id, const SweepOptions& options);
+  /// The records that sweeps have looked at, in all shards.
+  std::uint64_t swept_records() const { return swept_records_; }
+  /// An estimate of the records that the sweeps in progress have yet to look at.
+  std::uint64_t SweepBacklog(ShardId id) const;
   /// The least grace period of a tombstone, and the least pause between two sweeps of a shard.
   static constexpr std::uint64_t kGraceMinSeconds = 60;
 
@@ -83,6 +90,7 @@ class Store final : public leaderless::ShardStore {
     VersionVector stable;
     std::uint64_t began_s = 0;
     std::uint64_t due_s = UINT64_MAX;  ///< when something that it has kept can be removed
+    std::uint64_t records = 0;         ///< that it has looked at
   };
 
  private:
@@ -95,6 +103,10 @@ class Store final : public leaderless::ShardStore {
 
     std::optional<Pass> pass;
     std::uint64_t rest_until_s = 0;
+    // A pass also begins when half of what the last one found has been written since.
+    std::uint64_t written_bytes = 0;
+    std::uint64_t swept_bytes = 0;
+    std::uint64_t records = 0;  // that the last pass saw, and that were written since
     std::uint64_t swept_revision = UINT64_MAX;  // of the schema, for dropped tables
     /// Partitions with a recent deletion of many rows, and rows with many deleted elements. They
     /// are swept as soon as the deletion is stable, so that reads do not step over what it hides.
@@ -108,7 +120,10 @@ class Store final : public leaderless::ShardStore {
 
   Status Checked(Status status);
   Status FlushPending();
-  void Merge(std::string key, std::string_view fields);
+  /// True for every few calls with a key that is hot.
+  bool CountMerge(std::string_view key);
+  /// Returns what CountMerge does.
+  bool Merge(std::string key, std::string_view fields);
   void NoteCells(Shard& shard, std::string_view key, std::string_view fields);
   /// Has one row swept once all that is applied now is stable. `row` is as for RowKey.
   static void ScheduleSweep(Shard& shard, const std::string& row);
@@ -119,14 +134,34 @@ class Store final : public leaderless::ShardStore {
                          Prepared& prepared);
   Result<bool> LosesToFuture(const Shard& shard, const RecordUpdate& record, Timestamp now);
   Status DropDeadTables(Shard& shard, const placement::TableSchema& schema);
+  static bool IsPassDue(const Shard& shard, std::uint64_t now_s);
   /// Returns whether the pass has ended.
   Result<bool> ContinuePass(ShardId id, Pass& pass, const SweepOptions& options);
+
+  // store_caches.cc. A cache miss or an error of the engine only leaves the caches as they are.
+
+  /// Must be called for each record that is joined into the engine.
+  void UpdateCaches(const Shard& shard, std::string_view key, std::string_view fields);
+  /// For a change that can remove a deletion. `partition` is the prefix of its keys in the shard.
+  void ForgetPartition(const Shard& shard, std::string_view partition);
+  /// Looks at `records_max` of the elements that the row record `fields` deletes.
+  void FindReplacedElements(Shard& shard, std::string_view key, std::string_view fields,
+                            std::size_t records_max);
+  /// Does nothing if the partition has more than `records_max` of them.
+  void CacheRangeDeletions(const Shard& shard, const std::string& partition,
+                           std::size_t records_max);
+  /// Has the caches learn from the hot records of a mutation that was applied.
+  void LearnFromWrite(Shard& shard, const leaderless::MutationView& mutation,
+                      std::span<const std::size_t> hot);
 
   storage::Engine* engine_ = nullptr;
   Status failure_;
   std::map<ShardId, Shard> shards_;
   storage::Batch pending_;  // given to the engine before any read
   std::array<MergeCount, 4096> merge_counts_{};
+  DeadRuns dead_runs_;
+  RangeDeletionCache range_deletions_;
+  std::uint64_t swept_records_ = 0;
 };
 
 }  // namespace coterie::tables

@@ -9,6 +9,7 @@
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
+#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -19,13 +20,17 @@ constexpr Knob kSweepStepsMax("table_sweep_steps", 1000, 2);
 constexpr Knob kRangeDeletionMin("table_range_deletion_records", 256);
 /// A shard is swept at most a tenth of the time.
 constexpr std::uint64_t kRestPerSweep = 9;
+/// Fewer written bytes never begin a pass before its time.
+constexpr Knob kGarbageBytesMin("table_garbage_bytes", 16U << 20, 256);
+/// An expired value of this size is not worth a write.
+constexpr std::size_t kKeptExpiredBytesMax = 16;
 
 /// One step of a pass. It only reads, and collects the changes in a batch.
 class SweepStep {
  public:
   SweepStep(const storage::Engine& engine, const std::string& shard, Store::Pass pass,
-            const Store::SweepOptions& options)
-      : engine_(engine), shard_(shard), pass_(std::move(pass)), options_(options) {}
+            const Store::SweepOptions& options, const DeadRuns& dead)
+      : engine_(engine), shard_(shard), pass_(std::move(pass)), options_(options), dead_(dead) {}
 
   /// Returns whether the pass has ended.
   Result<bool> Run() {
@@ -33,11 +38,16 @@ class SweepStep {
     while (cursor.Valid() && cursor.steps() < kSweepStepsMax.value())
       COT_TRY(SweepPartition(cursor));
     COT_TRY(cursor.status());
+    pass_.records += cursor.steps();
     if (cursor.Valid()) pass_.from = cursor.key();
     return !cursor.Valid();
   }
   storage::Batch& batch() { return batch_; }
   Store::Pass& pass() { return pass_; }
+  /// Where the batch leaves the engine's tombstones.
+  std::vector<DeadRun>& emptied() { return emptied_; }
+  /// The partitions, by the prefix of their engine keys, whose deletions the batch purges.
+  const std::vector<std::string>& purged() const { return purged_; }
 
  private:
   Status SweepPartition(Cursor& cursor) {
@@ -73,8 +83,10 @@ class SweepStep {
     if (!whole || !deletions) return cursor.status();
     // The rows that these deletions hide are gone now.
     Cursor head(engine_, shard_, prefix, statics);
+    const std::size_t changes = batch_.changes().size();
     for (; head.Valid(); head.Next()) SweepRecord(head, kNoTimestamp);
     EndRun();
+    if (batch_.changes().size() > changes) purged_.push_back(shard_ + prefix);
     return head.status();
   }
 
@@ -110,7 +122,12 @@ class SweepStep {
       if (stable && field.id > kLiveField && cell->state == CellView::State::kDeleted) {
         deleted_columns_.emplace_back(*column, cell->timestamp);
       }
-      if (!IsPurgeable(*cell, stable)) crdt::AppendField(kept, field);
+      if (IsPurgeable(*cell, stable)) continue;
+      if (stable && MayEmpty(*cell)) {
+        crdt::AppendField(kept, {.id = field.id, .value = EncodeEmptied(*cell), .dot = field.dot});
+      } else {
+        crdt::AppendField(kept, field);
+      }
     }
     const std::string key = shard_ + std::string(cursor.key());
     if (kept.empty()) {
@@ -131,12 +148,30 @@ class SweepStep {
     const std::uint64_t grace_s =
         std::max<std::uint64_t>(table_ == nullptr ? 0 : table_->grace_s, Store::kGraceMinSeconds);
     // By the time of the pass's beginning, when it began to remove what the tombstone hides.
-    if (stable && cell.ends_s + grace_s <= pass_.began_s) return true;
-    pass_.due_s = std::min(pass_.due_s, stable ? cell.ends_s + grace_s : cell.ends_s);
+    const std::uint64_t ends_s = EndOf(cell);
+    if (stable && ends_s + grace_s <= pass_.began_s) return true;
+    pass_.due_s = std::min(pass_.due_s, stable ? ends_s + grace_s : ends_s);
     return false;
   }
 
+  /// An expired cell stays for the grace period as a tombstone, which needs no value.
+  bool MayEmpty(const CellView& cell) {
+    if (!options_.empties_expired || cell.state != CellView::State::kExpiring ||
+        cell.value.size() <= kKeptExpiredBytesMax) {
+      return false;
+    }
+    const std::uint64_t due_s = cell.ends_s + Store::kGraceMinSeconds;
+    if (due_s > pass_.began_s) pass_.due_s = std::min(pass_.due_s, due_s);
+    return due_s <= pass_.began_s;
+  }
+
   void EndRun() {
+    if (run_.empty()) return;
+    COT_ASSERT(run_.front() <= run_.back());
+    DeadRun emptied{.begin = run_.front(), .end = run_.back() + '\0'};
+    if (run_.size() >= DeadRuns::RecordsMin() || dead_.Touches(emptied.begin, emptied.end)) {
+      emptied_.push_back(std::move(emptied));
+    }
     if (run_.size() >= kRangeDeletionMin.value()) {
       batch_.DeleteRange(run_.front(), run_.back() + '\0');
     } else {
@@ -149,6 +184,9 @@ class SweepStep {
   const std::string& shard_;
   Store::Pass pass_;
   const Store::SweepOptions& options_;
+  const DeadRuns& dead_;
+  std::vector<DeadRun> emptied_;
+  std::vector<std::string> purged_;
   const placement::TableSchema::Table* table_ = nullptr;  // null: the batch log
   std::vector<std::pair<ColumnId, Timestamp>> deleted_columns_;
   std::vector<std::string> run_;  // adjacent records to remove
@@ -178,22 +216,40 @@ Status Store::DropDeadTables(Shard& shard, const placement::TableSchema& schema)
 
 Result<bool> Store::ContinuePass(ShardId id, Pass& pass, const SweepOptions& options) {
   Shard& shard = shards_.at(id);
-  SweepStep step(*engine_, shard.prefix, pass, options);
+  SweepStep step(*engine_, shard.prefix, pass, options, dead_runs_);
   Result<bool> ended = step.Run();
   if (!ended) return std::unexpected(Checked(std::unexpected(ended.error())).error());
+  swept_records_ += step.pass().records - pass.records;
   pass = std::move(step.pass());
+  for (const std::string& partition : step.purged()) range_deletions_.Forget(partition);
+  for (DeadRun& run : step.emptied()) dead_runs_.Add(std::move(run));
   if (step.batch().empty()) return ended;
   // With the vector, so that a replay of the journal cannot bring back what a tombstone had hidden.
+  COT_ASSERT(pending_.empty());
   pending_ = std::move(step.batch());
   PutState(id, shard);
   COT_TRY(FlushPending());
   return ended;
 }
 
+// Without a deletion or a TTL there is no garbage, apart from what the engine's compaction removes.
+bool Store::IsPassDue(const Shard& shard, std::uint64_t now_s) {
+  if (shard.pass || shard.due_s == UINT64_MAX) return false;
+  return std::max(shard.due_s, shard.rest_until_s) <= now_s ||
+         shard.written_bytes >= std::max<std::uint64_t>(kGarbageBytesMin.value(), shard.swept_bytes);
+}
+
+std::uint64_t Store::SweepBacklog(ShardId id) const {
+  const Shard& shard = shards_.at(id);
+  const std::uint64_t partitions = shard.deleted.size();
+  if (!shard.pass) return partitions;
+  return partitions + std::max(shard.records, shard.pass->records + 1) - shard.pass->records;
+}
+
 Result<bool> Store::Sweep(ShardId id, const SweepOptions& options) {
   COT_TRY(FlushPending());
   Shard& shard = shards_.at(id);
-  const bool begins = !shard.pass && std::max(shard.due_s, shard.rest_until_s) <= options.now_s;
+  const bool begins = IsPassDue(shard, options.now_s);
   if (shard.swept_revision != options.schema.revision || begins) {
     if (options.schema.next_table > kBatchLogTable + 1) {
       COT_TRY(DropDeadTables(shard, options.schema));
@@ -212,6 +268,8 @@ Result<bool> Store::Sweep(ShardId id, const SweepOptions& options) {
   if (begins) {
     shard.pass = Pass{.stable = options.stable, .began_s = options.now_s};
     shard.due_s = UINT64_MAX;
+    shard.swept_bytes = ApproximateBytes(id) / 2;
+    shard.written_bytes = 0;
   }
   if (!shard.pass) return false;
   COT_ASSIGN(const bool ended, ContinuePass(id, *shard.pass, options));
@@ -219,6 +277,7 @@ Result<bool> Store::Sweep(ShardId id, const SweepOptions& options) {
   const std::uint64_t took_s = options.now_s - std::min(options.now_s, shard.pass->began_s);
   shard.rest_until_s = options.now_s + std::max(kGraceMinSeconds, kRestPerSweep * took_s);
   shard.due_s = std::min(shard.due_s, shard.pass->due_s);
+  shard.records = shard.pass->records;
   shard.pass.reset();
   shard.changed = true;
   return true;
