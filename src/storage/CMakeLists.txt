@@ -1,6 +1,6 @@
 coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
-          nonblocking_read.cc slow_engine.cc write_stall.cc
+          job_position.cc nonblocking_read.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
   DEPS coterie_crdt coterie_runtime xxhash)
 
