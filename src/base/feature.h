@@ -78,6 +78,7 @@ enum class Feature : std::uint8_t {
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
   kSqlStatistics,          ///< stored statistics of SQL tables, and the RPC that announces them
+  kEmptiedCells,           ///< an expired cell of a table without its value
   kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
   kDefaultReplicas,        ///< keyspaces and buckets with default redundancy follow the cluster
   kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
@@ -164,6 +165,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRestoredAccessKeys, 11},
     {Feature::kSqlCommonTypes, 11},
     {Feature::kSqlStatistics, 11},
+    {Feature::kEmptiedCells, 11},
     {Feature::kMeshRules, 11},
     {Feature::kDefaultReplicas, 11},
     {Feature::kChunkConversions, 11},

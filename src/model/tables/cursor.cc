@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/prefix_end.h"
 #include "base/assert.h"
+#include "base/prefix_end.h"
 #include "crdt/lww_map.h"
 
 namespace coterie::tables {
@@ -182,8 +182,8 @@ std::optional<std::pair<Timestamp, clock::Dot>> DeletionAt(Cursor& cursor) {
   return std::nullopt;
 }
 
-Deletions::Deletions(Cursor& cursor, std::string_view first_row,
-                     const clock::VersionVector* stable, const RangeDeletions* cached)
+Deletions::Deletions(Cursor& cursor, std::string_view first_row, const clock::VersionVector* stable,
+                     const RangeDeletions* cached)
     : cached_(cached) {
   COT_ASSERT(cursor.Valid());
   COT_ASSERT(stable == nullptr || cached == nullptr);

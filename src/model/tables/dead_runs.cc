@@ -46,7 +46,7 @@ void DeadRuns::Evict() {
   }
 }
 
-void DeadRuns::Add(DeadRun run) {
+void DeadRuns::Join(DeadRun run) {
   auto at = runs_.lower_bound(run.begin);
   if (at != runs_.begin() && std::prev(at)->second.end >= run.begin) --at;
   for (; at != runs_.end() && at->first <= run.end; at = Erase(at)) {
@@ -55,6 +55,11 @@ void DeadRuns::Add(DeadRun run) {
     run.from_s = std::max(run.from_s, at->second.from_s);
   }
   Insert(std::move(run.begin), {.end = std::move(run.end), .from_s = run.from_s, .used = ++uses_});
+}
+
+// A new run takes its time from the known ones that it spans, so none is evicted before the end.
+void DeadRuns::Add(std::vector<DeadRun> runs) {
+  for (DeadRun& run : runs) Join(std::move(run));
   Evict();
 }
 

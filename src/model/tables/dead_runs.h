@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace coterie::tables {
 
@@ -24,10 +25,9 @@ class DeadRuns {
   static std::size_t RecordsMin();
 
   bool empty() const { return runs_.empty(); }
-  std::size_t bytes() const { return bytes_; }
 
-  /// Joins it with the runs that it overlaps or touches. Requires: it is not empty.
-  void Add(DeadRun run);
+  /// Joins each with the runs that it overlaps or touches. Requires: none is empty.
+  void Add(std::vector<DeadRun> runs);
   /// Takes [begin, end) out of the runs.
   void Remove(std::string_view begin, std::string_view end);
   /// Whether a run overlaps or touches [begin, end).
@@ -48,6 +48,7 @@ class DeadRuns {
   };
   using Runs = std::map<std::string, Entry, std::less<>>;
 
+  void Join(DeadRun run);
   void Insert(std::string begin, Entry entry);
   Runs::iterator Erase(Runs::iterator run);
   void Evict();

@@ -1,10 +1,11 @@
 // Reads: from records to the rows that are live.
 #include <algorithm>
+#include <iterator>
 #include <span>
 #include <tuple>
-#include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/contains.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
@@ -12,7 +13,6 @@
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
-#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -62,7 +62,8 @@ class RowAssembler {
         if (cell->state == CellView::State::kExpiring) {
           expired_s_ = std::max(expired_s_, cell->ends_s);
         }
-        if (field.id != kLiveField) deleted_columns_.emplace_back(ColumnOf(field.id), cell->timestamp);
+        if (field.id != kLiveField)
+          deleted_columns_.emplace_back(ColumnOf(field.id), cell->timestamp);
       }
     }
     return !reader.malformed();
@@ -128,7 +129,7 @@ class Reader {
                 request.single       ? PrefixEnd(table_ + request.from)
                 : request.to.empty() ? PrefixEnd(table_)
                                      : table_ + request.to,
- &dead, request.now_s) {}
+                &dead, request.now_s) {}
 
   /// The key prefixes of the rows in which Run stepped over many hidden cells.
   const std::vector<std::string>& rows_to_sweep() const { return rows_to_sweep_; }
@@ -262,8 +263,9 @@ class Reader {
       if (!cursor_.Valid() && !cursor_.status()) return false;
       last = row.clustering;
       // A bound from a paging state can lie within a row, which is then not read whole.
-      if (request_.reverse) NoteBackward(partition, row.clustering,
-                                         row.empty() && !slice.end.starts_with(row.clustering));
+      if (request_.reverse)
+        NoteBackward(partition, row.clustering,
+                     row.empty() && !slice.end.starts_with(row.clustering));
       if (row.empty()) continue;
       ++rows_;
       partition.rows.push_back(std::move(row));
@@ -312,7 +314,7 @@ class Reader {
   BackwardRun backward_{};
   std::vector<DeadRun> reverse_runs_;
   std::uint64_t row_expired_s_ = 0;  // of the last row
-  std::string unread_;  // the partitions from here on are not in the reply
+  std::string unread_;               // the partitions from here on are not in the reply
   bool progressed_ = false;
   bool too_large_ = false;
   std::size_t rows_ = 0;
@@ -330,7 +332,7 @@ Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request,
   Reader reader(*engine_, shard.prefix, request, dropped, dead_runs_, range_deletions_);
   Result<ReadReply> reply = reader.Run();
   COT_ASSERT(!reply || !request.single || reply->partitions.size() <= 1);
-  for (DeadRun& run : reader.TakeDeadRuns()) dead_runs_.Add(std::move(run));
+  dead_runs_.Add(reader.TakeDeadRuns());
   for (const std::string& partition : reader.partitions_to_cache()) {
     if (reply) CacheRangeDeletions(shard, partition, SIZE_MAX);
   }

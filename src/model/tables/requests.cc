@@ -47,6 +47,20 @@ Row GetRow(VarintReader& in) {
 
 }  // namespace
 
+std::size_t Row::Bytes() const {
+  std::size_t bytes = sizeof(Row) + clustering.size();
+  for (const Cell& cell : cells) {
+    bytes += sizeof cell + cell.value.size() + (cell.path ? cell.path->size() : 0);
+  }
+  return bytes;
+}
+
+std::size_t Partition::Bytes() const {
+  std::size_t bytes = id.size() + statics.Bytes();
+  for (const Row& row : rows) bytes += row.Bytes();
+  return bytes;
+}
+
 std::size_t WriteRequest::Bytes() const {
   constexpr std::size_t kOverhead = 16;
   std::size_t bytes = 0;

@@ -69,6 +69,8 @@ struct Row {
   std::optional<Cell> marker;  ///< written by INSERT; it keeps a row without values alive
   std::vector<Cell> cells;     ///< by column, then by path
   bool empty() const { return !marker && cells.empty(); }
+  /// Of memory, roughly.
+  std::size_t Bytes() const;
 };
 
 struct Partition {
@@ -76,6 +78,7 @@ struct Partition {
   Row statics;
   std::vector<Row> rows;
   std::optional<std::string> resume;  ///< there may be more rows, beyond this clustering bound
+  std::size_t Bytes() const;
 };
 
 struct ReadReply {

@@ -6,12 +6,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
-#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -26,6 +26,8 @@ constexpr std::string_view kContextMark{"\0\0", 2};
 constexpr Knob kPendingBytesMax("table_pending_bytes", 64u << 10, 64);
 /// A read joins all merges of a key that are in the memtable, so a hot key is rewritten whole.
 constexpr Knob kMergesMax("table_merges", 16);
+/// So many elements of one write can push their row out of the counts of merges.
+constexpr Knob kManyElementsMin("table_many_elements", 32);
 constexpr Knob kDeletedPartitionsMax("table_deleted_partitions", 256);
 
 std::string EngineKey(char space, ShardId id) {
@@ -198,6 +200,7 @@ Status Store::Apply(const leaderless::MutationView& mutation) {
     }
   }
   std::vector<std::size_t> hot;
+  std::size_t elements = 0;  // that precede the record of their row
   for (std::size_t i = 0; i < mutation.cells.size(); ++i) {
     const auto& [key, fields] = mutation.cells[i];
     NoteCells(shard, key, fields);
@@ -206,13 +209,16 @@ Status Store::Apply(const leaderless::MutationView& mutation) {
     engine_key.append(shard.prefix).append(key);
     // Each range deletion has a key of its own, so they are counted by partition.
     const RecordKey record = *ParseRecordKey(key);
-    const bool hot_partition =
-        record.kind == RecordKind::kRangeDeletion &&
-        CountMerge(key.substr(0, kTableBytes + record.partition.size()));
-    if (Merge(std::move(engine_key), fields) || hot_partition) hot.push_back(i);
+    const bool hot_partition = record.kind == RecordKind::kRangeDeletion &&
+                               CountMerge(key.substr(0, kTableBytes + record.partition.size()));
+    if (Merge(std::move(engine_key), fields) || hot_partition ||
+        (!record.column && elements >= kManyElementsMin.value())) {
+      hot.push_back(i);
+    }
+    elements = record.column ? elements + 1 : 0;
   }
-  LearnFromWrite(shard, mutation, hot);
   shard.applied.Include(mutation.dot);
+  LearnFromWrite(shard, mutation, hot);
   shard.changed = true;
   return pending_.bytes() < kPendingBytesMax.value() ? failure_ : FlushPending();
 }

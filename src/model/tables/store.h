@@ -8,11 +8,11 @@
 #include <string>
 #include <string_view>
 
+#include "model/tables/dead_runs.h"
+#include "model/tables/range_deletions.h"
 #include "model/tables/requests.h"
 #include "placement/table_schema.h"
 #include "replication/leaderless/shard_store.h"
-#include "model/tables/dead_runs.h"
-#include "model/tables/range_deletions.h"
 #include "storage/engine.h"
 
 namespace coterie::tables {

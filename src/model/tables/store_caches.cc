@@ -88,7 +88,7 @@ void Store::FindReplacedElements(Shard& shard, std::string_view key, std::string
       }
     }
   }
-  for (DeadRun& run : cursor.TakeDeadRuns()) dead_runs_.Add(std::move(run));
+  dead_runs_.Add(cursor.TakeDeadRuns());
   if (replaced >= kReplacedElementsMin.value()) ScheduleSweep(shard, row);
 }
 

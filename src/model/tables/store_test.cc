@@ -44,7 +44,7 @@ struct TableReplica {
   void Sweep(const VersionVector& stable, std::uint64_t now_s, bool has_table = true) {
     placement::TableSchema schema{.revision = has_table ? 1u : 2u, .next_table = kTestTable + 1};
     if (has_table) schema.tables[kTestTable] = {};
-    while (store.Sweep(kTablesShard, {stable, schema, now_s}).value()) continue;
+    while (store.Sweep(kTablesShard, {stable, schema, now_s, true}).value()) continue;
   }
   std::map<std::string, std::string> Records() {
     std::map<std::string, std::string> records;
@@ -56,10 +56,11 @@ struct TableReplica {
   }
 
   /// One line for each live cell, in the order in which pages of `request` return them.
-  std::vector<std::string> Lines(ReadRequest request) {
+  std::vector<std::string> Lines(const ReadRequest& request) { return LinesOf(store, request); }
+  static std::vector<std::string> LinesOf(Store& from, ReadRequest request) {
     std::vector<std::string> lines;
     for (;;) {
-      ReadReply reply = store.Read(kTablesShard, request).value();
+      ReadReply reply = from.Read(kTablesShard, request).value();
       request.resume.reset();
       for (const Partition& partition : reply.partitions) {
         for (const Row& row : partition.rows) {
@@ -137,7 +138,7 @@ struct NaiveTable {
     write.last_row = write.row;
     write.cell = cells[random.Between(write.kind == Kind::kValue ? 0 : 1, 3)];
     if (write.kind == Kind::kValue && !write.cell.empty())
-      write.value = std::string(random.Below(3), pick('0', 2));
+      write.value = std::string(10 * random.Below(3), pick('0', 2));
     write.time = {oldest + random.Between(0, 5), now_s,
                   random.Below(5) == 0 ? now_s + 1 + random.Below(150) : 0};
     WriteRequest request;
@@ -190,6 +191,21 @@ void ExpectDrawnReadsAgree(Random& random, TableReplica& replica, const NaiveTab
   EXPECT_EQ(replica.Lines(request), expected);
 }
 
+/// What the store has learned from earlier reads and writes changes no result, at any time.
+void ExpectCachesChangeNothing(Random& random, TableReplica& replica, std::uint64_t now_s) {
+  const auto first = static_cast<char>('a' + random.Below(6));
+  const ReadRequest request{
+      .table = {kTestTable},
+      .slices = {random.Below(2) == 0 ? Slice() : Slice{{first}, {'e', kAfterPrefix}}},
+      .reverse = random.Below(2) == 0,
+      .now_s = now_s + random.Below(100) - 50};
+  const std::vector<std::string> lines = replica.Lines(request);
+  Store fresh;
+  fresh.Attach(replica.engine);
+  ASSERT_TRUE(fresh.OpenShard(kTablesShard));
+  EXPECT_EQ(lines, TableReplica::LinesOf(fresh, request));
+}
+
 // Three replicas get each other's mutations in any order, and sweep at different times.
 TEST(TableStore, AgreesWithANaiveModel) {
   for (std::uint64_t seed = 1; seed <= 30 && !HasFailure(); ++seed) {
@@ -204,6 +220,7 @@ TEST(TableStore, AgreesWithANaiveModel) {
       for (int i = 0; i < 25; ++i) {
         const std::size_t at = random.Below(3);
         made.at(at).push_back(replicas[at].Write(model.Draw(random, 10 * round, now_s)));
+        ExpectCachesChangeNothing(random, replicas[at], now_s);
       }
       for (TableReplica& replica : replicas) {
         const std::size_t start = random.Below(3);
@@ -211,6 +228,7 @@ TEST(TableStore, AgreesWithANaiveModel) {
           for (const leaderless::Mutation& mutation : made.at((start + i) % 3))
             replica.Apply(mutation);
         }
+        ExpectDrawnReadsAgree(random, replica, model, now_s);
         if (random.Below(2) == 0) replica.Sweep(replica.store.Applied(kTablesShard), now_s);
         ExpectDrawnReadsAgree(random, replica, model, now_s);
       }
@@ -288,14 +306,125 @@ TEST(TableStore, SweepsARowWithManyDeletedElementsAfterARead) {
   {
     RowWriter row(request, kTestTable, PartitionNamed('p'), "a");
     for (int i = 1000; i < 2000; ++i) row.SetElement(1, std::to_string(i), "", {1});
-    row.Delete(1, {2, kStartSeconds});
   }
   replica.Write(request);
+  WriteRequest deletion;
+  RowWriter(deletion, kTestTable, PartitionNamed('p'), "a").Delete(1, {2, kStartSeconds});
+  replica.Write(deletion);
   replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
   EXPECT_EQ(replica.Records().size(), 1001);
   EXPECT_TRUE(replica.Lines().empty());
   replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
   EXPECT_EQ(replica.Records().size(), 1);
+}
+
+int StepsOfRead(TableReplica& replica, const ReadRequest& request, std::size_t lines) {
+  const int before = replica.engine.steps;
+  EXPECT_EQ(replica.Lines(request).size(), lines);
+  return replica.engine.steps - before;
+}
+
+void ReplaceElements(TableReplica& replica, Timestamp time, Random* scattered) {
+  WriteRequest request;
+  {
+    RowWriter row(request, kTestTable, PartitionNamed('p'), "a");
+    row.Delete(1, {time - 1, kStartSeconds});
+    for (std::int64_t i = 0; i < 5; ++i) {
+      std::string path;
+      PutOrdered(path,
+                 scattered != nullptr ? scattered->Between(0, 1'000'000'000) : (5 * time) + i);
+      row.SetElement(1, path, "", {time});
+    }
+  }
+  replica.Write(request);
+}
+
+// Not even the first read steps over the history of a list or a set, and no write does.
+TEST(TableStore, ReplacedCollectionsCostNothing) {
+  Random random(1);
+  for (Random* const scattered : {static_cast<Random*>(nullptr), &random}) {
+    TableReplica replica;
+    for (Timestamp time = 1; time <= 2000; ++time) ReplaceElements(replica, time, scattered);
+    EXPECT_LT(replica.engine.steps, 2000 * 20);
+    EXPECT_LT(StepsOfRead(replica, {.table = {kTestTable}}, 5), 200);
+  }
+}
+
+void DeletePrefix(TableReplica& replica, const std::string& prefix) {
+  WriteRequest request;
+  DeleteSlice(request, kTestTable, PartitionNamed('p'), PrefixSlice(prefix), {2, kStartSeconds});
+  replica.Write(request);
+}
+
+TEST(TableStore, RangeDeletionsElsewhereCostNothing) {
+  TableReplica replica;
+  replica.Write(InsertRows(2));
+  for (int i = 0; i < 2000; ++i) DeletePrefix(replica, std::to_string(20'000 + i));
+  EXPECT_LT(replica.engine.steps, 100);
+  EXPECT_LT(StepsOfRead(replica, {.table = {kTestTable}}, 2), 10);
+  DeletePrefix(replica, "10000");
+  EXPECT_EQ(replica.Lines(), std::vector<std::string>{"p10001"});
+}
+
+// Deleted rows are stepped over once, in either direction, and a row among them can live again.
+TEST(TableStore, DeletedRowsCostOneRead) {
+  for (const bool reverse : {false, true}) {
+    TableReplica replica;
+    replica.Write(InsertRows(1000));
+    replica.Write(DeleteAllRows());
+    const ReadRequest request{.table = {kTestTable}, .reverse = reverse};
+    EXPECT_GE(StepsOfRead(replica, request, 0), 1000);
+    EXPECT_LT(StepsOfRead(replica, request, 0), 10);
+    WriteRequest again;
+    RowWriter(again, kTestTable, PartitionNamed('p'), "10500").SetMarker({3});
+    replica.Write(again);
+    EXPECT_LT(StepsOfRead(replica, request, 1), 10);
+  }
+}
+
+TEST(TableStore, ADeletedRowAmongDeadOnesHidesALateElement) {
+  TableReplica replica;
+  WriteRequest deletions;
+  for (char row = 'a'; row <= 'z'; ++row) {
+    RowWriter(deletions, kTestTable, PartitionNamed('p'), std::string(1, row))
+        .DeleteRow({2, kStartSeconds});
+  }
+  replica.Write(deletions);
+  EXPECT_TRUE(replica.Lines().empty());
+  WriteRequest late;
+  RowWriter(late, kTestTable, PartitionNamed('p'), "m").SetElement(1, "x", "", {1});
+  replica.Write(late);
+  EXPECT_TRUE(replica.Lines().empty());
+}
+
+TEST(TableStore, AnExpiredCellLosesItsValueAndStaysForTheGracePeriod) {
+  TableReplica replica;
+  WriteRequest request;
+  RowWriter(request, kTestTable, PartitionNamed('p'), "a")
+      .Set(0, std::string(1000, 'x'), {1, kStartSeconds, kStartSeconds + 1});
+  replica.Write(request);
+  placement::TableSchema schema{.revision = 1, .next_table = kTestTable + 1};
+  schema.tables[kTestTable] = {.grace_s = 1000};
+  const auto bytes_after = [&](std::uint64_t seconds) {
+    const Store::SweepOptions options{replica.store.Applied(kTablesShard), schema,
+                                      kStartSeconds + seconds, true};
+    while (replica.store.Sweep(kTablesShard, options).value()) continue;
+    const auto records = replica.Records();
+    return records.empty() ? 0 : records.begin()->second.size();
+  };
+  EXPECT_GT(bytes_after(30), 1000);
+  EXPECT_LT(bytes_after(100), 50);
+  EXPECT_GT(bytes_after(900), 0);
+  EXPECT_TRUE(replica.Lines().empty());
+  EXPECT_EQ(bytes_after(1100), 0);
+}
+
+// Garbage does not wait for the time of the next pass if there is much of it.
+TEST(TableStore, SweepsWhenMuchWasWritten) {
+  TableReplica replica;
+  WriteLargeElements(replica, true);
+  replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
+  EXPECT_EQ(replica.Records().size(), 2);
 }
 
 TEST(TableStore, KeepsATombstoneThatAReplicaLacks) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/contains.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
@@ -9,7 +10,6 @@
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
-#include "base/assert.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -222,7 +222,7 @@ Result<bool> Store::ContinuePass(ShardId id, Pass& pass, const SweepOptions& opt
   swept_records_ += step.pass().records - pass.records;
   pass = std::move(step.pass());
   for (const std::string& partition : step.purged()) range_deletions_.Forget(partition);
-  for (DeadRun& run : step.emptied()) dead_runs_.Add(std::move(run));
+  dead_runs_.Add(std::move(step.emptied()));
   if (step.batch().empty()) return ended;
   // With the vector, so that a replay of the journal cannot bring back what a tombstone had hidden.
   COT_ASSERT(pending_.empty());
@@ -236,7 +236,8 @@ Result<bool> Store::ContinuePass(ShardId id, Pass& pass, const SweepOptions& opt
 bool Store::IsPassDue(const Shard& shard, std::uint64_t now_s) {
   if (shard.pass || shard.due_s == UINT64_MAX) return false;
   return std::max(shard.due_s, shard.rest_until_s) <= now_s ||
-         shard.written_bytes >= std::max<std::uint64_t>(kGarbageBytesMin.value(), shard.swept_bytes);
+         shard.written_bytes >=
+             std::max<std::uint64_t>(kGarbageBytesMin.value(), shard.swept_bytes);
 }
 
 std::uint64_t Store::SweepBacklog(ShardId id) const {

@@ -41,7 +41,7 @@ class MapEngine final : public storage::Engine {
                                              const storage::ReadView* view) const override {
     COT_ASSERT(view == nullptr);
     ++iterations;
-    return std::make_unique<MapIterator>(map_, lower, upper);
+    return std::make_unique<MapIterator>(map_, lower, upper, steps);
   }
   runtime::Task<Status> Flush() override { co_return Ok(); }
   void Reclaim(std::string_view, std::string_view) override {}
@@ -65,6 +65,7 @@ class MapEngine final : public storage::Engine {
   int writes = 0;
   mutable int gets = 0;
   mutable int iterations = 0;
+  mutable int steps = 0;  ///< seeks and moves of iterators
 
  private:
   static void Change(Map& map, const storage::Batch& batch) {
@@ -87,13 +88,16 @@ class MapEngine final : public storage::Engine {
 
   class MapIterator final : public storage::Iterator {
    public:
-    MapIterator(std::shared_ptr<Map> map, const std::string& lower, const std::string& upper)
-        : map_(std::move(map)),
+    MapIterator(std::shared_ptr<Map> map, const std::string& lower, const std::string& upper,
+                int& steps)
+        : steps_(steps),
+          map_(std::move(map)),
           begin_(map_->lower_bound(lower)),
           end_(upper.empty() ? map_->end() : map_->lower_bound(upper)),
           at_(end_) {}
     bool Valid() const override { return at_ != end_; }
     void Seek(std::string_view key) override {
+      ++steps_;
       at_ = map_->lower_bound(key);
       if (begin_ != map_->end() && key < begin_->first) at_ = begin_;
       if (end_ != map_->end() && key >= end_->first) at_ = end_;
@@ -105,13 +109,20 @@ class MapEngine final : public storage::Engine {
     }
     void SeekToFirst() override { at_ = begin_; }
     void SeekToLast() override { at_ = begin_ == end_ ? end_ : std::prev(end_); }
-    void Next() override { ++at_; }
-    void Prev() override { at_ == begin_ ? at_ = end_ : --at_; }
+    void Next() override {
+      ++steps_;
+      ++at_;
+    }
+    void Prev() override {
+      ++steps_;
+      at_ == begin_ ? at_ = end_ : --at_;
+    }
     std::string_view key() const override { return at_->first; }
     std::string_view value() const override { return at_->second; }
     Status status() const override { return Ok(); }
 
    private:
+    int& steps_;
     std::shared_ptr<Map> map_;
     Map::const_iterator begin_;
     Map::const_iterator end_;
