@@ -227,7 +227,10 @@ std::vector<std::string> Store::Expired(ShardId id, std::size_t max) {
   if (!state.Push(*shard)) return keys;
   const std::string prefix = SpaceKey(kExpirySpace, id);
   const auto at = state.engine->Iterate(prefix, PrefixEnd(prefix));
-  at->SeekToFirst();
+  // Earlier entries are gone, and the engine would step over their tombstones.
+  std::string first = prefix;
+  PutBigEndian64(first, shard->deadline_min);
+  at->Seek(first);
   for (; at->Valid() && keys.size() < max; at->Next()) {
     std::string_view in = at->key().substr(prefix.size());
     const auto deadline = GetBigEndian64(in);

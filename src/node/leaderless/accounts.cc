@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "node/leaderless/state.h"
+#include "resilience/backoff.h"
 
 // What replicas tell each other of what they know, and how one that lacks something gets it.
 namespace coterie::node {
@@ -10,9 +11,7 @@ namespace {
 constexpr std::size_t kAccountShardsMax = 1024;  // in one frame
 constexpr int kRepairsMax = 64;                  // at once
 constexpr int kReconciliationsMax = 4;           // of them
-constexpr Duration kReconciliationPause = 20ms;
 constexpr Duration kPullPatience = 5s;
-constexpr Duration kReconcilePatience = 600s;
 
 class Counted {
  public:
@@ -132,11 +131,11 @@ Task<void> LeaderlessReplicas::State::CatchUp(ShardId id, NodeId from) {
   if (slot == nullptr) co_return;
   if (*pulled && slot->site && slot->site->outdated_by == from) slot->site->outdated_by = {};
   if (*pulled || LeavesItToOthers(*slot, from)) co_return;
-  while (reconciliations >= kReconciliationsMax)
-    co_await runtime::Sleep(world.executor(), kReconciliationPause);
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);
+       reconciliations >= kReconciliationsMax;)
+    co_await runtime::Sleep(world.executor(), backoff.Next());
   const Counted reconciling(reconciliations);
-  const Instant deadline = world.Now() + kReconcilePatience;
-  const Status reconciled = co_await TakeCells(id, from, deadline);
+  const Status reconciled = co_await TakeCells(id, from);
   if (!reconciled) {
     world.log().Warn("leaderless", "shard {}: reconciling with node {}: {}", id.value, from.value,
                      Describe(reconciled.error()));

@@ -141,12 +141,8 @@ void LeaderlessReplicas::State::Serve() {
   scope.Spawn(FollowMap());
   scope.Spawn(Tick());
   scope.Spawn(AccountLoop());
-  scope.Spawn(ExpiryLoop());
-  scope.Spawn(RemovalLoop());
   scope.Spawn(WriteBackLoop());
-  scope.Spawn(ScrubLoop());
-  scope.Spawn(table_service->SweepLoop());
-  scope.Spawn(table_service->StatisticsLoop());
+  StartJobs();
 }
 
 Task<void> LeaderlessReplicas::State::PrepareToStop(Instant deadline) {

@@ -100,7 +100,10 @@ Result<std::uint64_t> PartitionStatistics::Measure(const NotablePartition& parti
 }
 
 Task<void> PartitionStatistics::Run() {
+  runtime::Job job(state_.world,
+                   {.kind = runtime::JobKind::kStatistics, .subject = "CQL partitions"});
   for (;;) {
+    job.Idle({});
     co_await runtime::Sleep(state_.world.executor(), kStatisticsWindow);
     hottest_ = TakeLeaders(by_requests_);
     for (NotablePartition& partition : hottest_)
@@ -110,10 +113,11 @@ Task<void> PartitionStatistics::Run() {
       if (std::ranges::none_of(candidates, std::bind_front(IsSamePartition, known)))
         candidates.push_back(known);
     }
+    std::uint64_t left = candidates.size();
     for (NotablePartition& partition : candidates) {
       const auto bytes = co_await storage::ReadWithoutBlocking([&] { return Measure(partition); });
       partition.value = static_cast<double>(bytes.value_or(0));
-      co_await runtime::Yield(state_.world.executor());
+      co_await job.Pace({.done = 1, .backlog = --left});
     }
     KeepGreatest(candidates);
     largest_ = std::move(candidates);

@@ -2,6 +2,7 @@
 
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "resilience/backoff.h"
 
 // After the journal has lost its end: what this replica acknowledged may be gone, and what it knew
 // to be removed may be back. It neither serves nor gives cells to others before it has what they
@@ -10,14 +11,12 @@ namespace coterie::node {
 
 namespace {
 constexpr char kWho[] = "cells";
-constexpr Duration kAskAgain = 200ms;
-constexpr Duration kTakePatience = 600s;
 }  // namespace
 
 Task<void> LeaderlessReplicas::State::Recover() {
   host.lost->Begin(kWho);
   co_await host.lost->NewestMap();
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const std::uint64_t version = host.control.map()->version;
     bool all = map_version == version;
     std::vector<ShardId> left_over;
@@ -29,7 +28,7 @@ Task<void> LeaderlessReplicas::State::Recover() {
       all = all && recovered;
     }
     if (all && host.control.map()->version == version) break;
-    co_await runtime::Sleep(world.executor(), kAskAgain);
+    co_await runtime::Sleep(world.executor(), backoff.Next());
   }
   losing = false;
   co_await host.journal.Flush();
@@ -72,8 +71,9 @@ Task<bool> LeaderlessReplicas::State::RecoverSlot(ShardId id) {
 
 /// Tells `from` what is left here, and takes what it has. False: not all.
 Task<bool> LeaderlessReplicas::State::TakeAll(ShardId id, NodeId from) {
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (Find(id) != nullptr && Find(id)->repairing)
-    co_await runtime::Sleep(world.executor(), kAskAgain);
+    co_await runtime::Sleep(world.executor(), backoff.Next());
   Slot* slot = Find(id);
   if (slot == nullptr) co_return false;
   SlotFlag repairing(*this, *slot, &Slot::repairing);
@@ -84,8 +84,7 @@ Task<bool> LeaderlessReplicas::State::TakeAll(ShardId id, NodeId from) {
   slot = Find(id);
   if (!pulled || slot == nullptr || slot->number != number) co_return false;
   if (slot->tracker.applied().Covers(theirs)) co_return true;
-  const Instant deadline = world.Now() + kTakePatience;
-  const Status taken = co_await TakeCells(id, from, deadline);
+  const Status taken = co_await TakeCells(id, from);
   slot = Find(id);
   if (!taken || slot == nullptr || slot->number != number) co_return false;
   co_return slot->tracker.applied().Covers(theirs);

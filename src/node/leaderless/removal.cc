@@ -7,8 +7,6 @@ namespace coterie::node {
 namespace {
 constexpr Knob kPartCells{"redis.removal_cells", 1000, 4};
 constexpr std::size_t kRemovalsMax = 10'000;  // queued; what is beyond is found as expired
-constexpr Duration kPartPause = 1ms;
-constexpr Duration kRefusedPause = 100ms;
 }  // namespace
 
 void LeaderlessReplicas::State::RemoveInParts(Removal removal) {
@@ -26,16 +24,9 @@ void LeaderlessReplicas::State::RemoveHidden(const Slot& slot,
     RemoveInParts({slot.id, key, slot.tracker.applied(), time, {}});
 }
 
-Task<void> LeaderlessReplicas::State::RemovalLoop() {
-  for (;;) {
-    while (removals.empty()) co_await removal_wanted.Wait();
-    const Duration pause = RemovePart();
-    co_await runtime::Sleep(world.executor(), pause);
-  }
-}
-
-/// A part of the first; answers how long to wait before the next.
-Duration LeaderlessReplicas::State::RemovePart() {
+/// Removes a part of the first object.
+Task<Result<runtime::JobStep>> LeaderlessReplicas::State::RemovalStep() {
+  if (removals.empty()) co_return runtime::JobStep::IdleUntil(removal_wanted, Duration::zero());
   Removal& removal = removals.front();
   placement::Keyspace keyspace;
   keyspace.promise.write = 1;
@@ -47,15 +38,17 @@ Duration LeaderlessReplicas::State::RemovePart() {
     next = edit.RemovePart(removal.key, removal.after, seen, kPartCells.value());
   };
   const auto made = Write(keyspace, shard, make, removal.time);
-  if (!made && made.error().code == ErrorCode::kOverloaded) return kRefusedPause;
+  if (!made && made.error().code == ErrorCode::kOverloaded) co_return std::unexpected(made.error());
   if (made && next) {
     removal.after = std::move(*next);
-    return kPartPause;
+  } else {
+    // Done, or the shard has left, and whoever has it finds the rest.
+    removing.erase({removal.shard, removal.key});
+    removals.pop_front();
   }
-  // Done, or the shard has left, and whoever has it finds the rest.
-  removing.erase({removal.shard, removal.key});
-  removals.pop_front();
-  return kPartPause;
+  // Each object that waits has at least one more part.
+  co_return runtime::JobStep::Continue(
+      {.done = kPartCells.value(), .backlog = removals.size() * kPartCells.value()});
 }
 
 }  // namespace coterie::node

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
@@ -47,6 +49,21 @@ class PartPrints {
 };
 }  // namespace
 
+// A missing copy puts data at risk, so any backlog of a repair or a move is urgent.
+CellTransfer::CellTransfer(runtime::World& world, runtime::JobKind kind, ShardId shard)
+    : job_(world, {.kind = kind,
+                   .subject = fmt::format("leaderless shard {}", shard.value),
+                   .urgent_backlog = kind == runtime::JobKind::kScrub ? UINT64_MAX : 1}),
+      counts_bytes_(kind == runtime::JobKind::kMove) {}
+
+// The size of a range is not known before it is read, so the backlog is a lower bound.
+Task<void> CellTransfer::Pace(std::size_t cells, std::size_t bytes, std::size_t ranges_left) {
+  const std::uint64_t done = counts_bytes_ ? bytes : cells;
+  return job_.Pace({.done = done,
+                    .backlog = std::max<std::uint64_t>(done, ranges_left),
+                    .position = fmt::format("step {}, {} key ranges left", ++steps_, ranges_left)});
+}
+
 Task<Result<std::string>> LeaderlessReplicas::State::Ask(NodeId node,
                                                          leaderless::CellsRequest request,
                                                          Instant deadline) {
@@ -62,7 +79,8 @@ Task<Result<std::string>> LeaderlessReplicas::State::Ask(NodeId node,
   co_return answer;
 }
 
-Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCell visit) {
+Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCell visit,
+                                             CellTransfer* job) {
   const auto touch = [&] {
     std::size_t count = 0;
     const Slot* const slot = Find(id);
@@ -84,7 +102,11 @@ Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCe
     if (count < kSliceCells) co_return Ok();
     range.from = std::move(last);
     range.from.push_back('\0');
-    co_await runtime::Yield(world.executor());
+    if (job != nullptr) {
+      co_await job->Pace(count, 0, 1);
+    } else {
+      co_await runtime::Yield(world.executor());
+    }
   }
 }
 
@@ -93,13 +115,15 @@ Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCe
 /// of that and not there was removed, and the removal forgotten: it goes.
 Task<Status> LeaderlessReplicas::State::Reconcile(ShardId id, NodeId with, KeyRange range,
                                                   bool give, VersionVector* theirs,
-                                                  Instant deadline) {
+                                                  Instant deadline, CellTransfer* job) {
   std::vector<KeyRange> ranges;
   ranges.push_back(std::move(range));
   Difference difference;
   std::vector<KeyRange> fetch;
   while (!ranges.empty()) {
-    COT_CO_TRY(co_await CompareRanges(id, with, &ranges, &difference, &fetch, theirs, deadline));
+    COT_CO_TRY(
+        co_await CompareRanges(id, with, &ranges, &difference, &fetch, theirs, deadline, job));
+    if (job != nullptr) co_await job->Pace(0, 0, ranges.size() + fetch.size());
     if (difference.wanted.size() + fetch.size() < kSliceCells && !ranges.empty()) continue;
     // What is here, and differs there or is missing.
     std::set<std::string> here;
@@ -108,7 +132,7 @@ Task<Status> LeaderlessReplicas::State::Reconcile(ShardId id, NodeId with, KeyRa
     }
     for (std::string& key : difference.wanted) fetch.push_back(JustThis(std::move(key)));
     difference.wanted.clear();
-    COT_CO_TRY(co_await Fetch(id, with, std::exchange(fetch, {}), theirs, &here, deadline));
+    COT_CO_TRY(co_await Fetch(id, with, std::exchange(fetch, {}), theirs, &here, deadline, job));
     while (!here.empty()) {
       for (std::size_t i = 0; i < kSliceCells && !here.empty(); ++i) {
         Slot* mine = Find(id);
@@ -125,11 +149,9 @@ Task<Status> LeaderlessReplicas::State::Reconcile(ShardId id, NodeId with, KeyRa
 }
 
 /// Takes some of `ranges` and asks for their summaries; the parts that differ take their place.
-Task<Status> LeaderlessReplicas::State::CompareRanges(ShardId id, NodeId with,
-                                                      std::vector<KeyRange>* ranges,
-                                                      Difference* difference,
-                                                      std::vector<KeyRange>* fetch,
-                                                      VersionVector* theirs, Instant deadline) {
+Task<Status> LeaderlessReplicas::State::CompareRanges(
+    ShardId id, NodeId with, std::vector<KeyRange>* ranges, Difference* difference,
+    std::vector<KeyRange>* fetch, VersionVector* theirs, Instant deadline, CellTransfer* job) {
   Slot* slot = Find(id);
   if (slot == nullptr) co_return std::unexpected(Gone());
   leaderless::SummariesRequest request{id, slot->epoch, {}};
@@ -147,15 +169,18 @@ Task<Status> LeaderlessReplicas::State::CompareRanges(ShardId id, NodeId with,
     const Summary& summary = reply->summaries[i];
     if (summary.parts.empty()) {
       std::vector<Item> mine;
-      COT_CO_TRY(co_await Scan(id, range, [&](std::string_view key, std::string_view cell) {
-        mine.push_back({std::string(key), leaderless::IdOf(key, cell)});
-      }));
+      COT_CO_TRY(co_await Scan(
+          id, range,
+          [&](std::string_view key, std::string_view cell) {
+            mine.push_back({std::string(key), leaderless::IdOf(key, cell)});
+          },
+          job));
       leaderless::Compare(mine, summary.items, *difference);
       continue;
     }
     PartPrints mine(summary);
     COT_CO_TRY(co_await Scan(
-        id, range, [&](std::string_view key, std::string_view cell) { mine.Add(key, cell); }));
+        id, range, [&](std::string_view key, std::string_view cell) { mine.Add(key, cell); }, job));
     for (std::size_t part = 0; part < summary.parts.size(); ++part) {
       if (mine[part] == summary.parts[part].fingerprint) continue;
       const bool last = part + 1 == summary.parts.size();
@@ -169,7 +194,8 @@ Task<Status> LeaderlessReplicas::State::CompareRanges(ShardId id, NodeId with,
 /// `theirs`: as Reconcile's; then the cells that come are taken out of `here`.
 Task<Status> LeaderlessReplicas::State::Fetch(ShardId id, NodeId from, std::vector<KeyRange> ranges,
                                               const VersionVector* theirs,
-                                              std::set<std::string>* here, Instant deadline) {
+                                              std::set<std::string>* here, Instant deadline,
+                                              CellTransfer* job) {
   std::size_t next = 0;
   while (next < ranges.size()) {
     Slot* slot = Find(id);
@@ -197,6 +223,7 @@ Task<Status> LeaderlessReplicas::State::Fetch(ShardId id, NodeId from, std::vect
     // The journal is not to gather more than the disk takes.
     while (host.journal.waiting() > options.journal_waiting_bytes_max / 2)
       co_await host.journal.Flush();
+    if (job != nullptr) co_await job->Pace(reply->cells.size(), bytes.size(), ranges.size() - next);
   }
   co_return Ok();
 }
@@ -215,14 +242,16 @@ bool LeaderlessReplicas::State::JoinWithKnowledge(Slot& slot, KeyCell cell,
 
 /// Takes over the cells of `from` and, with them, all that it had applied. Error kNotReplica: the
 /// shard has left this node meanwhile, and may be back; and those of asking.
-Task<Status> LeaderlessReplicas::State::TakeCells(ShardId id, NodeId from, Instant deadline) {
+Task<Status> LeaderlessReplicas::State::TakeCells(ShardId id, NodeId from) {
+  const bool joins = Find(id) != nullptr && Find(id)->phase == placement::Phase::kJoining;
+  CellTransfer job(world, joins ? runtime::JobKind::kMove : runtime::JobKind::kRepair, id);
   for (const bool last : {false, true}) {
     const Slot* before = Find(id);
     if (before == nullptr) co_return std::unexpected(Gone());
     const std::uint32_t number = before->number;
     const VersionVector known = before->tracker.applied();
     VersionVector theirs;
-    COT_CO_TRY(co_await Reconcile(id, from, {"", ""}, false, &theirs, deadline));
+    COT_CO_TRY(co_await Reconcile(id, from, {"", ""}, false, &theirs, Instant::max(), &job));
     Slot* slot = Find(id);
     if (slot == nullptr || slot->number != number) co_return std::unexpected(Gone());
     // What came one by one behind the comparison may have been removed and forgotten long ago. Not

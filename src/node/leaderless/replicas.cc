@@ -299,7 +299,7 @@ Task<std::optional<QuotaUse>> LeaderlessReplicas::Count(ShardId shard) {
     };
     if (!store.VisitCells(shard, from, "", visit)) co_return std::nullopt;
     from = next + '\0';
-    co_await runtime::Yield(state_->world.executor());
+    co_await census_->Pace(seen);
   }
   use.keys = store.KeyCount(shard);
   co_return use;

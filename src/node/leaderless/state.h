@@ -22,6 +22,7 @@
 #include "replication/leaderless/messages.h"
 #include "replication/leaderless/mutation.h"
 #include "replication/leaderless/tracker.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "storage/engine_home.h"
@@ -146,6 +147,19 @@ struct Link {
   std::deque<std::pair<LogIndex, leaderless::Acks>> deferred;  ///< until that much is durable
 };
 
+/// The job of one comparison or transfer of a shard's cells, which no client waits for.
+class CellTransfer {
+ public:
+  CellTransfer(runtime::World& world, runtime::JobKind kind, ShardId shard);
+  /// Ends a step. `ranges_left` of the shard's keys are yet to be compared or fetched.
+  Task<void> Pace(std::size_t cells, std::size_t bytes, std::size_t ranges_left);
+
+ private:
+  runtime::Job job_;
+  const bool counts_bytes_;
+  std::uint64_t steps_ = 0;
+};
+
 struct LeaderlessReplicas::State {
   State(Host h, LeaderlessOptions o);
   ~State();
@@ -188,8 +202,7 @@ struct LeaderlessReplicas::State {
   };
   void RemoveInParts(Removal removal);
   void RemoveHidden(const Slot& slot, const std::vector<std::string>& hidden, HybridTime time);
-  Task<void> RemovalLoop();
-  Duration RemovePart();
+  Task<Result<runtime::JobStep>> RemovalStep();
 
   // -- clocks (clocks.cc) ------------------------------------------------------------------------
   std::optional<std::int64_t> AheadOf(NodeId node, std::uint64_t ms);
@@ -295,21 +308,23 @@ struct LeaderlessReplicas::State {
   // -- whole cells (repair.cc, cells_service.cc) -------------------------------------------------
   Task<Result<std::string>> Ask(NodeId node, leaderless::CellsRequest request, Instant deadline);
   Task<Status> Reconcile(ShardId id, NodeId with, leaderless::KeyRange range, bool give,
-                         VersionVector* theirs, Instant deadline);
+                         VersionVector* theirs, Instant deadline, CellTransfer* job = nullptr);
   Task<Status> CompareRanges(ShardId id, NodeId with, std::vector<leaderless::KeyRange>* ranges,
                              leaderless::Difference* difference,
                              std::vector<leaderless::KeyRange>* fetch, VersionVector* theirs,
-                             Instant deadline);
+                             Instant deadline, CellTransfer* job);
   Task<Status> Fetch(ShardId id, NodeId from, std::vector<leaderless::KeyRange> ranges,
-                     const VersionVector* theirs, std::set<std::string>* here, Instant deadline);
+                     const VersionVector* theirs, std::set<std::string>* here, Instant deadline,
+                     CellTransfer* job);
   bool JoinWithKnowledge(Slot& slot, leaderless::KeyCell cell, const VersionVector& theirs);
-  Task<Status> TakeCells(ShardId id, NodeId from, Instant deadline);
+  Task<Status> TakeCells(ShardId id, NodeId from);
   Task<Status> Give(ShardId id, NodeId to, std::vector<leaderless::KeyCell> cells,
                     Instant deadline);
   Task<Status> GiveKeys(ShardId id, NodeId to, std::vector<std::string> keys, Instant deadline);
   using VisitCell = std::function<void(std::string_view key, std::string_view cell)>;
   /// Visits the cells of a range a slice at a time, letting others run in between.
-  Task<Status> Scan(ShardId id, leaderless::KeyRange range, VisitCell visit);
+  Task<Status> Scan(ShardId id, leaderless::KeyRange range, VisitCell visit,
+                    CellTransfer* job = nullptr);
   Task<Result<std::string>> OnCells(NodeId from, std::string body, Instant deadline);
   Result<Slot*> SlotFor(ShardId shard, Epoch epoch);
   static Status CheckWhole(const Slot& slot);
@@ -388,10 +403,13 @@ struct LeaderlessReplicas::State {
   // -- upkeep (upkeep.cc) ------------------------------------------------------------------------
   Task<void> Tick();
   Task<void> AccountLoop();
-  Task<void> ExpiryLoop();
+  void StartJobs();
+  Task<Result<runtime::JobStep>> ExpiryStep();
+  Task<Result<runtime::JobStep>> PurgeStep();
   Task<void> WriteBackLoop();
   Task<void> ScrubLoop();
-  void Expire(Slot& slot);
+  /// Returns how many expired keys it has found.
+  std::size_t Expire(Slot& slot);
   bool IsDueHere(const Slot& slot, const std::string& key, bool owned);
   Task<void> ExpireAfterReading(ShardId id, std::vector<std::string> keys, std::uint32_t read);
   void ExpireKey(Slot& slot, const std::string& key);
@@ -442,6 +460,8 @@ struct LeaderlessReplicas::State {
   WallInterval wall;  ///< as of `wall_at`
   Instant wall_at{};
   std::optional<Instant> date_read_at;
+  ShardId last_purged;
+  std::uint64_t expired_keys = 0;  ///< removed since the last step of the job
   int repairs = 0;
   int reconciliations = 0;
   std::deque<Removal> removals;
@@ -459,6 +479,8 @@ struct LeaderlessReplicas::State {
   TurnEnd turn_end;
   runtime::Notification flushed;
   runtime::Notification removal_wanted;
+  runtime::Notification purge_wanted{world.executor()};
+  runtime::Notification expired_after_reading{world.executor()};
   runtime::Notification site_covered;
   runtime::Scope scope;  // last: its tasks use all of the above
 };

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "clock/wall_interval.h"
 #include "model/tables/mutants.h"
 #include "node/quota/admission.h"
 #include "replication/leaderless/after.h"
+#include "resilience/backoff.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -15,8 +17,7 @@ namespace coterie::node {
 namespace {
 
 constexpr std::size_t kMutationBytesMax = 31u << 20;
-constexpr Duration kSweepIdlePause = 1s;
-constexpr Duration kSweepPause = 10ms;
+constexpr Duration kSweepInterval = 1s;
 
 std::int64_t MiddleUs(const WallInterval& wall) {
   return (wall.earliest_ns / 2 + wall.latest_ns / 2) / 1000;
@@ -203,7 +204,7 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
 }
 
 Task<Status> TableService::AwaitSchema(ShardId shard, std::uint64_t revision, Instant deadline) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     const placement::ClusterMapPtr map = state_.host.control.map();
     const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
     if (keyspace != nullptr && keyspace->schema->revision >= revision &&
@@ -211,7 +212,7 @@ Task<Status> TableService::AwaitSchema(ShardId shard, std::uint64_t revision, In
       co_return Ok();
     }
     if (state_.world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "the schema");
-    co_await runtime::Sleep(state_.world.executor(), 2ms);
+    co_await runtime::Sleep(state_.world.executor(), backoff.Next());
   }
 }
 
@@ -255,29 +256,36 @@ Result<bool> TableService::Sweep(ShardId shard) {
   if (state_.host.control.IsBeingRestored(slot->keyspace)) return false;
   if (storage::StallOf(state_.world) == storage::WriteStall::kStop) return false;
   const placement::ClusterMapPtr map = state_.host.control.map();
-  return state_.tables.Sweep(shard, {.stable = slot->stable,
-                                     .schema = SchemaOf(*slot, *map),
-                                     .now_s = clock::MiddleMs(state_.Turn()) / 1000});
+  return state_.tables.Sweep(
+      shard, {.stable = slot->stable,
+              .schema = SchemaOf(*slot, *map),
+              .now_s = clock::MiddleMs(state_.Turn()) / 1000,
+              .empties_expired = HasFeature(map->active_version, Feature::kEmptiedCells)});
 }
 
-Task<void> TableService::SweepLoop() {
-  for (;;) {
-    std::vector<ShardId> shards;
-    for (const auto& [id, slot] : state_.slots) {
-      if (slot->tables) shards.push_back(id);
-    }
-    bool worked = false;
-    for (const ShardId shard : shards) {
-      const Result<bool> step = co_await storage::ReadWithoutBlocking([&] { return Sweep(shard); });
-      if (!step) {
-        state_.Fail("sweeping", step.error());
-        co_return;
-      }
-      worked |= *step;
-      if (*step) co_await runtime::Sleep(state_.world.executor(), kSweepPause);
-    }
-    if (!worked) co_await runtime::Sleep(state_.world.executor(), kSweepIdlePause);
+Task<Result<runtime::JobStep>> TableService::SweepStep() {
+  std::vector<ShardId> shards;
+  std::uint64_t backlog = 0;
+  for (const auto& [id, slot] : state_.slots) {
+    if (!slot->tables || !state_.tables.HasShard(id)) continue;
+    shards.push_back(id);
+    backlog += state_.tables.SweepBacklog(id);
   }
+  std::ranges::rotate(shards, std::ranges::upper_bound(shards, last_swept_));
+  const std::uint64_t before = state_.tables.swept_records();
+  for (const ShardId shard : shards) {
+    const Result<bool> worked = co_await storage::ReadWithoutBlocking([&] { return Sweep(shard); });
+    if (!worked) {
+      state_.Fail("sweeping", worked.error());
+      co_return runtime::JobStep::Finished();
+    }
+    if (!*worked) continue;
+    last_swept_ = shard;
+    co_return runtime::JobStep::Continue({.done = state_.tables.swept_records() - before,
+                                          .backlog = backlog,
+                                          .position = fmt::format("shard {}", shard.value)});
+  }
+  co_return runtime::JobStep::IdleFor(kSweepInterval, {.backlog = backlog});
 }
 
 }  // namespace coterie::node

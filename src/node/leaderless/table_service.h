@@ -25,7 +25,8 @@ class TableService final : public TableReplicas {
 
   /// Handles Method::kTables.
   Task<Result<std::string>> OnCall(std::string body, Instant deadline);
-  Task<void> SweepLoop();
+  /// One step of the job that sweeps all shards in turn.
+  Task<Result<runtime::JobStep>> SweepStep();
   Task<void> StatisticsLoop() { return statistics_.Run(); }
 
  private:
@@ -60,6 +61,7 @@ class TableService final : public TableReplicas {
 
   LeaderlessReplicas::State& state_;
   PartitionStatistics statistics_;
+  ShardId last_swept_;
 };
 
 }  // namespace coterie::node

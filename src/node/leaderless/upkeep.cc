@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
+#include "base/text.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "node/leaderless/table_service.h"
+#include "storage/job_position.h"
 
 // What happens by the clock: links, accounts, expiry, purging, writing back, scrubbing.
 namespace coterie::node {
@@ -13,14 +17,15 @@ namespace {
 constexpr Duration kTick = 100ms;
 constexpr Duration kExpiryInterval = 250ms;
 constexpr Duration kExpiryReadTimeout = 5s;
-constexpr std::size_t kExpiredAtOnce = 64;
-constexpr std::size_t kPurgedAtOnce = 1000;
+/// While keys that other replicas remove are first in line.
+constexpr Duration kExpiryBacklogInterval = 25ms;
+constexpr Knob kExpiredAtOnce("leaderless_expired_keys", 256, 16);
+constexpr Knob kPurgedAtOnce("leaderless_purged_cells", 1000, 16);
 constexpr Duration kWriteBackTick = 100ms;
 constexpr Duration kWriteBackPause = 1s;  // at least, between two
 // Steps of about a millisecond: requests are answered between them.
 constexpr std::size_t kWrittenAtOnce = 256;
 constexpr Duration kWritePause = 2ms;
-constexpr Duration kScrubPatience = 600s;
 }  // namespace
 
 void LeaderlessReplicas::State::Fail(std::string_view doing, const Error& error) {
@@ -40,9 +45,6 @@ Task<void> LeaderlessReplicas::State::Tick() {
     if (const Status sound = tables.failure(); !sound) Fail("reading", sound.error());
     WatchLinks();
     ConsiderReports();
-    for (auto& [id, slot] : slots) {
-      if (slot->purging) Purge(*slot);
-    }
   }
 }
 
@@ -54,9 +56,42 @@ Task<void> LeaderlessReplicas::State::AccountLoop() {
     for (auto& [id, slot] : slots) {
       if (!slot->placed) continue;
       Settle(*slot);
-      slot->purging = true;
+      slot->purging = store.tombstones(id) > 0;
+      if (slot->purging) purge_wanted.NotifyAll();
     }
   }
+}
+
+// The write-back is no job: it frees memory and the journal, which clients wait for.
+void LeaderlessReplicas::State::StartJobs() {
+  using enum runtime::JobKind;
+  scope.Spawn(runtime::RunJob(
+      &world, {.kind = kExpiry, .subject = "leaderless keys"}, [this] { return ExpiryStep(); },
+      kExpiryInterval));
+  scope.Spawn(runtime::RunJob(&world, {.kind = kPurge, .subject = "leaderless tombstones"},
+                              [this] { return PurgeStep(); }));
+  scope.Spawn(runtime::RunJob(&world, {.kind = kPurge, .subject = "leaderless large objects"},
+                              [this] { return RemovalStep(); }));
+  scope.Spawn(runtime::RunJob(&world, {.kind = kPurge, .subject = "CQL tables"},
+                              [this] { return table_service->SweepStep(); }));
+  scope.Spawn(table_service->StatisticsLoop());
+  scope.Spawn(ScrubLoop());
+}
+
+Task<Result<runtime::JobStep>> LeaderlessReplicas::State::PurgeStep() {
+  const auto is_purging = [](const auto& one) { return one.second->purging; };
+  auto at = std::find_if(slots.upper_bound(last_purged), slots.end(), is_purging);
+  if (at == slots.end()) at = std::ranges::find_if(slots, is_purging);
+  runtime::JobProgress progress;
+  if (at != slots.end()) {
+    last_purged = at->first;
+    const std::uint64_t before = store.tombstones(last_purged);
+    Purge(*at->second);
+    progress.done = before - store.tombstones(last_purged);
+  }
+  for (const auto& [id, slot] : slots) progress.backlog += store.tombstones(id);
+  if (at != slots.end()) co_return runtime::JobStep::Continue(std::move(progress));
+  co_return runtime::JobStep::IdleUntil(purge_wanted, Duration::zero(), std::move(progress));
 }
 
 /// Some of what may go; more of it soon, as long as any goes.
@@ -65,40 +100,49 @@ void LeaderlessReplicas::State::Purge(Slot& slot) {
   const std::uint64_t before = store.tombstones(slot.id);
   const bool whole = slot.placed && slot.phase != placement::Phase::kJoining && !slot.recovering;
   if (!whole || before == 0) return;
-  const auto more = store.Purge(slot.id, slot.stable, kPurgedAtOnce);
+  const auto more = store.Purge(slot.id, slot.stable, kPurgedAtOnce.value());
   if (!more) return Fail("purging", more.error());
   slot.purging = *more && store.tombstones(slot.id) < before;
 }
 
-Task<void> LeaderlessReplicas::State::ExpiryLoop() {
-  for (;;) {
-    co_await runtime::Sleep(world.executor(), kExpiryInterval);
-    Turn();
-    if (!world.date().settled()) continue;
-    for (auto& [id, slot] : slots) {
-      if (host.control.IsBeingRestored(slot->keyspace)) continue;
-      if (slot->active() && !slot->tables && !stopping) Expire(*slot);
-    }
+Task<Result<runtime::JobStep>> LeaderlessReplicas::State::ExpiryStep() {
+  Turn();
+  // Expiry must not use up the room in the journal that clients' writes need.
+  const bool may = world.date().settled() && !stopping &&
+                   host.journal.waiting() <= options.journal_waiting_bytes_max / 2;
+  runtime::JobProgress progress;
+  for (auto& [id, slot] : slots) {
+    if (!may || !slot->active() || slot->tables || host.control.IsBeingRestored(slot->keyspace))
+      continue;
+    // Behind a full batch there are at least as many more, for all that is known.
+    if (Expire(*slot) == kExpiredAtOnce.value()) progress.backlog += kExpiredAtOnce.value();
   }
+  progress.done = std::exchange(expired_keys, 0);
+  if (progress.backlog == 0)
+    co_return runtime::JobStep::IdleFor(kExpiryInterval, std::move(progress));
+  if (progress.done > 0) co_return runtime::JobStep::Continue(std::move(progress));
+  co_return runtime::JobStep::IdleUntil(expired_after_reading, Duration::zero(),
+                                        std::move(progress), kExpiryBacklogInterval);
 }
 
 /// Removes what has expired. Readers do not see it any more, so there is no hurry; one replica does
 /// it, so that the others need not make the same mutation.
-void LeaderlessReplicas::State::Expire(Slot& slot) {
+std::size_t LeaderlessReplicas::State::Expire(Slot& slot) {
   Turn();
   std::vector<NodeId> active{host.self};
   for (const Remote& remote : slot.others) {
     if (remote.phase == placement::Phase::kActive) active.push_back(remote.node);
   }
   std::ranges::sort(active);
-  std::vector<std::string> keys = store.Expired(slot.id, kExpiredAtOnce);
+  std::vector<std::string> keys = store.Expired(slot.id, kExpiredAtOnce.value());
+  const std::size_t found = keys.size();
   std::erase_if(keys, [&](const std::string& key) {
     return !IsDueHere(slot, key, active[placement::KeyHash(key) % active.size()] == host.self);
   });
-  if (keys.empty()) return;
+  if (keys.empty()) return found;
   const placement::ClusterMapPtr map = host.control.map();
   const placement::Keyspace* const declared = map->Find(slot.keyspace);
-  if (declared == nullptr) return;
+  if (declared == nullptr) return 0;
   const keyspace::Promise& promise = declared->promise;
   const bool overlap = promise.read > 1 && promise.read + promise.write > promise.replicas;
   if (!overlap || slot.site || COT_LEADERLESS_MUTANT(kExpireWithoutReading)) {
@@ -106,6 +150,7 @@ void LeaderlessReplicas::State::Expire(Slot& slot) {
   } else if (!slot.expiring) {
     scope.Spawn(ExpireAfterReading(slot.id, std::move(keys), promise.read));
   }
+  return found;
 }
 
 bool LeaderlessReplicas::State::IsDueHere(const Slot& slot, const std::string& key, bool owned) {
@@ -130,6 +175,7 @@ Task<void> LeaderlessReplicas::State::ExpireAfterReading(ShardId id, std::vector
   for (const std::string& key : keys) {
     if (store.TypeOf(id, key) == cells::ObjectType::kNone) ExpireKey(*slot, key);
   }
+  if (expired_keys > 0) expired_after_reading.NotifyAll();
 }
 
 void LeaderlessReplicas::State::ExpireKey(Slot& slot, const std::string& key) {
@@ -144,7 +190,9 @@ void LeaderlessReplicas::State::ExpireKey(Slot& slot, const std::string& key) {
   if (slot.conflict == keyspace::Conflict::kLww)
     time = store.AssignedAt(slot.id, key).value_or(time);
   // If it is refused it is tried again.
-  (void)Write(keyspace, shard, [&](cells::Edit& edit) { edit.RemoveExpired(key); }, time);
+  const std::uint64_t made = slot.last;
+  std::ignore = Write(keyspace, shard, [&](cells::Edit& edit) { edit.RemoveExpired(key); }, time);
+  expired_keys += slot.last - made;
 }
 
 bool LeaderlessReplicas::State::WriteBack() {
@@ -206,7 +254,10 @@ Task<void> LeaderlessReplicas::State::WriteBackLoop() {
 
 /// Compares a whole shard with one of its other replicas now and then: disks forget, too.
 Task<void> LeaderlessReplicas::State::ScrubLoop() {
-  ShardId next;
+  // Beside the engine's directory, which each reactor has in a folder of its own.
+  storage::JobPosition position(world, host.dir.substr(0, host.dir.rfind('/')), "leaderless-scrub");
+  const std::string stored = co_await position.Load();
+  ShardId next(text::ParseUnsigned(stored).value_or(0));
   for (std::uint64_t round = 0;; ++round) {
     co_await runtime::Sleep(world.executor(), options.scrub_interval);
     auto at = slots.lower_bound(next);
@@ -221,8 +272,9 @@ Task<void> LeaderlessReplicas::State::ScrubLoop() {
     const NodeId with = others[round % others.size()];
     const ShardId id = slot.id;
     const std::uint64_t before = stats.reconciled;
-    const Instant deadline = world.Now() + kScrubPatience;
-    const Status done = co_await Reconcile(id, with, {"", ""}, true, nullptr, deadline);
+    CellTransfer job(world, runtime::JobKind::kScrub, id);
+    const Status done = co_await Reconcile(id, with, {"", ""}, true, nullptr, Instant::max(), &job);
+    co_await position.Save(std::to_string(next.value));
     if (!done || stats.reconciled != before) {
       world.log().Info("leaderless", "shard {}: compared with node {}: {}", id.value, with.value,
                        done ? fmt::format("{} cells differed", stats.reconciled - before)

@@ -1,5 +1,7 @@
 #include "node/quota/census.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -7,8 +9,9 @@
 namespace coterie::node {
 
 namespace {
-constexpr Duration kPause = 1s;
-constexpr int kPauseFactor = 9;
+// Counting never ends while a quota is set, so even an idle node rests between two counts.
+constexpr Duration kCountInterval = 1s;
+constexpr int kRestPerCount = 9;
 constexpr Duration kAskedWithin = 10s;  // else nobody wants to know any more
 }  // namespace
 
@@ -24,6 +27,12 @@ std::optional<QuotaUse> Census::Of(ShardId shard) {
   return counted.use;
 }
 
+runtime::Task<void> Census::Pace(std::uint64_t records) {
+  COT_ASSERT(job_.has_value());
+  backlog_ -= std::min(backlog_, records);
+  return job_->Pace({.done = records, .backlog = std::max<std::uint64_t>(backlog_, 1)});
+}
+
 runtime::Task<void> Census::Loop() {
   for (;;) {
     const Instant began = world_.Now();
@@ -37,11 +46,19 @@ runtime::Task<void> Census::Loop() {
     std::vector<ShardId> wanted;
     for (const auto& [shard, counted] : shards_) wanted.push_back(shard);
     for (const ShardId shard : wanted) {
+      // Writes overshoot a quota for as long as a count takes, so any backlog is urgent.
+      job_.emplace(world_,
+                   runtime::JobSpec{.kind = runtime::JobKind::kStatistics,
+                                    .subject = fmt::format("quota of shard {}", shard.value),
+                                    .urgent_backlog = 1});
+      backlog_ = shards_[shard].use.value_or(QuotaUse()).keys;
       const std::optional<QuotaUse> use = co_await count_(shard);
+      job_.reset();
       shards_[shard].use = use;
     }
-    co_await runtime::Sleep(world_.executor(),
-                            std::max<Duration>(kPause, (world_.Now() - began) * kPauseFactor));
+    co_await runtime::Sleep(
+        world_.executor(),
+        std::max<Duration>(kCountInterval, (world_.Now() - began) * kRestPerCount));
   }
 }
 
