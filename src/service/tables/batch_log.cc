@@ -88,7 +88,8 @@ Task<Status> BatchReplayer::Replay(std::string entry) {
   co_return Ok();
 }
 
-Task<Status> BatchReplayer::ReplayShard(std::string keyspace, std::string shard_bound) {
+Task<Status> BatchReplayer::ReplayShard(std::string keyspace, std::string shard_bound,
+                                        runtime::Job* job) {
   runtime::World& world = client_.world();
   tables::ReadRequest request{.table = {tables::kBatchLogTable},
                               .to = tables::TokenBound(client_.NextTimestamp() - kReplayAfterUs)};
@@ -99,20 +100,31 @@ Task<Status> BatchReplayer::ReplayShard(std::string keyspace, std::string shard_
     for (tables::Partition& entry : reply.partitions) {
       if (entry.rows.empty() || entry.rows.front().cells.empty()) continue;
       const Status replayed = co_await Replay(std::move(entry.rows.front().cells.front().value));
-      if (!replayed) continue;  // some shard is unavailable; the entry stays for the next round
+      if (!replayed) {
+        ++failed_;  // some shard is unavailable; the entry stays for the next round
+        continue;
+      }
       const TableWrite done =
           LogWrite(keyspace, shard_bound, entry.id, "", client_.NextTimestamp());
       COT_CO_TRY(co_await client_.Write(&done, world.Now() + kReplayTimeout));
+      co_await job->Pace({.done = 1, .backlog = failed_});
     }
     if (!reply.next) co_return Ok();
     request.from = std::move(*reply.next);
-    co_await runtime::Sleep(world.executor(), 5ms);
+    co_await job->Pace({.backlog = failed_});
   }
 }
 
 Task<void> BatchReplayer::Loop() {
   const Directory& directory = client_.directory();
+  runtime::Job job(client_.world(),
+                   {.kind = runtime::JobKind::kRepair, .subject = "CQL batch log"});
   for (;;) {
+    if (failed_ == 0) {
+      job.Idle({});
+    } else {
+      co_await job.Pace({.backlog = std::exchange(failed_, 0)});
+    }
     co_await runtime::Sleep(client_.world().executor(), kReplayInterval);
     const placement::ClusterMapPtr map = directory.map();
     for (const auto& [name, keyspace] : map->keyspaces) {
@@ -125,7 +137,7 @@ Task<void> BatchReplayer::Loop() {
                  (replica.node == directory.self() || client_.shards().IsConnected(replica.node));
         });
         if (first != shard.replicas.end() && first->node == directory.self()) {
-          std::ignore = co_await ReplayShard(name, bound);
+          std::ignore = co_await ReplayShard(name, bound, &job);
         }
         bound = NextShardBound(keyspace, bound);
       }

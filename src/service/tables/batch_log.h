@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "service/tables/table_client.h"
 
@@ -28,10 +29,12 @@ class BatchReplayer {
 
  private:
   runtime::Task<void> Loop();
-  runtime::Task<Status> ReplayShard(std::string keyspace, std::string shard_bound);
+  runtime::Task<Status> ReplayShard(std::string keyspace, std::string shard_bound,
+                                    runtime::Job* job);
   runtime::Task<Status> Replay(std::string entry);
 
   TableClient client_;
+  std::uint64_t failed_ = 0;  // entries that this round could not complete
   runtime::Scope scope_;
 };
 

@@ -7,6 +7,7 @@
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
 #include "node/kind/registers.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 namespace {
@@ -14,7 +15,6 @@ namespace {
 using runtime::Task;
 
 constexpr std::size_t kWaitingMax = 1024;
-constexpr Duration kBackoffMax = 50ms;
 /// A transaction that follows within this time finds the register known, and replaces its write.
 constexpr Duration kReleaseAfter = 100ms;
 constexpr Duration kReleaseTimeout = 5s;
@@ -99,6 +99,7 @@ Task<Result<TableWriteReply>> SerialPartitions::RunFirst(const Transaction* tran
                                                          const QueueKey* key, Queue* queue,
                                                          Instant deadline) {
   runtime::World& world = client_.world();
+  resilience::Backoff backoff(resilience::kConflictRetry);
   for (int attempt = 0;; ++attempt) {
     COT_CO_TRY(co_await Finish(transaction, &queue->last, deadline));
     const tables::Timestamp expected = queue->last.timestamp;
@@ -125,8 +126,7 @@ Task<Result<TableWriteReply>> SerialPartitions::RunFirst(const Transaction* tran
     }
     queue->last = std::move(*other);
     // The first attempt only guessed what the register holds.
-    const Duration backoff = std::min<Duration>(kBackoffMax, attempt * 1ms);
-    const Instant retry = world.Now() + Duration(world.random().Between(0, backoff.count()));
+    const Instant retry = world.Now() + (attempt == 0 ? Duration() : backoff.Next(world.random()));
     if (retry >= deadline) co_return Fail(ErrorCode::kContended, "other transactions came first");
     if (attempt > 0) co_await runtime::SleepUntil(world.executor(), retry);
   }
@@ -152,13 +152,15 @@ Task<Result<TableWriteReply>> SerialPartitions::Run(Transaction transaction, Ins
     ~Place() {
       --queue.waiting;
       if (first) queue.busy = false;
-      queue.released.NotifyAll();
+      // One that was woken may leave without its turn, and then passes the turn on.
+      if (!queue.busy) queue.released.NotifyOne();
     }
   } place{*queue};
   ++queue->waiting;
   if (is_new) scope_.Spawn(Release(key));
   while (queue->busy) {
     const bool notified = co_await queue->released.WaitUntil(deadline);
+    client_.world().metrics().counter(Metric::kWakeups, {"cql"}).Add();
     if (!notified) co_return Fail(ErrorCode::kContended, "other transactions came first");
   }
   queue->busy = place.first = true;
