@@ -38,7 +38,8 @@ struct Call {
     return {.bindings = &bindings,
             .now_us = now_us,
             .now_s = options.now_s.value_or(now_us / 1'000'000),
-            .new_uuid = &engine.new_uuid()};
+            .new_uuid = &engine.new_uuid(),
+            .memory = options.memory};
   }
   std::string_view KeyspaceOf(const ast::Name& name) const {
     return name.keyspace.empty() ? keyspace : name.keyspace;

@@ -19,7 +19,9 @@ using tables::CellView;
 using tables::RecordKind;
 
 json::Value JsonOfValue(const Type& type, std::string_view bytes) {
-  return json::Value::Raw(ToJson(type, std::string(bytes)));
+  // A feed cannot refuse a change, so a value whose JSON is too large appears as a blob.
+  CqlResult<std::string> text = ToJson(type, std::string(bytes));
+  return json::Value::Raw(text ? std::move(*text) : *ToJson({TypeId::kBlob}, std::string(bytes)));
 }
 
 /// Removes the clustering columns from the front of `key`. A bound may have only the first ones.

@@ -53,6 +53,10 @@ class Transaction {
 
   /// One attempt. An error of CQL is left in response().
   Task<Result<tables::WriteRequest>> Decide(tables::Timestamp timestamp) {
+    if (RequestMemory* const memory = call_.options.memory; memory != nullptr) {
+      if (!used_before_attempts_) used_before_attempts_ = memory->used();
+      memory->Rewind(*used_before_attempts_);
+    }
     // With conditions on static columns alone, one row tells whether the partition exists.
     const bool any_row = slices_.empty();
     const PartitionRead read{partition(), any_row ? std::vector{tables::Slice()} : slices_,
@@ -142,6 +146,8 @@ class Transaction {
       COT_TRY(writer.Write(mutation, partition(), current, request));
     if (request.Bytes() > kTransactionBytesMax)
       return Invalid("A lightweight transaction may write at most 7 MiB");
+    call_.engine.index_sweeper().NoteWrite(*mutations_.front().plan->keyspace, table_,
+                                           request.records);
     response_ = RowsOf({AppliedColumn()}, {{std::string(1, '\1')}});
     return request;
   }
@@ -198,6 +204,7 @@ class Transaction {
   std::set<std::string> checked_rows_;      // those that have conditions
   std::set<tables::ColumnId> read_columns_;
   std::map<std::optional<std::string>, Modify::If> preconditions_;  // by row
+  std::optional<std::size_t> used_before_attempts_;
   CqlResult<Response> response_;
 };
 
@@ -225,6 +232,8 @@ Task<CqlResult<tables::Partition>> ReadPartition(const Call* call, const Mutatio
     if (!reply) co_return std::unexpected(call->Translate(reply.error(), keyspace, level, ""));
     if (reply->partitions.empty()) break;
     tables::Partition& part = reply->partitions.front();
+    // The rows can also appear in the response.
+    COT_CO_TRY(mutation->context.Reserve(2 * part.Bytes()));
     all.statics = std::move(part.statics);
     std::erase_if(all.statics.cells, is_unwanted);
     for (tables::Row& row : part.rows) {

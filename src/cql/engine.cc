@@ -6,6 +6,7 @@
 #include "cql/prepared.h"
 #include "cql/types/text.h"
 #include "node/kind/cells.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::cql {
 namespace {
@@ -15,9 +16,8 @@ constexpr Duration kRefreshTimeout = 1s;
 constexpr Duration kRefreshPause = 5s;
 constexpr Knob kPreparedBytesMax("cql_prepared_bytes", 32u << 20, 64u << 10);
 constexpr std::uint64_t kUuidVariant = 1ULL << 63;
-
-/// An estimate of the memory of its plan.
-std::size_t BytesOf(const Prepared& prepared) { return 1024 + 24 * prepared.text.size(); }
+/// A decoded schema is this much larger than its definition.
+constexpr std::size_t kDecodedSchemaFactor = 8;
 
 }  // namespace
 
@@ -26,9 +26,12 @@ Engine::Engine(Host host)
       tables_(host_.world, host_.shards),
       new_uuid_([this](bool by_time) { return NewUuid(by_time); }),
       uuid_node_(host_.world.random().Next() >> 2 | kUuidVariant),
+      prepared_charge_(host_.world.memory().Charge(runtime::MemoryConsumer::kCatalogs)),
+      catalog_charge_(host_.world.memory().Charge(runtime::MemoryConsumer::kCatalogs)),
       metrics_(
           host_.world.metrics().AddSource([this](MetricSamples& out) { CollectMetrics(out); })),
-      serial_(tables_) {}
+      serial_(tables_),
+      index_sweeper_(*this) {}
 
 // A partition is named by its token, since its key is user data and /metrics may be open to all.
 void Engine::CollectMetrics(MetricSamples& out) {
@@ -52,6 +55,9 @@ std::shared_ptr<const Catalog> Engine::catalog() {
   if (catalog_ == nullptr) catalog_ = std::make_shared<Catalog>();
   if (std::exchange(map_version_, map->version) != map->version) {
     catalog_ = std::make_shared<Catalog>(*catalog_, *map);
+    std::size_t bytes = 0;
+    for (const auto& [name, keyspace] : map->keyspaces) bytes += keyspace.schema->definition.size();
+    catalog_charge_.Resize(kDecodedSchemaFactor * bytes);
   }
   return catalog_;
 }
@@ -79,17 +85,18 @@ PreparedPtr Engine::FindPrepared(std::string_view id) {
 
 void Engine::KeepPrepared(PreparedPtr prepared) {
   const auto forget = [this](std::list<PreparedPtr>::iterator entry) {
-    prepared_bytes_ -= BytesOf(**entry);
+    prepared_bytes_ -= (*entry)->bytes;
     prepared_.erase((*entry)->id);
     recently_used_.erase(entry);
   };
   if (const auto known = prepared_.find(prepared->id); known != prepared_.end())
     forget(known->second);
-  prepared_bytes_ += BytesOf(*prepared);
+  prepared_bytes_ += prepared->bytes;
   recently_used_.push_front(std::move(prepared));
   prepared_[recently_used_.front()->id] = recently_used_.begin();
   while (prepared_bytes_ > kPreparedBytesMax.value() && recently_used_.size() > 1)
     forget(std::prev(recently_used_.end()));
+  prepared_charge_.Resize(prepared_bytes_);
 }
 
 void Engine::Learn(const std::string& keyspace, const std::string& text) {

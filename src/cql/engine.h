@@ -7,7 +7,9 @@
 #include <string>
 #include <string_view>
 
+#include "cql/index_sweeper.h"
 #include "cql/schema/catalog.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "service/tables/serial_partitions.h"
 #include "service/tables/table_client.h"
@@ -45,6 +47,7 @@ class Engine {
   node::SerialPartitions& serial() { return serial_; }
   /// For deleting stale index entries, which no request waits for.
   runtime::Scope& index_cleanup() { return index_cleanup_; }
+  IndexSweeper& index_sweeper() { return index_sweeper_; }
   node::Control& control() const { return host_.shards.directory().control(); }
   Instant Deadline() const { return world().Now() + host_.request_timeout(); }
 
@@ -77,10 +80,13 @@ class Engine {
   std::list<PreparedPtr> recently_used_;  // the most recent first
   std::map<std::string, std::list<PreparedPtr>::iterator, std::less<>> prepared_;
   std::size_t prepared_bytes_ = 0;
+  runtime::MemoryCharge prepared_charge_;
+  runtime::MemoryCharge catalog_charge_;
   const std::shared_ptr<const Metrics::Source> metrics_;
   // Last: they have tasks.
   node::SerialPartitions serial_;
   runtime::Scope index_cleanup_;
+  IndexSweeper index_sweeper_;
 };
 
 }  // namespace coterie::cql

@@ -7,6 +7,15 @@
 #include "cql/types/number.h"
 
 namespace coterie::cql {
+namespace {
+
+/// Of a function's result that is the argument of another, as of a bound value.
+constexpr std::size_t kIntermediateBytesMax = 16U << 20;
+constexpr std::size_t kArgumentsBytesMax = 64U << 20;
+/// An argument, its parts, and its share of the result.
+constexpr std::size_t kArgumentCopies = 3;
+
+}  // namespace
 
 CqlResult<Value> Expression::Evaluate(const Context& context) const {
   switch (kind) {
@@ -22,10 +31,18 @@ CqlResult<Value> Expression::Evaluate(const Context& context) const {
     case Kind::kCall:
       break;
   }
+  const TemporaryMemory temporary(context.memory);
+  std::size_t bytes = 0;
   Values values;
   values.reserve(arguments.size());
   for (const Expression& argument : arguments) {
     COT_ASSIGN(Value value, argument.Evaluate(context));
+    if (argument.kind == Kind::kCall && value && value->size() > kIntermediateBytesMax) {
+      return Invalid("An intermediate value of an expression exceeds 16 MiB");
+    }
+    bytes += MemoryOf(value);
+    if (bytes > kArgumentsBytesMax) return Invalid("The operands of an expression exceed 64 MiB");
+    COT_TRY(context.Reserve(kArgumentCopies * MemoryOf(value)));
     values.push_back(std::move(value));
   }
   return function(values, context);
@@ -69,6 +86,10 @@ CqlStatus Accumulator::Add(const Context& context) {
     } else {
       COT_ASSIGN(value_, Calculate('+', sum_type, *value_, term));
     }
+  }
+  if (value_ && value_->size() > reserved_bytes_) {
+    COT_TRY(context.Reserve(value_->size() - reserved_bytes_));
+    reserved_bytes_ = value_->size();
   }
   ++count_;
   return {};

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cql/request_memory.h"
 #include "cql/row.h"
 
 namespace coterie::cql {
@@ -25,7 +26,33 @@ struct Context {
   const std::function<std::string(bool by_time)>* new_uuid = nullptr;
   const RowView* row = nullptr;
   const Values* aggregates = nullptr;
+  RequestMemory* memory = nullptr;  ///< null: nothing is counted
+
+  /// Counts memory until the request ends or rewinds. Errors: of RequestMemory::Take.
+  CqlStatus Reserve(std::size_t bytes) const {
+    return memory == nullptr ? CqlStatus() : memory->Take(bytes);
+  }
 };
+
+/// Returns what is reserved during its life.
+class TemporaryMemory {
+ public:
+  explicit TemporaryMemory(RequestMemory* memory)
+      : memory_(memory), used_(memory == nullptr ? 0 : memory->used()) {}
+  TemporaryMemory(const TemporaryMemory&) = delete;
+  TemporaryMemory& operator=(const TemporaryMemory&) = delete;
+  ~TemporaryMemory() {
+    if (memory_ != nullptr) memory_->Rewind(used_);
+  }
+
+ private:
+  RequestMemory* const memory_;
+  const std::size_t used_;
+};
+
+inline std::size_t MemoryOf(const Value& value) {
+  return sizeof value + (value ? value->size() : 0);
+}
 
 /// A term or selector whose types are checked.
 struct Expression {
@@ -41,7 +68,8 @@ struct Expression {
   Function function{};
   std::vector<Expression> arguments{};
 
-  /// Error kInvalid for a marker that is unset.
+  /// Errors: kInvalid for a marker that is unset or a value that is too large; those of
+  /// Context::Reserve. The caller reserves the result if it keeps it.
   CqlResult<Value> Evaluate(const Context& context) const;
   bool IsUnset(const Context& context) const {
     return kind == Kind::kMarker && context.bindings->unset[index];
@@ -73,6 +101,7 @@ class Accumulator {
   const Aggregate* aggregate_;
   std::int64_t count_ = 0;
   Value value_;
+  std::size_t reserved_bytes_ = 0;  // for value_
   double compensation_ = 0;
 };
 

@@ -322,8 +322,8 @@ CqlResult<Expression> Binder::BindCall(const Term& call, const Type* expected) {
   if (RangeContains(kTimeConversions, name)) return BindTimeFunction(call, name);
   if (name == "tojson") {
     COT_ASSIGN(Expression argument, BindAny(call.terms.front(), nullptr, "arg0(system.tojson)"));
-    auto to_json = [type = argument.type](Values& arguments, const Context&) {
-      return Value(ToJson(type, arguments[0]));
+    auto to_json = [type = argument.type](Values& arguments, const Context&) -> CqlResult<Value> {
+      return ToJson(type, arguments[0]);
     };
     return Call({kText}, std::move(to_json), std::move(argument));
   }

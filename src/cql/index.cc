@@ -6,6 +6,7 @@
 #include "base/knob.h"
 #include "cql/types/key.h"
 #include "model/tables/row_writer.h"
+#include "runtime/jobs.h"
 
 namespace coterie::cql {
 namespace {
@@ -19,6 +20,7 @@ using tables::ReadRequest;
 constexpr char kEntryMark = '0';
 constexpr Knob kEntriesAtOnce("cql_index_entries", 100);
 constexpr Knob kBuiltRowsAtOnce("cql_index_build_rows", 1000);
+constexpr Knob kLookupBytesMax("cql_index_lookup_bytes", 1U << 20, 64);
 
 /// Entries with one value are one partition of the index, in the shard of their rows.
 std::string EntryPartition(std::string_view key) { return tables::PartitionId(0, key); }
@@ -79,37 +81,45 @@ struct StaleCandidates {
   KeyspacePtr keyspace;
   const Table* table = nullptr;
   const Index* index = nullptr;
-  std::string key;
   std::uint64_t now_s = 0;
-  std::vector<tables::Row> entries{};
+  std::vector<std::pair<std::string, tables::Row>> entries{};  ///< each with its key
 };
+
+/// The cells of an entry that are stale according to so many replicas of its row.
+Task<Result<std::vector<tables::Cell>>> ReadStaleCells(Engine* engine, const StaleCandidates* of,
+                                                       std::string_view key,
+                                                       const tables::Row* entry,
+                                                       std::uint32_t replicas) {
+  const Table& table = *of->table;
+  tables::ReadRequest read{.table = table.version,
+                           .from = std::string(TargetOf(*entry).first),
+                           .single = true,
+                           .now_s = of->now_s};
+  read.slices.assign(table.ColumnById(of->index->column).is_static() ? 0 : 1,
+                     tables::PrefixSlice(std::string(TargetOf(*entry).second)));
+  COT_CO_ASSIGN(ReadReply reply,
+                co_await engine->tables().Read(of->keyspace->stored_name, &read,
+                                               node::AnyReplicas(replicas), engine->Deadline()));
+  reply.partitions.resize(1);
+  co_return StaleCells(table, *of->index, key, *entry, reply.partitions.front());
+}
 
 /// Deletes the candidates that are stale according to all replicas. Fewer would not do: a repair
 /// can bring an entry before its row, and a deleted entry never comes back. A newer write of the
 /// same value survives, since each deletion has the timestamp of its entry.
 Task<void> DeleteStale(Engine* engine, StaleCandidates candidates) {
   const Keyspace& keyspace = *candidates.keyspace;
-  const Table& table = *candidates.table;
-  const Index& index = *candidates.index;
-  node::TableWrite write{.keyspace = keyspace.stored_name,
-                         .partition = std::string(TargetOf(candidates.entries.front()).first)};
+  node::TableWrite write{
+      .keyspace = keyspace.stored_name,
+      .partition = std::string(TargetOf(candidates.entries.front().second).first)};
   if (engine->tables().CountReachable(write.keyspace, write.partition) < keyspace.replicas)
     co_return;
-  for (const tables::Row& entry : candidates.entries) {
-    tables::ReadRequest read{.table = table.version,
-                             .from = std::string(TargetOf(entry).first),
-                             .single = true,
-                             .now_s = candidates.now_s};
-    read.slices.assign(table.ColumnById(index.column).is_static() ? 0 : 1,
-                       tables::PrefixSlice(std::string(TargetOf(entry).second)));
-    Result<ReadReply> reply = co_await engine->tables().Read(
-        write.keyspace, &read, node::AnyReplicas(keyspace.replicas), engine->Deadline());
-    if (!reply) break;
-    reply->partitions.resize(1);
-    tables::RowWriter writer(write.request, index.id, EntryPartition(candidates.key),
+  for (const auto& [key, entry] : candidates.entries) {
+    const auto stale = co_await ReadStaleCells(engine, &candidates, key, &entry, keyspace.replicas);
+    if (!stale) break;
+    tables::RowWriter writer(write.request, candidates.index->id, EntryPartition(key),
                              entry.clustering);
-    for (const tables::Cell& cell :
-         StaleCells(table, index, candidates.key, entry, reply->partitions.front())) {
+    for (const tables::Cell& cell : *stale) {
       writer.DeleteElement(0, EntryPath(cell), {cell.timestamp, candidates.now_s});
     }
   }
@@ -145,11 +155,22 @@ Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* l
                                                      : std::move(reply.partitions.front());
   const bool sees_all = column.is_static() || (all_slices && !found.resume);
   if (!sees_all || column.is_key()) co_return found;
+  const std::string key = KeyOfFilter(*lookup->filter);
   for (const tables::Row& entry : entries) {
-    if (!StaleCells(*lookup->table, *lookup->index, stale->key, entry, found).empty())
-      stale->entries.push_back(entry);
+    if (!StaleCells(*lookup->table, *lookup->index, key, entry, found).empty())
+      stale->entries.emplace_back(key, entry);
   }
   co_return found;
+}
+
+/// Tokens are uniform, so the part of the ring that is done tells how many rows are left.
+runtime::JobProgress BuildProgress(std::string_view next, std::uint64_t rows, std::uint64_t done) {
+  constexpr int kRingBits = 16;
+  const std::uint64_t parts_done = (GetBigEndian64(next).value_or(0) >> (64 - kRingBits)) + 1;
+  const std::uint64_t parts = std::uint64_t{1} << kRingBits;
+  return {.done = std::max<std::uint64_t>(done, 1),
+          .backlog = rows * (parts - parts_done) / parts_done,
+          .position = fmt::format("{}% of the tokens", 100 * parts_done / parts)};
 }
 
 }  // namespace
@@ -216,31 +237,33 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
   const tables::Partition entries =
       listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
   ReadReply reply;
-  StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index,
-                        KeyOfFilter(*lookup->filter), request->now_s};
-  for (std::span rest(entries.rows);
-       !rest.empty() && (reply.partitions.empty() || !reply.partitions.back().resume);) {
+  StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index, request->now_s};
+  std::span rest(entries.rows);
+  for (std::size_t bytes = 0; !rest.empty() && bytes < kLookupBytesMax.value() &&
+                              (reply.partitions.empty() || !reply.partitions.back().resume);) {
     const auto other = std::ranges::find_if(rest, [&](const tables::Row& entry) {
       return TargetOf(entry).first != TargetOf(rest.front()).first;
     });
     const auto count = static_cast<std::size_t>(other - rest.begin());
     COT_CO_ASSIGN(tables::Partition found,
                   co_await ReadTargets(engine, lookup, request, rest.first(count), &stale));
+    bytes += found.Bytes();
     reply.partitions.push_back(std::move(found));
     rest = rest.subspan(count);
   }
   // What is skipped while another cleanup runs is found again by a later lookup.
   if (!stale.entries.empty() && engine->index_cleanup().empty())
     engine->index_cleanup().Spawn(DeleteStale(engine, std::move(stale)));
-  const bool ends_in_partition = !reply.partitions.empty() && reply.partitions.back().resume;
-  if (entries.resume && !ends_in_partition) {
+  const bool ends_early =
+      !rest.empty() || (!reply.partitions.empty() && reply.partitions.back().resume);
+  if (entries.resume && !ends_early) {
     const tables::Row last{.clustering = entries.resume->substr(0, entries.resume->size() - 1)};
     const auto [partition, clustering] = TargetOf(last);
     if (reply.partitions.empty() || reply.partitions.back().id != partition)
       reply.partitions.push_back({.id = std::string(partition)});
     if (!of_partitions) reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
   }
-  if (entries.resume || ends_in_partition) {
+  if (entries.resume || ends_early) {
     // The caller continues here if it wants no more rows of the last partition.
     reply.next = reply.partitions.back().id + tables::kAfterPrefix;
     co_return reply;
@@ -252,11 +275,55 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
   co_return reply;
 }
 
+Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
+                                      const Index* index, IndexPosition* position) {
+  const ReadRequest read{
+      .table = {index->id, table->version.revision},
+      .from = position->from,
+      .resume = position->resume,
+      .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
+      .now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000)};
+  COT_CO_ASSIGN(ReadReply listed,
+                co_await engine->tables().ReadShard(keyspace->stored_name, position->shard, &read,
+                                                    node::AnyReplicas(1), engine->Deadline()));
+  StaleCandidates stale{keyspace, table, index, read.now_s};
+  SweptEntries swept;
+  std::optional<std::string> resume;
+  for (tables::Partition& partition : listed.partitions) {
+    const std::string_view key = tables::PartitionKeyOf(partition.id);
+    for (tables::Row& entry : partition.rows) {
+      const auto cells = co_await ReadStaleCells(engine, &stale, key, &entry, 1);
+      // A row that is too large to read keeps its entries.
+      if (!cells && cells.error().code != ErrorCode::kTooLarge)
+        co_return std::unexpected(cells.error());
+      ++swept.checked;
+      if (cells && !cells->empty()) stale.entries.emplace_back(key, std::move(entry));
+    }
+    if (!partition.resume) continue;
+    listed.next = partition.id;
+    resume = partition.resume;
+    break;
+  }
+  swept.stale = stale.entries.size();
+  if (swept.stale > 0) co_await DeleteStale(engine, std::move(stale));
+  const node::View view = engine->tables().directory().Find(keyspace->stored_name);
+  if (!listed.next && view.keyspace != nullptr) {
+    position->shard = node::NextShardBound(*view.keyspace, position->shard);
+  }
+  position->from = listed.next.value_or("");
+  position->resume = std::move(resume);
+  co_return swept;
+}
+
 Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
                         const Index* index) {
   ReadRequest read{.table = table->version,
                    .rows_max = static_cast<std::uint32_t>(kBuiltRowsAtOnce.value())};
-  for (;;) {
+  runtime::Job job(engine->world(),
+                   {.kind = runtime::JobKind::kBackfill,
+                    .subject = fmt::format("CQL index {}.{}", keyspace->name, index->name)});
+  for (std::uint64_t rows = 0;;) {
+    const std::uint64_t rows_before = rows;
     read.now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000);
     // From all replicas, since a write at ONE may be on only one of them.
     COT_CO_ASSIGN(ReadReply reply, co_await engine->tables().Read(
@@ -269,6 +336,7 @@ Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table
     read.resume.reset();
     for (const tables::Partition& partition : reply.partitions) {
       AddIndexEntries(write.request, *table, *index, partition.id, partition.statics, true);
+      rows += partition.rows.size();
       for (const tables::Row& row : partition.rows)
         AddIndexEntries(write.request, *table, *index, partition.id, row, false);
       if (!partition.resume) continue;
@@ -278,9 +346,12 @@ Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table
     }
     if (!write.request.empty())
       COT_CO_TRY(co_await engine->tables().Write(&write, engine->Deadline()));
-    if (!reply.next) co_return Ok();
+    if (!reply.next) {
+      job.Idle({.done = rows - rows_before});
+      co_return Ok();
+    }
     read.from = std::move(*reply.next);
-    co_await runtime::Yield(engine->world().executor());
+    co_await job.Pace(BuildProgress(read.from, rows, rows - rows_before));
   }
 }
 

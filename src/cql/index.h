@@ -34,6 +34,16 @@ struct IndexLookup {
 runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                                                      const tables::ReadRequest* request);
 
+struct SweptEntries {
+  std::uint64_t checked = 0;
+  std::uint64_t stale = 0;
+};
+/// Checks some entries against their rows, deletes the stale ones if all replicas respond, and
+/// moves `position` on, around the ring. Requires: the column is not part of the key.
+runtime::Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace,
+                                               const Table* table, const Index* index,
+                                               IndexPosition* position);
+
 /// Writes the entries of the rows that exist. Every node must know the index by then.
 runtime::Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
                                  const Index* index);

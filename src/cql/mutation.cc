@@ -21,6 +21,8 @@ using ast::Modify;
 constexpr std::size_t kRowsMax = 100'000;
 constexpr std::size_t kWriteBytesMax = 30u << 20;
 constexpr std::size_t kRecordOverhead = 64;
+/// A record in the request, the mutation, the journal and the engine's batch.
+constexpr std::size_t kRecordCopies = 4;
 
 /// nullopt: it is absent or unset.
 CqlResult<std::optional<Value>> Attribute(const std::optional<Expression>& attribute,
@@ -39,6 +41,9 @@ CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statem
   const Context& context = mutation.context;
   if (mutation.plan->json) {
     COT_ASSIGN(ModifyPlan expanded, ExpandJson(*mutation.plan, context));
+    for (const Operation& operation : expanded.operations) {
+      COT_TRY(context.Reserve(sizeof operation + MemoryOf(operation.value.constant)));
+    }
     mutation.expanded = std::make_shared<ModifyPlan>(std::move(expanded));
     mutation.plan = mutation.expanded.get();
   }
@@ -258,6 +263,18 @@ CqlStatus MutationWriter::Apply(const Operation& operation, const Context& conte
 
 CqlStatus MutationWriter::Write(const Mutation& mutation, const std::string& partition,
                                 const tables::Partition& current, tables::WriteRequest& request) {
+  const std::size_t before = request.records.size();
+  COT_TRY(AddRecords(mutation, partition, current, request));
+  std::size_t bytes = 0;
+  for (const tables::RecordUpdate& record : std::span(request.records).subspan(before)) {
+    bytes += kRecordOverhead + record.key.size() + record.fields.size();
+  }
+  return mutation.context.Reserve(kRecordCopies * bytes);
+}
+
+CqlStatus MutationWriter::AddRecords(const Mutation& mutation, const std::string& partition,
+                                     const tables::Partition& current,
+                                     tables::WriteRequest& request) {
   const ModifyPlan& plan = *mutation.plan;
   const Table& table = *plan.table;
   const std::uint64_t now_s = mutation.context.now_s;

@@ -36,12 +36,14 @@ class MutationWriter {
   explicit MutationWriter(tables::Timestamp timestamp)
       : timestamp_(timestamp), now_us_(timestamp), node_(0), conditional_(true) {}
 
-  /// `current` has the rows of `mutation` if it reads().
+  /// `current` has the rows of `mutation` if it reads(). It reserves memory for the new records.
   CqlStatus Write(const Mutation& mutation, const std::string& partition,
                   const tables::Partition& current, tables::WriteRequest& request);
 
  private:
   class Row;
+  CqlStatus AddRecords(const Mutation& mutation, const std::string& partition,
+                       const tables::Partition& current, tables::WriteRequest& request);
   CqlStatus Apply(const Operation& operation, const Context& context, Row& row);
   CqlStatus ApplyToElement(const Operation& operation, const Context& context, const Value& value,
                            Row& row);

@@ -10,6 +10,8 @@ namespace coterie::cql {
 namespace {
 
 constexpr std::size_t kResultBytesMax = 128u << 20;
+/// The rows, and the response that is encoded from them.
+constexpr std::size_t kResultCopies = 2;
 
 }  // namespace
 
@@ -66,16 +68,20 @@ CqlStatus PageBuilder::Project(const RowView* row, const Values* aggregates) {
   values.reserve(plan_.selectors.size());
   for (const Expression& selector : plan_.selectors) {
     COT_ASSIGN(Value value, selector.Evaluate(context_));
-    bytes_ += sizeof value + (value ? value->size() : 0);
+    bytes_ += MemoryOf(value);
     if (bytes_ > kResultBytesMax) return Invalid("The result exceeds 128 MiB; use paging or LIMIT");
+    COT_TRY(context_.Reserve(kResultCopies * MemoryOf(value)));
     values.push_back(std::move(value));
   }
   if (plan_.json) {
     std::string object = "{";
     for (std::size_t i = 0; i < values.size(); ++i) {
       const ColumnSpec& column = plan_.selected[i];
-      object += fmt::format("{}{}: {}", i == 0 ? "" : ", ", JsonKey(column.name),
-                            ToJson(column.type, values[i]));
+      COT_ASSIGN(const std::string text, ToJson(column.type, values[i]));
+      const std::size_t before = object.size();
+      object.append(i == 0 ? "" : ", ").append(JsonKey(column.name)).append(": ").append(text);
+      const std::size_t added = object.size() - before;
+      COT_TRY(context_.Reserve(kResultCopies * (added - std::min(added, MemoryOf(values[i])))));
     }
     values = {object + "}"};
   }
@@ -87,7 +93,9 @@ CqlStatus PageBuilder::Project(const RowView* row, const Values* aggregates) {
       if (!value) key.push_back(plan_.reverse ? '\xff' : '\0');
       if (value) AppendKey(key, column->type, *value, column->descending != plan_.reverse);
     }
+    COT_TRY(context_.Reserve(sizeof order_.back() + key.size()));
   }
+  COT_TRY(context_.Reserve(sizeof values));
   rows_.push_back(std::move(values));
   return {};
 }

@@ -7,6 +7,7 @@
 
 #include "base/contains.h"
 #include "cql/parse/parse.h"
+#include "cql/parse/tokens.h"
 
 namespace coterie::cql {
 namespace {
@@ -123,7 +124,17 @@ CqlResult<std::shared_ptr<Prepared>> PrepareStatement(const Catalog& catalog,
   return prepared;
 }
 
+std::size_t PlanBytesOf(std::string_view text) {
+  constexpr std::size_t kCountedAboveBytes = 256;
+  constexpr std::size_t kShortTextFactor = 24;
+  constexpr std::size_t kTokenBytes = 256;
+  if (text.size() <= kCountedAboveBytes) return kShortTextFactor * text.size();
+  // A long text is either a few large literals or very many terms.
+  return (kTokenBytes * Tokens(text).size()) + text.size();
+}
+
 void Identify(Prepared& prepared) {
+  prepared.bytes = sizeof prepared + prepared.text.size() + PlanBytesOf(prepared.text);
   std::string named;
   PutLengthPrefixed(named, prepared.keyspace);
   prepared.id = Digest(named + prepared.text);

@@ -33,6 +33,7 @@ struct Prepared {
   // Set by Identify.
   std::string id;
   std::string columns_id;
+  std::size_t bytes = 0;  ///< of memory, roughly
 
   bool IsCurrent(const Catalog& catalog) const;
   /// For metrics: "SELECT", "INSERT", "UPDATE", "DELETE", "BATCH" or "other".
@@ -41,6 +42,8 @@ struct Prepared {
 
 CqlResult<std::shared_ptr<Prepared>> PrepareStatement(const Catalog& catalog,
                                                       std::string_view keyspace, std::string text);
+/// An estimate of the memory of the syntax tree and the plan of a statement.
+std::size_t PlanBytesOf(std::string_view text);
 /// Gives it the IDs that clients know it by. They are the same on every node.
 void Identify(Prepared& prepared);
 

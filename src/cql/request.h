@@ -23,7 +23,8 @@ struct QueryOptions {
   std::optional<std::int64_t> timestamp;
   std::optional<std::string> keyspace;
   std::optional<std::uint64_t> now_s;
-  Trace* trace = nullptr;  ///< null: the request is not traced
+  Trace* trace = nullptr;           ///< null: the request is not traced
+  RequestMemory* memory = nullptr;  ///< null: the node's own small request
 };
 
 struct Response {

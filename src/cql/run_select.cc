@@ -110,11 +110,18 @@ class Scan {
       COT_CO_ASSIGN(system_rows_, co_await SystemRows(&call_, plan_.table));
     }
     while (next_ < partitions_.size() && !ended_) {
-      COT_CO_ASSIGN(ReadReply reply, co_await Read());
-      COT_CO_TRY(Consume(reply));
+      {
+        COT_CO_ASSIGN(ReadReply reply, co_await Read());
+        COT_CO_TRY(ReserveReply(reply));
+        COT_CO_TRY(Consume(reply));
+      }
       if (ended_ || next_ == partitions_.size()) break;
       // A group cannot continue on the next page, and clients take an empty page for the end.
-      if (paged_ && !plan_.aggregates_rows() && page_.size() > 0 && world.Now() >= late) EndPage();
+      if (paged_ && !plan_.aggregates_rows() && page_.size() > 0 &&
+          (world.Now() >= late ||
+           (context_.memory != nullptr && !context_.memory->HasRoomForMore()))) {
+        EndPage();
+      }
       co_await runtime::Yield(world.executor());
       // A scan can take minutes, and must not outlast its permission.
       if (!plan_.keyspace->is_system)
@@ -140,6 +147,14 @@ class Scan {
     }
     if (request_.single || given.partition >= state_.partition) state_ = std::move(given);
     return {};
+  }
+
+  /// One reply exists at a time, so the largest is counted.
+  CqlStatus ReserveReply(const ReadReply& reply) {
+    std::size_t bytes = 0;
+    for (const tables::Partition& partition : reply.partitions) bytes += partition.Bytes();
+    if (bytes <= reply_bytes_) return {};
+    return context_.Reserve(bytes - std::exchange(reply_bytes_, bytes));
   }
 
   /// How many more rows this page can have.
@@ -261,6 +276,7 @@ class Scan {
   std::size_t next_ = 0;                 // in partitions_
   tables::ReadRequest request_;
   std::vector<tables::Partition> system_rows_;
+  std::size_t reply_bytes_ = 0;
   PagingState state_;
   bool ended_ = false;
   Value paging_state_;
@@ -271,8 +287,11 @@ Task<Result<tables::WriteRequest>> ReadSerially(const Call* call, const SelectPl
                                                 const Bindings* bindings,
                                                 CqlResult<Response>* response) {
   Scan scan(*call, *plan, *bindings, call->options.consistency);
-  std::ignore = scan.Begin();  // it has succeeded before
-  *response = co_await scan.Run();
+  if (const CqlStatus begun = scan.Begin(); begun) {
+    *response = co_await scan.Run();
+  } else {
+    *response = std::unexpected(begun.error());
+  }
   if (!*response) co_return Fail(ErrorCode::kInvalidArgument);
   co_return tables::WriteRequest();
 }
@@ -302,7 +321,11 @@ Task<CqlResult<Response>> RunSelect(const Call* call, const SelectPlan* plan,
                                                   .table = plan->table->version.id,
                                                   .partition = scan.partitions().front(),
                                                   .majority = majority.front()};
+  RequestMemory* const memory = call->options.memory;
+  const std::size_t used = memory == nullptr ? 0 : memory->used();
   transaction.decide = [&](tables::Timestamp) {
+    response = Response();
+    if (memory != nullptr) memory->Rewind(used);
     return ReadSerially(call, plan, bindings, &response);
   };
   const auto ordered =

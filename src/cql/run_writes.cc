@@ -77,8 +77,9 @@ Task<CqlResult<std::vector<node::TableWrite>>> BuildWrites(const Call* call,
       const std::size_t before = write.request.records.size();
       COT_CO_TRY(writer.Write(mutation, partition, current, write.request));
       COT_CO_ASSIGN(write.quorums, call->Require(keyspace, partition, level));
-      for (const auto& record : std::span(write.request.records).subspan(before))
-        bytes += record.key.size() + record.fields.size();
+      const auto added = std::span(write.request.records).subspan(before);
+      call->engine.index_sweeper().NoteWrite(keyspace, *mutation.plan->table, added);
+      for (const auto& record : added) bytes += record.key.size() + record.fields.size();
       if (bytes > kRequestBytesMax) co_return Invalid("A request may write at most 64 MiB");
     }
   }

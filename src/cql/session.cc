@@ -71,7 +71,34 @@ CqlResult<WriteBatch> BatchOf(const Call& call, const Request& request) {
   return batch;
 }
 
+/// Reserves for the statements' plans and values, which the size of the request does not tell.
+CqlStatus ReserveStatements(const Request& request) {
+  if (request.options.memory == nullptr) return {};
+  std::size_t bytes = 0;
+  for (const Statement& statement : request.statements) {
+    bytes += sizeof statement + (statement.bindings.values.size() * sizeof(Value));
+    if (!statement.is_prepared) bytes += PlanBytesOf(statement.text);
+  }
+  return request.options.memory->Take(bytes);
+}
+
 }  // namespace
+
+CqlStatus Session::LogIn(node::Identity identity) {
+  Result<node::UserConnection> connection = engine_.host().access->Connect(identity);
+  if (!connection) return Refuse(Code::kOverloaded, "{}", Describe(connection.error()));
+  connection_ = std::move(*connection);
+  identity_ = std::move(identity);
+  return {};
+}
+
+CqlStatus Session::AdmitRequest() const {
+  node::AccessControl* const control = engine_.host().access;
+  if (!identity_ || !control->on()) return {};
+  const Status admitted = control->AdmitRequest(*identity_);
+  if (!admitted) return Refuse(Code::kOverloaded, "{}", Describe(admitted.error()));
+  return {};
+}
 
 CqlStatus Session::CheckLogin() const {
   node::AccessControl* const control = engine_.host().access;
@@ -83,12 +110,18 @@ CqlStatus Session::CheckLogin() const {
   return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
 }
 
-Task<CqlResult<PreparedPtr>> Session::Prepare(std::string text,
-                                              std::optional<std::string> keyspace) {
+Task<CqlResult<PreparedPtr>> Session::Prepare(std::string text, std::optional<std::string> keyspace,
+                                              RequestMemory* memory) {
   COT_CO_TRY(CheckLogin());
   if (text.size() > kPreparedTextBytesMax)
     co_return Invalid("A prepared statement may have at most 1 MiB");
   const std::string in = keyspace.value_or(keyspace_);
+  const std::size_t plan_bytes = PlanBytesOf(text);
+  CqlStatus reserved = memory->Take(plan_bytes);
+  if (!reserved && reserved.error().lacks_memory) {
+    reserved = co_await memory->AwaitRetry(memory->used(), engine_.Deadline());
+  }
+  COT_CO_TRY(std::move(reserved));
   // Clients cache the column metadata, so it must come from the newest schema.
   co_await engine_.RefreshSchema();
   COT_CO_ASSIGN(std::shared_ptr<Prepared> prepared,
@@ -139,6 +172,7 @@ Task<CqlResult<Response>> Session::RunOther(Call call, PreparedPtr prepared) {
 }
 
 Task<CqlResult<Response>> Session::Attempt(const Call* call, Request* request) {
+  COT_CO_TRY(ReserveStatements(*request));
   for (Statement& statement : request->statements) COT_CO_TRY(Resolve(statement, call->keyspace));
   call->Note("Bound {} statements to the schema", request->statements.size());
   if (!request->batch) {
@@ -159,10 +193,19 @@ Task<CqlResult<Response>> Session::Run(Request* request) {
                   request->options, keyspace,  engine_.tables().NextTimestamp(),
                   trusted_};
   COT_CO_TRY(CheckLogin());
-  for (int attempt = 1;; ++attempt) {
+  RequestMemory* const memory = request->options.memory;
+  const std::size_t used = memory == nullptr ? 0 : memory->used();
+  const Instant deadline = engine_.Deadline();
+  for (int attempt = 1;;) {
     const std::shared_ptr<const Catalog> catalog = engine_.catalog();
     CqlResult<Response> response = co_await Attempt(&call, request);
-    if (response || !response.error().stale_schema || attempt == kAttemptsMax) co_return response;
+    if (!response && response.error().lacks_memory && engine_.world().Now() < deadline) {
+      for (Statement& statement : request->statements) statement.prepared = nullptr;
+      COT_CO_TRY(co_await memory->AwaitRetry(used, deadline));
+      continue;
+    }
+    if (response || !response.error().stale_schema || attempt++ == kAttemptsMax) co_return response;
+    if (memory != nullptr) memory->Rewind(used);
     if (engine_.catalog() == catalog) co_await engine_.RefreshSchema();
     if (engine_.catalog() == catalog) co_return response;
   }

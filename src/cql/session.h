@@ -31,13 +31,18 @@ class Session {
   /// `engine` outlives it. `client` is its address.
   Session(Engine& engine, std::string client) : engine_(engine), client_(std::move(client)) {}
 
-  void LogIn(node::Identity identity) { identity_ = std::move(identity); }
+  /// Error kOverloaded: the user has too many connections.
+  CqlStatus LogIn(node::Identity identity);
   /// For the node's own statements, which need no permission.
   void Trust() { trusted_ = true; }
   /// Error kUnauthorized: the client has not logged in, or its login no longer holds.
   CqlStatus CheckLogin() const;
+  /// Error kOverloaded: the user exceeds its request rate.
+  CqlStatus AdmitRequest() const;
+  /// `memory` outlives the task.
   runtime::Task<CqlResult<PreparedPtr>> Prepare(std::string text,
-                                                std::optional<std::string> keyspace);
+                                                std::optional<std::string> keyspace,
+                                                RequestMemory* memory);
   /// `request` outlives the task.
   runtime::Task<CqlResult<Response>> Run(Request* request);
 
@@ -50,6 +55,7 @@ class Session {
   const std::string client_;
   std::string keyspace_;
   std::optional<node::Identity> identity_;
+  node::UserConnection connection_;
   bool trusted_ = false;
 };
 

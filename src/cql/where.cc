@@ -196,12 +196,15 @@ CqlResult<Values> Restriction::Evaluate(const Context& context) const {
   Values evaluated;
   for (const Expression& expression : values) {
     COT_ASSIGN(Value value, expression.Evaluate(context));
+    COT_TRY(context.Reserve(MemoryOf(value)));
     evaluated.push_back(std::move(value));
   }
   if (!is_list_marker) return evaluated;
   if (!evaluated.front())
     return Invalid("Invalid null value for the IN list of column {}", column().name);
-  return Split(values.front().type, *evaluated.front()).value_or(Values());
+  Values listed = Split(values.front().type, *evaluated.front()).value_or(Values());
+  COT_TRY(context.Reserve(listed.size() * sizeof(Value)));
+  return listed;
 }
 
 CqlResult<Filter> MakeFilter(const Restriction& restriction, const Context& context,
@@ -344,6 +347,7 @@ CqlResult<std::vector<std::string>> Where::Partitions(const Context& context) co
   std::vector<std::string> partitions;
   for (const std::vector<std::string>& key : keys) {
     COT_ASSIGN(std::string id, PartitionOf(key));
+    COT_TRY(context.Reserve(sizeof id + id.size()));
     partitions.push_back(std::move(id));
   }
   if (token.empty()) return partitions;
@@ -390,6 +394,7 @@ CqlResult<std::vector<std::string>> Where::Prefixes(const Context& context) cons
     }
     prefixes = std::move(longer);
   }
+  COT_TRY(context.Reserve(bytes + (prefixes.size() * sizeof(std::string))));
   std::ranges::sort(prefixes);
   prefixes.erase(std::ranges::unique(prefixes).begin(), prefixes.end());
   return prefixes;
@@ -426,6 +431,8 @@ CqlResult<std::vector<Slice>> Where::Slices(const Context& context) const {
       }
     }
   }
+  // The slices are copied into each read.
+  COT_TRY(context.Reserve(2 * (bytes + (all.size() * sizeof(Slice)))));
   return all;
 }
 

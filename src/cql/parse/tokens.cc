@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "base/user_text.h"
 #include "base/utf8.h"
 #include "cql/types/type.h"
@@ -14,7 +15,7 @@ constexpr std::size_t kNameBytesMax = 65535;
 
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsLetter(char c) { return (c | 0x20) >= 'a' && (c | 0x20) <= 'z'; }
-bool IsHexDigit(char c) { return IsDigit(c) || ((c | 0x20) >= 'a' && (c | 0x20) <= 'f'); }
+bool IsHexDigit(char c) { return text::HexDigit(c) >= 0; }
 bool IsWordPart(char c) { return IsLetter(c) || IsDigit(c) || c == '_'; }
 
 template <class Predicate>

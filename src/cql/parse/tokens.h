@@ -37,6 +37,7 @@ class Tokens {
   /// `text` outlives it.
   explicit Tokens(std::string_view text);
 
+  std::size_t size() const { return tokens_.size(); }
   const Token& Peek(std::size_t ahead = 0) const;
   Token Take();
   /// `word` is a symbol, or a keyword in lower case.

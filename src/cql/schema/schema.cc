@@ -17,6 +17,8 @@ constexpr std::uint64_t kDefinitionFormat = 1;
 /// User-defined types are expanded where they are used, so these bound what a few of them can cost.
 constexpr std::size_t kTypeSizeMax = 2000;
 constexpr int kTypeDepthMax = 32;
+/// An entry that a late write brings back is only stale, so its tombstone need not wait.
+constexpr std::uint32_t kIndexGraceSeconds = 0;
 
 using FindUserType = std::function<CqlResult<Type>(const std::string& name, int depth)>;
 
@@ -307,7 +309,7 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
     const auto grace_s = static_cast<std::uint32_t>(IntegerOption(table, "gc_grace_seconds"));
     schema.tables[table.version.id] = {table.version.revision, grace_s, table.dropped_columns};
     for (const Index& index : table.indexes)
-      schema.tables[index.id] = {table.version.revision, grace_s};
+      schema.tables[index.id] = {table.version.revision, kIndexGraceSeconds};
   });
   return schema;
 }

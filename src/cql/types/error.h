@@ -57,6 +57,8 @@ struct CqlError {
   std::string keyspace;  ///< of kAlreadyExists
   /// Nothing was applied, and a newer schema may change the result.
   bool stale_schema = false;
+  /// Nothing was applied, and the request may wait for memory and run again.
+  bool lacks_memory = false;
 };
 
 template <class T>

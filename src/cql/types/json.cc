@@ -12,6 +12,9 @@
 namespace coterie::cql {
 namespace {
 
+/// Each level of keys within keys doubles the quotes, so a small value can have a huge text.
+constexpr std::size_t kJsonTextBytesMax = 64U << 20;
+
 std::string ScalarToJson(const Type& type, std::string_view bytes) {
   std::string text = ScalarToText(type, bytes);
   if (bytes.empty() && type.id != TypeId::kBlob) return "\"\"";
@@ -97,20 +100,23 @@ std::string JsonKey(std::string_view name) {
                                                   : fmt::format("\"{}\"", name));
 }
 
-std::string ToJson(const Type& type, const Value& value) {
+CqlResult<std::string> ToJson(const Type& type, const Value& value) {
   if (!value) return "null";
   if (type.is_scalar()) return ScalarToJson(type, *value);
   const Values parts = Split(type, *value).value_or(Values());
   const bool is_object = type.id == TypeId::kMap || type.id == TypeId::kUser;
   std::string json = is_object ? "{" : "[";
   for (std::size_t i = 0; i < parts.size(); ++i) {
-    std::string part = ToJson(PartType(type, i), parts[i]);
+    COT_ASSIGN(std::string part, ToJson(PartType(type, i), parts[i]));
     if (type.id == TypeId::kMap && i % 2 == 1) {
       json += ": ";
     } else {
       if (i > 0) json += ", ";
       if (type.id == TypeId::kUser) json += JsonKey(type.fields[i]) + ": ";
       if (type.id == TypeId::kMap && !part.starts_with('"')) part = Quote(part);
+    }
+    if (json.size() + part.size() > kJsonTextBytesMax) {
+      return Invalid("The JSON text of a value exceeds 64 MiB");
     }
     json += part;
   }

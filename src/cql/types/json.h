@@ -10,7 +10,8 @@
 namespace coterie::cql {
 
 /// As SELECT JSON and toJson().
-std::string ToJson(const Type& type, const Value& value);
+/// Error kInvalid: the text exceeds 64 MiB.
+CqlResult<std::string> ToJson(const Type& type, const Value& value);
 /// The name of a column or field as a key of a JSON object, with its quotes.
 std::string JsonKey(std::string_view name);
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/text.h"
 #include "base/user_text.h"
 #include "base/utf8.h"
 #include "cql/types/number.h"
@@ -51,19 +52,6 @@ std::optional<std::int64_t> ParseInteger(std::string_view text) {
   std::int64_t number = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
   return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
-}
-
-std::optional<std::string> ParseHex(std::string_view text) {
-  if (text.size() % 2 != 0) return std::nullopt;
-  std::string bytes;
-  for (; !text.empty(); text.remove_prefix(2)) {
-    std::uint8_t byte = 0;
-    if (std::from_chars(text.begin(), text.begin() + 2, byte, 16).ptr != text.begin() + 2) {
-      return std::nullopt;
-    }
-    bytes.push_back(static_cast<char>(byte));
-  }
-  return bytes;
 }
 
 /// Days since 1970.
@@ -153,7 +141,7 @@ std::optional<std::string> ParseOther(const Type& type, std::string_view text) {
   switch (type.id) {
     case TypeId::kBlob:
       if (!text.starts_with("0x") && !text.starts_with("0X")) return std::nullopt;
-      return ParseHex(text.substr(2));
+      return coterie::text::HexDecode(text.substr(2));
     case TypeId::kBoolean: {
       const std::string lower = user_text::Lowercase(text);
       if (lower != "true" && lower != "false") return std::nullopt;
@@ -163,7 +151,7 @@ std::optional<std::string> ParseOther(const Type& type, std::string_view text) {
     case TypeId::kTimeuuid: {
       std::string hex(text);
       if (hex.size() != 36 || std::erase(hex, '-') != 4) return std::nullopt;
-      return ParseHex(hex);
+      return coterie::text::HexDecode(hex);
     }
     case TypeId::kInet:
       return ParseInet(text);

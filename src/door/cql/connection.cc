@@ -1,5 +1,6 @@
 #include "door/cql/connection.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/knob.h"
@@ -20,13 +21,27 @@ constexpr std::size_t kGreetingBytesMax = 64u << 10;
 constexpr Knob kRunningMax("cql_running_requests", 512, 4);
 constexpr Knob kRunningBytesMax("cql_running_bytes", 16u << 20, 1024);
 constexpr Knob kUnsentBytesMax("cql_unsent_bytes", 1u << 20, 1024);
-/// Of all connections of a reactor.
-constexpr std::size_t kInputBytesMax = 256u << 20;
-constexpr std::size_t kLargeRequestBytes = 128u << 10;
+/// A request's bytes are in its frame and its decoded values. Those of a write are also in its
+/// records, which are reserved with the request, so that a large write waits only once.
+constexpr std::size_t kDecodedCopies = 2;
+constexpr std::size_t kAdmittedCopies = 6;
+constexpr std::size_t kRequestOverhead = 4U << 10;
 /// A client that leaves this much unread gets no more events.
 constexpr std::size_t kEventBacklogMax = 16u << 20;
 constexpr Knob kRequestsPerTurn("cql_requests_per_turn", 64);
 constexpr std::size_t kSlowTextBytesMax = 1024;
+
+/// A request that is small stays in a small account.
+std::size_t AdmittedBytesOf(std::size_t body_bytes) {
+  const std::size_t all = kRequestOverhead + (kAdmittedCopies * body_bytes);
+  const bool small =
+      kRequestOverhead + (kDecodedCopies * body_bytes) <= runtime::kSmallAccountBytes;
+  return small ? std::min(all, runtime::kSmallAccountBytes) : all;
+}
+
+CqlError Overloaded(const Error& error) {
+  return {.code = Code::kOverloaded, .message = error.message};
+}
 
 }  // namespace
 
@@ -39,17 +54,11 @@ Connection::Connection(CqlDoor& door, std::unique_ptr<runtime::Stream> stream,
       refusal_(std::move(refusal)),
       out_(world_, *stream_),
       session_(door.engine(), runtime::ToText(stream_->peer())),
-      finished_(world_.executor()) {}
-
-Connection::~Connection() {
-  door_.registered_.erase(number_);
-  door_.input_bytes_ -= counted_bytes_;
+      finished_(world_.executor()) {
+  out_.ChargeTo(runtime::MemoryAccount(world_, runtime::MemoryConsumer::kCql));
 }
 
-void Connection::CountInput() {
-  const std::size_t bytes = framing_.buffered() + running_bytes_;
-  door_.input_bytes_ += bytes - std::exchange(counted_bytes_, bytes);
-}
+Connection::~Connection() { door_.registered_.erase(number_); }
 
 void Connection::Send(std::int16_t stream, CqlResult<Envelope> response) {
   if (out_.broken()) return;
@@ -86,7 +95,7 @@ CqlStatus Connection::StartUp(const Envelope& request) {
   const bool asks = access != nullptr && access->on();
   if (asks) identity = access->ByCertificate(security::PeerNameOf(*stream_));
   if (identity && !access->RedisRulesOf(*identity).empty()) identity.reset();
-  if (identity) session_.LogIn(*identity);
+  if (identity) COT_TRY(session_.LogIn(*identity));
   phase_ = asks && !identity ? Phase::kAuthenticating : Phase::kReady;
   Envelope response{.opcode = phase_ == Phase::kReady ? Opcode::kReady : Opcode::kAuthenticate};
   if (phase_ != Phase::kReady)
@@ -114,7 +123,7 @@ Task<CqlResult<Envelope>> Connection::Authenticate(const Envelope* request) {
                      "User {} is restricted by a Redis ACL and can use only the Redis protocol",
                      identity->user);
   }
-  session_.LogIn(std::move(*identity));
+  COT_CO_TRY(session_.LogIn(std::move(*identity)));
   phase_ = Phase::kReady;
   Envelope response{.opcode = Opcode::kAuthSuccess};
   AppendBytes(response.body, std::nullopt);
@@ -130,16 +139,19 @@ CqlResult<Envelope> Connection::Register(const Envelope& request) {
   return Envelope{.opcode = Opcode::kReady};
 }
 
-Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
+Task<CqlResult<Envelope>> Connection::Execute(Envelope* request,
+                                              ::coterie::cql::RequestMemory* memory) {
   const std::uint8_t version = framing_.version();
   if (request->opcode == Opcode::kPrepare) {
     COT_CO_ASSIGN(DecodedPrepare prepare, DecodePrepare(*request, version));
-    COT_CO_ASSIGN(const auto prepared,
-                  co_await session_.Prepare(std::move(prepare.text), std::move(prepare.keyspace)));
+    COT_CO_ASSIGN(
+        const auto prepared,
+        co_await session_.Prepare(std::move(prepare.text), std::move(prepare.keyspace), memory));
     co_return EncodePrepared(*prepared, version);
   }
   COT_CO_ASSIGN(DecodedRequest decoded, DecodeRequest(*request, version));
-  request->body = std::string();
+  std::string().swap(request->body);
+  decoded.request.options.memory = memory;
   std::optional<::coterie::cql::Trace> trace;
   if ((request->flags & kTracingFlag) != 0)
     decoded.request.options.trace = &trace.emplace(door_.engine());
@@ -178,28 +190,68 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
   co_return result;
 }
 
-Task<void> Connection::Serve(Envelope request) {
+Task<void> Connection::Serve(Envelope request, runtime::Reservation reserved) {
   const std::size_t bytes = request.body.size();
   ++running_;
   running_bytes_ += bytes;
-  CqlResult<Envelope> response = co_await Execute(&request);
+  ::coterie::cql::RequestMemory memory(std::move(reserved), kDecodedCopies * bytes);
+  CqlResult<Envelope> response = co_await Execute(&request, &memory);
   Send(request.stream, std::move(response));
   --running_;
   running_bytes_ -= bytes;
-  CountInput();
   finished_.NotifyAll();
 }
 
+bool Connection::TryReserve(const Envelope& request, runtime::Reservation& reserved) {
+  const std::size_t bytes = AdmittedBytesOf(request.body.size());
+  if (reserved.bytes() == 0) reserved = runtime::Reservation(world_, runtime::MemoryConsumer::kCql);
+  return bytes <= reserved.bytes() || reserved.TryAdmit(bytes - reserved.bytes());
+}
+
+Task<Status> Connection::Reserve(const Envelope* request, runtime::Reservation* reserved) {
+  const std::size_t more = AdmittedBytesOf(request->body.size()) - reserved->bytes();
+  // A body that decompression has made large is not counted yet, so it cannot wait.
+  if (request->body.size() > runtime::kSmallAccountBytes) {
+    if (!reserved->TryGrow(more)) co_return reserved->Refuse();
+    co_return Ok();
+  }
+  co_return co_await reserved->Grow(more, door_.engine().Deadline());
+}
+
+Task<void> Connection::AdmitArriving() {
+  const std::size_t bytes = framing_.undecided_bytes();
+  const runtime::MemoryAccount account(world_, runtime::MemoryConsumer::kCql);
+  arriving_ = runtime::Reservation(account);
+  const Status admitted =
+      co_await arriving_.Admit(AdmittedBytesOf(bytes), door_.engine().Deadline());
+  if (!admitted) {
+    framing_.RefuseArriving(Overloaded(admitted.error()));
+    co_return;
+  }
+  framing_.AcceptArriving();
+  arriving_wait_.emplace(account, bytes, [this] { Close(); });
+}
+
 Task<CqlStatus> Connection::Dispatch(Envelope request) {
+  arriving_wait_.reset();
+  runtime::Reservation reserved = std::move(arriving_);
   if (refusal_) co_return std::unexpected(*refusal_);
   const Opcode opcode = request.opcode;
   const bool is_statement = opcode == Opcode::kQuery || opcode == Opcode::kPrepare ||
                             opcode == Opcode::kExecute || opcode == Opcode::kBatch;
+  if (phase_ == Phase::kReady && is_statement && !request.refusal) {
+    if (CqlStatus admitted = session_.AdmitRequest(); !admitted) {
+      request.refusal = std::move(admitted.error());
+    } else if (!TryReserve(request, reserved)) {
+      const Status waited = co_await Reserve(&request, &reserved);
+      if (!waited) request.refusal = Overloaded(waited.error());
+    }
+  }
   if (request.refusal) {
     Send(request.stream, std::unexpected(std::move(*request.refusal)));
   } else if (phase_ == Phase::kReady && is_statement) {
     if (draining_) Send(request.stream, Refuse(Code::kOverloaded, "The node is shutting down"));
-    if (!draining_) scope_.Spawn(Serve(std::move(request)));
+    if (!draining_) scope_.Spawn(Serve(std::move(request), std::move(reserved)));
   } else if (opcode == Opcode::kOptions) {
     Send(request.stream, EncodeSupported());
   } else if (phase_ == Phase::kNew && opcode == Opcode::kStartup) {
@@ -234,10 +286,8 @@ Task<CqlStatus> Connection::ReadRequests() {
       if (taken % kRequestsPerTurn.value() == 0) co_await runtime::Yield(world_.executor());
       continue;
     }
-    CountInput();
-    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > kLargeRequestBytes &&
-        framing_.RefuseArriving({.code = Code::kOverloaded,
-                                 .message = "Too many large requests are arriving at once"})) {
+    if (framing_.undecided_bytes() > 0) {
+      co_await AdmitArriving();
       continue;
     }
     const Result<std::size_t> read = co_await stream_->Read(buffer);
@@ -249,6 +299,8 @@ Task<CqlStatus> Connection::ReadRequests() {
 Task<void> Connection::Run() {
   scope_.Spawn(out_.Write());
   const CqlStatus ended = co_await ReadRequests();
+  arriving_wait_.reset();
+  arriving_ = {};
   if (!ended) Send(framing_.stream(), std::unexpected(ended.error()));
   // A schema change or a transaction is finished even if its client has gone.
   while (running_ > 0) co_await finished_.Wait();

@@ -10,6 +10,7 @@
 #include "cql/session.h"
 #include "door/common/outbox.h"
 #include "door/cql/cql_door.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::door::cql {
 
@@ -34,15 +35,20 @@ class Connection final : public net::StreamServer::Connection {
 
   /// Returns the error that ends the connection, if there is one.
   runtime::Task<CqlStatus> ReadRequests();
+  /// Has the framing accept or refuse the large request that has begun to arrive.
+  runtime::Task<void> AdmitArriving();
+  /// Completes `reserved`, which may be empty, for a request that has arrived. False: call Reserve.
+  bool TryReserve(const Envelope& request, runtime::Reservation& reserved);
+  runtime::Task<Status> Reserve(const Envelope* request, runtime::Reservation* reserved);
   runtime::Task<CqlStatus> Dispatch(Envelope request);
   CqlStatus StartUp(const Envelope& request);
   runtime::Task<CqlResult<Envelope>> Authenticate(const Envelope* request);
   CqlResult<Envelope> Register(const Envelope& request);
-  runtime::Task<void> Serve(Envelope request);
-  runtime::Task<CqlResult<Envelope>> Execute(Envelope* request);
+  runtime::Task<void> Serve(Envelope request, runtime::Reservation reserved);
+  runtime::Task<CqlResult<Envelope>> Execute(Envelope* request,
+                                             ::coterie::cql::RequestMemory* memory);
   runtime::Task<void> CloseWhenIdle();
   void Send(std::int16_t stream, CqlResult<Envelope> response);
-  void CountInput();
 
   CqlDoor& door_;
   runtime::World& world_;
@@ -56,7 +62,8 @@ class Connection final : public net::StreamServer::Connection {
   std::set<std::string, std::less<>> events_;
   std::size_t running_ = 0;
   std::size_t running_bytes_ = 0;
-  std::size_t counted_bytes_ = 0;  // its share of the front end's input_bytes_
+  runtime::Reservation arriving_;  // of a large request
+  std::optional<runtime::ClientWait> arriving_wait_;
   bool draining_ = false;
   runtime::Notification finished_;
   runtime::Scope scope_;  // last: its tasks use the rest

@@ -40,7 +40,6 @@ class CqlDoor final : public Door, public net::StreamServer {
   ::coterie::cql::Engine engine_;
   std::map<std::uint64_t, cql::Connection*> registered_;
   std::uint64_t connections_ = 0;  // ever
-  std::size_t input_bytes_ = 0;    // of messages that are incomplete or running
   std::map<std::string_view, Histogram*> durations_;
   runtime::Scope watching_;
   Acceptor acceptor_;  // last: its connections use the rest

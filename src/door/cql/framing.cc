@@ -18,6 +18,10 @@ constexpr std::uint8_t kResponseBit = 0x80;
 constexpr int kLengthBits = 17;
 constexpr std::size_t kPayloadBytesMax = (1u << kLengthBits) - 1;
 constexpr Knob kKeptBytesMax("cql_kept_input_bytes", 256u << 10, 64);
+/// An idle connection keeps no more.
+constexpr std::size_t kIdleInputBytesMax = 4U << 10;
+/// A smaller request is buffered before it has a reservation.
+constexpr Knob kUnreservedBytesMax("cql_unreserved_input_bytes", 32U << 10, 32);
 /// Shorter payloads rarely get smaller.
 constexpr Knob kCompressedBytesMin("cql_compressed_bytes", 128);
 
@@ -122,7 +126,8 @@ void Framing::Buffer::Add(std::string_view more) {
 
 void Framing::Buffer::Consume(std::size_t size) {
   taken += size;
-  if (taken <= kKeptBytesMax.value()) return;
+  const bool idle = taken == bytes.size() && bytes.capacity() > kIdleInputBytesMax;
+  if (taken <= kKeptBytesMax.value() && !idle) return;
   bytes = std::string(rest());
   bytes.shrink_to_fit();
   taken = 0;
@@ -136,10 +141,15 @@ void Framing::Start(Compression compression) {
   segmented_ = version_ >= 5;
 }
 
-bool Framing::RefuseArriving(CqlError refusal) {
-  if (arriving_bytes_ == 0 || refusal_) return false;
-  refusal_ = std::move(refusal);
-  return true;
+std::size_t Framing::undecided_bytes() const {
+  return accepted_ || refusal_ || arriving_bytes_ <= kUnreservedBytesMax.value() ? 0
+                                                                                 : arriving_bytes_;
+}
+
+void Framing::AcceptArriving() {
+  accepted_ = true;
+  // The last read or segment can reach into the next request.
+  (segmented_ ? payload_ : input_).bytes.reserve(arriving_bytes_ + kPayloadBytesMax);
 }
 
 // The response waits for the end of the request, since drivers expect none while they still write.
@@ -177,6 +187,7 @@ CqlResult<std::optional<Envelope>> Framing::TakeEnvelope(Buffer& from, std::size
   const std::string_view body = in.Take(size);
   if (!in.ok()) return std::nullopt;
   arriving_bytes_ = 0;
+  accepted_ = false;
   if ((envelope.flags & kCompressedFlag) != 0 && !segmented_ &&
       compression_ != Compression::kNone) {
     CqlResult<std::string> plain = Decompress(compression_, body, body_bytes_max);
@@ -223,7 +234,7 @@ CqlResult<std::optional<Envelope>> Framing::Next(std::size_t body_bytes_max) {
   if (!segmented_) return TakeEnvelope(input_, body_bytes_max);
   for (;;) {
     CqlResult<std::optional<Envelope>> envelope = TakeEnvelope(payload_, body_bytes_max);
-    if (!envelope || *envelope) return envelope;
+    if (!envelope || *envelope || undecided_bytes() > 0) return envelope;
     COT_ASSIGN(const bool took, TakeSegment());
     if (!took) return std::nullopt;
   }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "door/cql/wire.h"
 
@@ -57,9 +58,12 @@ class Framing {
   void Feed(std::string_view bytes);
   /// nullopt: more bytes are needed. After an error the connection must end.
   CqlResult<std::optional<Envelope>> Next(std::size_t body_bytes_max);
-  /// Drops the request whose body is arriving. Next returns it with this refusal once all of it has
-  /// passed. False: there is no such request.
-  bool RefuseArriving(CqlError refusal);
+  /// The size of a large request that has begun to arrive, or 0. Unless it is 0, the caller must
+  /// accept or refuse that request before it feeds more.
+  std::size_t undecided_bytes() const;
+  void AcceptArriving();
+  /// Drops the request. Next returns it with this refusal once all of it has passed.
+  void RefuseArriving(CqlError refusal) { refusal_ = std::move(refusal); }
   void Append(std::string& out, const Envelope& response) const;
 
   /// Takes effect after the response to STARTUP.
@@ -68,7 +72,6 @@ class Framing {
   std::uint8_t version() const { return version_ == 0 ? kVersionMax : version_; }
   /// Of the last envelope whose header has arrived.
   std::int16_t stream() const { return stream_; }
-  std::size_t buffered() const { return input_.bytes.size() + payload_.bytes.size(); }
 
  private:
   struct Buffer {
@@ -96,6 +99,7 @@ class Framing {
   bool segmented_ = false;
   std::size_t arriving_bytes_ = 0;  // of the incomplete envelope at the front, less what is skipped
   std::optional<CqlError> refusal_;  // of that envelope
+  bool accepted_ = false;            // likewise
 };
 
 }  // namespace coterie::door::cql

@@ -1,0 +1,80 @@
+#include "cql/index_sweeper.h"
+
+#include <algorithm>
+
+#include "base/coding.h"
+#include "base/knob.h"
+#include "cql/engine.h"
+#include "cql/index.h"
+
+namespace coterie::cql {
+namespace {
+
+constexpr std::uint64_t kChecksPerWrittenEntry = 2;
+/// Where less than one entry in this many is stale, a check costs this much credit.
+constexpr std::uint64_t kCleanIndexFactor = 8;
+/// A step in an empty shard uses credit too.
+constexpr std::uint64_t kStepCreditMin = 8;
+constexpr Knob kSweepCreditMin("cql_index_sweep_credit", 1000, 16);
+
+}  // namespace
+
+IndexSweeper::IndexSweeper(Engine& engine) : engine_(engine), due_(engine.world().executor()) {}
+
+void IndexSweeper::NoteWrite(const Keyspace& keyspace, const Table& table,
+                             std::span<const tables::RecordUpdate> records) {
+  for (const Index& index : table.indexes) {
+    // Entries for a key column have no timestamp, so a deletion would also hide later ones.
+    if (table.ColumnById(index.column).is_key()) continue;
+    const std::string prefix = tables::TablePrefix(index.id);
+    const auto entries = std::ranges::count_if(records, [&](const tables::RecordUpdate& record) {
+      return record.key.starts_with(prefix);
+    });
+    if (entries == 0) continue;
+    const auto [at, is_new] = sweeps_.try_emplace({index.id, keyspace.name});
+    Sweep& sweep = at->second;
+    if (is_new) {
+      sweep.table = table.name;
+      // Reactors and restarted nodes begin in different shards.
+      PutBigEndian64(sweep.position.shard, engine_.world().random().Next());
+    }
+    sweep.credit += kChecksPerWrittenEntry * static_cast<std::uint64_t>(entries);
+    if (sweep.credit < kSweepCreditMin.value()) continue;
+    due_.NotifyAll();
+    if (!scope_.empty()) continue;
+    scope_.Spawn(runtime::RunJob(&engine_.world(),
+                                 {.kind = runtime::JobKind::kPurge, .subject = "CQL indexes"},
+                                 [this] { return Step(); }));
+  }
+}
+
+runtime::Task<Result<runtime::JobStep>> IndexSweeper::Step() {
+  const auto is_due = [](const auto& one) { return one.second.credit >= kSweepCreditMin.value(); };
+  auto at = std::find_if(sweeps_.upper_bound(last_), sweeps_.end(), is_due);
+  if (at == sweeps_.end()) at = std::ranges::find_if(sweeps_, is_due);
+  if (at == sweeps_.end()) co_return runtime::JobStep::IdleUntil(due_, Duration::zero());
+  last_ = at->first;
+  Sweep& sweep = at->second;
+  const KeyspacePtr keyspace = engine_.catalog()->Find(last_.second);
+  const Table* table = nullptr;
+  if (keyspace != nullptr && keyspace->tables.contains(sweep.table)) {
+    table = &keyspace->tables.at(sweep.table);
+  }
+  const std::span<const Index> indexes =
+      table == nullptr ? std::span<const Index>() : table->indexes;
+  const auto index = std::ranges::find(indexes, last_.first, &Index::id);
+  if (index == indexes.end() || table->ColumnById(index->column).is_key()) {
+    sweeps_.erase(at);
+    co_return runtime::JobStep::Continue({});
+  }
+  COT_CO_ASSIGN(const SweptEntries swept,
+                co_await SweepIndex(&engine_, keyspace, table, &*index, &sweep.position));
+  const bool clean = swept.stale * kCleanIndexFactor < swept.checked;
+  sweep.credit -= std::min(
+      sweep.credit, std::max(kStepCreditMin, swept.checked * (clean ? kCleanIndexFactor : 1)));
+  runtime::JobProgress progress{.done = std::max<std::uint64_t>(swept.checked, 1)};
+  for (const auto& [key, each] : sweeps_) progress.backlog += each.credit;
+  co_return runtime::JobStep::Continue(std::move(progress));
+}
+
+}  // namespace coterie::cql
