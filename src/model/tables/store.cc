@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
@@ -25,6 +26,8 @@ constexpr std::string_view kContextMark{"\0\0", 2};
 constexpr Knob kPendingBytesMax("table_pending_bytes", 64u << 10, 64);
 /// A read joins all merges of a key that are in the memtable, so a hot key is rewritten whole.
 constexpr Knob kMergesMax("table_merges", 16);
+/// So many elements of one write can push their row out of the counts of merges.
+constexpr Knob kManyElementsMin("table_many_elements", 32);
 constexpr Knob kDeletedPartitionsMax("table_deleted_partitions", 256);
 
 std::string EngineKey(char space, ShardId id) {
@@ -71,7 +74,9 @@ Status Store::Checked(Status status) {
 }
 
 Status Store::OpenShard(ShardId id) {
+  COT_ASSERT(engine_ != nullptr);
   Shard shard{.prefix = EngineKey(kRecordSpace, id)};
+  ForgetPartition(shard, "");
   COT_ASSIGN(const auto state, engine_->Get(EngineKey(kStateSpace, id)));
   if (state) {
     VarintReader in(*state);
@@ -89,6 +94,7 @@ Status Store::OpenShard(ShardId id) {
 Status Store::DropShard(ShardId id) {
   shards_.erase(id);
   const std::string prefix = EngineKey(kRecordSpace, id);
+  range_deletions_.Forget(prefix);
   pending_.DeleteRange(prefix, PrefixEnd(prefix));
   pending_.Delete(EngineKey(kStateSpace, id));
   COT_TRY(FlushPending());
@@ -126,32 +132,42 @@ Result<std::string> Store::Get(const Shard& shard, std::string_view key) {
   return std::move(*stored).value_or("");
 }
 
-void Store::Merge(std::string key, std::string_view fields) {
+bool Store::CountMerge(std::string_view key) {
   const std::uint64_t hash = XXH3_64bits(key.data(), key.size());
   MergeCount& count = merge_counts_[hash % merge_counts_.size()];
   const auto fingerprint = static_cast<std::uint32_t>(hash >> 32);
   if (count.fingerprint != fingerprint) count = {.fingerprint = fingerprint};
-  if (++count.merges % kMergesMax.value() == 0 && FlushPending()) {
+  return ++count.merges % kMergesMax.value() == 0;
+}
+
+bool Store::Merge(std::string key, std::string_view fields) {
+  const bool hot = CountMerge(key);
+  if (hot && FlushPending()) {
     storage::ReadAttempts attempts;
     const auto stored = attempts.Run([&] { return engine_->Get(key); });
     std::string joined;
     if (!attempts.missed() && stored && *stored && crdt::JoinLwwMaps(**stored, fields, joined)) {
       pending_.Put(std::move(key), std::move(joined));
-      return;
+      return true;
     }
   }
   pending_.Merge(std::move(key), std::string(fields));
+  return hot;
 }
 
 void Store::NoteCells(Shard& shard, std::string_view key, std::string_view fields) {
+  COT_ASSERT(!fields.empty());
   shard.changed = true;
+  shard.written_bytes += key.size() + fields.size();
+  ++shard.records;
+  UpdateCaches(shard, key, fields);
   crdt::LwwReader reader(fields);
   crdt::LwwField field;
   while (reader.Next(field)) {
     const CellView cell = *DecodeCell(field.value);
     shard.newest = std::max(shard.newest, cell.timestamp);
     if (cell.state == CellView::State::kLive) continue;
-    shard.due_s = std::min(shard.due_s, cell.ends_s + kGraceMinSeconds);
+    shard.due_s = std::min(shard.due_s, EndOf(cell) + kGraceMinSeconds);
   }
   if (field.id != kDeletionField || shard.deleted.size() >= kDeletedPartitionsMax.value()) return;
   const RecordKey record = *ParseRecordKey(key);
@@ -183,14 +199,26 @@ Status Store::Apply(const leaderless::MutationView& mutation) {
       return Fail(ErrorCode::kMalformed, "a record of a table");
     }
   }
-  for (const auto& [key, fields] : mutation.cells) {
+  std::vector<std::size_t> hot;
+  std::size_t elements = 0;  // that precede the record of their row
+  for (std::size_t i = 0; i < mutation.cells.size(); ++i) {
+    const auto& [key, fields] = mutation.cells[i];
     NoteCells(shard, key, fields);
     std::string engine_key;
     engine_key.reserve(shard.prefix.size() + key.size());
     engine_key.append(shard.prefix).append(key);
-    Merge(std::move(engine_key), fields);
+    // Each range deletion has a key of its own, so they are counted by partition.
+    const RecordKey record = *ParseRecordKey(key);
+    const bool hot_partition = record.kind == RecordKind::kRangeDeletion &&
+                               CountMerge(key.substr(0, kTableBytes + record.partition.size()));
+    if (Merge(std::move(engine_key), fields) || hot_partition ||
+        (!record.column && elements >= kManyElementsMin.value())) {
+      hot.push_back(i);
+    }
+    elements = record.column ? elements + 1 : 0;
   }
   shard.applied.Include(mutation.dot);
+  LearnFromWrite(shard, mutation, hot);
   shard.changed = true;
   return pending_.bytes() < kPendingBytesMax.value() ? failure_ : FlushPending();
 }
@@ -226,6 +254,7 @@ Status Store::JoinCell(ShardId id, std::string_view key, std::string_view cell) 
     if (!arriving.empty()) Merge(engine_key, arriving);
   } else {
     COT_ASSIGN(const std::string stored, Get(shard, key));
+    ForgetPartition(shard, key.substr(0, kTableBytes + ParseRecordKey(key)->partition.size()));
     std::string joined;
     // Likewise, what the other replica has applied and lacks was deleted.
     crdt::JoinLwwMaps(Unseen(stored, theirs, cell), arriving, joined);
