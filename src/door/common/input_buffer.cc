@@ -28,15 +28,29 @@ std::size_t InputBuffer::NextCapacity(std::size_t wanted) const {
   return std::clamp(wanted, std::min(capacity + capacity / 2, most), most);
 }
 
+void InputBuffer::Reallocate(std::size_t capacity) {
+  const std::size_t size = end_ - begin_;
+  auto bytes = std::make_unique_for_overwrite<char[]>(capacity);
+  if (size > 0) std::memcpy(bytes.get(), bytes_.get() + begin_, size);
+  moved_ += size;
+  bytes_ = std::move(bytes);
+  capacity_ = capacity;
+  begin_ = 0;
+  end_ = size;
+}
+
+void InputBuffer::Shrink() {
+  const std::size_t size = end_ - begin_;
+  if (capacity_ <= kChunkMax || size > capacity_ / 4) return;
+  Reallocate(size + kChunk);
+  ReadLess();
+}
+
 std::span<char> InputBuffer::Room(std::size_t wanted) {
   const std::size_t size = end_ - begin_;
   const std::size_t capacity = NextCapacity(wanted);
   if (capacity != capacity_) {
-    auto bytes = std::make_unique_for_overwrite<char[]>(capacity);
-    if (size > 0) std::memcpy(bytes.get(), bytes_.get() + begin_, size);
-    moved_ += size;
-    bytes_ = std::move(bytes);
-    capacity_ = capacity;
+    Reallocate(capacity);
   } else if (begin_ > 0 && size > 0) {
     std::memmove(bytes_.get(), bytes_.get() + begin_, size);
     moved_ += size;

@@ -20,6 +20,12 @@ class InputBuffer {
     end_ += n;
     last_read_ = n;
   }
+  /// Frees a buffer of more than kChunkMax that is mostly empty. It ends all views, like Room.
+  void Shrink();
+  /// The next Room does not grow for the sake of larger reads, and shrinks if it is empty.
+  void ReadLess() { last_read_ = 0; }
+  /// What capacity() will be after Room(wanted), for an owner that reserves memory first.
+  std::size_t NextCapacity(std::size_t wanted) const;
   std::size_t capacity() const { return capacity_; }
   /// Bytes moved inside the buffer or into a new one so far: at most a constant times those that
   /// came, however a request is cut into words and words into reads.
@@ -29,7 +35,7 @@ class InputBuffer {
   static constexpr std::size_t kChunkMax = 256u << 10;
 
  private:
-  std::size_t NextCapacity(std::size_t wanted) const;
+  void Reallocate(std::size_t capacity);
 
   std::unique_ptr<char[]> bytes_;
   std::size_t capacity_ = 0;

@@ -6,10 +6,23 @@ namespace coterie::door {
 
 // Most answers fit: one allocation each.
 constexpr std::size_t kAnswerBytes = 512;
+// A socket takes less than this at once, unless earlier bytes are still unsent.
+constexpr std::size_t kUnwatchedBytes = 16u << 10;
 
 Outbox::Outbox(runtime::World& world, runtime::Stream& stream)
     : stream_(stream), changed_(world.executor()) {
   bytes_.reserve(kAnswerBytes);
+}
+
+void Outbox::ChargeTo(const runtime::MemoryAccount& account) {
+  account_ = account;
+  memory_ = runtime::Reservation(account);
+}
+
+void Outbox::Count() {
+  memory_.Resize(unsent());
+  if (unread_ || (sending_ == 0 && bytes_.size() <= kUnwatchedBytes)) return;
+  unread_.emplace(*account_, unsent(), [this] { stream_.Close(); });
 }
 
 runtime::Task<bool> Outbox::Drained(std::size_t bytes_max) {
@@ -31,6 +44,8 @@ runtime::Task<void> Outbox::Write() {
     const Status written = co_await stream_.Write(std::move(part));
     sending_ = 0;
     broken_ = !written;
+    unread_.reset();
+    if (account_) Count();
     changed_.NotifyAll();
   }
 }

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 
+#include "runtime/memory_budget.h"
 #include "runtime/network.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -17,12 +19,18 @@ class Outbox {
   Outbox(runtime::World& world, runtime::Stream& stream);
   Outbox(const Outbox&) = delete;
 
+  /// From now on what is released counts in `account` until the transport has taken it, and while
+  /// memory is short a client that does not read is disconnected (runtime::ClientWait). Nothing is
+  /// refused here: the owner reserves a large reply before it builds it, and waits for Drained.
+  void ChargeTo(const runtime::MemoryAccount& account);
+
   /// Messages are appended here. Until the next suspension.
   std::string& bytes() { return bytes_; }
   /// The client may have, or waits for, what is there.
   void Release() {
     if (bytes_.empty()) return;
     released_ = true;
+    if (account_) Count();
     changed_.NotifyAll();
   }
   /// Bytes that the transport has not taken.
@@ -36,11 +44,16 @@ class Outbox {
   runtime::Task<void> Write();
 
  private:
+  void Count();
+
   runtime::Stream& stream_;
   std::string bytes_;
   std::size_t sending_ = 0;
   bool released_ = false;
   bool broken_ = false;
+  std::optional<runtime::MemoryAccount> account_;
+  runtime::Reservation memory_;
+  std::optional<runtime::ClientWait> unread_;
   runtime::Notification changed_;
 };
 
