@@ -1,14 +1,11 @@
 #include "door/postgres/copy_fields.h"
 
+#include "base/text.h"
+
 namespace coterie::door::postgres {
 namespace {
 
 int OctalDigit(char c) { return c >= '0' && c <= '7' ? c - '0' : -1; }
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const char lower = static_cast<char>(c | 0x20);
-  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
 
 /// Up to `digits_max` digits off the front of `text`, as one byte.
 char TakeNumber(std::string_view& text, int (*digit)(char), int base, int digits_max) {
@@ -27,7 +24,9 @@ char TakeEscaped(std::string_view& text) {
   text.remove_prefix(1);
   switch (c) {
     case 'x':
-      return text.empty() || HexDigit(text.front()) < 0 ? c : TakeNumber(text, HexDigit, 16, 2);
+      return text.empty() || text::HexDigit(text.front()) < 0
+                 ? c
+                 : TakeNumber(text, text::HexDigit, 16, 2);
     case 'b':
       return '\b';
     case 'f':

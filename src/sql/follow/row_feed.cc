@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "base/prefix_end.h"
+#include "base/text.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/json.h"
@@ -31,15 +32,6 @@ std::uint32_t NumberIn(std::string_view key) {
     number = number << 8 | static_cast<unsigned char>(byte);
   }
   return number;
-}
-
-std::string FromHex(std::string_view text) {
-  const auto digit = [](char c) { return c <= '9' ? c - '0' : c - 'a' + 10; };
-  std::string bytes;
-  for (; text.size() >= 2; text.remove_prefix(2)) {
-    bytes.push_back(static_cast<char>(digit(text[0]) << 4 | digit(text[1])));
-  }
-  return bytes;
 }
 
 /// A row's columns; false: it cannot be read.
@@ -98,7 +90,7 @@ RowFeed::RowFeed(runtime::World& world, node::Ranges& ranges, std::string keyspa
       keyspace_(std::move(keyspace)),
       changes_(std::move(changes)),
       fills_(within != node::kWithoutFilling.substr(1)),
-      within_(fills_ ? FromHex(within) : std::string()),
+      within_(fills_ ? text::HexDecode(within).value_or("") : std::string()),
       schemas_{{kPublic, "public"}} {}
 
 Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {

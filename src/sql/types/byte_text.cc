@@ -1,24 +1,16 @@
 #include "base/coding.h"
+#include "base/text.h"
 #include "sql/types/bytes.h"
 #include "sql/types/text_search.h"
 
 namespace coterie::sql {
-namespace {
-
-int DigitOf(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const char lower = static_cast<char>(c | 0x20);
-  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
-}  // namespace
 
 SqlResult<std::string> FromHex(std::string_view text) {
   std::string out;
   out.reserve(text.size() / 2);
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (std::string_view(" \n\t\r").contains(text[i])) continue;
-    const int high = DigitOf(text[i]);
+    const int high = text::HexDigit(text[i]);
     if (high < 0) {
       return Refuse(state::kBadParameter, fmt::format("invalid hexadecimal digit: \"{}\"",
                                                       FirstCharacterOf(text.substr(i))));
@@ -26,7 +18,7 @@ SqlResult<std::string> FromHex(std::string_view text) {
     if (++i == text.size()) {
       return Refuse(state::kBadParameter, "invalid hexadecimal data: odd number of digits");
     }
-    const int low = DigitOf(text[i]);
+    const int low = text::HexDigit(text[i]);
     if (low < 0) {
       return Refuse(state::kBadParameter, fmt::format("invalid hexadecimal digit: \"{}\"",
                                                       FirstCharacterOf(text.substr(i))));
@@ -82,10 +74,10 @@ SqlResult<std::string> UuidFromText(std::string_view text) {
   if (braces) rest.remove_prefix(1);
   std::string bytes;
   while (bytes.size() < 16) {
-    if (rest.size() < 2 || DigitOf(rest[0]) < 0 || DigitOf(rest[1]) < 0) {
+    if (rest.size() < 2 || text::HexDigit(rest[0]) < 0 || text::HexDigit(rest[1]) < 0) {
       return BadText("uuid", text);
     }
-    bytes += static_cast<char>(DigitOf(rest[0]) << 4 | DigitOf(rest[1]));
+    bytes += static_cast<char>(text::HexDigit(rest[0]) << 4 | text::HexDigit(rest[1]));
     rest.remove_prefix(2);
     if (rest.starts_with('-') && bytes.size() % 2 == 0 && bytes.size() < 16) rest.remove_prefix(1);
   }
