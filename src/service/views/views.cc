@@ -8,6 +8,7 @@
 
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
+#include "resilience/backoff.h"
 #include "service/views/rows.h"
 
 namespace coterie::node {
@@ -16,9 +17,6 @@ using runtime::Task;
 
 namespace {
 
-/// A view that is worked on has what is new within milliseconds; one that is not, later.
-constexpr Duration kAskAgain = 1ms;
-constexpr Duration kAskAgainMax = 16ms;
 constexpr Duration kReadWithin = 5s;
 /// A view goes back only when what it is made from has: about so long it takes to notice that.
 constexpr Duration kKnownFor = 200ms;
@@ -182,7 +180,7 @@ Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant u
   }
   COT_CO_ASSIGN(const std::vector<std::uint64_t> wanted,
                 co_await WantedOf(host, view.get(), &need));
-  for (Duration pause = kAskAgain;;) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     std::string missing;
     for (std::size_t i = 0; i < wanted.size(); ++i) {
       if (view->progress[i].at() >= wanted[i]) continue;
@@ -197,8 +195,7 @@ Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant u
     if (missing.empty()) co_return Ok();
     if (!std::exchange(recalled, false)) {
       if (world.Now() >= until) co_return Fail(ErrorCode::kViewBehind, std::move(missing));
-      co_await runtime::Sleep(world.executor(), pause);
-      pause = std::min(2 * pause, kAskAgainMax);
+      co_await runtime::Sleep(world.executor(), backoff.Next());
     }
     COT_CO_ASSIGN(view, co_await LookAt(host, name, known, until + kReadWithin));
     // It may be another one by now, made from others.

@@ -14,6 +14,7 @@ using runtime::Task;
 namespace {
 
 constexpr std::size_t kKeysMax = 200'000;
+constexpr std::size_t kLiveKeyBytes = 400;  // an estimate, with its group
 constexpr std::size_t kChangesOfTurn = 200;
 
 /// Groups that are wanted only once.
@@ -61,7 +62,7 @@ std::string StreamOf(const ViewSelect& select, const std::string& key) {
 
 /// `only`: the key of the rows that count; null: all do.
 Task<Status> FoldAll(runtime::World* world, RowSource* rows, const std::string* only,
-                     Folding* folding, Instant deadline) {
+                     Folding* folding, runtime::Reservation* memory, Instant deadline) {
   for (bool more = true; more;) {
     if (world->Now() >= deadline) {
       co_return Fail(ErrorCode::kTimedOut, "There is too much to be folded for one answer.");
@@ -75,6 +76,9 @@ Task<Status> FoldAll(runtime::World* world, RowSource* rows, const std::string* 
       co_return Fail(ErrorCode::kTooLarge, "A live view's result may have at most " +
                                                std::to_string(kKeysMax) + " groups.");
     }
+    const std::size_t bytes = folding->keys() * kLiveKeyBytes;
+    if (bytes > memory->bytes())
+      COT_CO_TRY(co_await memory->Grow(bytes - memory->bytes(), deadline));
     more = page.more;
   }
   co_return Ok();
@@ -93,11 +97,12 @@ Task<Result<std::optional<std::string>>> ComputeRow(node::ViewHost host,
   if (!query) co_return Fail(ErrorCode::kCorruptState, query.error().message);
   const ViewSelect& select = (*query)->select();
   const Extents unknown;
+  runtime::Reservation memory(*host.world, runtime::MemoryConsumer::kSql);
   Folding folding(**query, definition.rows() == view::Definition::EVENTS, unknown);
   for (int i = 0; i < definition.from_size(); ++i) {
     COT_CO_ASSIGN(const auto rows, OpenNewestRows(host, definition, i, StreamOf(select, key)));
     const std::string* const only = select.grouped ? nullptr : &key;
-    COT_CO_TRY(co_await FoldAll(host.world, rows.get(), only, &folding, deadline));
+    COT_CO_TRY(co_await FoldAll(host.world, rows.get(), only, &folding, &memory, deadline));
   }
   GroupsInMemory groups(**query);
   COT_CO_TRY(co_await folding.Write(&groups, ""));

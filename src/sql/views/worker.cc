@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "resilience/backoff.h"
 #include "service/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
@@ -21,7 +22,6 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kWait = 1s;
-constexpr Duration kAfterTrouble = 200ms;
 constexpr Duration kWriteWithin = 10s;
 constexpr Duration kLookAgain = 50ms;  // whether it can take its place
 /// Where nothing changes it is noted this often how far that is true: history is kept for longer.
@@ -150,7 +150,8 @@ Duration ViewWorker::behind() const {
 }
 
 Task<void> ViewWorker::Run() {
-  for (;; co_await runtime::Sleep(world_.executor(), kAfterTrouble)) {
+  resilience::Backoff backoff(resilience::kBackgroundRetry);
+  for (;; co_await runtime::Sleep(world_.executor(), backoff.Next())) {
     auto view = co_await node::FindView(host_.views, keyspace_, world_.Now() + kWriteWithin);
     if (!view) continue;
     view_ = std::move(*view);
@@ -164,9 +165,10 @@ Task<void> ViewWorker::Run() {
     while (!begins_anew_) co_await changed_.Wait();
     following_.Cancel();
     const Status begun = co_await BeginAnew(building);
-    if (!begun) {
+    if (begun) {
+      backoff.Reset();
+    } else {
       world_.log().Warn("view", "{}: {}", keyspace_, Describe(begun.error()));
-      co_await runtime::Sleep(world_.executor(), kWait);
     }
     const node::Directory& directory = *host_.views.directory;
     const std::string next = node::BuildingNameOf(view_.definition.name());
@@ -177,9 +179,19 @@ Task<void> ViewWorker::Run() {
 }
 
 Task<void> ViewWorker::Follow(std::size_t source) {
+  runtime::Job job(world_, {.kind = runtime::JobKind::kBackfill,
+                            .subject = fmt::format("view {} from {}", keyspace_,
+                                                   view_.definition.from(static_cast<int>(source))),
+                            .urgent_backlog = kChangesAtOnce.value()});
+  job.Idle({});
+  if (!view_.progress[source].built()) co_await job.Pace({.backlog = 1});
   for (;;) {
-    const Status done = co_await FollowOnce(source);
-    co_await runtime::Sleep(world_.executor(), kAfterTrouble);
+    const Status done = co_await FollowOnce(source, &job);
+    // It is not stalled while a restore runs, or another worker does its work.
+    if (done.error().code == ErrorCode::kBeingRestored ||
+        done.error().code == ErrorCode::kStaleEpoch)
+      job.Idle({});
+    co_await job.Retry(done.error());
     const auto view = co_await node::FindView(host_.views, keyspace_, world_.Now() + kWriteWithin);
     if (!view || view->progress.size() <= source) continue;
     const view::Progress& stored = view->progress[source];
@@ -215,7 +227,7 @@ bool ViewWorker::IsReplaced(const view::Progress& progress) const {
   return successor != ShardId() && host_.views.directory->map()->FindShard(successor) != nullptr;
 }
 
-Task<Status> ViewWorker::FollowOnce(std::size_t source) {
+Task<Status> ViewWorker::FollowOnce(std::size_t source, runtime::Job* job) {
   const view::Definition& definition = view_.definition;
   const view::Progress& progress = view_.progress[source];
   if (IsReplaced(progress)) co_return Fail(ErrorCode::kStaleEpoch, "another takes its place");
@@ -225,7 +237,9 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
   if (!query) co_return std::unexpected(ErrorOf(query.error()));
   COT_CO_ASSIGN(const std::unique_ptr<RowSource> rows,
                 OpenRows(host_.views, definition, static_cast<int>(source), progress.position()));
+  runtime::MemoryCharge charge = world_.memory().Charge(runtime::MemoryConsumer::kBackground);
   for (Batch batch;;) {
+    charge.Resize(batch.bytes);
     // What waits for the rest of its moment has that soon.
     const bool waits = batch.changes.empty() && progress.built();
     const Instant now = world_.Now();
@@ -259,10 +273,20 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
       continue;
     }
     const bool all = cut.all;
+    const std::size_t count = cut.count;
     COT_CO_TRY(co_await TakeAll(source, query->get(), &batch, std::move(cut)));
     batch.quiet = batch.changes.empty();
     batch.bytes = 0;
     if (all) behind_since_[source].reset();
+    // How much is left is not known, so the backlog is one more batch.
+    runtime::JobProgress step{.done = count, .backlog = all ? 0 : std::max<std::size_t>(count, 1)};
+    // Only a view that is being built waits for the scheduler: readers wait for one that follows.
+    if (progress.built()) {
+      job->Idle(std::move(step));
+    } else {
+      step.position = fmt::format("change {}", progress.changes());
+      co_await job->Pace(std::move(step));
+    }
   }
 }
 
@@ -382,14 +406,14 @@ Task<Status> ViewWorker::Write(node::Ranges::Body body) {
 }
 
 Task<void> ViewWorker::TakePlace() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     co_await runtime::Sleep(world_.executor(), kLookAgain);
     if (!std::ranges::all_of(view_.progress, &view::Progress::built)) continue;
     const Status done = co_await node::TakePlace(host_, keyspace_, world_.Now() + kWriteWithin);
     if (done) co_return;
     if (done.error().code == ErrorCode::kViewBehind) continue;
     world_.log().Warn("view", "{}: {}", keyspace_, Describe(done.error()));
-    co_await runtime::Sleep(world_.executor(), kWait);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 

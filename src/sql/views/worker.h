@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "node/kind/ranges.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "service/views/building.h"
@@ -47,7 +48,7 @@ class ViewWorker {
 
   runtime::Task<void> Run();
   runtime::Task<void> Follow(std::size_t source);
-  runtime::Task<Status> FollowOnce(std::size_t source);
+  runtime::Task<Status> FollowOnce(std::size_t source, runtime::Job* job);
   /// What belongs together is taken together, or not yet.
   static Cut CutOf(const Batch& batch, const RowPage& page);
   runtime::Task<Status> TakeAll(std::size_t source, ViewQuery* query, Batch* batch, Cut cut);
