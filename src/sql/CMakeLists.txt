@@ -17,8 +17,8 @@ coterie_library(coterie_sql
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/columns.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc
           bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc
           bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
-          state/advisory_locks.cc state/channels.cc state/database.cc state/fiber.cc state/offloader.cc state/prepared.cc state/rights.cc state/sequences.cc
-          state/session_state.cc state/settings.cc state/work.cc
+          state/advisory_locks.cc state/channels.cc state/database.cc state/fiber.cc state/node_memory.cc state/offloader.cc state/prepared.cc state/rights.cc state/sequences.cc
+          state/session_state.cc state/settings.cc state/sweeper.cc state/work.cc
           system/catalog_functions.cc system/privilege_functions.cc system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc
           system/system_roles.cc system/system_scan.cc system/system_statistics.cc system/system_tables.cc system/view_definitions.cc
           run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc
@@ -26,8 +26,8 @@ coterie_library(coterie_sql
           run/key_spans.cc run/large_rows.cc run/locking.cc run/lookup_join.cc run/loop_join.cc run/memoize.cc run/modify.cc run/profile.cc run/pushed_expression.cc
           run/pushed_scan.cc run/row_fetcher.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc
           run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/span_reader.cc run/spill_file.cc
-          run/stream_scan.cc run/subquery_cache.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
-          define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
+          run/statement_budget.cc run/stream_scan.cc run/subquery_cache.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
+          define/alter.cc define/backfill.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
           define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc define/functions.cc define/indexes.cc define/inline_views.cc
           define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc define/view_options.cc
           follow/row_feed.cc
@@ -39,7 +39,7 @@ coterie_library(coterie_sql
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_test(sql_test
-  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc operators_test.cc request_test.cc script_test.cc sharing_test.cc sort_and_join_test.cc sql_test.cc rewrite/rules_test.cc stats/statistics_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
+  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc node_memory_test.cc operators_test.cc request_test.cc script_test.cc sharing_test.cc sort_and_join_test.cc sql_test.cc rewrite/rules_test.cc stats/statistics_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
   DEPS coterie_sql coterie_sql_testing)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES TIMEOUT 600)

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "runtime/memory_budget.h"
 #include "runtime/task.h"
 #include "sql/error.h"
 #include "sql/types/datum.h"
@@ -36,7 +37,9 @@ struct Prepared {
   std::string text;
   std::vector<Oid> parameters;
   std::vector<Column> columns;
-  bool selects = false;  ///< it returns rows even if it has no columns: SELECT FROM t
+  bool selects = false;           ///< it returns rows even if it has no columns: SELECT FROM t
+  bool ends_transaction = false;  ///< COMMIT, ROLLBACK and the like
+  mutable runtime::MemoryCharge charge;  ///< once it is kept: see state/node_memory.h
 
   bool returns_rows() const { return selects || !columns.empty(); }
 };
@@ -154,6 +157,8 @@ struct SessionStart {
   std::vector<std::pair<std::string, std::string>> settings{};  ///< of the start-up message
   /// What its user may do, as of now; empty, or null: everything, for users are not asked for.
   std::function<const access::Rights*()> rights{};
+  /// The connection's; nullopt: the session has an account of its own.
+  std::optional<runtime::MemoryAccount> memory{};
 };
 /// Errors: 3D000 (no such database), 28000, 53300, and those of its settings.
 using NewSession = std::function<runtime::Task<SqlResult<std::unique_ptr<Session>>>(SessionStart)>;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/define/backfill.h"
 #include "sql/define/definer.h"
 #include "sql/define/span_lock.h"
 #include "sql/plan/table_scan.h"
@@ -123,9 +124,10 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   TableWriter writer(rules, x);
   std::vector<ExprPtr> sources;
   for (const auto& [column, value] : values) sources.push_back(value);
-  for (;;) {
+  for (Backfill backfill(session_, *from, "rewrite of");;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
-    if (rows.empty()) co_return co_await writer.KeepViews();
+    if (rows.empty()) break;
+    co_await backfill.PaceBlocking(rows.size());
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {
       Row changed;
@@ -138,6 +140,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
     }
     COT_CO_TRY(co_await writer.Insert(&rows));
   }
+  co_return co_await writer.KeepViews();
 }
 
 Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexes) {
@@ -153,12 +156,14 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(rules, x);
   Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
-  for (;;) {
+  for (Backfill backfill(session_, *table, "indexes of");;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
-    if (rows.empty()) co_return co_await writer.WriteSorted(&entries);
+    if (rows.empty()) break;
+    co_await backfill.PaceBlocking(rows.size());
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     COT_CO_TRY(co_await writer.Index(&rows, &entries));
   }
+  co_return co_await writer.WriteSorted(&entries);
 }
 
 Task<SqlStatus> Definer::Verify(const std::vector<Violation>* checks) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "resilience/backoff.h"
 #include "runtime/executor.h"
 
 namespace coterie::sql {
@@ -11,7 +12,6 @@ namespace {
 
 // One client may have both connections, so ALTER TABLE does not wait for ever.
 constexpr Duration kWritersPatience = 5s;
-constexpr Duration kWritersPause = 5ms;
 
 /// Whether a new column has a value of its own in each row.
 bool FillsColumn(const TableChange& change) {
@@ -52,10 +52,10 @@ runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, Table
   const Instant until = world.Now() + kWritersPatience;
   for (const std::uint32_t storage : StoragesReadBy(change, *session->catalog)) {
     if (storage == 0 || work->HasBegun(storage)) continue;
-    for (;;) {
+    for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
       COT_CO_ASSIGN(const bool alone, co_await work->LockStorage(storage, world.Now() >= until));
       if (alone) break;
-      co_await runtime::Sleep(world.executor(), kWritersPause);
+      co_await runtime::Sleep(world.executor(), backoff.Next());
       COT_CO_TRY(session->CheckRunning());
     }
   }

@@ -131,6 +131,15 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
 }
 
 Task<SqlResult<Datum>> ApplyOffReactor(const Expr* e, Row arguments, Execution* x) {
+  // The result is taken to be as large as the arguments, unless one of them gives its size.
+  std::size_t bytes = 0;
+  for (const Datum& argument : arguments) bytes += 2 * EstimatedBytes(argument);
+  if (e->kind == Expr::Kind::kCall) {
+    const double requested = RequestedBytes(e->call.function->name, arguments);
+    if (requested > 0 && requested <= static_cast<double>(x->call.result_bytes_max))
+      bytes += static_cast<std::size_t>(requested);
+  }
+  COT_CO_TRY(co_await x->Reserve(bytes));
   const RelayedClock clock(x->world);
   CallContext context = x->call;
   context.clock = clock.Reader();

@@ -113,17 +113,16 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
       ValueSize size;
       Measure(answer, 0, &size);
       if (size.depth > kValueDepthMax) co_return std::unexpected(TooDeep());
-      if (memory_ + bytes + size.bytes > kStatementMemoryMax)
-        co_return std::unexpected(OverBudget());
+      COT_CO_TRY(CheckMemory(bytes + size.bytes));
       for (const ExprPtr& operand : question.expression->arguments) resumed.erase(operand.get());
       resumed[question.expression] = std::move(answer);
       continue;
     }
     if (IsCached(*question.expression) && subqueries.epoch() == epoch)
-      subqueries.Add(*question.expression, question.frame, answer);
+      Remember(*question.expression, question.frame, answer);
     const std::size_t answer_bytes = BytesOf(answer);
     (question.expression->constant ? memory_ : bytes) += answer_bytes;
-    if (memory_ + bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+    COT_CO_TRY(CheckMemory(bytes));
     (question.expression->constant ? kept_ : answers)[question.expression] = std::move(answer);
   }
 }
@@ -140,7 +139,9 @@ void Execution::Account(const Expr& e, const Datum& value, std::size_t input_byt
   }
   held += size.bytes;
   if (size.depth > kValueDepthMax) return Fail(TooDeep());
-  if (memory_ + held > kStatementMemoryMax) return Fail(OverBudget());
+  if (memory_ + held > kStatementMemoryMax || !budget_.Covers(used() + held)) {
+    if (SqlStatus grown = GrowMemory(held); !grown) return Fail(std::move(grown.error()));
+  }
   if (e.arguments.empty()) return;
   spent_ += input_bytes + size.bytes;
   // An expression takes the place of its operands, so only what is still needed is remembered.
@@ -165,8 +166,21 @@ const Datum* Execution::Resumed(const Expr& expression) const {
 SqlStatus Execution::Keep(const Row& row) {
   memory_ += sizeof(Row) + row.size() * sizeof(Datum);
   for (const Datum& value : row) memory_ += BytesOf(value);
-  if (memory_ <= kStatementMemoryMax) return {};
-  return std::unexpected(OverBudget());
+  return CheckMemory(0);
+}
+
+SqlStatus Execution::GrowMemory(std::size_t more) {
+  if (memory_ + more > kStatementMemoryMax) return std::unexpected(OverBudget());
+  if (budget_.TryGrow(used() + more)) return {};
+  if (!budget_.MayOverdraw(used() + more)) return std::unexpected(budget_.Refuse());
+  // It is to wait in Rest as soon as it can.
+  if (budget_.WouldWait(used() + more)) spent_ = std::max(spent_, kTurnWork.value());
+  return {};
+}
+
+void Execution::Remember(const Expr& subquery, const Frame& frame, const Datum& answer) {
+  if (IsPressed(subqueries.bytes())) subqueries.Clear();
+  subqueries.Add(subquery, frame, answer);
 }
 
 Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
@@ -203,6 +217,7 @@ void Execution::BeginCall(int depth) {
 Task<SqlStatus> Execution::Rest() {
   worked_ = spent_ = 0;
   co_await runtime::Yield(world.executor());
+  if (budget_.WouldWait(used())) COT_CO_TRY(co_await Reserve(0));
   co_return session.CheckRunning();
 }
 
@@ -298,8 +313,7 @@ Task<SqlResult<Datum>> Execution::Collect(const Expr* e, Cursor* cursor) {
 SqlStatus Memory::Take(std::size_t bytes) {
   bytes_ += bytes;
   execution_.memory_ += bytes;
-  if (execution_.memory_ <= kStatementMemoryMax) return {};
-  return std::unexpected(OverBudget());
+  return execution_.CheckMemory(0);
 }
 
 SqlStatus Memory::Take(const Datum& value) {

@@ -13,6 +13,7 @@
 #include "base/knob.h"
 #include "runtime/world.h"
 #include "sql/plan/plan.h"
+#include "sql/run/statement_budget.h"
 #include "sql/run/subquery_cache.h"
 #include "sql/state/context.h"
 
@@ -51,7 +52,8 @@ class Execution {
         session(around.session),
         parameters(its_parameters),
         context_(std::move(context)),
-        call(context_->call) {}
+        call(context_->call),
+        budget_(around.session) {}
 
   runtime::World& world;
   Work& work;
@@ -90,6 +92,20 @@ class Execution {
   SqlStatus Keep(const Row& row);
   /// Bytes that the statement keeps now.
   std::size_t memory() const { return memory_; }
+  /// Whether a batch or a cache of this size should grow no further, because the node is short of
+  /// memory.
+  bool IsPressed(std::size_t bytes) { return bytes >= kPressedBytes && !HasRoom(kPressedBytes); }
+  bool EndsBatch(std::size_t bytes) { return bytes >= kBatchBytes.value() || IsPressed(bytes); }
+  /// Reserves optional memory beside what the statement holds.
+  bool HasRoom(std::size_t more) { return budget_.TryGrowOptional(used() + more); }
+  /// Reserves what it holds and `more`, which it is about to allocate. Errors: 53200, 57014.
+  runtime::Task<SqlStatus> Reserve(std::size_t more) { return budget_.Await(used() + more); }
+  /// Returns the memory that it does not hold, before it waits for its client or ends.
+  void ReleaseSpareMemory() { budget_.ShrinkTo(used()); }
+  /// For results that must not depend on the node's free memory.
+  void ExemptFromBudget() { budget_.Exempt(); }
+  /// Caches a subquery's answer: see SubqueryCache::Add.
+  void Remember(const Expr& subquery, const Frame& frame, const Datum& answer);
   /// Says that so many rows have been worked on; true: it is time to Rest.
   bool Count(std::size_t rows) { return (worked_ += rows) >= 2000 || is_tired(); }
   /// Discards the answers of constant subqueries whose Expr::call_depth is at least `depth`.
@@ -140,7 +156,16 @@ class Execution {
   std::map<Oid, Batch> system_rows;
 
  private:
+  friend class BufferMemory;
   friend class Memory;
+  static constexpr std::size_t kPressedBytes = 256U << 10;
+  std::size_t used() const { return memory_ + buffered_ + subqueries.bytes(); }
+  /// Checks what it keeps and `more` against its own limit and the node's budget. Error: 53200.
+  SqlStatus CheckMemory(std::size_t more) {
+    if (memory_ + more <= kStatementMemoryMax && budget_.Covers(used() + more)) return {};
+    return GrowMemory(more);
+  }
+  SqlStatus GrowMemory(std::size_t more);
   /// Work between two yields: some milliseconds.
   static constexpr Knob kTurnWork{"sql.turn_work", 4u << 20, 8192};
   /// Work within one row before it yields. Less is left to the yields between rows.
@@ -171,6 +196,8 @@ class Execution {
   std::size_t worked_ = 0;
   std::size_t spent_ = 0;
   std::size_t memory_ = 0;
+  std::size_t buffered_ = 0;  // see BufferMemory
+  StatementBudget budget_;
 
  public:
   /// By subquery: see Expr::lookup_type. They give back memory, so they are destroyed first.
@@ -182,7 +209,7 @@ class Memory {
  public:
   explicit Memory(Execution& execution) : execution_(execution) {}
   Memory(const Memory&) = delete;
-  ~Memory() { execution_.memory_ -= bytes_; }
+  ~Memory() { GiveAll(); }
   /// Error: 53200.
   SqlStatus Take(std::size_t bytes);
   /// Requires: the value is kept until GiveAll. What values share is charged once.
@@ -190,6 +217,7 @@ class Memory {
   SqlStatus Take(const Row& row);
   void GiveAll() {
     execution_.memory_ -= std::exchange(bytes_, 0);
+    execution_.budget_.Trim(execution_.used());
     shared_.clear();
   }
   std::size_t bytes() const { return bytes_; }
@@ -198,6 +226,27 @@ class Memory {
   Execution& execution_;
   std::size_t bytes_ = 0;
   std::set<const void*> shared_;
+};
+
+/// The size of a buffer or cache that has a bound of its own. It counts in the node's budget, but
+/// not against kStatementMemoryMax.
+class BufferMemory {
+ public:
+  explicit BufferMemory(Execution& execution) : execution_(execution) {}
+  BufferMemory(const BufferMemory&) = delete;
+  BufferMemory& operator=(const BufferMemory&) = delete;
+  ~BufferMemory() { execution_.buffered_ -= bytes_; }
+
+  /// Always records the size. False: await Execution::Reserve.
+  bool Resize(std::size_t bytes) {
+    execution_.buffered_ += bytes - std::exchange(bytes_, bytes);
+    return execution_.budget_.Covers(execution_.used()) ||
+           execution_.budget_.TryGrow(execution_.used());
+  }
+
+ private:
+  Execution& execution_;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace coterie::sql

@@ -149,10 +149,13 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
   co_return SpansFor(*plan, values, x->call.style.time_zone);
 }
 
-std::size_t RowsAtOnce(const Execution& x) {
+std::size_t RowsAtOnce(Execution& x) {
   constexpr std::size_t kBytes = 8u << 20;
   static constexpr Knob kRows("sql.lookup_rows", 500);
-  return std::clamp<std::size_t>(kBytes / std::max<std::size_t>(x.row_bytes, 1), 1, kRows.value());
+  constexpr std::size_t kPressedBytes = 512U << 10;
+  const std::size_t wanted = std::min(kBytes, kRows.value() * x.row_bytes);
+  const std::size_t bytes = wanted <= kPressedBytes || x.HasRoom(wanted) ? kBytes : kPressedBytes;
+  return std::clamp<std::size_t>(bytes / std::max<std::size_t>(x.row_bytes, 1), 1, kRows.value());
 }
 
 std::optional<std::string> KeyFoundBy(const TableScan& scan, Execution& x, const Frame& frame) {

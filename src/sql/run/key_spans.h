@@ -25,6 +25,6 @@ runtime::Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Ex
 std::vector<KeySpan> SpansFor(const TableScan& plan, const Row& values, std::string_view zone);
 
 /// So many rows are asked for by their keys at once: 500, or 8 MiB of them.
-std::size_t RowsAtOnce(const Execution& execution);
+std::size_t RowsAtOnce(Execution& execution);
 
 }  // namespace coterie::sql

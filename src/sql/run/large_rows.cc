@@ -94,9 +94,11 @@ Task<SqlResult<bool>> LoadLargeRow(Execution* x, std::string* stored, std::size_
     COT_CO_ASSIGN(const LargeRow large, DecodeLargeRow(*stored));
     std::optional<std::string> row = HeadOfLargeRow(*stored, columns);
     if (!row) {
+      COT_CO_TRY(co_await x->Reserve(2 * large.bytes));  // the record, and its values
       COT_CO_ASSIGN(row, co_await ReadChunks<LoadedRow>(&x->work, &large));
     }
     Work latest(x->session.database, txn::Isolation::kReadCommitted);
+    latest.ChargeTo(x->session.memory);
     if (!row) {
       COT_CO_TRY(latest.BeginStatement());
       COT_CO_ASSIGN(row, co_await ReadChunks<LoadedRow>(&latest, &large));

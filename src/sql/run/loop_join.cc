@@ -23,7 +23,7 @@ class LoopCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
     // The right side stops charging for its rows when it ends, so few are gathered across ends.
-    for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes.value();) {
+    for (std::size_t bytes = 0; out.size() < want && !x_.EndsBatch(bytes);) {
       if (right_ == nullptr) {
         if (at_ == rows_.size()) {
           at_ = 0;

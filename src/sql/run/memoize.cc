@@ -42,7 +42,7 @@ class MemoizeCursor final : public Cursor {
     if (rows.empty() || plan_.first_only) {
       inner_.reset();
       if (MayCache())
-        x_.subqueries.Add(*plan_.key, frame_, Datum(Array{.elements = std::move(recorded_)}));
+        x_.Remember(*plan_.key, frame_, Datum(Array{.elements = std::move(recorded_)}));
     }
     co_return rows;
   }

@@ -46,8 +46,8 @@ std::size_t RowFetcher::next_tag() const {
 
 Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
   if (next_record_ == records_.size() && !done()) COT_CO_TRY(co_await FetchRows(bases));
-  const std::size_t first = next_record_, bytes_max = kBatchBytes.value();
-  for (std::size_t bytes = 0; next_record_ < records_.size() && bytes < bytes_max;) {
+  const std::size_t first = next_record_;
+  for (std::size_t bytes = 0; next_record_ < records_.size() && !x_.EndsBatch(bytes);) {
     FoundRecord record = std::move(records_[next_record_++]);
     if (record.tag == matched_tag_) continue;
     if (!plan_.covered && IsLargeRow(record.value)) {
@@ -104,7 +104,7 @@ Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
 Task<SqlStatus> RowFetcher::GetRows() {
   constexpr std::size_t kCachedRowOverheadBytes = 96;
   const bool caches = join_.condition != nullptr;
-  if (cache_bytes_ > kLookupCacheBytes.value()) {
+  if (cache_bytes_ > kLookupCacheBytes.value() || x_.IsPressed(cache_bytes_)) {
     cache_.clear();
     cache_bytes_ = 0;
   }
@@ -137,6 +137,9 @@ Task<SqlStatus> RowFetcher::GetRows() {
     }
   }
   std::erase_if(records_, [](const FoundRecord& one) { return one.tag == SpanReader::kNoTag; });
+  std::size_t bytes = cache_bytes_;
+  for (const FoundRecord& record : records_) bytes += record.value.size();
+  if (!memory_.Resize(bytes)) COT_CO_TRY(co_await x_.Reserve(0));
   co_return SqlStatus();
 }
 

@@ -41,6 +41,7 @@ Task<SqlStatus> RowStore::Clear() {
   tail_.clear();
   cache_.clear();
   size_ = tail_bytes_ = cached_bytes_ = 0;
+  cache_memory_.Resize(0);
   memory_.GiveAll();
   if (pages_.empty()) co_return SqlStatus();
   pages_.clear();
@@ -61,7 +62,9 @@ const Row* RowStore::Find(std::size_t at) {
 Task<SqlResult<const Row*>> RowStore::Load(std::size_t at) {
   if (const Row* const row = Find(at)) co_return row;
   const Page page = *std::prev(std::ranges::upper_bound(pages_, at, {}, &Page::first));
-  while (!cache_.empty() && (cache_.size() >= kStoreCachePages.value() ||
+  constexpr std::size_t kPressedPages = 4;  // the current row, and the ends of its frame
+  while (!cache_.empty() && ((cache_.size() >= kPressedPages && x_.IsPressed(cached_bytes_)) ||
+                             cache_.size() >= kStoreCachePages.value() ||
                              cached_bytes_ + page.block.size > kStoreCacheBytes.value())) {
     cached_bytes_ -= cache_.back().bytes;
     cache_.pop_back();
@@ -69,6 +72,7 @@ Task<SqlResult<const Row*>> RowStore::Load(std::size_t at) {
   COT_CO_ASSIGN(Batch rows, co_await file_.GetRows(page.block));
   cache_.push_front({.first = page.first, .bytes = page.block.size, .rows = std::move(rows)});
   cached_bytes_ += page.block.size;
+  if (!cache_memory_.Resize(cached_bytes_)) COT_CO_TRY(co_await x_.Reserve(0));
   co_return &cache_.front().rows[at - page.first];
 }
 

@@ -15,7 +15,8 @@ namespace coterie::sql {
 class RowStore {
  public:
   /// `execution` outlives it.
-  explicit RowStore(Execution& execution) : memory_(execution), file_(execution) {}
+  explicit RowStore(Execution& execution)
+      : x_(execution), memory_(execution), cache_memory_(execution), file_(execution) {}
 
   std::size_t size() const { return size_; }
   /// Requires: size() > 0.
@@ -41,7 +42,9 @@ class RowStore {
     Batch rows;
   };
 
+  Execution& x_;
   Memory memory_;
+  BufferMemory cache_memory_;
   SpillFile file_;
   std::size_t size_ = 0;
   Batch first_;

@@ -145,7 +145,7 @@ class ProjectCursor final : public Cursor {
     const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
     Batch out;
     out.reserve(count);
-    while (out.size() < count && (out.empty() || memory_.bytes() < kBatchBytes.value())) {
+    while (out.size() < count && (out.empty() || !x_.EndsBatch(memory_.bytes()))) {
       const Row row = std::move(rows_[at_++]);
       const Frame frame{.row = &row, .outer = outer_};
       Row& values = out.emplace_back();
@@ -182,7 +182,7 @@ class ExtendCursor final : public Cursor {
     const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
     Batch out;
     out.reserve(count);
-    while (out.size() < count && (out.empty() || memory_.bytes() < kBatchBytes.value())) {
+    while (out.size() < count && (out.empty() || !x_.EndsBatch(memory_.bytes()))) {
       Row& row = out.emplace_back(std::move(rows_[at_++]));
       const Frame frame{.row = &row, .outer = outer_};
       if (!x_.TryInTurn(plan_.values, frame, &values_)) {
@@ -213,8 +213,7 @@ class ValuesCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t) override {
     Batch out;
     std::size_t bytes = 0;
-    for (;
-         at_ < plan_.rows.size() && out.size() < kBatchRows.value() && bytes < kBatchBytes.value();
+    for (; at_ < plan_.rows.size() && out.size() < kBatchRows.value() && !x_.EndsBatch(bytes);
          ++at_) {
       const std::vector<ExprPtr>& row = plan_.rows[at_];
       if (!x_.TryInTurn(row, frame_, &out.emplace_back())) {

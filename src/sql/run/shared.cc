@@ -122,7 +122,7 @@ class WithCursor final : public Cursor {
 class SharedCursor final : public Cursor {
  public:
   SharedCursor(const SharedScan& plan, Execution& x)
-      : rows_(*static_cast<SharedRows*>(x.shared[plan.query])), step_(plan.step) {
+      : x_(x), rows_(*static_cast<SharedRows*>(x.shared[plan.query])), step_(plan.step) {
     if (step_) at_ = rows_.step_begin();
   }
 
@@ -132,7 +132,7 @@ class SharedCursor final : public Cursor {
     const std::size_t end = std::min(all, at_ + std::min(want, kBatchRows.value()));
     Batch out;
     out.reserve(end - at_);
-    for (std::size_t bytes = 0; at_ < end && bytes < kBatchBytes.value(); ++at_) {
+    for (std::size_t bytes = 0; at_ < end && !x_.EndsBatch(bytes); ++at_) {
       const Row* row = rows_.rows().Find(at_);
       if (row == nullptr) {
         COT_CO_ASSIGN(row, co_await rows_.rows().Load(at_));
@@ -144,6 +144,7 @@ class SharedCursor final : public Cursor {
   }
 
  private:
+  Execution& x_;
   SharedRows& rows_;
   const bool step_;
   std::size_t at_ = 0;

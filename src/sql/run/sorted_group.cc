@@ -14,12 +14,12 @@ namespace {
 class SortedGroupCursor final : public Cursor {
  public:
   SortedGroupCursor(const Group& plan, Execution& x, const Frame& frame)
-      : input_(plan, x, frame), budget_(x), states_(plan, x, frame, budget_) {}
+      : x_(x), input_(plan, x, frame), budget_(x), states_(plan, x, frame, budget_) {}
 
   runtime::Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
     want = std::min(want, kBatchRows.value());
-    for (std::size_t bytes = 0; !ended_ && out.size() < want && bytes < kBatchBytes.value();) {
+    for (std::size_t bytes = 0; !ended_ && out.size() < want && !x_.EndsBatch(bytes);) {
       COT_CO_ASSIGN(bool found, input_.TryAdvance());
       if (!found) {
         COT_CO_TRY(co_await states_.Write());
@@ -53,6 +53,7 @@ class SortedGroupCursor final : public Cursor {
     return states_.Add(0, input_.arguments());
   }
 
+  Execution& x_;
   GroupInput input_;
   SpillFile budget_;  // nothing is written to it
   GroupStates states_;

@@ -13,13 +13,18 @@
 namespace coterie::sql {
 
 /// A stable external sort. It sorts runs that are short enough for one turn, and merges them as
-/// rows are taken. When memory is short, the runs are merged into one on disk. Errors: 53200, and
-/// those of SpillFile.
+/// rows are taken. When memory is short, the runs are merged into one on disk. Runs on disk whose
+/// blocks do not fit in memory together are merged in several passes. Errors: 53200, and those of
+/// SpillFile.
 class Sorter {
  public:
   /// `execution` outlives it.
   Sorter(Execution& execution, std::vector<SortKey> keys)
-      : x_(execution), keys_(std::move(keys)), memory_(execution), file_(execution) {}
+      : x_(execution),
+        keys_(std::move(keys)),
+        memory_(execution),
+        merge_memory_(execution),
+        file_(execution) {}
 
   /// Only the first `count` rows are wanted, and they are few. Requires: nothing was added.
   void KeepFirst(std::size_t count) { most_ = count; }
@@ -52,11 +57,15 @@ class Sorter {
   Head HeadOf(std::size_t run) const;
   bool IsLater(const Head& a, const Head& b) const;
   runtime::Task<SqlResult<Batch>> Merge(std::size_t want);
+  /// Merges all of runs_ into a run on disk.
+  runtime::Task<SqlStatus> MergeInto(SpillFile::Run* merged);
+  runtime::Task<SqlStatus> OpenRun(SpillFile::Run* spilled);
   runtime::Task<SqlStatus> OpenSpilled();
 
   Execution& x_;
   const std::vector<SortKey> keys_;
   Memory memory_;
+  Memory merge_memory_;  // a block of each run on disk that is being merged
   SpillFile file_;
   Batch open_;  // not sorted yet
   std::vector<SpillFile::Run> spilled_;
@@ -64,6 +73,7 @@ class Sorter {
   std::vector<Head> heads_;  // a heap of the runs that have rows
   std::size_t most_ = 0;     // 0: all
   bool merges_ = false;
+  bool has_wide_rows_ = false;  // so batches are limited by their bytes
   Batch peeked_;
   std::size_t peeked_at_ = 0;
 };

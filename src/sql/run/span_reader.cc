@@ -54,7 +54,7 @@ void SpanReader::BeginBatch() {
   ++batch_;
   visits_.clear();
   next_ = 0;
-  if (held_bytes_ <= kLookupCacheBytes.value()) return;
+  if (held_bytes_ <= kLookupCacheBytes.value() && !x_.IsPressed(held_bytes_)) return;
   sources_.clear();
   sources_by_begin_.clear();
   held_bytes_ = 0;
@@ -125,8 +125,10 @@ Task<SqlStatus> SpanReader::Send(Request request) {
       End(source);
     }
   }
-  if (request.parts.empty()) co_return SqlStatus();
-  COT_CO_ASSIGN(auto pages, co_await x_.work.ScanMany(std::move(request.parts)));
+  std::vector<txn::ScanPage> pages;
+  if (!request.parts.empty()) {
+    COT_CO_ASSIGN(pages, co_await x_.work.ScanMany(std::move(request.parts)));
+  }
   for (std::size_t i = 0; i < pages.size(); ++i) {
     Source& source = *request.part_sources[i];
     if (source.records.empty()) source.records.reserve(pages[i].items.size());
@@ -135,6 +137,7 @@ Task<SqlStatus> SpanReader::Send(Request request) {
     source.resume = std::move(pages[i].next);
     if (source.resume.empty()) End(source);
   }
+  if (!memory_.Resize(held_bytes_)) COT_CO_TRY(co_await x_.Reserve(0));
   co_return SqlStatus();
 }
 

@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "sql/run/execution.h"
 #include "sql/run/key_spans.h"
 
 namespace coterie::sql {
@@ -48,7 +49,7 @@ class SpanReader {
 
   /// Both outlive it.
   SpanReader(const TableScan& plan, Execution& execution, Mode mode)
-      : plan_(plan), x_(execution), mode_(mode) {}
+      : plan_(plan), x_(execution), mode_(mode), memory_(execution) {}
 
   /// Requires: tags do not decrease, and nothing was read since BeginBatch.
   void Add(KeySpan span, std::size_t tag);
@@ -93,12 +94,15 @@ class SpanReader {
   void Discard(Source& source);
   static void Rewind(Source& source);
   void TakeInOrder(std::size_t count, std::vector<FoundRecord>* out);
-  bool has_room() const { return held_bytes_ <= 2 * kLookupCacheBytes.value(); }
+  bool has_room() const {
+    return held_bytes_ <= 2 * kLookupCacheBytes.value() && !x_.IsPressed(held_bytes_);
+  }
   void TakeOfEach(std::vector<FoundRecord>* out);
 
   const TableScan& plan_;
   Execution& x_;
   const Mode mode_;
+  BufferMemory memory_;
   std::vector<Source> sources_;
   std::vector<Visit> visits_;
   std::unordered_map<std::string, std::size_t> sources_by_begin_;

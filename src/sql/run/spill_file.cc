@@ -12,6 +12,7 @@
 #include "base/knob.h"
 #include "sql/state/database.h"
 #include "sql/state/session_state.h"
+#include "storage/temporary_files.h"
 
 namespace coterie::sql {
 
@@ -22,6 +23,9 @@ namespace {
 constexpr Knob kStepBytesMax("sql.spill_bytes", 64u << 20, 2048);
 constexpr Knob kSpillWriteBytes("sql.spill_write_bytes", 256u << 10, 1024);
 constexpr Knob kSpillBlockBytesMin("sql.spill_block_bytes", 4096, 128);
+/// A step does not spill less than this for lack of memory on the node.
+constexpr Knob kSpillRunBytesMin("sql.spill_run_bytes", 1U << 20, 1024);
+constexpr std::size_t kSmallSpillBlockBytes = 16U << 10;
 constexpr std::uint64_t kSpillGrowthBytes = 32u << 20;  // between two looks at the disk's space
 constexpr std::uint64_t kSpillSpareBytes = 512u << 20;  // that are left to the log and the tables
 
@@ -158,6 +162,16 @@ std::size_t SpillFile::Budget() {
   return budget_ = spills ? std::min(WorkMemory(x_.session), kStepBytesMax.value()) : SIZE_MAX;
 }
 
+bool SpillFile::LowerBudget(std::size_t bytes) {
+  // There must be room for the next batch, which comes before the step asks again.
+  constexpr std::size_t kNextBatchBytes = 1U << 20;
+  if (bytes < kSpillRunBytesMin.value() || budget_ == SIZE_MAX || x_.HasRoom(kNextBatchBytes))
+    return false;
+  budget_ = bytes;
+  small_blocks_ = true;
+  return true;
+}
+
 std::size_t SpillFile::PartitionOf(std::string_view key, int level) {
   std::uint64_t hash = std::hash<std::string_view>()(key);
   for (int n = 0; n <= level; ++n) hash = (hash ^ (hash >> 29)) * 0x9E3779B97F4A7C15;
@@ -169,8 +183,16 @@ void SpillFile::Add(const Row& row, Run* run) {
   PutSpilled(row, run->open);
   x_.Spend(run->open.size() - before);
   run->open_bytes += run->open.size() - before + sizeof(Row) + row.size() * sizeof(Datum);
+  open_bytes_ += run->open.size() - before;
   // A block of each of 256 runs fits in the budget.
-  if (run->open_bytes < std::max(Budget() / 256, kSpillBlockBytesMin.value())) return;
+  const std::size_t block_bytes =
+      small_blocks_ ? kSmallSpillBlockBytes : std::max(Budget() / 256, kSpillBlockBytesMin.value());
+  if (run->open_bytes >= block_bytes) Close(run);
+}
+
+void SpillFile::Close(Run* run) {
+  if (run->open.empty()) return;
+  open_bytes_ -= run->open.size();
   run->blocks.push_back(Put(std::exchange(run->open, {})));
   run->open_bytes = 0;
   ++unread_;
@@ -191,8 +213,11 @@ SpillFile::Run::Block SpillFile::PutRows(const Batch& rows) {
 }
 
 Task<SqlStatus> SpillFile::Write() {
-  if (buffer_.size() < kSpillWriteBytes.value()) co_return SqlStatus();
-  co_return co_await WriteAll();
+  if (buffer_.size() >= kSpillWriteBytes.value()) COT_CO_TRY(co_await WriteAll());
+  const bool reserved = memory_.Resize(open_bytes_ + buffer_.size());
+  small_blocks_ = small_blocks_ || x_.IsPressed(open_bytes_);
+  if (!reserved && open_bytes_ > 0) COT_CO_TRY(co_await x_.Reserve(0));
+  co_return SqlStatus();
 }
 
 Task<SqlStatus> SpillFile::WriteAll() {
@@ -207,6 +232,8 @@ Task<SqlStatus> SpillFile::WriteAll() {
     reserved_ = size_ + buffer_.size() + kSpillGrowthBytes;
   }
   if (file_ == nullptr) {
+    slot_ = storage::TemporaryFileSlot::Take(x_.world.DescriptorsMax());
+    if (slot_ == nullptr) co_return Refuse("53000", "too many temporary files are open");
     const std::string path = fmt::format("{}/spill-{:016x}", directory, x_.world.random().Next());
     auto opened = co_await disk.Open(path, runtime::Disk::Mode::kCreate);
     if (!opened) co_return SpillFailure(opened.error());
@@ -248,6 +275,7 @@ Task<SqlStatus> SpillFile::Clear() {
 Task<SqlResult<Batch>> SpillFile::Read(Run* run) {
   Batch rows;
   if (run->blocks.empty()) {
+    open_bytes_ -= run->open.size();
     rows = SpillReader(std::exchange(run->open, {})).TakeRows();
     run->open_bytes = 0;
   } else {

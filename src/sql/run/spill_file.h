@@ -22,19 +22,25 @@ std::size_t WorkMemory(const SessionState& session);
 
 /// Rows of one plan step that do not fit in memory, in any number of runs. Each run is read once,
 /// in the order in which it was written. The file is created with the first write and has no name,
-/// so nothing is left of it after a crash. Errors: 53100 (the disk is nearly full), 58030.
+/// so nothing is left of it after a crash. Errors: 53000 (too many files), 53100 (the disk is
+/// nearly full), 53200, 58030.
 class SpillFile {
  public:
   /// `execution` outlives it.
-  explicit SpillFile(Execution& execution) : x_(execution) {}
+  explicit SpillFile(Execution& execution) : x_(execution), memory_(execution) {}
 
-  /// Whether a step that holds so many bytes of rows is to spill them.
-  bool IsDue(std::size_t bytes) { return bytes >= kBudgetMin.value() && bytes >= Budget(); }
+  /// Whether a step that holds so many bytes of rows is to spill them. When the node is short of
+  /// memory, that size becomes the step's budget, so a larger one is due from then on too.
+  bool IsDue(std::size_t bytes) {
+    return bytes >= kBudgetMin.value() && (bytes >= Budget() || LowerBudget(bytes));
+  }
+  /// The step holds no rows now, and may try for its full budget again.
+  void RestoreBudget() { budget_ = 0; }
   /// The same, or earlier if other steps hold much of the statement's memory. So it may be false
   /// again later.
   bool IsDueOrPressed(std::size_t bytes) {
     const bool pressed = bytes >= kPressedBytesMin && x_.memory() > kStatementMemoryMax / 2;
-    return IsDue(pressed ? kStatementMemoryMax : bytes);
+    return IsDue(bytes) || (pressed && kStatementMemoryMax >= Budget());
   }
 
   struct Run {
@@ -49,6 +55,8 @@ class SpillFile {
   };
   /// Buffers the row; await Write after each batch of them.
   void Add(const Row& row, Run* run);
+  /// No more rows are added to the run, so none of them needs to stay in memory.
+  void Close(Run* run);
   /// Writes what is buffered, if that is enough to be worth it.
   runtime::Task<SqlStatus> Write();
   /// Removes the next rows from the run; none: it is at its end.
@@ -72,10 +80,15 @@ class SpillFile {
   static constexpr Knob kBudgetMin{"sql.spill_bytes_min", 64u << 10, 256};
   static constexpr std::size_t kPressedBytesMin = 8u << 20;
   std::size_t Budget();
+  bool LowerBudget(std::size_t bytes);
   runtime::Task<SqlStatus> WriteAll();
 
   Execution& x_;
-  std::size_t budget_ = 0;  // 0: not looked up yet
+  BufferMemory memory_;
+  std::size_t open_bytes_ = 0;  // of all runs' Run::open
+  bool small_blocks_ = false;   // the node has been short of memory
+  std::size_t budget_ = 0;      // 0: not looked up yet
+  std::shared_ptr<void> slot_;  // of the node's descriptors for temporary files
   std::unique_ptr<runtime::File> file_;
   std::uint64_t size_ = 0;      // of the file
   std::uint64_t reserved_ = 0;  // free disk space was checked up to this file size

@@ -23,6 +23,9 @@ class SubqueryCache {
   /// Something other than their captures has changed that subqueries may look at.
   void Invalidate();
   [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
+  std::size_t bytes() const { return bytes_; }
+  /// Frees the answers.
+  void Clear();
 
  private:
   struct Answers {
@@ -35,7 +38,6 @@ class SubqueryCache {
 
   /// Into key_. False: the values are too large.
   bool EncodeCaptures(const Expr& subquery, const Frame& frame);
-  void Clear();
 
   std::map<const Expr*, Answers> subqueries_;
   std::string key_;

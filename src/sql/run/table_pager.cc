@@ -15,7 +15,8 @@ using runtime::Task;
 namespace {
 
 constexpr Knob kScanPageRows("sql.page_rows", 1000, 2);
-constexpr Knob kScanPartsAtOnce("sql.scan_parts", 16);  // each answers about 256 KiB
+constexpr Knob kScanPartsAtOnce("sql.scan_parts", 16);
+constexpr std::size_t kScanPageBytes = 256U << 10;  // about what each of them answers
 constexpr Knob kScanBufferBytes("sql.scan_buffer_bytes", 4U << 20, 64);
 // A scan that may stop early reads one more shard at a time for each so many rows that it has read.
 // That is two long pages, so it never reads more than twice what was needed.
@@ -33,6 +34,7 @@ std::optional<TablePager::Page> TablePager::Take() {
     if (!part.pages.empty()) {
       Page page = std::move(part.pages.front());
       part.pages.pop_front();
+      memory_.Resize(buffered_bytes_);
       buffered_bytes_ -= page.bytes;
       return page;
     }
@@ -59,7 +61,7 @@ SqlStatus TablePager::SplitAtBorders(std::size_t part) {
 // all its shards before it reads (txn::Transaction::Meet).
 SqlResult<std::vector<std::size_t>> TablePager::ChooseParts(std::size_t width) {
   std::erase_if(parts_, [](const Part& part) { return part.finished && part.pages.empty(); });
-  if (buffered_bytes_ >= kScanBufferBytes.value()) width = 1;
+  if (buffered_bytes_ >= kScanBufferBytes.value() || x_.IsPressed(buffered_bytes_)) width = 1;
   std::vector<std::size_t> chosen;
   for (std::size_t i = 0; chosen.size() < width; ++i) {
     if (i == parts_.size()) {
@@ -68,6 +70,8 @@ SqlResult<std::vector<std::size_t>> TablePager::ChooseParts(std::size_t width) {
       parts_.push_back({.begin = std::move(span.begin), .end = std::move(span.end)});
     }
     if (parts_[i].finished) continue;
+    if (parts_[i].is_long && !chosen.empty() && !x_.HasRoom((chosen.size() + 1) * kScanPageBytes))
+      break;
     if (width > 1 && parts_[i].is_long && !parts_[i].is_split && !options_.reverse)
       COT_TRY(SplitAtBorders(i));
     chosen.push_back(i);
@@ -91,6 +95,10 @@ Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedS
   COT_CO_ASSIGN(const std::vector<std::size_t> chosen,
                 ChooseParts(std::clamp<std::uint64_t>(earned, 1, kScanPartsAtOnce.value())));
   if (chosen.empty()) co_return SqlStatus();
+  // The statement waits for its working memory before the transaction reads ahead, since a session
+  // that holds much cannot wait.
+  if (earned > 0 && parts_[chosen.front()].is_long)
+    COT_CO_TRY(co_await x_.Reserve(std::max<std::size_t>(chosen.size(), 4) * kScanPageBytes));
   const std::uint32_t limit =
       earned == 0 ? SparingLimit(want, *pushed) : static_cast<std::uint32_t>(kScanPageRows.value());
   const bool allows_long =
@@ -116,6 +124,7 @@ Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedS
     Keep(part, std::move(pages[n].items), pushed);
   }
   was_short_ = !parts_[chosen.front()].finished && rows_sent_ - sent_before < limit;
+  if (!memory_.Resize(buffered_bytes_)) COT_CO_TRY(co_await x_.Reserve(0));
   co_return SqlStatus();
 }
 

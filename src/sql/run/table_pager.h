@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coterie/txn.pb.h"
+#include "sql/run/execution.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/pushed_scan.h"
 
@@ -26,7 +27,7 @@ class TablePager {
   };
   /// `x` outlives it.
   TablePager(Execution& x, std::vector<KeySpan> spans, Options options)
-      : x_(x), spans_(std::move(spans)), options_(options) {}
+      : x_(x), spans_(std::move(spans)), options_(options), memory_(x) {}
 
   struct Page {
     std::vector<txn::Item> items{};              ///< see txn/only_values.h
@@ -65,6 +66,7 @@ class TablePager {
   const Options options_;
   std::deque<Part> parts_;  // of the spans before that one, in order
   std::size_t buffered_bytes_ = 0;
+  BufferMemory memory_;  // those, and the page that was taken last
   std::uint64_t rows_read_ = 0;
   std::uint64_t rows_sent_ = 0;
   bool was_short_ = false;  // the last page ended at the leader's own limit

@@ -79,7 +79,12 @@ struct WindowState {
 class WindowCursor final : public Cursor {
  public:
   WindowCursor(const Window& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), rows_(x) {
+      : plan_(plan),
+        x_(x),
+        outer_(frame.outer),
+        inner_(plan.inner->Open(x, frame)),
+        rows_(x),
+        states_memory_(x) {
     for (const WindowCall& call : plan.calls) {
       values_.insert(values_.end(), call.arguments.begin(), call.arguments.end());
       if (call.frame.value != nullptr) values_.push_back(call.frame.value);
@@ -89,8 +94,7 @@ class WindowCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (at_ == rows_.size()) COT_CO_TRY(co_await Gather());
     Batch out;
-    for (std::size_t bytes = 0;
-         at_ < rows_.size() && out.size() < want && bytes < kBatchBytes.value();) {
+    for (std::size_t bytes = 0; at_ < rows_.size() && out.size() < want && !x_.EndsBatch(bytes);) {
       if (x_.Count(states_.size())) COT_CO_TRY(co_await x_.Rest());
       COT_CO_ASSIGN(const Row* const stored, co_await rows_.Load(at_));
       current_ = *stored;
@@ -311,10 +315,17 @@ class WindowCursor final : public Cursor {
       if (arguments.empty() || arguments[0].sharers() == 0) continue;
       x_.Spend(BytesOf(arguments[0]));
       if (one->state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+      if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
     }
     COT_CO_ASSIGN(one->last, one->state->Finish());
     x_.Spend(BytesOf(one->last));
     co_return one->last;
+  }
+
+  std::size_t StateBytes() const {
+    std::size_t bytes = 0;
+    for (const WindowState& one : states_) bytes += one.state != nullptr ? one.state->bytes() : 0;
+    return bytes;
   }
 
   const Window& plan_;
@@ -323,6 +334,7 @@ class WindowCursor final : public Cursor {
   const std::unique_ptr<Cursor> inner_;
   std::vector<ExprPtr> values_;  // that are stored behind each row
   RowStore rows_;
+  BufferMemory states_memory_;
   PeerGroups peers_;
   std::vector<WindowState> states_;  // by call
   std::size_t at_ = 0;

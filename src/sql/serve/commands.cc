@@ -21,6 +21,7 @@
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/node_memory.h"
 #include "sql/state/rights.h"
 #include "sql/types/reals.h"
 #include "sql/types/type.h"
@@ -149,6 +150,7 @@ Answer RunPrepare(SqlSession* session, StatementPtr statement) {
     types.push_back(type.type);
   }
   COT_CO_TRY(session->Plan(inner.get(), std::move(types)));
+  COT_CO_TRY(ChargePrepared(session->state().database.world(), *inner, session->prepared.size()));
   session->prepared[s.name] = std::move(inner);
   co_return CommandAnswer{.tag = "PREPARE"};
 }
@@ -159,7 +161,7 @@ Answer RunExecute(SqlSession* session, StatementPtr statement) {
   COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
   COT_CO_ASSIGN(Row parameters, co_await ArgumentsOfExecute(session, statement, &s, inner));
   StatementPortal portal(*session, inner, std::move(parameters));
-  co_return co_await RunWhole(&portal, ~std::size_t{0});
+  co_return co_await RunWhole(&session->state(), &portal, inner.get(), ~std::size_t{0});
 }
 
 SqlResult<CommandAnswer> RunDeallocate(SqlSession& session, std::string_view name) {

@@ -10,6 +10,7 @@ namespace coterie::sql {
 struct CommandAnswer {
   Batch rows{};
   std::string tag{};
+  runtime::Reservation memory{};  ///< of the rows, where they can be many
 };
 
 /// Notes whether a command writes, and the parameters of the query within EXPLAIN or DECLARE.

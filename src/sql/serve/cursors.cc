@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sql/serve/portal.h"
+#include "sql/state/node_memory.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -21,6 +22,14 @@ namespace {
 constexpr int kCursorBinary = 0x1, kCursorScroll = 0x2, kCursorNoScroll = 0x4,
               kCursorInsensitive = 0x8, kCursorAsensitive = 0x10, kCursorHold = 0x20;
 constexpr std::size_t kReadAheadBytesMax = 64U << 20;
+
+SqlStatus HoldCursorRows(runtime::Reservation& memory, std::size_t bytes) {
+  // Like any batch of a statement that runs.
+  constexpr std::size_t kUnrefusedBytes = 256U << 10;
+  if (bytes <= kUnrefusedBytes) memory.Resize(bytes);
+  if (bytes <= memory.bytes() || memory.TryGrow(bytes - memory.bytes())) return {};
+  return std::unexpected(OutOfNodeMemory(memory));
+}
 
 class DeclaredRows : public Portal {
  public:
@@ -39,8 +48,9 @@ class DeclaredRows : public Portal {
 /// The rows of a cursor that goes forward only, computed as they are fetched.
 class StreamedRows final : public DeclaredRows {
  public:
-  StreamedRows(StatementPtr query, std::unique_ptr<Portal> source)
-      : DeclaredRows(std::move(query)), source_(std::move(source)) {}
+  StreamedRows(StatementPtr query, std::unique_ptr<Portal> source,
+               const runtime::MemoryAccount& account)
+      : DeclaredRows(std::move(query)), source_(std::move(source)), memory_(account) {}
 
   Task<SqlResult<Rows>> Fetch(std::size_t limit) override {
     if (ahead_.empty() && error_) co_return std::unexpected(*error_);
@@ -53,6 +63,7 @@ class StreamedRows final : public DeclaredRows {
     Rows out;
     for (; !ahead_.empty() && out.rows.size() < limit; ahead_.pop_front())
       out.rows.push_back(std::move(ahead_.front()));
+    if (ahead_.empty()) memory_.Resize(0);
     co_return out;
   }
 
@@ -68,6 +79,13 @@ class StreamedRows final : public DeclaredRows {
         co_return std::unexpected(*error_);
       }
       for (Row& row : some->rows) bytes += BytesOfRow(ahead_.emplace_back(std::move(row)));
+      if (SqlStatus held = HoldCursorRows(memory_, bytes); !held) {
+        // It may outlive the error by ROLLBACK TO, and must not see later writes then.
+        ahead_.clear();
+        memory_.Resize(0);
+        error_ = held.error();
+        co_return held;
+      }
       if (some->done) break;
     }
     co_return SqlStatus();
@@ -76,6 +94,7 @@ class StreamedRows final : public DeclaredRows {
  private:
   const std::unique_ptr<Portal> source_;
   std::deque<Row> ahead_;
+  runtime::Reservation memory_;  // of those
   std::optional<SqlError> error_;
   bool has_read_ahead_ = false;
 };
@@ -83,8 +102,11 @@ class StreamedRows final : public DeclaredRows {
 /// The rows of a cursor that may go back, or that needs no transaction any more (WITH HOLD).
 class HeldRows final : public DeclaredRows {
  public:
-  HeldRows(StatementPtr query, Batch rows, bool scrolls)
-      : DeclaredRows(std::move(query)), rows_(std::move(rows)), scrolls_(scrolls) {}
+  HeldRows(StatementPtr query, CommandAnswer all, bool scrolls)
+      : DeclaredRows(std::move(query)),
+        rows_(std::move(all.rows)),
+        memory_(std::move(all.memory)),
+        scrolls_(scrolls) {}
 
   /// False: it is declared NO SCROLL, and this would not go forward.
   bool MayGo(PgQuery__FetchDirection direction, std::int64_t count) const {
@@ -126,6 +148,7 @@ class HeldRows final : public DeclaredRows {
   }
 
   const Batch rows_;
+  const runtime::Reservation memory_;
   const bool scrolls_;
   std::int64_t at_ = 0;  // the row that it stands on, from 1; 0: it is before all
 };
@@ -159,13 +182,17 @@ Task<SqlResult<std::size_t>> SkipRows(Portal* portal, std::size_t most) {
 
 }  // namespace
 
-Answer RunWhole(Portal* portal, std::size_t most) {
-  CommandAnswer out;
+Answer RunWhole(SessionState* session, Portal* portal, const Statement* statement,
+                std::size_t most) {
+  CommandAnswer out{.memory = runtime::Reservation(session->memory)};
   for (std::size_t bytes = 0;;) {
     COT_CO_ASSIGN(Portal::Rows some,
                   co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows.value())));
     for (Row& row : some.rows) bytes += BytesOfRow(out.rows.emplace_back(std::move(row)));
     if (bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+    // A statement that writes may have been committed by now.
+    if (statement->writes) out.memory.Resize(bytes);
+    COT_CO_TRY(HoldCursorRows(out.memory, bytes));
     if (some.done) out.tag = std::move(some.tag);
     if (some.done || out.rows.size() >= most) co_return out;
   }
@@ -219,11 +246,11 @@ Answer RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
       std::make_unique<StatementPortal>(*session, inner, std::move(parameters));
   // A query that calls a function which writes must not run in the middle of a later statement.
   if (held || (s.options & kCursorScroll) != 0 || inner->writes) {
-    COT_CO_ASSIGN(CommandAnswer all, co_await RunWhole(portal.get(), ~std::size_t{0}));
-    portal =
-        std::make_unique<HeldRows>(inner, std::move(all.rows), (s.options & kCursorNoScroll) == 0);
+    COT_CO_ASSIGN(CommandAnswer all,
+                  co_await RunWhole(&state, portal.get(), inner.get(), ~std::size_t{0}));
+    portal = std::make_unique<HeldRows>(inner, std::move(all), (s.options & kCursorNoScroll) == 0);
   } else {
-    portal = std::make_unique<StreamedRows>(inner, std::move(portal));
+    portal = std::make_unique<StreamedRows>(inner, std::move(portal), state.memory);
   }
   state.cursors[s.portalname] = {.portal = std::move(portal),
                                  .statement = statement->text,
@@ -258,7 +285,8 @@ Answer RunFetch(SqlSession* session, StatementPtr statement) {
   } else if (s.ismove) {
     COT_CO_ASSIGN(skipped, co_await SkipRows(portal, static_cast<std::size_t>(s.how_many)));
   } else {
-    COT_CO_ASSIGN(out, co_await RunWhole(portal, static_cast<std::size_t>(s.how_many)));
+    COT_CO_ASSIGN(out, co_await RunWhole(&session->state(), portal, &query,
+                                         static_cast<std::size_t>(s.how_many)));
   }
   out.tag = fmt::format("{} {}", s.ismove ? "MOVE" : "FETCH", out.rows.size() + skipped);
   if (s.ismove) out.rows.clear();

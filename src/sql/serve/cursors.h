@@ -26,6 +26,7 @@ SqlStatus CheckCursorTables(const SessionState& session, const Catalog& before);
 /// Error: 0A000, a FETCH or an EXECUTE was prepared when its name meant rows of other types.
 SqlStatus CheckResultTypes(const Statement& statement, const std::vector<Column>& now);
 /// Up to `most` rows of a portal, and its tag once there are no more. Error: 53200.
-runtime::Task<SqlResult<CommandAnswer>> RunWhole(Portal* portal, std::size_t most);
+runtime::Task<SqlResult<CommandAnswer>> RunWhole(SessionState* session, Portal* portal,
+                                                 const Statement* statement, std::size_t most);
 
 }  // namespace coterie::sql

@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/knob.h"
+#include "resilience/backoff.h"
 
 namespace coterie::sql {
 
@@ -13,7 +14,6 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 2s;
-constexpr Duration kAgain = 100ms;
 constexpr Knob kCallBytes("sql.notify_call_bytes", 1u << 20, 32);
 
 /// Clients know their own notifications by their process. Those of other nodes must not look so:
@@ -62,6 +62,7 @@ void Notifier::Tell(std::string_view database, std::span<const Notification> all
 
 Task<void> Notifier::Move(NodeId to) {
   Line& line = lines_[to];
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (!line.parts.empty()) {
     std::string body;
     PutVarint(body, start_);
@@ -77,9 +78,10 @@ Task<void> Notifier::Move(NodeId to) {
     const bool gone = std::ranges::find(others, to) == others.end();
     const bool older = !taken && taken.error().code == ErrorCode::kUnimplemented;
     if (!taken && !gone && !older) {
-      co_await runtime::Sleep(around_.world.executor(), kAgain);
+      co_await runtime::Sleep(around_.world.executor(), backoff.Next());
       continue;
     }
+    backoff.Reset();
     while (!line.parts.empty() && (gone || line.parts.front().number <= last)) {
       line.bytes -= line.parts.front().bytes.size();
       line.parts.pop_front();

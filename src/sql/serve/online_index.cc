@@ -1,12 +1,15 @@
 #include "sql/serve/online_index.h"
 
+#include <optional>
 #include <utility>
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "resilience/backoff.h"
 #include "sql/bind/binder.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
+#include "sql/define/backfill.h"
 #include "sql/define/definer.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
@@ -19,7 +22,6 @@ using runtime::Task;
 namespace {
 
 constexpr Knob kRowsAtOnce("sql.index_build_rows", 500, 2);
-constexpr Duration kPause = 5ms;  ///< after others were faster
 constexpr Duration kPatience = 30s;
 
 /// An index on its way, and how far it has come.
@@ -27,6 +29,8 @@ struct Build {
   Oid index;
   std::string next{};  ///< the key of the row to go on at
   bool done = false;
+  std::size_t step_rows = 0;  ///< of the last step
+  std::optional<Backfill> job{};
 };
 
 /// The rules of a table for one of its indexes.
@@ -43,11 +47,13 @@ SqlResult<TableRules> RulesFor(SessionState& session, const TablePtr& table, Oid
 Task<SqlStatus> FillSome(SessionState* session, Build* build) {
   SessionState& state = *session;
   Work work(state.database, txn::Isolation::kReadCommitted);
+  work.ChargeTo(state.memory);
   COT_CO_ASSIGN(const CatalogPtr catalog, co_await state.database.CatalogOf(&work));
   state.catalog = state.WithTemporary(catalog);
   const Catalog::Index found = catalog->FindIndex(build->index);
   if (found.index == nullptr) co_return Refuse("42704", "the index was dropped meanwhile");
   const Table& table = *found.table;
+  if (!build->job) build->job.emplace(state, table, "index " + found.index->name() + " of");
   COT_CO_ASSIGN(const std::vector<txn::Item> items,
                 co_await work.Scan(table.prefix + build->next, PrefixEnd(table.prefix),
                                    static_cast<std::uint32_t>(kRowsAtOnce.value())));
@@ -86,6 +92,7 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
     co_return Refuse("40001", "the catalog has changed");
   }
   COT_CO_TRY(co_await work.Commit());
+  build->step_rows = items.size();
   build->done = items.size() < static_cast<std::uint32_t>(kRowsAtOnce.value());
   if (!keys.empty()) build->next = keys.back().substr(table.prefix.size()) + '\0';
   co_return SqlStatus();
@@ -93,10 +100,15 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
 
 Task<SqlStatus> Fill(SqlSession* session, Build* build) {
   SessionState& state = session->state();
-  while (!build->done) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry); !build->done;) {
     const SqlStatus some = co_await FillSome(&state, build);
     if (!some && some.error().state != "40001") co_return some;
-    if (!some) co_await runtime::Sleep(state.database.world().executor(), kPause);
+    if (some) {
+      backoff.Reset();
+      co_await build->job->Pace(build->step_rows);
+    } else {
+      co_await runtime::Sleep(state.database.world().executor(), backoff.Next());
+    }
     COT_CO_TRY(state.CheckRunning());
   }
   co_return SqlStatus();
@@ -107,7 +119,7 @@ Task<SqlStatus> Fill(SqlSession* session, Build* build) {
 Task<SqlStatus> End(SqlSession* session, Oid index, bool good) {
   SessionState& state = session->state();
   const Instant until = state.database.world().Now() + kPatience;
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     SqlStatus done;
     auto work = co_await session->Enter(SqlSession::Manner::kDefines);
     if (!work) done = std::unexpected(work.error());
@@ -116,7 +128,7 @@ Task<SqlStatus> End(SqlSession* session, Oid index, bool good) {
     if (done || done.error().state != "40001" || state.database.world().Now() > until)
       co_return done;
     session->Abandon();
-    co_await runtime::Sleep(state.database.world().executor(), kPause);
+    co_await runtime::Sleep(state.database.world().executor(), backoff.Next());
   }
 }
 
@@ -134,6 +146,7 @@ Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session, StatementP
   Build build{.index = definer.building()};
   if (build.index == 0) co_return CommandAnswer{.tag = std::move(tag)};  // IF NOT EXISTS
   SqlStatus done = co_await Fill(session, &build);
+  build.job.reset();
   const SqlStatus ended = co_await End(session, build.index, done.has_value());
   if (done) done = ended;
   if (done) co_return CommandAnswer{.tag = std::move(tag)};

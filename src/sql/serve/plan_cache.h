@@ -9,6 +9,7 @@
 
 #include "base/knob.h"
 #include "sql/serve/statement.h"
+#include "sql/state/node_memory.h"
 
 namespace coterie::sql {
 
@@ -31,11 +32,11 @@ class PlanCache {
   /// Once it has been full, it keeps a statement only when that comes a second time. Most texts
   /// with literals never do, and they are cheapest to free while the processor still has them
   /// cached.
-  void Keep(std::string key, StatementPtr statement) {
+  void Keep(runtime::World& world, std::string key, StatementPtr statement) {
     const std::size_t hash = std::hash<std::string>()(key);
     if (std::exchange(seen_[hash % seen_.size()], hash) == hash || old_.empty() ||
         !statement->parameters.empty()) {
-      Insert(std::move(key), std::move(statement));
+      if (TryChargeCached(world, *statement)) Insert(std::move(key), std::move(statement));
     }
   }
 

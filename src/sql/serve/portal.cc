@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "resilience/backoff.h"
 #include "sql/define/materialized_views.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
@@ -21,8 +22,6 @@ namespace {
 
 constexpr std::size_t kAllRows = std::size_t{1} << 40;
 constexpr Duration kRetryFor = 20s;  ///< how long a statement that stands alone is tried
-constexpr Duration kFirstPause = 1ms;
-constexpr Duration kLongestPause = 50ms;
 
 SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement) {
   if (!statement.writes && !statement.locks) return {};
@@ -148,6 +147,7 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
                          : RunCommand(&session_, statement_, values_);
   COT_CO_ASSIGN(CommandAnswer answer, co_await std::move(answered));
   ready_ = std::move(answer.rows);
+  command_memory_ = std::move(answer.memory);
   command_tag_ = std::move(answer.tag);
   ended_ = true;
   co_return SqlStatus();
@@ -157,12 +157,15 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
   static constexpr Knob kRowsAtOnce("sql.portal_rows", 10'000);
   std::size_t bytes = 0;
   while (!ended_ && ready_.size() - ready_at_ < count) {
-    if (count != kAllRows && bytes >= kBatchBytes.value()) break;
+    if (count != kAllRows && execution_->EndsBatch(bytes)) break;
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
     COT_CO_TRY(RecheckRights());
     for (const Row& row : rows) bytes += BytesOfRow(row);
     if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+    // The caller encodes them. This is the last moment at which a write can be refused.
+    if (bytes > runtime::kSmallAccountBytes && bytes <= kStatementMemoryMax + kBatchBytes.value())
+      COT_CO_TRY(co_await execution_->Reserve(bytes));
     ended_ = rows.empty();
     if (ready_at_ == ready_.size()) {
       ready_ = std::move(rows);
@@ -192,7 +195,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
   runtime::World& world = session_.state().database.world();
   const Instant until = world.Now() + kRetryFor;
   const Locks locks = session_.state().advisory;
-  for (Duration pause = kFirstPause;; pause = std::min(pause * 2, kLongestPause)) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     SqlStatus done = co_await RunOnce();
     if (done && statement_->writes) {
       if (statement_->has_plan()) done = co_await Gather(kAllRows);
@@ -203,9 +206,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
     contended_ = true;
     session_.Abandon();
     Uncount(locks, &session_.state().advisory);
-    co_await runtime::Sleep(world.executor(),
-                            Duration(static_cast<std::int64_t>(
-                                world.random().Below(static_cast<std::uint64_t>(pause.count())))));
+    co_await runtime::Sleep(world.executor(), backoff.Next(world.random()));
     COT_CO_TRY(session_.state().CheckRunning());
   }
 }
@@ -260,8 +261,10 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   if (out.done) {
     out.tag = Tag();
     cursor_.reset();
+    command_memory_ = {};
     co_await ReturnSequenceNumbers(&session_.state());
   }
+  if (execution_ && !clock_runs_) execution_->ReleaseSpareMemory();
   co_return out;
 }
 

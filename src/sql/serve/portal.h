@@ -63,7 +63,8 @@ class StatementPortal final : public Portal {
   std::optional<Execution> execution_;
   std::unique_ptr<Cursor> cursor_;
   std::unique_ptr<Inserter> inserter_;
-  Batch ready_;  // rows that were not wanted yet
+  Batch ready_;                          // rows that were not wanted yet
+  runtime::Reservation command_memory_;  // of those, if a command gave them
   std::size_t ready_at_ = 0;
   bool ended_ = false;
   std::uint64_t given_ = 0;

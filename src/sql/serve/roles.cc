@@ -55,9 +55,19 @@ struct Options {
   std::optional<std::string> password{};  ///< "": none is taken
   std::optional<bool> login{};
   std::optional<bool> super{};
-  Names in{};       ///< roles that it gets
-  Names members{};  ///< users that get it
+  std::optional<std::uint32_t> connections_max{};  ///< 0: no limit
+  Names in{};                                      ///< roles that it gets
+  Names members{};                                 ///< users that get it
 };
+
+SqlResult<std::uint32_t> ConnectionLimitOf(int limit, const SessionState& session) {
+  if (limit == -1) return 0U;
+  if (limit < 0) return Refuse("22023", fmt::format("invalid connection limit: {}", limit));
+  if (limit == 0) return Refuse("0A000", "CONNECTION LIMIT 0 is not supported: use NOLOGIN");
+  if (!session.database.host.knows_user_limits())
+    return NotSupported("before all nodes are upgraded, CONNECTION LIMIT is");
+  return static_cast<std::uint32_t>(limit);
+}
 
 SqlResult<Options> ReadOptions(Nodes options, const SessionState& session) {
   Options out;
@@ -73,13 +83,14 @@ SqlResult<Options> ReadOptions(Nodes options, const SessionState& session) {
       out.login = on;
     } else if (name == "superuser") {
       out.super = on;
+    } else if (name == "connectionlimit") {
+      COT_ASSIGN(out.connections_max, ConnectionLimitOf(value->integer->ival, session));
     } else if (name == "addroleto" || name == "rolemembers") {
       COT_ASSIGN((name == "addroleto" ? out.in : out.members),
                  NamesOf(COT_NODES(value->list, items), session));
     } else if (name == "inherit" ? !on : on) {
       return Refuse("0A000", fmt::format("this option of roles is not supported: {}", name));
-    } else if (name == "validUntil" || name == "adminmembers" ||
-               (name == "connectionlimit" && value->integer->ival != -1)) {
+    } else if (name == "validUntil" || name == "adminmembers") {
       return Refuse("0A000", fmt::format("this option of roles is not supported: {}", name));
     }
   }
@@ -119,6 +130,8 @@ SqlResult<Edit> EditOf(const PgQuery__CreateRoleStmt& s, const SessionState& ses
   if (!logs_in) {
     if (options.password || options.super.value_or(false) || !options.in.empty())
       return NotSupported("passwords, SUPERUSER and IN ROLE of who cannot log in are");
+    if (options.connections_max.value_or(0) != 0)
+      return NotSupported("CONNECTION LIMIT without LOGIN is");
     return [=](Users& users) {
       if (users.Find(name) != nullptr) return Refusal::kUserExists;
       return First({AddRole(users, name), Join(users, options, name)});
@@ -129,6 +142,7 @@ SqlResult<Edit> EditOf(const PgQuery__CreateRoleStmt& s, const SessionState& ses
     if (users.roles.contains(name)) return Refusal::kRoleExists;
     const Refusal added = AddUser(users, name, password);
     if (added != Refusal::kNone) return added;
+    users.users.find(name)->second.connections_max = options.connections_max.value_or(0);
     if (options.super.value_or(false) || name == access::kRoot)
       GrantRole(users, name, access::kRoot);
     return Join(users, options, name);
@@ -154,6 +168,7 @@ SqlResult<Edit> EditOf(const PgQuery__AlterRoleStmt& s, const SessionState& sess
     if (found == users.users.end()) return Refusal::kNoUser;
     if (password) SetPassword(users, name, *password);
     if (options.login) found->second.disabled = !*options.login;
+    if (options.connections_max) found->second.connections_max = *options.connections_max;
     const bool is_super = found->second.roles.contains(access::kRoot);
     if (!options.super || *options.super == is_super) return Refusal::kNone;
     return *options.super ? GrantRole(users, name, access::kRoot)

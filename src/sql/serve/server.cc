@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/feature.h"
 #include "node/control/needed_keyspace.h"
+#include "resilience/backoff.h"
 #include "sql/serve/sql_session.h"
 #include "sql/stats/statistics_cache.h"
 
@@ -121,14 +122,14 @@ Task<void> Server::WatchListeners() {
   while (std::ranges::any_of(databases_, listens)) {
     co_await runtime::Sleep(world_.executor(), kListenersCheckInterval);
     const Instant until = world_.Now() + kListenersEndAfter;
-    for (;;) {
+    for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
       const Status reached = co_await control_.Newest(world_.Now() + kListenersCheckInterval);
       if (reached || reached.error().code == ErrorCode::kUnimplemented) break;
       if (world_.Now() >= until) {
         MissNotifications();
         break;
       }
-      co_await runtime::Sleep(world_.executor(), 200ms);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
     }
     ForgetDropped();
   }
@@ -244,6 +245,9 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.knows_scan_programs = [this] {
     return HasFeature(directory_.map()->active_version, Feature::kScanPrograms);
   };
+  database->host.knows_user_limits = [this] {
+    return HasFeature(directory_.map()->active_version, Feature::kUserLimits);
+  };
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {
     const placement::ClusterMapPtr map = directory_.map();
@@ -305,13 +309,13 @@ Task<SqlStatus> Server::Create(std::string name) {
 Task<SqlStatus> Server::Drop(std::string name, bool force) {
   // A client that has just closed its connection may still have a session.
   const Instant until = world_.Now() + kSessionsEndWithin;
-  while (!force) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry); !force;) {
     if (const bool used = co_await IsInUse(name); !used) break;
     if (world_.Now() >= until) {
       co_return Refuse("55006",
                        fmt::format("database \"{}\" is being accessed by other users", name));
     }
-    co_await runtime::Sleep(world_.executor(), 50ms);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
   const Instant deadline = world_.Now() + kPatience;
   Status done = co_await control_.Newest(deadline);

@@ -17,6 +17,7 @@
 #include "sql/serve/roles.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/fiber.h"
+#include "sql/state/node_memory.h"
 #include "sql/state/offloader.h"
 #include "sql/stats/statistics_cache.h"
 #include "sql/types/type.h"
@@ -34,8 +35,15 @@ SqlSession::~SqlSession() {
 
 Task<SqlResult<std::vector<std::string>>> SqlSession::Split(std::string_view text) {
   if (text.size() < kLargeStatementBytes.value()) co_return SplitStatements(text);
+  COT_CO_TRY(co_await ReserveForParsing(text));
   auto split = [whole = std::string(text)] { return SplitStatements(whole); };
   co_return co_await state_.database.offloader->Run(std::move(split));
+}
+
+Task<SqlStatus> SqlSession::ReserveForParsing(std::string_view text) {
+  const std::size_t bytes = EstimatePlanBytes(text);
+  if (bytes <= parse_memory_.bytes()) co_return SqlStatus();
+  co_return co_await AwaitMemory(&state_, &parse_memory_, bytes - parse_memory_.bytes());
 }
 
 SqlStatus SqlSession::CheckFailed(const Node* statement) {
@@ -136,6 +144,7 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
   statement->search_path = state_.settings.Get("search_path");
   statement->user = state_.CurrentUser();
   if (node == nullptr) return {};
+  statement->ends_transaction = EndsTransaction(node);
   switch (node->node_case) {
     case COT_NODE(SELECT_STMT):
       statement->tag = "SELECT";
@@ -201,6 +210,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   } else if (text.size() < kLargeStatementBytes.value()) {
     COT_CO_ASSIGN(statement->parsed, Parse(text));
   } else {
+    COT_CO_TRY(co_await ReserveForParsing(text));
     auto parse = [text] { return Parse(text); };
     COT_CO_ASSIGN(statement->parsed, co_await state_.database.offloader->Run(std::move(parse)));
   }
@@ -223,7 +233,7 @@ void SqlSession::KeepPlan(std::string key, const StatementPtr& statement) {
   const bool lasts = statement->plans != nullptr
                          ? timeless && !state_.catalog_changed
                          : node != nullptr && node->node_case == COT_NODE(TRANSACTION_STMT);
-  if (lasts && !key.empty()) plans_.Keep(std::move(key), statement);
+  if (lasts && !key.empty()) plans_.Keep(state_.database.world(), std::move(key), statement);
 }
 
 /// Whether it would be planned so now. What has no plan means the same always.
@@ -317,6 +327,7 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
 Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
+  work->ChargeTo(state_.memory);
   if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
     work->Assume(state_.catalog);
   } else {
@@ -534,6 +545,7 @@ void SqlSession::Abandon() {
 
 Task<SqlStatus> SqlSession::EndImplicit() {
   state_.cancelled = false;
+  parse_memory_.Resize(0);
   alone_ = planned_ = false;
   const bool failed = std::exchange(failed_, false);
   if (transaction_ != Transaction::kIdle) co_return SqlStatus();
@@ -564,6 +576,7 @@ Session::Told SqlSession::TakeTold() {
   Told out = std::exchange(state_.told, {});
   state_.told.end = out.end;
   state_.told_bytes = 0;
+  state_.told_memory.Resize(0);
   std::erase_if(out.notices, [&](const Told::Notice& notice) {
     const std::string& least = state_.settings.Get("client_min_messages");
     return (notice.severity == "NOTICE" && (least == "warning" || least == "error")) ||

@@ -121,6 +121,8 @@ class SqlSession final : public Session {
   SqlResult<clock::HybridTime> AsOf() const;
   /// Parses and plans it, unless that was done lately.
   runtime::Task<SqlResult<StatementPtr>> PlanOrFind(std::string text, std::vector<Oid> parameters);
+  /// Errors: 53200, 57014.
+  runtime::Task<SqlStatus> ReserveForParsing(std::string_view text);
   runtime::Task<SqlStatus> EnterToPlan();
   /// Plan, which yields if the statement is large.
   runtime::Task<SqlStatus> PlanInTurns(Statement* statement, std::vector<Oid> parameters);
@@ -185,6 +187,8 @@ class SqlSession final : public Session {
   std::set<std::uint32_t> storages_;            // of its own tables, as they were committed
 
   SessionState state_;
+  /// For the largest statement that was parsed since the last EndImplicit.
+  runtime::Reservation parse_memory_{state_.memory};
   PlanCache plans_;
   TableLocks table_locks_{state_};
   std::unique_ptr<Work> work_;

@@ -1,8 +1,11 @@
 #include "sql/state/advisory_locks.h"
 
 #include <algorithm>
+#include <optional>
+#include <tuple>
 #include <utility>
 
+#include "resilience/backoff.h"
 #include "runtime/waits.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/session_state.h"
@@ -15,9 +18,6 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 10s;
-constexpr Duration kFirstPause = 10ms;  ///< between looking whether the lock is free
-constexpr Duration kLongestPause = 250ms;
-constexpr Duration kAgain = 200ms;
 constexpr std::int64_t kTenureUs =
     std::chrono::duration_cast<std::chrono::microseconds>(AdvisoryLocks::kTenure).count();
 
@@ -89,8 +89,56 @@ SqlError Lost() {
 
 }  // namespace
 
-AdvisoryLocks::AdvisoryLocks(Database& database)
-    : database_(database), given_(database.world().executor()) {}
+/// A place in this reactor's queue for one lock. Only the first waiter tries to take it: when a
+/// session here gives it back, and from time to time, since one elsewhere may have.
+class AdvisoryLocks::Waiter {
+ public:
+  /// `upgrades`: it holds the lock in shared mode, so those in the queue may be waiting for it.
+  Waiter(AdvisoryLocks& locks, const std::string& lock, bool upgrades)
+      : locks_(locks),
+        queue_(locks.waiters_.try_emplace(lock).first),
+        place_(
+            queue_->second.insert(upgrades ? queue_->second.begin() : queue_->second.end(), this)),
+        wake_(locks.database_.world().executor()) {}
+  Waiter(const Waiter&) = delete;
+  Waiter& operator=(const Waiter&) = delete;
+  ~Waiter() {
+    const bool was_first = is_first();
+    queue_->second.erase(place_);
+    if (queue_->second.empty()) {
+      locks_.waiters_.erase(queue_);
+    } else if (was_first && !excludes_others) {
+      queue_->second.front()->Wake();
+    }
+  }
+
+  bool is_first() const { return place_ == queue_->second.begin(); }
+  void Wake() {
+    woken_ = true;
+    wake_.NotifyAll();
+  }
+  Task<void> WaitUntil(Instant deadline) {
+    if (!woken_) std::ignore = co_await wake_.WaitUntil(deadline);
+    if (std::exchange(woken_, false))
+      locks_.database_.world().metrics().counter(Metric::kWakeups, {"postgres"}).Add();
+  }
+
+  bool excludes_others = false;  ///< it has taken the lock exclusively
+
+ private:
+  AdvisoryLocks& locks_;
+  const decltype(waiters_)::iterator queue_;
+  const std::list<Waiter*>::iterator place_;
+  runtime::Notification wake_;
+  bool woken_ = false;
+};
+
+AdvisoryLocks::AdvisoryLocks(Database& database) : database_(database) {}
+
+void AdvisoryLocks::WakeFirst(const std::string& lock) {
+  if (const auto found = waiters_.find(lock); found != waiters_.end())
+    found->second.front()->Wake();
+}
 
 AdvisoryLocks::Mode AdvisoryLocks::ModeOf(const SessionState& session, const std::string& lock) {
   const auto found = session.advisory.find(lock);
@@ -142,25 +190,29 @@ Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
   const std::int64_t patience_ms = Milliseconds(session->settings.Get("lock_timeout")).value_or(0);
   const Instant until = world.Now() + std::chrono::milliseconds(patience_ms);
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  for (Duration pause = kFirstPause;; pause = std::min(pause * 2, kLongestPause)) {
+  std::optional<Waiter> waiter;
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const Instant began = world.Now();
     Note(session, wish.lock);
     const Mode wanted =
         std::max(ModeOf(*session, wish.lock), wish.shared ? Mode::kShared : Mode::kExclusive);
     bool taken = wanted == ModeOf(*session, wish.lock);
-    if (!taken) {
+    if (!taken && (!waiter || waiter->is_first())) {
       COT_CO_ASSIGN(taken, co_await Write(session->number, wish.lock, wanted));
     }
     COT_CO_TRY(session->CheckRunning());
     if (taken) {
       SessionState::Advisory& held = session->advisory[wish.lock];
       ++(wish.transaction ? held.transaction : held.session)[wish.shared ? 1 : 0];
+      if (waiter) waiter->excludes_others = wanted == Mode::kExclusive;
       co_return true;
     }
     if (!wish.waits) co_return false;
     if (patience_ms > 0 && world.Now() >= until)
       co_return Refuse("55P03", "canceling statement due to lock timeout");
-    (void)co_await given_.WaitUntil(world.Now() + pause);
+    if (!waiter) waiter.emplace(*this, wish.lock, ModeOf(*session, wish.lock) != Mode::kNone);
+    const Instant next = world.Now() + backoff.Next();
+    co_await waiter->WaitUntil(patience_ms > 0 ? std::min(next, until) : next);
     runtime::NoteLongPoll(waits, world.Now() - began);
   }
 }
@@ -180,7 +232,7 @@ Task<SqlResult<bool>> AdvisoryLocks::Give(SessionState* session, std::string loc
   COT_CO_TRY(co_await Write(session->number, lock, after));
   if (after == Mode::kNone) session->advisory.erase(lock);
   if (session->advisory.empty()) sessions_.erase(session);
-  given_.NotifyAll();
+  WakeFirst(lock);
   co_return true;
 }
 
@@ -197,9 +249,9 @@ Task<void> AdvisoryLocks::GiveAll(SessionState* session, bool transaction) {
     const auto written = co_await Write(session->number, lock, mode);
     if (!written) co_return session->End(Lost());
     if (mode == Mode::kNone) session->advisory.erase(lock);
+    WakeFirst(lock);
   }
   if (session->advisory.empty()) sessions_.erase(session);
-  given_.NotifyAll();
 }
 
 SqlStatus AdvisoryLocks::Check(const SessionState& session) const {
@@ -223,15 +275,15 @@ Task<void> AdvisoryLocks::Clear(std::uint64_t session, std::vector<std::string> 
   runtime::World& world = database_.world();
   const std::uint64_t tenure = tenure_;
   ++clearing_;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   for (const Duration pause : {Duration(0), kPatience}) {
     if (pause > Duration(0)) co_await runtime::Sleep(world.executor(), pause);
     for (std::size_t i = 0; i < locks.size() && tenure == tenure_;) {
       const auto written = co_await Write(session, locks[i], Mode::kNone);
       if (written) {
-        ++i;
-        given_.NotifyAll();
+        WakeFirst(locks[i++]);
       } else {
-        co_await runtime::Sleep(world.executor(), kAgain);
+        co_await runtime::Sleep(world.executor(), backoff.Next());
       }
     }
   }
@@ -240,7 +292,7 @@ Task<void> AdvisoryLocks::Clear(std::uint64_t session, std::vector<std::string> 
 
 Task<void> AdvisoryLocks::Prolong(std::uint64_t tenure) {
   runtime::World& world = database_.world();
-  while (tenure == tenure_) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry); tenure == tenure_;) {
     const Instant begin = world.Now();
     const bool ends = sessions_.empty() && clearing_ == 0;
     if (ends) tenure_ = 0;
@@ -249,9 +301,12 @@ Task<void> AdvisoryLocks::Prolong(std::uint64_t tenure) {
         database_.keyspace(), [=](RangeTransaction& t) { return PutTenure(&t, tenure, until); },
         std::min(begin + kProlongEvery, prolonged_ + kEndsAfter));
     if (ends) co_return;
-    if (done) prolonged_ = begin;
+    if (done) {
+      prolonged_ = begin;
+      backoff.Reset();
+    }
     if (world.Now() >= prolonged_ + kEndsAfter) co_return Lose();
-    co_await runtime::Sleep(world.executor(), done ? kProlongEvery : kAgain);
+    co_await runtime::Sleep(world.executor(), done ? kProlongEvery : backoff.Next());
   }
 }
 

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -52,6 +54,7 @@ class AdvisoryLocks {
   void Forget(SessionState* session);
 
  private:
+  class Waiter;
   enum class Mode : std::uint8_t { kNone, kShared, kExclusive };
   static Mode ModeOf(const SessionState& session, const std::string& lock);
   /// Writes in which mode a session holds the lock. False: others are in the way.
@@ -60,6 +63,8 @@ class AdvisoryLocks {
   runtime::Task<void> Prolong(std::uint64_t tenure);
   void Note(SessionState* session, const std::string& lock);
   void Lose();
+  /// Has the first of the lock's waiters try again.
+  void WakeFirst(const std::string& lock);
 
   Database& database_;
   std::uint64_t tenure_ = 0;  // 0: nobody holds anything
@@ -67,7 +72,7 @@ class AdvisoryLocks {
   Instant prolonged_{};               // when it was last asked for, with success
   std::set<SessionState*> sessions_;  // that hold locks, or may
   std::size_t clearing_ = 0;          // that have ended, and whose locks are being given back
-  runtime::Notification given_;
+  std::map<std::string, std::list<Waiter*>> waiters_;  // by lock; no list is empty
   runtime::Scope scope_;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "sql/state/node_memory.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -11,6 +12,15 @@ namespace coterie::sql {
 namespace {
 constexpr std::size_t kChannelBytesMax = 63;
 constexpr std::size_t kPayloadBytesMax = 7999;
+
+/// A listener that keeps up must not lose its connection because others are short of memory.
+bool TryHoldNotifications(runtime::Reservation& memory, std::size_t bytes) {
+  constexpr std::size_t kGuaranteedBytes = 1U << 20;
+  if (bytes > std::max(kGuaranteedBytes, memory.bytes()))
+    return memory.TryGrow(bytes - memory.bytes());
+  memory.Resize(bytes);
+  return true;
+}
 }  // namespace
 
 SqlStatus Notify(SessionState* session, std::string channel, std::string payload) {
@@ -22,6 +32,12 @@ SqlStatus Notify(SessionState* session, std::string channel, std::string payload
   all.bytes += sizeof(Channels::Notification) + channel.size() + payload.size();
   if (all.bytes > Channels::kUntakenBytesMax)
     return Refuse("54000", "the transaction has too many notifications");
+  if (all.memory.bytes() == 0) all.memory = runtime::Reservation(session->memory);
+  // Each is in `said` too.
+  if (!TryHoldNotifications(all.memory, 2 * all.bytes)) {
+    all.said.erase({channel, payload});
+    return std::unexpected(OutOfNodeMemory(all.memory));
+  }
   all.notifications.push_back({.process = session->start.process,
                                .channel = std::move(channel),
                                .payload = std::move(payload)});
@@ -82,7 +98,12 @@ void Channels::Deliver(std::span<const Notification> all) {
     if (listeners == listeners_.end()) continue;
     for (SessionState* const session : listeners->second) {
       session->told_bytes += sizeof one + one.channel.size() + one.payload.size();
-      if (session->told_bytes <= kUntakenBytesMax) session->told.notifications.push_back(one);
+      if (session->told_bytes <= kUntakenBytesMax &&
+          TryHoldNotifications(session->told_memory, session->told_bytes)) {
+        session->told.notifications.push_back(one);
+      } else {
+        session->told_bytes = kUntakenBytesMax + 1;
+      }
       told.insert(session);
     }
   }
@@ -91,6 +112,7 @@ void Channels::Deliver(std::span<const Notification> all) {
       session->End(
           {.state = "53200", .message = "terminating connection: its notifications are not taken"});
     } else if (session->on_told) {
+      session->database.world().metrics().counter(Metric::kWakeups, {"postgres"}).Add();
       session->on_told();
     }
   }

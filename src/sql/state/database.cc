@@ -11,6 +11,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/offloader.h"
+#include "sql/state/sweeper.h"
 #include "sql/state/work.h"
 #include "sql/stats/refresher.h"
 #include "sql/stats/statistics_cache.h"
@@ -25,7 +26,6 @@ namespace {
 constexpr Duration kPatience = 30s;
 constexpr Knob kStoragesAtOnce("sql.storages", 32);
 constexpr std::uint32_t kLostAtOnce = 400;
-constexpr Duration kUpgradeLook = std::chrono::minutes(1);  ///< whether all nodes know how
 constexpr Duration kRestorePoll = 1s;
 constexpr Knob kCatalogPage("sql.catalog_page", 500);
 /// Longer than any transaction lives: see Work::Commit.
@@ -63,12 +63,18 @@ Task<Status> PutNote(RangeTransaction* transaction, std::string key, std::string
   co_return transaction->Put(std::move(key), std::move(note));
 }
 
-Task<Status> RemoveNote(RangeTransaction* transaction, std::uint32_t storage, bool statistics) {
-  if (statistics) {
-    COT_CO_ASSIGN(const auto record, co_await transaction->Get(StatisticsKey(storage)));
-    if (record) COT_CO_TRY(transaction->Remove(StatisticsKey(storage)));
+/// An estimate, since measuring each definition would make every schema change slow.
+std::size_t EstimateCatalogBytes(const Catalog& catalog) {
+  constexpr std::size_t kObjectBytes = 1024;
+  constexpr std::size_t kPartBytes = 256;
+  std::size_t bytes = kObjectBytes * (catalog.tables().size() + catalog.functions().size() +
+                                      catalog.enums().size());
+  for (const auto& [oid, table] : catalog.tables()) {
+    const catalog::Relation& stored = table->stored;
+    const int parts = stored.columns_size() + stored.checks_size() + (2 * stored.indexes_size());
+    bytes += stored.query().size() + (kPartBytes * static_cast<std::size_t>(parts));
   }
-  co_return transaction->Remove(GarbageKey(storage));
+  return bytes;
 }
 
 Task<Status> ListLost(RangeTransaction* transaction, std::int64_t now_ns,
@@ -106,6 +112,11 @@ SqlError ErrorOf(const Error& error) {
   } else if (error.code == ErrorCode::kTooManyOperations || error.code == ErrorCode::kTooLarge) {
     out.state = "54000";
     out.message = "the transaction writes too much";
+  } else if (error.code == ErrorCode::kOverloaded && error.message.contains("request_memory")) {
+    out.state = "53200";
+    out.message = "out of memory";
+    out.detail = error.message;
+    out.hint = "The statement might succeed if retried.";
   } else if (error.code == ErrorCode::kUnimplemented) {
     out.state = "0A000";
   } else if (error.code == ErrorCode::kBeforeHistory) {
@@ -124,11 +135,20 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
       keyspace_(std::move(keyspace)),
       locks_(std::make_unique<AdvisoryLocks>(*this)),
       statistics_(std::make_unique<StatisticsCache>(*this, [this] { refresher_->Wake(); })),
-      refresher_(std::make_unique<StatisticsRefresher>(*this)) {}
+      refresher_(std::make_unique<StatisticsRefresher>(*this)),
+      sweeper_(std::make_unique<Sweeper>(*this)) {}
 
 Database::~Database() {
   refresher_.reset();
   scope_.Cancel();
+  sweeper_.reset();
+}
+
+void Database::AdoptCatalog(const CatalogPtr& catalog) {
+  if (catalog->version() <= catalog_->version()) return;
+  catalog_ = catalog;
+  catalog_charge_ =
+      world_.memory().Charge(runtime::MemoryConsumer::kCatalogs, EstimateCatalogBytes(*catalog));
 }
 
 const std::string& Database::keyspace() const {
@@ -142,9 +162,7 @@ SqlStatus Database::CheckExists() const {
 }
 
 void Database::NoteCatalog(const CatalogPtr& catalog) {
-  const auto note = [catalog](Database& at) {
-    if (catalog->version() > at.catalog_->version()) at.catalog_ = catalog;
-  };
+  const auto note = [catalog](Database& at) { at.AdoptCatalog(catalog); };
   note(*this);
   if (host.tell_siblings) host.tell_siblings(note);
 }
@@ -165,7 +183,7 @@ Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
     // At read committed the read time can move, and the entries would be those of another version.
     if (work->at() != version_at) continue;
     COT_CO_ASSIGN(CatalogPtr catalog, Catalog::Read(record, entries));
-    if (catalog->version() > catalog_->version()) catalog_ = catalog;
+    AdoptCatalog(catalog);
     work->NoteCatalog(catalog);
     co_return catalog;
   }
@@ -217,7 +235,7 @@ void Database::Sweep(std::vector<std::uint32_t> storages) {
     kept_.erase(storage);
     statistics_->Forget(storage);
   }
-  if (!storages.empty()) scope_.Spawn(SweepAll(std::move(storages)));
+  if (!storages.empty()) sweeper_->Add(storages);
 }
 
 Task<void> Database::AwaitRestore() {
@@ -231,40 +249,7 @@ Task<void> Database::SweepLost() {
   const auto done = co_await ranges_.Run(
       keyspace(), [&lost, now_ns](RangeTransaction& t) { return ListLost(&t, now_ns, &lost); },
       world_.Now() + kPatience);
-  if (done) co_await SweepAll(std::move(lost));
-}
-
-Task<void> Database::SweepAll(std::vector<std::uint32_t> storages) {
-  for (const std::uint32_t storage : storages) {
-    co_await AwaitRestore();
-    // What cannot be done now is found again when a node starts.
-    const Status done = co_await SweepOne(storage);
-    if (!done) world_.log().Warn("sql", "storage {} is left: {}", storage, Describe(done.error()));
-  }
-}
-
-Task<Status> Database::SweepPrefix(std::string begin) {
-  for (;;) {
-    const Status done =
-        co_await ranges_.DeleteRange(keyspace(), begin, PrefixEnd(begin), world_.Now() + kPatience);
-    if (done || done.error().code != ErrorCode::kUnimplemented) co_return done;
-    co_await runtime::Sleep(world_.executor(), kUpgradeLook);
-  }
-}
-
-Task<Status> Database::SweepOne(std::uint32_t storage) {
-  COT_CO_TRY(co_await SweepPrefix(StorageKey(storage)));
-  // Few storages have chunks, and every range that is deleted slows down later reads a little.
-  const std::string chunks = ChunksKey(storage);
-  COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace(), {}, world_.Now() + kPatience));
-  const auto first = co_await reader->Scan(chunks, PrefixEnd(chunks), 1);
-  if (!first || !first->empty()) COT_CO_TRY(co_await SweepPrefix(chunks));
-  const bool stored = host.knows_statistics();
-  const auto removed = co_await ranges_.Run(
-      keyspace(), [=](RangeTransaction& t) { return RemoveNote(&t, storage, stored); },
-      world_.Now() + kPatience);
-  if (!removed) co_return std::unexpected(removed.error());
-  co_return Ok();
+  if (done) sweeper_->Add(lost);
 }
 
 }  // namespace coterie::sql

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/kind/ranges.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 #include "sql/catalog/catalog.h"
@@ -25,6 +26,7 @@ class AdvisoryLocks;
 class Offloader;
 class StatisticsCache;
 class StatisticsRefresher;
+class Sweeper;
 class Work;
 
 /// A storage failure as a client is told of it: 40001 others were faster, 40003 it may have
@@ -64,6 +66,8 @@ class Database {
     std::function<bool()> knows_common_types = [] { return true; };
     /// The same of programs that filter and aggregate rows at the shards, from version 11 on.
     std::function<bool()> knows_scan_programs = [] { return true; };
+    /// The same of users' limits, from version 11 on.
+    std::function<bool()> knows_user_limits = [] { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     /// Whether its keyspace is being restored from a backup.
@@ -116,15 +120,15 @@ class Database {
   /// What others left behind: see GarbageKey.
   runtime::Task<void> SweepLost();
   runtime::Task<void> AwaitRestore();
-  runtime::Task<void> SweepAll(std::vector<std::uint32_t> storages);
-  runtime::Task<Status> SweepOne(std::uint32_t storage);
-  runtime::Task<Status> SweepPrefix(std::string begin);
+  /// Unless a newer one is known.
+  void AdoptCatalog(const CatalogPtr& catalog);
   runtime::Task<void> NoteKept();
 
   runtime::World& world_;
   node::Ranges& ranges_;
   const std::string keyspace_;
   CatalogPtr catalog_ = std::make_shared<Catalog>();
+  runtime::MemoryCharge catalog_charge_;
   std::vector<std::uint32_t> storages_;  // reserved, and not used yet
   std::set<std::uint32_t> kept_;
   bool keeps_ = false;
@@ -133,6 +137,7 @@ class Database {
   std::unique_ptr<AdvisoryLocks> locks_;
   std::unique_ptr<StatisticsCache> statistics_;
   std::unique_ptr<StatisticsRefresher> refresher_;
+  std::unique_ptr<Sweeper> sweeper_;
   runtime::Scope scope_;
 };
 

@@ -22,7 +22,12 @@ std::int64_t TimestampNow(runtime::World& world) {
 }
 
 SessionState::SessionState(Database& its_database, SessionStart how)
-    : database(its_database), start(std::move(how)), statistics(its_database.statistics()) {
+    : database(its_database),
+      start(std::move(how)),
+      memory(start.memory
+                 ? *start.memory
+                 : runtime::MemoryAccount(database.world(), runtime::MemoryConsumer::kSql)),
+      statistics(its_database.statistics()) {
   settings.check_role = [this](std::string_view role) { return CheckMaySetRole(*this, role); };
 }
 

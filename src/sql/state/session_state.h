@@ -33,6 +33,8 @@ struct SessionState {
 
   Database& database;
   const SessionStart start;
+  /// Of all that the session and its connection reserve.
+  const runtime::MemoryAccount memory;
   Settings settings;
   TransactionStatistics statistics;
   /// The rights of the role that SET ROLE chose, as of one revision of the users (rights.h).
@@ -48,6 +50,7 @@ struct SessionState {
   Session::Told told;
   std::function<void()> on_told;  ///< see Session::OnTold
   std::size_t told_bytes = 0;     ///< of notifications that nobody has taken
+  runtime::Reservation told_memory{memory};
 
   /// What LISTEN, UNLISTEN and NOTIFY have said: it counts if the transaction is committed.
   struct Listening {
@@ -55,6 +58,7 @@ struct SessionState {
     std::vector<Session::Told::Notification> notifications{};
     std::set<std::pair<std::string, std::string>> said{};  ///< each of them once
     std::size_t bytes = 0;
+    runtime::Reservation memory{};
     bool empty() const { return changes.empty() && notifications.empty(); }
   };
   Listening listening;

@@ -67,6 +67,7 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     }
     if (!begun) return std::unexpected(ErrorOf(begun.error()));
     transaction_ = std::move(*begun);
+    if (account_) transaction_->ChargeTo(*account_);
     transaction_->AllowLargeValues();
     large_ = transaction_->large();
     if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
@@ -175,6 +176,7 @@ Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::string key) {
     auto begun = database_.ranges().Begin(database_.keyspace(), {}, deadline);
     if (!begun) co_return std::unexpected(ErrorOf(begun.error()));
     reader_ = std::move(*begun);
+    if (account_) reader_->ChargeTo(*account_);
   }
   reader_->SetDeadline(deadline);
   co_return reader_.get();
@@ -407,6 +409,11 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   if (IsOwn(key)) {
     ++own_[StorageOf(key)];
     pending_bytes_ += key.size() + (value ? value->size() : 0);
+    constexpr std::size_t kPendingStepBytes = 256U << 10;
+    if (pending_bytes_ >= pending_memory_.bytes() + kPendingStepBytes &&
+        !pending_memory_.TryGrowOptional(pending_bytes_ - pending_memory_.bytes())) {
+      pending_pressed_ = true;
+    }
     pending_.insert_or_assign(pending_.end(), std::move(key), std::move(value));
     return {};
   }
@@ -421,7 +428,8 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
 }
 
 bool Work::IsFull() const {
-  return pending_bytes_ >= kPortionBytes.value() || pending_.size() >= kPortionKeys.value() ||
+  return pending_pressed_ || pending_bytes_ >= kPortionBytes.value() ||
+         pending_.size() >= kPortionKeys.value() ||
          (large() != nullptr && large()->IsFull(buffer_bytes_max_));
 }
 
@@ -461,6 +469,8 @@ Task<SqlStatus> Work::FlushPortions() {
     reader_.reset();
   }
   pending_bytes_ = 0;
+  pending_memory_.Resize(0);
+  pending_pressed_ = false;
   co_return SqlStatus();
 }
 

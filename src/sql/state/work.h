@@ -16,6 +16,7 @@
 #include "clock/hybrid.h"
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
+#include "runtime/memory_budget.h"
 #include "sql/error.h"
 #include "sql/state/database.h"
 
@@ -37,6 +38,11 @@ class Work {
   explicit Work(Database& database, txn::Isolation isolation = txn::Isolation::kSerializable,
                 clock::HybridTime as_of = {})
       : database_(database), isolation_(isolation), as_of_(as_of) {}
+  /// Counts its buffers in that account. Requires: it has not been used.
+  void ChargeTo(const runtime::MemoryAccount& account) {
+    account_ = account;
+    pending_memory_ = runtime::Reservation(account);
+  }
   /// Without Commit nothing of it has happened.
   ~Work();
 
@@ -206,6 +212,9 @@ class Work {
   std::vector<std::uint32_t> ended_;
   std::map<std::string, std::optional<std::string>> pending_;
   std::size_t pending_bytes_ = 0;
+  runtime::Reservation pending_memory_;
+  bool pending_pressed_ = false;  // the node is short of memory, so the portion ends early
+  std::optional<runtime::MemoryAccount> account_;
   node::LargeTransaction* large_ = nullptr;  // transaction_, as that
   std::size_t buffer_bytes_max_ = SIZE_MAX;
   bool streams_ = false;

@@ -1,5 +1,7 @@
 #include "sql/stats/analyze.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -57,7 +59,9 @@ class TableAnalyzer {
       out.seen = entry->Current().changes;
     ChooseSubjects();
     for (std::string next = table_.prefix; !next.empty();) {
+      const std::int64_t before = rows_;
       COT_CO_ASSIGN(next, co_await SamplePage(std::move(next)));
+      COT_CO_TRY(co_await EndPage(static_cast<std::uint64_t>(rows_ - before)));
       COT_CO_TRY(co_await x_.Rest());
     }
     out.rows = rows_;
@@ -94,6 +98,21 @@ class TableAnalyzer {
     }
   }
 
+  Task<SqlStatus> EndPage(std::uint64_t rows) {
+    if (request_.job == nullptr) {
+      if (!memory_.Resize(sample_->bytes())) co_return co_await x_.Reserve(0);
+      co_return SqlStatus();
+    }
+    // A reservation would keep a statement that needs the whole budget from running meanwhile.
+    charge_ = x_.world.memory().Charge(runtime::MemoryConsumer::kBackground, sample_->bytes());
+    const double left = session_.statistics.Peek(table_).rows - static_cast<double>(rows_);
+    co_await request_.job->Pace(
+        {.done = rows,
+         .backlog = static_cast<std::uint64_t>(std::max(left, 0.0)),
+         .position = fmt::format("table {}, row {}", table_.name(), rows_)});
+    co_return SqlStatus();
+  }
+
   /// Returns where the next page begins; "": there is none.
   Task<SqlResult<std::string>> SamplePage(std::string begin) {
     const double rate = sample_->rate();
@@ -104,6 +123,7 @@ class TableAnalyzer {
     if (rate < 1 && session_.database.host.knows_scan_programs())
       parts[0].program = SampleProgram(rate, /*seed=*/1);
     Work latest(session_.database, txn::Isolation::kReadCommitted);
+    latest.ChargeTo(session_.memory);
     Work& work = request_.work != nullptr ? *request_.work : latest;
     COT_CO_ASSIGN(std::vector<txn::ScanPage> pages, co_await work.ScanMany(std::move(parts)));
     for (const txn::Item& item : pages.front().items) COT_CO_TRY(co_await TakeItem(&item, rate));
@@ -204,6 +224,8 @@ class TableAnalyzer {
   Work idle_work_;  // index expressions read nothing
   const Row no_parameters_;
   Execution x_;
+  BufferMemory memory_{x_};       // of the sample, for a client
+  runtime::MemoryCharge charge_;  // the same for a job
   std::vector<Subject> subjects_;
   const std::shared_ptr<RowSample> sample_;  // shared with the thread that sorts it
   std::int64_t rows_ = 0;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "runtime/jobs.h"
 #include "runtime/task.h"
 #include "sql/error.h"
 #include "sql/stats/refresh_policy.h"
@@ -21,6 +22,7 @@ struct AnalysisRequest {
   /// The transaction whose rows it is to see. Null: each page has what is committed by then, so it
   /// conflicts with nobody and keeps no old versions.
   Work* work = nullptr;
+  runtime::Job* job = nullptr;  ///< that paces it; null: a client waits for it
 };
 
 /// Counts a table's rows and summarizes a sample of them, which the shards draw. Errors: 57014, and

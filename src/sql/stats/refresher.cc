@@ -48,11 +48,21 @@ void StatisticsRefresher::Wake() {
 }
 
 Task<void> StatisticsRefresher::Run() {
+  runtime::World& world = database_.world();
+  if (!job_) {
+    job_.emplace(world, runtime::JobSpec{.kind = runtime::JobKind::kStatistics,
+                                         .subject = "tables of database " + database_.keyspace()});
+  }
   for (Next next = Next::kLater; next != Next::kIdle;) {
-    co_await runtime::Sleep(database_.world().executor(),
-                            next == Next::kLater ? kRefresherTick : Duration(1ms));
+    if (next == Next::kLater) {
+      job_->Idle({});
+      co_await runtime::Sleep(world.executor(), kRefresherTick);
+    }
+    // Reporting a table's changes counts as one record.
+    co_await job_->Pace({.done = next == Next::kNow ? 1U : 0U});
     next = co_await Step();
   }
+  job_->Idle({});
 }
 
 Task<StatisticsRefresher::Next> StatisticsRefresher::Step() {
@@ -98,11 +108,15 @@ Task<Status> StatisticsRefresher::Refresh(TablePtr table) {
   if (!latest) co_return Fail(ErrorCode::kTimedOut);
   if (!table->is_temporary()) table = WatchedTable(database_, table->stored.storage());
   if (table == nullptr) co_return Fail(ErrorCode::kNotFound);
-  SessionState session(
-      database_, {.user = "postgres", .database = database_.keyspace(), .client_address = {}});
+  SessionState session(database_, {.user = "postgres",
+                                   .database = database_.keyspace(),
+                                   .client_address = {},
+                                   .memory = runtime::MemoryAccount(
+                                       database_.world(), runtime::MemoryConsumer::kBackground)});
   session.catalog = *latest;
   if (table->is_temporary()) session.catalog = (*latest)->With({table});
-  SqlResult<Analysis> analysis = co_await AnalyzeTable(&session, {.table = table});
+  SqlResult<Analysis> analysis =
+      co_await AnalyzeTable(&session, {.table = table, .job = job_ ? &*job_ : nullptr});
   if (!analysis) {
     database_.world().log().Warn("sql", "cannot analyze table {}: {}", table->name(),
                                  analysis.error().message);

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "base/status.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "sql/catalog/catalog.h"
 
@@ -32,7 +34,8 @@ class StatisticsRefresher {
   runtime::Task<Status> Refresh(TablePtr table);
 
   Database& database_;
-  std::uint32_t last_ = 0;  // the storage of the last step, so that tables take turns
+  std::uint32_t last_ = 0;           // the storage of the last step, so that tables take turns
+  std::optional<runtime::Job> job_;  // from the first Wake
   runtime::Scope scope_;
 };
 

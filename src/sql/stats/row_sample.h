@@ -30,6 +30,7 @@ class RowSample {
   void Add(double priority, std::string cells);
 
   std::size_t size() const { return rows_.size(); }
+  std::size_t bytes() const { return bytes_; }
   /// Takes the first of the columns that are left. No row may be added afterwards.
   ColumnSample TakeColumn(Oid type);
 

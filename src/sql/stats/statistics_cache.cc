@@ -12,6 +12,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/state/database.h"
 #include "sql/stats/refresh_policy.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql {
 
@@ -80,6 +81,17 @@ Task<Status> UpdateStoredRecord(node::RangeTransaction* transaction, RecordUpdat
   const bool usable = stored && stored->table == table.oid();
   if (!update->Apply(usable ? stored->record : StatisticsRecord())) co_return Ok();
   co_return transaction->Put(keys[1], EncodeStatistics(table.oid(), update->result));
+}
+
+std::size_t BytesOfStatistics(const TableStatistics* statistics) {
+  if (statistics == nullptr) return 0;
+  std::size_t bytes = 0;
+  for (const ColumnStatistics& column : statistics->columns) {
+    bytes += sizeof column;
+    for (const Datum& value : column.common_values) bytes += ExpandedBytes(value);
+    for (const Datum& value : column.bounds) bytes += ExpandedBytes(value);
+  }
+  return bytes;
 }
 
 }  // namespace
@@ -219,6 +231,8 @@ void StatisticsCache::Adopt(Oid table, std::uint32_t storage, const StatisticsRe
   entry.record = record;
   entry.record.statistics = std::move(statistics);
   if (same_sample) return;
+  entry.charge = database_.world().memory().Charge(
+      runtime::MemoryConsumer::kCatalogs, BytesOfStatistics(entry.record.statistics.get()));
   entry.rows_at_least = 0;
   if (entry.unreported.last_ns <= record.sampled_ns) entry.unreported = {};
 }

@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "sql/catalog/catalog.h"
 #include "sql/stats/record.h"
@@ -30,6 +31,7 @@ class StatisticsCache {
     Instant reload_at{};             ///< in case that a node's announcement was lost
     Instant report_at{};             ///< the refresher does not report mere changes before
     Instant retry_at{};              ///< nor write the record for any other reason
+    runtime::MemoryCharge charge{};  ///< of record.statistics
 
     /// With the unreported changes.
     StatisticsRecord Current() const;

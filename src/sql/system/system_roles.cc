@@ -30,7 +30,8 @@ const access::Users* UsersOf(const Execution& x) {
   return access == nullptr ? nullptr : &access->users();
 }
 
-void AddRole(std::string_view name, bool logs_in, bool super, Rows& rows) {
+void AddRole(std::string_view name, bool logs_in, bool super, Rows& rows,
+             std::uint32_t connections_max = 0) {
   const Datum oid = Number(OidOfRole(name));
   rows.Add({{"oid", oid},
             {"rolname", Text(name)},
@@ -41,7 +42,7 @@ void AddRole(std::string_view name, bool logs_in, bool super, Rows& rows) {
             {"rolcanlogin", Datum(logs_in)},
             {"rolreplication", Datum(super)},
             {"rolbypassrls", Datum(super)},
-            {"rolconnlimit", Number(-1)},
+            {"rolconnlimit", Number(connections_max == 0 ? -1 : std::int64_t{connections_max})},
             {"usename", Text(name)},
             {"usesysid", oid},
             {"usecreatedb", Datum(super)},
@@ -72,11 +73,13 @@ Oid OidOfDatabase(std::string_view name, std::string_view own) {
 
 /// `postgres` is who has made everything, whether or not there is a user of that name.
 void FillRoles(const Catalog&, Execution& x, Rows& rows) {
-  AddRole("postgres", true, true, rows);
   const access::Users* const users = UsersOf(x);
+  const access::User* const owner = users == nullptr ? nullptr : users->Find("postgres");
+  AddRole("postgres", true, true, rows, owner == nullptr ? 0 : owner->connections_max);
   if (users == nullptr) return;
   for (const auto& [name, user] : users->users) {
-    if (name != "postgres") AddRole(name, !user.disabled, user.roles.contains(access::kRoot), rows);
+    if (name != "postgres")
+      AddRole(name, !user.disabled, user.roles.contains(access::kRoot), rows, user.connections_max);
   }
   for (const auto& [name, role] : users->roles) {
     if (users->Find(name) == nullptr && name != access::kPublicRole)

@@ -65,6 +65,8 @@ ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges, const std::str
         return session_.MakeContext();
       }()) {
   execution_.yields = false;  // its callers share rows, and yield between them
+  // A refusal would count as a row that fails, and the view would be wrong for good.
+  execution_.ExemptFromBudget();
 }
 
 SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, node::Ranges& ranges,

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "runtime/jobs.h"
+#include "sql/state/session_state.h"
+
+namespace coterie::sql {
+
+/// The job of a statement that goes through all rows of a table, to fill an index or rewrite it.
+class Backfill {
+ public:
+  /// `work`: what is done with the table, for the job's subject. The session outlives it.
+  Backfill(SessionState& session, const Table& table, std::string_view work);
+
+  /// Ends a step of so many rows, and waits for the turn of the next.
+  runtime::Task<void> Pace(std::size_t rows);
+  /// The same for a statement that writers wait for. It takes long steps, so that the scheduler
+  /// delays it little, and a short statement never becomes a job.
+  runtime::Task<void> PaceBlocking(std::size_t rows);
+
+ private:
+  runtime::World& world_;
+  const std::string subject_;
+  const double expected_rows_;
+  std::uint64_t rows_ = 0;
+  std::uint64_t reported_rows_ = 0;
+  Instant step_began_;
+  std::optional<runtime::Job> job_;
+};
+
+}  // namespace coterie::sql
