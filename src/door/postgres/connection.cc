@@ -10,6 +10,7 @@
 #include "door/postgres/log_in.h"
 #include "door/postgres/start_up.h"
 #include "security/scram.h"
+#include "sql/state/channels.h"
 #include "sql/state/settings.h"
 
 namespace coterie::door::postgres {
@@ -79,7 +80,7 @@ Connection::Connection(DoorState& door, std::int32_t process,
       process_(process),
       key_(LoadBigEndian<std::int32_t>(security::RandomBytes(sizeof key_).data())),
       peer_(runtime::ToText(stream->peer())),
-      wire_(door.world, std::move(stream), door.limits, door.input_bytes),
+      wire_(door.world, std::move(stream), door.limits),
       statements_(door.limits) {
   door_.connections.emplace(process_, this);
 }
@@ -121,6 +122,11 @@ void Connection::OnTold() {
   // A client within a transaction must learn at once that it has lost its advisory locks.
   if (ended_ || session_ == nullptr || (!idle_ && (running_ || !session_->has_ended()))) return;
   if (!IsWelcome()) return SayGoodbye(Unwelcome());
+  // Notifications that the client does not read stay with the session, which bounds them.
+  if (wire_.out().unsent() > door_.limits.unsent_bytes_max && !session_->has_ended()) {
+    if (!std::exchange(tells_later_, true)) tasks_.Spawn(TellOnceDrained());
+    return;
+  }
   Tell();
   if (ended_) {
     idle_ = false;
@@ -129,6 +135,20 @@ void Connection::OnTold() {
     TellNotifications();
     wire_.out().Release();
   }
+}
+
+Task<void> Connection::TellOnceDrained() {
+  const bool open = co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
+  tells_later_ = false;
+  if (open) OnTold();
+}
+
+sql::SqlStatus Connection::AdmitStatement(const sql::Prepared& statement) {
+  // A refused COMMIT or ROLLBACK would leave the transaction open, which no client expects.
+  if (!identity_ || statement.ends_transaction) return {};
+  const Status admitted = door_.access->AdmitRequest(*identity_);
+  if (!admitted) return std::unexpected(ToSqlError(admitted.error()));
+  return {};
 }
 
 Task<void> Connection::CloseOnceTold() {
@@ -148,6 +168,7 @@ Task<void> Connection::Run() {
   const bool begun = co_await Begin();
   if (begun) co_await Serve();
   statements_.CloseAll();
+  user_connection_.reset();
   session_.reset();  // what it holds is free before the client knows that it was let go
   const Instant deadline = door_.world.Now() + kLastWords;
   const auto taken =
@@ -201,12 +222,22 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
     denied.detail = "A user needs a right to something in the keyspace of that name.";
     co_return std::unexpected(std::move(denied));
   }
+  if (identity_) {
+    Result<node::UserConnection> counted = door_.access->Connect(*identity_);
+    if (!counted) {
+      co_return sql::Refuse("53300",
+                            fmt::format("too many connections for role \"{}\"", identity_->user));
+    }
+    user_connection_ = std::move(*counted);
+  }
+  wire_.AcceptLargeMessages();
   sql::SessionStart wanted{.user = std::move(start->user),
                            .database = std::move(start->database),
                            .client_address = peer_,
                            .process = process_,
                            .settings = std::move(start->settings),
-                           .rights = [this] { return RightsNow(); }};
+                           .rights = [this] { return RightsNow(); },
+                           .memory = wire_.account()};
   auto session = co_await door_.new_session(wanted);
   if (!session && session.error().state == "3D000" && IsBarePsql(wanted) &&
       RightsNow() == nullptr) {
@@ -289,6 +320,10 @@ Task<void> Connection::Serve() {
     running_ = true;
     co_await std::move(obeying);
     running_ = false;
+    if (wire_.out().unsent() > door_.limits.unsent_bytes_max) {
+      const bool open = co_await GiveWay();
+      if (!open) co_return;
+    }
     if (obeyed % kMessagesInTurn == 0) co_await runtime::Yield(door_.world.executor());
   }
   if (wire_.problem()) End(*wire_.problem());
@@ -302,6 +337,11 @@ Task<void> Connection::Obey(Message message) {
     Failed({.state = "54000",
             .message = "message is too large",
             .detail = fmt::format("It may have {} bytes.", door_.limits.message_bytes_max)});
+    if (!extended_) co_await EndImplicit();
+    co_return;
+  }
+  if (message.refused && message.type != 'd') {
+    Failed(wire_.refusal());
     if (!extended_) co_await EndImplicit();
     co_return;
   }
@@ -366,11 +406,21 @@ void Connection::Tell() {
     AppendNotice(wire_.out().bytes(), notice.severity, notice.what);
   }
   std::ranges::move(told.settings, std::back_inserter(changed_settings_));
+  std::size_t bytes = notifications_memory_.bytes();
+  for (const auto& one : told.notifications)
+    bytes += sizeof one + one.channel.size() + one.payload.size();
+  notifications_memory_.Resize(bytes);
   std::ranges::move(told.notifications, std::back_inserter(notifications_));
+  // They wait here until the transaction ends.
+  if (bytes > sql::Channels::kUntakenBytesMax && !told.end) {
+    told.end = {.state = "53200",
+                .message = "terminating connection: its notifications are not taken"};
+  }
   if (told.end && !ended_) End(*told.end);
 }
 
 void Connection::TellNotifications() {
+  notifications_memory_.Resize(0);
   for (const auto& [process, channel, payload] : std::exchange(notifications_, {})) {
     MessageWriter(wire_.out().bytes(), 'A').Int32(process).Text(channel).Text(payload);
   }

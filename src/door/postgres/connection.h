@@ -71,6 +71,10 @@ class Connection final : public net::StreamServer::Connection {
   runtime::Task<void> CloseOnceTold();
   /// Tells what the session has to tell: notices at once, the rest before it is ready.
   void Tell();
+  /// Calls OnTold once the client has read most of what it was sent.
+  runtime::Task<void> TellOnceDrained();
+  /// Counts a statement against its user's rate. Error: 53000.
+  sql::SqlStatus AdmitStatement(const sql::Prepared& statement);
   void TellNotifications();
   void TellSettings();
   void Ready();
@@ -119,15 +123,17 @@ class Connection final : public net::StreamServer::Connection {
   const std::string peer_;
   Wire wire_;
   std::optional<node::Identity> identity_;  // nullopt: users were not asked for
-  std::string database_;                    // a keyspace's name
-  std::unique_ptr<sql::Session> session_;   // null: it has not begun
-  Statements statements_;                   // before the session ends
-  std::optional<ClientStyle> style_;        // once there is a session
+  node::UserConnection user_connection_;
+  std::string database_;                   // a keyspace's name
+  std::unique_ptr<sql::Session> session_;  // null: it has not begun
+  Statements statements_;                  // before the session ends
+  std::optional<ClientStyle> style_;       // once there is a session
   /// Of a simple query's last statement: it is told once that is committed.
   std::optional<std::string> held_tag_;
   std::vector<std::pair<std::string, std::string>> changed_settings_;
   std::map<std::string, std::string, std::less<>> reported_settings_;  // as the client knows them
   std::vector<sql::Session::Told::Notification> notifications_;
+  runtime::Reservation notifications_memory_{wire_.account()};
   runtime::Waits waits_;
   Records::Statement record_;
   const OpenPortal* bound_last_ = nullptr;  // not to be looked into
@@ -135,8 +141,9 @@ class Connection final : public net::StreamServer::Connection {
   bool extended_ = false;                   // the message is part of an extended query
   bool passes_over_ = false;                // until Sync
   bool running_ = false;
-  bool idle_ = false;       // it waits for the client, and nothing is under way
-  bool unwelcome_ = false;  // at the last CheckAccess
+  bool idle_ = false;         // it waits for the client, and nothing is under way
+  bool unwelcome_ = false;    // at the last CheckAccess
+  bool tells_later_ = false;  // see TellOnceDrained
   bool draining_ = false;
   bool ended_ = false;
   runtime::Scope tasks_;  // last: they use everything above

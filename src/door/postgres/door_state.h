@@ -46,7 +46,6 @@ struct DoorState final : net::StreamServer {
   Records records;
   std::map<std::int32_t, postgres::Connection*> connections;  ///< by process
   std::int32_t last_process = 0;
-  std::size_t input_bytes = 0;
   runtime::Scope watching;
   Acceptor acceptor;  ///< last: its connections use everything above
 };

@@ -134,6 +134,59 @@ TEST(Door, SlowReadersStopTheirStatement) {
   EXPECT_TRUE(client.input().ends_with(Bytes("Z\0\0\0\5I")));
 }
 
+// The same for one that sends many statements and reads none of their results.
+TEST(Door, SlowReadersStopTheirPipeline) {
+  TestDoor server({.unsent_bytes_max = 64u << 10});
+  DoorClient client(server.world);
+  client.Begin();
+  client.StopReading();
+  std::string pipeline;
+  for (int i = 0; i < 100'000; ++i) pipeline += Query("SELECT generate_series(1,1)");
+  client.Send(std::move(pipeline));
+  client.Run(1s);
+  EXPECT_LT(server.script.fetched, 50'000u);
+  client.GoOnReading();
+  client.Run(10s);
+  EXPECT_EQ(server.script.fetched, 100'000u);
+}
+
+// A large message waits for memory and is then refused; small ones are served meanwhile.
+TEST(Door, LargeMessagesWaitForMemory) {
+  TestDoor server;
+  server.world.memory().pool()->SetLimit(16u << 20);
+  runtime::Reservation others(server.world, runtime::MemoryConsumer::kRedis);
+  others.Resize(16u << 20);
+  DoorClient client(server.world), small(server.world);
+  client.Begin();
+  small.Begin();
+  const std::string large = Query("SELECT 1" + std::string(200'000, ' '));
+  EXPECT_EQ(client.Ask(large), "");
+  EXPECT_FALSE(small.Ask(Query("SELECT 1")).contains("ERROR"));
+  client.Run(31s);
+  EXPECT_TRUE(client.Take().starts_with("  ErrorResponse ERROR 53200"));
+  EXPECT_EQ(client.Ask(large), "");
+  others.Resize(0);
+  client.Run(1s);
+  const std::string answer = client.Take();
+  EXPECT_TRUE(answer.ends_with("ReadyForQuery I\n") && !answer.contains("53200")) << answer;
+  EXPECT_EQ(server.world.memory().reserved(runtime::MemoryConsumer::kSql), 0u);
+}
+
+// A client that stops in the middle of a large message makes way for one that waits.
+TEST(Door, HalfSentMessagesGiveWay) {
+  TestDoor server;
+  server.world.memory().pool()->SetLimit(16u << 20);
+  DoorClient stalled(server.world), client(server.world);
+  stalled.Begin();
+  client.Begin();
+  const std::string large = Query("SELECT 1" + std::string(1'000'000, ' '));
+  stalled.Send(large.substr(0, 500'000));
+  EXPECT_EQ(client.Ask(large), "");
+  client.Run(10s);
+  EXPECT_TRUE(stalled.closed());
+  EXPECT_TRUE(client.Take().ends_with("ReadyForQuery I\n"));
+}
+
 // What operators are told of a statement is its text, also when its client had to send more.
 TEST(Door, TellsOfSlowStatements) {
   TestDoor server;

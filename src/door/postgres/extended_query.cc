@@ -9,6 +9,7 @@
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/parameters.h"
+#include "sql/state/node_memory.h"
 #include "sql/types/enums.h"
 
 namespace coterie::door::postgres {
@@ -16,6 +17,8 @@ namespace coterie::door::postgres {
 using runtime::Task;
 
 namespace {
+
+constexpr std::size_t kUncountedBindBytes = 1024;
 
 sql::SqlError Violation(std::string_view problem) {
   return {.state = "08P01", .message = std::string(problem)};
@@ -51,6 +54,10 @@ Task<void> Connection::Parse(std::string_view body) {
   if (name.empty()) statements_.Drop(name);
   auto prepared = co_await session_->Prepare(std::string(text), std::move(types));
   if (!prepared) co_return Failed(prepared.error());
+  if (!name.empty() || text.size() > runtime::kSmallAccountBytes) {
+    const auto charged = sql::ChargePrepared(door_.world, **prepared, statements_.size());
+    if (!charged) co_return Failed(charged.error());
+  }
   if (const auto added = statements_.Add(name, std::move(*prepared)); !added) {
     co_return Failed(added.error());
   }
@@ -83,6 +90,8 @@ Task<void> Connection::Bind(std::string_view body) {
   if (!fields.problem().empty()) co_return Failed(Violation(fields.problem()));
   if (const auto room = statements_.MayOpen(request.portal); !room) co_return Failed(room.error());
   if (request.portal.empty()) statements_.Close("");
+  if (const auto admitted = AdmitStatement(**statement); !admitted)
+    co_return Failed(admitted.error());
   auto portal = co_await session_->Bind(*statement, std::move(*values));
   if (!portal) co_return Failed(portal.error());
   const std::size_t columns = (*portal)->columns().size();
@@ -92,10 +101,13 @@ Task<void> Connection::Bind(std::string_view body) {
                               "columns",
                               formats->size(), columns)));
   }
+  runtime::Reservation memory(wire_.account());
+  if (body.size() > kUncountedBindBytes) memory.Resize(body.size());
   bound_last_ = &statements_.Open(request.portal, {.statement = std::move(*statement),
                                                    .portal = std::move(*portal),
                                                    .formats = std::move(*formats),
-                                                   .bytes = body.size()});
+                                                   .bytes = body.size(),
+                                                   .memory = std::move(memory)});
   AppendMessage(wire_.out().bytes(), '2');
 }
 

@@ -31,6 +31,7 @@ struct Message {
   char type = 0;
   std::string_view body{};
   bool too_large = false;  ///< it was passed over: the body is missing
+  bool refused = false;    ///< the same, for lack of memory
 };
 
 /// Takes the fields of a message one after another. What is missing reads as 0 or "", and problem()

@@ -35,9 +35,6 @@ PostgresDoorOptions OptionsOf(const Host& host, std::shared_ptr<sql::Server> ser
       spread->reactors[owner].lane->Post(
           [spread, owner, request = std::move(request)] { spread->doors[owner]->Cancel(request); });
     };
-    PostgresDoorLimits& limits = options.limits;
-    limits.input_bytes_max =
-        std::max(limits.input_bytes_max / options.reactors, 4 * limits.message_bytes_max);
   }
   options.new_session = [server, &doors = host.doors, reactor](sql::SessionStart start) {
     server->SetKeyCommands(KeyCommandsOf(doors, reactor));

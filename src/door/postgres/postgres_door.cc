@@ -30,9 +30,7 @@ sql::SqlError RefusalOf(const Error& why) {
 class Refused final : public net::StreamServer::Connection {
  public:
   Refused(DoorState& door, std::unique_ptr<runtime::Stream> stream, sql::SqlError why)
-      : door_(door),
-        why_(std::move(why)),
-        wire_(door.world, std::move(stream), door.limits, door.input_bytes) {}
+      : door_(door), why_(std::move(why)), wire_(door.world, std::move(stream), door.limits) {}
 
   runtime::Task<void> Run() override {
     writing_.Spawn(wire_.out().Write());

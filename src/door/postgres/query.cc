@@ -46,6 +46,13 @@ Task<void> Connection::Query(std::string_view body) {
     const bool done =
         co_await RunStatement(std::move(statement), text, at, statements->size() == 1);
     if (!done) break;
+    if (wire_.out().unsent() > door_.limits.unsent_bytes_max && &statement != &statements->back()) {
+      const bool open = co_await GiveWay();
+      if (!open) {
+        session_->Fail();
+        break;
+      }
+    }
     at = std::min(next, text.size());
   }
   co_await EndImplicit();
@@ -66,6 +73,10 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
     sql::SqlError& error = prepared.error();
     if (error.position > 0) error.position += CharactersIn(text.substr(0, at));
     Failed(error);
+    co_return false;
+  }
+  if (const sql::SqlStatus admitted = AdmitStatement(**prepared); !admitted) {
+    Failed(admitted.error());
     co_return false;
   }
   auto bound = co_await session_->Bind(*prepared, {});

@@ -10,6 +10,7 @@
 #include "door/postgres/copy_writer.h"
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
+#include "sql/state/node_memory.h"
 
 namespace coterie::door::postgres {
 
@@ -29,6 +30,16 @@ void AppendCopyBegin(std::string& out, char type, const sql::CopyOrder& order) {
   MessageWriter message(out, type);
   message.Byte(binary ? '\1' : '\0').Int16(order.columns.size());
   for (std::size_t i = 0; i < order.columns.size(); ++i) message.Int16(binary ? kBinaryFormat : 0);
+}
+
+/// The input that is not stored yet, and its rows. Only a row above a batch's size can be refused.
+bool HoldCopyInput(runtime::Reservation& memory, std::size_t input_bytes) {
+  constexpr std::size_t kUnrefusedBytes = 4U << 20;
+  const std::size_t bytes = 2 * input_bytes;
+  if (bytes > std::max(kUnrefusedBytes, memory.bytes()))
+    return memory.TryGrow(bytes - memory.bytes());
+  memory.Resize(bytes);
+  return true;
 }
 
 }  // namespace
@@ -127,6 +138,7 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
   wire_.out().Release();
   std::vector<sql::Row> rows;
   std::size_t bytes = 0;  // that `rows` came in
+  runtime::Reservation memory(wire_.account());
   for (bool more = true; more;) {
     const std::optional<Message> message = co_await NextOfCopy();
     if (!message) co_return false;
@@ -140,6 +152,10 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
       co_return false;
     }
     bytes += message->body.size();
+    if (!HoldCopyInput(memory, std::max(bytes, reader->left()))) {
+      Failed(sql::OutOfNodeMemory(memory));
+      co_return false;
+    }
     for (bool whole = true; whole;) {
       auto row = reader->Next();
       if (!row) {
@@ -171,6 +187,7 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
 
 sql::SqlStatus Connection::AddToCopy(const Message& message, CopyReader* reader) const {
   const std::size_t bytes_max = door_.limits.message_bytes_max;
+  if (message.refused) return std::unexpected(wire_.refusal());
   if (message.too_large || reader->left() + message.body.size() > 2 * bytes_max) {
     return sql::Refuse("54000", fmt::format("a row of a COPY has {} bytes at most", bytes_max));
   }

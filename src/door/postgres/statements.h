@@ -22,7 +22,8 @@ struct OpenPortal {
   std::string tag{};                ///< once it has ended
   bool ended = false;
   bool failed = false;
-  std::size_t bytes = 0;  ///< that it was bound with
+  std::size_t bytes = 0;          ///< that it was bound with
+  runtime::Reservation memory{};  ///< of its parameters, if they are large
 };
 
 /// The prepared statements and portals of one connection, by name. The one without a name gives way
@@ -39,6 +40,7 @@ class Statements {
   /// Whether `text` is a DEALLOCATE of one of these, which SQL cannot know; then it is dropped.
   bool Deallocate(std::string_view text);
   void DropAll();
+  std::size_t size() const { return statements_.size(); }
 
   /// Whether one of that name may be opened: 42P03, 53400.
   sql::SqlStatus MayOpen(std::string_view portal);

@@ -6,6 +6,8 @@
 #include <array>
 #include <utility>
 
+#include "sql/state/database.h"
+
 namespace coterie::door::postgres {
 namespace {
 
@@ -15,6 +17,14 @@ constexpr std::uint32_t kLargeMax = 0x3ffffffe;
 constexpr std::uint32_t kSmallMax = 10'000;
 constexpr std::uint32_t kStartUpMax = 10'000;
 constexpr std::size_t kLastBytesMax = 1u << 20;
+constexpr std::size_t kUnreservedMessageBytes = 96U << 10;
+constexpr std::size_t kRequestBytes = 2048;
+/// The input buffer, the text or values, and what the session is given.
+constexpr std::size_t kMessageCopies = 4;
+/// Also reserved while a message arrives, so that the session finds it free for parsing: by then
+/// the connection holds too much to wait.
+constexpr std::size_t kParseCopies = 4;
+constexpr Duration kMessageMemoryTimeout = 30s;
 
 /// The longest that a message of that type may claim to be; 0: there is no such type.
 std::uint32_t LengthMax(char type) {
@@ -31,16 +41,21 @@ sql::SqlError Violation(std::string message) {
 }  // namespace
 
 Wire::Wire(runtime::World& world, std::unique_ptr<runtime::Stream> stream,
-           const PostgresDoorLimits& limits, std::size_t& all_input_bytes)
-    : limits_(limits),
-      all_input_bytes_(all_input_bytes),
+           const PostgresDoorLimits& limits)
+    : world_(world),
+      limits_(limits),
+      account_(world, runtime::MemoryConsumer::kSql),
       stream_(std::move(stream)),
-      out_(world, *stream_) {}
-
-Wire::~Wire() { all_input_bytes_ -= accounted_; }
+      out_(world, *stream_) {
+  out_.ChargeTo(account_);
+}
 
 std::optional<Message> Wire::Take() {
-  input_.Consume(std::exchange(taken_, 0));
+  if (taken_ > 0) {
+    input_.Consume(std::exchange(taken_, 0));
+    if (std::exchange(admission_, Admission::kNone) == Admission::kGranted) input_.Shrink();
+    memory_.Resize(0);
+  }
   if (passing_over_ > 0) return PassOver();
   const std::string_view unread = input_.unread();
   wanted_ = kHeadBytes;
@@ -58,14 +73,29 @@ std::optional<Message> Wire::Take() {
     return std::nullopt;
   }
   wanted_ = 1 + std::size_t{length};
-  if (wanted_ > limits_.message_bytes_max) {
-    passing_over_ = wanted_;
-    passed_over_ = unread.front();
+  const bool large = wanted_ > kUnreservedMessageBytes;
+  if (wanted_ > limits_.message_bytes_max || (large && !accepts_large_)) {
+    BeginPassingOver(/*refused=*/false);
     return PassOver();
+  }
+  if (large && admission_ != Admission::kGranted) {
+    admission_ = Admission::kWanted;
+    return std::nullopt;
   }
   if (unread.size() < wanted_) return std::nullopt;
   taken_ = wanted_;
+  incomplete_.reset();
+  // A small message is never refused: it may be the one that ends a large transaction.
+  memory_.Resize(large ? kMessageCopies * wanted_ : kRequestBytes + wanted_);
   return Message{unread.front(), unread.substr(kHeadBytes, wanted_ - kHeadBytes)};
+}
+
+void Wire::BeginPassingOver(bool refused) {
+  passing_over_ = wanted_;
+  passed_over_ = input_.unread().front();
+  refuses_ = refused;
+  incomplete_.reset();
+  memory_.Resize(0);
 }
 
 std::optional<Message> Wire::PassOver() {
@@ -74,7 +104,7 @@ std::optional<Message> Wire::PassOver() {
   passing_over_ -= count;
   wanted_ = kHeadBytes;
   if (passing_over_ > 0) return std::nullopt;
-  return Message{.type = passed_over_, .too_large = true};
+  return Message{.type = passed_over_, .too_large = !refuses_, .refused = refuses_};
 }
 
 std::optional<std::string_view> Wire::TakeStartUp() {
@@ -89,24 +119,31 @@ std::optional<std::string_view> Wire::TakeStartUp() {
   wanted_ = length;
   if (unread.size() < wanted_) return std::nullopt;
   taken_ = wanted_;
+  incomplete_.reset();
   return unread.substr(sizeof length, length - sizeof length);
 }
 
-bool Wire::Account() {
-  const std::size_t now = input_.capacity() > InputBuffer::kChunkMax ? input_.capacity() : 0;
-  all_input_bytes_ += now;
-  all_input_bytes_ -= std::exchange(accounted_, now);
-  return now == 0 || all_input_bytes_ <= limits_.input_bytes_max;
+runtime::Task<void> Wire::AdmitMessage() {
+  incomplete_.reset();
+  memory_.Resize(0);
+  const Status admitted = co_await memory_.Grow((kMessageCopies + kParseCopies) * wanted_,
+                                                world_.Now() + kMessageMemoryTimeout);
+  admission_ = admitted ? Admission::kGranted : Admission::kNone;
+  if (admitted) co_return;
+  refusal_ = sql::ErrorOf(admitted.error());
+  BeginPassingOver(/*refused=*/true);
 }
 
 runtime::Task<bool> Wire::Fill() {
   if (problem_) co_return false;
+  if (admission_ == Admission::kWanted) {
+    co_await AdmitMessage();
+    co_return true;
+  }
   const std::span<char> room = input_.Room(wanted_);
-  if (!Account()) {
-    problem_ = {.state = "53200",
-                .message = "out of memory",
-                .detail = "The unread input of all clients exceeds the node's limit."};
-    co_return false;
+  if (!incomplete_ && !input_.unread().empty()) {
+    if (admission_ == Admission::kNone) memory_.Resize(wanted_);
+    incomplete_.emplace(account_, wanted_, [this] { stream_->Close(); });
   }
   const Result<std::size_t> got = co_await stream_->Read(room);
   if (!got || *got == 0) co_return false;
