@@ -5,6 +5,8 @@
 #include "door/kafka/call.h"
 #include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
+#include "door/kafka/fetch.h"
+#include "resilience/backoff.h"
 #include "door/kafka/unknown_topics.h"
 
 namespace coterie::door::kafka {
@@ -12,61 +14,6 @@ namespace coterie::door::kafka {
 using runtime::Task;
 
 namespace {
-
-/// The feeds behind such topics are on the first reactor.
-bool ReadsChanges(const DoorState& door, const FetchRequest& request) {
-  return std::ranges::any_of(request.topics, [&door](const auto& topic) {
-    const std::string name =
-        topic.topic.empty() ? door.streams.NameOf(topic.topic_id) : std::string(topic.topic);
-    return !node::KeyspaceOfChanges(name).empty();
-  });
-}
-
-template <class Request>
-Task<std::optional<Pieces>> Run(Call* call, std::int32_t correlation, std::string_view body) {
-  constexpr bool kAsksForVersions = std::same_as<Request, ApiVersionsRequest>;
-  const bool flexible = call->version >= Request::kFlexibleSince;
-  Reader in(body);
-  std::optional<std::string_view> client_id;
-  in.Text(client_id, /*nullable=*/true);
-  call->client_id = client_id.value_or("");
-  if (flexible) {
-    in.set_flexible(true);
-    in.SkipTags();
-  }
-  Request request;
-  if (!Read(in, call->version, request)) co_return std::nullopt;
-  if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
-  if constexpr (std::same_as<Request, FetchRequest>) {
-    if (call->forwarder != nullptr && ReadsChanges(call->door, request)) {
-      co_return co_await call->forwarder->Answer(call, std::int16_t(Api::kFetch), correlation,
-                                                 body);
-    }
-  }
-  auto response = co_await Handle(call, std::move(request));
-  if (call->overflows) co_return std::nullopt;
-  if (call->silent) co_return Pieces();
-  Writer out;
-  out.Put(correlation);
-  if (flexible && !kAsksForVersions) {  // who asks for versions knows none yet
-    out.set_flexible(true);
-    out.Tags(0);
-  }
-  Write(out, call->version, response);
-  co_return std::move(out).Finish();
-}
-
-/// Whoever asks for the versions that are served in a version that is not learns them in the oldest
-/// one.
-Pieces UnknownVersion(const Call& call, std::int32_t correlation) {
-  const ApiInfo& api = *FindApi(std::int16_t(Api::kApiVersions));
-  ApiVersionsResponse response{.error_code = call.Tell(KafkaError::kUnsupportedVersion)};
-  response.api_keys.push_back({api.key, api.oldest, api.newest});
-  Writer out;
-  out.Put(correlation);
-  Write(out, /*version=*/0, response);
-  return std::move(out).Finish();
-}
 
 bool IsForStrangers(Api api) {
   return api == Api::kApiVersions || api == Api::kSaslHandshake || api == Api::kSaslAuthenticate;
@@ -99,6 +46,86 @@ bool OnlyLooks(Api api) {
   }
 }
 
+/// A consumer that misses its heartbeats loses its partitions, so they are never delayed.
+bool CountsTowardRate(Api api) {
+  return !IsForStrangers(api) && api != Api::kHeartbeat && api != Api::kConsumerGroupHeartbeat &&
+         api != Api::kShareGroupHeartbeat;
+}
+
+/// Delays a request until its user's rate allows it, and returns the delay. A connection's later
+/// requests wait behind it, as they do behind a broker's throttle.
+Task<Duration> Throttle(Call* call) {
+  runtime::World& world = call->door.world;
+  const Instant began = world.Now();
+  resilience::Backoff backoff(resilience::kRoutingRetry);
+  call->waited = true;
+  do {
+    co_await runtime::Sleep(world.executor(), backoff.Next(world.random()));
+  } while (!call->AdmitRequest());
+  co_return world.Now() - began;
+}
+
+template <class Request>
+Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation, std::string_view body) {
+  constexpr bool kAsksForVersions = std::same_as<Request, ApiVersionsRequest>;
+  const bool flexible = call->version >= Request::kFlexibleSince;
+  Reader in(body);
+  std::optional<std::string_view> client_id;
+  in.Text(client_id, /*nullable=*/true);
+  call->client_id = client_id.value_or("");
+  if (flexible) {
+    in.set_flexible(true);
+    in.SkipTags();
+  }
+  const Reader fields = in;
+  Request request;
+  if (!Read(in, call->version, request)) co_return std::nullopt;
+  if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
+  if constexpr (std::same_as<Request, FetchRequest>) {
+    if (call->forwarder != nullptr && ReadsChanges(call->door, request)) {
+      CloseFetchSession(*call, request);
+      co_return co_await call->forwarder->Answer(call, std::int16_t(Api::kFetch), correlation,
+                                                 body);
+    }
+  }
+  Duration throttled{};
+  if (CountsTowardRate(api) && !call->AdmitRequest()) throttled = co_await Throttle(call);
+  const Instant deadline = call->Until();
+  auto response = co_await Handle(call, std::move(request));
+  while (call->overflows && OnlyLooks(api)) {
+    response = {};
+    const bool admitted = co_await call->AwaitMemory(deadline);
+    Request again;
+    in = fields;
+    if (!admitted || !Read(in, call->version, again)) break;
+    response = co_await Handle(call, std::move(again));
+  }
+  if (call->overflows) co_return std::nullopt;
+  if (call->silent) co_return Pieces();
+  if constexpr (requires { response.throttle_time_ms; })
+    response.throttle_time_ms = static_cast<std::int32_t>(throttled / 1ms);
+  Writer out;
+  out.Put(correlation);
+  if (flexible && !kAsksForVersions) {  // who asks for versions knows none yet
+    out.set_flexible(true);
+    out.Tags(0);
+  }
+  Write(out, call->version, response);
+  co_return std::move(out).Finish();
+}
+
+/// Whoever asks for the versions that are served in a version that is not learns them in the oldest
+/// one.
+Pieces UnknownVersion(const Call& call, std::int32_t correlation) {
+  const ApiInfo& api = *FindApi(std::int16_t(Api::kApiVersions));
+  ApiVersionsResponse response{.error_code = call.Tell(KafkaError::kUnsupportedVersion)};
+  response.api_keys.push_back({api.key, api.oldest, api.newest});
+  Writer out;
+  out.Put(correlation);
+  Write(out, /*version=*/0, response);
+  return std::move(out).Finish();
+}
+
 Task<std::optional<Pieces>> Close() { co_return std::nullopt; }
 Task<std::optional<Pieces>> Say(Pieces pieces) { co_return pieces; }
 
@@ -121,9 +148,8 @@ Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key, std::int32_t co
   switch (Api(key)) {
 #define COT_KAFKA_API(name, number, oldest, newest) \
   case Api::k##name:                                \
-    return Run<name##Request>(call, correlation, body);
+    return Run<name##Request>(call, Api::k##name, correlation, body);
 #include "door/kafka/protocol/apis.inc"
-#include "node/kind/change_topics.h"
 #undef COT_KAFKA_API
   }
   return Close();

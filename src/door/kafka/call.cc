@@ -1,5 +1,6 @@
 #include "door/kafka/call.h"
 
+#include <utility>
 #include <algorithm>
 
 namespace coterie::door::kafka {
@@ -11,21 +12,31 @@ std::int16_t Call::Tell(KafkaError error) const {
 }
 
 bool Call::Reserve(std::size_t bytes) {
-  constexpr std::size_t kAlwaysGranted = 1u << 20;
   if (overflows) return false;
-  if (held.bytes() == 0) held = door.replies.Open();
-  const std::size_t total = held.bytes() + bytes;
-  overflows = total > door.options.limits.reply_bytes_max ||
-              (total > kAlwaysGranted && !door.replies.HasRoomFor(bytes));
-  if (overflows) {
+  reserved += bytes;
+  if (reserved > door.options.limits.reply_bytes_max) {
     Tell(KafkaError::kMessageTooLarge);
     door.world.log().Info("kafka",
                           "closing the connection of {}: no room for a response of over {} bytes",
-                          client.address, total);
-    return false;
+                          client.address, reserved);
+    overflows = true;
+  } else if (reserved > held.bytes() && reserved <= runtime::kSmallAccountBytes) {
+    held.Resize(reserved);  // an admitted request does not fail for so little
+  } else if (reserved > held.bytes()) {
+    overflows = !held.TryGrow(reserved - held.bytes());
   }
-  held.Resize(total);
-  return true;
+  return !overflows;
+}
+
+runtime::Task<bool> Call::AwaitMemory(Instant deadline) {
+  const std::size_t most = door.options.limits.reply_bytes_max;
+  if (reserved > most) co_return false;
+  // The handler stopped before it knew the whole size.
+  const std::size_t wanted = std::min(2 * std::exchange(reserved, 0), most);
+  held.Resize(0);
+  const Status admitted = co_await held.Admit(wanted, deadline);
+  overflows = !admitted;
+  co_return !overflows;
 }
 
 Instant Call::Until(std::int32_t timeout_ms) const {

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "access/grant.h"
-#include "door/kafka/budget.h"
 #include "door/kafka/client.h"
 #include "door/kafka/door_state.h"
 #include "door/kafka/protocol/errors.h"
 #include "door/kafka/protocol/messages.h"
+#include "runtime/memory_budget.h"
 #include "runtime/task.h"
 
 namespace coterie::door::kafka {
@@ -35,7 +35,10 @@ struct Call {
   bool waits = false;      ///< for others: nothing is lost if it ends here
   bool waited = false;     ///< ever
   bool overflows = false;  ///< Reserve has failed
-  Budget::Share held{};    ///< records in the answer, or what was reserved, until the client has it
+  runtime::MemoryAccount account{door.world, runtime::MemoryConsumer::kKafka};
+  runtime::Reservation input{account};  ///< the request and its copies
+  runtime::Reservation held{account};   ///< the response, until the client has it
+  std::size_t reserved = 0;             ///< what Reserve was asked for
   Forwarder* forwarder = nullptr;  ///< null on the first reactor
   /// `waits` of a forwarded request, for the connection's reactor to read.
   std::shared_ptr<std::atomic<bool>> waits_elsewhere{};
@@ -44,13 +47,17 @@ struct Call {
   void SetWaiting(bool waiting) {
     waits = waiting;
     waited = waited || waiting;
+    if (waiting && !account.large()) input.Resize(0);
     if (waits_elsewhere != nullptr) *waits_elsewhere = waiting;
   }
 
   /// Charges memory that the response is about to take, where that can be far more than the
   /// request's size. False: there is no room. The handler returns at once; as Kafka has no error
-  /// for this, the connection is closed. Not for fetches, which have a budget of their own.
+  /// for this, the connection is closed. Not for fetches, which return less instead.
   [[nodiscard]] bool Reserve(std::size_t bytes);
+  /// After Reserve has failed, waits for the memory to handle the request again. False: it has not
+  /// come, or the response is over its limit.
+  runtime::Task<bool> AwaitMemory(Instant deadline);
 
   /// An error as the answer has it, and counted.
   std::int16_t Tell(KafkaError error) const;
@@ -68,6 +75,14 @@ struct Call {
   KafkaError CheckGroup(std::string_view group) const;
   /// Whether it may do that with all there are.
   bool MayAll(access::Access access) const;
+  /// "" while users are not asked for.
+  std::string User() const;
+  /// Changes whenever the result of May can.
+  std::uint64_t UsersVersion() const;
+  /// Counts the connection as one of its user's, if it has one by now. False: the user has too many.
+  bool CountConnection();
+  /// Whether the user's request rate allows one more request, which is then counted.
+  bool AdmitRequest() const;
   /// Whether it needs to log in before anything else.
   bool IsStranger() const;
   /// Whether this node has been cut off for too long to know who may change what.

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <memory>
 #include <vector>
 
 #include "node/kind/change_topics.h"
@@ -51,6 +52,10 @@ class ChangeTopics final : public node::Streams {
   }
   std::vector<node::StreamInfo> All() const override { return streams_.All(); }
   std::string NameOf(const node::StreamId& id) const override { return streams_.NameOf(id); }
+  std::uint64_t catalog_version() const override { return streams_.catalog_version(); }
+  std::unique_ptr<node::StreamWatch> NewWatch(node::StreamWatch::OnChange changed) override {
+    return streams_.NewWatch(std::move(changed));
+  }
   runtime::Task<Status> CatchUp(Instant deadline) override { return streams_.CatchUp(deadline); }
   runtime::Task<Result<std::uint64_t>> BytesOf(node::StreamPartition partition,
                                                Instant deadline) override {

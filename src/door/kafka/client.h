@@ -43,6 +43,8 @@ struct Client {
   std::string host;                          ///< without the port
   std::string certificate;                   ///< whose it has shown; "": none
   std::optional<node::Identity> identity{};  ///< as whom it has logged in
+  node::UserConnection connection{};
+  std::int32_t fetch_session = 0;  ///< the ID of the last one that it opened
   /// Its library retries a commit until it knows the outcome, and never aborts instead.
   bool resumes_commits = false;
   Line produces;

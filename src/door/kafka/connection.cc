@@ -17,8 +17,12 @@ constexpr std::size_t kInputBytes = 4u << 10;
 constexpr std::size_t kLengthBytes = 4;
 constexpr std::size_t kKeyBytes = 2;
 constexpr std::size_t kHeadBytes = 8;  // key, version, correlation
-/// Of such there may be as many as there are connections.
-constexpr std::size_t kUncountedBytes = 16u << 10;
+/// A produced batch is also in a command, a log entry and the engine's write batch.
+constexpr std::size_t kProduceCopies = 4;
+/// Other requests are mostly arrays, whose parsed elements and responses are larger than their bytes.
+constexpr std::size_t kRequestCopies = 8;
+/// Clients give up on a request after about so long.
+constexpr Duration kAdmissionTimeout = 30s;
 constexpr std::size_t kBareBytesMax = 64u << 10;
 constexpr std::size_t kMiB = 1u << 20;
 }  // namespace
@@ -29,7 +33,6 @@ struct Connection::Request {
   }
 
   std::string bytes;
-  Budget::Share held{};  // of `bytes`
   std::int16_t key = 0;
   std::int32_t correlation = 0;
   bool bare = false;
@@ -145,8 +148,12 @@ Task<std::unique_ptr<Connection::Request>> Connection::ReadRequest() {
     most = Api(key) == Api::kProduce ? limits.produce_bytes_max : limits.request_bytes_max;
   if (length < 0 || static_cast<std::size_t>(length) > most) co_return nullptr;
   const auto size = static_cast<std::size_t>(length);
-  if (size > kUncountedBytes) {
-    request->held = co_await door_.requests.Take(size);
+  const std::size_t memory = size * (Api(key) == Api::kProduce ? kProduceCopies : kRequestCopies);
+  if (!request->call.input.TryAdmit(memory)) {
+    // Kafka has no error for a request that was not read. Clients retry on a new connection.
+    const Status admitted =
+        co_await request->call.input.Admit(memory, door_.world.Now() + kAdmissionTimeout);
+    if (!admitted) co_return nullptr;
     door_.world.executor().Arm(reading_, door_.world.Now() + limits.request_patience);
   }
   std::string& bytes = request->bytes;
@@ -155,6 +162,8 @@ Task<std::unique_ptr<Connection::Request>> Connection::ReadRequest() {
   std::size_t got = std::min(size, end_ - begin_);
   std::memcpy(bytes.data(), input_.data() + begin_, got);
   begin_ += got;
+  std::optional<runtime::ClientWait> stalled;
+  if (got < size) stalled.emplace(request->call.account, size, [this] { End(); });
   while (got < size) {
     const auto more = co_await stream_->Read(std::span(bytes).subspan(got));
     if (!more || *more == 0) co_return nullptr;
@@ -179,7 +188,9 @@ bool Connection::ReadHead(Request& request) const {
 // ---- answers
 
 Task<void> Connection::Serve(Request* request) {
-  {
+  // As at Kafka's connection limits, the connection is closed. An authentication error is fatal to
+  // clients.
+  if (request->call.CountConnection()) {
     const std::string_view bytes = request->bytes;
     Task<std::optional<Pieces>> answer =
         request->bare
@@ -187,6 +198,7 @@ Task<void> Connection::Serve(Request* request) {
             : Answer(&request->call, request->key, request->correlation, bytes.substr(kHeadBytes));
     answer.WorkFor(&request->waits);
     request->answer = co_await std::move(answer);
+    if (!request->call.CountConnection()) request->answer.reset();  // it may just have logged in
   }
   request->answered = true;
   Record(*request);
@@ -197,9 +209,14 @@ Task<void> Connection::WriteAnswers() {
   writing_ = true;
   while (!requests_.empty() && requests_.front()->answered) {
     Request& request = *requests_.front();
-    request.bytes = {};
-    request.held = {};
     if (!request.answer) co_return End();
+    std::size_t bytes = 0;
+    for (const std::string& piece : *request.answer) bytes += piece.size();
+    std::string().swap(request.bytes);
+    request.call.input.Resize(0);
+    request.call.held.Resize(bytes);
+    std::optional<runtime::ClientWait> stalled;
+    if (bytes > kInputBytes) stalled.emplace(request.call.account, bytes, [this] { End(); });
     for (std::string& piece : *request.answer) {
       const auto patience =
           door_.options.limits.answer_patience * (1 + static_cast<int>(piece.size() / kMiB));

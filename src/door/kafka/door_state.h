@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "door/common/acceptor.h"
-#include "door/kafka/budget.h"
 #include "door/kafka/coordinator.h"
 #include "door/kafka/kafka_door.h"
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/protocol/reader.h"
 #include "door/kafka/transactions.h"
 #include "node/kind/streams.h"
+#include "door/kafka/fetch_sessions.h"
 #include "runtime/scope.h"
 
 namespace coterie::door::kafka {
@@ -34,9 +34,8 @@ struct DoorState final : net::StreamServer {
   runtime::World& world;
   const KafkaDoorOptions options;
   node::Streams& streams;
-  Budget requests;
-  Budget fetched;
-  Budget replies;
+  Counter& wakeups;
+  FetchSessions fetch_sessions;
   Coordinator coordinator;
   Transactions transactions;
   runtime::Scope returns;  ///< of records whose consumers have gone

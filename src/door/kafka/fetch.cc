@@ -1,11 +1,15 @@
 // Records on their way to who reads them, and where they begin and end.
+#include "door/kafka/fetch.h"
+
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/knob.h"
-#include "door/kafka/call.h"
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
+#include "model/streams/store.h"
+#include "node/kind/change_topics.h"
 #include "runtime/at_once.h"
 
 namespace coterie::door::kafka {
@@ -26,14 +30,10 @@ constexpr Knob kAtOnce("kafka_offsets_at_once", 64);
 /// Who wants more than one batch at a time gets what comes within a moment by one look.
 constexpr Duration kGather = 5ms;
 
-/// One look at all partitions of a request.
-struct Look {
-  std::size_t bytes = 0;
-  bool failed = false;     ///< some partition has an error: the client is to know at once
-  bool moved = false;      ///< some is led elsewhere
-  std::size_t lacked = 0;  ///< other clients' records left no room for so many bytes
-  std::vector<std::pair<node::StreamPartition, std::int64_t>> ends{};
-};
+/// What a fetch gets while memory is short. It keeps the request in a small account.
+constexpr std::size_t kReducedFetchBytes = 16u << 10;
+/// A request that takes much memory itself must not keep it for minutes.
+constexpr Duration kLargeFetchWaitMax = 5s;
 
 void Show(const node::Streams::Extent& extent, Answered& answer) {
   answer.high_watermark = extent.end;
@@ -41,26 +41,40 @@ void Show(const node::Streams::Extent& extent, Answered& answer) {
   answer.log_start_offset = extent.start;
 }
 
+/// How many bytes to read of a partition. They are reserved unless the pass is `reduced`.
+std::size_t RoomFor(Call& call, const FetchRequest& request, const Wanted& wanted,
+                    FetchPass& pass) {
+  const auto left_of = [&](std::size_t most) { return most - std::min(most, pass.bytes); };
+  const auto asked = static_cast<std::size_t>(std::max(request.max_bytes, 0));
+  const std::size_t room = std::min(
+      {left_of(std::min(asked, call.door.options.limits.fetch_bytes_max)),
+       static_cast<std::size_t>(std::max(wanted.partition_max_bytes, 0)), streams::kReadBytesMax});
+  const std::size_t held = left_of(call.held.bytes());
+  if (room <= held || call.held.TryGrowOptional(room - held)) return room;
+  pass.reduced = true;
+  return std::min(room, std::max(held, left_of(kReducedFetchBytes)));
+}
+
 /// The next records for one partition, if there is room for them; else where it ends.
 Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamPartition partition,
-                      const Wanted* wanted, Look* look, Answered* answer) {
+                      const Wanted* wanted, FetchPass* look, Answered* answer) {
   DoorState& door = call->door;
   const bool committed_only = request->isolation_level == kReadCommitted;
-  const std::size_t asked = static_cast<std::size_t>(std::max(request->max_bytes, 0));
-  const std::size_t most = std::min(asked, door.options.limits.fetch_bytes_max);
-  const std::size_t room =
-      std::min(most - std::min(most, look->bytes),
-               static_cast<std::size_t>(std::max(wanted->partition_max_bytes, 0)));
+  const std::size_t room = RoomFor(*call, *request, *wanted, *look);
   const Instant deadline = call->Until();
   node::Streams::Extent extent;
-  const bool wants = room > 0 || look->bytes == 0;
-  if (wants && !door.fetched.HasRoomFor(room)) look->lacked = std::max(look->lacked, room);
-  if (wants && door.fetched.HasRoomFor(room)) {
-    call->held.Resize(look->bytes + room);
+  if (room > 0 || look->bytes == 0) {
     auto read = co_await door.streams.Fetch(partition, wanted->fetch_offset, room, committed_only,
                                             deadline);
     if (!read) co_return ReadErrorOf(read.error());
     extent = read->extent;
+    // A read returns at least one batch, however large.
+    const std::size_t total = look->bytes + read->batches.size();
+    if (total > call->held.bytes() && !call->held.TryGrow(total - call->held.bytes())) {
+      look->reduced = true;
+      look->lacked = std::max(look->lacked, read->batches.size());
+      *read = {};
+    }
     answer->records = std::move(read->batches);
     if (committed_only) answer->aborted_transactions.emplace();
     for (const auto& aborted : read->aborted)
@@ -77,18 +91,24 @@ Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamParti
   }
   Show(extent, *answer);
   look->bytes += answer->records.size();
-  look->ends.emplace_back(std::move(partition), committed_only ? extent.stable : extent.end);
+  look->extents.emplace_back(std::move(partition), extent);
   co_return KafkaError::kNone;
 }
 
-Task<Look> LookAtAll(Call* call, const FetchRequest* request, FetchResponse* response) {
-  Look look;
+}  // namespace
+
+bool FetchPass::Satisfies(const FetchRequest& request) const {
+  return std::cmp_greater_equal(bytes, request.min_bytes) || failed || (reduced && bytes > 0);
+}
+
+Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request) {
+  FetchPass look;
   std::size_t looked = 0;
   for (const auto& topic : request->topics) {
     const bool by_id = call->version >= 13;
     const std::string name =
         by_id ? call->door.streams.NameOf(topic.topic_id) : std::string(topic.topic);
-    auto& answered = response->responses.emplace_back();
+    auto& answered = look.response.responses.emplace_back();
     answered.topic = topic.topic;
     answered.topic_id = topic.topic_id;
     const bool allowed = name.empty() || call->May(access::kRead, name);
@@ -104,7 +124,6 @@ Task<Look> LookAtAll(Call* call, const FetchRequest* request, FetchResponse* res
         error = co_await Read(call, request, {name, static_cast<std::uint32_t>(wanted.partition)},
                               &wanted, &look, &answer);
       }
-      call->held.Resize(look.bytes);
       if (error != KafkaError::kNone) {
         look.failed = true;
         answer.error_code = call->Tell(error);
@@ -120,40 +139,71 @@ Task<Look> LookAtAll(Call* call, const FetchRequest* request, FetchResponse* res
         co_await runtime::Yield(call->door.world.executor());
     }
   }
+  call->held.Resize(look.bytes);
   co_return look;
+}
+
+Instant FetchDeadline(const Call& call, const FetchRequest& request) {
+  const Duration asked = std::chrono::milliseconds(std::max(request.max_wait_ms, 0));
+  const Duration wait = std::min(asked, call.door.options.limits.fetch_wait_max);
+  return call.door.world.Now() + (call.account.large() ? std::min(wait, kLargeFetchWaitMax) : wait);
+}
+
+Task<void> GatherRecords(Call* call, std::size_t bytes_before, Instant until) {
+  runtime::World& world = call->door.world;
+  call->door.wakeups.Add();
+  if (bytes_before > 0)
+    co_await runtime::SleepUntil(world.executor(), std::min(until, world.Now() + kGather));
+}
+
+bool ReadsChanges(const DoorState& door, const FetchRequest& request) {
+  return std::ranges::any_of(request.topics, [&door](const auto& topic) {
+    const std::string name =
+        topic.topic.empty() ? door.streams.NameOf(topic.topic_id) : std::string(topic.topic);
+    return !node::KeyspaceOfChanges(name).empty();
+  });
+}
+
+namespace {
+
+Task<FetchResponse> FetchFully(Call* call, FetchRequest request) {
+  DoorState& door = call->door;
+  CloseFetchSession(*call, request);
+  const Instant until = FetchDeadline(*call, request);
+  for (;;) {
+    const CachedSession::Versions versions = VersionsOf(*call);
+    FetchPass pass = co_await ReadPartitions(call, &request);
+    if (pass.Satisfies(request) || pass.extents.empty() || door.world.Now() >= until) {
+      if (pass.moved) AddEndpoints(door, pass.response);
+      if (request.session_epoch == FetchSession::kOpens)
+        OpenFetchSession(*call, request, versions, pass);
+      co_return std::move(pass.response);
+    }
+    pass.response = {};
+    call->held.Resize(0);
+    const Waiting waiting(*call);
+    if (pass.lacked > 0) {
+      std::ignore = co_await call->held.Admit(pass.lacked, until);
+      continue;
+    }
+    std::vector<std::pair<node::StreamPartition, std::int64_t>> ends;
+    ends.reserve(pass.extents.size());
+    for (auto& [partition, extent] : pass.extents) {
+      ends.emplace_back(std::move(partition),
+                        request.isolation_level == kReadCommitted ? extent.stable : extent.end);
+    }
+    co_await door.streams.AwaitMore(std::move(ends), until);
+    if (door.world.Now() < until) co_await GatherRecords(call, pass.bytes, until);
+  }
 }
 
 }  // namespace
 
 Task<FetchResponse> Handle(Call* call, FetchRequest request) {
-  FetchResponse response;
-  // A broker may always say that it has no room for a session; then clients name all they want.
-  // The epochs 0 and -1 mean a full fetch, whatever the session's ID is [KIP-227].
-  if (request.session_epoch != 0 && request.session_epoch != -1) {
-    response.error_code = call->Tell(KafkaError::kFetchSessionIdNotFound);
-    co_return response;
-  }
-  DoorState& door = call->door;
-  const Duration patience = std::chrono::milliseconds(std::max(request.max_wait_ms, 0));
-  const Instant until = door.world.Now() + std::min(patience, door.options.limits.fetch_wait_max);
-  const std::size_t wanted = static_cast<std::size_t>(std::max(request.min_bytes, 0));
-  call->held = door.fetched.Open();
-  for (;;) {
-    const Look look = co_await LookAtAll(call, &request, &response);
-    const bool enough = look.bytes >= wanted || look.ends.empty() || look.failed;
-    if (look.moved) AddEndpoints(door, response);
-    if (enough || door.world.Now() >= until) co_return response;
-    response = {};
-    call->held.Resize(0);
-    const Waiting waiting(*call);
-    if (look.lacked > 0) {
-      co_await door.fetched.AwaitRoom(look.lacked, until);
-    } else {
-      co_await door.streams.AwaitMore(look.ends, until);
-      const Instant gathered = std::min(until, door.world.Now() + kGather);
-      if (look.bytes > 0) co_await runtime::SleepUntil(door.world.executor(), gathered);
-    }
-  }
+  const std::int32_t epoch = request.session_epoch;
+  if (epoch == FetchSession::kOpens || epoch == FetchSession::kCloses)
+    return FetchFully(call, std::move(request));
+  return FetchIncrementally(call, std::move(request));
 }
 
 namespace {

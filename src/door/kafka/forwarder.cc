@@ -76,13 +76,7 @@ Task<std::optional<Pieces>> Forwarder::Answer(Call* call, std::int16_t key,
   // The response counts against this reactor's budget until the client has taken it.
   std::size_t bytes = 0;
   for (const std::string& piece : *response->pieces) bytes += piece.size();
-  const bool records = Api(key) == Api::kFetch || Api(key) == Api::kShareFetch;
-  if (records) {
-    call->held = call->door.fetched.Open();
-    call->held.Resize(bytes);
-  } else if (!call->Reserve(std::min(bytes, call->door.options.limits.reply_bytes_max))) {
-    co_return std::nullopt;
-  }
+  call->held.Resize(bytes);
   co_return std::move(response->pieces);
 }
 

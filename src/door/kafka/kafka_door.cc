@@ -59,9 +59,8 @@ DoorState::DoorState(runtime::World& the_world, KafkaDoorOptions the_options)
     : world(the_world),
       options(std::move(the_options)),
       streams(*options.streams),
-      requests(world.executor(), options.limits.all_request_bytes_max),
-      fetched(world.executor(), options.limits.all_fetch_bytes_max),
-      replies(world.executor(), options.limits.all_reply_bytes_max),
+      wakeups(world.metrics().counter(Metric::kWakeups, {"kafka"})),
+      fetch_sessions(world, streams, options.session_bytes, options.limits.idle_max),
       coordinator(world, streams, options.self, options.limits.groups),
       transactions(world, streams, options.self, /*coordinates=*/!options.first),
       acceptor(world, "kafka", *this) {}
@@ -125,16 +124,6 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
   options.admin = streams.partition_admin();
   return options;
 }
-
-/// Each reactor gets a part of the node's budgets, but room for the largest request or response.
-void DivideBudgets(KafkaDoorLimits& limits, std::size_t reactors) {
-  limits.all_request_bytes_max =
-      std::max(limits.all_request_bytes_max / reactors, limits.produce_bytes_max);
-  limits.all_fetch_bytes_max =
-      std::max(limits.all_fetch_bytes_max / reactors, limits.fetch_bytes_max);
-  limits.all_reply_bytes_max =
-      std::max(limits.all_reply_bytes_max / reactors, limits.reply_bytes_max);
-}
 }  // namespace
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
@@ -144,8 +133,6 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.cluster_id = fmt::format("{:016x}", host.cluster_id);
   options.data_dir = host.config.data_dir;
   options.limits.request_timeout = host.config.request_timeout;
-  if (host.lanes != nullptr)
-    DivideBudgets(options.limits, node::CountActive(host.lanes->reactors()));
   auto door =
       std::make_unique<NodesDoor>(host.world, *host.streams, host.feeds, directory,
                                   OnReactor(options, directory, host.transport, *host.streams));

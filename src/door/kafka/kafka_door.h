@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <atomic>
 #include <vector>
 
 #include "base/ids.h"
@@ -30,14 +31,9 @@ namespace coterie::door::kafka {
 struct KafkaDoorLimits {
   std::size_t produce_bytes_max = 64u << 20;  ///< of a request with records
   std::size_t request_bytes_max = 8u << 20;   ///< of any other
-  /// Of requests over 16 KiB, of all connections: over it the next is not read.
-  std::size_t all_request_bytes_max = 256u << 20;
   std::size_t fetch_bytes_max = 64u << 20;  ///< of one answer, whatever is asked for
-  /// Of records that were read and not taken yet, by all clients.
-  std::size_t all_fetch_bytes_max = 256u << 20;
   /// Memory of one response apart from records; over it the connection is closed.
   std::size_t reply_bytes_max = 128u << 20;
-  std::size_t all_reply_bytes_max = 512u << 20;         ///< of those over 1 MiB, of all connections
   std::size_t produces_max = 16;                        ///< of one connection, under way at once
   std::size_t inflated_bytes_max = 64u << 20;           ///< of a compressed batch
   std::size_t topics_made_max = 100;                    ///< by naming them, in one request
@@ -84,6 +80,8 @@ struct KafkaDoorOptions {
   /// The same of share groups.
   std::function<bool()> all_share_records = [] { return true; };
   KafkaDoorLimits limits;
+  /// The memory of the fetch sessions of all reactors.
+  std::shared_ptr<std::atomic<std::size_t>> session_bytes = std::make_shared<std::atomic<std::size_t>>(0);
   std::optional<FirstReactor> first{};  ///< nullopt: this is the first reactor
 };
 

@@ -8,6 +8,7 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
+#include "resilience/backoff.h"
 #include "node/kind/stream_admin.h"
 
 namespace coterie::door::kafka {
@@ -84,11 +85,11 @@ Task<std::vector<Broker>> BrokersWithSelf(const Call* call) {
   const DoorState& door = call->door;
   const auto self = static_cast<std::int32_t>(door.options.self.value);
   const Instant until = std::min(call->Until(), door.world.Now() + kLearnsWithin);
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     std::vector<Broker> brokers = ReachedBrokers(door);
     const bool known = std::ranges::find(brokers, self, &Broker::id) != brokers.end();
     if (known || door.world.Now() >= until) co_return brokers;
-    co_await runtime::Sleep(door.world.executor(), kLook);
+    co_await runtime::Sleep(door.world.executor(), backoff.Next());
   }
 }
 

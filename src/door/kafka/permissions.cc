@@ -43,6 +43,32 @@ bool IsAsked(const Call& call) {
 
 bool Call::IsStranger() const { return IsAsked(*this) && !Who(*this); }
 
+std::string Call::User() const {
+  const auto identity = IsAsked(*this) ? Who(*this) : std::nullopt;
+  return identity ? identity->user : "";
+}
+
+std::uint64_t Call::UsersVersion() const {
+  return IsAsked(*this) ? door.options.access->users().version + 1 : 0;
+}
+
+bool Call::CountConnection() {
+  if (!IsAsked(*this)) return true;
+  const bool counted =
+      client.connection != nullptr && (!client.identity || client.identity->user == client.connection->user);
+  if (counted) return true;
+  const auto identity = Who(*this);
+  if (!identity) return true;
+  auto connection = door.options.access->Connect(*identity);
+  if (connection) client.connection = std::move(*connection);
+  return connection.has_value();
+}
+
+bool Call::AdmitRequest() const {
+  const auto identity = IsAsked(*this) ? Who(*this) : std::nullopt;
+  return !identity || door.options.access->AdmitRequest(*identity).has_value();
+}
+
 bool Call::IsCutOff() const { return IsAsked(*this) && !door.options.access->Current(); }
 
 bool Call::May(access::Access access, std::string_view name) const {

@@ -25,12 +25,16 @@ constexpr int kZstdSince = 7;
 /// What inflates to more than that is looked into off the reactor.
 constexpr std::size_t kInflatedHere = 128u << 10;
 
+/// Up to so much is inflated without waiting for memory. The pool's threads bound how many are.
+constexpr std::size_t kInflatedFreely = 8u << 20;
+
 /// One partition's batch, and where its answer goes.
 struct Part {
   node::StreamPartition partition;
   std::string batch;
   Answered* answer;
   std::size_t in_sync_min = 1;
+  bool lacks_memory = false;  ///< to check it, so Store refuses it
 };
 
 /// The transaction that a request is of; nullopt: it is of none.
@@ -56,20 +60,21 @@ struct Gathering {
   runtime::Notification all;
 };
 
-Task<BatchVerdict> Validate(Call* call, std::string* batch, streams::Limits limits) {
+/// `charges`: the caller has not reserved the memory to inflate `most` bytes.
+Task<BatchVerdict> ValidateOffReactor(Call* call, std::string* batch, streams::Limits limits,
+                                      std::size_t most, bool charges) {
   struct Work {
     std::string batch;
+    runtime::MemoryCharge charge;
     BatchVerdict verdict{};
   };
   const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
-  if (!limits.codec || *limits.codec == streams::ReadHead(*batch)->codec()) {
-    BatchVerdict verdict = ValidateBatch(*batch, limits, now_ms, kInflatedHere);
-    if (verdict.inflates) co_return verdict;
-  }
-  const auto work = std::make_shared<Work>(std::move(*batch));
-  const std::size_t most = call->door.options.limits.inflated_bytes_max;
+  const auto work = std::make_shared<Work>(
+      std::move(*batch), call->door.world.memory().Charge(runtime::MemoryConsumer::kKafka));
   co_await call->door.world.Offload([=] {
+    if (charges) work->charge.Resize(2 * most);
     work->verdict = ValidateBatch(work->batch, limits, now_ms, most);
+    work->charge.Resize(0);
     // The log would refuse it, and a request must not hold many batches that have grown.
     if (work->batch.size() <= limits.batch_bytes_max) return;
     work->batch = std::string();
@@ -81,6 +86,24 @@ Task<BatchVerdict> Validate(Call* call, std::string* batch, streams::Limits limi
   co_return std::move(work->verdict);
 }
 
+/// A batch does not say how large it is when inflated, so the limit is raised in steps.
+Task<BatchVerdict> Validate(Call* call, Part* part, streams::Limits limits) {
+  const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
+  if (!limits.codec || *limits.codec == streams::ReadHead(part->batch)->codec()) {
+    BatchVerdict verdict = ValidateBatch(part->batch, limits, now_ms, kInflatedHere);
+    if (verdict.inflates) co_return verdict;
+  }
+  const std::size_t most = call->door.options.limits.inflated_bytes_max;
+  BatchVerdict verdict = co_await ValidateOffReactor(
+      call, &part->batch, limits, std::min(most, kInflatedFreely), /*charges=*/true);
+  if (verdict.inflates || most <= kInflatedFreely) co_return verdict;
+  runtime::Reservation inflated(call->account);
+  const Status granted = co_await inflated.Grow(2 * most, call->Until());
+  part->lacks_memory = !granted;
+  if (!granted) co_return BatchVerdict();
+  co_return co_await ValidateOffReactor(call, &part->batch, limits, most, /*charges=*/false);
+}
+
 /// Checks the batch against its topic's settings, and converts it to the topic's codec.
 Task<KafkaError> ApplySettings(Call* call, Part* part, streams::Limits limits) {
   const std::size_t bytes = part->batch.size();
@@ -89,7 +112,7 @@ Task<KafkaError> ApplySettings(Call* call, Part* part, streams::Limits limits) {
                                               bytes, limits.batch_bytes_max);
     co_return KafkaError::kMessageTooLarge;
   }
-  const BatchVerdict verdict = co_await Validate(call, &part->batch, limits);
+  const BatchVerdict verdict = co_await Validate(call, part, limits);
   const std::size_t grown = part->batch.size() - std::min(part->batch.size(), bytes);
   if (grown > 0 && !call->Reserve(grown)) co_return KafkaError::kMessageTooLarge;
   if (verdict.error == KafkaError::kNone) co_return verdict.error;
@@ -170,6 +193,7 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
   const node::StreamPlace place = streams.PlaceOf(part->partition);
   if (!place.replicas.empty() && place.leader != call->door.options.self)
     co_return Fail(ErrorCode::kNotLeader);
+  if (part->lacks_memory) co_return Fail(ErrorCode::kOverloaded, "There is no memory to check the batch.");
   if (LacksReplicas(call->door, *part, place))
     co_return Fail(ErrorCode::kTooFewReplicas, "Fewer than min.insync.replicas are in sync.");
   auto appended = co_await streams.Append(part->partition, std::move(part->batch), deadline);

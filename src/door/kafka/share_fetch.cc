@@ -139,6 +139,9 @@ Task<void> Receive(Call* call, ShareSession* session, const Source* source, std:
   DoorState& door = call->door;
   Queues::Wish wish = source->wish;
   wish.max = static_cast<std::uint32_t>(max);
+  runtime::Reservation memory(call->account);
+  wish.memory = &memory;
+  wish.door = "kafka";
   auto given =
       co_await door.options.queues->Receive({source->stream, session->group()}, std::move(wish),
                                             until, std::max(call->Until(), until + 1s));
@@ -153,6 +156,7 @@ Task<void> Receive(Call* call, ShareSession* session, const Source* source, std:
       Show(look->At(source->topic, static_cast<std::int32_t>(one.partition)), one);
     }
     look->records += given->size();
+    call->held.Resize(look->bytes);
   } else {
     look->failed = true;
     for (const std::uint32_t number : source->wish.partitions) {
@@ -189,13 +193,8 @@ Task<void> LookForRecords(Call* call, ShareSession* session, const ShareFetchReq
         sources, sources.begin() + session->epoch() % static_cast<std::ptrdiff_t>(sources.size()));
   }
   const std::int32_t wanted = request->max_records > 0 ? request->max_records : kRecordsMax;
-  std::size_t max =
+  const std::size_t max =
       std::min(static_cast<std::size_t>(std::min(wanted, kRecordsMax)), session->Room(now));
-  if (!look->failed && !door.fetched.HasRoomFor(kBytesMax)) {
-    const Waiting waiting(*call);
-    co_await door.fetched.AwaitRoom(kBytesMax, until);
-  }
-  if (!door.fetched.HasRoomFor(kBytesMax)) max = 0;
   const auto bytes_max = static_cast<std::size_t>(std::max(request->max_bytes, 0));
   for (const Source& source : sources) {
     if (look->records >= max || look->bytes >= std::min(bytes_max, kBytesMax)) break;
@@ -253,9 +252,7 @@ Task<ShareFetchResponse> Handle(Call* call, ShareFetchRequest request) {
     co_return Refused<ShareFetchResponse>(*call, KafkaError::kInvalidRequest);
   } else {
     response.acquisition_lock_timeout_ms = LockMsOf(door, *session);
-    call->held = door.fetched.Open();
     if (!request.is_renew_ack) co_await LookForRecords(call, session, &request, &look);
-    call->held.Resize(look.bytes);
   }
   for (const Said& one : all) {
     look.At(one.topic, static_cast<std::int32_t>(one.partition.number)).acknowledge_error_code =

@@ -48,7 +48,10 @@ Task<void> EndOn(node::Streams* streams, node::StreamPartition partition,
 Transactions::Transactions(runtime::World& world, node::Streams& streams, NodeId self,
                            bool coordinates)
     : world_(world), streams_(streams), self_(self) {
-  if (coordinates) scope_.Spawn(Sweep());
+  if (!coordinates) return;
+  scope_.Spawn(runtime::RunJob(
+      &world, {.kind = runtime::JobKind::kExpiry, .subject = "kafka transactions"},
+      [this] { return Sweep(); }, kSweep));
 }
 
 // ---- rows
@@ -274,16 +277,21 @@ Task<Transactions::Answer<std::set<node::StreamPartition>>> Transactions::Undeci
 
 // ---- what is left behind
 
-Task<void> Transactions::Sweep() {
-  for (;;) {
-    co_await runtime::Sleep(world_.executor(), kSweep);
-    const auto rows = co_await streams_.Groups(world_.Now() + kSweepPatience);
-    if (!rows) continue;
-    for (const std::string& row : *rows) {
-      const auto id = TransactionOf(row);
-      if (id) co_await SweepOne(*id);
+Task<Result<runtime::JobStep>> Transactions::Sweep() {
+  if (unswept_.empty()) {
+    COT_CO_ASSIGN(const auto rows, co_await streams_.Groups(world_.Now() + kSweepPatience));
+    for (const std::string& row : rows) {
+      if (const auto id = TransactionOf(row)) unswept_.emplace_back(*id);
     }
   }
+  runtime::JobProgress progress;
+  if (!unswept_.empty()) {
+    co_await SweepOne(unswept_.front());
+    unswept_.pop_front();
+    progress = {.backlog = unswept_.size(), .position = std::to_string(unswept_.size()) + " IDs left"};
+  }
+  if (unswept_.empty()) co_return runtime::JobStep::IdleFor(kSweep);
+  co_return runtime::JobStep::Continue(std::move(progress));
 }
 
 Task<void> Transactions::SweepOne(std::string id) {

@@ -5,11 +5,13 @@
 #include <map>
 #include <set>
 #include <string>
+#include <deque>
 #include <string_view>
 
 #include "door/kafka/protocol/errors.h"
 #include "door/kafka/transaction.h"
 #include "runtime/scope.h"
+#include "runtime/jobs.h"
 #include "runtime/world.h"
 
 namespace coterie::door::kafka {
@@ -78,7 +80,7 @@ class Transactions {
   runtime::Task<KafkaError> Abort(Row* row, Producer by, Instant deadline);
   runtime::Task<KafkaError> Release(std::string group, Producer producer, bool commit,
                                     Instant deadline);
-  runtime::Task<void> Sweep();
+  runtime::Task<Result<runtime::JobStep>> Sweep();
   runtime::Task<void> SweepOne(std::string id);
   std::int64_t NowMs() { return world_.DateNow().latest_ns / 1'000'000; }
 
@@ -86,6 +88,7 @@ class Transactions {
   node::Streams& streams_;
   const NodeId self_;
   std::map<std::string, std::uint64_t, std::less<>> connections_;  // of who was added to last
+  std::deque<std::string> unswept_;  // transactional IDs, of the pass under way
   runtime::Scope scope_;                                           // last
 };
 

@@ -7,6 +7,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <functional>
+#include <memory>
 #include <vector>
 
 #include "base/ids.h"
@@ -19,6 +21,7 @@ namespace coterie::node {
 class PartitionAdmin;
 class StreamLag;
 class StreamPlaces;
+class StreamWatch;
 
 /// A UUID.
 using StreamId = std::array<std::uint8_t, 16>;
@@ -77,6 +80,8 @@ class Streams {
   virtual const StreamInfo* Find(std::string_view name) const = 0;
   /// Also of a keyspace's changes (change_topics.h). "": none that is known here has the id.
   virtual std::string NameOf(const StreamId& id) const = 0;
+  /// Changes whenever the result of Find or NameOf does, unless a whole keyspace was dropped.
+  virtual std::uint64_t catalog_version() const = 0;
   /// Answers when this node knows all streams that were made before. Errors: kNoLeader, kTimedOut.
   virtual runtime::Task<Status> CatchUp(Instant deadline) = 0;
   virtual StreamPlace PlaceOf(const StreamPartition& partition) const = 0;
@@ -126,6 +131,8 @@ class Streams {
   /// wait. `from`: what each waits for.
   virtual runtime::Task<void> AwaitMore(std::vector<std::pair<StreamPartition, std::int64_t>> from,
                                         Instant until) = 0;
+  /// For a consumer that follows many partitions across its requests. It must not outlive this.
+  virtual std::unique_ptr<StreamWatch> NewWatch(std::function<void(std::uint64_t key)> changed) = 0;
   struct Timed {
     std::int64_t offset = -1;  ///< -1: none is that late
     std::int64_t time_ms = -1;
@@ -182,6 +189,24 @@ class Streams {
   virtual runtime::Task<Result<Positions>> PositionsOf(std::string group, Instant deadline) = 0;
   /// Of the groups that this node coordinates.
   virtual runtime::Task<Result<std::vector<std::string>>> Groups(Instant deadline) = 0;
+};
+
+/// Reports which partitions have changed. One that does not change costs no work.
+class StreamWatch {
+ public:
+  using OnChange = std::function<void(std::uint64_t key)>;
+  struct Entry {
+    std::uint64_t key = 0;  ///< the caller's
+    StreamPartition partition;
+    Streams::Extent seen;
+  };
+  virtual ~StreamWatch() = default;
+
+  /// Reports each key once, when its partition may differ from `seen` or is not led by this node.
+  /// That can be within this call. An entry replaces an earlier one with its key.
+  virtual void Add(std::vector<Entry> entries) = 0;
+  /// A report that is under way may still arrive.
+  virtual void Remove(std::vector<std::uint64_t> keys) = 0;
 };
 
 }  // namespace coterie::node
