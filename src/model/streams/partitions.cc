@@ -168,7 +168,8 @@ Result<Reply> Applier::Run(const Trim& trim, const std::string& name) {
     batch_.DeleteRange(SlotKey(layout::kBatches, slot, partition.first()),
                        SlotKey(layout::kBatches, slot, first));
   }
-  batch_.DeleteRange(SlotKey(layout::kAborted, slot), SlotKey(layout::kAborted, slot, to));
+  batch_.DeleteRange(SlotKey(layout::kAborted, slot, partition.start()),
+                     SlotKey(layout::kAborted, slot, to));
   partition.set_first(first);
   partition.set_start(to);
   changed_.insert(name);

@@ -133,8 +133,11 @@ void Applier::GiveAgain(const Receive& receive, const Delivery& first, std::uint
 Status Applier::GivePostponed(const Receive& receive, const Delivery& first, std::uint64_t at_ms,
                               QueueChange& queue, Reply& reply) {
   const std::string prefix = QueueKey(layout::kPostponed, queue.slot, queue.name);
-  const auto at = engine_.Iterate(prefix, layout::AfterGroup(prefix));
   QueueRecord& record = queue.all.record;
+  // Before the first one lie the deletions of all that were delivered.
+  const auto at =
+      engine_.Iterate(layout::PostponedKey(queue.slot, queue.name, record.first_ms(), 0),
+                      layout::AfterGroup(prefix));
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     record.set_first_ms(layout::UntilOf(at->key()));
     const bool more = record.first_ms() <= at_ms &&
@@ -233,7 +236,11 @@ Result<Reply> Applier::Run(const Redrive& redrive, const std::string& name) {
   if (!state_.queues.contains(QueueKey(layout::kQueues, slot, redrive.queue()))) return reply;
   QueueChange queue(*this, slot, redrive.queue());
   const std::string prefix = QueueKey(layout::kDead, queue.slot, queue.name);
-  const auto at = engine_.Iterate(prefix, layout::AfterGroup(prefix));
+  const std::int64_t from = redrive.offsets().empty()
+                                ? 0
+                                : std::max<std::int64_t>(std::ranges::min(redrive.offsets()), 0);
+  const auto at = engine_.Iterate(QueueKey(layout::kDead, queue.slot, queue.name, from),
+                                  layout::AfterGroup(prefix));
   const int most = redrive.offsets().empty() ? kRedrivenMax : redrive.offsets_size();
   for (at->SeekToFirst(); at->Valid() && reply.given_size() < most; at->Next()) {
     if (!redrive.forget() && !queue.all.HasRoom(state_.given)) break;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,10 @@
 #include "base/time.h"
 #include "node/kind/streams.h"
 #include "runtime/task.h"
+
+namespace coterie::runtime {
+class Reservation;
+}
 
 namespace coterie::node {
 
@@ -40,6 +45,10 @@ class Queues {
     std::uint32_t deliveries_max = 5;
     Duration delay{};                         ///< since a record came, before anybody is given it
     std::vector<std::uint32_t> partitions{};  ///< only of these; none: of all
+    /// Empty at the call. It holds the memory of the messages and their response afterwards, and
+    /// none during a wait. Fewer messages are returned while memory is short.
+    runtime::Reservation* memory = nullptr;
+    std::string_view door = "queues";  ///< for metrics; a constant
   };
   /// Answers as soon as there is any, or with none at `until`. If its awaiter goes before, it has
   /// been given nothing.

@@ -9,7 +9,7 @@
 
 namespace coterie::node {
 
-/// Requests of a model to whoever leads its group, from any replica. `Request` has `at_ms` and
+/// Commands of a model at the leader of its group. `Request` has `at_ms` and
 /// `passed`; `Reply` an `error` and its `message`; `Answer` is what the model's store answers.
 template <class Request, class Reply, class Answer>
 class LeaderCalls {
@@ -18,25 +18,7 @@ class LeaderCalls {
   using Encode = std::string (*)(const Request& request);
 
   /// All outlive it, and the group that it is asked about, too.
-  LeaderCalls(const GroupHost& host, ShardId shard, Method method, Encode encode)
-      : host_(host), shard_(shard), method_(method), encode_(encode) {}
-
-  /// To the leader, once. Errors: kNoLeader, kNotLeader, and as Transport::Call.
-  runtime::Task<Result<Reply>> PassOn(RaftGroup* group, Request request, Instant deadline) const {
-    const NodeId leader = group->replica().LeaderToAsk();
-    if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
-    const bool about_to = leader == host_.self;
-    if (request.passed() || about_to) {
-      co_return Fail(ErrorCode::kNotLeader, "node " + std::to_string(leader.value) + " does");
-    }
-    request.set_passed(true);
-    const auto answer = co_await host_.transport.Call(leader, method_, request.SerializeAsString(),
-                                                      deadline, shard_);
-    if (!answer) co_return std::unexpected(answer.error());
-    Reply reply;
-    if (!reply.ParseFromString(*answer)) co_return FailUnknown(ErrorCode::kMalformed, "reply");
-    co_return reply;
-  }
+  LeaderCalls(const GroupHost& host, Encode encode) : host_(host), encode_(encode) {}
 
   /// Into the log, stamped with this leader's time; what the state refuses is an error. Errors: as
   /// RaftReplica::ProposeInTerm.
@@ -57,8 +39,6 @@ class LeaderCalls {
 
  private:
   const GroupHost& host_;
-  const ShardId shard_;
-  const Method method_;
   const Encode encode_;
 };
 

@@ -1,11 +1,13 @@
 #include "node/shards/stream_group.h"
 
+#include <fmt/format.h>
 #include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
 #include "model/streams/command.h"
@@ -13,6 +15,7 @@
 #include "model/streams/layout.h"
 #include "model/streams/once.h"
 #include "model/streams/queue_depth.h"
+#include "node/ordered/forward.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {
@@ -28,7 +31,9 @@ constexpr Duration kListPatience = 5s;
 // A replica that has taken longer than this for an entry is behind.
 constexpr Duration kLagAllowed = 1s;
 constexpr Duration kReclaimLook = 10s;
-constexpr std::uint64_t kReclaimBytes = 64u << 20;
+constexpr Knob kReclaimBytes("stream_reclaim_bytes", 64u << 20, 64u << 10);
+/// Less is reclaimed from so much on, if it is half of what is live.
+constexpr Knob kReclaimBytesMin("stream_reclaim_bytes_min", 1u << 20, 4u << 10);
 
 Result<Reply> Checked(Reply reply) {
   if (reply.error() == 0) return reply;
@@ -50,12 +55,14 @@ StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
     : host_(host),
       world_(host.world),
       shard_(shard),
-      leader_(host, shard, Method::kStream, streams::CommandOf),
-      streams_changed_(world_.executor()) {
+      leader_(host, streams::CommandOf),
+      streams_changed_(world_.executor()),
+      removed_(world_.executor()) {
   store_.OnStreams([this] { streams_changed_.NotifyAll(); });
   store_.OnChanged([this](const std::string& partition) {
     SampleProgress();
     Tell(partition);
+    if (store_.removed_bytes() != reclaimed_bytes_) removed_.NotifyAll();
   });
 }
 
@@ -91,7 +98,10 @@ void StreamGroup::Start() {
                                 return OnStreamHandOver(this, std::move(body), deadline);
                               });
   scope_.Spawn(FollowLeadership());
-  scope_.Spawn(ReclaimLoop());
+  scope_.Spawn(runtime::RunJob(
+      &world_,
+      {.kind = runtime::JobKind::kPurge, .subject = fmt::format("stream shard {}", shard_.value)},
+      [this] { return Reclaim(); }, kReclaimLook));
 }
 
 void StreamGroup::Stop() {
@@ -116,7 +126,8 @@ runtime::Task<Result<Reply>> StreamGroup::Ask(Request request, Instant deadline)
     COT_CO_TRY(streams::CheckBatch(request.append().batch()));
   auto answer = request.has_list_streams() ? ListStreams(std::move(request), deadline)
                 : status.leading           ? Lead(std::move(request), status.term, deadline)
-                                 : leader_.PassOn(group_.get(), std::move(request), deadline);
+                                 : ForwardToLeader<Reply>(&group_->replica(), Method::kStream,
+                                                          std::move(request), deadline);
   auto reply = co_await std::move(answer);
   if (reply && reply->leader() == 0) {
     const ReplicaStatus now = replica().status();
@@ -274,9 +285,10 @@ runtime::Task<void> StreamGroup::HandOver(NodeId to, Instant deadline) {
 
 runtime::Task<void> StreamGroup::FollowLeadership() {
   bool led = false;
-  for (;;) {
+  for (Term term;;) {
     const bool leads = replica().status().leading;
-    if (leads != led) {
+    const bool new_term = std::exchange(term, replica().status().term) != replica().status().term;
+    if (leads != led || (leads && new_term)) {
       store_.KeepTail(leads ? kTailBytes : 0);
       if (!leads) ordered_.clear();
       for (const auto& [partition, watcher] : watchers_) watcher->OnChange();
@@ -286,20 +298,27 @@ runtime::Task<void> StreamGroup::FollowLeadership() {
   }
 }
 
+bool StreamGroup::IsWorthReclaiming() const {
+  const std::uint64_t removed = store_.removed_bytes() - reclaimed_bytes_;
+  return removed >= kReclaimBytes.value() ||
+         (removed >= kReclaimBytesMin.value() && 2 * removed >= store_.bytes());
+}
+
 // The engine has marks of what was removed; the space comes back when it merges files.
-runtime::Task<void> StreamGroup::ReclaimLoop() {
-  std::uint64_t reclaimed = store_.removed_bytes();
-  for (;;) {
-    co_await runtime::Sleep(world_.executor(), kReclaimLook);
-    const std::uint64_t removed = store_.removed_bytes();
-    if (removed - reclaimed < kReclaimBytes) continue;
-    // A snapshot may replace the engine meanwhile.
-    const std::shared_ptr<storage::Engine> engine = group_->replica().shared_engine();
-    const Status flushed = co_await engine->Flush();
-    if (!flushed) co_return group_->replica().OnDamage(flushed.error());
-    engine->Reclaim({}, {});
-    reclaimed = removed;
+runtime::Task<Result<runtime::JobStep>> StreamGroup::Reclaim() {
+  if (!IsWorthReclaiming()) co_return runtime::JobStep::IdleUntil(removed_, kReclaimLook);
+  const std::uint64_t removed = store_.removed_bytes();
+  // A snapshot may replace the engine meanwhile.
+  const std::shared_ptr<storage::Engine> engine = group_->replica().shared_engine();
+  const Status flushed = co_await engine->Flush();
+  if (!flushed) {
+    group_->replica().OnDamage(flushed.error());
+    co_return runtime::JobStep::Finished();
   }
+  engine->Reclaim({}, {});
+  reclaimed_bytes_ = removed;
+  co_return runtime::JobStep::IdleFor(kReclaimLook,
+                                      {.position = fmt::format("{} bytes reclaimed", removed)});
 }
 
 }  // namespace coterie::node

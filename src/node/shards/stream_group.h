@@ -10,6 +10,7 @@
 #include "node/kind/stream_replica.h"
 #include "node/shards/leader_calls.h"
 #include "node/shards/model_group.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -82,7 +83,8 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   /// What the store has read; an error of the state ends this replica.
   Result<Reply> Look(const streams::Request& request);
   runtime::Task<void> FollowLeadership();
-  runtime::Task<void> ReclaimLoop();
+  bool IsWorthReclaiming() const;
+  runtime::Task<Result<runtime::JobStep>> Reclaim();
 
   const GroupHost& host_;
   runtime::World& world_;
@@ -91,6 +93,8 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   streams::Store store_;
   std::multimap<std::string, StreamWatcher*, std::less<>> watchers_;
   runtime::Notification streams_changed_;
+  runtime::Notification removed_;      // bytes, since the last reclaim
+  std::uint64_t reclaimed_bytes_ = 0;  // the store's removed_bytes then
   bool stopped_ = false;
   std::map<std::string, std::shared_ptr<Ordered>> ordered_;  // while it leads
   /// What consumers of a queue are about to be given of a partition.

@@ -265,10 +265,14 @@ runtime::Task<Result<Reply>> StreamGroup::GiveInOrder(Request request, Term term
     const Instant now = world_.Now();
     if (now >= until || !replica().status().leading) co_return Reply();
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
-    const std::uint64_t next_ms =
-        std::min(queue->records.next_ms(), store_.NextToGive(request.partition(), name).at_ms);
+    const streams::Store::Givable givable = store_.NextToGive(request.partition(), name);
+    const std::uint64_t next_ms = std::min(queue->records.next_ms(), givable.at_ms);
+    // Only a change can bring something to an empty queue.
+    const bool empty = GivenOf(request.partition(), name).size() == 0 &&
+                       std::min(next_ms, givable.postponed_ms) == streams::Store::kNever;
     const std::uint64_t wait_ms =
-        std::clamp<std::uint64_t>(next_ms - std::min(next_ms, now_ms), 1, kLookMs);
+        empty ? request.receive().wait_ms()
+              : std::clamp<std::uint64_t>(next_ms - std::min(next_ms, now_ms), 1, kLookMs);
     co_await woken.slot.WaitUntil(std::min(until, now + std::chrono::milliseconds(wait_ms)));
   }
 }

@@ -95,6 +95,14 @@ runtime::Task<Result<Reply>> StreamGroup::Give(Request request, Term term, Insta
   if (!givable || receive.max() == 0) {
     Reply told;
     told.set_more(givable);
+    if (givable) {
+      // The asker wakes as many of its consumers as there are new messages for.
+      const std::uint64_t fresh = store_.NextToGive(request.partition(), receive.queue()).fresh;
+      const auto taken =
+          taken_.find(streams::layout::PartitionName(request.partition()) + receive.queue());
+      const std::uint64_t gone = taken == taken_.end() ? 0 : std::min(fresh, taken->second.records);
+      told.set_end(static_cast<std::int64_t>(fresh - gone));
+    }
     co_return told;
   }
   const streams::Partition partition = request.partition();

@@ -54,10 +54,13 @@ void BacklogMetrics::Report(MetricSamples& out) {
 
 runtime::Task<void> BacklogMetrics::SampleWhileScraped() {
   co_await runtime::Yield(host_.world.executor());  // The scrape that started this ends first.
+  runtime::Job job(host_.world, {.kind = runtime::JobKind::kStatistics,
+                                 .subject = "consumer lag and queue depth"});
   while (host_.world.Now() < scraped_at_ + kScrapeExpectedWithin) {
     const Instant began = host_.world.Now();
-    co_await SampleGroups();
-    co_await SampleQueues();
+    co_await SampleGroups(&job);
+    co_await SampleQueues(&job);
+    job.Idle({});
     const Duration pause = (host_.world.Now() - began) * kPauseFactor;
     co_await runtime::Sleep(host_.world.executor(),
                             std::clamp(pause, kSampleInterval, kSampleIntervalMax));
@@ -67,7 +70,7 @@ runtime::Task<void> BacklogMetrics::SampleWhileScraped() {
 }
 
 /// A sum that lacks a partition would understate the lag, so such a series is left out.
-runtime::Task<void> BacklogMetrics::SampleGroups() {
+runtime::Task<void> BacklogMetrics::SampleGroups(runtime::Job* job) {
   std::vector<GroupLag> sampled;
   std::map<StreamPartition, Result<std::int64_t>> ends;
   auto groups = co_await host_.streams.Groups(Deadline());
@@ -91,19 +94,19 @@ runtime::Task<void> BacklogMetrics::SampleGroups() {
     for (const auto& [stream, records] : lags) {
       if (!incomplete.contains(stream)) sampled.push_back({group, stream, records});
     }
-    co_await runtime::Yield(host_.world.executor());
+    co_await job->Pace({.done = 1});
   }
   groups_ = std::move(sampled);
 }
 
-runtime::Task<void> BacklogMetrics::SampleQueues() {
+runtime::Task<void> BacklogMetrics::SampleQueues(runtime::Job* job) {
   std::vector<QueueDepth> sampled;
   const std::vector<StreamInfo> streams = host_.streams.All();
   for (const StreamInfo& stream : streams) {
     if (sampled.size() >= kBacklogSeriesMax) break;
     if (host_.streams.PlaceOf({stream.name, 0}).leader != host_.self) continue;
     auto states = co_await host_.queues.All(stream.name, Deadline(), "");
-    co_await runtime::Yield(host_.world.executor());
+    co_await job->Pace({.done = 1});
     if (states && states->empty() && IsDeclaredQueue(stream))
       states = co_await host_.queues.All(stream.name, Deadline(), "default");
     if (!states) continue;

@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "node/kind/queues.h"
 #include "node/kind/streams.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 
@@ -44,8 +45,8 @@ class BacklogMetrics {
   };
   void Report(MetricSamples& out);
   runtime::Task<void> SampleWhileScraped();
-  runtime::Task<void> SampleGroups();
-  runtime::Task<void> SampleQueues();
+  runtime::Task<void> SampleGroups(runtime::Job* job);
+  runtime::Task<void> SampleQueues(runtime::Job* job);
   Instant Deadline() const;
 
   const Host host_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "keyspace/streams.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
@@ -11,7 +12,6 @@ using streams::Reply;
 
 namespace {
 constexpr Duration kListWithin = 8s;  // longer than a replica waits for news
-constexpr Duration kAskAgain = 100ms;
 
 Catalog::Entry EntryOf(const streams::Stream& stream) {
   Catalog::Entry entry;
@@ -95,7 +95,7 @@ void Catalog::Take(const Reply& page) {
 }
 
 runtime::Task<void> Catalog::Follow() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     const placement::ClusterMapPtr map = control_.map();
     const placement::Keyspace* const keyspace = DefaultIn(*map);
     if (keyspace == nullptr) {
@@ -110,9 +110,10 @@ runtime::Task<void> Catalog::Follow() {
     const Instant deadline = world_.Now() + kListWithin;
     const auto page = co_await ask_(list_, std::move(request), deadline);
     if (page) {
+      backoff.Reset();
       Take(*page);
     } else {
-      co_await runtime::Sleep(world_.executor(), kAskAgain);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
     }
   }
 }

@@ -45,6 +45,7 @@ class Catalog {
   const Entry* Find(std::string_view name) const;
   const Entry* FindId(std::string_view id) const;
   const Entries& entries() const { return all_.entries; }
+  std::uint64_t version() const { return version_; }
   /// Answers when it has this version of the list. Error: kTimedOut.
   runtime::Task<Status> AwaitVersion(std::uint64_t version, Instant deadline);
 

@@ -1,5 +1,6 @@
 // Streams that keep the newest record of each key: their leaders find out which others may go, and
 // replace batches through the log.
+#include <fmt/format.h>
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -25,7 +26,8 @@ constexpr Duration kWithin = 5s;
 constexpr Knob kBytesInTurn("stream_compaction_bytes", 256u << 10, 256);
 }  // namespace
 
-runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard, std::string name,
+runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(Chore* chore, ShardId shard,
+                                                                  std::string name,
                                                                   std::int64_t from,
                                                                   std::int64_t end, OnBatch take) {
   std::int64_t next = from;
@@ -60,11 +62,12 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard,
       next = head->next();
       left.remove_prefix(head->bytes);
     }
-    co_await runtime::Yield(host_.world.executor());
+    co_await chore->Pace(static_cast<std::uint64_t>(std::max<std::int64_t>(end - next, 0)),
+                         fmt::format("shard {}, offset {}", shard.value, next));
   }
 }
 
-runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
+runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std::string name,
                                                std::uint64_t now_ms) {
   StreamReplica* const here = host_.replica(shard);
   if (here == nullptr) co_return Ok();
@@ -112,13 +115,16 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
     more = !cleaner.Note(batch, aborted);
     co_return !more;
   };
-  COT_CO_ASSIGN(const std::int64_t end, co_await ForEachBatch(shard, name, before.next, old, note));
+  COT_CO_ASSIGN(const std::int64_t end,
+                co_await ForEachBatch(chore, shard, name, before.next, old, note));
   const OnBatch clean = [&](std::string_view batch, const streams::BatchHead& head,
                             bool aborted) -> runtime::Task<Result<bool>> {
     // Who reads up to the end must meet a batch that ends there, or waits for ever.
     if (head.next() == last) co_return true;
     std::optional<std::string> rest = cleaner.Clean(batch, aborted, removals_end);
     if (!rest) co_return true;
+    const auto kept = streams::ReadHead(*rest);
+    const auto removed = static_cast<std::uint64_t>(head.records - (kept ? kept->records : 0));
     Request request;
     *request.mutable_partition() = streams::layout::ParsePartitionName(name);
     streams::ReplaceBatch& replace = *request.mutable_replace_batch();
@@ -126,9 +132,10 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
     replace.set_sum(head.sum);
     replace.set_batch(std::move(*rest));
     COT_CO_TRY(co_await AskHere(shard, std::move(request), host_.world.Now() + kWithin));
+    chore->done += removed;
     co_return true;
   };
-  COT_CO_TRY(co_await ForEachBatch(shard, name, 0, end, clean));
+  COT_CO_TRY(co_await ForEachBatch(chore, shard, name, 0, end, clean));
   // What was too young counts toward the next pass.
   const std::uint64_t done =
       std::min(fresh - 1, static_cast<std::uint64_t>(fresh_bytes_before(end)));

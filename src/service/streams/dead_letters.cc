@@ -82,7 +82,7 @@ Letters LettersOf(const Reply& dead, std::string_view from, std::size_t bytes_ma
 }  // namespace
 
 // First there, then away from here: a crash in between leaves it at both places.
-runtime::Task<Status> StreamKeyspaces::MoveDead(ShardId shard, std::string name) {
+runtime::Task<Status> StreamKeyspaces::MoveDead(Chore* chore, ShardId shard, std::string name) {
   const streams::Partition partition = streams::layout::ParsePartitionName(name);
   const Catalog::Entry* const stream = catalog_.FindId(partition.stream());
   StreamReplica* const here = host_.replica(shard);
@@ -114,12 +114,15 @@ runtime::Task<Status> StreamKeyspaces::MoveDead(ShardId shard, std::string name)
       if (!letters.batch.empty()) {
         COT_CO_TRY(co_await Append(into, std::move(letters.batch), deadline));
       }
+      const auto moved = static_cast<std::uint64_t>(letters.moved.offsets_size());
       Request forget;
       *forget.mutable_partition() = partition;
       letters.moved.set_queue(queue);
       letters.moved.set_forget(true);
       *forget.mutable_redrive() = std::move(letters.moved);
       COT_CO_TRY(co_await AskHere(shard, std::move(forget), deadline));
+      chore->done += moved;
+      co_await chore->Pace(0, fmt::format("shard {}, dead letter {}", shard.value, after));
     }
   }
   co_return Ok();

@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/feature.h"
 #include "keyspace/streams.h"
+#include "resilience/backoff.h"
 #include "service/streams/stream_keyspaces.h"
 
 namespace coterie::node {
@@ -16,7 +17,6 @@ namespace coterie::node {
 namespace {
 constexpr Duration kLagReportValid = 1s;
 constexpr Duration kLagCallTimeout = 2s;
-constexpr Duration kLagPoll = 1ms;
 }  // namespace
 
 runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
@@ -43,8 +43,9 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
     }
   }
   const auto pending = [this](ShardId shard) { return lag_[shard].pending; };
+  resilience::Backoff backoff(resilience::kConflictRetry);
   while (std::ranges::any_of(asked, pending) && host_.world.Now() < until)
-    co_await runtime::Sleep(host_.world.executor(), kLagPoll);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
 }
 
 runtime::Task<void> StreamKeyspaces::AskForLag(ShardId shard, NodeId leader) {

@@ -6,12 +6,12 @@
 #include "base/feature.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
+#include "resilience/backoff.h"
 #include "service/streams/stream_keyspaces.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr Duration kLeaderPoll = 20ms;
 
 Result<std::vector<PartitionAdmin::ProducerState>> ReadProducers(const StreamReplica* here,
                                                                  const std::string& partition,
@@ -76,10 +76,11 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
     (void)co_await host_.shards.CallNode(leader, place.shard, Method::kStreamHandOver,
                                          std::move(to), deadline);
   }
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   while (PlaceOfShard(place.shard).leader != preferred) {
     if (host_.world.Now() >= deadline)
       co_return Fail(ErrorCode::kTimedOut, "The preferred replica did not become the leader.");
-    co_await runtime::Sleep(host_.world.executor(), kLeaderPoll);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
   co_return Ok();
 }

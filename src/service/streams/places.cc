@@ -2,6 +2,7 @@
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
 #include "model/streams/transaction_row.h"
+#include "resilience/backoff.h"
 #include "runtime/at_once.h"
 #include "service/streams/stream_keyspaces.h"
 
@@ -48,16 +49,16 @@ runtime::Task<Result<std::vector<std::string>>> StreamKeyspaces::AllGroups(Insta
 // row only when every partition has its marker.
 runtime::Task<Status> StreamKeyspaces::AwaitDecision(std::string row, Decisions* decisions,
                                                      Instant deadline) {
-  constexpr Duration kPoll = 20ms;
   COT_CO_ASSIGN(const GroupRow read, co_await ReadGroup(row, deadline));
   std::string_view value = read.value;
   const auto head = streams::TakeTransactionHead(value);
   if (!head) co_return Ok();  // the id was forgotten since it was listed
   (*decisions)[head->producer] = read.version;
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   for (bool ending = streams::IsDecided(head->state); ending;) {
     if (host_.world.Now() >= deadline)
       co_return Fail(ErrorCode::kTimedOut, "a decided Kafka transaction has not ended everywhere");
-    co_await runtime::Sleep(host_.world.executor(), kPoll);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
     COT_CO_ASSIGN(const GroupRow now, co_await ReadGroup(row, deadline));
     ending = now.version == read.version;
   }

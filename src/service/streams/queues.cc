@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "model/streams/priorities.h"
 #include "model/streams/store.h"
 #include "runtime/at_once.h"
+#include "runtime/memory_budget.h"
 #include "service/streams/stream_keyspaces.h"
 
 namespace coterie::node {
@@ -21,10 +23,10 @@ using streams::Request;
 
 namespace {
 
-/// A leader is asked to wait so long at once: it may lead no more, and does not hear that who asked
-/// has gone.
-constexpr Duration kWaitAtOnce = 5s;
-constexpr Duration kAskAgain = 50ms;
+/// A message is also in the leader's reply, and in the response as it is built and encoded.
+constexpr std::size_t kMessageCopies = 4;
+/// While memory is short, a consumer asks for about so much, which keeps its account small.
+constexpr std::size_t kReducedReceiveBytes = 8u << 10;
 constexpr Duration kGiveBackWithin = 5s;
 /// Partitions whose records are settled at a time.
 constexpr std::size_t kAtOnce = 16;
@@ -83,17 +85,6 @@ Result<std::vector<StreamKeyspaces::Place>> StreamKeyspaces::PlacesOf(
     places.push_back(std::move(place));
   }
   return places;
-}
-
-runtime::Task<void> StreamKeyspaces::AwaitQueue(ShardId shard, Request request, Instant until,
-                                                std::shared_ptr<runtime::Slot<bool>> woken) {
-  for (Instant now = host_.world.Now(); now < until; now = host_.world.Now()) {
-    const Instant next = std::min(until, now + kWaitAtOnce);
-    request.mutable_receive()->set_wait_ms(MsOf(next - now));
-    const auto reply = co_await Ask(shard, request, next + 1s);
-    if (reply && reply->more()) co_return woken->Set(true);
-    co_await runtime::Sleep(host_.world.executor(), kAskAgain);
-  }
 }
 
 /// What is taken for somebody who may go before he has it.
@@ -183,6 +174,60 @@ void StreamKeyspaces::PutFirst(std::vector<Place>& places, std::string_view stre
   });
 }
 
+Result<std::vector<StreamKeyspaces::Place>> StreamKeyspaces::PlacesToReceiveFrom(
+    const std::string& stream, const Wish& wish) {
+  COT_ASSIGN(std::vector<Place> places, PlacesOf(stream));
+  if (!wish.partitions.empty()) {
+    std::erase_if(places, [&](const Place& place) {
+      return std::ranges::find(wish.partitions, place.partition.number()) == wish.partitions.end();
+    });
+  }
+  if (places.empty()) return Fail(ErrorCode::kNoStream, stream);
+  // Each consumer begins elsewhere, so that none waits for the others' partitions.
+  std::ranges::rotate(places, places.begin() + static_cast<std::ptrdiff_t>(
+                                                   host_.world.random().Below(places.size())));
+  if (host_.world.random().Below(kAnythingOf) != 0) PutFirst(places, stream);
+  return places;
+}
+
+// The size of messages is known only once they are locked. So memory is reserved for messages like
+// the last ones. If these are larger and there is no room, they are given back.
+runtime::Task<Result<std::vector<Queues::Message>>> StreamKeyspaces::ReceiveOnce(
+    const Queue* queue, const Wish* wish, Request request, std::vector<Place> places,
+    Instant deadline) {
+  runtime::Reservation uncounted;
+  runtime::Reservation& memory = wish->memory != nullptr ? *wish->memory : uncounted;
+  std::size_t& usual = message_bytes_[placement::KeyHash(queue->stream) % message_bytes_.size()];
+  std::size_t max = wish->max;
+  if (!memory.TryGrowOptional(kMessageCopies * std::min(max * usual, streams::kReadBytesMax)))
+    max = std::min(max, std::max<std::size_t>(kReducedReceiveBytes / usual, 1));
+  for (;;) {
+    std::size_t needed = 0;
+    {
+      Receiver receiver(*this, *queue);
+      Hand& hand = *receiver.hand();
+      request.mutable_receive()->set_max(static_cast<std::uint32_t>(max));
+      scope_.Spawn(Fill(receiver.hand(), *queue, request, places, deadline));
+      co_await hand.full.Wait();
+      for (const Message& one : hand.messages) needed += kMessageCopies * one.record.size();
+      if (!hand.messages.empty()) usual = needed / kMessageCopies / hand.messages.size();
+      // Giving back a redelivered message would use up one of its deliveries.
+      const bool fits =
+          needed <= memory.bytes() || memory.TryGrow(needed - memory.bytes()) ||
+          std::ranges::any_of(hand.messages, [](const Message& one) { return one.deliveries > 1; });
+      if (fits) {
+        memory.Resize(needed);
+        if (hand.messages.empty() && hand.failed) co_return std::unexpected(*hand.failed);
+        co_return std::exchange(hand.messages, {});
+      }
+    }
+    max = 1;
+    memory.Resize(0);
+    COT_CO_TRY(co_await memory.Admit(kMessageCopies * usual,
+                                     std::min(deadline, host_.world.Now() + kGiveBackWithin)));
+  }
+}
+
 runtime::Task<Result<std::vector<Queues::Message>>> StreamKeyspaces::Receive(Queue queue, Wish wish,
                                                                              Instant until,
                                                                              Instant deadline) {
@@ -192,39 +237,20 @@ runtime::Task<Result<std::vector<Queues::Message>>> StreamKeyspaces::Receive(Que
   receive.set_lock_ms(MsOf(wish.lock));
   receive.set_deliveries_max(wish.deliveries_max);
   receive.set_delay_ms(MsOf(wish.delay));
+  std::optional<WaitingConsumers::Consumer> consumer;
   for (;;) {
-    COT_CO_ASSIGN(std::vector<Place> places, PlacesOf(queue.stream));
-    if (!wish.partitions.empty()) {
-      std::erase_if(places, [&](const Place& place) {
-        return std::ranges::find(wish.partitions, place.partition.number()) ==
-               wish.partitions.end();
-      });
-    }
-    if (places.empty()) co_return Fail(ErrorCode::kNoStream, queue.stream);
-    // Each consumer begins elsewhere, so that none waits for the others' partitions.
-    std::ranges::rotate(places, places.begin() + static_cast<std::ptrdiff_t>(
-                                                     host_.world.random().Below(places.size())));
-    if (host_.world.random().Below(kAnythingOf) != 0) PutFirst(places, queue.stream);
-    {
-      Receiver receiver(*this, queue);
-      Hand& hand = *receiver.hand();
-      receive.set_max(wish.max);
-      scope_.Spawn(Fill(receiver.hand(), queue, request, places, deadline));
-      co_await hand.full.Wait();
-      if (!hand.messages.empty()) co_return std::exchange(hand.messages, {});
-      if (host_.world.Now() >= until) {
-        if (hand.failed) co_return std::unexpected(*hand.failed);
-        co_return std::vector<Message>();
+    COT_CO_ASSIGN(const std::vector<Place> places, PlacesToReceiveFrom(queue.stream, wish));
+    auto messages = co_await ReceiveOnce(&queue, &wish, request, places, deadline);
+    if ((messages && !messages->empty()) || host_.world.Now() >= until) co_return messages;
+    if (!consumer || consumer->partitions() != places.size()) {
+      consumer.emplace(waiting_, wish.max);
+      for (const Place& place : places) {
+        *request.mutable_partition() = place.partition;
+        consumer->Join(place.shard, request);
       }
     }
-    const auto woken = std::make_shared<runtime::Slot<bool>>(host_.world.executor());
-    runtime::Scope waits;
-    receive.set_max(0);
-    for (const Place& place : places) {
-      *request.mutable_partition() = place.partition;
-      waits.Spawn(AwaitQueue(place.shard, request, until, woken));
-    }
-    co_await woken->WaitUntil(until);
+    const bool woken = co_await consumer->Wait(until);
+    if (woken) host_.world.metrics().counter(Metric::kWakeups, {wish.door}).Add();
   }
 }
 

@@ -21,7 +21,6 @@ using streams::Request;
 namespace {
 constexpr std::size_t kNameBytesMax = 249;
 constexpr std::size_t kIdBytes = 16;
-constexpr Duration kLook = 50ms;
 
 Status CheckName(std::string_view name) {
   constexpr std::string_view kAllowed =
@@ -71,6 +70,10 @@ Streams::Read StreamKeyspaces::ReadFrom(Reply reply) {
 
 StreamKeyspaces::StreamKeyspaces(Host host)
     : host_(std::move(host)),
+      waiting_(host_.world,
+               [this](ShardId shard, Request request, Instant deadline) {
+                 return Ask(shard, std::move(request), deadline);
+               }),
       catalog_(host_.world, host_.control,
                [this](ShardId shard, Request request, Instant deadline) {
                  return Ask(shard, std::move(request), deadline);
@@ -84,8 +87,14 @@ StreamKeyspaces::~StreamKeyspaces() {
 
 void StreamKeyspaces::Start() {
   catalog_.Start();
-  scope_.Spawn(UpkeepLoop());
+  scope_.Spawn(SpreadLeaders());
   const ShardLocator* const locator = host_.shards.directory().locator();
+  const std::string subject =
+      fmt::format("streams on reactor {}", locator == nullptr ? 0 : locator->index());
+  scope_.Spawn(RunChore({.kind = runtime::JobKind::kRetention, .subject = subject},
+                        &StreamKeyspaces::Retain));
+  scope_.Spawn(
+      RunChore({.kind = runtime::JobKind::kExpiry, .subject = subject}, &StreamKeyspaces::Expire));
   if (locator != nullptr && locator->index() != 0) return;
   backlog_ = std::make_unique<BacklogMetrics>(BacklogMetrics::Host{
       host_.world, host_.self, *this, *this, [this](StreamPartition partition, Instant deadline) {
@@ -166,8 +175,9 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   const auto led = [this](const placement::Shard& shard) {
     return PlaceOfShard(shard.id).leader != NodeId();
   };
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   while (!std::ranges::all_of(home->shards, led) && host_.world.Now() < deadline) {
-    co_await runtime::Sleep(host_.world.executor(), kLook);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
   const StreamInfo* const made = Find(wanted.name);
   if (made == nullptr) co_return Fail(ErrorCode::kNoStream, "it was removed again");

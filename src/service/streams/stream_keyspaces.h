@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -17,10 +18,12 @@
 #include "node/kind/stream_replica.h"
 #include "node/kind/streams.h"
 #include "node/route/shard_client.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 #include "service/streams/catalog.h"
+#include "service/streams/waiting_consumers.h"
 
 namespace coterie::node {
 
@@ -62,6 +65,7 @@ class StreamKeyspaces final : public Streams,
   std::vector<StreamInfo> All() const override;
   const StreamInfo* Find(std::string_view name) const override;
   std::string NameOf(const StreamId& id) const override;
+  std::uint64_t catalog_version() const override { return catalog_.version(); }
   runtime::Task<Status> CatchUp(Instant deadline) override;
   StreamPlace PlaceOf(const StreamPartition& partition) const override;
   runtime::Task<Result<std::uint64_t>> BytesOf(StreamPartition partition,
@@ -74,6 +78,7 @@ class StreamKeyspaces final : public Streams,
                                     bool committed_only, Instant deadline) override;
   runtime::Task<void> AwaitMore(std::vector<std::pair<StreamPartition, std::int64_t>> from,
                                 Instant until) override;
+  std::unique_ptr<StreamWatch> NewWatch(StreamWatch::OnChange changed) override;
   runtime::Task<Result<Timed>> FindTime(StreamPartition partition, std::int64_t time_ms,
                                         Instant deadline) override;
   runtime::Task<Result<std::int64_t>> Trim(StreamPartition partition, std::int64_t offset,
@@ -145,6 +150,7 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<Result<std::int64_t>> EndOf(StreamPartition partition, Instant deadline);
   Result<Place> Locate(const StreamPartition& partition) const;
   Result<std::vector<Place>> PlacesOf(const std::string& stream) const;
+  class Watch;
   // queues.cc
   struct Hand;
   class Receiver;
@@ -152,9 +158,13 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<void> Fill(std::shared_ptr<Hand> hand, Queue queue, Request request,
                            std::vector<Place> places, Instant deadline);
   runtime::Task<void> GiveBack(Queue queue, std::vector<Message> messages);
-  /// Has `woken` set when a queue may have something in a partition, if that is before `until`.
-  runtime::Task<void> AwaitQueue(ShardId shard, Request request, Instant until,
-                                 std::shared_ptr<runtime::Slot<bool>> woken);
+  /// The partitions that a consumer receives from, in the order in which it asks them.
+  Result<std::vector<Place>> PlacesToReceiveFrom(const std::string& stream, const Wish& wish);
+  /// One round through the partitions, within the consumer's memory.
+  runtime::Task<Result<std::vector<Message>>> ReceiveOnce(const Queue* queue, const Wish* wish,
+                                                          Request request,
+                                                          std::vector<Place> places,
+                                                          Instant deadline);
 
   /// One try to ask whoever leads the shard.
   runtime::Task<Result<Reply>> Ask(ShardId shard, Request request, Instant deadline) {
@@ -189,33 +199,49 @@ class StreamKeyspaces final : public Streams,
   // lag.cc
   runtime::Task<void> AskForLag(ShardId shard, NodeId leader);
 
+  /// A job that passes over the partitions that are led here.
+  struct Chore {
+    runtime::Job job;
+    std::uint64_t pass = 0;
+    std::uint64_t done = 0;  ///< since the last step ended
+    bool failing = false;    ///< the last pass failed, so only `done` is progress
+    runtime::Task<void> Pace(std::uint64_t backlog, std::string position);
+  };
+
   // compaction.cc
   /// False: it wants no more.
   using OnBatch = std::function<runtime::Task<Result<bool>>(
       std::string_view batch, const streams::BatchHead& head, bool aborted)>;
-  /// All stable batches in [from, end), with time for others in between. Answers where it came to.
-  runtime::Task<Result<std::int64_t>> ForEachBatch(ShardId shard, std::string name,
+  /// All stable batches in [from, end), in steps of the job. Answers where it came to.
+  runtime::Task<Result<std::int64_t>> ForEachBatch(Chore* chore, ShardId shard, std::string name,
                                                    std::int64_t from, std::int64_t end,
                                                    OnBatch take);
   /// Leaves the newest record of each key, and somewhat more.
-  runtime::Task<Status> Compact(ShardId shard, std::string name, std::uint64_t now_ms);
+  runtime::Task<Status> Compact(Chore* chore, ShardId shard, std::string name,
+                                std::uint64_t now_ms);
 
   // dead_letters.cc
-  runtime::Task<Status> MoveDead(ShardId shard, std::string name);
+  runtime::Task<Status> MoveDead(Chore* chore, ShardId shard, std::string name);
 
   // upkeep.cc
-  runtime::Task<void> UpkeepLoop();
+  /// What a job does with one partition.
+  using Care = runtime::Task<Status> (StreamKeyspaces::*)(Chore* chore, ShardId shard,
+                                                          std::string name, streams::Limits limits);
+  runtime::Task<void> RunChore(runtime::JobSpec spec, Care care);
+  runtime::Task<void> SpreadLeaders();
   void NoteReturns();
   /// It is there, and has been for so long that its clients have noticed.
   bool HasClients(NodeId node) const;
-  runtime::Task<Status> LookAfter(ShardId shard, std::uint64_t look);
-  runtime::Task<Status> LookAfterOne(ShardId shard, std::string name, streams::Limits limits,
-                                     std::uint64_t look);
-  runtime::Task<Status> LetGo(ShardId shard, std::string name, streams::Limits limits,
+  runtime::Task<Status> LookAfter(Chore* chore, Care care, ShardId shard);
+  runtime::Task<Status> Retain(Chore* chore, ShardId shard, std::string name,
+                               streams::Limits limits);
+  runtime::Task<Status> Expire(Chore* chore, ShardId shard, std::string name,
+                               streams::Limits limits);
+  runtime::Task<Status> LetGo(Chore* chore, ShardId shard, std::string name, streams::Limits limits,
                               std::uint64_t now_ms);
   /// Producers from a number on.
-  runtime::Task<Status> ForgetSilent(ShardId shard, std::string name, std::int64_t from,
-                                     std::uint64_t before_ms);
+  runtime::Task<Status> ForgetSilent(Chore* chore, ShardId shard, std::string name,
+                                     std::int64_t from, std::uint64_t before_ms);
   runtime::Task<Status> DropUnknown(ShardId shard, std::vector<std::string> names);
 
   const Host host_;
@@ -240,6 +266,9 @@ class StreamKeyspaces final : public Streams,
     bool more = false;          // there were too many keys for one time
   };
   std::map<std::string, Compacted> compacted_;
+  /// The mean size of the messages last received, by a hash of the stream's name.
+  std::array<std::size_t, 256> message_bytes_{};
+  WaitingConsumers waiting_;
   Catalog catalog_;
   std::unique_ptr<BacklogMetrics> backlog_;
   mutable runtime::Scope scope_;

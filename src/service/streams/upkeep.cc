@@ -1,9 +1,11 @@
 // What the leaders of stream shards have done from time to time: records go that are too old or too
 // many, partitions of streams that are gone, producers that are silent; and leaders are spread.
+#include <fmt/format.h>
 #include <algorithm>
 #include <limits>
 #include <utility>
 
+#include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "model/streams/compression.h"
 #include "model/streams/due.h"
@@ -25,7 +27,7 @@ constexpr Duration kGlance = 1s;
 /// thirty. Nobody is to wait for one of those because a shard is led there again.
 constexpr Duration kClientsBackWithin = 30s;
 constexpr Duration kWithin = 5s;
-constexpr int kPartitionsInTurn = 100;
+constexpr Knob kPartitionsInTurn("stream_upkeep_partitions", 100);
 constexpr int kDroppedAtOnce = 100;
 /// A producer that has been silent for a day begins anew when it comes back.
 constexpr std::uint64_t kSilentMs = 24ull * 60 * 60 * 1000;
@@ -56,13 +58,12 @@ bool HasRecordDueAfter(std::string_view batch, std::uint64_t date_ms) {
 }
 }  // namespace
 
-runtime::Task<void> StreamKeyspaces::UpkeepLoop() {
-  for (std::uint64_t look = 0;; ++look) {
+runtime::Task<void> StreamKeyspaces::SpreadLeaders() {
+  for (;;) {
     for (Duration waited{}; waited < kLook; waited += kGlance) {
       co_await runtime::Sleep(host_.world.executor(), kGlance);
       NoteReturns();
     }
-    std::vector<ShardId> led;
     const placement::ClusterMapPtr map = host_.control.map();
     for (const auto& [name, keyspace] : map->keyspaces) {
       for (std::size_t i = 0; i < keyspace.shards.size(); ++i) {
@@ -70,19 +71,38 @@ runtime::Task<void> StreamKeyspaces::UpkeepLoop() {
         StreamReplica* const here = host_.replica(shard.id);
         if (here == nullptr || !here->replica().status().leading) continue;
         const NodeId preferred = PreferredLeader(shard, i);
-        const bool moves = preferred != host_.self && HasClients(preferred);
-        const Instant deadline = host_.world.Now() + kWithin;
-        if (moves) {
-          co_await here->HandOver(preferred, deadline);
-        } else {
-          led.push_back(shard.id);
-        }
+        if (preferred != host_.self && HasClients(preferred))
+          co_await here->HandOver(preferred, host_.world.Now() + kWithin);
       }
     }
-    for (const ShardId shard : led) {
-      const Status done = co_await LookAfter(shard, look);
-      if (!done) host_.world.log().Info("streams", "upkeep: {}", Describe(done.error()));
+  }
+}
+
+runtime::Task<void> StreamKeyspaces::Chore::Pace(std::uint64_t backlog, std::string position) {
+  if (failing) position.clear();
+  return job.Pace(
+      {.done = std::exchange(done, 0), .backlog = backlog, .position = std::move(position)});
+}
+
+runtime::Task<void> StreamKeyspaces::RunChore(runtime::JobSpec spec, Care care) {
+  Chore chore{.job = runtime::Job(host_.world, std::move(spec))};
+  for (;; ++chore.pass) {
+    if (!chore.failing) chore.job.Idle({.done = std::exchange(chore.done, 0)});
+    co_await runtime::Sleep(host_.world.executor(), kLook);
+    Status all = Ok();
+    const placement::ClusterMapPtr map = host_.control.map();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      for (const placement::Shard& shard : keyspace.shards) {
+        StreamReplica* const here = host_.replica(shard.id);
+        if (here == nullptr || !here->replica().status().leading) continue;
+        const Status done = co_await LookAfter(&chore, care, shard.id);
+        if (done || IsMisrouted(done.error())) continue;  // the next leader goes on
+        host_.world.log().Info("streams", "upkeep: {}", Describe(done.error()));
+        all = done;
+      }
     }
+    chore.failing = !all;
+    if (!all) co_await chore.job.Retry(all.error());
   }
 }
 
@@ -104,7 +124,7 @@ bool StreamKeyspaces::HasClients(NodeId node) const {
 }
 
 /// What cannot be done in one partition keeps nothing from the others.
-runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t look) {
+runtime::Task<Status> StreamKeyspaces::LookAfter(Chore* chore, Care care, ShardId shard) {
   Status all = Ok();
   std::vector<std::string> names;
   std::vector<std::string> unknown;
@@ -113,9 +133,12 @@ runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t lo
   }
   const placement::ClusterMapPtr map = host_.control.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
-  int seen = 0;
+  std::size_t seen = 0;
   for (const std::string& name : names) {
-    if (++seen % kPartitionsInTurn == 0) co_await runtime::Yield(host_.world.executor());
+    if (seen++ % kPartitionsInTurn.value() == 0 || chore->done > 0) {
+      co_await chore->Pace(names.size() - seen, fmt::format("shard {}, partition {} of {}",
+                                                            shard.value, seen, names.size()));
+    }
     if (keyspace != nullptr && host_.control.IsBeingRestored(keyspace->promise.name)) co_return all;
     const streams::Partition which = streams::layout::ParsePartitionName(name);
     const Catalog::Entry* const stream = catalog_.FindId(which.stream());
@@ -123,35 +146,42 @@ runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t lo
       unknown.push_back(name);
       continue;
     }
-    const Status done = co_await LookAfterOne(shard, name, stream->limits, look);
+    const Status done = co_await (this->*care)(chore, shard, name, stream->limits);
     if (done) continue;
     all = done;
     if (IsMisrouted(done.error()) || done.error().code == ErrorCode::kTimedOut) co_return all;
   }
-  if (unknown.empty()) co_return all;
+  if (unknown.empty() || care != &StreamKeyspaces::Retain) co_return all;
   Status dropped = co_await DropUnknown(shard, std::move(unknown));
   co_return dropped ? all : dropped;
 }
 
-runtime::Task<Status> StreamKeyspaces::LookAfterOne(ShardId shard, std::string name,
-                                                    streams::Limits limits, std::uint64_t look) {
+runtime::Task<Status> StreamKeyspaces::Retain(Chore* chore, ShardId shard, std::string name,
+                                              streams::Limits limits) {
   const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
-  if (limits.deletes) COT_CO_TRY(co_await LetGo(shard, name, limits, now_ms));
-  if (look % kLooksForOnce == 0) {
-    COT_CO_TRY(co_await ForgetSilent(shard, name, streams::kOnceProducers,
+  if (limits.deletes) COT_CO_TRY(co_await LetGo(chore, shard, name, limits, now_ms));
+  if (limits.compacts) COT_CO_TRY(co_await Compact(chore, shard, std::move(name), now_ms));
+  co_return Ok();
+}
+
+runtime::Task<Status> StreamKeyspaces::Expire(Chore* chore, ShardId shard, std::string name,
+                                              streams::Limits /*limits*/) {
+  const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
+  if (chore->pass % kLooksForOnce == 0) {
+    COT_CO_TRY(co_await ForgetSilent(chore, shard, name, streams::kOnceProducers,
                                      Before(now_ms, streams::kOnceWithinMs)));
   }
-  if (look % kLooksForSilence == 0)
-    COT_CO_TRY(co_await ForgetSilent(shard, name, 0, Before(now_ms, kSilentMs)));
-  const Status moved = co_await MoveDead(shard, name);  // where they go may not answer
+  if (chore->pass % kLooksForSilence == 0)
+    COT_CO_TRY(co_await ForgetSilent(chore, shard, name, 0, Before(now_ms, kSilentMs)));
+  // The stream that they go to may not respond, which must not end the pass.
+  const Status moved = co_await MoveDead(chore, shard, std::move(name));
   if (!moved) host_.world.log().Info("streams", "dead letters: {}", Describe(moved.error()));
-  if (limits.compacts) COT_CO_TRY(co_await Compact(shard, std::move(name), now_ms));
   co_return Ok();
 }
 
 /// Records that are too old or too many. A delayed message ages from when it is due. To find those
 /// takes a read of all that expires, so it is done only in partitions that a queue consumes.
-runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
+runtime::Task<Status> StreamKeyspaces::LetGo(Chore* chore, ShardId shard, std::string name,
                                              streams::Limits limits, std::uint64_t now_ms) {
   StreamReplica* const here = host_.replica(shard);
   if (here == nullptr) co_return Ok();
@@ -174,7 +204,7 @@ runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
       co_return aborted || !HasRecordDueAfter(batch, Before(now_ms, keep_ms));
     };
     COT_CO_ASSIGN(const std::int64_t held,
-                  co_await ForEachBatch(shard, name, by_size, start, expired));
+                  co_await ForEachBatch(chore, shard, name, by_size, start, expired));
     start = std::clamp(held, by_size, start);
   }
   if (start <= first) co_return Ok();
@@ -183,10 +213,11 @@ runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
   request.mutable_trim()->set_offset(start);
   const Instant deadline = host_.world.Now() + kWithin;
   COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));
+  chore->done += static_cast<std::uint64_t>(start - first);
   co_return Ok();
 }
 
-runtime::Task<Status> StreamKeyspaces::ForgetSilent(ShardId shard, std::string name,
+runtime::Task<Status> StreamKeyspaces::ForgetSilent(Chore* chore, ShardId shard, std::string name,
                                                     std::int64_t from, std::uint64_t before_ms) {
   for (std::int64_t after = from - 1;;) {
     StreamReplica* const here = host_.replica(shard);
@@ -204,9 +235,10 @@ runtime::Task<Status> StreamKeyspaces::ForgetSilent(ShardId shard, std::string n
       forget.mutable_producers()->Assign(silent.begin(), silent.end());
       const Instant deadline = host_.world.Now() + kWithin;
       COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));
+      chore->done += silent.size();
     }
     if (after < 0) co_return Ok();
-    co_await runtime::Yield(host_.world.executor());
+    co_await chore->Pace(0, fmt::format("shard {}, producer {}", shard.value, after));
   }
 }
 
