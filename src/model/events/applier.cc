@@ -41,6 +41,14 @@ Result<Reply> Applier::Run(Request& command, LogIndex index, Term term) {
   }
 }
 
+std::vector<std::string> Applier::ChangedStreams() const {
+  std::vector<std::string> names;
+  for (const auto& [name, stream] : streams_) {
+    if (stream.changed) names.push_back(name);
+  }
+  return names;
+}
+
 storage::Batch Applier::Finish() {
   for (const auto& [name, stream] : streams_) {
     if (!stream.changed) continue;

@@ -47,6 +47,8 @@ class Applier {
   /// It looks at what is in the engine, so it must be the first that an Applier runs.
   static bool IsFirst(const Request& command);
   storage::Batch Finish();
+  std::vector<std::string> ChangedStreams() const;
+  std::uint64_t removed_events() const { return removed_events_; }
 
  private:
   struct Kept {
@@ -87,6 +89,7 @@ class Applier {
   Rows rows_;
   storage::Batch batch_;  // events
   std::map<std::string, Kept, std::less<>> streams_;
+  std::uint64_t removed_events_ = 0;
   streams::State& delivered_;
   streams::Tail tail_;
   streams::Applier delivery_;

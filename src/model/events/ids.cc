@@ -1,28 +1,14 @@
 #include "model/events/ids.h"
 
 #include "base/coding.h"
+#include "base/text.h"
 
 namespace coterie::events {
 
 std::optional<std::string> IdFromText(std::string_view text) {
-  std::string bytes;
-  int half = -1;
-  for (const char c : text) {
-    if (c == '-') continue;
-    const int digit = c >= '0' && c <= '9'   ? c - '0'
-                      : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                      : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                             : -1;
-    if (digit < 0 || bytes.size() == kIdBytes) return std::nullopt;
-    if (half < 0) {
-      half = digit;
-    } else {
-      bytes.push_back(static_cast<char>(half * 16 + digit));
-      half = -1;
-    }
-  }
-  if (bytes.size() != kIdBytes || half >= 0) return std::nullopt;
-  return bytes;
+  std::string digits(text);
+  std::erase(digits, '-');
+  return digits.size() == 2 * kIdBytes ? text::HexDecode(digits) : std::nullopt;
 }
 
 std::string TextOfId(std::string_view id) {

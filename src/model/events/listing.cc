@@ -12,7 +12,6 @@ namespace coterie::events {
 namespace {
 constexpr int kStreamsInPage = 500;
 constexpr int kSubscriptionsMax = 10'000;
-constexpr std::size_t kTrimsAtOnce = 100;
 constexpr std::uint64_t kAgedAtOnce = 1000;
 /// Others may have taken what was looked at before something was given: so it may be more than what
 /// was asked for, but never what no answer can have.
@@ -109,6 +108,12 @@ Result<std::uint64_t> Store::NextToGive(const Group& group) const {
   if (fresh.first < fresh.second && queue.HasRoom(delivered_.given)) return 0;
   static_assert(kNothingToGive == streams::GivenRecords::kNever);
   return queue.given.first_free_ms();
+}
+
+Result<std::uint64_t> Store::CountNew(const Group& group) const {
+  COT_ASSIGN(const SubscriptionRecord subscription, SubscriptionOf(group));
+  COT_ASSIGN(const auto fresh, NewFor(subscription, QueueOf(subscription)));
+  return fresh.second - std::min(fresh.first, fresh.second);
 }
 
 Result<std::optional<Event>> Store::EventFor(const SubscriptionRecord& subscription,

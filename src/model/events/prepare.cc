@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "base/masked_json.h"
+#include "json/writer.h"
 #include "model/events/applier.h"
 #include "model/events/ids.h"
 
@@ -154,7 +155,7 @@ void AddRemoval(const std::string& stream, std::int64_t expected, bool tombstone
   event.set_id(std::move(id));
   event.set_type(std::string(tombstone ? kTombstone : kMetadata));
   event.set_json(true);
-  event.set_data(fmt::format(R"({{"$tb":{}}})", std::numeric_limits<std::int64_t>::max()));
+  event.set_data(json::Object{{"$tb", std::numeric_limits<std::int64_t>::max()}}.text());
   Check& check = *append.add_checks();
   check.set_stream(stream);
   check.set_expected(expected);

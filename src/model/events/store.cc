@@ -19,7 +19,7 @@ Status Store::Load(storage::Engine& engine) {
   COT_TRY(LoadImport());
   delivered_ = {};
   COT_TRY(streams::LoadQueues(engine, delivered_));
-  if (changed_) changed_();
+  if (changed_) changed_({.everything = true});
   return Ok();
 }
 
@@ -40,11 +40,13 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   const std::pair last(upto, upto_term);
   Applier applier(*engine_, shard_, delivered_);
   Request request;
+  Changes changes;
   for (const Command& command : commands) {
     if (const auto part = DecodeImport(command.payload)) {
       if (!answers.empty()) break;  // it comes alone
       COT_ASSIGN(Reply reply, Import(*part, command));
       answers.push_back(std::make_unique<events::Answer>(std::move(reply)));
+      if (changed_) changed_({.everything = true});
       return answers;
     }
     const auto size = static_cast<int>(command.payload.size());
@@ -53,6 +55,9 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     }
     if (!answers.empty() && Applier::IsFirst(request)) break;
     std::tie(upto, upto_term) = std::pair(command.index, command.term);
+    changes.everything = changes.everything || request.has_put_subscription();
+    if (request.has_group())
+      changes.groups.push_back(layout::GroupKey(request.group().stream(), request.group().group()));
     COT_ASSIGN(Reply reply, import_.running() ? Result<Reply>(Refused(ErrorCode::kBeingRestored))
                                               : applier.Run(request, command.index, command.term));
     answers.push_back(command.answer_wanted ? std::make_unique<events::Answer>(std::move(reply))
@@ -64,7 +69,9 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   storage::Batch batch = applier.Finish();
   batch.Put(std::string(1, layout::kMeta), shard_.SerializeAsString());
   COT_TRY(engine_->Write(std::move(batch)));
-  if (changed_ && !commands.empty()) changed_();
+  removed_events_ += applier.removed_events();
+  if (watched_) changes.streams = applier.ChangedStreams();
+  if (changed_ && !commands.empty()) changed_(changes);
   return answers;
 }
 

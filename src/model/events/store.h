@@ -56,6 +56,8 @@ class Store final : public model::StateMachine {
   /// kNothingToGive: not before something is appended or settled.
   static constexpr std::uint64_t kNothingToGive = ~0ull;
   Result<std::uint64_t> NextToGive(const Group& group) const;
+  /// The events that it has not given to anybody yet, before its filter.
+  Result<std::uint64_t> CountNew(const Group& group) const;
   /// How many are to be taken in a row for one of so many consumers, so that up to `wanted` of them
   /// are for it, and about kReadBytesMax bytes: those that the subscription's filter leaves out lie
   /// between them. `now_ms`: what was let go by then comes first.
@@ -65,6 +67,7 @@ class Store final : public model::StateMachine {
   /// Answers how many it has looked for: the others would be too much for one answer.
   Result<int> FillEvents(const Group& group, Reply& reply) const;
 
+  static constexpr std::size_t kTrimsAtOnce = 100;
   /// Some streams of which something is to go, each as the next step of it; of those whose events
   /// age behind `after`, which it moves on ("": all were looked at).
   Result<std::vector<Trim>> ToTrim(std::uint64_t now_ms, std::string& after) const;
@@ -72,8 +75,15 @@ class Store final : public model::StateMachine {
   const ShardRecord& shard() const { return shard_; }
   /// Whether somebody waits for what is appended.
   void SetWatched(bool watched) { watched_ = watched; }
-  /// Called when something was appended or settled.
-  void OnChanged(std::function<void()> changed) { changed_ = std::move(changed); }
+  /// Since this process started.
+  std::uint64_t removed_events() const { return removed_events_; }
+  struct Changes {
+    bool everything = false;
+    std::vector<std::string> streams{};  ///< indexes too
+    std::vector<std::string> groups{};   ///< subscriptions, by layout::GroupKey
+  };
+  /// Called after commands were applied.
+  void OnChanged(std::function<void(const Changes&)> changed) { changed_ = std::move(changed); }
 
  private:
   // import.cc
@@ -108,7 +118,8 @@ class Store final : public model::StateMachine {
   streams::State delivered_;  // the queues of subscriptions
   ImportState import_;
   bool watched_ = false;
-  std::function<void()> changed_;
+  std::uint64_t removed_events_ = 0;
+  std::function<void(const Changes&)> changed_;
 };
 
 }  // namespace coterie::events

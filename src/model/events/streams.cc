@@ -104,6 +104,7 @@ Status Applier::Remove(std::uint64_t slot, std::uint64_t number) {
     return Fail(ErrorCode::kCorruptState, "events: a place without its event");
   }
   rows_.Delete(std::move(place));
+  ++removed_events_;
   // An id may have been used again, and is the later event's then.
   std::string id = layout::IdKey(slot, event.id());
   COT_ASSIGN(const auto owner, rows_.Get(id));

@@ -2,6 +2,7 @@
 // the log.
 #include <algorithm>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "clock/wall_interval.h"
@@ -19,8 +20,6 @@ namespace {
 constexpr Duration kToAnswer = 100ms;  // of a request's time
 /// Longer than a consumer waits for an answer before it asks again.
 constexpr Duration kConsumerGone = 15s;
-/// The consumer whose turn it is has been woken as well, and needs no longer to begin.
-constexpr Duration kTurnPause = 1ms;
 }  // namespace
 
 /// How many there are with the one that asks. Error ErrorCode::kTooManyConsumers.
@@ -56,17 +55,58 @@ EventGroup::Consumer* EventGroup::FindConsumer(const Request& request) {
   return found == all->second.end() ? nullptr : &found->second;
 }
 
-/// Round robin: of the consumers that wait, the one that was served least recently goes first.
-bool EventGroup::HasTurn(const Request& request) {
-  const Consumer* const own = FindConsumer(request);
-  if (own == nullptr) return true;
-  const events::Group& group = request.group();
-  const Instant now = world_.Now();
-  return std::ranges::none_of(
-      consumers_.at(events::layout::GroupKey(group.stream(), group.group())), [&](const auto& one) {
-        return one.second.waits_until > now && one.second.served < own->served;
-      });
-}
+/// Round robin: of the consumers that wait, the one that was served least recently is first. Only
+/// that one watches the subscription.
+class EventGroup::PlaceInLine {
+ public:
+  PlaceInLine(EventGroup& owner, const events::Group& group, std::uint64_t served)
+      : turn(owner.world_.executor()),
+        owner_(owner),
+        line_(owner.lines_.try_emplace(events::layout::GroupKey(group.stream(), group.group()))
+                  .first),
+        place_(served, ++owner.arrivals_) {
+    line_->second.emplace(place_, &turn);
+  }
+  PlaceInLine(const PlaceInLine&) = delete;
+  ~PlaceInLine() {
+    const bool was_first = first();
+    line_->second.erase(place_);
+    if (line_->second.empty()) {
+      owner_.lines_.erase(line_);
+    } else if (was_first) {
+      line_->second.begin()->second->NotifyAll();
+    }
+  }
+  bool first() const { return line_->second.begin()->first == place_; }
+
+  runtime::Notification turn;
+
+ private:
+  EventGroup& owner_;
+  const decltype(EventGroup::lines_)::iterator line_;
+  const std::pair<std::uint64_t, std::uint64_t> place_;
+};
+
+/// A receive on its way through the log. The next consumer does not follow it for the same events.
+class EventGroup::Taking {
+ public:
+  Taking(EventGroup& owner, const events::Group& group, std::uint64_t events)
+      : owner_(owner),
+        key_(events::layout::GroupKey(group.stream(), group.group())),
+        events_(std::max<std::uint64_t>(events, 1)) {
+    owner_.taking_[key_] += events_;
+  }
+  Taking(const Taking&) = delete;
+  ~Taking() {
+    if ((owner_.taking_[key_] -= events_) == 0) owner_.taking_.erase(key_);
+    Wake(owner_.group_waiters_, key_);
+  }
+
+ private:
+  EventGroup& owner_;
+  const std::string key_;
+  const std::uint64_t events_;
+};
 
 void EventGroup::CountConsumers(Reply& reply) {
   for (events::SubscriptionState& one : *reply.mutable_subscriptions()) {
@@ -77,33 +117,39 @@ void EventGroup::CountConsumers(Reply& reply) {
   }
 }
 
-runtime::Task<Result<bool>> EventGroup::AwaitGivable(events::Group group, Instant until) {
+runtime::Task<Result<bool>> EventGroup::AwaitGivable(events::Group group, Instant until,
+                                                     bool takes) {
+  const std::string key = events::layout::GroupKey(group.stream(), group.group());
   for (;;) {
     replica().CatchUp();
     COT_CO_ASSIGN(const std::uint64_t when, Checked(store_.NextToGive(group)));
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
-    if (when <= now_ms) co_return true;
-    if (stopped_ || world_.Now() >= until || !replica().status().leading) co_return false;
-    const Instant wake = when == events::Store::kNothingToGive
+    const bool last = stopped_ || world_.Now() >= until || !replica().status().leading;
+    if (when <= now_ms) {
+      const auto taking = taking_.find(key);
+      if (last || !takes || taking == taking_.end()) co_return true;
+      COT_CO_ASSIGN(const std::uint64_t fresh, Checked(store_.CountNew(group)));
+      if (fresh > taking->second) co_return true;
+    }
+    if (last) co_return false;
+    const Instant wake = when == events::Store::kNothingToGive || when <= now_ms
                              ? until
                              : world_.Now() + std::chrono::milliseconds(when - now_ms);
-    const bool changed = co_await AwaitChange(std::min(until, wake));
-    static_cast<void>(changed);
+    std::ignore = co_await AwaitChange(group.stream(), key, std::min(until, wake));
   }
 }
 
 /// As AwaitGivable, but lets the consumers whose turn it is propose first.
 runtime::Task<Result<bool>> EventGroup::AwaitTurn(const Request* request, Instant until) {
-  const bool takes = request->receive().max() > 0;
-  if (Consumer* const own = FindConsumer(*request); own != nullptr && takes)
-    own->waits_until = until;
+  if (request->receive().max() == 0)
+    co_return co_await AwaitGivable(request->group(), until, /*takes=*/false);
+  const Consumer* const own = FindConsumer(*request);
+  PlaceInLine place(*this, request->group(), own != nullptr ? own->served : deliveries_);
   for (;;) {
-    Result<bool> givable = co_await AwaitGivable(request->group(), until);
-    if (!givable || !*givable || !takes || world_.Now() >= until || HasTurn(*request)) {
-      if (Consumer* const own = FindConsumer(*request)) own->waits_until = Instant();
-      co_return givable;
-    }
-    co_await runtime::Sleep(world_.executor(), kTurnPause);
+    while (!place.first() && world_.Now() < until)
+      std::ignore = co_await place.turn.WaitUntil(until);
+    Result<bool> givable = co_await AwaitGivable(request->group(), until, /*takes=*/true);
+    if (!givable || !*givable || place.first() || world_.Now() >= until) co_return givable;
   }
 }
 
@@ -126,6 +172,7 @@ runtime::Task<Result<Reply>> EventGroup::Give(Request request, Term term, Instan
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
     COT_CO_ASSIGN(const std::uint32_t span,
                   Checked(store_.SpanOf(request.group(), receive.max(), consumers, now_ms)));
+    const Taking taking(*this, request.group(), span);
     COT_CO_ASSIGN(given, co_await Take(request.group(), span, term, deadline));
     Consumer* const own = FindConsumer(request);
     if (own != nullptr && !given.found().empty()) own->served = ++deliveries_;

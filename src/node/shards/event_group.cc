@@ -1,10 +1,13 @@
 #include "node/shards/event_group.h"
 
+#include <fmt/format.h>
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <utility>
 
 #include "model/events/layout.h"
+#include "node/ordered/forward.h"
 #include "node/shards/raft_groups.h"
 #include "storage/nonblocking_read.h"
 
@@ -13,6 +16,7 @@ namespace coterie::node {
 namespace {
 constexpr Duration kToAnswer = 100ms;  // of a request's time
 constexpr Duration kUpkeepLook = 1s;
+constexpr int kScavengePausesMax = 10;
 constexpr Duration kUpkeepWithin = 5s;
 }  // namespace
 
@@ -20,10 +24,8 @@ EventGroup::EventGroup(const GroupHost& host, ShardId shard)
     : host_(host),
       world_(host.world),
       shard_(shard),
-      leader_(host, shard, Method::kEvents,
-              [](const Request& request) { return request.SerializeAsString(); }),
-      changed_(world_.executor()) {
-  store_.OnChanged([this] { changed_.NotifyAll(); });
+      leader_(host, [](const Request& request) { return request.SerializeAsString(); }) {
+  store_.OnChanged([this](const events::Store::Changes& changes) { OnChanged(changes); });
 }
 
 runtime::Task<Result<std::unique_ptr<EventGroup>>> EventGroup::Open(
@@ -50,14 +52,18 @@ void EventGroup::Start() {
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
-  scope_.Spawn(UpkeepLoop());
+  scope_.Spawn(runtime::RunJob(
+      &world_,
+      {.kind = runtime::JobKind::kRetention,
+       .subject = fmt::format("event shard {}", shard_.value)},
+      [this] { return Scavenge(); }, kUpkeepLook));
 }
 
 void EventGroup::Stop() {
   stopped_ = true;
   scope_.Cancel();
   group_->Stop();
-  changed_.NotifyAll();
+  WakeAll();
 }
 
 runtime::Task<Result<std::string>> EventGroup::OnAsk(std::string body, Instant deadline) {
@@ -72,7 +78,8 @@ runtime::Task<Result<events::Reply>> EventGroup::Ask(Request request, Instant de
   // Only the leader knows who consumes.
   const bool reads = events::Store::IsRead(request) && !request.has_list_subscriptions();
   auto answer = reads             ? Read(std::move(request), deadline)
-                : !status.leading ? leader_.PassOn(group_.get(), std::move(request), deadline)
+                : !status.leading ? ForwardToLeader<Reply>(&group_->replica(), Method::kEvents,
+                                                           std::move(request), deadline)
                 : request.has_list_subscriptions() ? Read(std::move(request), deadline)
                 : request.has_receive()            ? Give(std::move(request), status.term, deadline)
                                         : Propose(std::move(request), status.term, deadline);
@@ -116,24 +123,50 @@ runtime::Task<Result<events::Reply>> EventGroup::Read(Request request, Instant d
     COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
     const bool moved = !reply.found().empty() || reply.next() > request.read().from();
     if (moved) co_return reply;
-    const bool changed = co_await AwaitChange(until);
+    const bool changed = co_await AwaitChange(request.read().stream(), "", until);
     if (!changed) co_return reply;
   }
 }
 
-runtime::Task<bool> EventGroup::AwaitChange(Instant until) {
-  struct Waits {
-    explicit Waits(EventGroup& waited) : group(waited) { Count(1); }
-    ~Waits() { Count(-1); }
-    void Count(int more) {
-      group.waiting_ += static_cast<std::size_t>(more);
-      group.store_.SetWatched(group.waiting_ > 0);
+runtime::Task<bool> EventGroup::AwaitChange(std::string stream, std::string group, Instant until) {
+  if (stopped_ || world_.Now() >= until) co_return false;
+  runtime::Slot<bool> woken(world_.executor());
+  struct Registered {
+    ~Registered() {
+      owner.stream_waiters_.erase(by_stream);
+      owner.group_waiters_.erase(by_group);
+      owner.store_.SetWatched(!owner.stream_waiters_.empty());
     }
-    EventGroup& group;
-  } waits(*this);
-  if (stopped_) co_return false;
-  const bool changed = co_await changed_.WaitUntil(until);
+    EventGroup& owner;
+    Waiters::iterator by_stream;
+    Waiters::iterator by_group;
+  } const registered{*this, stream_waiters_.emplace(std::move(stream), &woken),
+                     group_waiters_.emplace(std::move(group), &woken)};
+  store_.SetWatched(true);
+  led_ = led_ || replica().status().leading;
+  const std::optional<bool> changed = co_await woken.WaitUntil(until);
+  if (changed) world_.metrics().counter(Metric::kWakeups, {"events"}).Add();
   co_return changed && !stopped_;
+}
+
+void EventGroup::Wake(const Waiters& waiters, std::string_view key) {
+  const auto [begin, end] = waiters.equal_range(key);
+  std::for_each(begin, end, [](const auto& waiter) { waiter.second->Set(true); });
+}
+
+void EventGroup::WakeAll() {
+  for (const auto& [stream, waiter] : stream_waiters_) waiter->Set(true);
+}
+
+void EventGroup::OnChanged(const events::Store::Changes& changes) {
+  if (stream_waiters_.empty()) return;
+  // Consumers wait only at the leader, and must move to the next one.
+  const bool leads = replica().status().leading;
+  const bool deposed = std::exchange(led_, leads) && !leads;
+  if (changes.everything || deposed) return WakeAll();
+  if (!changes.streams.empty()) Wake(stream_waiters_, "");
+  for (const std::string& stream : changes.streams) Wake(stream_waiters_, stream);
+  for (const std::string& group : changes.groups) Wake(group_waiters_, group);
 }
 
 Result<events::Reply> EventGroup::Look(const Request& request) {
@@ -141,32 +174,41 @@ Result<events::Reply> EventGroup::Look(const Request& request) {
 }
 
 /// What is not to be kept any more goes step by step, by the log: so all replicas keep the same.
-runtime::Task<void> EventGroup::UpkeepLoop() {
-  std::string after;
-  for (;;) {
-    co_await runtime::Sleep(world_.executor(), kUpkeepLook);
-    const ReplicaStatus status = replica().status();
-    if (!status.leading) {
-      consumers_.clear();
-      ordered_.clear();
-      continue;
-    }
-    std::erase_if(ordered_, [&](const auto& one) { return one.second->IsUnused(world_.Now()); });
-    if (being_restored_) continue;
-    const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
-    const auto trims = Checked(store_.ToTrim(now_ms, after));
-    if (!trims) co_return;
-    for (const events::Trim& trim : *trims) {
-      for (bool more = true; more;) {
-        Request request;
-        *request.mutable_trim() = trim;
-        const Instant deadline = world_.Now() + kUpkeepWithin;
-        const auto done =
-            co_await leader_.Propose(group_.get(), std::move(request), status.term, deadline);
-        more = done && done->more();
-      }
-    }
+runtime::Task<Result<runtime::JobStep>> EventGroup::Scavenge() {
+  using runtime::JobStep;
+  const ReplicaStatus status = replica().status();
+  if (!status.leading) {
+    consumers_.clear();
+    ordered_.clear();
   }
+  if (!status.leading || being_restored_) {
+    trims_.clear();
+    co_return JobStep::IdleFor(kUpkeepLook);
+  }
+  runtime::JobProgress progress;
+  if (trims_.empty()) {
+    std::erase_if(ordered_, [&](const auto& one) { return one.second->IsUnused(world_.Now()); });
+    const auto found = Checked(store_.ToTrim(clock::MiddleMs(world_.WallNow()), scavenged_));
+    if (!found) co_return JobStep::Finished();
+    trims_.assign(found->begin(), found->end());
+    more_trims_ = !scavenged_.empty() || trims_.size() == events::Store::kTrimsAtOnce;
+    ++scavenged_pages_;
+    if (trims_.empty()) progress.position = fmt::format("page {}", scavenged_pages_);
+  } else {
+    Request request;
+    *request.mutable_trim() = trims_.front();
+    const std::uint64_t before = store_.removed_events();
+    const auto done = co_await leader_.Propose(group_.get(), std::move(request), status.term,
+                                               world_.Now() + kUpkeepWithin);
+    if (!done || !done->more()) trims_.pop_front();
+    if (!done) co_return std::unexpected(done.error());
+    progress.done = store_.removed_events() - before;
+  }
+  progress.backlog = trims_.size();
+  if (!trims_.empty() || more_trims_) co_return JobStep::Continue(std::move(progress));
+  // A pass over many streams is repeated less often.
+  const int pages = std::clamp(std::exchange(scavenged_pages_, 0), 1, kScavengePausesMax);
+  co_return JobStep::IdleFor(pages * kUpkeepLook, std::move(progress));
 }
 
 }  // namespace coterie::node

@@ -1,13 +1,17 @@
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "model/events/store.h"
 #include "node/kind/event_replica.h"
 #include "node/shards/leader_calls.h"
 #include "node/shards/model_group.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -38,7 +42,6 @@ class EventGroup final : public EventReplica, public ModelGroup {
   using Request = events::Request;
   struct Consumer {
     Instant asked{};           ///< last
-    Instant waits_until{};     ///< it has room for events, and waits for some until then
     std::uint64_t served = 0;  ///< the value of `deliveries_` when it last got events
   };
   /// Of one subscription, by name.
@@ -57,19 +60,25 @@ class EventGroup final : public EventReplica, public ModelGroup {
     if (damaged) group_->replica().OnDamage(result.error());
     return result;
   }
-  /// False at `until`, or when this replica goes.
-  runtime::Task<bool> AwaitChange(Instant until);
+  /// Waits for a change of the stream ("": of any), or of the subscription with that GroupKey ("":
+  /// none). False at `until`, or when this replica goes.
+  runtime::Task<bool> AwaitChange(std::string stream, std::string group, Instant until);
+  void OnChanged(const events::Store::Changes& changes);
+  using Waiters = std::multimap<std::string, runtime::Slot<bool>*, std::less<>>;
+  static void Wake(const Waiters& waiters, std::string_view key);
+  void WakeAll();
 
   // event_consumers.cc
   runtime::Task<Result<Reply>> Give(Request request, Term term, Instant deadline);
-  runtime::Task<Result<bool>> AwaitGivable(events::Group group, Instant until);
+  runtime::Task<Result<bool>> AwaitGivable(events::Group group, Instant until, bool takes);
   runtime::Task<Result<Reply>> Take(events::Group group, std::uint32_t max, Term term,
                                     Instant deadline);
   Result<std::size_t> Admit(const events::Group& group, const events::Receive& receive);
   bool HasLeft(const events::Group& group, const events::Receive& receive) const;
   /// Null: it has left, or has no name. Valid until the next suspension.
   Consumer* FindConsumer(const Request& request);
-  bool HasTurn(const Request& request);
+  class PlaceInLine;
+  class Taking;
   runtime::Task<Result<bool>> AwaitTurn(const Request* request, Instant until);
   void CountConsumers(Reply& reply);
 
@@ -98,15 +107,25 @@ class EventGroup final : public EventReplica, public ModelGroup {
   /// Until the next command.
   Result<const streams::GivenRecords*> GivenOf(const events::Group& group);
 
-  runtime::Task<void> UpkeepLoop();
+  runtime::Task<Result<runtime::JobStep>> Scavenge();
 
   const GroupHost& host_;
   runtime::World& world_;
   const ShardId shard_;
   const LeaderCalls<Request, Reply, events::Answer> leader_;
   events::Store store_;
-  runtime::Notification changed_;
-  std::size_t waiting_ = 0;
+  Waiters stream_waiters_;
+  Waiters group_waiters_;
+  bool led_ = false;  // at the last change
+  /// Of each subscription, the consumers that wait, by when they were served and when they came.
+  std::map<std::string, std::map<std::pair<std::uint64_t, std::uint64_t>, runtime::Notification*>>
+      lines_;
+  std::uint64_t arrivals_ = 0;
+  std::map<std::string, std::uint64_t> taking_;  // events that proposals under way ask for
+  std::deque<events::Trim> trims_;               // found, and not applied yet
+  std::string scavenged_;                        // the last stream whose ages were looked at
+  bool more_trims_ = false;
+  int scavenged_pages_ = 0;
   bool stopped_ = false;
   bool being_restored_ = false;
   std::uint64_t deliveries_ = 0;                // replies with events, to any consumer

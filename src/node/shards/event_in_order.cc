@@ -167,7 +167,9 @@ runtime::Task<Result<Reply>> EventGroup::GiveInOrder(Request request, Term term,
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
     const std::uint64_t free_ms =
         std::clamp(all->first_free_ms(), now_ms + 1, now_ms + kLookAgainMs);
-    (void)co_await AwaitChange(std::min(until, now + std::chrono::milliseconds(free_ms - now_ms)));
+    (void)co_await AwaitChange(group.stream(),
+                               events::layout::GroupKey(group.stream(), group.group()),
+                               std::min(until, now + std::chrono::milliseconds(free_ms - now_ms)));
   }
 }
 
