@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "door/kafka/call.h"
+#include "door/kafka/fetch.h"
 #include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
-#include "door/kafka/fetch.h"
-#include "resilience/backoff.h"
 #include "door/kafka/unknown_topics.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::kafka {
 
@@ -66,7 +66,8 @@ Task<Duration> Throttle(Call* call) {
 }
 
 template <class Request>
-Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation, std::string_view body) {
+Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
+                                std::string_view body) {
   constexpr bool kAsksForVersions = std::same_as<Request, ApiVersionsRequest>;
   const bool flexible = call->version >= Request::kFlexibleSince;
   Reader in(body);

@@ -1,7 +1,7 @@
 #include "door/kafka/call.h"
 
-#include <utility>
 #include <algorithm>
+#include <utility>
 
 namespace coterie::door::kafka {
 

@@ -39,7 +39,7 @@ struct Call {
   runtime::Reservation input{account};  ///< the request and its copies
   runtime::Reservation held{account};   ///< the response, until the client has it
   std::size_t reserved = 0;             ///< what Reserve was asked for
-  Forwarder* forwarder = nullptr;  ///< null on the first reactor
+  Forwarder* forwarder = nullptr;       ///< null on the first reactor
   /// `waits` of a forwarded request, for the connection's reactor to read.
   std::shared_ptr<std::atomic<bool>> waits_elsewhere{};
 
@@ -79,7 +79,8 @@ struct Call {
   std::string User() const;
   /// Changes whenever the result of May can.
   std::uint64_t UsersVersion() const;
-  /// Counts the connection as one of its user's, if it has one by now. False: the user has too many.
+  /// Counts the connection as one of its user's, if it has one by now. False: the user has too
+  /// many.
   bool CountConnection();
   /// Whether the user's request rate allows one more request, which is then counted.
   bool AdmitRequest() const;

@@ -2,10 +2,10 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <memory>
 #include <vector>
 
 #include "node/kind/change_topics.h"

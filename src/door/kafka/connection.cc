@@ -19,7 +19,8 @@ constexpr std::size_t kKeyBytes = 2;
 constexpr std::size_t kHeadBytes = 8;  // key, version, correlation
 /// A produced batch is also in a command, a log entry and the engine's write batch.
 constexpr std::size_t kProduceCopies = 4;
-/// Other requests are mostly arrays, whose parsed elements and responses are larger than their bytes.
+/// Other requests are mostly arrays, whose parsed elements and responses are larger than their
+/// bytes.
 constexpr std::size_t kRequestCopies = 8;
 /// Clients give up on a request after about so long.
 constexpr Duration kAdmissionTimeout = 30s;

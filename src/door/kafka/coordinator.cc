@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/utf8.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::door::kafka {
 
@@ -24,7 +25,11 @@ struct Coordinator::Led final : runtime::Timer {
         epoch(the_epoch),
         group(the_owner.limits_),
         consumers(the_owner.limits_),
-        loaded(the_owner.world_.executor()) {}
+        loaded(the_owner.world_.executor()),
+        charge(the_owner.world_.memory().Charge(runtime::MemoryConsumer::kCatalogs)) {}
+
+  /// A group takes about twice the size of its row in memory.
+  void Count(std::size_t row_bytes) { charge.Resize(sizeof(Led) + name.size() + (2 * row_bytes)); }
 
   void Fire() override {
     group.Tick(owner.world_.Now());
@@ -51,6 +56,7 @@ struct Coordinator::Led final : runtime::Timer {
   bool loading = true;
   bool obeying = false;
   runtime::Notification loaded;
+  runtime::MemoryCharge charge;
   std::map<Group::Ticket, runtime::Slot<Group::Joined>*> joining;
   std::map<Group::Ticket, runtime::Slot<Group::Synced>*> syncing;
 };
@@ -142,6 +148,7 @@ Task<void> Coordinator::Load(LedPtr led) {
     }
     led->version = row->version;
   }
+  led->Count(row->value.size());
   led->loading = false;
   led->loaded.NotifyAll();
 }
@@ -198,6 +205,7 @@ Task<void> Coordinator::Obey(LedPtr led) {
 Task<Status> Coordinator::Store(LedPtr led) {
   const Instant deadline = world_.Now() + kRowPatience;
   std::string value = led->classic() ? led->group.Encode() : led->consumers.Encode();
+  led->Count(value.size());
   if (led->idle() && led->classic()) {
     const auto positions = co_await streams_.PositionsOf(led->name, deadline);
     if (positions && positions->empty()) value.clear();

@@ -10,12 +10,12 @@
 
 #include "door/common/acceptor.h"
 #include "door/kafka/coordinator.h"
+#include "door/kafka/fetch_sessions.h"
 #include "door/kafka/kafka_door.h"
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/protocol/reader.h"
 #include "door/kafka/transactions.h"
 #include "node/kind/streams.h"
-#include "door/kafka/fetch_sessions.h"
 #include "runtime/scope.h"
 
 namespace coterie::door::kafka {

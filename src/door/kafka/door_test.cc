@@ -6,6 +6,7 @@
 
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/testing/door_fixture.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::door::kafka {
 namespace {
@@ -278,7 +279,8 @@ TEST_F(DoorTest, MakesTenThousandTopicsAtOnce) {
 
 // Clients that do not take what they have asked for give way in the end, and hold up to a bound.
 TEST_F(DoorTest, DisconnectsWhoTakesNothing) {
-  Start({.all_fetch_bytes_max = 1u << 20});
+  world.memory().pool()->SetLimit(1u << 20);
+  Start();
   KafkaClient writer = Connect(), idle = Connect();
   writer.Ask(2, CreateTopicsRequest{
                     .topics = {{.name = "t", .num_partitions = 1, .replication_factor = 1}}});
@@ -288,10 +290,11 @@ TEST_F(DoorTest, DisconnectsWhoTakesNothing) {
   idle.Tell(11, Fetch("t", 0));
   idle.Run();
   writer.Tell(11, Fetch("t", 0, 100'000));  // there is no room for the same once more
-  writer.Run(59s);
+  writer.Run(4s);
   EXPECT_FALSE(writer.Take<FetchRequest>(11));
-  writer.Run(2s);
+  writer.Run(3s);
   EXPECT_EQ(ValuesOf(writer.Take<FetchRequest>(11)).size(), value.size() + 1);
+  EXPECT_EQ(world.memory().reserved(runtime::MemoryConsumer::kKafka), 0U);
 }
 
 TEST_F(DoorTest, ListsOffsets) {

@@ -15,6 +15,7 @@ struct Forwarder::Counterpart {
     int version = 0;
     std::int32_t correlation = 0;
     std::string body;
+    std::size_t reserved = 0;  // for it, on the connection's reactor until now
     std::optional<node::Identity> identity;
     bool resumes_commits = false;
     std::shared_ptr<std::atomic<bool>> waits;
@@ -33,6 +34,7 @@ struct Forwarder::Counterpart {
     client.identity = std::move(request.identity);
     client.resumes_commits = request.resumes_commits;
     Call call{.door = door, .client = client, .version = request.version};
+    call.input.Resize(request.reserved);
     call.waits_elsewhere = std::move(request.waits);
     auto pieces = co_await kafka::Answer(&call, request.key, request.correlation, request.body);
     co_return Response{std::move(pieces), call.closes, call.waited};
@@ -62,9 +64,11 @@ Task<std::optional<Pieces>> Forwarder::Answer(Call* call, std::int16_t key,
                                .version = call->version,
                                .correlation = correlation,
                                .body = std::string(body),
+                               .reserved = call->input.bytes(),
                                .identity = call->client.identity,
                                .resumes_commits = call->client.resumes_commits,
                                .waits = call->waits_elsewhere};
+  call->input.Resize(0);  // the request and its response must be in one account
   auto serve = [request = std::move(request)](Counterpart& there) mutable {
     return there.Serve(std::move(request));
   };

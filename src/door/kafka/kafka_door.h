@@ -1,11 +1,11 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
-#include <atomic>
 #include <vector>
 
 #include "base/ids.h"
@@ -31,7 +31,7 @@ namespace coterie::door::kafka {
 struct KafkaDoorLimits {
   std::size_t produce_bytes_max = 64u << 20;  ///< of a request with records
   std::size_t request_bytes_max = 8u << 20;   ///< of any other
-  std::size_t fetch_bytes_max = 64u << 20;  ///< of one answer, whatever is asked for
+  std::size_t fetch_bytes_max = 64u << 20;    ///< of one answer, whatever is asked for
   /// Memory of one response apart from records; over it the connection is closed.
   std::size_t reply_bytes_max = 128u << 20;
   std::size_t produces_max = 16;                        ///< of one connection, under way at once
@@ -81,7 +81,8 @@ struct KafkaDoorOptions {
   std::function<bool()> all_share_records = [] { return true; };
   KafkaDoorLimits limits;
   /// The memory of the fetch sessions of all reactors.
-  std::shared_ptr<std::atomic<std::size_t>> session_bytes = std::make_shared<std::atomic<std::size_t>>(0);
+  std::shared_ptr<std::atomic<std::size_t>> session_bytes =
+      std::make_shared<std::atomic<std::size_t>>(0);
   std::optional<FirstReactor> first{};  ///< nullopt: this is the first reactor
 };
 

@@ -8,8 +8,8 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
-#include "resilience/backoff.h"
 #include "node/kind/stream_admin.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::kafka {
 
@@ -21,7 +21,6 @@ namespace {
 constexpr Knob kTopicsOfTurn("kafka_topics_of_turn", 128);
 /// A node that has just started learns where its doors are for others.
 constexpr Duration kLearnsWithin = 5s;
-constexpr Duration kLook = 50ms;
 /// Clients that look for a new leader must not wait long for one that has just failed.
 constexpr Duration kLagWithin = 250ms;
 /// With its lists of replicas.

@@ -1,4 +1,5 @@
 // What a client may do, by the users and grants of the cluster.
+#include <bit>
 #include "access/rights.h"
 #include "door/kafka/call.h"
 #include "keyspace/streams.h"
@@ -49,13 +50,18 @@ std::string Call::User() const {
 }
 
 std::uint64_t Call::UsersVersion() const {
-  return IsAsked(*this) ? door.options.access->users().version + 1 : 0;
+  if (!IsAsked(*this)) return 0;
+  // Users are immutable, and replaced as a whole. An address can be used again, so the version also
+  // changes with time.
+  constexpr Duration kRecheckInterval = 10s;
+  return std::bit_cast<std::uintptr_t>(&door.options.access->users()) +
+         static_cast<std::uint64_t>(door.world.Now().time_since_epoch() / kRecheckInterval);
 }
 
 bool Call::CountConnection() {
   if (!IsAsked(*this)) return true;
-  const bool counted =
-      client.connection != nullptr && (!client.identity || client.identity->user == client.connection->user);
+  const bool counted = client.connection != nullptr &&
+                       (!client.identity || client.identity->user == client.connection->user);
   if (counted) return true;
   const auto identity = Who(*this);
   if (!identity) return true;

@@ -193,7 +193,8 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
   const node::StreamPlace place = streams.PlaceOf(part->partition);
   if (!place.replicas.empty() && place.leader != call->door.options.self)
     co_return Fail(ErrorCode::kNotLeader);
-  if (part->lacks_memory) co_return Fail(ErrorCode::kOverloaded, "There is no memory to check the batch.");
+  if (part->lacks_memory)
+    co_return Fail(ErrorCode::kOverloaded, "There is no memory to check the batch.");
   if (LacksReplicas(call->door, *part, place))
     co_return Fail(ErrorCode::kTooFewReplicas, "Fewer than min.insync.replicas are in sync.");
   auto appended = co_await streams.Append(part->partition, std::move(part->batch), deadline);

@@ -288,7 +288,8 @@ Task<Result<runtime::JobStep>> Transactions::Sweep() {
   if (!unswept_.empty()) {
     co_await SweepOne(unswept_.front());
     unswept_.pop_front();
-    progress = {.backlog = unswept_.size(), .position = std::to_string(unswept_.size()) + " IDs left"};
+    progress = {.backlog = unswept_.size(),
+                .position = std::to_string(unswept_.size()) + " IDs left"};
   }
   if (unswept_.empty()) co_return runtime::JobStep::IdleFor(kSweep);
   co_return runtime::JobStep::Continue(std::move(progress));

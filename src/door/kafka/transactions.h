@@ -1,17 +1,17 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <expected>
 #include <map>
 #include <set>
 #include <string>
-#include <deque>
 #include <string_view>
 
 #include "door/kafka/protocol/errors.h"
 #include "door/kafka/transaction.h"
-#include "runtime/scope.h"
 #include "runtime/jobs.h"
+#include "runtime/scope.h"
 #include "runtime/world.h"
 
 namespace coterie::door::kafka {
@@ -89,7 +89,7 @@ class Transactions {
   const NodeId self_;
   std::map<std::string, std::uint64_t, std::less<>> connections_;  // of who was added to last
   std::deque<std::string> unswept_;  // transactional IDs, of the pass under way
-  runtime::Scope scope_;                                           // last
+  runtime::Scope scope_;             // last
 };
 
 }  // namespace coterie::door::kafka

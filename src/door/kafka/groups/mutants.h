@@ -15,8 +15,8 @@ enum class Mutant {
   kForgetAssignments,  ///< the next coordinator does not know who has what
   kAnswerUnsaved,      ///< members are answered before the next coordinator could know
   kGiveWhatIsTaken,    ///< a member is given what another has not given up yet
-  kIgnoreSeek,  ///< a fetch session does not read an idle partition whose offset has moved
-  kOfferOnce,   ///< a fetch session takes a partition for idle that still has records
+  kIgnoreSeek,         ///< a fetch session does not read an idle partition whose offset has moved
+  kOfferOnce,          ///< a fetch session takes a partition for idle that still has records
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::door::kafka

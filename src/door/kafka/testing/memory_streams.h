@@ -15,6 +15,7 @@
 
 #include "model/streams/batch.h"
 #include "node/kind/streams.h"
+#include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
@@ -38,7 +39,10 @@ class MemoryStreams final : public node::Streams {
   std::set<std::uint64_t> decisions{};              ///< by which they did
   int fetches = 0;                                  ///< so far
   std::vector<node::StreamInfo> elsewhere{};        ///< what another node has made
-  void SetPlace(node::StreamPlace place) { place_ = std::move(place); }
+  void SetPlace(node::StreamPlace place) {
+    place_ = std::move(place);
+    changed_.NotifyAll();
+  }
   const std::map<std::string, GroupRow>& rows() const { return rows_; }
 
   Task<Result<node::StreamInfo>> Create(node::StreamInfo wanted, std::string, Instant) override {
@@ -50,6 +54,7 @@ class MemoryStreams final : public node::Streams {
   }
   Task<Status> Remove(std::string name, Instant) override {
     if (streams_.erase(name) == 0) co_return Fail(ErrorCode::kNoStream, name);
+    ++removed_;
     std::erase_if(partitions_, [&](const auto& one) { return one.first.stream == name; });
     co_return Ok();
   }
@@ -79,6 +84,12 @@ class MemoryStreams final : public node::Streams {
     for (const auto& [name, stream] : streams_)
       if (stream.id == id) return name;
     return "";
+  }
+  std::uint64_t catalog_version() const override {
+    return static_cast<std::uint64_t>(made_) + removed_;
+  }
+  std::unique_ptr<node::StreamWatch> NewWatch(node::StreamWatch::OnChange changed) override {
+    return std::make_unique<Watch>(*this, std::move(changed));
   }
   Task<Status> CatchUp(Instant) override {
     co_await runtime::Yield(world_.executor());
@@ -246,6 +257,40 @@ class MemoryStreams final : public node::Streams {
   }
 
  private:
+  /// Like the real one, it does not report that a stream was removed.
+  class Watch final : public node::StreamWatch {
+   public:
+    Watch(MemoryStreams& streams, OnChange changed)
+        : streams_(streams), changed_(std::move(changed)) {
+      scope_.Spawn(Run());
+    }
+    void Add(std::vector<Entry> entries) override {
+      for (Entry& entry : entries) entries_[entry.key] = std::move(entry);
+    }
+    void Remove(std::vector<std::uint64_t> keys) override {
+      for (const std::uint64_t key : keys) entries_.erase(key);
+    }
+
+   private:
+    Task<void> Run() {
+      for (;;) {
+        co_await streams_.changed_.Wait();
+        std::erase_if(entries_, [this](const auto& one) {
+          const Partition* const partition = streams_.PartitionOf(one.second.partition);
+          const Extent& seen = one.second.seen;
+          const bool differs = partition != nullptr &&
+                               (partition->end != seen.end || streams_.place_.epoch != seen.epoch);
+          if (differs) changed_(one.first);
+          return differs;
+        });
+      }
+    }
+    MemoryStreams& streams_;
+    const OnChange changed_;
+    std::map<std::uint64_t, Entry> entries_;
+    runtime::Scope scope_;
+  };
+
   struct Partition {
     std::int64_t start = 0;
     std::int64_t end = 0;
@@ -274,6 +319,7 @@ class MemoryStreams final : public node::Streams {
   std::map<std::string, GroupRow> rows_;
   std::map<std::string, Positions> positions_;
   int made_ = 0;
+  std::uint64_t removed_ = 0;
   std::int64_t producers_ = 0;
   std::uint64_t version_ = 0;
 };
