@@ -21,7 +21,7 @@
 namespace coterie::door::kurrent {
 namespace {
 
-GrpcStatus AppendTooLarge(std::size_t limit) {
+net::GrpcStatus AppendTooLarge(std::size_t limit) {
   return StatusOf(Error{ErrorCode::kTooLarge, Outcome::kNotApplied,
                         fmt::format("The append exceeds the limit of {} bytes.", limit)});
 }
@@ -113,6 +113,9 @@ AppendResp AnswerTo(const events::Reply& reply) {
   return answer;
 }
 
+/// An event is also in the request to its shard, in the log entry and in the engine's write batch.
+constexpr std::size_t kAppendCopies = 4;
+
 Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
   std::optional<std::string> message = co_await stream->Receive();
   AppendReq part;
@@ -126,6 +129,7 @@ Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
   events::Write& write = *request.mutable_append()->add_writes();
   write.set_stream(name);
   write.set_expected(ExpectedBy(part.options()));
+  runtime::Reservation memory = net::ReserveIn(stream->context().memory);
   for (std::size_t bytes = 0;;) {
     message = co_await stream->Receive();
     if (!message) break;
@@ -133,6 +137,9 @@ Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
     if (bytes > shared->options.append_bytes_max) {
       co_return AppendTooLarge(shared->options.append_bytes_max);
     }
+    const Status granted = co_await memory.Grow(kAppendCopies * message->size(),
+                                                DeadlineOf(*shared, stream->context()));
+    if (!granted) co_return StatusOf(granted.error());
     if (!part.ParseFromString(*message) || !AddEvent(*part.mutable_proposed_message(), write)) {
       co_return Malformed("AppendReq with an event");
     }
@@ -219,6 +226,12 @@ class Batches {
         co_return GrpcStatus{GrpcCode::kResourceExhausted,
                              fmt::format("more than {} unfinished batches", kBatchesAtOnce)};
       }
+      if (batch.bytes == 0) batch.memory = net::ReserveIn(stream_.context().memory);
+      if (!batch.refused) {
+        const Status granted = co_await batch.memory.Grow(kAppendCopies * message->size(),
+                                                          DeadlineOf(shared_, stream_.context()));
+        if (!granted) batch.refused = granted.error();
+      }
       Gather(part, batch);
       if (!part.is_final()) continue;
       // Answers that the client does not take count, too.
@@ -237,12 +250,17 @@ class Batches {
     events::Write write;
     std::size_t bytes = 0;
     bool valid = true;
+    runtime::Reservation memory;
+    std::optional<Error> refused;  // for lack of memory
   };
 
   void Gather(BatchAppendReq& part, Gathered& batch) {
     if (part.has_options()) batch.options = part.options();
     batch.bytes += part.ByteSizeLong();
-    if (batch.bytes > shared_.options.append_bytes_max) return batch.write.clear_events();
+    if (batch.bytes > shared_.options.append_bytes_max || batch.refused) {
+      events::Write().Swap(&batch.write);
+      return batch.memory.Resize(0);
+    }
     for (auto& proposed : *part.mutable_proposed_messages()) {
       batch.valid = AddEvent(proposed, batch.write) && batch.valid;
     }
@@ -282,6 +300,7 @@ class Batches {
     if (batch->bytes > shared_.options.append_bytes_max) {
       co_return AppendTooLarge(shared_.options.append_bytes_max);
     }
+    if (batch->refused) co_return StatusOf(*batch->refused);
     const auto user = co_await Permit(&shared_, &stream_.context(), access::kWrite, name);
     if (!user) co_return user.error();
     events::Request request = RequestBy(user->user);

@@ -10,6 +10,7 @@
 #include "door/kurrent/service.h"
 #include "kurrent/persistent.pb.h"
 #include "model/events/ids.h"
+#include "model/events/store.h"
 #include "runtime/sync.h"
 
 namespace coterie::door::kurrent {
@@ -138,7 +139,11 @@ class Consumer {
         continue;
       }
       events::Request request = About();
-      request.mutable_receive()->set_max(static_cast<std::uint32_t>(room));
+      // Events cannot be dropped once they are given, so few are taken while memory is short.
+      runtime::Reservation memory = net::ReserveIn(stream_.context().memory);
+      const bool roomy = memory.TryGrowOptional(events::kReadBytesMax);
+      memory.Resize(0);
+      request.mutable_receive()->set_max(roomy ? static_cast<std::uint32_t>(room) : 1);
       request.mutable_receive()->set_wait_ms(kWaitMs);
       request.mutable_receive()->set_consumer(name_);
       const Instant asked = shared_.world.Now();
@@ -148,6 +153,7 @@ class Consumer {
         co_return;
       }
       if (!reply) continue;  // what was given then is given again after its time
+      memory.Resize(reply->ByteSizeLong());
       auto refusal = RefusalOf(shared_, stream_.context(), user_, access::kRead, group_.stream());
       if (!refusal) refusal = RefusalOfChange(shared_);
       for (const events::Found& found : reply->found()) {

@@ -50,7 +50,11 @@ struct KurrentDoor::Services {
   Services(runtime::World& world, KurrentDoorOptions options)
       : shared(world, std::move(options)),
         methods(MethodsOf(shared)),
-        server(world, {.message_bytes_max = kMessageBytesMax, .body_bytes_max = 0, .door = kName},
+        server(world,
+               {.message_bytes_max = kMessageBytesMax,
+                .body_bytes_max = 0,
+                .door = kName,
+                .consumer = runtime::MemoryConsumer::kEvents},
                methods, {}),
         acceptor(world, kName, server) {}
   Shared shared;

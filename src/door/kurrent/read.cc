@@ -19,6 +19,7 @@ using runtime::Task;
 constexpr std::uint64_t kEnd = std::numeric_limits<std::uint64_t>::max();
 constexpr Knob kPage("kurrent_page", 500);
 constexpr std::uint32_t kWaitMs = 5000;
+constexpr Duration kMemoryWaitMax = 30s;
 constexpr Duration kWaitWithin = 10s;
 
 /// What a client asked for.
@@ -75,6 +76,26 @@ Task<void> SendEvents(net::GrpcStream* stream, const Shown* shown, const events:
   }
 }
 
+/// A page whose bytes are in `memory`. Its size is known only afterwards: if there is no room, it
+/// is dropped, and read again once there is.
+Task<Result<events::Reply>> ReadPage(Shared* shared, events::Request request,
+                                     runtime::Reservation* memory, Instant deadline) {
+  constexpr std::size_t kPageCopies = 2;
+  for (;;) {
+    std::size_t bytes = 0;
+    {
+      COT_CO_ASSIGN(events::Reply page, co_await Ask(shared, request, deadline));
+      bytes = kPageCopies * page.ByteSizeLong();
+      if (bytes <= memory->bytes() || memory->TryAdmit(bytes - memory->bytes())) co_return page;
+    }
+    memory->Resize(0);
+    const Instant asked = shared->world.Now();
+    COT_CO_TRY(co_await memory->Grow(bytes, asked + kMemoryWaitMax));
+    deadline = shared->world.Now() + shared->options.request_timeout;
+    request.mutable_read()->clear_wait_ms();
+  }
+}
+
 bool IsMissing(const events::Reply& page) {
   return !page.has_state() || page.state().next() == 0 || page.state().deleted();
 }
@@ -89,7 +110,8 @@ Task<GrpcStatus> ReadSome(Shared* shared, net::GrpcStream* stream, Wanted wanted
     read.set_count(static_cast<std::uint32_t>(std::min<std::uint64_t>(left, kPage.value())));
     *request.mutable_read() = read;
     const Instant deadline = DeadlineOf(*shared, stream->context());
-    const auto page = co_await Ask(shared, std::move(request), deadline);
+    runtime::Reservation memory = net::ReserveIn(stream->context().memory);
+    const auto page = co_await ReadPage(shared, std::move(request), &memory, deadline);
     if (!page) co_return StatusOf(page.error());
     if (page->state().tombstone()) co_return Deleted(read.stream());
     // A client that reads slowly could otherwise follow a stream for as long as it grows.
@@ -140,8 +162,9 @@ Task<GrpcStatus> Subscribe(Shared* shared, net::GrpcStream* stream, Wanted wante
   events::Request first;
   *first.mutable_read() = read;
   first.mutable_read()->set_count(1);
-  const auto begun = co_await Ask(shared, std::move(first), DeadlineOf(*shared, stream->context()));
+  auto begun = co_await Ask(shared, std::move(first), DeadlineOf(*shared, stream->context()));
   if (!begun) co_return StatusOf(begun.error());
+  begun->mutable_found()->DeleteSubrange(0, begun->found_size());
   if (wanted.from_end) {
     read.set_from(read.stream().empty() ? begun->head() + 1 : begun->state().next());
   }
@@ -155,7 +178,8 @@ Task<GrpcStatus> Subscribe(Shared* shared, net::GrpcStream* stream, Wanted wante
     *request.mutable_read() = read;
     request.mutable_read()->set_wait_ms(live ? kWaitMs : 0);
     const Instant deadline = shared->world.Now() + kWaitWithin;
-    const auto page = co_await Ask(shared, std::move(request), deadline);
+    runtime::Reservation memory = net::ReserveIn(stream->context().memory);
+    const auto page = co_await ReadPage(shared, std::move(request), &memory, deadline);
     if (!page) co_return StatusOf(page.error());
     if (page->state().tombstone()) co_return Deleted(read.stream());
     auto refusal = RefusalOf(*shared, stream->context(), user, access::kRead, read.stream());

@@ -47,6 +47,8 @@ runtime::Task<std::expected<node::Identity, GrpcStatus>> Permit(Shared* shared,
     co_return std::unexpected(
         Named(GrpcCode::kUnauthenticated, identity.error().message, "access-denied", "", ""));
   }
+  if (const Status admitted = control->AdmitRequest(*identity); !admitted)
+    co_return std::unexpected(StatusOf(admitted.error()));
   auto refusal = RefusalOf(*shared, *context, *identity, access, stream);
   if (refusal) co_return std::unexpected(std::move(*refusal));
   co_return std::move(*identity);

@@ -11,6 +11,7 @@
 #include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
+#include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -23,10 +24,10 @@ namespace {
 
 constexpr Knob kReadBytes("followed_stream_bytes", 256u << 10, 256);
 constexpr std::size_t kPlainBytesMax = 64u << 20;
+constexpr std::size_t kEventCopies = 3;
 constexpr std::size_t kSentAtOnce = 64u << 10;
 /// A client that is told nothing for so long might take the connection for dead.
 constexpr Duration kSilenceMax = 10s;
-constexpr Duration kAgain = 200ms;
 constexpr std::uint32_t kFollowedMax = 256;
 
 /// Where each partition is gone on with: the id of an event, by which a client resumes.
@@ -61,9 +62,11 @@ struct Following {
 };
 
 /// Sends an event for each record; what cannot be read is passed over. Where there is none, the
-/// client hears at least something.
-Task<void> SendEvents(const Streams::Read* read, std::uint32_t partition, Following* all) {
+/// client hears at least something. False: there was no memory, and `next` says where to go on.
+Task<bool> SendEvents(const Streams::Read* read, std::uint32_t partition, Following* all) {
   net::HttpEvents& client = *all->call.request.events;
+  runtime::Reservation memory = net::ReserveIn(all->call.request.memory);
+  if (!memory.TryGrow(read->batches.size())) co_return false;
   std::string events;
   std::int64_t& next = all->next[partition];
   next = std::clamp(next, read->extent.start, std::max(read->extent.start, read->extent.end));
@@ -75,41 +78,52 @@ Task<void> SendEvents(const Streams::Read* read, std::uint32_t partition, Follow
     const std::string_view bytes = left.substr(0, head->bytes);
     left.remove_prefix(head->bytes);
     const bool aborted = transactions.IsAborted(*head);
-    const auto plain = streams::Decompressed(bytes, kPlainBytesMax);
+    auto plain = streams::Decompressed(bytes, kPlainBytesMax);
+    memory.Resize(read->batches.size());
+    if (plain && !memory.TryGrow(kEventCopies * plain->size())) {
+      std::string().swap(*plain);
+      if (!events.empty()) co_await client.Send(std::move(events));
+      co_return false;
+    }
     if (!head->control() && !aborted && plain) {
       streams::RecordReader records(*plain);
       while (const auto record = records.Next()) {
         const std::int64_t offset = head->base + record->offset_delta;
-        const auto json = RecordJson(*head, *record);
-        if (offset < next || !json) continue;
+        const auto fields = RecordJson(*head, *record);
+        if (offset < next || !fields) continue;
         next = offset + 1;
-        events += fmt::format("id: {}\ndata: {{\"partition\":{},{}\n\n", IdOf(all->next), partition,
-                              std::string_view(*json).substr(1));
+        std::string data = json::Object{{"partition", partition}}.text();
+        data.back() = ',';
+        events += fmt::format("id: {}\ndata: {}{}\n\n", IdOf(all->next), data,
+                              std::string_view(*fields).substr(1));
         if (events.size() >= kSentAtOnce) co_await client.Send(std::exchange(events, {}));
       }
     }
     next = std::max(next, head->next());
   }
   co_await client.Send(events.empty() ? ":\n\n" : std::move(events));
+  co_return true;
 }
 
 Task<void> Follow(Following* all, std::uint32_t partition) {
   runtime::World& world = all->call.world;
   const node::StreamPartition which{all->stream, partition};
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     // Who begins at the end is to know where that is, before anything comes behind it.
     const bool begun = all->next[partition] != INT64_MAX;
     const Instant until = world.Now() + (begun ? kSilenceMax : Duration::zero());
-    const auto read =
+    auto read =
         co_await all->call.options.queues->Follow(which, all->next[partition], kReadBytes.value(),
                                                   until, until + all->call.options.request_timeout);
     if (!all->call.CheckMay(access::kRead, all->stream)) break;  // not any more
     if (read) {
-      co_await SendEvents(&*read, partition, all);
-      if (!read->batches.empty() || world.Now() >= until) continue;
+      const bool sent = co_await SendEvents(&*read, partition, all);
+      if (sent) backoff.Reset();
+      if (sent && (!read->batches.empty() || world.Now() >= until)) continue;
+      std::string().swap(read->batches);
     }
     if (all->call.options.streams->Find(all->stream) == nullptr) break;
-    co_await runtime::Sleep(world.executor(), kAgain);
+    co_await runtime::Sleep(world.executor(), backoff.Next());
   }
   all->ended.NotifyAll();
 }

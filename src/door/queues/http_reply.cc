@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "base/json_quote.h"
+#include "base/text.h"
 
 namespace coterie::door::queues {
 namespace {
@@ -27,27 +27,14 @@ int StatusOf(ErrorCode code) {
   }
 }
 
-std::string Decoded(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    unsigned byte = 0;
-    const char* const digits = text.data() + i + 1;
-    const bool coded = text[i] == '%' && i + 2 < text.size() &&
-                       std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    out += coded ? static_cast<char>(byte) : text[i] == '+' ? ' ' : text[i];
-    if (coded) i += 2;
-  }
-  return out;
-}
-
 }  // namespace
 
-net::HttpResponse JsonReply(std::string body) {
-  return {.content_type = "application/json", .body = std::move(body)};
+net::HttpResponse JsonReply(const json::Object& body) {
+  return {.content_type = "application/json", .body = body.text() + "\n"};
 }
 
 net::HttpResponse Refuse(const Error& error) {
-  net::HttpResponse response = JsonReply("{\"message\":" + Quote(Describe(error)) + "}\n");
+  net::HttpResponse response = JsonReply({{"message", Describe(error)}});
   response.status = StatusOf(error.code);
   return response;
 }
@@ -67,7 +54,7 @@ std::optional<std::string> Parameter(std::string_view query, std::string_view na
     query.remove_prefix(std::min(end + 1, query.size()));
     const std::size_t equals = std::min(pair.find('='), pair.size());
     if (pair.substr(0, equals) == name)
-      return Decoded(pair.substr(std::min(equals + 1, pair.size())));
+      return text::PercentDecode(pair.substr(std::min(equals + 1, pair.size())), /*in_query=*/true);
   }
   return std::nullopt;
 }

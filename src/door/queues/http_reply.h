@@ -5,11 +5,12 @@
 #include <string>
 #include <string_view>
 
+#include "json/writer.h"
 #include "net/http.h"
 
 namespace coterie::door::queues {
 
-net::HttpResponse JsonReply(std::string body);
+net::HttpResponse JsonReply(const json::Object& body);
 /// {"message":..}, with the status that says the same.
 net::HttpResponse Refuse(const Error& error);
 net::HttpResponse Refuse(ErrorCode code, std::string message);

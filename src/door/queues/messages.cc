@@ -175,7 +175,8 @@ Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wis
   const Queues::Wish all{.max = std::clamp(wish.max, 1u, kReceivedMax),
                          .lock = wish.lock.value_or(std::chrono::milliseconds(limits.lock_ms)),
                          .deliveries_max = limits.deliveries_max,
-                         .delay = std::chrono::milliseconds(limits.delay_ms)};
+                         .delay = std::chrono::milliseconds(limits.delay_ms),
+                         .memory = wish.memory};
   const node::StreamId id = stream->id;
   if (auto earlier = attempts_.Find(id, wish.attempt, world_.Now()); !earlier.empty()) {
     COT_CO_ASSIGN(const bool renewed, co_await Renew(queue, &earlier, all.lock, deadline));

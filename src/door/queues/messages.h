@@ -13,6 +13,7 @@
 #include "model/streams/records.h"
 #include "node/kind/queues.h"
 #include "node/kind/streams.h"
+#include "runtime/memory_budget.h"
 #include "runtime/world.h"
 
 namespace coterie::door::queues {
@@ -60,6 +61,7 @@ class Messages {
     /// A receive that repeats this ID at the same node within five minutes gets the same messages
     /// with renewed locks, unless one of them was settled or delivered again. "": none.
     std::string attempt{};
+    runtime::Reservation* memory = nullptr;  ///< as node::Queues::Wish::memory
   };
   runtime::Task<Result<std::vector<Message>>> Receive(std::string queue, Wish wish,
                                                       Instant deadline);

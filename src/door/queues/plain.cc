@@ -5,7 +5,6 @@
 #include <array>
 #include <chrono>
 
-#include "base/json_quote.h"
 #include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -23,6 +22,7 @@ constexpr std::uint64_t kDelayMaxMs = 10ull * 365 * 24 * 60 * 60 * 1000;
 constexpr std::size_t kReceiptsMax = 500;
 constexpr std::size_t kReasonBytesMax = 1000;
 constexpr std::size_t kLinesMax = 10'000;
+constexpr std::size_t kReplyCopies = 4;
 constexpr std::uint32_t kPriorityMax = 9;
 constexpr std::string_view kHelp =
     "/v1/queues/NAME[/messages, /receive, /ack, /extend, /release, /reject, /dead, /redrive], "
@@ -47,27 +47,20 @@ Result<std::optional<Duration>> TimeOf(const Call& call, std::string_view name,
               fmt::format("'{}' has up to {} milliseconds.", name, most_ms));
 }
 
-std::string MessagesJson(const std::vector<Message>& messages) {
-  std::string list;
+json::Object MessagesJson(const std::vector<Message>& messages) {
+  json::Array list;
   for (const Message& one : messages) {
-    std::string headers;
-    for (const auto& [name, value] : one.headers)
-      headers += fmt::format("{}{}:{}", headers.empty() ? "" : ",", Quote(name), Quote(value));
-    list += fmt::format(
-        R"({}{{"id":"{}","receipt":"{}","deliveries":{},"sent_ms":{},"key":{},"body":{},)"
-        R"("headers":{{{}}}{}}})",
-        list.empty() ? "" : ",", one.id, one.receipt, one.deliveries, one.sent_ms,
-        one.key ? Quote(*one.key) : "null", Quote(one.body), headers,
-        one.reason.empty() ? "" : ",\"reason\":" + Quote(one.reason));
+    json::Object message{{"id", one.id},
+                         {"receipt", one.receipt},
+                         {"deliveries", one.deliveries},
+                         {"sent_ms", one.sent_ms},
+                         {"key", one.key},
+                         {"body", one.body},
+                         {"headers", json::ObjectOf(one.headers)}};
+    if (!one.reason.empty()) message.Add("reason", one.reason);
+    list.Add(message);
   }
-  return fmt::format("{{\"messages\":[{}]}}\n", list);
-}
-
-template <class Texts>
-std::string TextsJson(std::string_view name, const Texts& texts) {
-  std::string list;
-  for (const std::string& text : texts) list += (list.empty() ? "" : ",") + Quote(text);
-  return fmt::format("{{\"{}\":[{}]}}\n", name, list);
+  return {{"messages", list}};
 }
 
 /// The body, or each of its lines.
@@ -97,7 +90,7 @@ Task<net::HttpResponse> Send(Call* call, std::string queue) {
   if (messages.empty() || messages.size() > kLinesMax)
     co_return Refuse(ErrorCode::kInvalidArgument, "There are 1 to 10000 messages in a request.");
   const auto ids = co_await call->messages.Send(std::move(queue), messages, call->Deadline(), once);
-  co_return ids ? JsonReply(TextsJson("ids", *ids)) : Refuse(ids.error());
+  co_return ids ? JsonReply({{"ids", json::ArrayOf(*ids)}}) : Refuse(ids.error());
 }
 
 Task<net::HttpResponse> Receive(Call* call, std::string queue) {
@@ -109,7 +102,8 @@ Task<net::HttpResponse> Receive(Call* call, std::string queue) {
   const Messages::Wish wish{
       .max = static_cast<std::uint32_t>(std::min<std::uint64_t>(max, kReceivedMax)),
       .lock = *lock,
-      .wait = *wait};
+      .wait = *wait,
+      .memory = &call->memory};
   const auto messages = co_await call->messages.Receive(queue, wish, call->Deadline());
   // The permission may have ended during the wait. The messages come again when their lock expires.
   if (const Status may = call->CheckMay(access::kRead, queue); !may) co_return Refuse(may.error());
@@ -137,27 +131,32 @@ Task<net::HttpResponse> Settle(Call* call, std::string queue, Queues::Do what) {
     co_return Refuse(ErrorCode::kInvalidArgument, "'receipt' names 1 to 500 of them, by commas.");
   const auto refused =
       co_await call->messages.Settle(std::move(queue), std::move(all), call->Deadline());
-  co_return refused ? JsonReply(TextsJson("refused", *refused)) : Refuse(refused.error());
+  co_return refused ? JsonReply({{"refused", json::ArrayOf(*refused)}}) : Refuse(refused.error());
 }
 
 Task<net::HttpResponse> Redrive(Call* call, std::string queue) {
   const auto redriven = co_await call->messages.Redrive(std::move(queue), call->Deadline());
   if (!redriven) co_return Refuse(redriven.error());
-  co_return JsonReply(fmt::format("{{\"redriven\":{}}}\n", *redriven));
+  co_return JsonReply({{"redriven", *redriven}});
 }
 
 Task<net::HttpResponse> Dead(Call* call, std::string queue) {
   const auto dead = co_await call->messages.Dead(std::move(queue), call->Deadline());
-  co_return dead ? JsonReply(MessagesJson(*dead)) : Refuse(dead.error());
+  if (!dead) co_return Refuse(dead.error());
+  std::size_t bytes = 0;
+  for (const Message& one : *dead) bytes += one.body.size();
+  if (!call->memory.TryGrow(kReplyCopies * bytes)) co_return Refuse(call->memory.Refuse().error());
+  co_return JsonReply(MessagesJson(*dead));
 }
 
 Task<net::HttpResponse> State(Call* call, std::string queue) {
   const auto state = co_await call->messages.StateOf(queue, call->Deadline());
   if (!state) co_return Refuse(state.error());
-  co_return JsonReply(
-      fmt::format("{{\"name\":{},\"waiting\":{},\"given\":{},\"dead\":{},"
-                  "\"postponed\":{}}}\n",
-                  Quote(queue), state->waiting, state->given, state->dead, state->postponed));
+  co_return JsonReply({{"name", queue},
+                       {"waiting", state->waiting},
+                       {"given", state->given},
+                       {"dead", state->dead},
+                       {"postponed", state->postponed}});
 }
 
 /// One that is there stays as it is.
@@ -174,14 +173,14 @@ Task<net::HttpResponse> Make(Call* call, std::string queue) {
   const bool there = made || made.error().code == ErrorCode::kStreamExists;
   call->Note("create queue", queue, there ? Ok() : std::unexpected(made.error()));
   if (!there) co_return Refuse(made.error());
-  co_return JsonReply(fmt::format("{{\"name\":{}}}\n", Quote(queue)));
+  co_return JsonReply({{"name", queue}});
 }
 
 Task<net::HttpResponse> Remove(Call* call, std::string queue) {
   const Status removed = co_await call->options.streams->Remove(queue, call->Deadline());
   call->Note("delete queue", queue, removed);
   if (!removed) co_return Refuse(removed.error());
-  co_return JsonReply(fmt::format("{{\"removed\":{}}}\n", Quote(queue)));
+  co_return JsonReply({{"removed", queue}});
 }
 
 struct Verb {

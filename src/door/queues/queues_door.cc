@@ -58,8 +58,11 @@ QueuesDoor::QueuesDoor(runtime::World& world, QueuesDoorOptions options)
       logins_(options.access == nullptr
                   ? nullptr
                   : std::make_unique<node::Logins>(world, *options.access, std::string(kName))),
-      server_(world, {.body_bytes_max = kSqsBodyBytesMax, .door = kName}, no_methods_,
-              [this](net::HttpRequest request) { return Handle(std::move(request)); }),
+      server_(world,
+              {.body_bytes_max = kSqsBodyBytesMax,
+               .door = kName,
+               .consumer = runtime::MemoryConsumer::kQueues},
+              no_methods_, [this](net::HttpRequest request) { return Handle(std::move(request)); }),
       acceptor_(world, kName, server_) {}
 QueuesDoor::~QueuesDoor() = default;
 
@@ -71,12 +74,17 @@ Task<net::HttpResponse> QueuesDoor::Handle(net::HttpRequest request) {
     co_return Refuse(ErrorCode::kPermissionDenied, "Web pages may not change anything.");
   if (!sqs && call.request.body.size() > kPlainBodyBytesMax)
     co_return Refuse(ErrorCode::kTooLarge, "The request body exceeds the limit of 2 MiB.");
-  if (Receives(call.request)) call.request.events->EndWithClient();
+  if (Receives(call.request)) {
+    call.request.events->EndWithClient();
+    net::ReleaseWhileWaiting(call.request.memory);
+  }
   if (users) {
     auto identity = co_await Identify(&call.request);
     if (!identity)
       co_return sqs ? RefuseSqsClient(call, identity.error()) : Refuse(identity.error());
     call.identity = std::move(*identity);
+    if (const Status admitted = options_.access->AdmitRequest(*call.identity); !admitted)
+      co_return sqs ? RefuseSqsOverload(call, admitted.error()) : Refuse(admitted.error());
   }
   auto served = sqs ? ServeSqs(&call) : ServePlain(&call);
   net::HttpResponse answer = co_await std::move(served);

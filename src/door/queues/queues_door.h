@@ -57,6 +57,7 @@ struct Call {
   net::HttpRequest request;
   std::optional<node::Identity> identity{};  ///< while users are asked for
   bool only_looks = false;                   ///< it changes nothing, here or elsewhere
+  runtime::Reservation memory = net::ReserveIn(request.memory);  ///< of messages in the response
 
   Instant Deadline() const { return world.Now() + options.request_timeout; }
   /// Answers when this node knows the queue, or the stream, of that name: another one may have made
@@ -76,6 +77,8 @@ runtime::Task<net::HttpResponse> ServeEvents(Call* call, std::string stream);
 runtime::Task<net::HttpResponse> ServeSqs(Call* call);
 /// The response to such a request whose client could not be authenticated.
 net::HttpResponse RefuseSqsClient(const Call& call, const Error& error);
+/// The response to such a request that exceeds its user's rate.
+net::HttpResponse RefuseSqsOverload(const Call& call, const Error& error);
 
 std::string_view HeaderOf(const net::HttpRequest& request, std::string_view name);
 

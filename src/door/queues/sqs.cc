@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/json_quote.h"
 #include "door/queues/http_reply.h"
+#include "json/writer.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::queues {
@@ -69,8 +69,10 @@ net::HttpResponse Say(const Call& call, const SqsAnswer& answer) {
   response.status = why.status;
   response.headers.emplace_back(
       "x-amzn-query-error", LegacyCodeOf(why.type) + (why.status < 500 ? ";Sender" : ";Receiver"));
-  response.body = fmt::format(R"({{"__type":"com.amazonaws.sqs#{}","message":{}}})", why.type,
-                              Quote(why.message));
+  response.body = json::Object{
+      {"__type", fmt::format("com.amazonaws.sqs#{}", why.type)},
+      {"message",
+       why.message}}.text();
   return response;
 }
 
@@ -108,6 +110,10 @@ Task<SqsAnswer> Serve(Call* call) {
 }
 
 }  // namespace
+
+net::HttpResponse RefuseSqsOverload(const Call& call, const Error& error) {
+  return Say(call, std::unexpected(SqsRefusal{"RequestThrottled", error.message}));
+}
 
 const SqsAction* FindSqsAction(std::string_view name) {
   const auto* const found = std::ranges::find(kActions, name, &SqsAction::name);

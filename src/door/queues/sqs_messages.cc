@@ -6,10 +6,10 @@
 #include <chrono>
 #include <set>
 
-#include "base/json_quote.h"
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "door/queues/sqs.h"
+#include "json/writer.h"
 #include "model/streams/due.h"
 #include "model/streams/settings.h"
 #include "security/aws_signature.h"
@@ -63,15 +63,11 @@ std::expected<std::vector<SqsEntry>, SqsRefusal> EntriesOf(const SqsRequest& req
   return entries;
 }
 
-std::string List(const std::vector<std::string>& parts) {
-  std::string list;
-  for (const std::string& part : parts) list += (list.empty() ? "" : ",") + part;
-  return list;
-}
-
-std::string FailureOf(const SqsEntry& entry, const SqsRefusal& why) {
-  return fmt::format(R"({{"Id":{},"SenderFault":{},"Code":"{}","Message":{}}})", Quote(entry.id),
-                     why.status < 500, why.type, Quote(why.message));
+json::Object FailureOf(const SqsEntry& entry, const SqsRefusal& why) {
+  return {{"Id", entry.id},
+          {"SenderFault", why.status < 500},
+          {"Code", why.type},
+          {"Message", why.message}};
 }
 
 /// The place of a message among those of its group, as Amazon writes it: 20 digits that grow.
@@ -79,9 +75,10 @@ std::string SequenceOf(std::string_view id) {
   return fmt::format("{:0>20}", id.substr(id.find('-') + 1));
 }
 
-std::string BatchJson(const std::vector<std::string>& done,
-                      const std::vector<std::string>& failed) {
-  return fmt::format(R"({{"Successful":[{}],"Failed":[{}]}})", List(done), List(failed));
+std::string BatchJson(const std::vector<json::Object>& done,
+                      const std::vector<json::Object>& failed) {
+  return json::Object{{"Successful", json::ArrayOf(done)}, {"Failed", json::ArrayOf(failed)}}
+      .text();
 }
 
 /// `position`: "PARTITION-OFFSET". Nothing is stored for the ID, so every record has one, whichever
@@ -141,18 +138,18 @@ SqsAttributes AttributesOf(const Message& message, const std::vector<std::string
   return attributes;
 }
 
-std::string AttributesJson(const SqsAttributes& attributes) {
-  std::vector<std::string> parts;
+json::Object AttributesJson(const SqsAttributes& attributes) {
+  json::Object all;
   for (const auto& [name, one] : attributes) {
     const std::string value = one.binary() ? security::ToBase64(one.value) : one.value;
-    parts.push_back(fmt::format(R"({}:{{"DataType":{},"{}Value":{}}})", Quote(name),
-                                Quote(one.type), one.binary() ? "Binary" : "String", Quote(value)));
+    all.Add(name, json::Object{{"DataType", one.type},
+                               {one.binary() ? "BinaryValue" : "StringValue", value}});
   }
-  return List(parts);
+  return all;
 }
 
 /// What Amazon tells of a message, as far as it is known here.
-std::string SystemAttributesJson(const Message& message, const SqsCall& call) {
+std::optional<json::Object> SystemAttributesJson(const Message& message, const SqsCall& call) {
   const std::vector<std::string>& wanted = call.in.wanted_of_queue;
   // The time of the first delivery is not stored. It was not before the message was sent.
   const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(call.call.world.WallNow()));
@@ -170,13 +167,12 @@ std::string SystemAttributesJson(const Message& message, const SqsCall& call) {
     if (name == kDeadFrom)
       all.emplace_back("DeadLetterQueueSourceArn", ArnOf(value.substr(0, value.find('/'))));
   }
-  std::vector<std::string> parts;
-  for (const auto& [name, value] : all) {
-    const bool shown = std::ranges::any_of(
-        wanted, [&](const std::string& one) { return one == "All" || one == name; });
-    if (shown) parts.push_back(fmt::format(R"("{}":{})", name, Quote(value)));
-  }
-  return List(parts);
+  std::erase_if(all, [&](const auto& attribute) {
+    return std::ranges::none_of(
+        wanted, [&](const std::string& one) { return one == "All" || one == attribute.first; });
+  });
+  if (all.empty()) return std::nullopt;
+  return json::ObjectOf(all);
 }
 
 /// What Quote makes a client read: a byte that is not UTF-8 becomes the text \xNN.
@@ -205,21 +201,19 @@ std::string MessageIdOf(const Message& message, const SqsCall& call) {
   return MessageIdOf(call.queue, message.id);
 }
 
-std::string MessageJson(const Message& message, const SqsCall& call) {
+json::Object MessageJson(const Message& message, const SqsCall& call) {
   const SqsAttributes attributes = AttributesOf(message, call.in.wanted_of_messages);
   // Clients check the sum against the text that they get, and drop all messages if it differs.
   const std::string body = AsText(message.body);
-  std::string json =
-      fmt::format(R"({{"MessageId":"{}","ReceiptHandle":"{}","MD5OfBody":"{}",)"
-                  R"("Body":{})",
-                  MessageIdOf(message, call), message.receipt, security::Md5(body), Quote(body));
-  const std::string known = SystemAttributesJson(message, call);
-  if (!known.empty()) json += fmt::format(R"(,"Attributes":{{{}}})", known);
-  if (!attributes.empty()) {
-    json += fmt::format(R"(,"MD5OfMessageAttributes":"{}","MessageAttributes":{{{}}})",
-                        SumOf(attributes), AttributesJson(attributes));
-  }
-  return json + "}";
+  json::Object out{{"MessageId", MessageIdOf(message, call)},
+                   {"ReceiptHandle", message.receipt},
+                   {"MD5OfBody", security::Md5(body)},
+                   {"Body", body}};
+  if (const auto known = SystemAttributesJson(message, call)) out.Add("Attributes", *known);
+  if (!attributes.empty())
+    out.Add({{"MD5OfMessageAttributes", SumOf(attributes)},
+             {"MessageAttributes", AttributesJson(attributes)}});
+  return out;
 }
 
 std::optional<SqsRefusal> RefusalFor(const SqsEntry& entry, std::size_t bytes_max) {
@@ -280,16 +274,15 @@ Task<std::vector<std::string>> SendInOrder(SqsCall* call, std::vector<NewMessage
   co_return ids;
 }
 
-std::string SentJson(const SqsCall& call, const SqsEntry& entry, std::string_view position) {
-  std::string json = fmt::format(R"({{"MessageId":"{}","MD5OfMessageBody":"{}")",
-                                 MessageIdOf(call.queue, position), security::Md5(entry.body));
-  if (!entry.attributes.empty())
-    json += fmt::format(R"(,"MD5OfMessageAttributes":"{}")", SumOf(entry.attributes));
+json::Object SentJson(const SqsCall& call, const SqsEntry& entry, std::string_view position) {
+  json::Object out{{"MessageId", MessageIdOf(call.queue, position)},
+                   {"MD5OfMessageBody", security::Md5(entry.body)}};
+  if (!entry.attributes.empty()) out.Add("MD5OfMessageAttributes", SumOf(entry.attributes));
   if (!entry.system_attributes.empty())
-    json += fmt::format(R"(,"MD5OfMessageSystemAttributes":"{}")", SumOf(entry.system_attributes));
-  if (IsFifo(call.in.queue)) json += fmt::format(R"(,"SequenceNumber":"{}")", SequenceOf(position));
-  if (!entry.id.empty()) json += fmt::format(R"(,"Id":{})", Quote(entry.id));
-  return json + "}";
+    out.Add("MD5OfMessageSystemAttributes", SumOf(entry.system_attributes));
+  if (IsFifo(call.in.queue)) out.Add("SequenceNumber", SequenceOf(position));
+  if (!entry.id.empty()) out.Add("Id", entry.id);
+  return out;
 }
 
 std::optional<SqsRefusal> RefusalForBatch(const std::vector<SqsEntry>& entries) {
@@ -327,8 +320,8 @@ Task<SqsAnswer> Settle(SqsCall* call, bool deletes) {
   const auto stale =
       co_await call->call.messages.Settle(call->in.queue, std::move(valid), call->call.Deadline());
   if (!stale) co_return std::unexpected(RefusalOf(stale.error()));
-  std::vector<std::string> done;
-  std::vector<std::string> failed;
+  std::vector<json::Object> done;
+  std::vector<json::Object> failed;
   for (const SqsEntry& entry : *entries) {
     auto why = RefusalToSettle(*call, entry, deletes);
     // A stale receipt deletes nothing, and Amazon does not report that either.
@@ -336,7 +329,7 @@ Task<SqsAnswer> Settle(SqsCall* call, bool deletes) {
       why = SqsRefusal{"MessageNotInflight", "The message is not in flight."};
     if (why && !call->in.entries) co_return std::unexpected(*why);
     if (why) failed.push_back(FailureOf(entry, *why));
-    if (!why) done.push_back(fmt::format(R"({{"Id":{}}})", Quote(entry.id)));
+    if (!why) done.push_back(json::Object{{"Id", entry.id}});
   }
   co_return call->in.entries ? BatchJson(done, failed) : "";
 }
@@ -355,7 +348,7 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   const bool by_content =
       deduplication != stream.settings.end() && deduplication->second == "content";
   std::vector<const SqsEntry*> taken;
-  std::vector<std::string> failed;
+  std::vector<json::Object> failed;
   std::vector<NewMessage> messages;
   std::vector<std::string> names;  // that headers view
   std::size_t attributes = entries->size();
@@ -387,9 +380,9 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   if (refusal && !call->in.entries) co_return std::unexpected(*refusal);
   for (std::size_t i = ids.size(); i < taken.size(); ++i)
     failed.push_back(FailureOf(*taken[i], *refusal));
-  std::vector<std::string> done;
+  std::vector<json::Object> done;
   for (std::size_t i = 0; i < ids.size(); ++i) done.push_back(SentJson(*call, *taken[i], ids[i]));
-  co_return call->in.entries ? BatchJson(done, failed) : done.front();
+  co_return call->in.entries ? BatchJson(done, failed) : done.front().text();
 }
 
 Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
@@ -406,7 +399,7 @@ Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
     co_return std::unexpected(
         SqsRefusal{"InvalidParameterValue", "A request names up to 1000 attributes."});
   }
-  Messages::Wish wish{.max = static_cast<std::uint32_t>(max)};
+  Messages::Wish wish{.max = static_cast<std::uint32_t>(max), .memory = &call->call.memory};
   if (call->in.attempt.size() > kNameBytesMax) {
     co_return std::unexpected(
         SqsRefusal{"InvalidParameterValue", "ReceiveRequestAttemptId has up to 128 characters."});
@@ -420,9 +413,9 @@ Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
   // The permission may have ended during the wait. The messages come again when their lock expires.
   const Status may = call->call.CheckMay(access::kRead, call->in.queue);
   if (!may) co_return std::unexpected(RefusalOf(may.error()));
-  std::vector<std::string> list;
-  for (const Message& message : *messages) list.push_back(MessageJson(message, *call));
-  co_return list.empty() ? "{}" : fmt::format(R"({{"Messages":[{}]}})", List(list));
+  json::Array list;
+  for (const Message& message : *messages) list.Add(MessageJson(message, *call));
+  co_return list.empty() ? "{}" : json::Object{{"Messages", list}}.text();
 }
 
 Task<SqsAnswer> DeleteMessage(SqsCall* call) { return Settle(call, /*deletes=*/true); }

@@ -7,8 +7,8 @@
 #include <charconv>
 
 #include "base/feature.h"
-#include "base/json_quote.h"
 #include "clock/wall_interval.h"
+#include "json/writer.h"
 #include "node/control/control.h"
 
 namespace coterie::door::queues {
@@ -162,17 +162,10 @@ bool AcceptsDeadLetters(const streams::Settings& settings, std::string_view sour
          (policy->all || std::ranges::find(policy->queues, source) != policy->queues.end());
 }
 
-std::string TextsToJson(const SqsTexts& texts) {
-  std::string list;
-  for (const auto& [name, value] : texts)
-    list += fmt::format("{}{}:{}", list.empty() ? "" : ",", Quote(name), Quote(value));
-  return "{" + list + "}";
-}
-
 Task<SqsAnswer> ListQueueTags(SqsCall* call) {
   SqsTexts tags = WithPrefix(call->queue.settings, kTagPrefix);
   for (auto& tag : tags) tag.second.erase(0, 1);
-  co_return tags.empty() ? "{}" : fmt::format(R"({{"Tags":{}}})", TextsToJson(tags));
+  co_return tags.empty() ? "{}" : json::Object{{"Tags", json::ObjectOf(tags)}}.text();
 }
 
 Task<SqsAnswer> TagQueue(SqsCall* call) {

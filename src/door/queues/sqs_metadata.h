@@ -25,6 +25,5 @@ void AddTimestamps(const SqsCall& call, bool creates, streams::Settings& setting
 bool AcceptsDeadLetters(const streams::Settings& settings, std::string_view source);
 
 /// {"name":"value",...}
-std::string TextsToJson(const SqsTexts& texts);
 
 }  // namespace coterie::door::queues

@@ -5,9 +5,9 @@
 #include <array>
 #include <charconv>
 
-#include "base/json_quote.h"
 #include "door/queues/sqs.h"
 #include "door/queues/sqs_metadata.h"
+#include "json/writer.h"
 #include "model/streams/settings.h"
 
 namespace coterie::door::queues {
@@ -203,18 +203,12 @@ SqsTexts AttributesOfQueue(const node::StreamInfo& stream) {
   const std::string dead_letters = SettingOf(stream, kDeadLetters);
   if (!dead_letters.empty()) {
     all[std::string(kRedrivePolicy)] =
-        fmt::format(R"({{"deadLetterTargetArn":{},"maxReceiveCount":{}}})",
-                    Quote(ArnOf(dead_letters)), SettingOf(stream, kDeliveriesMax));
+        json::Object{{"deadLetterTargetArn", ArnOf(dead_letters)},
+                     {"maxReceiveCount", json::Value::Raw(SettingOf(stream, kDeliveriesMax))}}
+            .text();
   }
   AddMetadata(stream.settings, all);
   return all;
-}
-
-std::string ListOf(const SqsCall& call, const std::vector<std::string>& names) {
-  std::string list;
-  for (const std::string& name : names)
-    list += fmt::format("{}{}", list.empty() ? "" : ",", Quote(call.UrlOf(name)));
-  return list;
 }
 
 /// A page of the queues that `wanted` takes and the client may read, by name.
@@ -228,16 +222,16 @@ std::string Page(const SqsCall& call, std::string_view member, const Wanted& wan
   std::ranges::sort(names);
   const auto most = static_cast<std::size_t>(
       std::clamp<std::int64_t>(call.in.max.value_or(kListedMax), 1, kListedMax));
-  std::string more;
-  if (names.size() > most) {
-    names.resize(most);
-    more = fmt::format(R"(,"NextToken":{})", Quote(names.back()));
-  }
-  return fmt::format(R"({{"{}":[{}]{}}})", member, ListOf(call, names), more);
+  const bool more = names.size() > most;
+  if (more) names.resize(most);
+  json::Object page{
+      {member, json::ArrayOf(names, [&](const std::string& name) { return call.UrlOf(name); })}};
+  if (more) page.Add("NextToken", names.back());
+  return page.text();
 }
 
 std::string UrlJson(const SqsCall& call) {
-  return fmt::format(R"({{"QueueUrl":{}}})", Quote(call.UrlOf(call.in.queue)));
+  return json::Object{{"QueueUrl", call.UrlOf(call.in.queue)}}.text();
 }
 
 }  // namespace
@@ -322,7 +316,7 @@ Task<SqsAnswer> GetQueueAttributes(SqsCall* call) {
     std::erase_if(
         all, [&](const auto& one) { return std::ranges::find(wanted, one.first) == wanted.end(); });
   }
-  co_return fmt::format(R"({{"Attributes":{}}})", TextsToJson(all));
+  co_return json::Object{{"Attributes", json::ObjectOf(all)}}.text();
 }
 
 Task<SqsAnswer> PurgeQueue(SqsCall* call) {
