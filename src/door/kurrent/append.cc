@@ -116,6 +116,21 @@ AppendResp AnswerTo(const events::Reply& reply) {
 /// An event is also in the request to its shard, in the log entry and in the engine's write batch.
 constexpr std::size_t kAppendCopies = 4;
 
+/// The next message of an append. A client whose unfinished appends `hold` much memory must not
+/// keep it for ever.
+Task<std::expected<std::optional<std::string>, GrpcStatus>> ReceivePart(Shared* shared,
+                                                                        net::GrpcStream* stream,
+                                                                        bool hold) {
+  constexpr Duration kPartTimeout = 30s;
+  const net::RequestMemory* const memory = stream->context().memory;
+  if (!hold || memory == nullptr || !memory->account.large()) co_return co_await stream->Receive();
+  auto message = co_await runtime::WithDeadline(shared->world.executor(), stream->Receive(),
+                                                shared->world.Now() + kPartTimeout);
+  if (message) co_return std::move(*message);
+  co_return std::unexpected(
+      GrpcStatus{GrpcCode::kDeadlineExceeded, "The rest of an append did not arrive."});
+}
+
 Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
   std::optional<std::string> message = co_await stream->Receive();
   AppendReq part;
@@ -131,7 +146,9 @@ Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
   write.set_expected(ExpectedBy(part.options()));
   runtime::Reservation memory = net::ReserveIn(stream->context().memory);
   for (std::size_t bytes = 0;;) {
-    message = co_await stream->Receive();
+    auto next = co_await ReceivePart(shared, stream, /*hold=*/true);
+    if (!next) co_return next.error();
+    message = std::move(*next);
     if (!message) break;
     bytes += message->size();
     if (bytes > shared->options.append_bytes_max) {
@@ -216,7 +233,9 @@ class Batches {
   Task<GrpcStatus> Run() {
     scope_.Spawn(SendAnswers());
     for (;;) {
-      const std::optional<std::string> message = co_await stream_.Receive();
+      const auto next = co_await ReceivePart(&shared_, &stream_, !gathered_.empty());
+      if (!next) co_return next.error();
+      const std::optional<std::string>& message = *next;
       if (!message) break;
       BatchAppendReq part;
       if (!part.ParseFromString(*message)) co_return Malformed("BatchAppendReq");

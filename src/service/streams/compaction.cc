@@ -24,6 +24,16 @@ using streams::Request;
 namespace {
 constexpr Duration kWithin = 5s;
 constexpr Knob kBytesInTurn("stream_compaction_bytes", 256u << 10, 256);
+
+Request Replacement(const std::string& partition, const streams::BatchHead& of, std::string batch) {
+  Request request;
+  *request.mutable_partition() = streams::layout::ParsePartitionName(partition);
+  streams::ReplaceBatch& replace = *request.mutable_replace_batch();
+  replace.set_offset(of.base);
+  replace.set_sum(of.sum);
+  replace.set_batch(std::move(batch));
+  return request;
+}
 }  // namespace
 
 runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(Chore* chore, ShardId shard,
@@ -125,13 +135,8 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
     if (!rest) co_return true;
     const auto kept = streams::ReadHead(*rest);
     const auto removed = static_cast<std::uint64_t>(head.records - (kept ? kept->records : 0));
-    Request request;
-    *request.mutable_partition() = streams::layout::ParsePartitionName(name);
-    streams::ReplaceBatch& replace = *request.mutable_replace_batch();
-    replace.set_offset(head.base);
-    replace.set_sum(head.sum);
-    replace.set_batch(std::move(*rest));
-    COT_CO_TRY(co_await AskHere(shard, std::move(request), host_.world.Now() + kWithin));
+    COT_CO_TRY(co_await AskHere(shard, Replacement(name, head, std::move(*rest)),
+                                host_.world.Now() + kWithin));
     chore->done += removed;
     co_return true;
   };
