@@ -1,4 +1,5 @@
 // What a client may do, by the users and grants of the cluster.
+#include <bit>
 #include "access/rights.h"
 #include "door/kafka/call.h"
 #include "keyspace/streams.h"
@@ -42,6 +43,37 @@ bool IsAsked(const Call& call) {
 }  // namespace
 
 bool Call::IsStranger() const { return IsAsked(*this) && !Who(*this); }
+
+std::string Call::User() const {
+  const auto identity = IsAsked(*this) ? Who(*this) : std::nullopt;
+  return identity ? identity->user : "";
+}
+
+std::uint64_t Call::UsersVersion() const {
+  if (!IsAsked(*this)) return 0;
+  // Users are immutable, and replaced as a whole. An address can be used again, so the version also
+  // changes with time.
+  constexpr Duration kRecheckInterval = 10s;
+  return std::bit_cast<std::uintptr_t>(&door.options.access->users()) +
+         static_cast<std::uint64_t>(door.world.Now().time_since_epoch() / kRecheckInterval);
+}
+
+bool Call::CountConnection() {
+  if (!IsAsked(*this)) return true;
+  const bool counted = client.connection != nullptr &&
+                       (!client.identity || client.identity->user == client.connection->user);
+  if (counted) return true;
+  const auto identity = Who(*this);
+  if (!identity) return true;
+  auto connection = door.options.access->Connect(*identity);
+  if (connection) client.connection = std::move(*connection);
+  return connection.has_value();
+}
+
+bool Call::AdmitRequest() const {
+  const auto identity = IsAsked(*this) ? Who(*this) : std::nullopt;
+  return !identity || door.options.access->AdmitRequest(*identity).has_value();
+}
 
 bool Call::IsCutOff() const { return IsAsked(*this) && !door.options.access->Current(); }
 
