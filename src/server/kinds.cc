@@ -344,9 +344,8 @@ void OpenKinds::OpenRoutes(node::Node* node, node::FailureDetector* detector, Op
   parts_->shards =
       std::make_unique<node::ShardClient>(node->world(), *parts_->directory, peers, detector);
   node->groups().borders().SetShardClient(*parts_->shards);
-  node::Transactions::Host host = HostOfTransactions(node, *parts_->shards);
-  if (lanes != nullptr) host.buffered = lanes->buffered();
-  parts_->transactions = std::make_unique<node::Transactions>(std::move(host));
+  parts_->transactions =
+      std::make_unique<node::Transactions>(HostOfTransactions(node, *parts_->shards));
   if (lanes != nullptr) {
     lanes->first().shards = parts_->shards.get();
     lanes->first().transactions = parts_->transactions.get();

@@ -104,9 +104,9 @@ Task<Status> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
     };
     COT_CO_ASSIGN(const node::Kinds kinds,
                   co_await locator.Ask<node::Kinds>(i, Instant::max(), open_kinds));
-    const auto open = [there = nodes_[i], lane = &cells->of(i), kinds,
-                       buffered = buffered_](const node::Reactor& reactor) {
-      there->OpenServices(*lane, kinds, buffered);
+    const auto open = [there = nodes_[i], lane = &cells->of(i),
+                       kinds](const node::Reactor& reactor) {
+      there->OpenServices(*lane, kinds);
       return Ready<node::Reactor>(there->Describe(reactor));
     };
     const node::Reactor opened = *co_await locator.Ask<node::Reactor>(i, Instant::max(), open);

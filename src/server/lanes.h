@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -55,8 +54,6 @@ class OpenLanes final : public node::Lanes {
   node::RaftReplica* ReplicaOf(ShardId shard) const;
   node::ReactorBalancer& balancer() { return *balancer_; }
   const std::shared_ptr<node::UserUsages>& user_usages() const { return user_usages_; }
-  /// As Transactions::Host::buffered.
-  const std::shared_ptr<std::atomic<std::size_t>>& buffered() const { return buffered_; }
 
   // node::Lanes
   const node::Reactors& reactors() const override { return reactors_; }
@@ -79,8 +76,6 @@ class OpenLanes final : public node::Lanes {
   node::Node* node_ = nullptr;
   node::FailureDetector* detector_ = nullptr;
   node::CellLanes* cells_ = nullptr;
-  const std::shared_ptr<std::atomic<std::size_t>> buffered_ =
-      std::make_shared<std::atomic<std::size_t>>(0);
   const std::shared_ptr<node::UserUsages> user_usages_ = std::make_shared<node::UserUsages>();
   std::unique_ptr<node::LaneReports> reports_;
   std::unique_ptr<node::ReactorBalancer> balancer_;

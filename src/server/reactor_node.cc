@@ -146,8 +146,7 @@ node::LaneBase ReactorNode::base() {
           }};
 }
 
-void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
-                               std::shared_ptr<std::atomic<std::size_t>> buffered) {
+void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds) {
   Parts& parts = *parts_;
   const NodeId self = parts.seed.config.id;
   const auto services = std::make_shared<Parts::Services>();
@@ -163,11 +162,9 @@ void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
       .control = parts.control,
       .transport = parts.transport,
       .shards = *services->shards,
-      .is_strict =
-          [&state = parts.state](const std::string& keyspace) {
-            return node::RangeSettingsOf(*state.published()->policy, keyspace).strict;
-          },
-      .buffered = std::move(buffered)});
+      .is_strict = [&state = parts.state](const std::string& keyspace) {
+        return node::RangeSettingsOf(*state.published()->policy, keyspace).strict;
+      }});
   services->kinds.Add(*services->transactions);
   services->streams = std::make_unique<node::StreamKeyspaces>(node::StreamKeyspaces::Host{
       .world = parts.world,

@@ -53,8 +53,7 @@ class ReactorNode {
   /// What the reactor's leaderless replicas stand on.
   node::LaneBase base();
   /// Once those are open: creates the routing, the coordinator, streams and access control.
-  void OpenServices(node::LaneCells& cells, node::Kinds kinds,
-                    std::shared_ptr<std::atomic<std::size_t>> buffered);
+  void OpenServices(node::LaneCells& cells, node::Kinds kinds);
   /// `reactor`, with the parts that are open by now.
   node::Reactor Describe(node::Reactor reactor);
   /// After the front ends have created their parts here.

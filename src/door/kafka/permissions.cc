@@ -1,5 +1,4 @@
 // What a client may do, by the users and grants of the cluster.
-#include <bit>
 #include "access/rights.h"
 #include "door/kafka/call.h"
 #include "keyspace/streams.h"
@@ -50,12 +49,7 @@ std::string Call::User() const {
 }
 
 std::uint64_t Call::UsersVersion() const {
-  if (!IsAsked(*this)) return 0;
-  // Users are immutable, and replaced as a whole. An address can be used again, so the version also
-  // changes with time.
-  constexpr Duration kRecheckInterval = 10s;
-  return std::bit_cast<std::uintptr_t>(&door.options.access->users()) +
-         static_cast<std::uint64_t>(door.world.Now().time_since_epoch() / kRecheckInterval);
+  return IsAsked(*this) ? door.options.access->users().revision : 0;
 }
 
 bool Call::CountConnection() {
