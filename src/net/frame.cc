@@ -45,6 +45,8 @@ void FrameDecoder::Feed(std::string_view bytes) {
   // Moving the rest to the front only once most of the buffer is consumed keeps the cost per byte
   // constant.
   if (consumed_ == buffer_.size()) {
+    // So a ping frees what a large frame has left behind.
+    if (buffer_.capacity() > (1U << 20) && bytes.size() < 4096) std::string().swap(buffer_);
     buffer_.clear();
     consumed_ = 0;
   } else if (consumed_ > buffer_.size() / 2) {

@@ -38,6 +38,7 @@ class FrameDecoder {
   /// later call answers the same): kMalformed (checksum, version), kTooLarge. A frame with
   /// flags is a newer version's, and passed over.
   Result<std::optional<Frame>> Next();
+  std::size_t buffer_bytes() const { return buffer_.capacity(); }
 
  private:
   Result<std::optional<Frame>> NextOfAny();
