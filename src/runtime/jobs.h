@@ -94,6 +94,9 @@ class Job final : ListNode {
   Task<void> Retry(Error error);
   /// Ends a step, after which the job has nothing that it could do. The next Pace makes it running.
   void Idle(JobProgress progress);
+  /// Records progress without waiting for a turn, for work that must not be slowed down, such as
+  /// catching up a replica. Its time counts as other load.
+  void Report(JobProgress progress) { Record(std::move(progress)); }
 
  private:
   friend class JobScheduler;
