@@ -59,9 +59,9 @@ def connections_are_limited(_):
     limit("--connections", "3")
     wait_for("SQL is served", lambda: not error_of(lambda: sql_of("bob").close()))
     held = [redis_of("ann"), sql_of("ann"), redis_of("ann")]
-    for connect in (redis_of, sql_of):
+    for connect, refusal in ((redis_of, "limit of 3 connections"), (sql_of, "too many connections for role")):
         wait_for("a fourth connection is refused",
-                 lambda connect=connect: "limit of 3 connections" in (error_of(lambda: connect("ann")) or ""))
+                 lambda connect=connect, refusal=refusal: refusal in (error_of(lambda: connect("ann")) or ""))
         connect("bob").close()
     held.pop(1).close()
     wait_for("a closed connection makes room", lambda: not error_of(lambda: redis_of("ann").close()))
