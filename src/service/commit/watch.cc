@@ -21,6 +21,12 @@ constexpr Duration kTurn = 500ms;
 constexpr Duration kLookAgain = 60s;
 constexpr Duration kPurgeInterval = std::chrono::minutes(10);
 constexpr Duration kReadWithin = 5s;
+
+/// Whether this node keeps no records in the keyspace: it cannot, or the owner of a pbft keyspace
+/// has not allowed it to.
+bool KeepsNoRecords(const Error& error) {
+  return error.code == ErrorCode::kUnimplemented || error.code == ErrorCode::kPermissionDenied;
+}
 }  // namespace
 
 std::set<NodeId> Commits::Away() const {
@@ -93,9 +99,9 @@ Task<Status> Commits::Sweep(bool first, runtime::Job* job, bool* all) {
     Status taken = co_await TakeUpAll(name, job);
     if (taken) continue;
     *all = false;
-    // A keyspace that this node cannot read, and need not watch, is no reason for an alarm.
-    const bool watched = taken.error().code != ErrorCode::kUnimplemented &&
-                         RangeContains(KeyspacesToWatch(false), name);
+    // A keyspace that this node keeps no records in, or need not watch, is no reason for an alarm.
+    const bool watched =
+        !KeepsNoRecords(taken.error()) && RangeContains(KeyspacesToWatch(false), name);
     if (watched) status = std::move(taken);
   }
   co_return status;
@@ -158,7 +164,7 @@ Task<Result<runtime::JobStep>> Commits::ForgetOld() {
   runtime::JobProgress progress{.position = fmt::format("keyspace {}", keyspace)};
   if (RangeContains(KeyspacesToWatch(false), keyspace)) {
     const Result<std::vector<Record>> page = co_await ForgetPage(keyspace, after);
-    if (!page && page.error().code != ErrorCode::kUnimplemented) {
+    if (!page && !KeepsNoRecords(page.error())) {
       host_.world.log().Info("commit", "keyspace {}: ended transactions stay for now: {}", keyspace,
                              Describe(page.error()));
     }
