@@ -28,10 +28,11 @@ void SessionMemory::ChargeTo(const runtime::MemoryAccount& account) {
   reserved_.Resize(bytes);
 }
 
+// A charge leaves others less room, but does not keep the client's next request from running alone.
 void SessionMemory::Detach() {
   if (reserved_.bytes() == 0) return;
-  ChargeTo(runtime::MemoryAccount(world_, runtime::MemoryConsumer::kBackground));
-  reserved_.Resize(std::min(reserved_.bytes(), Needed()));
+  cleanup_ = world_.memory().Charge(runtime::MemoryConsumer::kBackground, Needed());
+  reserved_ = {};
 }
 
 std::size_t SessionMemory::Needed() const {

@@ -44,6 +44,7 @@ class SessionMemory {
   const txn::Transaction& core_;
   std::optional<runtime::MemoryAccount> account_;
   runtime::Reservation reserved_;
+  runtime::MemoryCharge cleanup_;
   std::size_t reply_bytes_ = 0;
   // Of all keys that it has asked to lock. The core knows only how many it holds.
   std::size_t lock_keys_ = 0;
