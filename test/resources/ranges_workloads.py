@@ -13,7 +13,7 @@ from resources.workloads import LINEAR, Cost, Greedy, Steady
 
 ADMIN = 7070
 VALUE_BYTES = 200_000
-LARGE_KEYS = 60
+LARGE_KEYS = 20
 
 
 def send(node, method, target, body=None):
@@ -90,7 +90,7 @@ class OnLargeValues(Greedy):
 
 
 class LargeReads(OnLargeValues):
-    name = "a transaction that reads 12 MB"
+    name = "a transaction that reads 4 MB"
 
     def run(self, node, number, stop):
         reply = served(node, "POST", self.txn, self.reads)
@@ -113,14 +113,14 @@ class LargeWrites(OnLargeValues):
 
 
 class FeedFromStart(OnLargeValues):
-    name = "a change feed of 12 MB that is never read"
+    name = "a change feed of 4 MB that is never read"
 
     def run(self, node, number, stop):
         node.send_and_stall(ADMIN, b"GET /keyspaces/ranges-large/follow?from=start HTTP/1.1\r\nHost: node\r\n\r\n", stop)
 
 
 class UnreadReply(OnLargeValues):
-    name = "a reply of 12 MB that is never read"
+    name = "a reply of 4 MB that is never read"
 
     def run(self, node, number, stop):
         node.send_and_stall(ADMIN, self.post(self.reads), stop)

@@ -74,14 +74,17 @@ AsyncResponse TransactOnRanges(Call* call, std::vector<node::RangeOperation> ope
               .now_ms = clock::MiddleMs(call->node.world().DateNow())};
   if (!named.id.empty()) COT_CO_TRY(node::CheckTransactionId(named.id));
   COT_CO_ASSIGN(const std::uint64_t at_ms, node::ParseAtMs(call->request.body));
-  node::RangeResults results;
+  const net::RequestMemory* const memory = call->request.memory;
+  node::RangeResults results{.memory = net::ReserveIn(memory)};
   if (at_ms != 0) {
     const auto as_of = clock::MakeHybridTime(at_ms, UINT16_MAX);
     COT_CO_ASSIGN(const auto past, ranges.Begin(call->name(), {.as_of = as_of}, call->deadline));
+    if (memory != nullptr) past->ChargeTo(memory->account);
     COT_CO_TRY(co_await node::RunOperations(past.get(), &operations, &results));
     co_return JsonReply({{"committed", true}, {"time_ms", at_ms}, {"results", results.list}});
   }
-  const auto run = [&operations, &results, &named](node::RangeTransaction& transaction) {
+  const auto run = [&operations, &results, &named, memory](node::RangeTransaction& transaction) {
+    if (memory != nullptr) transaction.ChargeTo(memory->account);
     return RunNamed(&transaction, &named, &operations, &results);
   };
   const auto at = co_await ranges.Run(call->name(), run, call->deadline);

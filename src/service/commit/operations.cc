@@ -123,9 +123,16 @@ runtime::Task<Result<KnownValues>> ReadKeysAhead(RangeTransaction* transaction,
   co_return known;
 }
 
+/// A result exists in the list, in the reply's object and in its body.
+Status ReserveResult(RangeResults& results, std::size_t bytes) {
+  constexpr std::size_t kResultCopies = 3;
+  if (!results.memory.TryGrow(kResultCopies * bytes)) return results.memory.Refuse();
+  return Ok();
+}
+
 runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
                                                  const RangeOperation* operation,
-                                                 KnownValues* known, std::string* unexpected) {
+                                                 KnownValues* known, RangeResults* results) {
   const std::string& key = operation->key;
   if (operation->kind == OperationKind::kPut) {
     COT_CO_TRY(transaction->Put(key, *operation->value));
@@ -145,7 +152,13 @@ runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
     do {
       part.limit = limit - static_cast<std::uint32_t>(items.size());
       COT_CO_ASSIGN(ScanPage page, co_await transaction->ScanSome(part));
-      items.insert(items.end(), page.items.begin(), page.items.end());
+      constexpr std::size_t kItemJsonBytes = 22;
+      std::size_t bytes = 0;
+      for (txn::Item& item : page.items) {
+        bytes += kItemJsonBytes + item.key().size() + item.value().size();
+        items.push_back(std::move(item));
+      }
+      COT_CO_TRY(ReserveResult(*results, bytes));
       (part.reverse ? part.end : part.begin) = page.next;
       if (page.next.empty()) break;
     } while (items.size() < limit);
@@ -155,13 +168,14 @@ runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
   }
   std::optional<std::string>& value = (*known)[key];
   if (operation->kind == OperationKind::kExpect && value != operation->value) {
-    *unexpected = key;
+    results->unexpected = key;
     co_return Fail(ErrorCode::kCancelled, fmt::format("'{:.256}' is not as expected", key));
   }
   if (operation->kind == OperationKind::kAdd) {
     COT_CO_ASSIGN(value, SumOf(value, operation->amount));
     COT_CO_TRY(transaction->Put(key, *value));
   }
+  COT_CO_TRY(ReserveResult(*results, value ? value->size() : 0));
   co_return json::Object{{"value", value}};
 }
 
@@ -218,11 +232,16 @@ Result<std::uint64_t> ParseAtMs(std::string_view body) {
 runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     const std::vector<RangeOperation>* operations,
                                     RangeResults* results) {
-  *results = {};
+  results->list = {};
+  results->unexpected.clear();
+  results->memory.Resize(0);
   COT_CO_ASSIGN(KnownValues known, co_await ReadKeysAhead(transaction, operations));
+  std::size_t known_bytes = 0;
+  for (const auto& [key, value] : known) known_bytes += value ? value->size() : 0;
+  if (!results->memory.TryGrow(known_bytes)) co_return results->memory.Refuse();
   for (const RangeOperation& operation : *operations) {
     COT_CO_ASSIGN(const json::Object result,
-                  co_await RunOperation(transaction, &operation, &known, &results->unexpected));
+                  co_await RunOperation(transaction, &operation, &known, results));
     results->list.Add(result);
   }
   co_return Ok();

@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "json/writer.h"
 #include "node/kind/ranges.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::node {
 
@@ -49,9 +50,11 @@ Result<std::string> SumOf(const std::optional<std::string>& before, std::int64_t
 struct RangeResults {
   json::Array list;        ///< one result for each operation
   std::string unexpected;  ///< the key that was not as expected; else ""
+  /// For the results and the reply that is made of them. Without an account, nothing is refused.
+  runtime::Reservation memory{};
 };
 /// Runs them one after the other; `results` begins anew. All outlive the call. Errors: those of
-/// RangeTransaction; kNotAnInteger, kOverflow; kCancelled: a key was not as expected.
+/// RangeTransaction; kOverloaded; kNotAnInteger, kOverflow; kCancelled: a key was not as expected.
 runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     const std::vector<RangeOperation>* operations,
                                     RangeResults* results);
