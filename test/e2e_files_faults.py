@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Files while nodes die and disks corrupt or lose fragments, and backups."""
 
-import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
-from files_support import MIB, code_of, connect, noise, read, url_of
+from files_support import MIB, code_of, connect, lose_chunks, noise, read, url_of
 
 BUCKETS = ("replicas-3", "rs-3-2")
 DATA = noise(4 * MIB + 5)
@@ -39,7 +38,7 @@ def flipped_bytes_are_not_served_and_are_repaired(demo):
             flip(path)
         claim(all(read(connect(demo, node), bucket, "k") == DATA for node in demo.nodes), f"every node serves {bucket} correctly")
     await_repair(demo)
-    shutil.rmtree(demo.directory / "n3/chunks")
+    lose_chunks(demo, "n3")
     await_repair(demo)
 
 

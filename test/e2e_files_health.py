@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
 """Files as part of the cluster's health: status, doctor, drains, removals and chunk directories."""
 
-import shutil
-
 from demo_cluster import DemoCluster, claim, does, main, wait_for
-from files_support import MIB, noise, send
+from files_support import MIB, lose_chunks, noise, send
 
 SIZE = MIB // 2
 SLOW_REPAIR = {"COTERIE_CHUNK_REPAIR_RATE": "1MiB", "COTERIE_REACTORS": "1"}
@@ -63,7 +61,7 @@ def healthy_means_that_every_fragment_exists():
         does(demo, "fs", "fsck", "replicas-3")
 
         does(demo, "fault", "kill", "n3")
-        shutil.rmtree(demo.directory / "n3/chunks")
+        lose_chunks(demo, "n3")
         does(demo, "fault", "restart", "n3")
         await_healthy(demo)
         claim(len(fragments(demo.directory / "n3")) >= 16, "the empty disk was filled before the cluster was healthy")
@@ -114,7 +112,7 @@ def stored_objects_follow_their_bucket():
         await_census(demo, pending=["3 chunks of bucket replicas-1 are being converted to xor-2-1", blocked])
         does(demo, "fault", "restart", "n3")
         await_census(demo, pending=[], degraded=0)
-        shutil.rmtree(demo.directory / "n1/chunks")
+        lose_chunks(demo, "n1")
         claim(readable(demo, "replicas-1", 3), "the objects survive the loss of the disk that they were written to")
 
 

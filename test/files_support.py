@@ -52,6 +52,11 @@ def keys_of(s3, bucket, **more):
     ]
 
 
+def lose_chunks(demo, node):
+    """Takes the node's chunk directory away in one step, because the node creates and removes files in it meanwhile."""
+    (demo.directory / node / "chunks").rename(demo.path / f"lost-chunks-{node}")
+
+
 def send(demo, method, target, body=None, headers=None, port=9000, node="n1"):
     """The status, body and headers of the response to a request as it is given."""
     connection = http.client.HTTPConnection(demo.nodes[node]["address"], port, timeout=120)

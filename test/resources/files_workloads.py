@@ -8,6 +8,7 @@ import json
 import random
 
 from claims import Failure
+from demo_cluster import does
 from resources.workloads import LINEAR, Cost, Greedy, Steady
 
 S3, WEBHDFS = 9000, 9870
@@ -232,6 +233,7 @@ class ShortLivedObjects(Steady):
 
     def prepare(self, node):
         send(node, "PUT", "/steady")
+        does(node.demo, "set", "history", "1m", "--keyspace", "coterie-files")
 
     def key(self, number, i):
         return hashlib.sha256(f"{number}/{i}".encode()).hexdigest()[:16]
