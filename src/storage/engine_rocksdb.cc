@@ -3,7 +3,6 @@
 #include <rocksdb/experimental.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/merge_operator.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice.h>
@@ -25,7 +24,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "crdt/lww_map.h"
 #include "resilience/backoff.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
@@ -34,6 +32,7 @@
 #include "storage/rocks_files.h"
 #include "storage/rocks_garbage.h"
 #include "storage/rocks_memtable.h"
+#include "storage/rocks_merge.h"
 #include "storage/rocks_read_pool.h"
 #include "storage/rocks_reads.h"
 #include "storage/rocks_stalls.h"
@@ -115,23 +114,6 @@ class WithoutVersion final : public rocksdb::SliceTransform {
   }
 };
 
-/// How many operands this thread has joined. RocksDB does not count those of a lookup.
-thread_local std::uint64_t joined_operands = 0;
-
-class JoinLwwMaps final : public rocksdb::AssociativeMergeOperator {
- public:
-  const char* Name() const override { return "coterie.JoinLwwMaps"; }
-  bool Merge(const rocksdb::Slice&, const rocksdb::Slice* stored, const rocksdb::Slice& map,
-             std::string* joined, rocksdb::Logger*) const override {
-    if (stored != nullptr) {
-      ++joined_operands;
-      return crdt::JoinLwwMaps(stored->ToStringView(), map.ToStringView(), *joined);
-    }
-    joined->assign(map.data(), map.size());
-    return true;
-  }
-};
-
 rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
@@ -171,7 +153,7 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   // New data is rewritten soon; what stays is worth compressing.
   db.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                               rocksdb::kLZ4Compression};
-  db.merge_operator = std::make_shared<JoinLwwMaps>();
+  db.merge_operator = LwwMapMerges();
   db.memtable_factory = BlockMemtables();
   db.prefix_extractor = std::make_shared<WithoutVersion>();
   db.memtable_prefix_bloom_size_ratio = 0.05;
@@ -363,11 +345,12 @@ class RocksEngine final : public Engine {
     rocksdb::ReadOptions options;
     options.snapshot = SnapshotOf(view);
     rocksdb::Status got;
-    joined_operands = 0;
+    const std::uint64_t joined_before = JoinedOperands();
     const bool cached = pool_->Try(
         [&] { got = db_->Get(options, db_->DefaultColumnFamily(), SliceOf(key), &value); });
-    garbage_.OnRead(joined_operands);
-    if (joined_operands > RocksGarbage::kLongRun) garbage_.OnLongRun(joined_operands, key, key);
+    const std::uint64_t joined = JoinedOperands() - joined_before;
+    garbage_.OnRead(joined);
+    if (joined > RocksGarbage::kLongRun) garbage_.OnLongRun(joined, key, key);
     if (!cached) return CacheMiss();
     if (got.IsNotFound()) return std::optional<std::string>();
     COT_TRY(Checked(got));

@@ -11,7 +11,7 @@
 #include "runtime/scope.h"
 #include "runtime/world.h"
 #include "storage/nonblocking_read.h"
-#include "storage/table_file.h"
+#include "storage/rocks_table_file.h"
 #include "storage/write_stall.h"
 
 namespace coterie::runtime {

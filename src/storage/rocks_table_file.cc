@@ -1,4 +1,4 @@
-#include "storage/table_file.h"
+#include "storage/rocks_table_file.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
