@@ -31,8 +31,8 @@ COT_FUZZER(net_grpc_wire_fuzz)(const std::uint8_t* bytes, std::size_t size) {
     return seen;
   };
   if (read(cut) != read(all.size() + 1)) std::abort();
-  if (text::PercentDecode(EncodeGrpcMessage(all), false) != all) std::abort();
-  text::PercentDecode(all, false);
+  if (coterie::text::PercentDecode(EncodeGrpcMessage(all), false) != all) std::abort();
+  coterie::text::PercentDecode(all, false);
   if (const auto timeout = ParseGrpcTimeout(all); timeout && timeout->count() < 0) std::abort();
   return 0;
 }
