@@ -78,11 +78,13 @@ enum class Feature : std::uint8_t {
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
   kSqlStatistics,          ///< stored statistics of SQL tables, and the RPC that announces them
+  kEmptiedCells,           ///< an expired cell of a table without its value
   kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
   kDefaultReplicas,        ///< keyspaces and buckets with default redundancy follow the cluster
   kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
   kSharedBlobs,            ///< copies of an object share its blobs
   kMarkedUploads,          ///< the garbage row of an upload differs from that of a deleted blob
+  kFeedWaits,              ///< an idle change feed waits at the shards for a write
   kScanPrograms,           ///< reads that filter and aggregate SQL rows at the shard
   kUserLimits,             ///< a user's limits on connections and requests
   kCount,                  ///< not a feature
@@ -164,11 +166,13 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRestoredAccessKeys, 11},
     {Feature::kSqlCommonTypes, 11},
     {Feature::kSqlStatistics, 11},
+    {Feature::kEmptiedCells, 11},
     {Feature::kMeshRules, 11},
     {Feature::kDefaultReplicas, 11},
     {Feature::kChunkConversions, 11},
     {Feature::kSharedBlobs, 11},
     {Feature::kMarkedUploads, 11},
+    {Feature::kFeedWaits, 11},
     {Feature::kScanPrograms, 11},
     {Feature::kUserLimits, 11},
 };

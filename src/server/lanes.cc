@@ -6,6 +6,7 @@
 #include "node/host/disk_watch.h"
 #include "node/host/transport.h"
 #include "node/node.h"
+#include "runtime/memory_budget.h"
 #include "runtime/turns.h"
 #include "security/credentials.h"
 #include "security/handshake_pool.h"
@@ -67,6 +68,8 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
                            .engines = node->engines(),
                            .wal = node->wal_options(),
                            .log_memory = node->group_host().log_memory,
+                           .request_memory = node->world().memory().pool(),
+                           .user_usages = user_usages_,
                            .control_data = node->groups().control_state().published(),
                            .table = locator.table(),
                            .table_stored = stored,
@@ -101,9 +104,9 @@ Task<Status> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
     };
     COT_CO_ASSIGN(const node::Kinds kinds,
                   co_await locator.Ask<node::Kinds>(i, Instant::max(), open_kinds));
-    const auto open = [there = nodes_[i], lane = &cells->of(i), kinds,
-                       buffered = buffered_](const node::Reactor& reactor) {
-      there->OpenServices(*lane, kinds, buffered);
+    const auto open = [there = nodes_[i], lane = &cells->of(i),
+                       kinds](const node::Reactor& reactor) {
+      there->OpenServices(*lane, kinds);
       return Ready<node::Reactor>(there->Describe(reactor));
     };
     const node::Reactor opened = *co_await locator.Ask<node::Reactor>(i, Instant::max(), open);

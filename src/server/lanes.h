@@ -1,11 +1,11 @@
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <vector>
 
+#include "node/access/user_limits.h"
 #include "node/host/lane_view.h"
 #include "node/kind/kind.h"
 #include "node/kind/lanes.h"
@@ -53,8 +53,7 @@ class OpenLanes final : public node::Lanes {
   /// As Server::ReplicaOf.
   node::RaftReplica* ReplicaOf(ShardId shard) const;
   node::ReactorBalancer& balancer() { return *balancer_; }
-  /// As Transactions::Host::buffered.
-  const std::shared_ptr<std::atomic<std::size_t>>& buffered() const { return buffered_; }
+  const std::shared_ptr<node::UserUsages>& user_usages() const { return user_usages_; }
 
   // node::Lanes
   const node::Reactors& reactors() const override { return reactors_; }
@@ -77,8 +76,7 @@ class OpenLanes final : public node::Lanes {
   node::Node* node_ = nullptr;
   node::FailureDetector* detector_ = nullptr;
   node::CellLanes* cells_ = nullptr;
-  const std::shared_ptr<std::atomic<std::size_t>> buffered_ =
-      std::make_shared<std::atomic<std::size_t>>(0);
+  const std::shared_ptr<node::UserUsages> user_usages_ = std::make_shared<node::UserUsages>();
   std::unique_ptr<node::LaneReports> reports_;
   std::unique_ptr<node::ReactorBalancer> balancer_;
   runtime::Scope scope_;

@@ -11,6 +11,7 @@
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"
+#include "runtime/memory_budget.h"
 #include "service/streams/stream_keyspaces.h"
 #include "storage/durable_dir.h"
 
@@ -112,6 +113,7 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   const std::shared_ptr<ReactorNode> made(
       new ReactorNode(std::make_unique<Parts>(std::move(seed))));
   Parts& parts = *made->parts_;
+  parts.world.memory().Join(parts.seed.request_memory);
   parts.state.PublishShared(std::move(parts.seed.control_data));
   parts.locator.Join(*parts.seed.reactors, parts.seed.index);
   parts.locator.SetTable(parts.seed.table);
@@ -144,8 +146,7 @@ node::LaneBase ReactorNode::base() {
           }};
 }
 
-void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
-                               std::shared_ptr<std::atomic<std::size_t>> buffered) {
+void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds) {
   Parts& parts = *parts_;
   const NodeId self = parts.seed.config.id;
   const auto services = std::make_shared<Parts::Services>();
@@ -161,11 +162,9 @@ void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
       .control = parts.control,
       .transport = parts.transport,
       .shards = *services->shards,
-      .is_strict =
-          [&state = parts.state](const std::string& keyspace) {
-            return node::RangeSettingsOf(*state.published()->policy, keyspace).strict;
-          },
-      .buffered = std::move(buffered)});
+      .is_strict = [&state = parts.state](const std::string& keyspace) {
+        return node::RangeSettingsOf(*state.published()->policy, keyspace).strict;
+      }});
   services->kinds.Add(*services->transactions);
   services->streams = std::make_unique<node::StreamKeyspaces>(node::StreamKeyspaces::Host{
       .world = parts.world,
@@ -174,6 +173,7 @@ void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
       .shards = *services->shards,
       .replica = [&groups = *parts.groups](ShardId shard) { return groups.stream(shard); }});
   services->access = std::make_unique<node::AccessControl>(parts.world, parts.control, "");
+  services->access->ShareUsages(parts.seed.user_usages);
   parts.services = services.get();
   parts.lane.Keep(services);
   parts.ForwardAuditAndSlowLog();

@@ -1,13 +1,14 @@
 coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
-          nonblocking_read.cc slow_engine.cc write_stall.cc
+          job_position.cc nonblocking_read.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
   DEPS coterie_crdt coterie_runtime xxhash)
 
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
-  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+          table_file.cc
   DEPS coterie_storage coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.
 target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb)
@@ -21,7 +22,7 @@ coterie_test(storage_test
   DEPS coterie_storage_testing coterie_storage_rocksdb coterie_runtime_sim)
 
 coterie_test(storage_limits_test
-  SOURCES limits_test.cc rocks_read_pool_test.cc
+  SOURCES limits_test.cc rocks_costs_test.cc rocks_read_pool_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
 
 coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc

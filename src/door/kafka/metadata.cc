@@ -9,6 +9,7 @@
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
 #include "node/kind/stream_admin.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::kafka {
 
@@ -20,7 +21,6 @@ namespace {
 constexpr Knob kTopicsOfTurn("kafka_topics_of_turn", 128);
 /// A node that has just started learns where its doors are for others.
 constexpr Duration kLearnsWithin = 5s;
-constexpr Duration kLook = 50ms;
 /// Clients that look for a new leader must not wait long for one that has just failed.
 constexpr Duration kLagWithin = 250ms;
 /// With its lists of replicas.
@@ -84,11 +84,11 @@ Task<std::vector<Broker>> BrokersWithSelf(const Call* call) {
   const DoorState& door = call->door;
   const auto self = static_cast<std::int32_t>(door.options.self.value);
   const Instant until = std::min(call->Until(), door.world.Now() + kLearnsWithin);
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     std::vector<Broker> brokers = ReachedBrokers(door);
     const bool known = std::ranges::find(brokers, self, &Broker::id) != brokers.end();
     if (known || door.world.Now() >= until) co_return brokers;
-    co_await runtime::Sleep(door.world.executor(), kLook);
+    co_await runtime::Sleep(door.world.executor(), backoff.Next());
   }
 }
 

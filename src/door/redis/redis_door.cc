@@ -123,10 +123,13 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       records(world, NoteSlowOf(options.place)),
       config(InitialConfig(options)),
       pause(world.executor()),
-      publisher(directory.self(), options.transport, [this] { return NodesOf(directory); }),
+      publisher(
+          directory.self(), options.transport, [this] { return NodesOf(directory); },
+          world.memory().Charge(runtime::MemoryConsumer::kRedis)),
       subscribers(world, directory.self(), options.transport, publisher,
                   [this] { return NodesOf(directory); }),
-      forwarder(*options.router, options.peers != nullptr ? options.peers : options.transport,
+      forwarder(world, *options.router,
+                options.peers != nullptr ? options.peers : options.transport,
                 [this](const Command& command, std::uint8_t kind, Words words) {
                   return ExecutorOf(command, kind, words);
                 }),
