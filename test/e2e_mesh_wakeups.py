@@ -13,8 +13,8 @@ WAKEUPS = 'coterie_wakeups_total{door="consul"}'
 cluster = DemoCluster(1)
 
 
-def a_put_wakes_its_own_query():
-    node = Node(cluster)
+def a_put_wakes_its_own_query(demo):
+    node = Node(demo)
     served(node, "PUT", "kv/first", b"v")
     with contextlib.ExitStack() as stack:
         index = int(served(node, "GET", "kv/first").partition(b'"ModifyIndex":')[2].strip(b"}]\n").partition(b",")[0])
