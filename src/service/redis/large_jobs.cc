@@ -131,6 +131,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
   const Instant memory_deadline = std::max(job->deadline, world_.Now() + kMemoryWaitMin);
   std::size_t refused_bytes = 0;
   for (int tries = 0; tries < kLargeTriesMax; ++tries) {
+    const bool conflicted = tries > 0 && refused_bytes == 0;
     if (refused_bytes != 0) {
       // It cannot wait with what it has read, so it starts again with room for twice as much.
       const Status admitted =
@@ -149,7 +150,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
     };
     if (writes) lock_holder_ = &attempt.objects->kv();
     // A record was written between the snapshot and its first read. That cannot happen again.
-    if (tries > 0) attempt.objects->kv().LockAll();
+    if (conflicted) attempt.objects->kv().LockAll();
     auto reply = co_await TryLarge(job, &attempt);
     lock_holder_ = nullptr;
     if (attempt.objects->kv().operations() > kTransactionOperationsMax) {
