@@ -242,6 +242,14 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
                                                     RequestAccount memory) {
   COT_CO_ASSIGN(ForwardedCommand command, DecodeForwarded(body));
   COT_CO_TRY(co_await router_.InTime(from, command.sent_ms, command.keyspace));
+  // A client of this node reserves the reply in its own account.
+  const Command* const row = FindCommand(command.words[0]);
+  const bool refusable =
+      from != router_.directory().self() && row != nullptr && (row->flags & kRead) != 0;
+  const auto within_budget = [&](Result<std::string> reply) -> Result<std::string> {
+    if (refusable && reply) COT_TRY(WorkingMemory(world_, memory).Reserve(reply->size()));
+    return reply;
+  };
   // Calls from other nodes arrive on the first reactor.
   const node::ShardLocator* const locator = router_.directory().locator();
   const bool on_first = locator == nullptr || locator->index() == 0;
@@ -249,7 +257,7 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
     Result<std::string> answer =
         co_await router_.CallNode(router_.directory().self(), command.shard,
                                   node::Method::kRedisCommand, std::move(body), deadline);
-    co_return answer;
+    co_return within_budget(std::move(answer));
   }
   node::ShardClient::Passed passed{.keyspace = command.keyspace,
                                    .shard = command.shard,
@@ -261,7 +269,7 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
     return Execute(std::move(view), &shard, &command, deadline, memory);
   };
   Result<std::string> reply = co_await router_.Serve(std::move(passed), std::cref(run));
-  co_return reply;
+  co_return within_budget(std::move(reply));
 }
 
 runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
@@ -305,9 +313,6 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
     node::Cells& cells = *router_.directory().cells();
     Status acknowledged = co_await cells.Acknowledged(ticket, context.deadline);
     if (!acknowledged) co_return std::unexpected(acknowledged.error());
-  }
-  if ((context.command->flags & kRead) != 0) {
-    WorkingMemory(world_, context.memory).Keep(reply, /*read=*/true, context.protocol);
   }
   if (context.session == nullptr) co_return reply;
   clock::VersionVector& seen = asked.seen[shard->id];
