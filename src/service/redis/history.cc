@@ -30,7 +30,8 @@ std::optional<kv::Revision> HistoryPolicy::Decide(Instant now, kv::Revision revi
     worth_it = true;
   }
   // It goes on after the last write, until what Redis commands have left behind is gone.
-  if (!worth_it || target <= compacted || compacted >= written_until_) return std::nullopt;
+  const bool left_behind = written_until_ != 0 && compacted < written_until_;
+  if (!left_behind || !worth_it || target <= compacted) return std::nullopt;
   return target;
 }
 
