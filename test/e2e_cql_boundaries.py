@@ -91,6 +91,24 @@ def stale_index_entries_are_deleted(demo):
         wait_for("it reads only those that match", lambda where=where: rows_read(where) == 2)
 
 
+def stale_index_entries_go_without_a_lookup(demo):
+    session = session_in(demo, "swept")
+    session.execute("CREATE TABLE t (k int PRIMARY KEY, v int)")
+    session.execute("CREATE INDEX ON t (v)")
+    written, looked_up = itertools.count(), itertools.count()
+
+    def first_lookup_reads_no_row():
+        for value in itertools.islice(written, 6):
+            fill(session, "UPDATE t SET v = ? WHERE k = ?", [(value, k) for k in range(20)])
+        result = session.execute(f"SELECT k FROM t WHERE v = {next(looked_up)}", trace=True)
+        steps = " ".join(event.description for event in result.get_query_trace(max_wait_sec=120).events)
+        return set(re.findall(r"Read (\d+) rows", steps)) == {"0"}
+
+    wait_for("writes make a job delete the entries of an old value", first_lookup_reads_no_row)
+    found = list(session.execute(f"SELECT k FROM t WHERE v = {next(written) - 1}"))
+    claim(len(found) == 20, "the live entries stay", found)
+
+
 def list_edits_and_addresses_are_as_in_cassandra(demo):
     session = session_in(demo, "values")
     session.execute("CREATE TABLE t (k int PRIMARY KEY, l list<int>, a set<inet>)")
@@ -120,6 +138,7 @@ if __name__ == "__main__":
         limits_hold_across_batches,
         a_slow_scan_returns_no_empty_page,
         stale_index_entries_are_deleted,
+        stale_index_entries_go_without_a_lookup,
         list_edits_and_addresses_are_as_in_cassandra,
         cluster=DemoCluster(nodes=1, environment={"COTERIE_KNOB_SEED": "1"}),
     )

@@ -14,7 +14,7 @@ constexpr std::uint64_t kChecksPerWrittenEntry = 2;
 /// Where less than one entry in this many is stale, a check costs this much credit.
 constexpr std::uint64_t kCleanIndexFactor = 8;
 /// A step in an empty shard uses credit too.
-constexpr std::uint64_t kStepCreditMin = 8;
+constexpr std::uint64_t kEmptyStepCredit = 2;
 constexpr Knob kSweepCreditMin("cql_index_sweep_credit", 1000, 16);
 
 }  // namespace
@@ -70,8 +70,9 @@ runtime::Task<Result<runtime::JobStep>> IndexSweeper::Step() {
   COT_CO_ASSIGN(const SweptEntries swept,
                 co_await SweepIndex(&engine_, keyspace, table, &*index, &sweep.position));
   const bool clean = swept.stale * kCleanIndexFactor < swept.checked;
-  sweep.credit -= std::min(
-      sweep.credit, std::max(kStepCreditMin, swept.checked * (clean ? kCleanIndexFactor : 1)));
+  const std::uint64_t cost =
+      swept.checked == 0 ? kEmptyStepCredit : swept.checked * (clean ? kCleanIndexFactor : 1);
+  sweep.credit -= std::min(sweep.credit, cost);
   runtime::JobProgress progress{.done = std::max<std::uint64_t>(swept.checked, 1)};
   for (const auto& [key, each] : sweeps_) progress.backlog += each.credit;
   co_return runtime::JobStep::Continue(std::move(progress));
