@@ -1,5 +1,6 @@
 """The workloads of CQL, and of a leaderless key-value keyspace."""
 
+import contextlib
 import functools
 import io
 import os
@@ -8,8 +9,7 @@ import struct
 
 from claims import Failure
 from cql_frames import BATCH, ERROR, PREPARE, QUERY, STARTUP, RawConnection, long_string, string_map
-from demo_cluster import does
-
+from demo_cluster import does, wait_for
 from resources.workloads import LINEAR, Cost, Greedy, Steady
 
 OVERLOADED = 0x1001
@@ -21,7 +21,9 @@ class Overloaded(Exception):
 
 
 def query_body(text, *values, page=-1):
-    return long_string(text.encode()) + struct.pack(">HBH", 1, 5, len(values)) + b"".join(map(long_string, values)) + struct.pack(">i", page)
+    return (
+        long_string(text.encode()) + struct.pack(">HBH", 1, 5, len(values)) + b"".join(map(long_string, values)) + struct.pack(">i", page)
+    )
 
 
 def frame(opcode, body, stream=1):
@@ -49,25 +51,28 @@ class Client(RawConnection):
         self.send(QUERY, query_body(text, *values, page=page))
         return self.result()
 
-    def count(self, text, *values, page=-1):
-        """The number of rows. The columns must have simple types, or be collections of them."""
+    def select(self, text, *values, page=-1):
+        """The rows of the first page, as bytes. The columns must have simple types, or be collections of them."""
         body = io.BytesIO(self.run(text, *values, page=page))
 
         def number(size):
-            return int.from_bytes(body.read(size), "big")
+            return int.from_bytes(body.read(size), "big", signed=size == 4)
+
+        def value():
+            return None if (size := number(4)) < 0 else body.read(size)
 
         _, flags, columns = number(4), number(4), number(4)
         if flags & 2:
-            body.read(number(4))
+            value()
         body.read(number(2))
         body.read(number(2))
         for _ in range(columns):
             body.read(number(2))
             body.read({0x20: 2, 0x21: 4, 0x22: 2}.get(number(2), 0))
-        return number(4)
+        return [[value() for _ in range(columns)] for _ in range(number(4))]
 
     def expect(self, rows, text, *values, page=-1):
-        if (found := self.count(text, *values, page=page)) != rows:
+        if (found := len(self.select(text, *values, page=page))) != rows:
             raise Failure(f"{text}: {found} rows instead of {rows}")
 
     def many(self, texts):
@@ -102,7 +107,7 @@ def store_blobs(node):
     with Client(node) as client:
         client.create("blobs", "(k int, c int, v blob, PRIMARY KEY (k, c))")
         client.create("uploads", "(k int PRIMARY KEY, v blob)")
-        for row in range(client.count("SELECT c FROM cql_loads.blobs"), 20):
+        for row in range(len(client.select("SELECT c FROM cql_loads.blobs")), 20):
             client.run(f"INSERT INTO cql_loads.blobs (k, c, v) VALUES ({row % 4}, {row}, ?)", bytes(MIB))
 
 
@@ -151,9 +156,16 @@ GREEDY = [
     Request("a write of 8 MiB", upload),
     Request("a batch of 4 MB", batch),
     Request("an unpaged result of 20 MiB", lambda: query("SELECT v FROM cql_loads.blobs"), 20 * MIB),
-    Request("ORDER BY across partitions", lambda: query("SELECT v FROM cql_loads.blobs WHERE k IN (0, 1, 2, 3) ORDER BY c LIMIT 4"), 4 * MIB),
-    Request("intermediate values of 8 MiB", lambda: query("SELECT blobAsText(textAsBlob(toJson([v, v]))) FROM cql_loads.blobs LIMIT 1"), 4 * MIB),
-    Request("a prepared statement of 50,000 terms", lambda: frame(PREPARE, long_string(b"SELECT v FROM cql_loads.blobs WHERE k IN (" + b"1," * 50_000 + b"2)"))),
+    Request(
+        "ORDER BY across partitions", lambda: query("SELECT v FROM cql_loads.blobs WHERE k IN (0, 1, 2, 3) ORDER BY c LIMIT 4"), 4 * MIB
+    ),
+    Request(
+        "intermediate values of 8 MiB", lambda: query("SELECT blobAsText(textAsBlob(toJson([v, v]))) FROM cql_loads.blobs LIMIT 1"), 4 * MIB
+    ),
+    Request(
+        "a prepared statement of 50,000 terms",
+        lambda: frame(PREPARE, long_string(b"SELECT v FROM cql_loads.blobs WHERE k IN (" + b"1," * 50_000 + b"2)")),
+    ),
     Stall("a client that never reads", lambda: HELLO + query("SELECT v FROM cql_loads.blobs") * 8),
     Stall("half a request", lambda: HELLO + upload()[: 4 * MIB]),
 ]
@@ -173,7 +185,7 @@ class Operation(Cost):
             if self.table == "indexed":
                 client.run(f"CREATE INDEX IF NOT EXISTS ON cql_loads.{table} (v)")
             client.many(text.replace("@", f"cql_loads.{table}") for text in self.fill(size))
-        if self.table in ("queue", "indexed"):
+        if self.table == "queue":
             self.run(node, size)  # the first read steps over deleted rows
 
     def run(self, node, size):
@@ -181,6 +193,8 @@ class Operation(Cost):
         with Client(node) as client:
             if self.rows is None:
                 client.run(text)
+                # A write reaches the engine with the next read.
+                client.expect(0, f"SELECT v FROM cql_loads.{self.table}_{size} WHERE k = 1 AND c = -2")
             else:
                 client.expect(size if self.rows == LINEAR else self.rows, text)
 
@@ -210,8 +224,14 @@ COSTS = [
     Operation("SELECT of one row; size: rows of its partition", "point", rows, ONE_ROW, 1),
     Operation("INSERT of one row; size: rows of its partition", "inserted", rows, "INSERT INTO @ (k, c, d, v) VALUES (1, -1, 0, 0)"),
     Operation("SELECT of a partition; size: its rows", "whole", rows, "SELECT v FROM @ WHERE k = 1", LINEAR, reads=LINEAR),
-    Operation("SELECT of the last ten rows; size: rows of the partition", "newest", rows, "SELECT v FROM @ WHERE k = 1 ORDER BY c DESC LIMIT 10", 10),
-    Operation("SELECT by an index; size: rows of the table", "indexed", rows, "SELECT c FROM @ WHERE k = 1 AND v = 7", 1),
+    Operation(
+        "SELECT of the last ten rows; size: rows of the partition",
+        "newest",
+        rows,
+        "SELECT v FROM @ WHERE k = 1 ORDER BY c DESC LIMIT 10",
+        10,
+    ),
+    Operation("SELECT by an index; size: rows of the table", "indexed", rows, "SELECT c FROM @ WHERE v = 7", 1),
     Operation("SELECT of one row; size: replacements of its list", "lists", replaced_lists, ONE_ROW, 1),
     Operation("SELECT of one row; size: replacements of its set", "sets", replaced_sets, ONE_ROW, 1),
     Operation("SELECT of one row; size: range deletions in its partition", "ranges", range_deletions, ONE_ROW, 1),
@@ -264,12 +284,33 @@ class LeaderlessKeys(Steady):
     DATABASE = 13
 
     def prepare(self, node):
-        does(node.demo, "keyspace", "create", "steady-leaderless", "--replication", "leaderless", "--replicas", 1, "--redis-database", self.DATABASE)
+        does(
+            node.demo,
+            "keyspace",
+            "create",
+            "steady-leaderless",
+            "--replication",
+            "leaderless",
+            "--replicas",
+            1,
+            "--redis-database",
+            self.DATABASE,
+        )
+
+        def is_open():
+            with contextlib.suppress(Failure):
+                self.send(node, [(b"DEL", b"same/%d" % i) for i in range(200)])
+                return True
+            return False
+
+        wait_for("the replicas of the new keyspace are open", is_open)
 
     def send(self, node, commands):
         commands = [(b"SELECT", b"%d" % self.DATABASE), *commands]
         with node.connect(6379) as sock, sock.makefile("rb") as replies:
-            sock.sendall(b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words) for words in commands))
+            sock.sendall(
+                b"".join(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words) for words in commands)
+            )
             for _ in commands:
                 if (reply := replies.readline())[:1] not in (b"+", b":"):
                     raise Failure(f"{self.name}: {reply!r}")
