@@ -69,6 +69,20 @@ def connections_are_limited(_):
     wait_for("the limit is gone", lambda: not error_of(lambda: [sql_of("ann") for _ in range(5)]))
 
 
+def sql_sets_the_connection_limit(_):
+    with contextlib.closing(sql_of("root")) as root:
+        cursor = root.cursor()
+        cursor.execute("CREATE USER cy PASSWORD 'secret' CONNECTION LIMIT 1; GRANT CONNECT ON DATABASE postgres TO cy")
+        cursor.execute("SELECT rolconnlimit FROM pg_roles WHERE rolname IN ('bob', 'cy') ORDER BY rolname")
+        claim(cursor.fetchall() == [(-1,), (1,)], "pg_roles shows the limit")
+        for wrong in ("0", "-2"):
+            claim(error_of(lambda wrong=wrong: cursor.execute(f"ALTER USER cy CONNECTION LIMIT {wrong}")), "a wrong limit is refused", wrong)
+        wait_for("a second connection is refused",
+                 lambda: 'too many connections for role "cy"' in (error_of(lambda: [sql_of("cy") for _ in range(2)]) or ""))
+        cursor.execute("ALTER USER cy CONNECTION LIMIT -1")
+        wait_for("the limit is gone", lambda: not error_of(lambda: [sql_of("cy") for _ in range(3)]))
+
+
 def over_http(user, port, method, target, body=None):
     def request():
         headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()}
@@ -96,4 +110,4 @@ def requests_are_limited(_):
 
 
 if __name__ == "__main__":
-    main(users_are_created, connections_are_limited, requests_are_limited, cluster=demo)
+    main(users_are_created, connections_are_limited, sql_sets_the_connection_limit, requests_are_limited, cluster=demo)

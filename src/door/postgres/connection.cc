@@ -225,8 +225,10 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
   if (identity_) {
     Result<node::UserConnection> counted = door_.access->Connect(*identity_);
     if (!counted) {
-      co_return sql::Refuse("53300",
-                            fmt::format("too many connections for role \"{}\"", identity_->user));
+      co_return std::unexpected(sql::SqlError{
+          .state = "53300",
+          .message = fmt::format("too many connections for role \"{}\"", identity_->user),
+          .detail = counted.error().message});
     }
     user_connection_ = std::move(*counted);
   }
