@@ -130,6 +130,8 @@ class Operation(Cost):
     def __init__(self, key, name, text, result, *, rows=None, history=None, reads=Cost.reads):
         self.key, self.name, self.text, self.result, self.rows, self.history, self.reads = key, name, text, result, rows, history, reads
         self.connection = None
+        if history is UPDATES:
+            self.size = 5  # each is a commit
 
     def prepare(self, node, size):
         names = {"table": f"cost_{self.key}_{size}", "size": size}
@@ -160,7 +162,10 @@ COSTS = [
     Operation("count", "count(*); size: rows", "SELECT count(*) FROM {table} WHERE n = 0", lambda size: [(size,)], reads=LINEAR),
     Operation("update", "UPDATE of one row; size: its earlier updates", UPDATES[0], 1, rows=20, history=UPDATES),
     Operation("versions", "A scan of 20 rows; size: earlier updates of one", "SELECT count(n) FROM {table}", [(20,)], rows=20, history=UPDATES),
-    Operation("queue", "ORDER BY id LIMIT 1; size: rows deleted before it", "SELECT id FROM {table} ORDER BY id LIMIT 1",
+    # Snapshots still need the deleted rows, so a scan steps over each until it is purged.
+    Operation("queue", "ORDER BY id LIMIT 1; size: rows before it deleted within `history`", "SELECT id FROM {table} ORDER BY id LIMIT 1",
+              lambda size: [(size,)], history=DELETES, reads=LINEAR),
+    Operation("cursor", "The same with WHERE id >= n", "SELECT id FROM {table} WHERE id >= {size} ORDER BY id LIMIT 1",
               lambda size: [(size,)], history=DELETES),
     Operation("lock", "An advisory lock; size: rows", "SELECT pg_try_advisory_xact_lock({size})", [(True,)]),
 ]
