@@ -76,7 +76,8 @@ def sql_sets_the_connection_limit(_):
         cursor.execute("SELECT rolconnlimit FROM pg_roles WHERE rolname IN ('bob', 'cy') ORDER BY rolname")
         claim(cursor.fetchall() == [(-1,), (1,)], "pg_roles shows the limit")
         for wrong in ("0", "-2"):
-            claim(error_of(lambda wrong=wrong: cursor.execute(f"ALTER USER cy CONNECTION LIMIT {wrong}")), "a wrong limit is refused", wrong)
+            error = error_of(lambda wrong=wrong: cursor.execute(f"ALTER USER cy CONNECTION LIMIT {wrong}"))
+            claim(error, "a wrong limit is refused", wrong)
         wait_for("a second connection is refused",
                  lambda: 'too many connections for role "cy"' in (error_of(lambda: [sql_of("cy") for _ in range(2)]) or ""))
         cursor.execute("ALTER USER cy CONNECTION LIMIT -1")

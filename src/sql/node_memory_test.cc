@@ -59,7 +59,8 @@ TEST_F(NodeMemory, StepsSpillWhenItIsShort) {
   db_.database().host.temp_dir = "/spill";
   ASSERT_TRUE(db_.sim().BlockOn(world().disk().MakeDir("/spill")));
   db_.Ask(
-      "CREATE TABLE w AS SELECT g id, repeat(md5(g::text), 300) v FROM generate_series(1, 1500) g");
+      "CREATE VIEW w AS SELECT g id, repeat(md5(g::text), 300) v FROM generate_series(1, 1500) g "
+      "OFFSET 0");
   const std::string_view collects = "SELECT length(string_agg(v, '')) FROM w";
   const std::string_view statements[] = {
       "SELECT sum(id * n) FROM (SELECT id, row_number() OVER (ORDER BY v DESC) n FROM w) x",

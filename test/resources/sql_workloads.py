@@ -161,7 +161,8 @@ COSTS = [
     Operation("insert", "INSERT of one row; size: rows", "INSERT INTO {table} (tag, n) VALUES (0, 0)", 1),
     Operation("count", "count(*); size: rows", "SELECT count(*) FROM {table} WHERE n = 0", lambda size: [(size,)], reads=LINEAR),
     Operation("update", "UPDATE of one row; size: its earlier updates", UPDATES[0], 1, rows=20, history=UPDATES),
-    Operation("versions", "A scan of 20 rows; size: earlier updates of one", "SELECT count(n) FROM {table}", [(20,)], rows=20, history=UPDATES),
+    Operation("versions", "A scan of 20 rows; size: earlier updates of one", "SELECT count(n) FROM {table}", [(20,)],
+              rows=20, history=UPDATES),
     # Snapshots still need the deleted rows, so a scan steps over each until it is purged.
     Operation("queue", "ORDER BY id LIMIT 1; size: rows before it deleted within `history`", "SELECT id FROM {table} ORDER BY id LIMIT 1",
               lambda size: [(size,)], history=DELETES, reads=LINEAR),

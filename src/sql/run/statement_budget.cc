@@ -31,6 +31,8 @@ bool StatementBudget::TryGrow(std::size_t bytes) {
 }
 
 bool StatementBudget::TryGrowOptional(std::size_t bytes) {
+  // A step that keeps a batch counts it while its producer still does, so room is left for that.
+  if (bytes > kModestStatementBytes) bytes += kOverdraftBytes;
   return Covers(bytes) || memory_.TryGrowOptional(RoundedReservation(bytes) - memory_.bytes());
 }
 
