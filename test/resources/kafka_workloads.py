@@ -273,7 +273,7 @@ class Compacted(Retained):
     topic = "steady-compacted"
 
     def prepare(self, node):
-        create(node, self.topic, cleanup_policy="compact").leader(self.topic)
+        create(node, self.topic, cleanup_policy="compact", segment_ms=10_000).leader(self.topic)
 
     def write(self, node, _number):
         now = int(time.time() * 1000)
