@@ -66,6 +66,7 @@ TEST(ConditionalWrites, MixesWithPlainWrites) {
   AwaitServing(cluster);
   EXPECT_EQ(TextOf(testing::Conditional(cluster, kA, "k", "locked")), "locked");
   EXPECT_EQ(TextOf(testing::Conditional(cluster, kB, "k", "other")), "locked");
+  cluster.sim().RunFor(50ms);  // a removal covers only what its replica has received
   ASSERT_TRUE(testing::Plain(cluster, kC, [](cells::Edit& edit) { edit.RemoveKey("k"); }));
   cluster.sim().RunFor(50ms);
   EXPECT_EQ(TextOf(testing::Conditional(cluster, kB, "k", "again")), "again");
