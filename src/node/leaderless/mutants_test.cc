@@ -92,9 +92,12 @@ TEST_F(LeaderlessMutants, ServingAfterALostLogIsFound) {
 TEST_F(LeaderlessMutants, KeepingWhatWasRemovedIsFound) {
   for (const auto mutant : {LeaderlessMutant::kNone, LeaderlessMutant::kKeepForgotten}) {
     active_leaderless_mutant = mutant;
-    testing::ForgottenRemoval scenario(2);
-    const std::vector<bool> nowhere(3, false);
-    EXPECT_EQ(scenario.Run() == nowhere, mutant == LeaderlessMutant::kNone);
+    // What the damaged log loses depends on the seed.
+    bool kept = false;
+    for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+      kept |= testing::ForgottenRemoval(seed).Run() != std::vector<bool>(3, false);
+    }
+    EXPECT_EQ(kept, mutant != LeaderlessMutant::kNone);
   }
 }
 

@@ -7,6 +7,7 @@ namespace coterie::node {
 namespace {
 constexpr Knob kPartCells{"redis.removal_cells", 1000, 4};
 constexpr std::size_t kRemovalsMax = 10'000;  // queued; what is beyond is found as expired
+constexpr Duration kPartAcknowledgementTimeout = 100ms;
 }  // namespace
 
 void LeaderlessReplicas::State::RemoveInParts(Removal removal) {
@@ -41,6 +42,12 @@ Task<Result<runtime::JobStep>> LeaderlessReplicas::State::RemovalStep() {
   if (!made && made.error().code == ErrorCode::kOverloaded) co_return std::unexpected(made.error());
   if (made && next) {
     removal.after = std::move(*next);
+    // Parts that ran ahead of the other replicas would delay the clients' writes behind them.
+    const Slot* const slot = Find(removal.shard);
+    if (slot != nullptr && slot->reachable > 1) {
+      std::ignore = co_await AwaitQuorum(slot->number, slot->last, {.replicas = 2},
+                                         world.Now() + kPartAcknowledgementTimeout);
+    }
   } else {
     // Done, or the shard has left, and whoever has it finds the rest.
     removing.erase({removal.shard, removal.key});

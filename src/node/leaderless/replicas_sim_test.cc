@@ -392,7 +392,7 @@ TEST(Leaderless, UnacknowledgedWritesAreBounded) {
     EXPECT_EQ((*answer)->error().outcome, Outcome::kNotApplied);
   }
   EXPECT_EQ(acknowledged, 100);
-  EXPECT_EQ(cluster.Get(kB, "ks", "n"), "100");
+  EXPECT_TRUE(cluster.RunUntil([&] { return cluster.Get(kB, "ks", "n") == "100"; }));
 }
 
 }  // namespace
