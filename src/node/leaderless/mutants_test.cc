@@ -195,9 +195,11 @@ TEST_F(LeaderlessMutants, ShowingWhatMayGoIsFound) {
   }
 }
 
+// About one seed in a hundred finds it. The search ends at the first that does.
 TEST_F(LeaderlessMutants, ServingAfterALostLogIsFoundByChaos) {
   active_leaderless_mutant = LeaderlessMutant::kServeAfterLogCut;
-  EXPECT_GT(SeedsUntilViolation(301, 380, {.history_bytes_max = 2048, .logs_lost = true}), 0u);
+  EXPECT_GT(SeedsUntilViolation(101, 500, {.history_bytes_max = 2048, .logs_lost_alone = true}),
+            0u);
 }
 
 }  // namespace
