@@ -92,9 +92,12 @@ TEST_F(LeaderlessMutants, ServingAfterALostLogIsFound) {
 TEST_F(LeaderlessMutants, KeepingWhatWasRemovedIsFound) {
   for (const auto mutant : {LeaderlessMutant::kNone, LeaderlessMutant::kKeepForgotten}) {
     active_leaderless_mutant = mutant;
-    testing::ForgottenRemoval scenario(2);
-    const std::vector<bool> nowhere(3, false);
-    EXPECT_EQ(scenario.Run() == nowhere, mutant == LeaderlessMutant::kNone);
+    // What the damaged log loses depends on the seed.
+    bool kept = false;
+    for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+      kept |= testing::ForgottenRemoval(seed).Run() != std::vector<bool>(3, false);
+    }
+    EXPECT_EQ(kept, mutant != LeaderlessMutant::kNone);
   }
 }
 
@@ -192,9 +195,11 @@ TEST_F(LeaderlessMutants, ShowingWhatMayGoIsFound) {
   }
 }
 
+// About one seed in a hundred finds it. The search ends at the first that does.
 TEST_F(LeaderlessMutants, ServingAfterALostLogIsFoundByChaos) {
   active_leaderless_mutant = LeaderlessMutant::kServeAfterLogCut;
-  EXPECT_GT(SeedsUntilViolation(301, 380, {.history_bytes_max = 2048, .logs_lost = true}), 0u);
+  EXPECT_GT(SeedsUntilViolation(101, 500, {.history_bytes_max = 2048, .logs_lost_alone = true}),
+            0u);
 }
 
 }  // namespace
