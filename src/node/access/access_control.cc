@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resilience/backoff.h"
 #include "security/scram.h"
 
 namespace coterie::node {
@@ -18,7 +19,6 @@ namespace {
 
 constexpr int kTriesMax = 20;
 constexpr Duration kNewestPatience = 5s;
-constexpr Duration kAskAgain = 500ms;
 constexpr int kAsksOfPeriod = 4;  // so often what is known is made sure of while it is trusted
 Duration KeptOf(const access::Users& users) { return std::chrono::seconds(users.kept_s); }
 
@@ -65,7 +65,7 @@ Task<void> AccessControl::FollowUsers() {
 }
 
 Task<void> AccessControl::StayCurrent() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     if (!users_->enabled) {
       co_await store_.changed().Wait();
       continue;
@@ -75,9 +75,10 @@ Task<void> AccessControl::StayCurrent() {
     if (newest) {
       Refresh();
       current_at_ = asked;
+      backoff.Reset();
     }
     co_await runtime::Sleep(world_.executor(),
-                            newest ? KeptOf(*users_) / kAsksOfPeriod : kAskAgain);
+                            newest ? KeptOf(*users_) / kAsksOfPeriod : backoff.Next());
   }
 }
 
