@@ -31,7 +31,7 @@ def evaluate(expression: str) -> float:
         return int(evaluate(base.strip())) << int(bits)
     if "*" in expression:
         return math.prod(evaluate(factor.strip()) for factor in expression.split("*"))
-    literal = re.fullmatch(r"(?:std::\w+\{)?([\d']+)(?:(ms|s)|u?l*)\}?", expression)
+    literal = re.fullmatch(r"(?:std::\w+\{)?([\d']+)(?:(ms|s)|[uU]?l*)\}?", expression)
     if not literal:
         raise ValueError(f"cannot evaluate '{expression}'")
     return int(literal[1].replace("'", "")) * SECONDS[literal[2] or "s"]

@@ -61,7 +61,8 @@ void MakeKeyspaces(Cluster& cluster) {
 }
 
 /// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
-/// have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies.
+/// have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies; of
+/// refusals and long polls; and of RocksDB, which a simulation does not use.
 constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kReactorMoves,       Metric::kCondition,           Metric::kTlsRefused,
     Metric::kCertificateLeft,    Metric::kQuotaUsed,           Metric::kSiteLeads,
@@ -75,7 +76,10 @@ constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kKeyspaceDegraded,   Metric::kKeyspaceUnreadable,  Metric::kKeyspaceRepairBytes,
     Metric::kChunkDiskFreeBytes, Metric::kChunkDiskSizeBytes,  Metric::kMeshDenied,
     Metric::kSqlAnalyses,        Metric::kSqlReplans,          Metric::kSqlRowsRead,
-    Metric::kSqlRowsSent};
+    Metric::kSqlRowsSent,        Metric::kMemoryRefusals,      Metric::kMemoryDisconnects,
+    Metric::kUserRefusals,
+
+    Metric::kEngineReads,        Metric::kEngineSkipped,       Metric::kEngineWritten};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

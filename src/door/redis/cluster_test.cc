@@ -69,9 +69,11 @@ TEST_F(TwoNodes, LargeObjectsAreRemovedInParts) {
   EXPECT_EQ(one.Ask("SADD " + key + " new"), "(none)");
   EXPECT_EQ(two.Ask("SET " + key + " v EX 100"), "(none)");
   machine(1).leaderless.RemoveHidden();
-  one.Run(30ms);
-  EXPECT_EQ(one.Take(), ":1");
-  two.Run(30ms);
+  one.Run(50ms);
+  two.Run(50ms);
+  // The two writes are concurrent, so either may be first.
+  const std::string added = one.Take();
+  EXPECT_TRUE(added == ":1" || added.starts_with("-WRONGTYPE")) << added;
   EXPECT_EQ(two.Take(), "+OK");
   EXPECT_EQ(one.Ask("GET " + key), "\"v\"");
   EXPECT_EQ(one.Ask({"HSET", "{" + key + "}h", "a", std::string(20 << 20, 'x'), "b",
