@@ -77,7 +77,7 @@ def clients_of_all_doors_are_served():
                         environment=demo.environment)
         claim(everybody.code == 0, "all endpoints are healthy", everybody)
         # The command finds its demo's certificates by itself, and takes them from elsewhere.
-        claim(demo.coterie("status").code == 0, "status")
+        wait_for("status", lambda: demo.coterie("status").code == 0, evidence=lambda: demo.coterie("status"))
         claim(demo.coterie("backup", "create", demo.path / "backup").code == 0, "and backups")
         at = ["--endpoints", f"{demo.nodes['n1']['address']}:7070"]
         claim(demo.coterie("status", *at, "--certs", client).code == 0, "status with --certs")

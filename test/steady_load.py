@@ -17,16 +17,20 @@ from resources.workloads import Node, modules
 SECONDS = int(os.environ.get("STEADY_SECONDS", "600"))
 SAMPLES = 40
 ROUND_SECONDS = 0.25
+# The log is truncated in large steps, which would hide the growth of the data.
+LOG_MIB_MAX = 256
 SETTINGS = {"COTERIE_MEMORY": "128MiB", "COTERIE_REACTORS": "1", "COTERIE_WAL_SEGMENT_BYTES": "1MiB", "COTERIE_CHUNK_DELETE_DELAY": "10s",
             "COTERIE_REDIS_HISTORY_KEPT": "30s"}
 
 
 def disk_mib(demo):
-    total = 0
+    """Of the data, and of the write-ahead log."""
+    data = log = 0
     for path in (demo.directory / "n1").rglob("*"):
         with contextlib.suppress(FileNotFoundError):
-            total += min(path.stat().st_size, path.stat().st_blocks * 512)
-    return total / (1 << 20)
+            size = min(path.stat().st_size, path.stat().st_blocks * 512) / (1 << 20)
+            data, log = (data, log + size) if path.parent.name == "wal" else (data + size, log)
+    return data, log
 
 
 def reads_of(node, load):
@@ -56,7 +60,9 @@ def run_loads(demo, loads):
                 samples.append(min(reads_of(node, load) for _ in range(2)))
     claim("job_stalled" not in demo.conditions("n1"), "no job stands still", demo.coterie("jobs"))
     written = node.metric("coterie_wal_bytes_total") / (1 << 20)
-    return {f"MiB on disk, of {written:.0f} logged": (disk, 8),
+    longest_log = max(log for _, log in disk)
+    claim(longest_log <= LOG_MIB_MAX, "the write-ahead log is truncated", longest_log)
+    return {f"MiB of data, with {written:.0f} logged and at most {longest_log:.0f} in the log": ([data for data, _ in disk], 4),
             **{f"engine reads of {load.name}": (samples, 20) for load, samples in zip(loads, reads, strict=True)}}
 
 

@@ -9,6 +9,7 @@ import struct
 import psycopg2
 
 from claims import Failure
+from demo_cluster import does
 from resources.workloads import LINEAR, Cost, Greedy, Steady
 
 PORT = 5432
@@ -178,6 +179,7 @@ class Overwrites(Steady):
     def prepare(self, node):
         once(node, "CREATE TABLE steady (id int PRIMARY KEY, round int, v bytea); CREATE INDEX ON steady (round)")
         once(node, "INSERT INTO steady SELECT -g, -1 FROM generate_series(1, 25) g")
+        does(node.demo, "set", "history", "1m", "--keyspace", "postgres")
 
     def write(self, node, number):
         with contextlib.closing(connect(node)) as connection:
