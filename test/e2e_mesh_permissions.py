@@ -167,6 +167,7 @@ def covers(grants, needed):
 
 def restore():
     """Undoes what a permitted write may have changed, and returns a session's ID."""
+    call("root", "PUT", "/v1/agent/service/deregister/second")  # its first probe would change the registry at any moment
     for method, path, body in (
         ("PUT", "/v1/agent/maintenance?enable=false", None),
         ("PUT", "/v1/agent/service/deregister/web", None),
