@@ -95,7 +95,7 @@ CqlStatus PageBuilder::Project(const RowView* row, const Values* aggregates) {
     }
     COT_TRY(context_.Reserve(sizeof order_.back() + key.size()));
   }
-  COT_TRY(context_.Reserve(sizeof values));
+  COT_TRY(context_.Reserve(sizeof(decltype(rows_)::value_type)));
   rows_.push_back(std::move(values));
   return {};
 }
