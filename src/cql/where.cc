@@ -347,7 +347,7 @@ CqlResult<std::vector<std::string>> Where::Partitions(const Context& context) co
   std::vector<std::string> partitions;
   for (const std::vector<std::string>& key : keys) {
     COT_ASSIGN(std::string id, PartitionOf(key));
-    COT_TRY(context.Reserve(sizeof id + id.size()));
+    COT_TRY(context.Reserve(sizeof(std::string) + id.size()));
     partitions.push_back(std::move(id));
   }
   if (token.empty()) return partitions;

@@ -22,7 +22,7 @@ class ServerMemory : public testing::Test {
 
   ServerMemory() {
     world_.memory().pool()->SetLimit(kBudget);
-    methods_.Unary("/t.T/Size", [this](const GrpcContext&, std::string request) {
+    methods_.Unary("/t.T/Size", [this](const GrpcContext&, const std::string& request) {
       ++started_;
       return Reply<GrpcReply>(std::string(request.size(), 'r'));
     });

@@ -68,8 +68,8 @@ TEST_F(NodeMemory, StepsSpillWhenItIsShort) {
       "SELECT sum(a.id + b.id) FROM w a JOIN w b USING (v)",
       "SELECT count(*) FROM (SELECT v FROM w UNION SELECT v FROM w) x",
       "SELECT count(DISTINCT v) FROM w",
-      "WITH m AS MATERIALIZED (SELECT v FROM w) SELECT sum(length(v)) FROM (TABLE m UNION ALL "
-      "TABLE m) x"};
+      ("WITH m AS MATERIALIZED (SELECT v FROM w) SELECT sum(length(v)) FROM (TABLE m UNION ALL "
+       "TABLE m) x")};
   for (const std::string_view text : statements) {
     others_.Resize(0);
     const testing::Seen plenty = db_.Ask(text);
@@ -135,6 +135,7 @@ TEST_F(NodeMemory, AnUnlockWakesOneWaiter) {
   db_.Ask("SELECT pg_advisory_lock(1), pg_advisory_lock(2)");
   std::vector<std::unique_ptr<Session>> sessions;
   std::vector<std::shared_ptr<std::optional<testing::Seen>>> answers;
+  answers.reserve(10);
   for (int i = 0; i < 10; ++i) {
     answers.push_back(db_.Start(*sessions.emplace_back(db_.Connect()),
                                 fmt::format("SELECT pg_advisory_lock({})", 1 + (i % 2))));

@@ -16,19 +16,19 @@ class TemporaryFileSlot {
   /// Null: all are taken.
   static std::unique_ptr<TemporaryFileSlot> Take(std::size_t descriptors) {
     std::unique_ptr<TemporaryFileSlot> slot(new TemporaryFileSlot());
-    if (++taken_ > ShareOf(descriptors)) slot.reset();
+    if (++taken > ShareOf(descriptors)) slot.reset();
     return slot;
   }
   TemporaryFileSlot(const TemporaryFileSlot&) = delete;
   TemporaryFileSlot& operator=(const TemporaryFileSlot&) = delete;
   TemporaryFileSlot(TemporaryFileSlot&&) = delete;
   TemporaryFileSlot& operator=(TemporaryFileSlot&&) = delete;
-  ~TemporaryFileSlot() { --taken_; }
+  ~TemporaryFileSlot() { --taken; }
 
  private:
   TemporaryFileSlot() = default;
 
-  static inline std::atomic<std::size_t> taken_ = 0;
+  static inline std::atomic<std::size_t> taken = 0;
 };
 
 }  // namespace coterie::storage

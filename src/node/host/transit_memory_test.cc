@@ -40,7 +40,7 @@ class MemoryInTransit : public ::testing::Test {
     world->memory().pool()->SetLimit(16 * kMiB);
     Transport transport(*world, members_[index].id, 1, members_, {});
     transport.OnMessage(FrameType::kRaft, [this](NodeId, std::string_view) { ++messages_; });
-    transport.OnCall(Method::kTables, [this, world](NodeId, std::string, Instant deadline) {
+    transport.OnCall(Method::kTables, [this, world](NodeId, const std::string&, Instant deadline) {
       return Hold(world, deadline);
     });
     auto listener = world->network().Listen(members_[index].peer);
