@@ -58,7 +58,7 @@ TEST_F(EtcdMemory, SortedRangeIsRefused) {
   EXPECT_EQ(response.error().message, TextOf(EtcdError::kTooManyRequests));
 }
 
-// A write whose response has no room is refused before it has any effect.
+// A write whose response does not fit in memory is refused before it has any effect.
 TEST_F(EtcdMemory, RefusedWriteIsNotApplied) {
   etcdserverpb::TxnRequest txn;
   txn.add_success()->mutable_request_put()->set_key("written");

@@ -41,7 +41,7 @@ bool ReadsChanges(const DoorState& door, const FetchRequest& request);
 
 /// Ends the session that the request names, if it is its user's.
 void CloseFetchSession(Call& call, const FetchRequest& request);
-/// Opens a session after a full fetch if there is room, and puts its ID into the response.
+/// Opens a session after a full fetch if the cache can hold it, and puts its ID into the response.
 /// `versions` are those from before the pass.
 void OpenFetchSession(Call& call, const FetchRequest& request, CachedSession::Versions versions,
                       FetchPass& pass);

@@ -168,7 +168,7 @@ TEST_F(FetchSessionTest, ReportsLostLeadershipAndDeletion) {
 }
 
 TEST_F(FetchSessionTest, EvictsOnlyOldSessionsAndExpiresUnusedOnes) {
-  world.memory().pool()->SetLimit(2U << 20);  // room for one session
+  world.memory().pool()->SetLimit(2U << 20);  // enough for one session
   const std::int32_t first = Open();
   ASSERT_NE(first, 0);
   EXPECT_EQ(Open(), 0);

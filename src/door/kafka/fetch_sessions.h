@@ -58,11 +58,11 @@ class FetchSessions {
   FetchSessions& operator=(FetchSessions&&) = delete;
   ~FetchSessions();
 
-  /// Null: there is no room.
+  /// Null: the cache is full.
   std::shared_ptr<CachedSession> Open(const FetchRequest& full, int version, std::string user);
   /// Null: that user has no such session here.
   std::shared_ptr<CachedSession> Find(std::int32_t id, std::string_view user) const;
-  /// Counts a session's new size. False: there is no room for it, and it is closed.
+  /// Counts a session's new size. False: it does not fit in the cache, and is closed.
   bool Resize(CachedSession& session);
   /// The caller holds a reference to it.
   void Close(CachedSession& session);

@@ -71,7 +71,7 @@ TEST_F(RedisMemory, LargeRequestsWaitAndAreRefusedInStep) {
   EXPECT_EQ(client.Take(), "+OK");
 }
 
-// A read whose reply has no room is refused. So is a write on Raft, before it takes effect.
+// A read whose reply exceeds the budget is refused. So is a write on Raft, before it takes effect.
 TEST_F(RedisMemory, LargeRepliesAreRefusedWithoutEffect) {
   Client cells(world, NodeId(1));
   Client raft(world, NodeId(1));
