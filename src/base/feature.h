@@ -87,6 +87,13 @@ enum class Feature : std::uint8_t {
   kFeedWaits,              ///< an idle change feed waits at the shards for a write
   kScanPrograms,           ///< reads that filter and aggregate SQL rows at the shard
   kUserLimits,             ///< a user's limits on connections and requests
+  kWriteSequences,         ///< a transaction numbers its writes, and can take back streamed ones
+  kCatalogLeases,          ///< leases on the SQL catalog, and the record of what a version changed
+  kSqlRoutines,            ///< PL/pgSQL, procedures, aggregates, and further forms of functions
+  kSqlTriggers,            ///< triggers, options of views, and deferrable unique constraints
+  kSqlUserTypes,           ///< domains and composite types
+  kSqlOwnership,           ///< owners, privileges beyond tables, nested roles, and row security
+  kSqlPartitions,          ///< partitioned tables, and further options of tables and indexes
   kCount,                  ///< not a feature
 };
 
@@ -175,6 +182,13 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kFeedWaits, 11},
     {Feature::kScanPrograms, 11},
     {Feature::kUserLimits, 11},
+    {Feature::kWriteSequences, 11},
+    {Feature::kCatalogLeases, 11},
+    {Feature::kSqlRoutines, 11},
+    {Feature::kSqlTriggers, 11},
+    {Feature::kSqlUserTypes, 11},
+    {Feature::kSqlOwnership, 11},
+    {Feature::kSqlPartitions, 11},
 };
 
 static_assert(
