@@ -11,8 +11,10 @@
 #include <vector>
 
 #include "sql/bind/scope.h"
+#include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/tree.h"
+#include "sql/plan/routine_call.h"
 #include "sql/plan/write.h"
 #include "sql/state/session_state.h"
 
@@ -34,11 +36,20 @@ class Binder {
   /// Of all parameters, once the statement is bound. Error: 42P18.
   SqlResult<std::vector<Oid>> Parameters() const;
 
+  /// Names and $n may mean these, which outlive the binding. Views and defaults do not see them.
+  void SetVariables(Variables* variables) { variables_ = variables; }
+  /// CALL. Errors: 42883, 42725, 42809; 0A000, an argument has a subquery.
+  SqlResult<ProcedureCall> BindProcedureCall(const PgQuery__FuncCall& call);
+
   /// Those that the statement has taken.
   const ColumnIds& column_ids() const { return *ids_; }
 
   /// Whether it changes a table, be it within WITH.
   bool writes() const { return writes_; }
+  /// Whether it calls a volatile function of a user, which may turn out to write.
+  bool may_write() const { return may_write_; }
+  /// Whether it names a function, an aggregate or an operator of a user, inlined or not.
+  bool calls_routines() const { return calls_routines_; }
   bool calls_redis() const { return calls_redis_; }
   /// Whether it says so that it locks rows.
   bool locks() const { return locks_; }
@@ -195,6 +206,12 @@ class Binder {
   SqlResult<ExprPtr> BindOwnCall(const catalog::Function& function, Exprs arguments, int location);
   /// Null: the item of FROM is no such call.
   SqlResult<FromItemPtr> BindOwnRows(const PgQuery__RangeFunction& range);
+
+  // variables.cc
+  /// As BindColumn, BindParameter and ExpandStar, which they call for what is no variable.
+  SqlResult<ExprPtr> BindColumnOrVariable(const PgQuery__ColumnRef& reference);
+  SqlResult<ExprPtr> BindParameterOrVariable(const PgQuery__ParamRef& parameter);
+  SqlStatus ExpandStarOrVariable(const PgQuery__ColumnRef& reference, std::vector<Target>* out);
 
   // coerce.cc
   Oid TypeOf(const Expr& expression) const;
@@ -410,7 +427,10 @@ class Binder {
   std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
   int call_depth_ = 0;         // see Expr::call_depth
   bool common_types_ = true;
+  Variables* variables_ = nullptr;
   bool writes_ = false;
+  bool may_write_ = false;
+  bool calls_routines_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;
   bool counts_ = true;          // the rows that are changed are what the tag tells

@@ -14,6 +14,7 @@ namespace coterie::sql {
 
 class Execution;
 struct Plan;
+struct RoutineCall;
 namespace logical {
 struct Query;
 }
@@ -68,7 +69,7 @@ struct Expr {
     kParameter,  ///< place.slot, from 0
     kSlot,       ///< place
     kCall,       ///< call
-    kSession,    ///< session
+    kSession,    ///< session; routine, if it is a function of a user
     kCompare,    ///< comparison, of two of the type `compared`
     kCast,       ///< of the only argument, whose type is `compared`
     kAnd,
@@ -106,6 +107,7 @@ struct Expr {
   Place place{};
   FunctionCall call{};
   const SessionFunction* session = nullptr;
+  std::shared_ptr<const RoutineCall> routine{};  ///< owns `session`; null: that is built in
   Comparison comparison{};
   Oid compared = 0;
   CastContext context{};  ///< of a cast
@@ -160,6 +162,12 @@ void ForEachPlace(const Expr& expression, const std::function<void(Place)>& visi
 /// Whether its value is the same for all rows of a statement: no column, nothing volatile.
 bool IsFixed(const Expr& expression);
 bool HasSubquery(const Expr& expression);
+/// Whether it calls a user's function at run time, and so must be able to suspend.
+bool HasRoutineCall(const Expr& expression);
+/// Whether the expression itself is a call of a user's function that is declared IMMUTABLE.
+bool IsImmutableRoutineCall(const Expr& expression);
+/// Whether the expression itself is a call of a set-returning function.
+bool ReturnsSet(const Expr& expression);
 /// Whether it has side effects or may give another value each time, so that it matters for which
 /// rows it is evaluated, and how often.
 bool IsVolatile(const Expr& expression);
