@@ -1,0 +1,41 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "runtime/task.h"
+#include "sql/catalog/triggers.h"
+#include "sql/error.h"
+
+namespace coterie::sql {
+
+class Execution;
+class RowStore;
+struct SessionState;
+
+/// One firing of a trigger. Rows have a value for each of the table's columns, dropped ones too.
+/// The trigger's name, timing and arguments are in `trigger`.
+struct TriggerData {
+  const catalog::Trigger* trigger = nullptr;
+  TablePtr table{};
+  TriggerEvent event{};
+  const Row* old_row = nullptr;  ///< null: OLD is NULL
+  const Row* new_row = nullptr;  ///< null: NEW is NULL
+  // The rows of the trigger's transition tables; null: it has no such table.
+  std::shared_ptr<RowStore> old_table{};
+  std::shared_ptr<RowStore> new_table{};
+};
+
+// The language implements these.
+
+/// Runs a trigger function. Returns the row that it returned, in the layout of TriggerData's rows;
+/// nullopt: it returned NULL. Errors: those of the function; 42804, the row has another type.
+runtime::Task<SqlResult<std::optional<Row>>> CallTriggerFunction(Execution* execution,
+                                                                 const catalog::Function* function,
+                                                                 const TriggerData* data);
+
+/// False: the function certainly neither reads nor writes a table, nor calls currval, lastval or a
+/// user's function. Rows can then be written in batches although it runs before each of them.
+bool MayUseTables(SessionState& session, const catalog::Function& function);
+
+}  // namespace coterie::sql
