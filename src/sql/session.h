@@ -39,6 +39,7 @@ struct Prepared {
   std::vector<Column> columns;
   bool selects = false;           ///< it returns rows even if it has no columns: SELECT FROM t
   bool ends_transaction = false;  ///< COMMIT, ROLLBACK and the like
+  std::vector<int> outputs{};     ///< of CALL: see ProcedureCall::outputs
   mutable runtime::MemoryCharge charge;  ///< once it is kept: see state/node_memory.h
 
   bool returns_rows() const { return selects || !columns.empty(); }
@@ -146,6 +147,9 @@ class Session {
   virtual bool has_ended() const { return false; }
   /// `told` is called whenever there is something to take though nobody has asked for anything.
   virtual void OnTold(std::function<void()> /*told*/) {}
+  /// A statement that raises many notices awaits `send`, which takes them and waits for the client
+  /// to read them. False: the client has gone.
+  virtual void OnManyNotices(std::function<runtime::Task<bool>()> /*send*/) {}
 };
 
 /// Who connects, and where to.

@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/plan_variants.h"
@@ -20,6 +21,8 @@ struct Statement final : Prepared {
   CatalogPtr catalog{};  ///< in which it was bound
   std::string tag{};     ///< before the number of rows: "INSERT 0"
   bool writes = false;
+  bool may_write = false;  ///< it calls a volatile routine, which may write
+  bool calls_routines = false;
   bool calls_redis = false;
   bool locks = false;         ///< FOR UPDATE and its like
   TableUses uses{};           ///< Binder::uses
@@ -28,6 +31,9 @@ struct Statement final : Prepared {
   /// A column that clients are given as text: regclass and its like are names to people.
   std::shared_ptr<const CopyOrder> copy{};
   std::shared_ptr<const Insert> copy_plan{};  ///< COPY FROM
+
+  /// Of a nested statement. A query uses them only while it is bound, and a command as it runs.
+  Variables* variables = nullptr;
 
   /// Whether it is executed by opening a plan.
   bool has_plan() const { return plans != nullptr || plan != nullptr; }

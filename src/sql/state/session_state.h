@@ -23,7 +23,13 @@
 namespace coterie::sql {
 
 class Fiber;
+class NestedStatements;
 class PlanVariants;
+class Variables;
+struct TriggerData;
+namespace plpgsql {
+struct SessionCache;
+}
 
 /// What the statements of a session share.
 struct SessionState {
@@ -79,6 +85,7 @@ struct SessionState {
   };
   using Temporaries = std::map<Oid, Temporary>;
   Temporaries temporary;
+  std::map<Oid, FunctionPtr> temporary_functions;
   Oid next_temporary = kFirstTemporaryOid;
   bool temporary_changed = false;  ///< by the transaction
 
@@ -132,6 +139,20 @@ struct SessionState {
   std::map<std::string, std::shared_ptr<PlanVariants>> inner_plans;
   CatalogPtr inner_catalog;
 
+  /// Runs statements within the current one (nested.h). Null: this is no client's session.
+  NestedStatements* nested = nullptr;
+  /// Routines and nested statements that are running now; 0 in the client's own statement.
+  int depth = 0;
+  /// False while a CALL or DO runs that may end the transaction.
+  bool atomic = true;
+  /// Of the trigger function that is the innermost routine; null: that is none. Its statements see
+  /// the transition tables.
+  const TriggerData* trigger = nullptr;
+  /// While a nested CREATE TABLE AS runs: the variables of its query, which are constants.
+  Variables* command_variables = nullptr;
+  std::shared_ptr<void> sql_functions;  ///< compiled bodies of SQL functions
+  std::shared_ptr<plpgsql::SessionCache> plpgsql_cache;
+
   /// When it last wrote something: what coterie.token says, for other sessions to see that, too.
   clock::HybridTime wrote_at{};
 
@@ -145,6 +166,11 @@ struct SessionState {
   CatalogPtr WithTemporary(CatalogPtr shared);
   void ChangeTemporary(Temporaries now) {
     temporary = std::move(now);
+    temporary_changed = true;
+    seen_from_ = nullptr;
+  }
+  void ChangeTemporaryFunctions(std::map<Oid, FunctionPtr> now) {
+    temporary_functions = std::move(now);
     temporary_changed = true;
     seen_from_ = nullptr;
   }

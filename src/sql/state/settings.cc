@@ -428,6 +428,30 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
   return Set(name, std::string(info->initial), local);
 }
 
+SqlResult<Settings::Saved> Settings::Override(std::string_view name, std::string value) {
+  Saved out{.key = Lower(name)};
+  if (const auto old = values_.find(out.key); old != values_.end()) out.value = old->second;
+  out.was_local = after_.contains(out.key);
+  COT_TRY(Set(name, std::move(value), /*local=*/true));
+  if (const auto now = after_.find(out.key); now != after_.end()) out.lasting = now->second;
+  return out;
+}
+
+void Settings::Restore(Saved saved) {
+  const auto local = after_.find(saved.key);
+  if (local == after_.end() || local->second != saved.lasting) return;
+  if (!saved.was_local) after_.erase(local);
+  if (saved.value) {
+    values_[saved.key] = std::move(*saved.value);
+  } else {
+    values_.erase(saved.key);
+  }
+  ++revision_;
+  if (reported_.empty()) return;
+  const SettingInfo* const info = FindInfo(saved.key);
+  if (info != nullptr && info->reported) reported_[std::string(info->name)] = Get(saved.key);
+}
+
 void Settings::ResetAll() {
   for (const auto& [key, value] : Values(values_)) {
     if (key == "role") continue;

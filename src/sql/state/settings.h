@@ -40,6 +40,17 @@ class Settings {
   /// What the session starts with becomes what Reset gives.
   void Settle() { initial_ = values_; }
 
+  /// A function's SET clause. Restore ends it and any later SET LOCAL; a plain SET stays.
+  struct Saved {
+    std::string key;
+    std::optional<std::string> value;    ///< before Override
+    std::optional<std::string> lasting;  ///< what the end of the transaction would restore
+    bool was_local = false;
+  };
+  /// Errors: as Set.
+  SqlResult<Saved> Override(std::string_view name, std::string value);
+  void Restore(Saved saved);
+
   /// Grows whenever a value may have changed.
   std::uint64_t revision() const { return revision_; }
 

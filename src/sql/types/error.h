@@ -1,6 +1,7 @@
 #pragma once
 
 #include <expected>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -9,7 +10,8 @@ namespace coterie::sql {
 
 /// A statement that failed, in the terms that PostgreSQL's clients understand [PG15 §55.8, App. A].
 struct SqlError {
-  std::string_view state;  ///< SQLSTATE, of static storage: "42P01"
+  /// SQLSTATE: "42P01". It is of static storage, unless SetRaisedState has set it.
+  std::string_view state;
   std::string message;
   std::string detail{};
   std::string hint{};
@@ -19,6 +21,38 @@ struct SqlError {
   std::string table{};
   std::string column{};
   std::string constraint{};
+  std::string datatype{};
+
+  /// What only errors in routines have. It is apart so that results stay small.
+  struct Origin {
+    std::string state;    ///< chosen by RAISE; empty: the server raised the error
+    std::string context;  ///< one line for each routine and statement, the innermost first
+    std::string query;    ///< the nested statement that `position` is in; empty: the client's
+  };
+  std::shared_ptr<Origin> origin{};
+
+  std::string_view context() const { return origin ? origin->context : std::string_view(); }
+  std::string_view query() const { return origin ? origin->query : std::string_view(); }
+  /// Whether a routine chose the state. Such a 40001 is no conflict, and is not retried.
+  bool is_raised() const { return origin && !origin->state.empty(); }
+  /// Whether the server raised it with that state.
+  bool Is(std::string_view wanted) const { return state == wanted && !is_raised(); }
+
+  void SetRaisedState(std::string text) { state = OwnOrigin().state = std::move(text); }
+  void AddContext(std::string_view line) {
+    std::string& lines = OwnOrigin().context;
+    lines.append(lines.empty() ? "" : "\n").append(line);
+  }
+  /// Says that the position, if there is one, is in a nested statement with this text.
+  void SetQuery(std::string_view text) {
+    if (position > 0 && query().empty()) OwnOrigin().query = text;
+  }
+  Origin& OwnOrigin() {
+    if (origin.use_count() == 1) return *origin;
+    origin = origin ? std::make_shared<Origin>(*origin) : std::make_shared<Origin>();
+    if (is_raised()) state = origin->state;
+    return *origin;
+  }
 };
 
 template <class T>
