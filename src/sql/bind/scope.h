@@ -29,7 +29,10 @@ struct Source {
   Places places{};            ///< the ids of its columns
   std::set<int> used{};       ///< columns that the statement names, from 0
   std::map<Oid, logical::IndexForm>
-      forms{};             ///< of a table, by index; none of those that are plain
+      forms{};  ///< of a table, by index; none of those that are plain
+  /// The type of its whole row, if it is a view or a function of a row type or of a domain over
+  /// one; 0: that of `table`, or else `record`.
+  Oid row_type = 0;
   bool hidden = false;     ///< a JOIN around it has a name of its own
   bool nullable = false;   ///< an outer join may find no row of it
   bool scalar = false;     ///< a function whose only column is also its whole row

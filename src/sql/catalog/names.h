@@ -35,12 +35,16 @@ class CatalogNames final : public ObjectNames {
 
   std::string NameOf(Oid reg_type, Oid object) const override;
   SqlResult<Oid> Find(Oid reg_type, std::string_view text) const override;
+  TypeRef BaseOfDomain(Oid domain) const override;
+  RowShapePtr ShapeOf(Oid type) const override;
+  /// Whether its values can be sorted and compared. Unlike sql::IsOrdered, it looks into row types.
+  bool IsOrdered(Oid type) const;
 
   /// A table, view, sequence or index; 0: there is none.
   Oid FindRelation(const std::vector<std::string>& name) const;
   /// Whether its name alone means it.
   bool IsVisible(Oid relation) const;
-  /// An enum, or the array of one; 0: there is none.
+  /// An enum, a domain, a row type, or the array of one; 0: there is none.
   Oid FindType(const std::vector<std::string>& name) const;
   bool IsTypeVisible(Oid type) const;
   /// As format_type tells it, also of types that only the catalog has.

@@ -18,6 +18,9 @@ std::string ArrayToText(const Array& array, const TextStyle& style);
 /// "1 2 3": an int2vector, or an oidvector.
 SqlResult<Datum> VectorFromText(Oid element, std::string_view text);
 std::string VectorToText(const Array& array);
+/// Errors: 22P02, and those of the fields.
+SqlResult<Datum> RecordFromText(const RowShape& shape, std::string_view text,
+                                const TextStyle& style);
 /// "(1,"a b",)"
 std::string RecordToText(const Array& record, const TextStyle& style);
 

@@ -15,6 +15,7 @@ struct Pathway {
     kSame,      ///< held alike: nothing is done
     kFunction,  ///< `function` turns it
     kElements,  ///< an array, one by one
+    kFields,    ///< a record, one by one
     kText,      ///< by what its text says
   };
   Kind kind = Kind::kNone;
@@ -22,18 +23,20 @@ struct Pathway {
   explicit operator bool() const { return kind != Kind::kNone; }
 };
 /// `to` is no type that stands for any.
-Pathway FindPathway(Oid from, Oid to, CastContext context);
+Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* names = nullptr);
 
 /// Whether it stands for any type, and must be the same wherever it is declared: anyelement,
 /// anycompatiblearray ... but not "any".
 bool IsPolymorphic(Oid type);
 /// Whether the arguments may be given where these are declared, without being asked for a cast.
-bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared);
+bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared,
+                const ObjectNames* names = nullptr);
 /// Puts the actual types in the place of those that stand for any; gives the result's. Errors:
 /// 42804, 42P18.
-SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result);
+SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result,
+                           const ObjectNames* names = nullptr);
 
 /// As CommonType; nothing instead of an error.
-std::optional<Oid> FindCommonType(std::span<const Oid> types);
+std::optional<Oid> FindCommonType(std::span<const Oid> types, const ObjectNames* names = nullptr);
 
 }  // namespace coterie::sql

@@ -40,7 +40,8 @@ struct Interval {
 /// | timetz | string, as types/times.h lays it out |
 /// | interval | Interval |
 /// | arrays, oidvector, int2vector | Array |
-/// | records | Array with `element` 0 and the types of its `fields` |
+/// | domains | as their base type |
+/// | records, row types | Array with `element` 0 and the types of its `fields` |
 ///
 /// The greatest and the least number of a date or a timestamp are infinity and -infinity.
 class Datum {
@@ -88,6 +89,8 @@ class Datum {
   }
   const Interval& interval() const { return std::get<Interval>(value_); }
   const Array& array() const { return *std::get<std::shared_ptr<const Array>>(value_); }
+  /// Its array, to be changed in place. One that other values share is copied first.
+  Array& OwnArray();
 
  private:
   using LongText = std::shared_ptr<const std::string>;
@@ -111,7 +114,13 @@ struct Array {
   std::shared_ptr<const std::vector<std::string>> names{};
 };
 
-inline Datum::Datum(Array value) : value_(std::make_shared<const Array>(std::move(value))) {}
+inline Datum::Datum(Array value)
+    : value_(std::shared_ptr<const Array>(std::make_shared<Array>(std::move(value)))) {}
+
+inline Array& Datum::OwnArray() {
+  if (sharers() > 1) *this = Datum(Array(array()));
+  return const_cast<Array&>(array());  // the constructor does not create it const
+}
 
 using Row = std::vector<Datum>;
 

@@ -7,17 +7,8 @@
 
 namespace coterie::sql {
 
-// Types that a database's own catalog has are enums, and arrays of them. Their numbers say which,
-// so values can be compared and stored by who does not know the catalog. An enum's value is held as
-// text that sorts as it does among its type's: its place, a blank, its label.
-
-inline constexpr Oid kFirstEnum = 0x4000'0000, kLastEnum = 0x6fff'ffff;
-/// Its texts and bytes are read by who knows the names there.
-constexpr bool IsOfCatalog(Oid type) { return type >= kFirstEnum && type <= kLastEnum; }
-constexpr bool IsEnum(Oid type) { return IsOfCatalog(type) && type % 2 == 0; }
-constexpr bool IsEnumArray(Oid type) { return IsOfCatalog(type) && type % 2 == 1; }
-/// The array of an enum, or an array's enum.
-constexpr Oid PartnerOf(Oid type) { return type ^ 1; }
+// An enum's value is held as text that sorts as it does among its type's: its place, a blank, its
+// label. So it can be compared and stored without the catalog.
 
 std::string HeldEnum(std::string_view place, std::string_view label);
 std::string_view EnumLabel(std::string_view held);

@@ -22,7 +22,7 @@ enum class Form : std::uint8_t {
   kRecord,
   kUnordered,  ///< held as text
 };
-/// Types that only the catalog knows are its enums, as kText, and what is made of them.
+/// An enum is kText, and a domain has the form of its base type.
 Form FormOf(Oid type);
 
 /// Bytes of an integer's binary form.

@@ -90,10 +90,17 @@ struct FunctionCall {
 /// Finds the function that PostgreSQL would [PG15 §10.3]; arguments whose type is not settled are
 /// kUnknown. `name` without schema, lower case. `gathered`: VARIADIC stands before the last one,
 /// which is an array already. Errors: 42883, 42725, 42804.
+/// Here and below, `names` is needed for domains over catalog types and over arrays of those.
 SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const Oid> arguments,
-                                        bool gathered = false);
+                                        bool gathered = false, const ObjectNames* names = nullptr);
 /// The same for an operator [PG15 §10.2]; `left` 0: a prefix.
-SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right);
+SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right,
+                                        const ObjectNames* names = nullptr);
+/// The positions of the candidates that remain by the rules of [PG15 §10.3] from their fourth step
+/// on. Requires: each candidate has as many types as `given`.
+std::vector<std::size_t> BestCandidates(std::span<const std::vector<Oid>> candidates,
+                                        std::span<const Oid> given,
+                                        const ObjectNames* names = nullptr);
 
 /// The value that follows `at` in generate_series(..., `stop`, `step`): NULL after the last one.
 /// The first is its start, if Compare says that it is not beyond `stop`. Errors: 22023, the step is
@@ -103,13 +110,15 @@ SqlResult<Datum> NextInSeries(Oid type, const Datum& at, const Datum& stop, cons
 
 /// When a value may be turned into another type: wherever needed, to be stored, or on request.
 enum class CastContext : std::uint8_t { kImplicit, kAssignment, kExplicit };
-bool CanCast(Oid from, Oid to, CastContext context);
+bool CanCast(Oid from, Oid to, CastContext context, const ObjectNames* names = nullptr);
 /// Turns a value into another type, and makes it fit `modifier`. From kUnknown it is FromText.
-/// Requires: CanCast. Errors: of the values, 22003 and the like.
+/// It does not check the constraints of domains. Requires: CanCast. Errors: of the values, 22003
+/// and the like.
 SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifier,
                       CastContext context, const CallContext& call);
 /// The type of a UNION's column, a CASE or an ARRAY [PG15 §10.5]. Error: 42804.
-SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct);
+SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct,
+                          const ObjectNames* names = nullptr);
 
 /// For pg_proc, pg_operator, pg_cast and pg_aggregate.
 std::span<const Function> AllFunctions();

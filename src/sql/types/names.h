@@ -27,10 +27,12 @@ std::span<const Aggregate> AggregatesNamed(std::string_view name);
 std::span<const Operator> OperatorsNamed(std::string_view name);
 const Function* FindFunction(Oid oid);
 
-/// 'S' for texts, 'N' for numbers ... 'E' for what only the catalog knows: its enums.
+/// 'S' for texts, 'N' for numbers, 'A' for arrays, 'E' for enums, 'C' for row types ... A domain
+/// has that of its base type.
 char CategoryOf(Oid type);
 bool IsPreferred(Oid type);
-/// 0: it is no array.
+/// 0: it is no array. A domain counts as RepresentationOf it, so the binder takes its BaseType
+/// first.
 Oid ElementOf(Oid type);
 
 }  // namespace coterie::sql

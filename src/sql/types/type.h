@@ -8,6 +8,7 @@
 
 #include "sql/types/datum.h"
 #include "sql/types/error.h"
+#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 
@@ -28,7 +29,9 @@ inline constexpr Oid kBoolArray = 1000, kByteaArray = 1001, kNameArray = 1003, k
                      kOidArray = 1028, kRecordArray = 2287;
 inline constexpr Oid kAny = 2276, kAnyarray = 2277, kAnyelement = 2283, kAnynonarray = 2776,
                      kAnyenum = 3500, kAnycompatible = 5077, kAnycompatiblearray = 5078,
-                     kAnycompatiblenonarray = 5079;
+                     kAnycompatiblenonarray = 5079, kAnyrange = 3831, kAnymultirange = 4537,
+                     kAnycompatiblerange = 5080, kAnycompatiblemultirange = 4538;
+inline constexpr Oid kRefcursor = 1790, kTrigger = 2279, kInternal = 2281, kEventTrigger = 3838;
 }  // namespace type_oid
 
 /// A row of pg_type, of those that every database has. Enums and tables' rows are the catalog's.
@@ -64,7 +67,17 @@ class ObjectNames {
   virtual std::string NameOf(Oid reg_type, Oid object) const = 0;
   /// Errors: 42P01, 42704, 42883 ...
   virtual SqlResult<Oid> Find(Oid reg_type, std::string_view text) const = 0;
+  /// The type and modifier below all domains over domains. Requires: IsDomain(domain).
+  virtual TypeRef BaseOfDomain(Oid domain) const = 0;
+  /// Of a row type or a domain over one; null: there is no such type.
+  virtual RowShapePtr ShapeOf(Oid type) const = 0;
 };
+
+/// The base type of a domain; any other type itself. Without `names` it is RepresentationOf.
+inline Oid BaseType(Oid type, const ObjectNames* names) {
+  if (!IsDomain(type)) return type;
+  return names != nullptr ? names->BaseOfDomain(type).type : RepresentationOfDomain(type);
+}
 
 /// What texts of dates, numbers and bytes depend on.
 struct TextStyle {
@@ -78,7 +91,8 @@ struct TextStyle {
 };
 
 /// A value as text says it. `modifier`: pg_attribute's atttypmod, -1: none; applied as a column
-/// would. Errors: 22P02, 22003, 22007, 22008, 22001 ...
+/// would. The constraints of domains are not checked (Binder::CheckInput). Errors: 22P02, 22003,
+/// 22007, 22008, 22001 ...
 SqlResult<Datum> FromText(Oid type, std::int32_t modifier, std::string_view text,
                           const TextStyle& style);
 /// Requires: not NULL.

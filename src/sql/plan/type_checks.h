@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sql/plan/expression.h"
+
+namespace coterie::sql {
+
+/// The constraints of a domain, and of the domains within an array or a row: what Expr::kCheck
+/// tests.
+struct TypeChecks {
+  struct Constraint {
+    std::string name;
+    std::vector<ExprPtr> holds;  ///< one condition, over a row whose only value is VALUE
+  };
+
+  std::string type_name{};  ///< as messages show it
+  std::string schema{};
+  bool not_null = false;
+  std::vector<Constraint> constraints{};  ///< those of the base domains first, then by name
+  std::shared_ptr<const TypeChecks> elements{};
+  std::vector<std::pair<std::size_t, std::shared_ptr<const TypeChecks>>> fields{};
+  bool waits = false;  ///< a condition, here or within, needs Execution::Compute
+};
+using TypeChecksPtr = std::shared_ptr<const TypeChecks>;
+
+}  // namespace coterie::sql
