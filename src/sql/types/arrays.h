@@ -26,6 +26,8 @@ std::string RecordToText(const Array& record, const TextStyle& style);
 
 /// An array of one dimension from 1 on; none of no elements.
 Datum ArrayOf(Oid element, std::vector<Datum> elements);
+/// The arrays as one of a dimension more. Errors: 22004, 2202E, 54000.
+SqlResult<Datum> StackArrays(Oid element, std::vector<Datum> arrays);
 /// The type of arrays of that; 0: there is none.
 Oid ArrayTypeOf(Oid element);
 

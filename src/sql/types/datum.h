@@ -107,6 +107,7 @@ struct Array {
     std::int32_t lower = 1;
   };
   Oid element = 0;
+  Oid row_type = 0;  ///< of a record; 0: it is anonymous, or only the expression's type tells
   std::vector<Dimension> dimensions{};
   std::vector<Datum> elements{};
   std::vector<Oid> fields{};  ///< a record's types, one for each element

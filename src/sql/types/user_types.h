@@ -82,8 +82,10 @@ struct Field {
 /// place in a value.
 class RowShape {
  public:
-  explicit RowShape(std::vector<Field> fields);
+  /// `row_type` 0: of an anonymous record.
+  explicit RowShape(std::vector<Field> fields, Oid row_type = 0);
 
+  Oid row_type() const { return row_type_; }
   const std::vector<Field>& fields() const { return fields_; }
   const std::shared_ptr<const std::vector<std::string>>& names() const { return names_; }
   /// The position of the first field of that name; -1: there is none.
@@ -92,6 +94,7 @@ class RowShape {
   Datum Record(Row values) const;
 
  private:
+  Oid row_type_;
   std::vector<Field> fields_;
   std::shared_ptr<const std::vector<std::string>> names_;
 };
