@@ -13,6 +13,12 @@ void AddRange(ColumnId first, int count, ColumnSet* out) {
   for (int i = 0; i < count; ++i) out->Add(first + i);
 }
 
+void AddScanned(const Scan& scan, ColumnSet* out) {
+  AddRange(scan.first, scan.width(), out);
+  if (scan.key >= 0) out->Add(scan.key);
+  if (scan.tree != nullptr) out->Add(scan.table_oid());
+}
+
 /// How many of its first inputs' columns a node gives too.
 std::size_t PassedInputs(const Node& node) {
   switch (node.kind) {
@@ -50,7 +56,9 @@ void AddUsedColumns(const Node& node, ColumnSet* out) {
   for (const LockRows::Target& target : node.locks) {
     AddRange(target.places.first, target.places.count, out);
     out->Add(target.key_place);
+    if (target.tree != nullptr) out->Add(target.key_place + 1);
   }
+  if (node.kind == Kind::kModify && !node.modify->actions.empty()) AddScanned(*node.scan, out);
 }
 
 void AddOwnColumns(const Node& node, ColumnSet* out) {
@@ -58,9 +66,7 @@ void AddOwnColumns(const Node& node, ColumnSet* out) {
   for (const AggregateCall& aggregate : node.aggregates) out->Add(aggregate.place);
   for (const Group::Grouping& grouping : node.groupings) out->Add(grouping.place);
   for (const WindowCall& call : node.calls) out->Add(call.place);
-  if (node.kind != Kind::kScan) return;
-  AddRange(node.scan->first, node.scan->width(), out);
-  if (node.scan->key >= 0) out->Add(node.scan->key);
+  if (node.kind == Kind::kScan) AddScanned(*node.scan, out);
 }
 
 NodePtr Make(Node node) {
@@ -83,7 +89,7 @@ NodePtr Make(Node node) {
   }
   ColumnSet inside;
   for (const NodePtr& input : node.inputs) inside.Add(input->outputs);
-  if (node.kind == Kind::kInsert) AddRange(node.scan->first, node.scan->width(), &inside);
+  if (node.kind == Kind::kInsert || node.kind == Kind::kModify) AddScanned(*node.scan, &inside);
   if (node.excluded >= 0) AddRange(node.excluded, node.scan->width(), &inside);
   node.outer.Remove(inside);
   for (std::size_t i = 0; i < PassedInputs(node); ++i) node.outputs.Add(node.inputs[i]->outputs);

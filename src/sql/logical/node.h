@@ -44,8 +44,10 @@ struct Scan {
   /// changed, so all their columns are read, into consecutive places.
   ColumnId key = -1;
   std::map<Oid, IndexForm> forms{};  ///< by index; none of those that are plain
+  TableTreePtr tree{};               ///< not null: its descendants are read too
 
   int width() const { return static_cast<int>(table->types.size()); }
+  ColumnId table_oid() const { return first + width() + 1; }  ///< of a tree
 };
 
 /// A query of WITH. Its address tells it from others.
@@ -84,9 +86,12 @@ enum class Kind : std::uint8_t {
   kBarrier,
   kLock,  ///< locks, words; conditions: those that are tested again if a row has changed
   /// insert; rows: the input's outputs; assigned, values and conditions: of ON CONFLICT, over the
-  /// columns of scan and of the excluded row; columns, returning.
+  /// columns of scan and of the excluded row; checks, columns, returning.
   kInsert,
-  kModify,  ///< modify, scan, assigned, values, columns, returning
+  /// modify, scan, assigned, values, checks, columns, returning. Of a view: rows has the values of
+  /// OLD, and scan has new columns, for the row that the triggers return. Of MERGE: conditions is
+  /// ON, and rows has the condition and the values of each action.
+  kModify,
 };
 
 /// An operator. Kind tells which fields it uses. It gives the columns of its inputs and its own,
@@ -128,6 +133,7 @@ struct Node {
   ColumnId excluded = -1;       ///< the first column of that row; -1: there is none
   std::vector<int> assigned{};  ///< columns of the table, from 0
   Exprs returning{};
+  Exprs checks{};  ///< the conditions of WriteCommand::checks
 
   // Make derives these. They include the subqueries in its expressions.
 
@@ -150,6 +156,7 @@ void ForEachExpression(AnyNode& node, Visit visit) {
   each(node.values);
   each(node.conditions);
   each(node.returning);
+  each(node.checks);
   for (auto& row : node.rows) each(row);
   for (auto& aggregate : node.aggregates) each(aggregate.arguments), each(aggregate.filter);
   for (auto& call : node.calls) {

@@ -1,11 +1,15 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/triggers.h"
 #include "sql/plan/nodes.h"
+#include "sql/plan/table_tree.h"
 #include "txn/options.h"
 
 /// The steps that change tables.
@@ -34,6 +38,7 @@ struct TableRules {
   struct Child {
     TablePtr table;
     const catalog::ForeignKey* key;
+    TablePtr parent;  ///< that the key names: this table, or a partitioned table above it
   };
   std::vector<Child> children{};
   /// An inline view that is made from it.
@@ -42,6 +47,16 @@ struct TableRules {
     mutable std::shared_ptr<ViewQuery> query{};  ///< null until a row is written
   };
   std::vector<View> views{};
+  struct Trigger {
+    const catalog::Trigger* stored;
+    FunctionPtr function{};    ///< null: suppress_redundant_updates_trigger
+    Condition when{};          ///< over the columns of OLD, followed by those of NEW
+    bool uses_tables = false;  ///< it may read or write tables
+  };
+  std::vector<Trigger> triggers{};  ///< in the order of firing, disabled ones too
+  TableTreePtr tree{};              ///< null: the table has neither parents nor children
+  /// The rules of descendants, which are bound when a row of theirs is first written.
+  mutable std::map<Oid, std::shared_ptr<const TableRules>> descendants{};
 };
 using TableRulesPtr = std::shared_ptr<const TableRules>;
 
@@ -50,14 +65,49 @@ struct Assignment {
   ExprPtr value;
 };
 
-/// What an INSERT does, apart from where its rows come from and from its expressions over them.
-struct InsertTarget {
+/// Why a statement tests a condition on the rows that it writes.
+struct RowCheck {
+  enum class Kind : std::uint8_t {
+    // Policies for the new row, which are tested before its constraints.
+    kInsertPolicy,
+    kUpdatePolicy,
+    // Policies for the row that ON CONFLICT or MERGE is about to change.
+    kConflictPolicy,
+    kMergeUpdatePolicy,
+    kMergeDeletePolicy,
+    kView,  ///< WITH CHECK OPTION, which is tested after the row is written
+  };
+  Kind kind;
+  std::string relation;
+  std::string policy{};  ///< "": the permissive ones together
+};
+
+/// What all statements that change rows have in common.
+struct WriteCommand {
+  /// Of a table, or of a view whose INSTEAD OF triggers take the rows.
   TableRulesPtr rules;
+  std::uint32_t events = 0;        ///< the bits of the TriggerEvents that it may cause
+  std::vector<int> updated{};      ///< the columns that SET names
+  std::vector<RowCheck> checks{};  ///< their conditions are in the node, and in its step
+  bool counts = false;             ///< its rows are what the statement's tag tells
+  bool calls_writers = false;      ///< a function of its expressions may read or change its rows
+};
+
+/// Whether anything can tell in which order, and in which batches, the statement writes its rows.
+/// Every shortcut of the write path requires that nothing does.
+inline bool ObservesRows(const WriteCommand& command) {
+  const TableRules& rules = *command.rules;
+  return command.calls_writers || !command.checks.empty() || !rules.triggers.empty() ||
+         rules.tree != nullptr;
+}
+
+/// What an INSERT does, apart from where its rows come from and from its expressions over them.
+struct InsertTarget : WriteCommand {
   std::vector<int> columns{};       ///< of the table, by those of the source
   std::vector<ExprPtr> defaults{};  ///< by column of the table; null: the source has it, or NULL
+  std::vector<ExprPtr> inputs{};    ///< of COPY: a row with its domains checked; none: it has none
   enum class Conflict : std::uint8_t { kError, kNothing, kUpdate } conflict = Conflict::kError;
-  const catalog::Index* arbiter = nullptr;  ///< null: any unique index
-  bool counts = false;                      ///< its rows are what the statement's tag tells
+  std::vector<const catalog::Index*> arbiters{};  ///< none: any unique index
   bool gather = false;  ///< the source may read the table: all of it is taken before the first row
 };
 
@@ -67,6 +117,8 @@ struct Insert final : Plan, InsertTarget {
   PlanPtr source;  ///< opened with the row around the statement
   std::vector<Assignment> assignments{};
   Condition condition{};  ///< of DO UPDATE
+  std::vector<Condition> check_conditions{};
+  int table_oid_place = -1;  ///< of the partition that a row went to; -1: there are none
   std::vector<ExprPtr> returning{};
   COT_PLAN_STEP;
 };
@@ -82,6 +134,7 @@ struct LockRows final : Plan {
     txn::LockMode mode = txn::LockMode::kExclusive;
     bool whole = false;  ///< nor may anybody refer to it
     txn::IfLocked if_locked = txn::IfLocked::kWait;
+    TableTreePtr tree{};  ///< not null: the place after the key tells the row's table
   };
   std::vector<Target> targets{};
   Condition condition{};
@@ -89,22 +142,45 @@ struct LockRows final : Plan {
   COT_PLAN_STEP;
 };
 
-/// What an UPDATE or DELETE does, apart from which rows it finds and from its expressions over
-/// them.
-struct ModifyTarget {
-  TableRulesPtr rules;
-  bool remove = false;
-  bool joins = false;  ///< it has FROM or USING, so a row may be found several times
-  bool counts = false;
-  bool calls_writers = false;  ///< a function of its expressions may change the rows that it found
+/// A WHEN clause of MERGE.
+struct MergeAction {
+  enum class Kind : std::uint8_t { kNothing, kInsert, kUpdate, kDelete } kind = Kind::kNothing;
+  bool matched = false;
+  std::vector<int> columns{};  ///< of the table, which get the clause's values
 };
 
-/// UPDATE and DELETE of the rows that `inner` finds. All are found before the first is changed.
+/// What an UPDATE, DELETE or MERGE does, apart from which rows it finds and from its expressions
+/// over them.
+struct ModifyTarget : WriteCommand {
+  bool remove = false;
+  bool joins = false;                  ///< it has FROM or USING, so a row may be found several times
+  std::vector<MergeAction> actions{};  ///< none: it is no MERGE
+};
+
+/// "Update", "Delete" or "Merge".
+inline std::string_view ModifyVerb(const ModifyTarget& target) {
+  if (!target.actions.empty()) return "Merge";
+  return target.remove ? "Delete" : "Update";
+}
+
+/// UPDATE, DELETE and MERGE of the rows that `inner` finds. All are found before the first is
+/// changed. `inner` is a LockRows, except for MERGE, which locks only the rows that it changes, and
+/// for a view.
 struct Modify final : Plan, ModifyTarget {
   PlanPtr inner;
   Places places{};    ///< of the table's columns
-  int key_place = 0;  ///< of the row's own key
+  int key_place = 0;  ///< of the row's own key, which is NULL where MERGE has found no match
+  TableTreePtr tree{};  ///< as in LockRows::Target
   std::vector<Assignment> assignments{};
+  std::vector<Condition> check_conditions{};
+  /// Of a view: OLD. Its `places` then get only the row that the triggers return.
+  std::vector<ExprPtr> old_values{};
+  struct Clause {
+    Condition condition;
+    std::vector<ExprPtr> values;
+  };
+  std::vector<Clause> clauses{};  ///< by action
+  Condition matches{};            ///< of MERGE: ON, for a row that another transaction has changed
   std::vector<ExprPtr> returning{};
   COT_PLAN_STEP;
 };

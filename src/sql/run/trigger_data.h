@@ -1,15 +1,11 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 
-#include "runtime/task.h"
 #include "sql/catalog/triggers.h"
-#include "sql/error.h"
 
 namespace coterie::sql {
 
-class Execution;
 class RowStore;
 struct SessionState;
 
@@ -25,14 +21,6 @@ struct TriggerData {
   std::shared_ptr<RowStore> old_table{};
   std::shared_ptr<RowStore> new_table{};
 };
-
-// The language implements these.
-
-/// Runs a trigger function. Returns the row that it returned, in the layout of TriggerData's rows;
-/// nullopt: it returned NULL. Errors: those of the function; 42804, the row has another type.
-runtime::Task<SqlResult<std::optional<Row>>> CallTriggerFunction(Execution* execution,
-                                                                 const catalog::Function* function,
-                                                                 const TriggerData* data);
 
 /// False: the function certainly neither reads nor writes a table, nor calls currval, lastval or a
 /// user's function. Rows can then be written in batches although it runs before each of them.
