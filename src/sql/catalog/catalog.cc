@@ -1,8 +1,10 @@
 #include "sql/catalog/catalog.h"
 
 #include <algorithm>
+#include <mutex>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -10,6 +12,9 @@
 namespace coterie::sql {
 
 namespace {
+
+/// Each statement of a transaction writes the list again. Beyond this, nodes read all entries.
+constexpr Knob kChangesListedMax("sql.catalog_changes", 512);
 
 /// Puts '?' for each byte that is no part of a character.
 void RepairText(std::string* text) {
@@ -84,36 +89,54 @@ Catalog::Catalog() {
     schema.set_oid(oid);
     schema.set_name(std::move(name));
     schema.set_owner(kPostgresRole);
-    schemas_[oid] = std::move(schema);
+    Enter(std::move(schema));
   };
   add(kPgCatalog, "pg_catalog");
   add(kPublic, "public");
   add(kInformationSchema, "information_schema");
 }
 
-SqlResult<std::shared_ptr<const Catalog>> Catalog::Read(std::string_view version,
-                                                        const std::vector<txn::Item>& entries) {
+bool Catalog::Load(const std::string& record) {
+  catalog::Entry entry;
+  if (!entry.ParseFromString(record)) return false;
+  if (entry.has_relation()) {
+    RepairNames(entry.mutable_relation());
+    RepairDefaults(entry.mutable_relation());
+    Enter(std::make_shared<const Table>(std::move(*entry.mutable_relation())));
+  } else if (entry.has_schema() && entry.schema().name().empty()) {
+    Remove(entry.schema().oid());  // `public` was dropped
+  } else if (entry.has_schema()) {
+    Enter(std::move(*entry.mutable_schema()));
+  } else if (entry.has_enumeration()) {
+    Enter(std::make_shared<const catalog::Enum>(std::move(*entry.mutable_enumeration())));
+  } else if (entry.has_function()) {
+    Enter(std::make_shared<const catalog::Function>(std::move(*entry.mutable_function())));
+  } else if (entry.has_extension()) {
+    Enter(std::move(*entry.mutable_extension()));
+  }
+  return true;
+}
+
+SqlResult<CatalogPtr> Catalog::Read(std::string_view version,
+                                    const std::vector<txn::Item>& entries) {
   auto out = std::make_shared<Catalog>();
   bool sound = out->version_.ParseFromArray(version.data(), static_cast<int>(version.size()));
-  for (const txn::Item& item : entries) {
-    catalog::Entry entry;
-    sound = sound && entry.ParseFromString(item.value());
-    if (entry.has_relation()) {
-      RepairNames(entry.mutable_relation());
-      RepairDefaults(entry.mutable_relation());
-      out->Enter(std::make_shared<Table>(std::move(*entry.mutable_relation())));
-    } else if (entry.has_schema()) {
-      const Oid oid = entry.schema().oid();
-      out->schemas_[oid] = std::move(*entry.mutable_schema());
-      if (out->schemas_[oid].name().empty()) out->schemas_.erase(oid);  // `public` was dropped
-    } else if (entry.has_enumeration()) {
-      out->Put(std::move(*entry.mutable_enumeration()));
-    } else if (entry.has_function()) {
-      out->Put(std::move(*entry.mutable_function()));
-    } else if (entry.has_extension()) {
-      out->Put(std::move(*entry.mutable_extension()));
-    }
-  }
+  for (const txn::Item& item : entries) sound = sound && out->Load(item.value());
+  if (!sound) return Refuse("XX001", "the database's catalog cannot be read");
+  return out;
+}
+
+SqlResult<CatalogPtr> Catalog::Advance(std::string_view version, std::span<const Oid> changed,
+                                       std::span<const std::optional<std::string>> entries) const {
+  COT_ASSERT(changed.size() == entries.size());
+  auto out = std::make_shared<Catalog>(*this);
+  out->changed_ = {};
+  out->own_oids_ = nullptr;
+  bool sound = out->version_.ParseFromArray(version.data(), static_cast<int>(version.size()));
+  // All are removed first, since a name or a part may have moved from one entry to another.
+  for (const Oid oid : changed) out->Remove(oid);
+  for (const std::optional<std::string>& entry : entries)
+    sound = sound && (!entry || out->Load(*entry));
   if (!sound) return Refuse("XX001", "the database's catalog cannot be read");
   return out;
 }
@@ -127,14 +150,12 @@ TablePtr Catalog::Find(Oid schema, std::string_view name) const {
     const auto view = InformationViews().find(name);
     return view == InformationViews().end() ? nullptr : view->second;
   }
-  const auto found = names_.find(std::pair(schema, std::string(name)));
-  return found == names_.end() ? nullptr : Find(found->second);
+  return Find(FirstNamed(NameKind::kRelation, name, schema));
 }
 
 TablePtr Catalog::Find(Oid table) const {
-  const auto found = tables_.find(table);
-  if (found != tables_.end()) return found->second;
-  if (table >= kFirstUserOid) return nullptr;
+  if (const TablePtr* const found = tables_.Get(table)) return *found;
+  if (table == 0 || table >= kFirstUserOid) return nullptr;
   for (const auto& [name, system] : SystemTables()) {
     if (system->oid() == table) return system;
   }
@@ -142,106 +163,164 @@ TablePtr Catalog::Find(Oid table) const {
 }
 
 Catalog::Index Catalog::FindIndex(Oid oid) const {
-  const auto owner = index_tables_.find(oid);
-  if (owner == index_tables_.end()) return {};
-  const TablePtr table = Find(owner->second);
+  const TablePtr table = TableOfPart(oid);
+  if (table == nullptr) return {};
   const auto found = std::ranges::find(table->stored.indexes(), oid, &catalog::Index::oid);
+  if (found == table->stored.indexes().end()) return {};
   return {.table = table, .index = &*found};
 }
 
 Catalog::Index Catalog::FindIndex(Oid schema, std::string_view name) const {
-  const auto found = names_.find(std::pair(schema, std::string(name)));
-  return found == names_.end() ? Index{} : FindIndex(found->second);
+  return FindIndex(FirstNamed(NameKind::kRelation, name, schema));
 }
 
 Oid Catalog::SchemaOf(std::string_view name) const {
-  const auto found = std::ranges::find(
-      schemas_, name, [](const auto& s) -> std::string_view { return s.second.name(); });
-  return found == schemas_.end() ? 0 : found->first;
+  const Oid* const found = schema_names_.Get(name);
+  return found == nullptr ? 0 : *found;
 }
 
 std::string_view Catalog::SchemaName(Oid oid) const {
-  const auto found = schemas_.find(oid);
-  return found == schemas_.end() ? std::string_view() : found->second.name();
+  const catalog::Schema* const found = schemas_.Get(oid);
+  return found == nullptr ? std::string_view() : found->name();
 }
 
 bool Catalog::IsTaken(Oid schema, std::string_view name) const {
-  return names_.contains(std::pair(schema, std::string(name))) || Find(schema, name) != nullptr;
+  return FirstNamed(NameKind::kRelation, name, schema) != 0 || Find(schema, name) != nullptr;
 }
 
 EnumPtr Catalog::FindEnum(Oid oid) const {
-  const auto found = enums_.find(oid);
-  return found == enums_.end() ? nullptr : found->second;
+  const EnumPtr* const found = enums_.Get(oid);
+  return found == nullptr ? nullptr : *found;
 }
 
 EnumPtr Catalog::FindEnum(Oid schema, std::string_view name) const {
-  const auto found = std::ranges::find_if(enums_, [&](const auto& one) {
-    return one.second->schema() == schema && one.second->name() == name;
-  });
-  return found == enums_.end() ? nullptr : found->second;
+  return FindEnum(FirstNamed(NameKind::kType, name, schema));
 }
 
-std::shared_ptr<Catalog> Catalog::With(const std::vector<TablePtr>& temporary) const {
-  auto out = std::make_shared<Catalog>(*this);
-  for (const auto& [oid, table] : tables_) {
-    if (table->is_temporary()) out->Leave(oid);
+FunctionPtr Catalog::FindFunction(Oid oid) const {
+  const FunctionPtr* const found = functions_.Get(oid);
+  return found == nullptr ? nullptr : *found;
+}
+
+struct Catalog::PartitionCache {
+  std::mutex mutex;
+  std::shared_ptr<const PartitionMap> map;
+};
+
+std::shared_ptr<const PartitionMap> Catalog::CachedPartitions(
+    Oid table, const std::function<std::shared_ptr<const PartitionMap>()>& build) const {
+  const auto* const found = partitions_.Get(table);
+  if (found == nullptr) return build();
+  PartitionCache& cache = **found;
+  if (const std::scoped_lock lock(cache.mutex); cache.map != nullptr) return cache.map;
+  // Two reactors may both build it, but neither waits for the other.
+  std::shared_ptr<const PartitionMap> built = build();
+  const std::scoped_lock lock(cache.mutex);
+  if (cache.map == nullptr) cache.map = built;
+  return built;
+}
+
+void Catalog::ResetPartitionCaches(const Table& changed) {
+  if (changed.is_partitioned()) partitions_.Set(changed.oid(), std::make_shared<PartitionCache>());
+  for (const Oid parent : changed.stored.parents()) {
+    if (partitions_.contains(parent)) partitions_.Set(parent, std::make_shared<PartitionCache>());
   }
-  out->schemas_.erase(kTemporary);
-  if (temporary.empty()) return out;
-  catalog::Schema& schema = out->schemas_[kTemporary];
+}
+
+std::vector<TableChanged> Catalog::TablesChangedSince(const Catalog& before) const {
+  std::vector<TableChanged> out;
+  for (const Oid oid : tables_.DifferingKeys(before.tables_))
+    out.push_back({.was = before.Find(oid), .is = Find(oid)});
+  return out;
+}
+
+std::vector<Oid> Catalog::EntriesChangedSince(const Catalog& before) const {
+  const auto same = [](const auto& a, const auto& b) {
+    return a.SerializeAsString() == b.SerializeAsString();
+  };
+  std::vector<Oid> out = tables_.DifferingKeys(before.tables_);
+  for (const std::vector<Oid>& more :
+       {schemas_.DifferingKeys(before.schemas_, same), enums_.DifferingKeys(before.enums_),
+        functions_.DifferingKeys(before.functions_),
+        extensions_.DifferingKeys(before.extensions_, same)}) {
+    out.insert(out.end(), more.begin(), more.end());
+  }
+  std::ranges::sort(out);
+  return out;
+}
+
+std::shared_ptr<Catalog> Catalog::With(const std::vector<TablePtr>& temporary,
+                                       const std::vector<FunctionPtr>& functions) const {
+  auto out = std::make_shared<Catalog>(*this);
+  for (const Oid oid : MembersOf(kTemporary)) out->Remove(oid);
+  out->Remove(kTemporary);
+  if (temporary.empty() && functions.empty()) return out;
+  catalog::Schema schema;
   schema.set_oid(kTemporary);
   schema.set_name("pg_temp");
   schema.set_owner(kPostgresRole);
+  out->Enter(std::move(schema));
   for (const TablePtr& table : temporary) out->Enter(table);
+  for (const FunctionPtr& function : functions) out->Enter(function);
   return out;
 }
 
 std::string Catalog::Put(catalog::Enum type) {
   catalog::Entry entry;
   *entry.mutable_enumeration() = type;
-  const Oid oid = type.oid();
-  enums_[oid] = std::make_shared<const catalog::Enum>(std::move(type));
+  Enter(std::make_shared<const catalog::Enum>(std::move(type)));
   return entry.SerializeAsString();
 }
 
 std::string Catalog::Put(catalog::Function function) {
   catalog::Entry entry;
   *entry.mutable_function() = function;
-  const Oid oid = function.oid();
-  functions_[oid] = std::make_shared<const catalog::Function>(std::move(function));
+  Enter(std::make_shared<const catalog::Function>(std::move(function)));
   return entry.SerializeAsString();
 }
 
 std::string Catalog::Put(catalog::Extension extension) {
   catalog::Entry entry;
   *entry.mutable_extension() = extension;
-  const Oid oid = extension.oid();
-  extensions_[oid] = std::move(extension);
+  Enter(std::move(extension));
   return entry.SerializeAsString();
 }
 
 std::string Catalog::Put(catalog::Relation relation) {
   catalog::Entry entry;
   *entry.mutable_relation() = relation;
-  Leave(relation.oid());
-  Enter(std::make_shared<Table>(std::move(relation)));
+  Enter(std::make_shared<const Table>(std::move(relation)));
   return entry.SerializeAsString();
 }
 
 std::string Catalog::Put(catalog::Schema schema) {
   catalog::Entry entry;
   *entry.mutable_schema() = schema;
-  const Oid oid = schema.oid();
-  schemas_[oid] = std::move(schema);
+  Enter(std::move(schema));
   return entry.SerializeAsString();
 }
 
+// The keys are views of the entry, so they are removed before it.
 void Catalog::Remove(Oid oid) {
-  Leave(oid);
-  schemas_.erase(oid);
-  enums_.erase(oid);
-  functions_.erase(oid);
-  extensions_.erase(oid);
+  if (const TablePtr* const table = tables_.Get(oid)) {
+    RemoveKeys(KeysOf((*table)->stored));
+    ResetPartitionCaches(**table);
+    partitions_.Erase(oid);
+    tables_.Erase(oid);
+  } else if (const EnumPtr type = FindEnum(oid)) {
+    RemoveKeys(KeysOf(*type));
+    enums_.Erase(oid);
+  } else if (const FunctionPtr function = FindFunction(oid)) {
+    RemoveKeys(KeysOf(*function));
+    functions_.Erase(oid);
+  } else if (const catalog::Extension* const extension = extensions_.Get(oid)) {
+    RemoveKeys(KeysOf(*extension));
+    extensions_.Erase(oid);
+  } else if (const catalog::Schema* const schema = schemas_.Get(oid)) {
+    // While a catalog is read, a later schema may have taken the name of `public`.
+    if (SchemaOf(schema->name()) == oid) schema_names_.Erase(schema->name());
+    schemas_.Erase(oid);
+  }
 }
 
 Oid Catalog::NewOid() {
@@ -251,26 +330,59 @@ Oid Catalog::NewOid() {
   return oid;
 }
 
-void Catalog::Enter(TablePtr table) {
-  const catalog::Relation& stored = table->stored;
-  names_[{stored.schema(), stored.name()}] = stored.oid();
-  for (const catalog::Index& index : stored.indexes()) {
-    names_[{stored.schema(), index.name()}] = index.oid();
-    index_tables_[index.oid()] = stored.oid();
-  }
-  tables_[stored.oid()] = std::move(table);
+void Catalog::NextVersion() {
+  version_.set_number(version_.number() + 1);
+  changed_ = {};
 }
 
-void Catalog::Leave(Oid oid) {
-  const auto found = tables_.find(oid);
-  if (found == tables_.end()) return;
-  const catalog::Relation& stored = found->second->stored;
-  names_.erase({stored.schema(), stored.name()});
-  for (const catalog::Index& index : stored.indexes()) {
-    names_.erase({stored.schema(), index.name()});
-    index_tables_.erase(index.oid());
+void Catalog::NoteChange(Oid oid) {
+  if (changed_.size() <= kChangesListedMax.value()) changed_.Set(oid);
+}
+
+std::string Catalog::ChangesRecord() const {
+  catalog::Changes changes;
+  changes.set_version(version());
+  changes.set_complete(changed_.size() <= kChangesListedMax.value());
+  if (changes.complete()) {
+    for (const auto& [oid, unused] : changed_) changes.add_entries(oid);
   }
-  tables_.erase(found);
+  return changes.SerializeAsString();
+}
+
+void Catalog::Enter(TablePtr table) {
+  const Oid oid = table->oid();
+  Remove(oid);
+  AddKeys(KeysOf(table->stored));
+  ResetPartitionCaches(*table);
+  tables_.Set(oid, std::move(table));
+}
+
+void Catalog::Enter(catalog::Schema schema) {
+  const Oid oid = schema.oid();
+  Remove(oid);
+  schema_names_.Set(schema.name(), oid);
+  schemas_.Set(oid, std::move(schema));
+}
+
+void Catalog::Enter(EnumPtr type) {
+  const Oid oid = type->oid();
+  Remove(oid);
+  AddKeys(KeysOf(*type));
+  enums_.Set(oid, std::move(type));
+}
+
+void Catalog::Enter(FunctionPtr function) {
+  const Oid oid = function->oid();
+  Remove(oid);
+  AddKeys(KeysOf(*function));
+  functions_.Set(oid, std::move(function));
+}
+
+void Catalog::Enter(catalog::Extension extension) {
+  const Oid oid = extension.oid();
+  Remove(oid);
+  AddKeys(KeysOf(extension));
+  extensions_.Set(oid, std::move(extension));
 }
 
 }  // namespace coterie::sql

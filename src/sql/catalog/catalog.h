@@ -1,16 +1,21 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "coterie/sql.pb.h"
 #include "coterie/txn.pb.h"
+#include "sql/catalog/persistent_map.h"
 #include "sql/error.h"
 #include "sql/types/datum.h"
 
@@ -26,7 +31,7 @@ inline constexpr Oid kFirstUserOid = 16384;
 /// The first that objects of kTemporary have, each session's for itself.
 inline constexpr Oid kFirstTemporaryOid = 0x7000'0000;
 inline constexpr std::size_t kColumnsMax = 1600;
-inline constexpr std::size_t kRelationsMax = 20'000;
+inline constexpr std::size_t kRelationsMax = 100'000;
 
 /// A table, view or sequence, and what follows from what the catalog keeps of it.
 struct Table {
@@ -45,6 +50,8 @@ struct Table {
   /// As pg_class has it.
   char kind() const { return is_inline_view() || stored.materialized() ? 'm' : stored.kind()[0]; }
   bool is_temporary() const { return stored.schema() == kTemporary; }
+  bool is_partitioned() const { return stored.has_partition_key(); }
+  bool is_partition() const { return stored.has_partition_bound(); }
   /// It is computed from the catalog.
   bool is_system() const { return is_table() && stored.storage() == 0; }
   /// Null: it has none.
@@ -58,8 +65,17 @@ using TablePtr = std::shared_ptr<const Table>;
 using EnumPtr = std::shared_ptr<const catalog::Enum>;
 using FunctionPtr = std::shared_ptr<const catalog::Function>;
 
-/// What there is in a database, as of one version. A copy is cheap enough for each transaction that
-/// changes it.
+class PartitionMap;
+
+/// A table in two versions of the catalog; null in the one that lacks it.
+struct TableChanged {
+  TablePtr was;
+  TablePtr is;
+};
+
+/// The objects of a database, as of one version. Copies share all unchanged entries, so a copy takes
+/// constant time. Lookups and changes take logarithmic time, plus that of the answer. Lists are in
+/// the order of OIDs. Only listings of the whole database should walk tables().
 class Catalog {
  public:
   /// Of a database that nobody has used yet.
@@ -67,8 +83,15 @@ class Catalog {
   /// What is stored: the version's value, "" if there is none, and all entries. Error: XX001.
   static SqlResult<std::shared_ptr<const Catalog>> Read(std::string_view version,
                                                         const std::vector<txn::Item>& entries);
+  /// A later version, given the stored entry of each object that has changed since this one; nullopt
+  /// for a dropped one. Error: XX001.
+  SqlResult<std::shared_ptr<const Catalog>> Advance(
+      std::string_view version, std::span<const Oid> changed,
+      std::span<const std::optional<std::string>> entries) const;
 
   std::uint64_t version() const { return version_.number(); }
+  /// An estimate of its memory.
+  std::size_t bytes() const { return bytes_; }
 
   /// Null: there is none.
   TablePtr Find(Oid schema, std::string_view name) const;
@@ -83,18 +106,59 @@ class Catalog {
   /// 0: there is none.
   Oid SchemaOf(std::string_view name) const;
   std::string_view SchemaName(Oid oid) const;
-  const std::map<Oid, catalog::Schema>& schemas() const { return schemas_; }
-  const std::map<Oid, TablePtr>& tables() const { return tables_; }
+  const PersistentMap<Oid, catalog::Schema>& schemas() const { return schemas_; }
+  const PersistentMap<Oid, TablePtr>& tables() const { return tables_; }
   /// Whether a relation or an index has the name.
   bool IsTaken(Oid schema, std::string_view name) const;
   /// Null: there is none.
   EnumPtr FindEnum(Oid oid) const;
   EnumPtr FindEnum(Oid schema, std::string_view name) const;
-  const std::map<Oid, EnumPtr>& enums() const { return enums_; }
-  const std::map<Oid, FunctionPtr>& functions() const { return functions_; }
-  const std::map<Oid, catalog::Extension>& extensions() const { return extensions_; }
-  /// The same with a session's own tables, or without any.
-  std::shared_ptr<Catalog> With(const std::vector<TablePtr>& temporary) const;
+  FunctionPtr FindFunction(Oid oid) const;
+  const PersistentMap<Oid, EnumPtr>& enums() const { return enums_; }
+  const PersistentMap<Oid, FunctionPtr>& functions() const { return functions_; }
+  const PersistentMap<Oid, catalog::Extension>& extensions() const { return extensions_; }
+
+  /// In all schemas.
+  std::vector<FunctionPtr> FunctionsNamed(std::string_view name) const;
+  bool HasFunctionNamed(std::string_view name) const;
+  /// The tables that have the name or an index of that name, in all schemas.
+  std::vector<TablePtr> TablesNamed(std::string_view name) const;
+  /// Those of a schema that have a constraint of that name, of any kind.
+  std::vector<TablePtr> TablesWithConstraint(Oid schema, std::string_view name) const;
+  /// The entry that an index, constraint, trigger, policy or row type is stored in; 0: none.
+  Oid EntryOfPart(Oid part) const;
+  /// The same if that entry is a relation; otherwise null.
+  TablePtr TableOfPart(Oid part) const { return Find(EntryOfPart(part)); }
+  /// The table whose rows or index entries are in a storage; null: there is none.
+  TablePtr TableOfStorage(std::uint32_t storage) const;
+  /// The tables with a foreign key that references `table`, which may be among them.
+  std::vector<TablePtr> ReferencingTables(Oid table) const;
+  bool IsReferenced(Oid table) const;
+  /// The direct partitions or inheritance children of a table.
+  std::vector<Oid> ChildrenOf(Oid table) const;
+  bool HasChildren(Oid table) const;
+  /// What `build` returns for a partitioned table. All threads and versions share the result until
+  /// the table or one of its direct partitions changes, so it must not depend on anything else.
+  std::shared_ptr<const PartitionMap> CachedPartitions(
+      Oid table, const std::function<std::shared_ptr<const PartitionMap>()>& build) const;
+  /// The sequences that a table's columns own.
+  std::vector<TablePtr> OwnedSequences(Oid table) const;
+  /// The relations, types, functions and extensions of a schema.
+  std::vector<Oid> MembersOf(Oid schema) const;
+  /// The entries that have a dependency on an object (dependencies.h).
+  std::vector<Oid> DependentsOf(Oid object) const;
+  /// The tables that have a view's query or a default without bindings which may name the relation.
+  std::vector<TablePtr> UnboundUsersOf(std::string_view relation) const;
+
+  /// The tables that differ between `before` and this. The time depends on their number if one
+  /// catalog was derived from the other. Otherwise all tables count as different.
+  std::vector<TableChanged> TablesChangedSince(const Catalog& before) const;
+  /// The same for entries of all kinds.
+  std::vector<Oid> EntriesChangedSince(const Catalog& before) const;
+
+  /// The same with a session's own tables and functions, or without any.
+  std::shared_ptr<Catalog> With(const std::vector<TablePtr>& temporary,
+                                const std::vector<FunctionPtr>& functions = {}) const;
 
   // What changes it. Each gives the record that is to be stored, for EntryKey.
 
@@ -108,22 +172,76 @@ class Catalog {
   /// From now on they are a session's own, from `next` on; null: everybody's.
   void DrawOids(Oid* next) { own_oids_ = next; }
   /// To be called once before a transaction's first change.
-  void NextVersion() { version_.set_number(version_.number() + 1); }
+  void NextVersion();
   std::string VersionRecord() const { return version_.SerializeAsString(); }
+  /// The entry of an object is written in this version.
+  void NoteChange(Oid oid);
+  /// For ChangesKey: the entries that were noted since NextVersion.
+  std::string ChangesRecord() const;
 
  private:
+  enum class NameKind : std::uint8_t { kRelation, kType, kFunction, kConstraint, kUnbound };
+  /// Kind, name, schema and object. The name is a view of the object's entry.
+  using NameKey = std::tuple<NameKind, std::string_view, Oid, Oid>;
+  enum class LinkKind : std::uint8_t {
+    kMember,
+    kPart,
+    kStorage,
+    kForeignKey,
+    kChild,
+    kSequence,
+    kDependent
+  };
+  /// Kind, the object or storage that is looked up, and the entry that is found.
+  using LinkKey = std::tuple<LinkKind, Oid, Oid>;
+  /// What one entry adds to names_, links_ and bytes_.
+  struct Keys {
+    std::vector<NameKey> names;
+    std::vector<LinkKey> links;
+    std::size_t bytes = 0;
+  };
+
+  // catalog_keys.cc
+  static Keys KeysOf(const catalog::Relation& relation);
+  static Keys KeysOf(const catalog::Enum& type);
+  static Keys KeysOf(const catalog::Function& function);
+  static Keys KeysOf(const catalog::Extension& extension);
+  static std::size_t BytesOf(const Keys& keys);
+  void AddKeys(const Keys& keys);
+  void RemoveKeys(const Keys& keys);
+  /// `schema` 0: in any.
+  std::vector<Oid> Named(NameKind kind, std::string_view name, Oid schema) const;
+  Oid FirstNamed(NameKind kind, std::string_view name, Oid schema) const;
+  std::vector<Oid> Linked(LinkKind kind, Oid key) const;
+  Oid FirstLinked(LinkKind kind, Oid key) const;
+  /// The relations among them, and the tables of the indexes among them.
+  std::vector<TablePtr> TablesOf(const std::vector<Oid>& oids) const;
+
+  struct PartitionCache;
+  void ResetPartitionCaches(const Table& changed);
+
+  /// Returns false if it is not an entry.
+  bool Load(const std::string& record);
+  // Each replaces the entry that has the same OID.
   void Enter(TablePtr table);
-  void Leave(Oid oid);
+  void Enter(catalog::Schema schema);
+  void Enter(EnumPtr type);
+  void Enter(FunctionPtr function);
+  void Enter(catalog::Extension extension);
 
   catalog::Version version_;
-  std::map<Oid, TablePtr> tables_;
-  std::map<Oid, catalog::Schema> schemas_;
-  std::map<Oid, EnumPtr> enums_;
-  std::map<Oid, FunctionPtr> functions_;
-  std::map<Oid, catalog::Extension> extensions_;
+  PersistentMap<Oid, TablePtr> tables_;
+  PersistentMap<Oid, catalog::Schema> schemas_;
+  PersistentMap<Oid, EnumPtr> enums_;
+  PersistentMap<Oid, FunctionPtr> functions_;
+  PersistentMap<Oid, catalog::Extension> extensions_;
+  PersistentMap<std::string, Oid> schema_names_;
+  PersistentMap<NameKey, bool> names_;
+  PersistentMap<LinkKey, bool> links_;
+  PersistentMap<Oid, std::shared_ptr<PartitionCache>> partitions_;
+  PersistentMap<Oid, bool> changed_;  // since NextVersion
+  std::size_t bytes_ = 0;
   Oid* own_oids_ = nullptr;
-  std::map<std::pair<Oid, std::string>, Oid, std::less<>> names_;  // of tables and indexes
-  std::map<Oid, Oid> index_tables_;
 };
 using CatalogPtr = std::shared_ptr<const Catalog>;
 

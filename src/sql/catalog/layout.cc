@@ -53,6 +53,9 @@ std::string TenureKey(std::uint64_t tenure) {
   return out;
 }
 std::string EntryKey(Oid oid) { return Numbered('c', oid); }
+std::string ChangesKey(std::uint64_t version) {
+  return Numbered('d', static_cast<std::uint32_t>(version % kChangesKept));
+}
 std::string SequenceKey(Oid oid) { return Numbered('s', oid); }
 std::string GarbageKey(std::uint32_t storage) { return Numbered('g', storage); }
 std::string StatisticsKey(std::uint32_t storage) { return Numbered('m', storage); }

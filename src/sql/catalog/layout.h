@@ -20,6 +20,10 @@ std::string VersionKey();
 std::string TurnKey();
 /// Of what the catalog says of an object: catalog::Entry. Behind kLayout "c" are all of them.
 std::string EntryKey(Oid oid);
+/// Of the entries that a version of the catalog changed: catalog::Changes. From version 11 on. The
+/// keys form a ring, so the record may be that of another version.
+std::string ChangesKey(std::uint64_t version);
+inline constexpr std::uint64_t kChangesKept = 4096;
 /// Of a sequence's state: catalog::SequenceState.
 std::string SequenceKey(Oid oid);
 /// Of who holds an advisory lock: catalog::AdvisoryLock.

@@ -7,7 +7,9 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
+#include "sql/define/statements.h"
 #include "sql/parse/parser.h"
+#include "sql/state/catalog_reader.h"
 #include "sql/state/prepared.h"
 #include "sql/state/rights.h"
 
@@ -19,7 +21,8 @@ namespace {
 runtime::Task<SqlStatus> AllowCatalogWhenFull(Work* work) {
   constexpr std::size_t kKindBytes = 2;  // the layout's version, and the kind of record
   COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await work->Lend());
-  for (const std::string& key : {VersionKey(), EntryKey(0), SequenceKey(0), GarbageKey(0)})
+  for (const std::string& key : 
+       {VersionKey(), ChangesKey(0), EntryKey(0), SequenceKey(0), GarbageKey(0)})
     transaction->AllowWhenFull(key.substr(0, kKindBytes));
   co_return SqlStatus();
 }
@@ -38,6 +41,7 @@ Definer::Definer(SessionState& session, Work& work, std::string_view text)
 }
 
 bool Definer::Takes(const Node* statement) {
+  if (FindDefinitionStatement(*statement) != nullptr) return true;
   switch (statement->node_case) {
     case COT_NODE(CREATE_STMT):
     case COT_NODE(CREATE_TABLE_AS_STMT):
@@ -54,7 +58,6 @@ bool Definer::Takes(const Node* statement) {
     case COT_NODE(COMMENT_STMT):
     case COT_NODE(CREATE_ENUM_STMT):
     case COT_NODE(ALTER_ENUM_STMT):
-    case COT_NODE(CREATE_FUNCTION_STMT):
     case COT_NODE(CREATE_EXTENSION_STMT):
     case COT_NODE(ALTER_OWNER_STMT):
       return true;
@@ -64,53 +67,55 @@ bool Definer::Takes(const Node* statement) {
 }
 
 Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
-  Done done;
-  switch (statement->node_case) {
-    case COT_NODE(CREATE_STMT):
-      done = CreateTable(statement->create_stmt);
-      break;
-    case COT_NODE(CREATE_TABLE_AS_STMT):
-      done = statement->create_table_as_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW
-                 ? CreateMaterializedView(statement->create_table_as_stmt)
-                 : CreateTableAs(statement->create_table_as_stmt);
-      break;
-    case COT_NODE(REFRESH_MAT_VIEW_STMT):
-      done = Refresh(statement->refresh_mat_view_stmt);
-      break;
-    case COT_NODE(VIEW_STMT):
-      done = CreateView(statement->view_stmt);
-      break;
-    case COT_NODE(CREATE_SCHEMA_STMT):
-      done = CreateSchema(statement->create_schema_stmt);
-      break;
-    case COT_NODE(INDEX_STMT):
-      done = CreateIndex(statement->index_stmt);
-      break;
-    case COT_NODE(ALTER_TABLE_STMT):
-      done = AlterTable(statement->alter_table_stmt);
-      break;
-    case COT_NODE(DROP_STMT):
-      done = Drop(statement->drop_stmt);
-      break;
-    case COT_NODE(TRUNCATE_STMT):
-      done = Truncate(statement->truncate_stmt);
-      break;
-    case COT_NODE(ALTER_SEQ_STMT):
-      done = AlterSequence(statement->alter_seq_stmt);
-      break;
-    default:
-      COT_CO_TRY(RunWithoutRows(statement));
-      break;
+  const DefinitionStatement* const listed = FindDefinitionStatement(*statement);
+  if (listed != nullptr && listed->run != nullptr) {
+    COT_CO_TRY(listed->run(*this, *statement));
+  } else if (Done done = listed != nullptr ? listed->start(this, statement) : Start(statement)) {
+    COT_CO_TRY(co_await std::move(done));
+  } else {
+    COT_CO_TRY(RunWithoutRows(statement));
   }
-  if (done) COT_CO_TRY(co_await std::move(done));
+  const bool drops = statement->node_case == COT_NODE(DROP_STMT);
+  if (drops) {
+    const bool cascade = statement->drop_stmt->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+    COT_CO_TRY(co_await DropDependents(cascade));
+  }
   COT_CO_TRY(co_await PlaceSequences());
   if (touched_) COT_CO_TRY(CheckInlineViews());
   if (touched_) COT_CO_TRY(co_await SparePrepared());
   COT_CO_TRY(NoteVersion());
-  const bool deletes = statement->node_case == COT_NODE(DROP_STMT) ||
-                       statement->node_case == COT_NODE(TRUNCATE_STMT);
+  const bool deletes = drops || statement->node_case == COT_NODE(TRUNCATE_STMT);
   if (deletes && work_.has_written()) COT_CO_TRY(co_await AllowCatalogWhenFull(&work_));
   co_return std::move(tag_);
+}
+
+Task<SqlStatus> Definer::Start(const Node* statement) {
+  switch (statement->node_case) {
+    case COT_NODE(CREATE_STMT):
+      return CreateTable(statement->create_stmt);
+    case COT_NODE(CREATE_TABLE_AS_STMT):
+      if (statement->create_table_as_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW)
+        return CreateMaterializedView(statement->create_table_as_stmt);
+      return CreateTableAs(statement->create_table_as_stmt);
+    case COT_NODE(REFRESH_MAT_VIEW_STMT):
+      return Refresh(statement->refresh_mat_view_stmt);
+    case COT_NODE(VIEW_STMT):
+      return CreateView(statement->view_stmt);
+    case COT_NODE(CREATE_SCHEMA_STMT):
+      return CreateSchema(statement->create_schema_stmt);
+    case COT_NODE(INDEX_STMT):
+      return CreateIndex(statement->index_stmt);
+    case COT_NODE(ALTER_TABLE_STMT):
+      return AlterTable(statement->alter_table_stmt);
+    case COT_NODE(DROP_STMT):
+      return Drop(statement->drop_stmt);
+    case COT_NODE(TRUNCATE_STMT):
+      return Truncate(statement->truncate_stmt);
+    case COT_NODE(ALTER_SEQ_STMT):
+      return AlterSequence(statement->alter_seq_stmt);
+    default:
+      return {};
+  }
 }
 
 SqlStatus Definer::RunWithoutRows(const Node* statement) {
@@ -124,8 +129,6 @@ SqlStatus Definer::RunWithoutRows(const Node* statement) {
       return CreateEnum(*statement->create_enum_stmt);
     case COT_NODE(ALTER_ENUM_STMT):
       return AddValue(*statement->alter_enum_stmt);
-    case COT_NODE(CREATE_FUNCTION_STMT):
-      return CreateFunction(*statement->create_function_stmt);
     case COT_NODE(CREATE_EXTENSION_STMT):
       return CreateExtension(*statement->create_extension_stmt);
     case COT_NODE(ALTER_OWNER_STMT):
@@ -166,7 +169,7 @@ SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
 }
 
 SqlStatus Definer::NoteVersion() {
-  if (touched_) COT_TRY(work_.Put(VersionKey(), catalog_->VersionRecord()));
+  if (touched_) COT_TRY(WriteCatalogVersion(session_.database, *catalog_, work_));
   Show();
   return {};
 }
@@ -175,9 +178,8 @@ SqlStatus Definer::NoteVersion() {
 Task<SqlStatus> Definer::SparePrepared() {
   COT_CO_ASSIGN(const std::vector<PreparedTransaction> all, co_await ListPrepared(&work_, nullptr));
   if (all.empty()) co_return SqlStatus();
-  for (const auto& [oid, table] : before_->tables()) {
-    const TablePtr now = catalog_->Find(oid);
-    if (now == table) continue;
+  for (const auto& [table, now] : catalog_->TablesChangedSince(*before_)) {
+    if (table == nullptr) continue;
     for (const PreparedTransaction& one : all) {
       const auto& indexes = table->stored.indexes();
       const bool uses = one.storages.contains(table->stored.storage()) ||
@@ -204,7 +206,7 @@ SqlStatus Definer::Touch() {
 }
 
 SqlStatus Definer::Save(Relation relation) {
-  if (catalog_->tables().size() >= kRelationsMax)
+  if (catalog_->tables().size() >= kRelationsMax && !catalog_->tables().contains(relation.oid()))
     return Refuse("54000", "there are too many relations");
   if (relation.schema() != kTemporary) return Store(std::move(relation));
   const Oid oid = relation.oid();
@@ -224,6 +226,7 @@ SqlStatus Definer::Forget(Oid oid) {
     return {};
   }
   COT_TRY(Touch());
+  catalog_->NoteChange(oid);
   return work_.Remove(EntryKey(oid));
 }
 

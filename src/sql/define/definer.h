@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/dependencies.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/violations.h"
 #include "sql/state/work.h"
@@ -39,62 +40,27 @@ class Definer {
   /// It is there for all; if not `good`, for nobody any more. Instead of Run.
   runtime::Task<SqlStatus> EndBuilding(Oid index, bool good);
 
-  /// Something that needs an object which the statement has dropped.
-  struct Dependent {
-    enum class Kind : std::uint8_t { kObject, kDefault, kColumn, kCheck, kIndex, kForeignKey };
-    Kind kind = Kind::kObject;
-    Oid object = 0;     ///< a view or a function; of the other kinds: their table
-    int at = 0;         ///< among the table's columns, checks, indexes or foreign keys
-    std::string name;   ///< as errors describe it
-    std::string needs;  ///< the same
-  };
   /// One that a foreign key to these columns, from 1, can rest on; null: there is none.
   static const catalog::Index* UniqueIndexOver(const catalog::Relation& table,
                                                const std::vector<std::uint32_t>& columns);
 
- private:
+  // The rest is for the code that runs statements (statements.h).
+
   using Done = runtime::Task<SqlStatus>;
   using Relation = catalog::Relation;
 
-  /// Of a table, or of one of its columns.
-  struct Constraint {
-    PgQuery__Constraint written;
-    std::string column{};
-  };
-  /// What a change of a table leaves to do with its rows.
-  struct Todo {
-    bool rebuild = false;                           // their keys or their values change
-    std::vector<std::pair<int, ExprPtr>> values{};  // that columns get, over the old rows
-    std::set<Oid> indexes{};                        // that are new
-    std::vector<Violation> checks{};                // that there must not be
-    std::vector<Constraint> constraints{};          // that wait until all columns are there
-  };
+  SessionState& session() const { return session_; }
+  Work& work() const { return work_; }
+  std::string_view text() const { return text_; }
+  /// With the statement's changes so far. The session sees them after Show.
+  Catalog& current() const { return *catalog_; }
+  /// As it was before the statement.
+  const CatalogPtr& before() const { return before_; }
+  /// Over `current`, along the session's search path.
+  CatalogNames names() const { return {catalog_, session_.SearchPath()}; }
+  void SetTag(std::string tag) { tag_ = std::move(tag); }
 
-  // create.cc
-  Done CreateTable(const PgQuery__CreateStmt* statement);
-  Done CreateTableAs(const PgQuery__CreateTableAsStmt* statement);
-  Done CreateView(const PgQuery__ViewStmt* statement);
-  Done CreateSchema(const PgQuery__CreateSchemaStmt* statement);
-  SqlStatus CheckSupported(const PgQuery__CreateStmt& statement);
-  /// In which a new relation of the name lies. Errors: 3F000, 42501, 42P16, 0A000.
-  SqlResult<Oid> SchemaFor(const PgQuery__RangeVar& name);
-  SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
-  /// IF NOT EXISTS: whether NewRelation has found the name taken; the client is told so.
-  bool SkipsExisting(const SqlResult<Relation>& fresh);
-  /// IF EXISTS: the same of Find, which has not found it.
-  bool SkipsMissing(const SqlResult<TablePtr>& found);
-  /// With an oid of its own, and nothing looked up.
-  Relation EmptyRelation(std::string_view name, Oid schema, std::string_view kind);
-  SqlStatus SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name);
-  /// Those of a query, the first of them by other `names`. Errors: 42601, 42701.
-  static SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
-  /// Stores the query of a view or materialized view, and what its names mean.
-  SqlStatus SetQuery(const Node* query, Relation* view);
-  /// What is made from now on is the session's own (kTemporary).
-  void BeTemporary();
-
-  /// Inserts the rows of a query into a table whose storage is new, and returns their number.
-  runtime::Task<SqlResult<std::uint64_t>> InsertAll(PlanPtr rows, Oid table);
+#include "sql/define/definer_tables.inc"
 
   // materialized_views.cc
   Done CreateMaterializedView(const PgQuery__CreateTableAsStmt* statement);
@@ -123,74 +89,6 @@ class Definer {
   /// Error: 2BP01, the statement has changed what one of them means.
   SqlStatus CheckInlineViews();
 
-  // columns.cc
-  SqlStatus AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo);
-  SqlStatus SetDefault(const Node* expression, int column, Relation* table);
-  SqlStatus ConstrainColumn(const PgQuery__Constraint& constraint, int column, Relation* table,
-                            Todo* todo);
-  SqlStatus OwnSequence(Nodes options, int column, Relation* table);
-
-  // binding.cc
-  /// What the names in `text` mean when `bind` binds it, for a definition of `owner`. Nullopt: not
-  /// all nodes can keep that yet. Errors: those of `bind`; 0A000, it names a temporary relation.
-  SqlResult<std::optional<catalog::Bindings>> Record(const Relation& owner, std::string_view text,
-                                                     const std::function<SqlStatus(Binder&)>& bind);
-  /// The generated columns, checks and index expressions that `old`, which may be null, lacks.
-  SqlStatus BindExpressions(const Table* old, Relation* table);
-
-  // constraints.cc
-  /// Those that `todo` has: keys first, foreign keys last, which may refer to them.
-  SqlStatus AddConstraints(Relation* table, Todo* todo);
-  SqlStatus AddConstraint(const PgQuery__Constraint& constraint, const std::string& column,
-                          Relation* table, Todo* todo);
-  SqlStatus AddUnique(const PgQuery__Constraint& constraint, const std::string& column,
-                      Relation* table, Todo* todo);
-  SqlStatus AddCheck(const PgQuery__Constraint& constraint, Relation* table, Todo* todo);
-  SqlStatus AddForeignKey(const PgQuery__Constraint& constraint, const std::string& column,
-                          Relation* table, Todo* todo);
-  SqlResult<std::vector<std::uint32_t>> FindReferences(const PgQuery__Constraint& constraint,
-                                                       const Relation& parent);
-  /// What REFERENCES names: `table` itself, as it is by now, or another.
-  SqlResult<Relation> FindParent(const PgQuery__RangeVar& name, const Relation& table);
-  /// Error: 42804, its columns cannot be compared.
-  static SqlStatus CheckComparable(const catalog::ForeignKey& key, const Relation& table,
-                                   const Relation& parent);
-  /// From 1; 0: there is none of that name.
-  static std::uint32_t NumberOf(std::string_view column, const Relation& table);
-  SqlResult<std::vector<std::uint32_t>> NumbersOf(Nodes names, const Relation& table);
-  /// "table_columns_label", with a number behind it if that is taken.
-  std::string FreeName(const Relation& table, std::string_view columns,
-                       std::string_view label) const;
-  /// By a relation or an index in the table's schema. Error: 42P07.
-  SqlStatus RefuseTakenName(const Relation& table, std::string_view name) const;
-  /// Error: 42710.
-  static SqlStatus RefuseTakenConstraint(const Relation& table, std::string_view name);
-
-  // indexes.cc
-  Done CreateIndex(const PgQuery__IndexStmt* statement);
-  SqlStatus AddPart(const PgQuery__IndexElem& element, const Table& table, catalog::Index* index);
-
-  // alter.cc
-  Done AlterTable(const PgQuery__AlterTableStmt* statement);
-  SqlStatus Alter(const PgQuery__AlterTableCmd& command, const TablePtr& old, Relation* table,
-                  Todo* todo);
-  SqlStatus KeepDefault(int column, Relation* table, Todo* todo);
-  SqlStatus AlterColumn(const PgQuery__AlterTableCmd& command, const TablePtr& old, Relation* table,
-                        Todo* todo);
-  SqlStatus ChangeType(const PgQuery__AlterTableCmd& command, int column, const TablePtr& old,
-                       Relation* table, Todo* todo);
-  SqlStatus DropColumn(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
-  /// With its indexes, constraints and sequences.
-  SqlStatus RemoveColumn(int column, bool cascade, Relation* table, Todo* todo);
-  SqlStatus ChangeIdentity(const PgQuery__AlterTableCmd& command, int column, Relation* table,
-                           Todo* todo);
-  /// What rests on a column that has a new type.
-  SqlStatus FollowType(int column, Relation* table, Todo* todo);
-  /// Whether defaults and foreign keys fit the new types, once all commands are applied.
-  SqlStatus CheckNewTypes(const Relation& table, const Todo& todo);
-  SqlStatus Validate(std::string_view constraint, Relation* table, Todo* todo);
-  SqlStatus DropConstraint(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
-
   // rename.cc
   SqlStatus Rename(const PgQuery__RenameStmt& statement);
   SqlStatus RenameSchema(const std::string& from, std::string name);
@@ -207,13 +105,6 @@ class Definer {
   /// Types are named like tables: "type "t" already exists".
   SqlStatus RefuseTakenType(Oid schema, std::string_view name) const;
 
-  // functions.cc
-  SqlStatus CreateFunction(const PgQuery__CreateFunctionStmt& statement);
-  SqlStatus ReadSignature(const PgQuery__CreateFunctionStmt& statement, catalog::Function* out);
-  /// Errors: 42883, 42725.
-  SqlResult<FunctionPtr> FindFunction(const PgQuery__ObjectWithArgs& named);
-  SqlStatus DropFunction(const PgQuery__ObjectWithArgs& named, bool missing_ok);
-
   // drop.cc
   Done Drop(const PgQuery__DropStmt* statement);
   SqlStatus DropOther(const PgQuery__DropStmt& statement);
@@ -225,7 +116,16 @@ class Definer {
   Done Truncate(const PgQuery__TruncateStmt* statement);
 
   // dependencies.cc
-  /// Of all that the statement has dropped. Error: 2BP01, there are some and it is not to cascade.
+  /// Something that needs an object which the statement has dropped.
+  struct Dependent {
+    PartKind kind = PartKind::kWhole;
+    Oid object = 0;     ///< the entry that has the part
+    int at = 0;         ///< as in Dependency
+    std::string name;   ///< as errors describe it
+    std::string needs;  ///< the same
+  };
+  /// Of all objects and columns that the statement has dropped. Error: 2BP01, there are some and it
+  /// is not to cascade.
   Done DropDependents(bool cascade);
   std::optional<Dependent> FindDependent();
   /// A view or a default without bindings, whose text the statement has taken its meaning from.
@@ -234,21 +134,6 @@ class Definer {
   /// Error: 0A000, a view reads it.
   SqlStatus RefuseUsedColumn(const Relation& table, int column) const;
   static std::unexpected<SqlError> Depended(std::string_view what, std::string_view by);
-
-  // sequences.cc
-  SqlStatus CreateSequence(const PgQuery__CreateSeqStmt& statement);
-  Done AlterSequence(const PgQuery__AlterSeqStmt* statement);
-  /// It is not saved yet.
-  SqlResult<Relation> NewSequence(const std::string& name, Oid schema, Oid type, Nodes options);
-  /// `fresh`: what is not said gets its default, instead of staying.
-  SqlStatus ReadOptions(Nodes options, bool fresh, Relation* sequence,
-                        std::optional<std::int64_t>* restart);
-  /// OWNED BY.
-  SqlStatus SetOwner(Nodes column, Relation* sequence);
-  /// Its column keeps drawing from it, like from any other sequence.
-  SqlStatus Disown(const Relation& sequence);
-  /// Bounds that were those of its type follow. Error: 22023, it is no integer type.
-  static SqlStatus SetSequenceType(Oid type, catalog::Sequence* sequence);
 
   // filling.cc
   /// Gives the table and its indexes storages where they have none.
@@ -269,6 +154,8 @@ class Definer {
   // definer.cc
   /// Checks that the object exists; serve/owners.h does the rest.
   SqlStatus AlterOwner(const PgQuery__AlterOwnerStmt& statement);
+  /// Empty if the statement reads and writes no rows.
+  Done Start(const Node* statement);
   /// Statements that read and write no rows.
   SqlStatus RunWithoutRows(const Node* statement);
   /// Error: 0A000, some node does not have format version 10 yet.
@@ -280,8 +167,11 @@ class Definer {
   SqlStatus Store(Object object) {
     const Oid oid = object.oid();
     COT_TRY(Touch());
+    catalog_->NoteChange(oid);
     return work_.Put(EntryKey(oid), catalog_->Put(std::move(object)));
   }
+  /// A function in pg_temp is stored in the session.
+  SqlStatus Store(catalog::Function function);
   /// Error: 55006.
   Done SparePrepared();
   /// Writes down that the catalog has changed, if it has.
@@ -304,6 +194,11 @@ class Definer {
     return CatalogNames(catalog_, session_.SearchPath()).TypeName(type, modifier);
   }
   Binder NewBinder() { return Binder(session_, text_, {}); }
+
+ private:
+  friend class TableAlteration;
+  friend class TableHierarchy;
+  friend class TableLike;
 
   SessionState& session_;
   Work& work_;

@@ -2,9 +2,12 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "sql/catalog/catalog.h"
 #include "sql/plan/plan.h"
@@ -34,7 +37,7 @@ Datum NumberVector(Oid element, const Numbers& numbers) {
 /// The system tables by which pg_depend and pg_description say what kind an object is of.
 inline constexpr Oid kPgType = 1247, kPgProc = 1255, kPgClass = 1259, kPgAttrdef = 2604,
                      kPgConstraint = 2606, kPgNamespace = 2615, kPgRewrite = 2618,
-                     kPgExtension = 3079;
+                     kPgTrigger = 2620, kPgExtension = 3079, kPgPolicy = 3256;
 /// The number of a column's default in pg_attrdef. `column`: from 0.
 inline Oid DefaultOid(Oid table, int column) { return table * 2000 + static_cast<Oid>(column); }
 
@@ -44,15 +47,42 @@ class Rows {
  public:
   using Setting = std::pair<std::string_view, Datum>;
 
-  explicit Rows(const Table& table);
+  /// `wanted`: the scan keeps only rows about these relations; nullopt: about any.
+  explicit Rows(const Table& table, std::optional<std::vector<TablePtr>> wanted = std::nullopt);
   void Add(std::initializer_list<Setting> settings);
+  /// Changes the row that was added last.
+  void Set(std::initializer_list<Setting> settings);
+  /// The users' relations whose rows are needed. Use it instead of Catalog::tables, so that a query
+  /// about one table does not compute the rows of all.
+  std::vector<TablePtr> Relations(const Catalog& catalog) const;
+  /// The same, and the system tables whose rows are needed.
+  std::vector<TablePtr> AllRelations(const Catalog& catalog) const;
 
   Batch all;
 
  private:
   const Table& table_;
+  const std::optional<std::vector<TablePtr>> wanted_;
   Row empty_;
 };
+
+/// Adds rows to a system table. A table's rows are those of all sources with its name.
+struct SystemRowSource {
+  std::string_view table;
+  void (*fill)(const Catalog& catalog, Execution& execution, Rows& rows);
+};
+std::span<const SystemRowSource> PrivilegeRowSources();
+std::span<const SystemRowSource> RoutineRowSources();
+std::span<const SystemRowSource> TableRowSources();
+std::span<const SystemRowSource> TriggerRowSources();
+std::span<const SystemRowSource> TypeRowSources();
+
+// CatalogFunctions includes these. One replaces all of its own that have the same name.
+std::span<const SessionFunction> PrivilegeCatalogFunctions();
+std::span<const SessionFunction> RoutineCatalogFunctions();
+std::span<const SessionFunction> TableCatalogFunctions();
+std::span<const SessionFunction> TriggerCatalogFunctions();
+std::span<const SessionFunction> TypeCatalogFunctions();
 
 // system_dependencies.cc
 void FillDepend(const Catalog& catalog, Execution& execution, Rows& rows);

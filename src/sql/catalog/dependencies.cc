@@ -1,0 +1,92 @@
+#include "sql/catalog/dependencies.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/routines.h"
+
+namespace coterie::sql {
+
+namespace {
+
+class DependencyList {
+ public:
+  /// The following calls are about this part.
+  DependencyList& Of(PartKind kind, int at = 0) {
+    kind_ = kind;
+    at_ = at;
+    return *this;
+  }
+
+  DependencyList& Add(Oid object, std::uint32_t column = 0) {
+    if (object >= kFirstUserOid)
+      all_.push_back({.kind = kind_, .at = at_, .object = object, .column = column});
+    return *this;
+  }
+
+  DependencyList& Add(const catalog::Bindings& bound) {
+    for (const catalog::Bindings::Name& name : bound.names()) {
+      if (name.used().empty()) Add(name.oid());
+      for (const std::uint32_t column : name.used()) Add(name.oid(), column);
+    }
+    for (const catalog::Bindings::Literal& literal : bound.literals()) Add(literal.oid());
+    return *this;
+  }
+
+  std::vector<Dependency> Take() {
+    std::ranges::sort(all_);
+    all_.erase(std::ranges::unique(all_).begin(), all_.end());
+    return std::move(all_);
+  }
+
+ private:
+  std::vector<Dependency> all_;
+  PartKind kind_ = PartKind::kWhole;
+  int at_ = 0;
+};
+
+}  // namespace
+
+std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
+  using enum PartKind;
+  DependencyList out;
+  out.Add(relation.bindings()).Add(relation.partition_key().bindings()).Add(relation.of_type());
+  if (!relation.has_partition_bound()) {
+    for (const Oid parent : relation.parents()) out.Add(parent);
+  }
+  for (const Oid type : relation.partition_key().types()) out.Add(type);
+  for (int i = 0; i < relation.columns_size(); ++i) {
+    const catalog::Column& column = relation.columns(i);
+    if (column.dropped()) continue;
+    out.Of(kColumn, i).Add(column.type());
+    out.Of(column.generated() ? kColumn : kDefault, i).Add(column.bindings());
+  }
+  for (int i = 0; i < relation.checks_size(); ++i)
+    out.Of(kCheck, i).Add(relation.checks(i).bindings());
+  for (int i = 0; i < relation.indexes_size(); ++i)
+    out.Of(kIndex, i).Add(relation.indexes(i).bindings());
+  for (int i = 0; i < relation.foreign_keys_size(); ++i) {
+    const catalog::ForeignKey& key = relation.foreign_keys(i);
+    for (const std::uint32_t column : key.references())
+      out.Of(kForeignKey, i).Add(key.table(), column);
+  }
+  for (int i = 0; i < relation.triggers_size(); ++i) {
+    const catalog::Trigger& trigger = relation.triggers(i);
+    out.Of(kTrigger, i).Add(trigger.function()).Add(trigger.bindings());
+    out.Add(trigger.referenced_table());
+    for (const std::uint32_t column : trigger.columns()) out.Add(relation.oid(), column);
+  }
+  return out.Take();
+}
+
+std::vector<Dependency> DependenciesOf(const catalog::Function& function) {
+  const RoutineReferences references = ReferencesOf(function);
+  DependencyList out;
+  for (const Oid type : references.types) out.Add(type);
+  for (const Oid other : references.functions) out.Add(other);
+  for (const catalog::Bindings* const bound : references.bindings) out.Add(*bound);
+  return out.Take();
+}
+
+}  // namespace coterie::sql

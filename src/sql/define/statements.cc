@@ -1,0 +1,46 @@
+#include "sql/define/statements.h"
+
+namespace coterie::sql {
+
+namespace {
+
+PgQuery__ObjectType DefinedObjectType(const Node& statement) {
+  switch (statement.node_case) {
+    case COT_NODE(DROP_STMT):
+      return statement.drop_stmt->remove_type;
+    case COT_NODE(RENAME_STMT):
+      return statement.rename_stmt->rename_type;
+    case COT_NODE(COMMENT_STMT):
+      return statement.comment_stmt->objtype;
+    case COT_NODE(ALTER_OWNER_STMT):
+      return statement.alter_owner_stmt->object_type;
+    case COT_NODE(ALTER_OBJECT_SCHEMA_STMT):
+      return statement.alter_object_schema_stmt->object_type;
+    case COT_NODE(ALTER_TABLE_STMT):
+      return statement.alter_table_stmt->objtype;
+    case COT_NODE(GRANT_STMT):
+      return statement.grant_stmt->objtype;
+    case COT_NODE(DEFINE_STMT):
+      return statement.define_stmt->kind;
+    default:
+      return PG_QUERY__OBJECT_TYPE__OBJECT_TYPE_UNDEFINED;
+  }
+}
+
+}  // namespace
+
+const DefinitionStatement* FindDefinitionStatement(const Node& statement) {
+  for (const auto list : {PrivilegeStatements, RoutineStatements, TableStatements,
+                          TriggerStatements, TypeStatements}) {
+    for (const DefinitionStatement& one : list()) {
+      if (one.node != statement.node_case) continue;
+      if (one.object == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE_UNDEFINED ||
+          one.object == DefinedObjectType(statement)) {
+        return &one;
+      }
+    }
+  }
+  return nullptr;
+}
+
+}  // namespace coterie::sql

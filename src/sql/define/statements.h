@@ -1,0 +1,35 @@
+#pragma once
+
+#include <span>
+
+#include "runtime/task.h"
+#include "sql/error.h"
+#include "sql/parse/tree.h"
+
+namespace coterie::sql {
+
+class Definer;
+
+/// A kind of statement that changes the catalog, and the function that runs it.
+struct DefinitionStatement {
+  PgQuery__Node__NodeCase node;
+  /// What DROP, RENAME, COMMENT, OWNER TO, SET SCHEMA, ALTER TABLE, GRANT or a DefineStmt is about.
+  /// The default stands for any kind of object.
+  PgQuery__ObjectType object = PG_QUERY__OBJECT_TYPE__OBJECT_TYPE_UNDEFINED;
+  /// One of the two is set. It sets the statement's tag. After a DROP, Definer::Run drops the
+  /// dependents of what it has dropped, or refuses.
+  SqlStatus (*run)(Definer& definer, const Node& statement) = nullptr;
+  runtime::Task<SqlStatus> (*start)(Definer* definer, const Node* statement) = nullptr;
+};
+
+// Definer::Run takes the first match in these lists, and otherwise its own statements.
+std::span<const DefinitionStatement> PrivilegeStatements();
+std::span<const DefinitionStatement> RoutineStatements();
+std::span<const DefinitionStatement> TableStatements();
+std::span<const DefinitionStatement> TriggerStatements();
+std::span<const DefinitionStatement> TypeStatements();
+
+/// Null: none of the lists has the statement.
+const DefinitionStatement* FindDefinitionStatement(const Node& statement);
+
+}  // namespace coterie::sql
