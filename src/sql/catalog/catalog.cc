@@ -6,6 +6,7 @@
 
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/row_types.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 
@@ -55,11 +56,12 @@ Table::Table(catalog::Relation relation) : stored(std::move(relation)) {
   const bool shared_sequence = stored.kind() == "S" && stored.storage() == 0;
   prefix = shared_sequence ? SequenceKey(stored.oid()) : StorageKey(stored.storage());
   for (const catalog::Column& column : stored.columns()) {
-    types.push_back(column.type());
+    types.push_back(PlainType(column.type()));
     std::string_view bytes = column.missing();
     missing.emplace_back();
-    if (!bytes.empty()) missing.back() = TakeValue(column.type(), bytes).value_or(Datum());
+    if (!bytes.empty()) missing.back() = TakeValue(types.back(), bytes).value_or(Datum());
   }
+  shape = ShapeOfColumns(stored);
 }
 
 std::set<std::uint32_t> Table::Storages() const {
@@ -109,6 +111,8 @@ bool Catalog::Load(const std::string& record) {
     Enter(std::move(*entry.mutable_schema()));
   } else if (entry.has_enumeration()) {
     Enter(std::make_shared<const catalog::Enum>(std::move(*entry.mutable_enumeration())));
+  } else if (entry.has_domain()) {
+    Enter(std::make_shared<const catalog::Domain>(std::move(*entry.mutable_domain())));
   } else if (entry.has_function()) {
     Enter(std::make_shared<const catalog::Function>(std::move(*entry.mutable_function())));
   } else if (entry.has_extension()) {
@@ -197,6 +201,20 @@ EnumPtr Catalog::FindEnum(Oid schema, std::string_view name) const {
   return FindEnum(FirstNamed(NameKind::kType, name, schema));
 }
 
+DomainPtr Catalog::FindDomain(Oid oid) const {
+  const DomainPtr* const found = domains_.Get(oid);
+  return found == nullptr ? nullptr : *found;
+}
+
+DomainPtr Catalog::FindDomain(Oid schema, std::string_view name) const {
+  return FindDomain(FirstNamed(NameKind::kType, name, schema));
+}
+
+TablePtr Catalog::FindRowType(Oid type) const {
+  TablePtr table = TableOfPart(type);
+  return table != nullptr && table->stored.row_type() == type ? table : nullptr;
+}
+
 FunctionPtr Catalog::FindFunction(Oid oid) const {
   const FunctionPtr* const found = functions_.Get(oid);
   return found == nullptr ? nullptr : *found;
@@ -241,7 +259,7 @@ std::vector<Oid> Catalog::EntriesChangedSince(const Catalog& before) const {
   std::vector<Oid> out = tables_.DifferingKeys(before.tables_);
   for (const std::vector<Oid>& more :
        {schemas_.DifferingKeys(before.schemas_, same), enums_.DifferingKeys(before.enums_),
-        functions_.DifferingKeys(before.functions_),
+        domains_.DifferingKeys(before.domains_), functions_.DifferingKeys(before.functions_),
         extensions_.DifferingKeys(before.extensions_, same)}) {
     out.insert(out.end(), more.begin(), more.end());
   }
@@ -269,6 +287,13 @@ std::string Catalog::Put(catalog::Enum type) {
   catalog::Entry entry;
   *entry.mutable_enumeration() = type;
   Enter(std::make_shared<const catalog::Enum>(std::move(type)));
+  return entry.SerializeAsString();
+}
+
+std::string Catalog::Put(catalog::Domain type) {
+  catalog::Entry entry;
+  *entry.mutable_domain() = type;
+  Enter(std::make_shared<const catalog::Domain>(std::move(type)));
   return entry.SerializeAsString();
 }
 
@@ -310,6 +335,9 @@ void Catalog::Remove(Oid oid) {
   } else if (const EnumPtr type = FindEnum(oid)) {
     RemoveKeys(KeysOf(*type));
     enums_.Erase(oid);
+  } else if (const DomainPtr domain = FindDomain(oid)) {
+    RemoveKeys(KeysOf(*domain));
+    domains_.Erase(oid);
   } else if (const FunctionPtr function = FindFunction(oid)) {
     RemoveKeys(KeysOf(*function));
     functions_.Erase(oid);
@@ -369,6 +397,13 @@ void Catalog::Enter(EnumPtr type) {
   Remove(oid);
   AddKeys(KeysOf(*type));
   enums_.Set(oid, std::move(type));
+}
+
+void Catalog::Enter(DomainPtr type) {
+  const Oid oid = type->oid();
+  Remove(oid);
+  AddKeys(KeysOf(*type));
+  domains_.Set(oid, std::move(type));
 }
 
 void Catalog::Enter(FunctionPtr function) {

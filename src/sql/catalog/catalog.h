@@ -18,6 +18,7 @@
 #include "sql/catalog/persistent_map.h"
 #include "sql/error.h"
 #include "sql/types/datum.h"
+#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 
@@ -38,7 +39,8 @@ struct Table {
   explicit Table(catalog::Relation relation);
 
   catalog::Relation stored;
-  std::vector<Oid> types;  ///< by column, dropped ones too
+  std::vector<Oid> types;  ///< by column, dropped ones too; of a domain: its PlainType
+  RowShapePtr shape;       ///< of its row type
   Row missing;             ///< what rows have that are older than the column
   std::string prefix;      ///< of its rows' keys; of a sequence: the key of its state
 
@@ -63,6 +65,7 @@ struct Table {
 };
 using TablePtr = std::shared_ptr<const Table>;
 using EnumPtr = std::shared_ptr<const catalog::Enum>;
+using DomainPtr = std::shared_ptr<const catalog::Domain>;
 using FunctionPtr = std::shared_ptr<const catalog::Function>;
 
 class PartitionMap;
@@ -113,7 +116,12 @@ class Catalog {
   /// Null: there is none.
   EnumPtr FindEnum(Oid oid) const;
   EnumPtr FindEnum(Oid schema, std::string_view name) const;
+  DomainPtr FindDomain(Oid oid) const;
+  DomainPtr FindDomain(Oid schema, std::string_view name) const;
+  /// The relation that has this row type.
+  TablePtr FindRowType(Oid type) const;
   FunctionPtr FindFunction(Oid oid) const;
+  const PersistentMap<Oid, DomainPtr>& domains() const { return domains_; }
   const PersistentMap<Oid, EnumPtr>& enums() const { return enums_; }
   const PersistentMap<Oid, FunctionPtr>& functions() const { return functions_; }
   const PersistentMap<Oid, catalog::Extension>& extensions() const { return extensions_; }
@@ -145,7 +153,8 @@ class Catalog {
   std::vector<TablePtr> OwnedSequences(Oid table) const;
   /// The relations, types, functions and extensions of a schema.
   std::vector<Oid> MembersOf(Oid schema) const;
-  /// The entries that have a dependency on an object (dependencies.h).
+  /// The entries that have a dependency on an object or on its array type (dependencies.h). A row type
+  /// is an object of its own.
   std::vector<Oid> DependentsOf(Oid object) const;
   /// The tables that have a view's query or a default without bindings which may name the relation.
   std::vector<TablePtr> UnboundUsersOf(std::string_view relation) const;
@@ -165,6 +174,7 @@ class Catalog {
   std::string Put(catalog::Relation relation);
   std::string Put(catalog::Schema schema);
   std::string Put(catalog::Enum type);
+  std::string Put(catalog::Domain type);
   std::string Put(catalog::Function function);
   std::string Put(catalog::Extension extension);
   void Remove(Oid oid);
@@ -204,6 +214,7 @@ class Catalog {
   // catalog_keys.cc
   static Keys KeysOf(const catalog::Relation& relation);
   static Keys KeysOf(const catalog::Enum& type);
+  static Keys KeysOf(const catalog::Domain& type);
   static Keys KeysOf(const catalog::Function& function);
   static Keys KeysOf(const catalog::Extension& extension);
   static std::size_t BytesOf(const Keys& keys);
@@ -226,6 +237,7 @@ class Catalog {
   void Enter(TablePtr table);
   void Enter(catalog::Schema schema);
   void Enter(EnumPtr type);
+  void Enter(DomainPtr type);
   void Enter(FunctionPtr function);
   void Enter(catalog::Extension extension);
 
@@ -233,6 +245,7 @@ class Catalog {
   PersistentMap<Oid, TablePtr> tables_;
   PersistentMap<Oid, catalog::Schema> schemas_;
   PersistentMap<Oid, EnumPtr> enums_;
+  PersistentMap<Oid, DomainPtr> domains_;
   PersistentMap<Oid, FunctionPtr> functions_;
   PersistentMap<Oid, catalog::Extension> extensions_;
   PersistentMap<std::string, Oid> schema_names_;

@@ -72,7 +72,8 @@ Catalog::Keys Catalog::KeysOf(const catalog::Relation& relation) {
     link(LinkKind::kPart, trigger.oid());
     constraint(trigger.name(), trigger.constraint_oid());
   }
-  for (const Dependency& one : DependenciesOf(relation)) link(LinkKind::kDependent, one.object);
+  for (const Dependency& one : DependenciesOf(relation)) 
+    link(LinkKind::kDependent, DefiningType(one.object));
   if (relation.kind() == "v" && !relation.has_bindings()) name(NameKind::kUnbound, "", oid);
   for (const catalog::Column& column : relation.columns()) {
     if (!column.has_bindings() && column.default_text().contains("nextval("))
@@ -89,13 +90,24 @@ Catalog::Keys Catalog::KeysOf(const catalog::Enum& type) {
           .links = {{LinkKind::kMember, type.schema(), type.oid()}}};
 }
 
+Catalog::Keys Catalog::KeysOf(const catalog::Domain& type) {
+  const Oid oid = type.oid();
+  Keys out{.names = {{NameKind::kType, type.name(), type.schema(), oid}},
+           .links = {{LinkKind::kMember, type.schema(), oid}}};
+  for (const catalog::Check& check : type.checks())
+    out.links.emplace_back(LinkKind::kPart, check.oid(), oid);
+  for (const Dependency& one : DependenciesOf(type))
+    out.links.emplace_back(LinkKind::kDependent, DefiningType(one.object), oid);
+  return out;
+}
+
 Catalog::Keys Catalog::KeysOf(const catalog::Function& function) {
   const Oid oid = function.oid();
   Keys out{.names = {{NameKind::kFunction, function.name(), function.schema(), oid}},
            .links = {{LinkKind::kMember, function.schema(), oid}},
            .bytes = function.body().size()};
   for (const Dependency& one : DependenciesOf(function))
-    out.links.emplace_back(LinkKind::kDependent, one.object, oid);
+    out.links.emplace_back(LinkKind::kDependent, DefiningType(one.object), oid);
   return out;
 }
 

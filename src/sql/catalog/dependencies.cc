@@ -80,6 +80,14 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
   return out.Take();
 }
 
+std::vector<Dependency> DependenciesOf(const catalog::Domain& type) {
+  DependencyList out;
+  out.Add(type.base()).Add(type.bindings());
+  for (int i = 0; i < type.checks_size(); ++i)
+    out.Of(PartKind::kCheck, i).Add(type.checks(i).bindings());
+  return out.Take();
+}
+
 std::vector<Dependency> DependenciesOf(const catalog::Function& function) {
   const RoutineReferences references = ReferencesOf(function);
   DependencyList out;

@@ -16,7 +16,7 @@ namespace coterie::sql {
 enum class PartKind : std::uint8_t {
   kWhole,
   kColumn,
-  kDefault,  ///< of a column or a domain
+  kDefault,
   kCheck,    ///< of a table or a domain
   kIndex,
   kForeignKey,
@@ -37,6 +37,7 @@ struct Dependency {
 /// Sorted and without duplicates. They leave out built-in objects, the entry's schema, and the
 /// entry that owns it, with which it is dropped in any case.
 std::vector<Dependency> DependenciesOf(const catalog::Relation& relation);
+std::vector<Dependency> DependenciesOf(const catalog::Domain& type);
 std::vector<Dependency> DependenciesOf(const catalog::Function& function);
 
 }  // namespace coterie::sql

@@ -97,11 +97,6 @@ class Definer {
   SqlStatus RenameConstraint(const std::string& from, const std::string& to, Relation* table);
 
   // types.cc
-  SqlStatus CreateEnum(const PgQuery__CreateEnumStmt& statement);
-  SqlStatus AddValue(const PgQuery__AlterEnumStmt& statement);
-  SqlStatus RenameType(const PgQuery__RenameStmt& statement);
-  SqlStatus DropType(Nodes name, bool missing_ok);
-  SqlResult<EnumPtr> FindEnum(Nodes name);
   /// Types are named like tables: "type "t" already exists".
   SqlStatus RefuseTakenType(Oid schema, std::string_view name) const;
 
@@ -199,6 +194,7 @@ class Definer {
   friend class TableAlteration;
   friend class TableHierarchy;
   friend class TableLike;
+  friend class TypeDefiner;
 
   SessionState& session_;
   Work& work_;
