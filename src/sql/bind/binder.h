@@ -67,10 +67,7 @@ class Binder {
   SqlResult<ExprPtr> DefaultOf(const Table& table, int column);
   /// What goes with a table's rows; checks that its expressions can be read.
   SqlResult<TableRulesPtr> RulesOf(const TablePtr& table);
-  struct TypeRef {
-    Oid type;
-    std::int32_t modifier;
-  };
+  using TypeRef = sql::TypeRef;
   /// Errors: 42704, 0A000.
   SqlResult<TypeRef> FindTypeOf(const PgQuery__TypeName& name);
   SqlResult<TablePtr> FindTable(const PgQuery__RangeVar& name,
@@ -90,12 +87,52 @@ class Binder {
   /// SetCommonTypes.
   SqlResult<ExprPtr> BindOver(const TablePtr& table, const std::string& text, Oid type,
                               std::int32_t modifier = -1, bool common_types = true);
-  /// Whether a function's body gives what it promises. Errors: 42P13, and of the body.
-  SqlStatus CheckFunction(const catalog::Function& function);
   /// One that rests on nothing; `type` 0: whatever it is of.
   SqlResult<ExprPtr> BindAlone(const Node* expression, Oid type);
+  /// The same, but a literal stays without a type. Subqueries, aggregates and set-returning calls
+  /// are refused.
+  SqlResult<ExprPtr> BindExpression(const Node* expression);
+
+  // coerce.cc
+  SqlResult<ExprPtr> Coerce(ExprPtr value, Oid type, std::int32_t modifier, CastContext context);
+  /// As PL/pgSQL assigns: by an assignment cast, or field by field, or through text.
+  SqlResult<ExprPtr> CoerceAssigned(ExprPtr value, Oid type, std::int32_t modifier);
+
+  // domains.cc
+  /// Checks the domains in a value that was read from text or bytes; `value` if it has none.
+  SqlResult<ExprPtr> CheckInput(ExprPtr value);
+  /// A domain's default, or else its checked NULL. Null: the type is no domain.
+  SqlResult<ExprPtr> DefaultOfType(Oid type);
+
+  // row_values.cc
+  /// Null: it is not composite, or a record whose fields are not known.
+  RowShapePtr FieldsOf(Oid type, std::int32_t modifier) const;
+  /// Errors: 42703, 42809.
+  SqlResult<ExprPtr> SelectField(ExprPtr record, std::string_view name, int location);
+
+  // subscripts.cc
+  struct AssignedPart {
+    Nodes indirection;
+    ExprPtr value;
+    int location = -1;
+  };
+  /// `whole`, which is called `name`, after its fields, elements or slices are assigned in order.
+  SqlResult<ExprPtr> AssignParts(ExprPtr whole, std::string_view name,
+                                 std::span<const AssignedPart> parts, bool loose = false);
+  /// What an assignment to that part takes; text if there is no such part.
+  Oid TypeOfPart(Oid type, Nodes indirection) const;
 
  private:
+  friend class DomainBinder;
+  friend class FunctionRowsBinder;
+  friend class RoutineBinder;
+  friend class RoutineInliner;
+  friend class RowBinder;
+  friend class SubscriptBinder;
+  friend class TriggerBinder;
+  friend class WriteBinder;
+  friend class WriteTarget;
+
   using Exprs = std::vector<ExprPtr>;
   using NodePtr = logical::NodePtr;
   struct Target {
@@ -116,9 +153,11 @@ class Binder {
   SqlResult<ExprPtr> BindCast(const PgQuery__TypeCast& cast);
   SqlResult<ExprPtr> BindArray(const PgQuery__AArrayExpr& array, Oid element);
   SqlResult<ExprPtr> BindIndirection(const PgQuery__AIndirection& indirection);
-  SqlResult<ExprPtr> FieldOf(const Expr& record, std::string_view name, int location) const;
   SqlResult<ExprPtr> BindRow(const PgQuery__RowExpr& row);
   SqlResult<ExprPtr> BindValueFunction(const PgQuery__SQLValueFunction& function);
+
+  // row_values.cc
+  SqlResult<std::vector<Target>> ExpandFields(ExprPtr record);
 
   // subqueries.cc
   SqlResult<ExprPtr> BindSubquery(const PgQuery__SubLink& link);
@@ -151,6 +190,8 @@ class Binder {
   // calls.cc
   SqlResult<ExprPtr> BindCall(const PgQuery__FuncCall& call);
   SqlResult<ExprPtr> BindFunction(std::string_view name, Exprs arguments, int location);
+  /// A built-in function, whose arguments are still to be coerced.
+  SqlResult<ExprPtr> BindResolved(FunctionCall call, Exprs arguments, int location);
   SqlResult<ExprPtr> BindSessionFunction(std::string_view name, Exprs* arguments, int location);
   /// Gives a call of a set-returning function outside of FROM a place in the row.
   SqlResult<ExprPtr> AddSetCall(ExprPtr call);
@@ -160,9 +201,10 @@ class Binder {
   SqlResult<NodePtr> PlanSets(NodePtr plan, const Exprs* needed);
 
   // aggregates.cc
-  /// `captures`: of this query and those around it, before the arguments were bound.
-  SqlResult<ExprPtr> BindAggregate(const PgQuery__FuncCall& call, FunctionCall found,
-                                   Exprs arguments, std::vector<std::set<Place>> captures);
+  /// `aggregate`: with its own arguments, coerced. `captures`: of this query and those around it,
+  /// before the arguments were bound.
+  SqlResult<ExprPtr> BindAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate,
+                                   std::vector<std::set<Place>> captures);
   SqlStatus BindAggregateOrder(const PgQuery__FuncCall& call, AggregateCall* out);
   SqlResult<ExprPtr> AddAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate);
 
@@ -191,21 +233,17 @@ class Binder {
   SqlResult<ExprPtr> BindGrouping(const PgQuery__GroupingFunc& grouping);
 
   // functions.cc
-  /// The function of users that a call means. Null: none. Error: 42725.
-  SqlResult<FunctionPtr> FindOwnFunction(Nodes name, std::span<const ExprPtr> arguments,
-                                         int location);
   /// What another text does that is run as a part of this one: a view's, or a function's.
   void AddNeeds(const Binder& other);
-  /// A call as the query that it stands for.
-  SqlResult<Query> BindOwnQuery(const catalog::Function& function, Exprs arguments);
-  /// What a function gives: the rows of its body for the row of its arguments.
-  Query ResultOf(const catalog::Function& function, NodePtr arguments, Query body, int call_depth);
-  /// In FROM, a function without SETOF has exactly one row: the first of its body, or NULLs.
-  Query OneRowOf(Query query);
-  /// For a SETOF function, a call of a built-in set-returning function that gives its rows.
-  SqlResult<ExprPtr> BindOwnCall(const catalog::Function& function, Exprs arguments, int location);
-  /// Null: the item of FROM is no such call.
-  SqlResult<FromItemPtr> BindOwnRows(const PgQuery__RangeFunction& range);
+  /// Null: no operator of a user is meant, and the operands are unchanged. `*left` null: a prefix.
+  SqlResult<ExprPtr> BindUserOperator(std::string_view sign, ExprPtr* left, ExprPtr* right,
+                                      int location);
+  /// Null: no user has created such a cast.
+  SqlResult<ExprPtr> BindUserCast(const ExprPtr& value, Oid type, CastContext context);
+  /// `row.name` as name(row). Null: there is no such function.
+  SqlResult<ExprPtr> BindFieldCall(ExprPtr row, std::string_view name, int location);
+  /// The statement needs EXECUTE on it.
+  SqlStatus UseRoutine(const catalog::Function& function);
 
   // variables.cc
   /// As BindColumn, BindParameter and ExpandStar, which they call for what is no variable.
@@ -215,7 +253,6 @@ class Binder {
 
   // coerce.cc
   Oid TypeOf(const Expr& expression) const;
-  SqlResult<ExprPtr> Coerce(ExprPtr value, Oid type, std::int32_t modifier, CastContext context);
   SqlResult<ExprPtr> CoerceColumn(ExprPtr value, const catalog::Column& column);
   /// What is of no type yet becomes text.
   SqlResult<ExprPtr> Settle(ExprPtr value);
@@ -359,33 +396,9 @@ class Binder {
 
   // write.cc
   SqlResult<Query> BindInsert(const PgQuery__InsertStmt& insert, QueryLevel* outer);
-  SqlResult<logical::Query> BindSource(const PgQuery__InsertStmt& insert, InsertTarget* plan,
-                                       QueryLevel* outer);
-  SqlResult<logical::Query> BindRows(const PgQuery__InsertStmt& insert, InsertTarget* plan,
-                                     QueryLevel* outer);
-  /// What DEFAULT stands for in a column.
-  SqlResult<ExprPtr> DefaultValue(const Table& table, int column);
-  /// What INSERT stores in a column for which it is given `value`. Errors: 428C9, 42804.
-  SqlResult<ExprPtr> InsertedValue(const PgQuery__InsertStmt& insert, const Table& table,
-                                   int column, ExprPtr value);
-  SqlStatus FillDefaults(InsertTarget* plan);
-  // conflict.cc
-  SqlStatus BindConflict(const PgQuery__OnConflictClause& clause, InsertTarget* plan,
-                         logical::Node* node);
-  SqlResult<const catalog::Index*> FindArbiter(const PgQuery__InferClause& infer,
-                                               const Table& table);
   SqlResult<Query> BindUpdate(const PgQuery__UpdateStmt& update, QueryLevel* outer);
   SqlResult<Query> BindDelete(const PgQuery__DeleteStmt& remove, QueryLevel* outer);
-  /// The rest of both: `others` is FROM or USING.
-  SqlResult<Query> BindModify(bool remove, const PgQuery__RangeVar& name, Nodes others,
-                              const Node* where, Nodes targets, Nodes returning, QueryLevel* outer);
-  /// Makes the table the first source of the level.
-  SqlResult<FromItemPtr> EnterWritten(const TablePtr& table, const PgQuery__RangeVar& name);
-  SqlStatus BindAssignments(Nodes targets, const Table& table, logical::Node* out);
-  SqlResult<ExprPtr> BindPart(const Node& source, std::size_t at, std::size_t count, ExprPtr* row,
-                              int location);
-  /// Gives `*node` its RETURNING list, and returns that as a query whose root is still to be set.
-  SqlResult<Query> BindReturning(Nodes list, logical::Node* node);
+  SqlResult<Query> BindMerge(const PgQuery__MergeStmt& merge, QueryLevel* outer);
 
   // columns.cc
   int NewPlace() { return ids_->Take(); }
@@ -418,16 +431,17 @@ class Binder {
   std::map<Oid, int> reads_;  // how often the statement names each table
   TableUses uses_;
   Oid view_schema_ = 0;        // of the view whose query it binds; 0: of none
-  bool in_function_ = false;   // parameters are its arguments
   bool takes_sets_ = false;    // a function that gives rows may be called here
   bool in_step_ = false;       // of a recursive query
   int sublinks_ = 0;           // subqueries in expressions that are being bound
   std::size_t height_ = 0;     // of the tallest plan bound so far within the current query
   std::size_t queries_ = 0;    // bound so far, with those of views and functions
   std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
-  int call_depth_ = 0;         // see Expr::call_depth
   bool common_types_ = true;
   Variables* variables_ = nullptr;
+  std::vector<Oid> inlining_;  // the functions whose bodies it is within
+  std::size_t inlined_ = 0;    // bodies that the statement has taken in so far
+  std::map<Oid, std::shared_ptr<const TypeChecks>> type_checks_;  // null: the type has none
   bool writes_ = false;
   bool may_write_ = false;
   bool calls_routines_ = false;

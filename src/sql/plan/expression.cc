@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "sql/plan/routine_call.h"
+#include "sql/plan/type_checks.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -40,7 +42,9 @@ std::optional<std::string> TextOfValue(const Expr& e) {
 
 std::string TextOfCall(const Expr& e) {
   const std::string_view name = e.session != nullptr ? e.session->name : e.call.function->name;
-  const Oid oid = e.session != nullptr ? 0 : e.call.function->oid;
+  const Oid oid = e.routine != nullptr   ? e.routine->function->oid()
+                  : e.session != nullptr ? 0
+                                         : e.call.function->oid;
   // The number tells functions of one name apart.
   return fmt::format("{}({}){}", name, List(e.arguments, ", "),
                      oid == 0 ? "" : fmt::format("/*{}*/", oid));
@@ -98,15 +102,40 @@ std::string TextOfQuantified(const Expr& e) {
 /// Whether it has at most `*nodes` nodes, which it counts down, and gives the same when repeated.
 bool IsCheap(const Expr& e, int* nodes) {
   if (--*nodes < 0 || e.kind == Kind::kSubquery || e.kind == Kind::kSession) return false;
+  if (e.kind == Kind::kCheck) return false;
   if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return false;
   return std::ranges::all_of(e.arguments, [&](const ExprPtr& a) { return IsCheap(*a, nodes); });
 }
 
+bool IsSameSessionFunction(const Expr& a, const Expr& b) {
+  if (a.routine == nullptr || b.routine == nullptr) return a.session == b.session;
+  return a.routine->function->oid() == b.routine->function->oid();
+}
+
+bool IsVolatileRoutineCall(const Expr& e) {
+  return e.routine != nullptr && e.routine->function->volatility() == "v";
+}
+
 }  // namespace
 
-ExprPtr Let::Share(ExprPtr value) {
+ExprPtr MakeRoutineCall(RoutineCall call, std::vector<ExprPtr> arguments) {
+  call.session = {.name = call.function->name(),
+                  .arguments = {},
+                  .result = call.result,
+                  .strict = call.function->strict()};
+  ExprPtr out = Expr::Make(Kind::kSession, call.result, std::move(arguments));
+  out->routine = std::make_shared<const RoutineCall>(std::move(call));
+  out->session = &out->routine->session;
+  return out;
+}
+
+bool IsCheapToRepeat(const Expr& e) {
   int nodes = 12;
-  if (IsCheap(*value, &nodes)) return value;
+  return IsCheap(e, &nodes);
+}
+
+ExprPtr Let::Share(ExprPtr value) {
+  if (IsCheapToRepeat(*value)) return value;
   ExprPtr out = Expr::Make(Kind::kBound, value->type);
   out->modifier = value->modifier;
   out->location = value->location;
@@ -161,6 +190,7 @@ std::string TextOf(const Expr& e) {
           "({})", List(e.arguments,
                        fmt::format(" {} ", kComparisons[static_cast<std::size_t>(e.comparison)])));
     case Kind::kCast:
+    case Kind::kCheck:
       return fmt::format("({})::{}", TextOf(*e.arguments[0]), FormatType(e.type, e.modifier));
     case Kind::kAnd:
       return fmt::format("({})", List(e.arguments, " AND "));
@@ -183,9 +213,8 @@ std::string TextOf(const Expr& e) {
         names += (*e.names)[i] + " ";
       return fmt::format("ROW({}{})", names, List(e.arguments, ", "));
     }
-    // Two subqueries are never taken for the same, but two calls of a user's function may be.
+    // Two subqueries are never taken for the same.
     case Kind::kSubquery:
-      if (!e.call_text.empty()) return e.call_text;
       return fmt::format("(SubPlan {})", static_cast<const void*>(e.query.get()));
     default:
       break;
@@ -200,7 +229,7 @@ bool IsSame(const Expr& a, const Expr& b) {
   if (a.kind != b.kind || a.kind == Kind::kSubquery || a.place != b.place) return false;
   if (a.kind == Kind::kSlot) return true;
   const bool alike = a.type == b.type && a.call.function == b.call.function &&
-                     a.session == b.session && a.comparison == b.comparison &&
+                     IsSameSessionFunction(a, b) && a.comparison == b.comparison &&
                      a.compared == b.compared && a.joined == b.joined &&
                      (a.kind != Kind::kCast || a.modifier == b.modifier);
   if (!alike) return false;
@@ -225,7 +254,8 @@ void ForEachPlace(const Expr& e, const std::function<void(Place)>& visit) {
 bool IsFixed(const Expr& e) {
   if (e.kind == Kind::kSlot || !e.captures.empty()) return false;
   if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return false;
-  if (e.kind == Kind::kSession && e.session->ask != nullptr) return false;
+  if (e.kind == Kind::kSession && (e.session->ask != nullptr || IsVolatileRoutineCall(e)))
+    return false;
   return std::ranges::all_of(e.arguments, [](const ExprPtr& a) { return IsFixed(*a); });
 }
 
@@ -234,13 +264,31 @@ bool HasSubquery(const Expr& e) {
          std::ranges::any_of(e.arguments, [](const ExprPtr& a) { return HasSubquery(*a); });
 }
 
+bool HasRoutineCall(const Expr& e) {
+  if (e.routine != nullptr || (e.kind == Kind::kCheck && e.checks->waits)) return true;
+  return std::ranges::any_of(e.arguments, [](const ExprPtr& a) { return HasRoutineCall(*a); });
+}
+
+bool IsImmutableRoutineCall(const Expr& e) {
+  return e.routine != nullptr && e.routine->function->volatility() == "i";
+}
+
+bool ReturnsSet(const Expr& e) {
+  if (e.routine != nullptr) return e.routine->function->set();
+  return e.kind == Kind::kCall && e.call.function->set;
+}
+
+bool IsVolatileCall(const Expr& e) {
+  if (e.kind == Kind::kCall) return e.call.function->volatility == 'v';
+  if (e.kind != Kind::kSession) return false;
+  if (e.routine != nullptr) return IsVolatileRoutineCall(e);
+  return e.session->ask != nullptr || e.session->name == "set_config" ||
+         e.session->name == "pg_notify";
+}
+
 bool IsVolatile(const Expr& e) {
   if (e.kind == Kind::kSubquery) return e.is_volatile && !e.constant;
-  if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return true;
-  if (e.kind == Kind::kSession && (e.session->ask != nullptr || e.session->name == "set_config" ||
-                                   e.session->name == "pg_notify")) {
-    return true;
-  }
+  if (IsVolatileCall(e)) return true;
   return std::ranges::any_of(e.arguments, [](const ExprPtr& a) { return IsVolatile(*a); });
 }
 

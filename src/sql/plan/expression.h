@@ -15,6 +15,7 @@ namespace coterie::sql {
 class Execution;
 struct Plan;
 struct RoutineCall;
+struct TypeChecks;
 namespace logical {
 struct Query;
 }
@@ -96,6 +97,7 @@ struct Expr {
     kSubquery,   ///< see there; opened with the row that is place.depth queries further out
     kLet,        ///< the last argument, in which kBound stands for the others: see Let
     kBound,      ///< argument place.slot of the nearest kLet around it
+    kCheck,      ///< the only argument, if it passes the `checks` of the type `compared`
   };
   enum class Subquery : std::uint8_t { kValue, kExists, kArray };
 
@@ -112,21 +114,18 @@ struct Expr {
   Oid compared = 0;
   CastContext context{};  ///< of a cast
   bool joined = false;
+  std::shared_ptr<const TypeChecks> checks{};
 
   // Of a subquery.
   std::shared_ptr<const logical::Query> query{};  ///< until it is planned
   std::shared_ptr<const Plan> plan{};             ///< from then on
   Subquery subquery{};
   std::vector<Place> captures{};  ///< what it looks at of the rows around it
-  bool constant = false;          ///< it has one answer for the whole statement
+  bool constant = false;          ///< it, or a routine, has one answer for the whole statement
   bool is_volatile = false;       ///< it calls a volatile function, or writes
-  /// Of a constant one in the body of a volatile function: its answer holds for one call only. See
-  /// Level::call_depth.
-  int call_depth = 0;
   /// Not 0: a constant kArray of IN, whose values are only looked up, as this type. If they are too
   /// many, its answer is no array, and they are in Execution::value_sets.
   Oid lookup_type = 0;
-  std::string call_text{};  ///< if it is a call of a user's function: that, as TextOf gives it
 
   std::shared_ptr<const std::vector<std::string>> names{};  ///< of a record's fields; null: none
   std::string name{};                                       ///< of a column, for people
@@ -168,9 +167,13 @@ bool HasRoutineCall(const Expr& expression);
 bool IsImmutableRoutineCall(const Expr& expression);
 /// Whether the expression itself is a call of a set-returning function.
 bool ReturnsSet(const Expr& expression);
+/// Whether it has at most 12 nodes and gives the same when it is repeated.
+bool IsCheapToRepeat(const Expr& expression);
 /// Whether it has side effects or may give another value each time, so that it matters for which
 /// rows it is evaluated, and how often.
 bool IsVolatile(const Expr& expression);
+/// The same of a call itself, without its arguments.
+bool IsVolatileCall(const Expr& expression);
 /// The same, seen from `depth` queries further in.
 ExprPtr Deepened(const ExprPtr& expression, int depth);
 

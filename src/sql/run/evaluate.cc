@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -7,7 +9,9 @@
 #include "sql/plan/expression.h"
 #include "sql/run/costly_calls.h"
 #include "sql/run/execution.h"
+#include "sql/run/type_checks.h"
 #include "sql/run/value_set.h"
+#include "sql/types/forms.h"
 #include "sql/types/names.h"
 #include "sql/types/small_numeric.h"
 #include "sql/types/type.h"
@@ -96,9 +100,23 @@ Datum EvaluateCall(const Expr& e, const Frame& frame, Execution& x) {
   }
   if (e.session == nullptr) return ApplyOrAsk(e, values, frame, x);
   if (e.session->call != nullptr) return Take(e.session->call(values, x), x);
-  if (const Datum* const answer = x.Answer(e, frame)) return *answer;
-  x.Ask(e, frame, Row(values.begin(), values.end()));
+  x.Ask(e, frame,
+        Row(std::make_move_iterator(values.begin()), std::make_move_iterator(values.end())));
   return {};
+}
+
+Datum EvaluateVolatileCall(const Expr& e, const Frame& frame, Execution& x) {
+  if (const Datum* const before = x.Repeated(e)) return *before;
+  Datum out = EvaluateCall(e, frame, x);
+  if (!x.stopped()) x.NoteVolatile(e, out);
+  return out;
+}
+
+Datum EvaluateSessionCall(const Expr& e, const Frame& frame, Execution& x) {
+  if (e.session->call != nullptr)
+    return IsVolatileCall(e) ? EvaluateVolatileCall(e, frame, x) : EvaluateCall(e, frame, x);
+  const Datum* const answer = x.Answer(e, frame);
+  return answer != nullptr ? *answer : EvaluateCall(e, frame, x);
 }
 
 Datum EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
@@ -216,6 +234,7 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
     if (e.joined && std::ranges::all_of(out.elements, &Datum::is_null)) return {};
     for (const ExprPtr& argument : e.arguments) out.fields.push_back(argument->type);
     out.names = e.names;
+    if (IsRowType(e.type)) out.row_type = e.type;
   } else if (out.dimensions.size() >= kDimensionsMax) {
     x.Fail({.state = "54000", .message = "number of array dimensions exceeds the maximum (6)"});
   } else if (!out.elements.empty()) {
@@ -244,7 +263,16 @@ Datum EvaluateSubscript(const Expr& e, const Frame& frame, Execution& x) {
 Datum EvaluateField(const Expr& e, const Frame& frame, Execution& x) {
   const Datum record = Evaluate(*e.arguments[0], frame, x);
   if (x.stopped() || record.is_null()) return {};
-  return record.array().elements[static_cast<std::size_t>(e.place.slot)];
+  // The type may have been altered since the value was stored in another session's table.
+  const Array& fields = record.array();
+  const auto at = static_cast<std::size_t>(e.place.slot);
+  if (at < fields.elements.size() && (at >= fields.fields.size() || fields.fields[at] == e.type ||
+                                      FormOf(fields.fields[at]) == FormOf(e.type))) {
+    return fields.elements[at];
+  }
+  x.Fail({.state = "42804",
+          .message = fmt::format("attribute {} of the record has the wrong type", at + 1)});
+  return {};
 }
 
 /// Whether it asks if a value is in a list that is the same for all rows.
@@ -394,8 +422,12 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
       return Look(e, frame, x, unused);
     }
     case Kind::kCall:
+      return e.call.function->volatility == 'v' ? EvaluateVolatileCall(e, frame, x)
+                                                : EvaluateCall(e, frame, x);
     case Kind::kSession:
-      return EvaluateCall(e, frame, x);
+      return EvaluateSessionCall(e, frame, x);
+    case Kind::kCheck:
+      return EvaluateCheck(e, frame, x);
     case Kind::kCompare:
     case Kind::kIsDistinct:
     case Kind::kIsNotDistinct:

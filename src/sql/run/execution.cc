@@ -4,9 +4,13 @@
 
 #include "sql/guard.h"
 #include "sql/run/costly_calls.h"
+#include "sql/run/routine.h"
+#include "sql/run/type_checks.h"
 #include "sql/run/value_set.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
+#include "sql/types/arrays.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 
@@ -70,9 +74,12 @@ void Execution::Forget() {
 bool Execution::TryCompute(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out) {
   out->resize(expressions.size());
   std::size_t next = 0, bytes = 0;
+  made_.expressions = nullptr;
+  made_.count = made_.earlier = 0;
   if (!expressions.empty()) EvaluateFrom(expressions, frame, out, &next, &bytes);
   held = bytes;
   if (!stopped()) return true;
+  made_.expressions = &expressions;
   Forget();
   return false;
 }
@@ -89,13 +96,19 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
   out->resize(expressions->size());
   // Subqueries run in this execution too, so what is known of this row is kept here meanwhile.
   std::map<const Expr*, Datum> answers, resumed;
+  VolatileCalls made;
+  if (std::exchange(made_.expressions, nullptr) == expressions) made = std::exchange(made_, {});
   for (std::size_t next = 0, bytes = 0;;) {
     if (is_tired()) COT_CO_TRY(co_await Rest());
     answers_.swap(answers);
     resumed_.swap(resumed);
+    made.earlier = made.count;
+    made_.count = made_.earlier = 0;
+    if (made.count > 0) made_ = std::move(made);
     may_pause_ = yields;
     EvaluateFrom(*expressions, frame, out, &next, &bytes);
     may_pause_ = false;
+    if (made_.count > 0) made = std::exchange(made_, {});
     answers_.swap(answers);
     resumed_.swap(resumed);
     if (!stopped()) co_return SqlStatus();
@@ -105,8 +118,11 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
     if (error) co_return std::unexpected(std::move(*error));
     if (question.expression == nullptr) continue;  // it paused
     const std::uint64_t epoch = subqueries.epoch();
-    COT_CO_ASSIGN(Datum answer, co_await Resolve(question.expression, question.frame,
-                                                 std::move(question.arguments)));
+    auto answered =
+        question.expression->routine != nullptr
+            ? ResolveRoutine(*question.expression->routine, std::move(question.arguments))
+            : Resolve(question.expression, question.frame, std::move(question.arguments));
+    COT_CO_ASSIGN(Datum answer, co_await std::move(answered));
     const Expr::Kind kind = question.expression->kind;
     if (kind == Expr::Kind::kCall || kind == Expr::Kind::kCast) {
       // As after a pause, the value takes the place of its operands.
@@ -120,7 +136,10 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
     }
     if (IsCached(*question.expression) && subqueries.epoch() == epoch)
       Remember(*question.expression, question.frame, answer);
-    const std::size_t answer_bytes = BytesOf(answer);
+    ValueSize size;
+    Measure(answer, 0, &size);
+    if (size.depth > kValueDepthMax) co_return std::unexpected(TooDeep());
+    const std::size_t answer_bytes = size.bytes;
     (question.expression->constant ? memory_ : bytes) += answer_bytes;
     COT_CO_TRY(CheckMemory(bytes));
     (question.expression->constant ? kept_ : answers)[question.expression] = std::move(answer);
@@ -202,16 +221,14 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
   co_return SqlStatus();
 }
 
-void Execution::BeginCall(int depth) {
+void Execution::Reset() {
   subqueries.Invalidate();
-  std::erase_if(lists,
-                [&](const auto& list) { return list.first->arguments[1]->call_depth >= depth; });
-  std::erase_if(value_sets, [&](const auto& set) { return set.first->call_depth >= depth; });
-  std::erase_if(kept_, [&](const auto& answer) {
-    if (answer.first->call_depth < depth) return false;
-    memory_ -= BytesOf(answer.second);
-    return true;
-  });
+  if (!lists.empty()) lists.clear();
+  if (!value_sets.empty()) value_sets.clear();
+  function_rows.clear();
+  system_rows.clear();
+  for (const auto& [expression, answer] : kept_) memory_ -= BytesOf(answer);
+  kept_.clear();
 }
 
 Task<SqlStatus> Execution::Rest() {
@@ -234,12 +251,38 @@ const Datum* Execution::Answer(const Expr& expression, const Frame& frame) {
   return IsCached(expression) ? subqueries.Find(expression, frame) : nullptr;
 }
 
+const Datum* Execution::Repeated(const Expr& call) const {
+  for (std::size_t i = 0; i < made_.earlier; ++i) {
+    const VolatileCalls::Call& one = i == 0 ? made_.first : made_.more[i - 1];
+    if (one.first == &call) return &one.second;
+  }
+  return nullptr;
+}
+
+void Execution::NoteVolatile(const Expr& call, const Datum& value) {
+  if (made_.count++ == 0) {
+    made_.first = {&call, value};
+    made_.more.clear();
+  } else {
+    made_.more.emplace_back(&call, value);
+  }
+}
+
 void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
   if (stopped()) return;
   asked_ = {.expression = &expression, .frame = frame, .arguments = std::move(arguments)};
 }
 
+Task<SqlResult<Datum>> Execution::ResolveRoutine(const RoutineCall& routine, Row arguments) {
+  Spend(8 * kStepWork);
+  if (routine.function->volatility() == "v") subqueries.Invalidate();
+  return CallRoutine(
+      {.call = &routine, .arguments = std::move(arguments), .session = &session, .caller = this});
+}
+
 Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row arguments) {
+  if (e->kind == Expr::Kind::kCheck)
+    co_return co_await ResolveCheck(e, std::move(arguments[0]), this);
   if (e->session != nullptr) {
     subqueries.Invalidate();  // nextval changes what currval gives
     co_return co_await e->session->ask(std::move(arguments), this);
@@ -279,6 +322,7 @@ Task<SqlResult<Datum>> Execution::Collect(const Expr* e, Cursor* cursor) {
   while (!may_spill || !file.IsDueOrPressed(memory.bytes() / 2)) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) {
+      if (e->joined) co_return StackArrays(ElementOf(e->type), std::move(all.elements));
       if (!all.elements.empty())
         all.dimensions.push_back({.length = static_cast<std::int32_t>(all.elements.size())});
       co_return Datum(std::move(all));

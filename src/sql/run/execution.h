@@ -19,7 +19,9 @@
 
 namespace coterie::sql {
 
+class AfterEvents;
 class Profile;
+class RowStore;
 class ValueSet;
 class Work;
 struct SessionState;
@@ -72,7 +74,12 @@ class Execution {
   bool yields = true;          ///< false: Compute suspends only for what it must ask for
   std::size_t row_bytes = 32;  ///< of the largest row that was read lately, as it is stored
   Profile* profile = nullptr;  ///< of EXPLAIN ANALYZE, which outlives the cursors; null: none
+  /// Collects the AFTER events of its writes; null: each write fires its own.
+  AfterEvents* after_events = nullptr;
   SubqueryCache subqueries;
+
+  /// Forgets what it has kept for all rows, so that it can be used with other parameters.
+  void Reset();
 
   // For cursors.
 
@@ -108,8 +115,6 @@ class Execution {
   void Remember(const Expr& subquery, const Frame& frame, const Datum& answer);
   /// Says that so many rows have been worked on; true: it is time to Rest.
   bool Count(std::size_t rows) { return (worked_ += rows) >= 2000 || is_tired(); }
-  /// Discards the answers of constant subqueries whose Expr::call_depth is at least `depth`.
-  void BeginCall(int depth);
   /// Lets others have the reactor. Errors: 57014.
   runtime::Task<SqlStatus> Rest();
 
@@ -121,6 +126,10 @@ class Execution {
   /// What `expression` came to, if it was asked; else asks. `arguments`: of a session's function.
   const Datum* Answer(const Expr& expression, const Frame& frame);
   void Ask(const Expr& expression, const Frame& frame, Row arguments);
+  /// An expression that has stopped is evaluated again from its beginning. A volatile call that it
+  /// had made must then give the same value, and have no second effect. Null: it had not made it.
+  const Datum* Repeated(const Expr& call) const;
+  void NoteVolatile(const Expr& call, const Datum& value);
   /// Counts work, in bytes or their like: a step of an expression is kStepWork.
   void Spend(std::size_t amount) { spent_ += amount; }
   static constexpr std::size_t kStepWork = 32;
@@ -130,6 +139,8 @@ class Execution {
   void Account(const Expr& expression, const Datum& value, std::size_t input_bytes);
   /// Whether the evaluation may stop and resume although it needs no answer.
   bool may_pause() const { return may_pause_; }
+  /// Returns what may_pause() was.
+  bool AllowPause(bool on) { return std::exchange(may_pause_, on); }
   bool should_pause() const { return may_pause_ && spent_ >= kPauseWork.value(); }
   /// Stops the evaluation so that Compute can yield. It resumes with these as the values of the
   /// expression's arguments. Requires: should_pause().
@@ -177,6 +188,7 @@ class Execution {
                     std::size_t* next, std::size_t* bytes);
   void Forget();
   runtime::Task<SqlResult<Datum>> Resolve(const Expr* expression, Frame frame, Row arguments);
+  runtime::Task<SqlResult<Datum>> ResolveRoutine(const RoutineCall& routine, Row arguments);
   /// Whether the expression is a subquery whose answers may be taken from `subqueries`.
   bool IsCached(const Expr& expression) const;
   runtime::Task<SqlResult<Datum>> Collect(const Expr* subquery, Cursor* cursor);
@@ -191,6 +203,16 @@ class Execution {
   std::map<const Expr*, Datum> answers_;  // for one row
   std::map<const Expr*, Datum> resumed_;  // for one expression
   std::map<const Expr*, Datum> kept_;     // for all
+  /// The volatile calls that the current row has made. The first takes no allocation.
+  struct VolatileCalls {
+    using Call = std::pair<const Expr*, Datum>;
+    const std::vector<ExprPtr>* expressions = nullptr;  // that stopped in TryCompute
+    std::size_t count = 0;
+    std::size_t earlier = 0;  // so many are from before the evaluation last stopped
+    Call first{};
+    std::vector<Call> more{};
+  };
+  VolatileCalls made_;
   bool may_pause_ = false;
   bool paused_ = false;
   std::size_t worked_ = 0;
@@ -202,6 +224,8 @@ class Execution {
  public:
   /// By subquery: see Expr::lookup_type. They give back memory, so they are destroyed first.
   std::unordered_map<const Expr*, std::shared_ptr<ValueSet>> value_sets;
+  /// The rows of users' functions in FROM whose arguments are the same for the whole statement.
+  std::map<const Expr*, std::shared_ptr<RowStore>> function_rows;
 };
 
 /// What a cursor holds in memory, as long as it does.
