@@ -14,7 +14,7 @@ namespace coterie::sql::plpgsql {
 
 /// For CREATE FUNCTION and CREATE PROCEDURE: checks the types of the parameters and the result, and
 /// the syntax of the body if check_function_bodies is on. Errors: 0A000, 42P13, 42601 and others.
-SqlStatus Validate(SessionState& session, const catalog::Function& function);
+runtime::Task<SqlStatus> Validate(SessionState* session, const catalog::Function* function);
 
 /// The body of a function or procedure: see CallRoutine.
 runtime::Task<SqlResult<Datum>> Call(Invocation invocation);
@@ -24,6 +24,10 @@ runtime::Task<SqlResult<Datum>> Call(Invocation invocation);
 /// NULL. `caller` and `trigger` outlive the call. Errors: 39P01, 42804, 2F005, those of the body.
 runtime::Task<SqlResult<Datum>> CallTrigger(Execution* caller, FunctionPtr function,
                                             const TriggerData* trigger);
+
+/// False: the trigger function certainly neither reads nor writes a table, nor calls currval,
+/// lastval or a user's function.
+bool MayUseTables(SessionState& session, const catalog::Function& function);
 
 /// DO. `atomic` false: the block may commit and roll back.
 runtime::Task<SqlStatus> RunBlock(SessionState* session, std::string source, bool atomic);

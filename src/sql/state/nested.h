@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sql/bind/variables.h"
@@ -52,7 +53,7 @@ struct NestedSource {
   const catalog::Bindings* bindings = nullptr;  ///< null: names are found along search_path
 };
 
-/// Whether it is a query, INSERT, UPDATE, DELETE or MERGE, which has a plan that can be kept.
+/// Whether it is a query, INSERT, UPDATE, DELETE, MERGE or CALL, which is bound once and kept.
 bool TakesParameters(const Node* statement);
 
 struct NestedOptions {
@@ -96,7 +97,7 @@ class NestedStatements {
   /// nested (transaction control, COPY, VACUUM and the like).
   virtual runtime::Task<SqlResult<PreparedPtr>> Prepare(NestedSource source) = 0;
   /// Whether it would be bound so in the current catalog, search_path and user. Keep a prepared
-  /// statement for as long as this holds. It never does for a statement without a plan.
+  /// statement for as long as this holds. It never does unless TakesParameters.
   virtual bool IsCurrent(const Prepared& statement) const = 0;
 
   // Both require that the statement was just prepared, or IsCurrent. A write is done, with its
@@ -109,6 +110,11 @@ class NestedStatements {
   /// Returns up to `keep` rows. A query that does not write stops there, unless `keep` is 0.
   virtual runtime::Task<SqlResult<NestedResult>> Run(PreparedPtr statement, Row parameters,
                                                      NestedOptions options, std::size_t keep) = 0;
+
+  /// Execution::Compute for expressions that need no row, with a snapshot as a statement has.
+  virtual runtime::Task<SqlStatus> Compute(Execution* execution,
+                                           const std::vector<ExprPtr>* expressions,
+                                           NestedOptions options, Row* out) = 0;
 
   // The cursors that FETCH and CLOSE see too.
 
@@ -137,10 +143,11 @@ class NestedStatements {
 /// Error: 0A000, the session belongs to a background job, which cannot run routines.
 SqlResult<NestedStatements*> NestedStatementsOf(SessionState& session);
 
-/// For WHERE CURRENT OF: the key, behind the table's prefix, of the row of `table` on which the
-/// cursor stands. Nullopt: that row is of another partition, or an outer join found none. Errors:
-/// 34000, 24000.
-SqlResult<std::optional<std::string>> CurrentRowKey(const SessionState& session,
-                                                    std::string_view cursor, const Table& table);
+/// For WHERE CURRENT OF: the table that has the row on which the cursor stands, which is `table` or
+/// one of its partitions, and the row's key behind that table's prefix. Nullopt: an outer join
+/// found no row. Errors: 34000, 24000.
+SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const SessionState& session,
+                                                                    std::string_view cursor,
+                                                                    const Table& table);
 
 }  // namespace coterie::sql

@@ -72,18 +72,87 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   style.bytea_escape = settings.Get("bytea_output") == "escape";
   style.now = frozen ? bound->now() : transaction_time;
   style.names = out->names.get();
-  out->call.statement_time = TimestampNow(world);
+  if (depth == 0) statement_time = TimestampNow(world);
+  out->call.statement_time = statement_time;
   out->call.clock = [&world] { return TimestampNow(world); };
   out->call.random = [&world] { return world.random().Next(); };
   return out;
 }
 
+const std::shared_ptr<const Context>& SessionState::NestedContext() {
+  const bool same_settings =
+      std::exchange(nested_context_revision_, settings.revision()) == settings.revision();
+  const bool current = same_settings && nested_context_ != nullptr &&
+                       nested_context_->call.style.now == transaction_time &&
+                       nested_context_->call.statement_time == statement_time &&
+                       path_.catalog == catalog && path_.user == CurrentUser() &&
+                       nested_context_->names == path_.names;
+  if (!current) nested_context_ = MakeContext();
+  return nested_context_;
+}
+
+runtime::Task<SqlStatus> SessionState::Rest() {
+  steps_ = 0;
+  co_await runtime::Yield(database.world().executor());
+  co_return CheckRunning();
+}
+
+bool SessionState::ShowsNotices(std::string_view severity) const {
+  const std::string& least = settings.Get("client_min_messages");
+  if (severity == "DEBUG") return least.starts_with("debug");
+  if (severity == "LOG") return least.starts_with("debug") || least == "log";
+  if (severity == "NOTICE") return least != "warning" && least != "error";
+  return severity == "INFO" || least != "error";
+}
+
+void SessionState::Notice(std::string_view severity, SqlError what) {
+  if (!ShowsNotices(severity)) return;
+  if (skipped_notices_ > 0) {
+    --skipped_notices_;
+    return;
+  }
+  ++statement_notices_;
+  notice_bytes_ += sizeof what + what.message.size() + what.detail.size() + what.hint.size() +
+                   what.context().size() + what.schema.size() + what.table.size() +
+                   what.column.size() + what.constraint.size() + what.datatype.size();
+  told.notices.push_back({.severity = severity, .what = std::move(what)});
+  // A routine may run for long, and its client need not wait for the end.
+  if (depth > 0 && told.notices.size() == 1 && on_told) on_told();
+}
+
+runtime::Task<SqlStatus> SessionState::SendNotices() {
+  notice_bytes_ = 0;
+  if (!send_notices) co_return SqlStatus();
+  const bool connected = co_await send_notices();
+  cancelled = cancelled || !connected;
+  co_return CheckRunning();
+}
+
+void SessionState::BeginNotices() { statement_notices_ = skipped_notices_ = 0; }
+
+void SessionState::RetractNotices() {
+  const std::size_t waiting = std::min(statement_notices_, told.notices.size());
+  told.notices.resize(told.notices.size() - waiting);
+  statement_notices_ -= waiting;
+  skipped_notices_ = statement_notices_;
+  notice_bytes_ = 0;
+}
+
+Session::Told SessionState::TakeTold() {
+  Session::Told out = std::exchange(told, {});
+  told.end = out.end;
+  told_bytes = notice_bytes_ = 0;
+  told_memory.Resize(0);
+  out.settings = settings.TakeReported();
+  return out;
+}
+
 CatalogPtr SessionState::WithTemporary(CatalogPtr shared) {
-  if (temporary.empty()) return shared;
+  if (temporary.empty() && temporary_functions.empty()) return shared;
   if (seen_from_ != shared) {
     std::vector<TablePtr> own;
     for (const auto& [oid, one] : temporary) own.push_back(one.table);
-    seen_ = shared->With(own);
+    seen_ = shared->With(own, temporary_functions);
     seen_from_ = std::move(shared);
   }
   return seen_;

@@ -13,10 +13,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
+#include "sql/catalog/row_types.h"
 #include "sql/plan/options.h"
 #include "sql/session.h"
 #include "sql/state/context.h"
 #include "sql/state/database.h"
+#include "sql/state/deferred_state.h"
 #include "sql/state/settings.h"
 #include "sql/stats/transaction_statistics.h"
 
@@ -55,6 +58,7 @@ struct SessionState {
   bool catalog_changed = false;  ///< by the transaction itself
   Session::Told told;
   std::function<void()> on_told;  ///< see Session::OnTold
+  std::function<runtime::Task<bool>()> send_notices;  ///< see Session::OnManyNotices
   std::size_t told_bytes = 0;     ///< of notifications that nobody has taken
   runtime::Reservation told_memory{memory};
 
@@ -102,31 +106,19 @@ struct SessionState {
 
   /// What DECLARE made; one that is held has all its rows, and outlives its transaction.
   struct Cursor {
-    std::unique_ptr<Portal> portal;
+    std::shared_ptr<Portal> portal;  ///< a FETCH shares it, since its query may close the cursor
     std::string statement;
     std::int64_t since = 0;  ///< as timestamptz
     bool held = false;
     bool scrolls = false;
     std::uint64_t generation = 0;  ///< SqlSession's, when it was declared
+    /// A loop of a routine reads it, and closes it however the transaction has ended.
+    bool pinned = false;
   };
   std::map<std::string, Cursor, std::less<>> cursors;
 
-  /// A foreign key that did not hold when its statement ended, and need not before the transaction
-  /// does (deferred_keys.h).
-  struct Deferred {
-    Oid table = 0;  ///< that has the key
-    Oid key = 0;
-    std::vector<Oid> types;
-    Row values;
-    SqlError error;
-  };
-  std::vector<Deferred> deferred;
-  /// What SET CONSTRAINTS has said in the transaction; true: DEFERRED.
-  struct ConstraintModes {
-    std::optional<bool> all{};
-    std::map<Oid, bool> named{};
-  };
-  ConstraintModes constraint_modes;
+  DeferredState deferred;
+  RecordTypes record_types;
 
   /// While a stored definition is bound, how its names are resolved (binding_scope.h). Null: along
   /// search_path.
@@ -148,6 +140,7 @@ struct SessionState {
   /// Of the trigger function that is the innermost routine; null: that is none. Its statements see
   /// the transition tables.
   const TriggerData* trigger = nullptr;
+  int trigger_depth = 0;  ///< pg_trigger_depth()
   /// While a nested CREATE TABLE AS runs: the variables of its query, which are constants.
   Variables* command_variables = nullptr;
   std::shared_ptr<void> sql_functions;  ///< compiled bodies of SQL functions
@@ -159,6 +152,7 @@ struct SessionState {
   bool cancelled = false;
   std::optional<Instant> deadline;    ///< statement_timeout
   std::int64_t transaction_time = 0;  ///< as timestamptz: now()
+  mutable std::int64_t statement_time = 0;  ///< of the client's statement, as timestamptz
   std::uint64_t row_session = 0;      ///< drawn once: rows without a key of their own have it
   std::uint64_t last_row = 0;
 
@@ -192,8 +186,16 @@ struct SessionState {
 
   /// As of now; it stays as it is.
   std::shared_ptr<const Context> MakeContext() const;
+  /// The same, shared by nested statements for as long as nothing in it changes.
+  const std::shared_ptr<const Context>& NestedContext();
   /// Error: 57014.
   SqlStatus CheckRunning();
+  /// Counts the steps of routines, whose executions are each too short to yield. True: await Rest.
+  bool CountSteps(std::size_t steps) { return (steps_ += steps) >= kTurnSteps.value(); }
+  /// What a call or a nested statement counts as.
+  static constexpr std::size_t kCallSteps = 128;
+  /// Lets others have the reactor. Error: 57014.
+  runtime::Task<SqlStatus> Rest();
   /// Schemas that are looked into for a name without one, pg_catalog first.
   const std::vector<Oid>& SearchPath() const { return PathNow().schemas; }
   /// Null: there is none; `schema` "": by the search path.
@@ -202,9 +204,19 @@ struct SessionState {
   SqlResult<Oid> CreationSchema(std::string_view schema) const;
   /// A key that no other row ever has, later ones behind earlier ones.
   std::string NewRowKey();
-  void Notice(std::string_view severity, SqlError what) {
-    told.notices.push_back({.severity = severity, .what = std::move(what)});
-  }
+  /// Queues a message for the client, unless client_min_messages hides it.
+  void Notice(std::string_view severity, SqlError what);
+  bool ShowsNotices(std::string_view severity) const;
+  /// Whether so many wait that a routine is to await SendNotices.
+  bool has_many_notices() const { return notice_bytes_ >= kNoticeBytes.value(); }
+  /// Error: 57014, the client has gone.
+  runtime::Task<SqlStatus> SendNotices();
+  /// To be called when the client's statement begins, and before it is retried. A retry drops the
+  /// statement's notices that wait, and leaves out as many as the client has got.
+  void BeginNotices();
+  void RetractNotices();
+  /// See Session::TakeTold.
+  Session::Told TakeTold();
 
  private:
   /// What search_path means, as long as it and the catalog are the same: each statement asks.
@@ -217,11 +229,19 @@ struct SessionState {
     std::shared_ptr<const CatalogNames> names;
   };
   const Path& PathNow() const;
+  static constexpr Knob kTurnSteps{"sql.routine_steps", 16384, 16};
+  static constexpr Knob kNoticeBytes{"sql.notice_bytes", 256U << 10, 256};
 
   mutable Path path_;
   mutable Planning planning_;
   mutable std::uint64_t planning_revision_ = 0;  // of the settings
   CatalogPtr seen_from_, seen_;                  // of WithTemporary
+  std::shared_ptr<const Context> nested_context_;
+  std::uint64_t nested_context_revision_ = 0;  // of the settings
+  std::size_t steps_ = 0;
+  std::size_t notice_bytes_ = 0;       // of those that wait
+  std::size_t statement_notices_ = 0;  // that wait or were sent
+  std::size_t skipped_notices_ = 0;    // still to be left out
 };
 
 /// Now, as timestamptz has it.

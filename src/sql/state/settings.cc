@@ -97,6 +97,11 @@ constexpr SettingInfo kSettings[] = {
     {"max_parallel_workers_per_gather", "2", Kind::kInteger},
     {"max_prepared_transactions", "100", Kind::kFixed},
     {"plan_cache_mode", "auto", Kind::kEnum, false, "auto,force_generic_plan,force_custom_plan"},
+    {"plpgsql.check_asserts", "on", Kind::kBool},
+    {"plpgsql.extra_errors", "none", Kind::kText},
+    {"plpgsql.extra_warnings", "none", Kind::kText},
+    {"plpgsql.print_strict_params", "off", Kind::kBool},
+    {"plpgsql.variable_conflict", "error", Kind::kEnum, false, "error,use_variable,use_column"},
     {"quote_all_identifiers", "off", Kind::kBool},
     {"random_page_cost", "4", Kind::kText},
     {"role", "none", Kind::kText},
@@ -107,6 +112,7 @@ constexpr SettingInfo kSettings[] = {
     {"server_version", "15.1", Kind::kFixed, true},
     {"server_version_num", "150001", Kind::kFixed},
     {"session_authorization", "postgres", Kind::kText, true},
+    {"session_replication_role", "origin", Kind::kEnum, false, "origin,replica,local"},
     {"standard_conforming_strings", "on", Kind::kFixed, true},
     {"statement_timeout", "0", Kind::kMilliseconds},
     {"synchronize_seqscans", "on", Kind::kBool},
@@ -276,6 +282,17 @@ SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
                 fmt::format("value \"{}\" of parameter \"{}\" is not supported", value, name));
 }
 
+/// "all", "none", or a list of the checks of plpgsql.extra_errors.
+bool IsListOfChecks(std::string_view text) {
+  const std::string list = Lower(text);
+  return list == "all" || list == "none" ||
+         std::ranges::all_of(std::views::split(list, ','), [](const auto& part) {
+           const std::string_view check = Trimmed(std::string_view(part));
+           return check == "shadowed_variables" || check == "too_many_rows" ||
+                  check == "strict_multi_assignment";
+         });
+}
+
 /// The value as it is kept; empty: it is none for this setting.
 std::optional<std::string> Normal(const SettingInfo& info, const std::string& value) {
   switch (info.kind) {
@@ -301,6 +318,8 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
     default:
       break;
   }
+  if (info.name.starts_with("plpgsql.extra_"))
+    return IsListOfChecks(value) ? std::optional(Lower(value)) : std::nullopt;
   if (info.name == "TimeZone") return NormalTimeZone(value);
   if (info.name.ends_with("work_mem")) {
     const auto size = ValueIn(kSizes, value);
