@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "access/membership.h"
+
 namespace coterie::access {
 namespace {
 
@@ -87,6 +89,7 @@ Refusal RemoveUser(Users& users, std::string_view name) {
   if (users.enabled && name == kRoot) return Refusal::kRootNeeded;
   const auto found = users.users.find(name);
   if (found == users.users.end()) return Refusal::kNoUser;
+  RemoveMembersOf(users, Principal{.name = name, .user = &found->second}.id());
   users.users.erase(found);
   return Refusal::kNone;
 }
@@ -114,6 +117,8 @@ Refusal RevokeRole(Users& users, std::string_view name, std::string_view role) {
   if (user == nullptr) return Refusal::kNoUser;
   const auto has = user->roles.find(role);
   if (has == user->roles.end()) return Refusal::kRoleNotGranted;
+  if (const auto found = users.roles.find(role); found != users.roles.end())
+    user->sql.admin_of.erase(Principal{.name = role, .role = &found->second}.id());
   user->roles.erase(has);
   return Refusal::kNone;
 }
@@ -127,6 +132,7 @@ Refusal RemoveRole(Users& users, std::string_view name) {
   if (users.enabled && name == kRoot) return Refusal::kRootNeeded;
   const auto found = users.roles.find(name);
   if (found == users.roles.end()) return Refusal::kNoRole;
+  RemoveMembersOf(users, Principal{.name = name, .role = &found->second}.id());
   users.roles.erase(found);
   for (auto& [user_name, user] : users.users) {
     const auto has = user.roles.find(name);
@@ -184,6 +190,9 @@ Refusal Check(const Users& users) {
     for (const std::string& role : user.roles) bytes += role.size();
   }
   for (const auto& [name, role] : users.roles) bytes += 16 + name.size() + BytesOf(role.grants);
+  for (const Principal& one : AllPrincipals(users))
+    bytes += sizeof(RoleId) * (one.sql().member_of.size() + one.sql().admin_of.size());
+  for (const auto& [name, record] : users.databases) bytes += name.size() + record.size();
   return bytes > kBytesMax ? Refusal::kTooMuch : Refusal::kNone;
 }
 

@@ -7,10 +7,12 @@
 namespace coterie::access {
 enum class Mutant {
   kNone,
-  kIgnoreEnd,    ///< a range is judged by its first key
-  kNoUnion,      ///< grants that meet do not make one
-  kOneKeyspace,  ///< a grant holds in every keyspace
-  kInsideOnly,   ///< grants to every keyspace do not hold where another grant names one
+  kIgnoreEnd,       ///< a range is judged by its first key
+  kNoUnion,         ///< grants that meet do not make one
+  kOneKeyspace,     ///< a grant holds in every keyspace
+  kInsideOnly,      ///< grants to every keyspace do not hold where another grant names one
+  kAlwaysInherits,  ///< NOINHERIT does not keep a member from its roles' grants
+  kReusesIds,       ///< a new user has the id of an earlier one of the same name
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::access

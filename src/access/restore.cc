@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/membership.h"
+
 namespace coterie::access {
 namespace {
 
@@ -15,13 +17,42 @@ bool IsSame(const std::string& role, const Users& users, const Users& copy) {
   if (role == kRoot) return true;
   const auto here = users.roles.find(role);
   const auto there = copy.roles.find(role);
-  return here != users.roles.end() && there != copy.roles.end() && here->second == there->second;
+  return here != users.roles.end() && there != copy.roles.end() &&
+         here->second.grants == there->second.grants &&
+         here->second.sql.attributes == there->second.sql.attributes &&
+         here->second.sql.member_of == there->second.sql.member_of;
+}
+
+/// Gives the restored principals the ids that the backup's databases know them by, unless a renamed
+/// one has it. Removes their memberships in principals that allow something else here.
+void RestoreSqlRoles(const Users& before, const Users& copy, Users& users, Restored* done) {
+  for (const Principal& saved : AllPrincipals(copy)) {
+    const std::string name(saved.name);
+    const bool user = saved.user != nullptr;
+    if (user ? before.users.contains(name) : before.roles.contains(name)) continue;
+    SqlRole& sql = user ? users.users[name].sql : users.roles[name].sql;
+    sql.id = FindPrincipal(before, saved.id()) ? 0 : saved.id();
+    for (const RoleId id : saved.sql().member_of) {
+      const std::optional<Principal> here = FindPrincipal(before, id);
+      const std::optional<Principal> there = FindPrincipal(copy, id);
+      if (!here || (there && here->grants() == there->grants() && here->sql() == there->sql() &&
+                    here->is_root() == there->is_root() &&
+                    DirectRolesOf(before, *here) == DirectRolesOf(copy, *there))) {
+        continue;
+      }
+      sql.member_of.erase(id);
+      sql.admin_of.erase(id);
+      done->withheld.push_back(name + ": " + std::string(here->name));
+    }
+  }
+  users.databases.insert(copy.databases.begin(), copy.databases.end());
 }
 
 }  // namespace
 
 Restored Restore(Users& users, const Users& copy, std::string secret) {
   Restored done;
+  const Users before = users;
   for (const auto& [name, role] : copy.roles) {
     const bool added = users.roles.emplace(name, role).second;
     (added ? done.roles : done.kept).push_back(name);
@@ -35,9 +66,12 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
     for (const std::string& role : user.roles) {
       if (IsSame(role, users, copy)) continue;
       place->second.roles.erase(role);
+      if (const auto there = copy.roles.find(role); there != copy.roles.end())
+        place->second.sql.admin_of.erase(Principal{.name = role, .role = &there->second}.id());
       done.withheld.push_back(name + ": " + role);
     }
   }
+  RestoreSqlRoles(before, copy, users, &done);
   if (copy.enabled && !users.enabled && HasPassword(users.Find(kRoot)) &&
       Enable(users, std::move(secret)) == Refusal::kNone) {
     users.kept_s = std::clamp(copy.kept_s, kKeptMin, kKeptMax);

@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "access/membership.h"
 #include "access/mutants.h"
 #include "access/public_role.h"
 
@@ -35,6 +36,15 @@ void Merge(std::vector<Range>& ranges) {
   ranges = std::move(merged);
 }
 
+std::vector<Principal> InheritedRoles(const Users& users, const User& user) {
+  std::vector<Principal> out;
+  const std::set<RoleId> ids = RolesOf(users, {.name = "", .user = &user}, Follow::kInherited);
+  if (ids.empty()) return out;
+  out = AllPrincipals(users);
+  std::erase_if(out, [&](const Principal& one) { return !ids.contains(one.id()); });
+  return out;
+}
+
 }  // namespace
 
 Rights::Rights(const Users& users, const User& user) : root_(user.roles.contains(kRoot)) {
@@ -45,10 +55,7 @@ Rights::Rights(const Users& users, const User& user) : root_(user.roles.contains
   collect(user.grants);
   if (const auto all = users.roles.find(kPublicRole); all != users.roles.end())
     collect(all->second.grants);
-  for (const std::string& name : user.roles) {
-    const auto role = users.roles.find(name);
-    if (role != users.roles.end()) collect(role->second.grants);
-  }
+  for (const Principal& role : InheritedRoles(users, user)) collect(role.grants());
   const auto add = [](OfKeyspace& to, const Grant& grant) {
     Range keys = grant.keys;
     if (keys.begin == std::string_view("\0", 1)) keys.begin.clear();  // no key is empty

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/grant.h"
+#include "access/sql_role.h"
 
 namespace coterie::access {
 
@@ -48,11 +49,13 @@ struct User {
   // Limits that each node applies by itself; 0: none. They need Feature::kUserLimits.
   std::uint32_t connections_max = 0;
   std::uint32_t requests_per_second = 0;
+  SqlRole sql{};
   friend bool operator==(const User&, const User&) = default;
 };
 
 struct Role {
   std::vector<Grant> grants;
+  SqlRole sql{};
   friend bool operator==(const Role&, const Role&) = default;
 };
 
@@ -66,6 +69,9 @@ struct Users {
   bool closed_metrics = false;  ///< figures and health are for users alone
   std::map<std::string, User, std::less<>> users;
   std::map<std::string, Role, std::less<>> roles;
+  /// By keyspace: the owner and the privileges of a SQL database, which only SQL interprets
+  /// (catalog::DatabaseSecurity). They need Feature::kSqlOwnership.
+  std::map<std::string, std::string, std::less<>> databases{};
   friend bool operator==(const Users&, const Users&) = default;
 
   const User* Find(std::string_view name) const {

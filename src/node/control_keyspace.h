@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include "base/feature.h"
 #include "node/control/control.h"
 #include "node/control/operator_control.h"
 #include "node/control/state.h"
@@ -51,6 +52,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
 
   // UserStore
   access::UsersPtr users() const override { return state_.users(); }
+  bool stores_sql_roles() const override {
+    return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
+  }
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
 
   // OperatorControl

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <utility>
 
+#include "access/membership.h"
 #include "access/restore.h"
 #include "base/feature.h"
 #include "door/admin/call.h"
@@ -197,6 +198,13 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
     return one.second.connections_max != 0 || one.second.requests_per_second != 0;
   });
   if (has_limits) COT_CO_TRY(co_await RequireUserLimits(call));
+  if (access::HasSqlRoles(from)) {
+    const bool upgraded = co_await AwaitUserFeature(call, Feature::kSqlOwnership);
+    if (!upgraded) {
+      co_return Fail(ErrorCode::kUnimplemented,
+                     "The backup's users need format version 11. Upgrade all nodes first.");
+    }
+  }
   access::Restored done;
   std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) {

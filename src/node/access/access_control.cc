@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/membership.h"
 #include "resilience/backoff.h"
 #include "security/scram.h"
 
@@ -141,7 +142,10 @@ access::Password AccessControl::PasswordOf(std::string_view name) const {
 Result<Identity> AccessControl::LoggedIn(const std::string& name, bool proved,
                                          const Origin& origin) {
   const User* const user = users_->Find(name);
-  const bool good = user != nullptr && !user->disabled && (proved || user->any_password);
+  const bool expired =
+      user != nullptr && user->sql.valid_until_s != 0 && user->sql.valid_until_s <= DateSeconds();
+  const bool good =
+      user != nullptr && !user->disabled && !expired && (proved || user->any_password);
   audit_.Note({.door = origin.door,
                .client = origin.client,
                .user = name,
@@ -236,6 +240,13 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
     const Refusal refusal = edit(*next);
     if (refusal != Refusal::kNone) co_return refusal;
     if (*next == *from) co_return Refusal::kNone;
+    if (store_.stores_sql_roles()) {
+      access::AssignRoleIds(*from, *next, [this] { return world_.random().Next(); });
+    } else {
+      access::ClearDerivedRoleIds(*next);
+      if (access::HasSqlRoles(*next))
+        co_return Fail(ErrorCode::kUnimplemented, "SQL's roles need format version 11.");
+    }
     if (const Refusal too_much = access::Check(*next); too_much != Refusal::kNone)
       co_return too_much;
     const Status replaced = co_await store_.ReplaceUsers(std::move(next), deadline);

@@ -14,6 +14,8 @@ class UserStore {
   virtual ~UserStore() = default;
   /// The newest that are durable here; never null.
   virtual access::UsersPtr users() const = 0;
+  /// Whether all nodes store access::SqlRole and Users::databases.
+  virtual bool stores_sql_roles() const = 0;
   /// Notified after every change of them, and of the cluster map.
   virtual runtime::Notification& changed() = 0;
   /// Answers once users() has every change that was made anywhere before this call. Errors:

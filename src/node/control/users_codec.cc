@@ -33,6 +33,31 @@ std::vector<Grant> GrantsIn(const Holder& holder) {
   return grants;
 }
 
+/// The default is left out, so that nodes of version 10 see the bytes that they know.
+template <class Holder>
+void PutSqlRole(const access::SqlRole& sql, Holder& out) {
+  if (sql == access::SqlRole()) return;
+  control::SqlRole* const to = out.mutable_sql();
+  to->set_id(sql.id);
+  to->set_attributes(sql.attributes);
+  to->mutable_member_of()->Add(sql.member_of.begin(), sql.member_of.end());
+  to->mutable_admin_of()->Add(sql.admin_of.begin(), sql.admin_of.end());
+  to->set_valid_until_s(sql.valid_until_s);
+}
+
+access::SqlRole FromProto(const control::SqlRole& from) {
+  return {.id = from.id(),
+          .attributes = from.attributes(),
+          .member_of = {from.member_of().begin(), from.member_of().end()},
+          .admin_of = {from.admin_of().begin(), from.admin_of().end()},
+          .valid_until_s = from.valid_until_s()};
+}
+
+void ToProto(const std::string& keyspace, const std::string& record, control::SqlDatabase* out) {
+  out->set_keyspace(keyspace);
+  out->set_record(record);
+}
+
 void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_name(name);
   for (const std::string& role : user.roles) out->add_roles(role);
@@ -50,6 +75,7 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_access_key_mask(user.access_key_mask);
   out->set_connections_max(user.connections_max);
   out->set_requests_per_second(user.requests_per_second);
+  PutSqlRole(user.sql, *out);
 }
 
 User FromProto(const control::User& from) {
@@ -69,12 +95,18 @@ User FromProto(const control::User& from) {
   user.access_key_mask = from.access_key_mask();
   user.connections_max = from.connections_max();
   user.requests_per_second = from.requests_per_second();
+  user.sql = FromProto(from.sql());
   return user;
+}
+
+Role FromProto(const control::Role& from) {
+  return {.grants = GrantsIn(from), .sql = FromProto(from.sql())};
 }
 
 void ToProto(const std::string& name, const Role& role, control::Role* out) {
   out->set_name(name);
   PutGrants(role.grants, *out);
+  PutSqlRole(role.sql, *out);
 }
 
 /// Calls `put` for what `next` has anew or otherwise, `remove` for what it has no more.
@@ -99,6 +131,7 @@ void ToProto(const access::Users& users, control::Users* out) {
   out->set_closed_metrics(users.closed_metrics);
   for (const auto& [name, user] : users.users) ToProto(name, user, out->add_users());
   for (const auto& [name, role] : users.roles) ToProto(name, role, out->add_roles());
+  for (const auto& [name, record] : users.databases) ToProto(name, record, out->add_databases());
 }
 
 access::Users FromProto(const control::Users& from) {
@@ -109,7 +142,9 @@ access::Users FromProto(const control::Users& from) {
   users.kept_s = from.kept_s();
   users.closed_metrics = from.closed_metrics();
   for (const control::User& user : from.users()) users.users[user.name()] = FromProto(user);
-  for (const control::Role& role : from.roles()) users.roles[role.name()].grants = GrantsIn(role);
+  for (const control::Role& role : from.roles()) users.roles[role.name()] = FromProto(role);
+  for (const control::SqlDatabase& one : from.databases())
+    users.databases[one.keyspace()] = one.record();
   return users;
 }
 
@@ -127,6 +162,10 @@ void ToProto(const access::Users& from, const access::Users& next, control::Chan
       from.roles, next.roles,
       [&](const auto& name, const Role& role) { ToProto(name, role, out->add_put_roles()); },
       [&](const auto& name) { out->add_remove_roles(name); });
+  Compare(
+      from.databases, next.databases,
+      [&](const auto& name, const auto& record) { ToProto(name, record, out->add_databases()); },
+      [&](const auto& name) { out->add_databases()->set_keyspace(name); });
 }
 
 access::Users UsersAfter(const access::Users& from, const control::ChangeUsers& change) {
@@ -139,8 +178,13 @@ access::Users UsersAfter(const access::Users& from, const control::ChangeUsers& 
   for (const std::string& name : change.remove_users()) next.users.erase(name);
   for (const std::string& name : change.remove_roles()) next.roles.erase(name);
   for (const control::User& user : change.put_users()) next.users[user.name()] = FromProto(user);
-  for (const control::Role& role : change.put_roles()) {
-    next.roles[role.name()].grants = GrantsIn(role);
+  for (const control::Role& role : change.put_roles()) next.roles[role.name()] = FromProto(role);
+  for (const control::SqlDatabase& one : change.databases()) {
+    if (one.record().empty()) {
+      next.databases.erase(one.keyspace());
+    } else {
+      next.databases[one.keyspace()] = one.record();
+    }
   }
   return next;
 }

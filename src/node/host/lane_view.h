@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/feature.h"
 #include "clock/cluster_date.h"
 #include "node/control/control.h"
 #include "node/control/state.h"
@@ -32,6 +33,9 @@ class LaneControl final : public Control, public UserStore {
   }
   runtime::Task<Status> Newest(Instant deadline) override;
   access::UsersPtr users() const override { return state_.users(); }
+  bool stores_sql_roles() const override {
+    return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
+  }
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;

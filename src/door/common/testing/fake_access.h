@@ -15,6 +15,7 @@ class FakeUserStore final : public node::UserStore {
   explicit FakeUserStore(runtime::Executor& executor) : changed_(executor) {}
 
   access::UsersPtr users() const override { return users_; }
+  bool stores_sql_roles() const override { return true; }
   runtime::Notification& changed() override { return changed_; }
   runtime::Task<Status> Newest(Instant) override {
     co_return cut_off ? Status(Fail(ErrorCode::kNoLeader)) : Ok();
