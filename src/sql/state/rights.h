@@ -1,76 +1,97 @@
 #pragma once
 
-#include <memory>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "access/rights.h"
-#include "access/users.h"
 #include "sql/catalog/privileges.h"
 #include "sql/state/session_state.h"
 
+// What the current user may do. Denials are 42501. Owners and ACLs are in the catalog, and roles in
+// the cluster's users (src/access/README.md).
+
 namespace coterie::sql {
 
-// What users may do with tables, in the cluster's own model of grants (src/access): the right to a
-// table is the right to a key of the database's keyspace, that of its entry in the catalog followed
-// by its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and DELETE
-// together. Any other privilege is the right to write a key that ends in that key and its letter.
-// Who may read and write all of the keyspace has every table, and makes and drops them.
+// The current user.
 
-/// Whether this node knows who may change what: one that has been cut off for too long serves who
-/// only looks. Error: 57P03.
+const std::string& CurrentUserOf(const SessionState& session);
+const std::string& SessionUserOf(const SessionState& session);
+
+/// Makes an object's owner the current user while it lives. It may live across suspensions, but
+/// must end before its caller's statement goes on.
+class UserSwitch {
+ public:
+  /// `restricted`: as for maintenance [PG15 CREATE MATERIALIZED VIEW], see CheckNotRestricted.
+  UserSwitch(SessionState& session, const catalog::Security& of_object, bool restricted = false);
+  UserSwitch(const UserSwitch&) = delete;
+  UserSwitch& operator=(const UserSwitch&) = delete;
+  ~UserSwitch() { roles_.switched = std::move(outer_); }
+
+ private:
+  RoleState& roles_;
+  std::optional<RoleState::Switched> outer_;
+};
+/// For what would outlast a restricted switch. `action`: "create temporary table", "create a cursor
+/// WITH HOLD", "fire deferred trigger", "execute PREPARE" and so on.
+SqlStatus CheckNotRestricted(const SessionState& session, std::string_view action);
+
+/// For every change of `role`, `session_authorization` and `session_replication_role`. Errors:
+/// 22023, 42501.
+SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
+                             std::string_view value);
+
+/// A plan is valid only for the CurrentUser and the stamp that it was bound with. The stamp changes
+/// with roles, memberships, row_security and UserSwitch.
+std::uint64_t PlanStamp(const SessionState& session);
+
+// Statements.
+
+/// Whether this node knows who may change what: one that has been cut off for too long serves only
+/// readers. Error: 57P03.
 SqlStatus CheckMayChange(const SessionState& session);
 
-/// The rights of current_user, until the next call; null: it may do everything.
-const access::Rights* CurrentRights(const SessionState& session);
-/// For SET ROLE. Errors: 22023, 42501.
-SqlStatus CheckMaySetRole(const SessionState& session, std::string_view role);
+/// Whether a privilege was revoked in a catalog that this reactor may not have seen. A statement
+/// with an older snapshot must notice that, so call RefreshRights before CheckRights if it holds.
+bool AreRightsStale(const SessionState& session);
+runtime::Task<SqlStatus> RefreshRights(SessionState* session);
+/// Changes whenever the result of CheckRightsOf may.
+std::uint64_t RightsRevision(const SessionState& session);
 
-access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access);
-/// The grants that stand for exactly these privileges.
-std::vector<access::Grant> GrantsFor(const std::string& keyspace, const Table& relation,
-                                     Privileges privileges);
-/// The inverse; other grants are skipped.
-Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
-                        const Table& relation);
-/// The same as an ACL entry shows them: "arw"; "": none.
-std::string AclLetters(std::span<const access::Grant> grants, const std::string& keyspace,
-                       const Table& relation);
-/// ALL on a database: every table, and the right to create and drop them.
-access::Grant DatabaseGrant(std::string keyspace);
-/// CONNECT: any grant in the keyspace allows that, and this one allows nothing else.
-access::Grant ConnectGrant(std::string keyspace);
-
-/// `uses`: Binder::uses. `locks`: it locks rows, which needs UPDATE. Errors: 42501, and as
-/// CheckMayChange.
+/// `uses`: Binder::uses. `locks`: it locks rows. Errors: 42501, and as CheckMayChange.
 SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks);
 /// The same for a statement or cursor that `role` has started. Errors: 42501, 42704.
 SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, const TableUses& uses,
                         bool locks);
-/// Changes whenever a user, a role or a grant does.
-std::uint64_t RightsRevision(const SessionState& session);
-/// Whether current_user has at least one of the privileges.
+
+// Objects.
+
+/// Whether it has at least one of the privileges on the relation as a whole.
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges);
-/// Whether it has one of the privileges on a sequence. INSERT or UPDATE on the table whose column
-/// it fills counts as USAGE. Error: 42501.
+/// The same as an error.
+SqlStatus CheckAnyPrivilege(const SessionState& session, const Table& relation,
+                            Privileges privileges);
+/// The same on a sequence. INSERT or UPDATE on the table whose column it fills counts as USAGE.
 SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence,
                               Privileges sufficient);
-/// Whether it may change the catalog. Error: 42501.
+/// Whether it owns the object, or counts as the owner of everything in the database.
+bool IsOwner(const SessionState& session, const catalog::Security& of_object);
+SqlStatus CheckOwner(const SessionState& session, const Table& relation);
+SqlStatus CheckMayExecute(const SessionState& session, const catalog::Function& function);
+/// Whether it counts as the owner of everything in the database. That stands for a superuser in
+/// whatever affects only this database.
 SqlStatus CheckMayDefine(const SessionState& session);
+/// Whether names may be looked up in the schema.
+bool MayUseSchema(const SessionState& session, Oid schema);
 
-using RightsPtr = std::shared_ptr<const access::Rights>;
-/// The rights of a user, a role or "public", until the next call; null: it may do everything.
-/// Error: 42704.
-SqlResult<RightsPtr> RightsOf(const SessionState& session, std::string_view role);
-/// The same among `users`, which may hold changes that are not committed. Nullopt: there is none.
-std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name);
-/// Whether `rights` has at least one of the privileges.
-bool HasAnyPrivilege(const SessionState& session, const access::Rights* rights,
-                     const Table& relation, Privileges privileges);
-/// Whether it has every table of a database, and may create and drop them.
-bool HasAllOfDatabase(const access::Rights& rights, const std::string& keyspace);
+/// Whether policies limit the rows that it sees.
+bool IsRowSecurityActive(const SessionState& session, const Table& table);
+/// Whether an error's detail or pg_stats may show stored values of a column, from 0.
+bool MayShowColumn(const SessionState& session, const Table& table, int column);
+
+/// Its grants in the cluster, until the next suspension; null: it may do everything.
+const access::Rights* CurrentRights(const SessionState& session);
 
 }  // namespace coterie::sql
