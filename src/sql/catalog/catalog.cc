@@ -96,6 +96,13 @@ Catalog::Catalog() {
   add(kPgCatalog, "pg_catalog");
   add(kPublic, "public");
   add(kInformationSchema, "information_schema");
+  catalog::Extension plpgsql;
+  plpgsql.set_oid(kPlpgsqlExtension);
+  plpgsql.set_name("plpgsql");
+  plpgsql.set_schema(kPgCatalog);
+  plpgsql.set_version("1.0");
+  plpgsql.set_comment("PL/pgSQL procedural language");
+  Enter(std::move(plpgsql));
 }
 
 bool Catalog::Load(const std::string& record) {

@@ -25,6 +25,8 @@ namespace coterie::sql {
 /// Objects that every database has.
 inline constexpr Oid kPgCatalog = 11, kPublic = 2200, kInformationSchema = 13000,
                      kPostgresRole = 10;
+/// It is built in, and cannot be changed. pg_dump skips extensions with such low OIDs.
+inline constexpr Oid kPlpgsqlExtension = 13500;
 /// The schema of a session's own tables, which no other sees.
 inline constexpr Oid kTemporary = 12;
 /// The first that users' objects have; enums have those of types/enums.h.
@@ -156,8 +158,10 @@ class Catalog {
   /// The entries that have a dependency on an object or on its array type (dependencies.h). A row type
   /// is an object of its own.
   std::vector<Oid> DependentsOf(Oid object) const;
-  /// The tables that have a view's query or a default without bindings which may name the relation.
-  std::vector<TablePtr> UnboundUsersOf(std::string_view relation) const;
+  /// The tables that have a view's query or a default without bindings, except serial columns
+  /// whose sequence has none of the names.
+  std::vector<TablePtr> UnboundDefinitions(const std::vector<std::string>& sequences) const;
+  std::vector<TablePtr> InlineViews() const;
 
   /// The tables that differ between `before` and this. The time depends on their number if one
   /// catalog was derived from the other. Otherwise all tables count as different.
@@ -200,6 +204,7 @@ class Catalog {
     kForeignKey,
     kChild,
     kSequence,
+    kInlineView,
     kDependent
   };
   /// Kind, the object or storage that is looked up, and the entry that is found.

@@ -1,5 +1,6 @@
 // The catalog's secondary indexes: objects by name, and entries by what they refer to.
 #include <algorithm>
+#include <iterator>
 #include <string_view>
 #include <vector>
 
@@ -56,6 +57,7 @@ Catalog::Keys Catalog::KeysOf(const catalog::Relation& relation) {
   link(LinkKind::kPart, relation.row_type());
   link(LinkKind::kStorage, relation.storage());
   link(LinkKind::kSequence, relation.sequence().owner_table());
+  if (relation.source() != 0) out.links.emplace_back(LinkKind::kInlineView, 0, oid);
   for (const Oid parent : relation.parents()) link(LinkKind::kChild, parent);
   for (const catalog::Index& index : relation.indexes()) {
     name(NameKind::kRelation, index.name(), index.oid());
@@ -72,6 +74,7 @@ Catalog::Keys Catalog::KeysOf(const catalog::Relation& relation) {
     link(LinkKind::kPart, trigger.oid());
     constraint(trigger.name(), trigger.constraint_oid());
   }
+  for (const catalog::Policy& policy : relation.policies()) link(LinkKind::kPart, policy.oid());
   for (const Dependency& one : DependenciesOf(relation)) 
     link(LinkKind::kDependent, DefiningType(one.object));
   if (relation.kind() == "v" && !relation.has_bindings()) name(NameKind::kUnbound, "", oid);
@@ -225,10 +228,14 @@ std::vector<Oid> Catalog::DependentsOf(Oid object) const {
   return Linked(LinkKind::kDependent, object);
 }
 
-std::vector<TablePtr> Catalog::UnboundUsersOf(std::string_view relation) const {
+std::vector<TablePtr> Catalog::InlineViews() const {
+  return TablesOf(Linked(LinkKind::kInlineView, 0));
+}
+
+std::vector<TablePtr> Catalog::UnboundDefinitions(const std::vector<std::string>& sequences) const {
   std::vector<Oid> all = Named(NameKind::kUnbound, "", 0);
-  const std::vector<Oid> serial = Named(NameKind::kUnbound, relation, 0);
-  all.insert(all.end(), serial.begin(), serial.end());
+  for (const std::string& sequence : sequences)
+    std::ranges::copy(Named(NameKind::kUnbound, sequence, 0), std::back_inserter(all));
   std::ranges::sort(all);
   all.erase(std::ranges::unique(all).begin(), all.end());
   return TablesOf(all);

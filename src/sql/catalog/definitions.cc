@@ -141,10 +141,8 @@ bool IsSerial(const Catalog& catalog, const catalog::Column& column) {
 
 std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column) {
   std::vector<TablePtr> out;
-  for (const auto& [oid, one] : catalog.tables()) {
-    const catalog::Sequence& sequence = one->stored.sequence();
-    if (sequence.owner_table() == table && (column == 0 || sequence.owner_column() == column))
-      out.push_back(one);
+  for (const TablePtr& one : catalog.OwnedSequences(table)) {
+    if (column == 0 || one->stored.sequence().owner_column() == column) out.push_back(one);
   }
   return out;
 }

@@ -25,6 +25,11 @@ class DependencyList {
     return *this;
   }
 
+  void AddAutomatic(Oid object) {
+    if (object >= kFirstUserOid)
+      all_.push_back({.kind = kind_, .at = at_, .object = object, .automatic = true});
+  }
+
   DependencyList& Add(const catalog::Bindings& bound) {
     for (const catalog::Bindings::Name& name : bound.names()) {
       if (name.used().empty()) Add(name.oid());
@@ -74,8 +79,15 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
   for (int i = 0; i < relation.triggers_size(); ++i) {
     const catalog::Trigger& trigger = relation.triggers(i);
     out.Of(kTrigger, i).Add(trigger.function()).Add(trigger.bindings());
-    out.Add(trigger.referenced_table());
+    out.AddAutomatic(trigger.referenced_table());
     for (const std::uint32_t column : trigger.columns()) out.Add(relation.oid(), column);
+  }
+  for (int i = 0; i < relation.policies_size(); ++i) {
+    const catalog::Policy& policy = relation.policies(i);
+    for (const catalog::PolicyExpression* const one : {&policy.condition(), &policy.check()}) {
+      out.Of(kPolicy, i).Add(one->bindings());
+      for (const std::uint32_t column : one->used()) out.Add(relation.oid(), column);
+    }
   }
   return out.Take();
 }
@@ -95,6 +107,13 @@ std::vector<Dependency> DependenciesOf(const catalog::Function& function) {
   for (const Oid other : references.functions) out.Add(other);
   for (const catalog::Bindings* const bound : references.bindings) out.Add(*bound);
   return out.Take();
+}
+
+std::vector<Dependency> DependenciesOfEntry(const Catalog& catalog, Oid entry) {
+  if (const TablePtr table = catalog.Find(entry)) return DependenciesOf(table->stored);
+  if (const DomainPtr domain = catalog.FindDomain(entry)) return DependenciesOf(*domain);
+  if (const FunctionPtr function = catalog.FindFunction(entry)) return DependenciesOf(*function);
+  return {};
 }
 
 }  // namespace coterie::sql

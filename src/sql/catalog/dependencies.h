@@ -12,6 +12,8 @@
 
 namespace coterie::sql {
 
+class Catalog;
+
 /// The unit that DROP ... CASCADE removes.
 enum class PartKind : std::uint8_t {
   kWhole,
@@ -30,6 +32,7 @@ struct Dependency {
   /// A user's relation, index, function or type, which may be an array type or a row type.
   Oid object = 0;
   std::uint32_t column = 0;  ///< of that relation, from 1; 0: the object as a whole
+  bool automatic = false;    ///< the part is dropped with the object even without CASCADE
 
   auto operator<=>(const Dependency&) const = default;
 };
@@ -39,5 +42,7 @@ struct Dependency {
 std::vector<Dependency> DependenciesOf(const catalog::Relation& relation);
 std::vector<Dependency> DependenciesOf(const catalog::Domain& type);
 std::vector<Dependency> DependenciesOf(const catalog::Function& function);
+/// Of whichever kind the entry is; none if there is no such entry.
+std::vector<Dependency> DependenciesOfEntry(const Catalog& catalog, Oid entry);
 
 }  // namespace coterie::sql

@@ -23,7 +23,7 @@ constexpr Commentable kCommentable[] = {
     {PG_QUERY__OBJECT_TYPE__OBJECT_VIEW, "view", "v"},
     {PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW, "materialized view", "m"},
     {PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE, "sequence", "S"},
-    {PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN, "table or view", "rvm"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN, "table or view", "rvmc"},
     {PG_QUERY__OBJECT_TYPE__OBJECT_TABCONSTRAINT, "table", "r"},
 };
 
@@ -38,6 +38,11 @@ SqlStatus CommentOnConstraint(const std::string& name, const char* comment,
   for (catalog::Index& index : *table->mutable_indexes()) {
     if (!index.constraint() || index.name() != name) continue;
     index.set_constraint_comment(comment);
+    return {};
+  }
+  for (catalog::Trigger& trigger : *table->mutable_triggers()) {
+    if (trigger.constraint_oid() == 0 || trigger.name() != name) continue;
+    trigger.set_constraint_comment(comment);
     return {};
   }
   const auto set_in = [&](auto* constraints) {
@@ -60,16 +65,12 @@ SqlStatus Definer::Comment(const PgQuery__CommentStmt& s) {
     return Store(std::move(object));
   };
   switch (s.objtype) {
-    case PG_QUERY__OBJECT_TYPE__OBJECT_TYPE: {
-      COT_ASSIGN(const EnumPtr type, FindEnum(COT_NODES(s.object->type_name, names)));
-      return store(*type);
-    }
-    case PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION: {
-      COT_ASSIGN(const FunctionPtr function, FindFunction(*s.object->object_with_args));
-      return store(*function);
-    }
     case PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION: {
       COT_ASSIGN(catalog::Extension extension, FindExtension(WordOf(s.object)));
+      // Dumps of old versions of PostgreSQL set the comment that it has.
+      if (extension.oid() == kPlpgsqlExtension && extension.comment() == s.comment) return {};
+      if (extension.oid() == kPlpgsqlExtension)
+        return Refuse("0A000", "COMMENT ON EXTENSION plpgsql is not supported");
       return store(std::move(extension));
     }
     case PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA: {

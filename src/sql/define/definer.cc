@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/statements.h"
 #include "sql/parse/parser.h"
@@ -56,10 +57,7 @@ bool Definer::Takes(const Node* statement) {
     case COT_NODE(CREATE_SEQ_STMT):
     case COT_NODE(ALTER_SEQ_STMT):
     case COT_NODE(COMMENT_STMT):
-    case COT_NODE(CREATE_ENUM_STMT):
-    case COT_NODE(ALTER_ENUM_STMT):
     case COT_NODE(CREATE_EXTENSION_STMT):
-    case COT_NODE(ALTER_OWNER_STMT):
       return true;
     default:
       return false;
@@ -67,6 +65,7 @@ bool Definer::Takes(const Node* statement) {
 }
 
 Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
+  COT_CO_TRY(guard_.Authorize(*statement));
   const DefinitionStatement* const listed = FindDefinitionStatement(*statement);
   if (listed != nullptr && listed->run != nullptr) {
     COT_CO_TRY(listed->run(*this, *statement));
@@ -125,42 +124,11 @@ SqlStatus Definer::RunWithoutRows(const Node* statement) {
     case COT_NODE(CREATE_SEQ_STMT):
       tag_ = "CREATE SEQUENCE";
       return CreateSequence(*statement->create_seq_stmt);
-    case COT_NODE(CREATE_ENUM_STMT):
-      return CreateEnum(*statement->create_enum_stmt);
-    case COT_NODE(ALTER_ENUM_STMT):
-      return AddValue(*statement->alter_enum_stmt);
     case COT_NODE(CREATE_EXTENSION_STMT):
       return CreateExtension(*statement->create_extension_stmt);
-    case COT_NODE(ALTER_OWNER_STMT):
-      return AlterOwner(*statement->alter_owner_stmt);
     default:
       return Comment(*statement->comment_stmt);
   }
-}
-
-SqlStatus Definer::AlterOwner(const PgQuery__AlterOwnerStmt& s) {
-  if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA) {
-    tag_ = "ALTER SCHEMA";
-    if (catalog_->SchemaOf(WordOf(s.object)) == 0)
-      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(s.object)));
-  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE) {
-    tag_ = "ALTER TYPE";
-    COT_TRY(FindEnum(COT_NODES(s.object->list, items)));
-  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION) {
-    tag_ = "ALTER FUNCTION";
-    COT_TRY(FindFunction(*s.object->object_with_args));
-  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE) {
-    tag_ = "ALTER DATABASE";
-    const std::string name(WordOf(s.object));
-    if (name != session_.start.database &&
-        std::ranges::count(session_.database.host.databases(), name) == 0) {
-      return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
-    }
-    return {};  // it may be another database, and its owner is a matter of grants
-  } else {
-    return Refuse("0A000", "OWNER TO is not supported for this kind of object");
-  }
-  return CheckMayDefine(session_);
 }
 
 SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
@@ -199,7 +167,7 @@ Task<SqlStatus> Definer::SparePrepared() {
 }
 
 SqlStatus Definer::Touch() {
-  COT_TRY(granted_ ? CheckMayChange(session_) : CheckMayDefine(session_));
+  COT_TRY(CheckMayChange(session_));
   touched_ = true;
   if (!std::exchange(session_.catalog_changed, true)) catalog_->NextVersion();
   return {};
@@ -209,6 +177,7 @@ SqlStatus Definer::Save(Relation relation) {
   if (catalog_->tables().size() >= kRelationsMax && !catalog_->tables().contains(relation.oid()))
     return Refuse("54000", "there are too many relations");
   if (relation.schema() != kTemporary) return Store(std::move(relation));
+  COT_TRY(guard_.Admit(*catalog_, &relation));
   const Oid oid = relation.oid();
   catalog_->Put(std::move(relation));
   SessionState::Temporaries own = session_.temporary;
@@ -218,16 +187,47 @@ SqlStatus Definer::Save(Relation relation) {
   return {};
 }
 
+SqlStatus Definer::Store(catalog::Function function) {
+  if (function.schema() != kTemporary) return Store<catalog::Function>(std::move(function));
+  BeTemporary();
+  COT_TRY(guard_.Admit(*catalog_, &function));
+  const Oid oid = function.oid();
+  catalog_->Put(std::move(function));
+  std::map<Oid, FunctionPtr> own = session_.temporary_functions;
+  own[oid] = catalog_->FindFunction(oid);
+  session_.ChangeTemporaryFunctions(std::move(own));
+  return {};
+}
+
 SqlStatus Definer::Forget(Oid oid) {
+  COT_TRY(guard_.AdmitDrop(*catalog_, oid));
   catalog_->Remove(oid);
-  SessionState::Temporaries own = session_.temporary;
-  if (own.erase(oid) > 0) {
+  if (session_.temporary.contains(oid)) {
+    SessionState::Temporaries own = session_.temporary;
+    own.erase(oid);
     session_.ChangeTemporary(std::move(own));
+    return {};
+  }
+  if (session_.temporary_functions.contains(oid)) {
+    std::map<Oid, FunctionPtr> own = session_.temporary_functions;
+    own.erase(oid);
+    session_.ChangeTemporaryFunctions(std::move(own));
     return {};
   }
   COT_TRY(Touch());
   catalog_->NoteChange(oid);
   return work_.Remove(EntryKey(oid));
+}
+
+// Other sessions, and this one later, would not find what it needs.
+SqlStatus Definer::RefuseTemporaryDependencies(Oid entry) const {
+  for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
+    if (one.object < kFirstTemporaryOid) continue;
+    return Refuse("0A000", fmt::format("{} cannot depend on the temporary {}",
+                                       DescribePart(entry, one.kind, one.at, *catalog_, names()),
+                                       DescribeObject(DefiningType(one.object), *catalog_, names())));
+  }
+  return {};
 }
 
 std::string Definer::NameOf(const Relation& table) const {

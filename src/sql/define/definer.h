@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -12,6 +13,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/dependencies.h"
 #include "sql/catalog/layout.h"
+#include "sql/define/definition_guard.h"
 #include "sql/define/violations.h"
 #include "sql/state/work.h"
 
@@ -58,6 +60,7 @@ class Definer {
   const CatalogPtr& before() const { return before_; }
   /// Over `current`, along the session's search path.
   CatalogNames names() const { return {catalog_, session_.SearchPath()}; }
+  DefinitionGuard& guard() { return guard_; }
   void SetTag(std::string tag) { tag_ = std::move(tag); }
 
 #include "sql/define/definer_tables.inc"
@@ -102,10 +105,18 @@ class Definer {
 
   // drop.cc
   Done Drop(const PgQuery__DropStmt* statement);
-  SqlStatus DropOther(const PgQuery__DropStmt& statement);
+  SqlStatus DropExtensions(const PgQuery__DropStmt& statement);
+  /// With its partitions, sequences and inline views.
   SqlStatus DropRelation(Oid oid, bool cascade);
+  /// Error: 2BP01, a constraint or a partitioned index requires it.
   SqlStatus DropIndex(Oid oid);
+  /// With the partitions' indexes that are attached to it.
+  SqlStatus RemoveIndex(Oid oid);
   Done DropSchema(std::string name, bool cascade);
+  /// Entries of any kind that are still there, and then their dependents.
+  Done DropObjects(std::vector<Oid> entries, bool cascade);
+  /// A relation, type, function or extension, with the functions of the extension.
+  SqlStatus DropMember(Oid oid, bool cascade);
   /// With where it is.
   SqlStatus ForgetSequence(const Table& sequence);
   Done Truncate(const PgQuery__TruncateStmt* statement);
@@ -116,17 +127,21 @@ class Definer {
     PartKind kind = PartKind::kWhole;
     Oid object = 0;     ///< the entry that has the part
     int at = 0;         ///< as in Dependency
+    bool automatic = false;
     std::string name;   ///< as errors describe it
     std::string needs;  ///< the same
   };
   /// Of all objects and columns that the statement has dropped. Error: 2BP01, there are some and it
   /// is not to cascade.
   Done DropDependents(bool cascade);
-  std::optional<Dependent> FindDependent();
+  /// The first part of an entry that lacks something.
+  std::optional<Dependent> FindDependent(Oid entry);
+  /// `rewrites`: the tables, as they were, whose rows must be rewritten at the end.
+  SqlStatus DropDependent(const Dependent& found, std::map<Oid, TablePtr>* rewrites);
   /// A view or a default without bindings, whose text the statement has taken its meaning from.
   std::optional<Dependent> FindUnboundDependent();
   bool IsSound(const Table& table, int column, CatalogPtr catalog);
-  /// Error: 0A000, a view reads it.
+  /// Error: 0A000, a view, trigger, policy or function reads it.
   SqlStatus RefuseUsedColumn(const Relation& table, int column) const;
   static std::unexpected<SqlError> Depended(std::string_view what, std::string_view by);
 
@@ -147,8 +162,6 @@ class Definer {
   Done Verify(const std::vector<Violation>* checks);
 
   // definer.cc
-  /// Checks that the object exists; serve/owners.h does the rest.
-  SqlStatus AlterOwner(const PgQuery__AlterOwnerStmt& statement);
   /// Empty if the statement reads and writes no rows.
   Done Start(const Node* statement);
   /// Statements that read and write no rows.
@@ -162,11 +175,15 @@ class Definer {
   SqlStatus Store(Object object) {
     const Oid oid = object.oid();
     COT_TRY(Touch());
+    COT_TRY(guard_.Admit(*catalog_, &object));
     catalog_->NoteChange(oid);
-    return work_.Put(EntryKey(oid), catalog_->Put(std::move(object)));
+    COT_TRY(work_.Put(EntryKey(oid), catalog_->Put(std::move(object))));
+    return RefuseTemporaryDependencies(oid);
   }
   /// A function in pg_temp is stored in the session.
   SqlStatus Store(catalog::Function function);
+  /// Error: 0A000.
+  SqlStatus RefuseTemporaryDependencies(Oid entry) const;
   /// Error: 55006.
   Done SparePrepared();
   /// Writes down that the catalog has changed, if it has.
@@ -201,8 +218,8 @@ class Definer {
   const std::string_view text_;
   const CatalogPtr before_;
   std::shared_ptr<Catalog> catalog_;
+  DefinitionGuard guard_{session_};
   bool touched_ = false;
-  bool granted_ = false;  // the user's privileges on single tables suffice for the statement
   bool online_ = false;
   Oid building_ = 0;
   SessionState::Temporary::AtCommit at_commit_{};

@@ -1,13 +1,16 @@
 // What depends on an object that a statement has dropped: refused, or with CASCADE dropped too.
+#include "sql/catalog/dependencies.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "sql/catalog/object_descriptions.h"
 #include "sql/define/definer.h"
 #include "sql/parse/parser.h"
 #include "sql/state/binding_scope.h"
-#include "sql/types/enums.h"
 
 namespace coterie::sql {
 
@@ -18,41 +21,26 @@ namespace {
 /// Finds what `before` had and `now` lacks. Each answer describes one such object; "": none.
 class Losses {
  public:
-  Losses(const Catalog& before, const Catalog& now) : before_(before), now_(now) {}
+  Losses(CatalogPtr before, const Catalog& now, std::vector<Oid> path)
+      : before_(*before), now_(now), names_(std::move(before), std::move(path)) {}
 
-  std::string OfObject(Oid oid) const {
-    if (IsOfCatalog(oid)) {
-      const Oid element = IsEnumArray(oid) ? PartnerOf(oid) : oid;
-      const EnumPtr type = before_.FindEnum(element);
-      return type == nullptr || now_.FindEnum(element) != nullptr ? "" : "type " + type->name();
-    }
-    if (oid < kFirstUserOid) return "";
-    if (const TablePtr table = before_.Find(oid))
-      return now_.Find(oid) != nullptr ? "" : Description(*table);
-    if (const catalog::Index* const index = before_.FindIndex(oid).index)
-      return now_.FindIndex(oid).index != nullptr ? "" : "index " + index->name();
-    const auto function = before_.functions().find(oid);
-    if (function == before_.functions().end() || now_.functions().contains(oid)) return "";
-    return "function " + function->second->name();
+  std::string Of(const Dependency& dependency) const {
+    const Oid oid = DefiningType(dependency.object);
+    if (HasObject(before_, oid) && !HasObject(now_, oid))
+      return DescribeObject(oid, before_, names_);
+    const TablePtr table = dependency.column == 0 ? nullptr : now_.Find(oid);
+    const TablePtr was = before_.Find(oid);
+    if (table == nullptr || was == nullptr || table == was) return "";
+    const int at = static_cast<int>(dependency.column) - 1;
+    if (at >= was->stored.columns_size() || !table->stored.columns(at).dropped()) return "";
+    return DescribePart(oid, PartKind::kColumn, at, before_, names_);
   }
 
-  std::string OfBindings(const catalog::Bindings& bound) const {
-    for (const catalog::Bindings::Name& name : bound.names()) {
-      if (std::string lost = OfObject(name.oid()); !lost.empty()) return lost;
-      if (std::string lost = OfColumns(name.oid(), name.used()); !lost.empty()) return lost;
-    }
-    for (const catalog::Bindings::Literal& literal : bound.literals()) {
-      if (std::string lost = OfObject(literal.oid()); !lost.empty()) return lost;
-    }
-    return "";
-  }
-
-  std::string OfKey(const catalog::ForeignKey& key) const {
+  /// The unique index that a foreign key rested on, if no other can take its place.
+  std::string OfIndexUnder(const catalog::ForeignKey& key) const {
     const TablePtr was = before_.Find(key.table());
     const TablePtr is = now_.Find(key.table());
-    if (was == is || was == nullptr) return "";
-    if (is == nullptr) return Description(*was);
-    if (std::string lost = OfColumns(key.table(), key.references()); !lost.empty()) return lost;
+    if (was == is || was == nullptr || is == nullptr) return "";
     const std::vector<std::uint32_t> columns(key.references().begin(), key.references().end());
     const catalog::Index* const index = Definer::UniqueIndexOver(was->stored, columns);
     if (index == nullptr || Definer::UniqueIndexOver(is->stored, columns) != nullptr) return "";
@@ -60,77 +48,38 @@ class Losses {
     return fmt::format("constraint {} on table {}", index->name(), was->name());
   }
 
-  std::string OfSignature(const catalog::Function& function) const {
-    for (const auto* list : {&function.arguments(), &function.columns()}) {
-      for (const catalog::Argument& argument : *list) {
-        if (std::string lost = OfObject(argument.type()); !lost.empty()) return lost;
-      }
-    }
-    return OfObject(function.result());
-  }
-
-  static std::string Description(const Table& table) {
-    const char kind = table.kind();
-    return (kind == 'v'   ? "view "
-            : kind == 'S' ? "sequence "
-            : kind == 'm' ? "materialized view "
-                          : "table ") +
-           table.name();
+  bool HasLostPrimaryKey(Oid table) const {
+    const TablePtr was = before_.Find(table);
+    const TablePtr is = now_.Find(table);
+    return was != nullptr && is != nullptr && was->primary() != nullptr &&
+           (is->primary() == nullptr || is->primary()->oid() != was->primary()->oid());
   }
 
  private:
-  std::string OfColumns(Oid oid, const google::protobuf::RepeatedField<std::uint32_t>& all) const {
-    const TablePtr table = all.empty() ? nullptr : now_.Find(oid);
-    if (table == nullptr || table == before_.Find(oid)) return "";
-    for (const std::uint32_t number : all) {
-      const catalog::Column& column = table->stored.columns(static_cast<int>(number) - 1);
-      if (column.dropped())
-        return fmt::format("column {} of table {}", column.name(), table->name());
-    }
-    return "";
-  }
-
   const Catalog& before_;
   const Catalog& now_;
+  const CatalogNames names_;
 };
 
-using Dependent = Definer::Dependent;
-
-std::optional<Dependent> DependentIn(const Table& table, const Losses& losses) {
-  const catalog::Relation& stored = table.stored;
-  std::string lost;
-  const auto is_lost = [&lost](std::string what) { return !(lost = std::move(what)).empty(); };
-  const auto dependent = [&](Dependent::Kind kind, int at, std::string_view what) {
-    return Dependent{.kind = kind,
-                     .object = table.oid(),
-                     .at = at,
-                     .name = fmt::format("{}{}", what, Losses::Description(table)),
-                     .needs = lost};
+/// The entries that depend on one that has changed, or on one of its parts.
+std::set<Oid> PossibleDependents(const Catalog& before, const Catalog& now) {
+  std::set<Oid> out;
+  const auto add = [&](Oid object) {
+    for (const Oid entry : now.DependentsOf(object)) out.insert(entry);
   };
-  using enum Dependent::Kind;
-  if (is_lost(losses.OfBindings(stored.bindings()))) return dependent(kObject, 0, "");
-  for (int i = 0; i < stored.columns_size(); ++i) {
-    const catalog::Column& column = stored.columns(i);
-    const bool typeless = !column.dropped() && is_lost(losses.OfObject(column.type()));
-    if (!typeless && !is_lost(losses.OfBindings(column.bindings()))) continue;
-    const std::string what = fmt::format("column {} of ", column.name());
-    if (!typeless && !column.generated())
-      return dependent(kDefault, i, "default value for " + what);
-    return dependent(table.kind() == 'r' ? kColumn : kObject, i, what);
+  for (const Oid oid : now.EntriesChangedSince(before)) {
+    add(oid);
+    const TablePtr table = before.Find(oid);
+    if (table == nullptr) continue;
+    add(table->stored.row_type());
+    for (const catalog::Index& index : table->stored.indexes()) add(index.oid());
   }
-  for (int i = 0; i < stored.checks_size(); ++i) {
-    if (is_lost(losses.OfBindings(stored.checks(i).bindings())))
-      return dependent(kCheck, i, "constraint " + stored.checks(i).name() + " on ");
-  }
-  for (int i = 0; i < stored.indexes_size(); ++i) {
-    if (is_lost(losses.OfBindings(stored.indexes(i).bindings())))
-      return dependent(kIndex, i, "index " + stored.indexes(i).name() + " on ");
-  }
-  for (int i = 0; i < stored.foreign_keys_size(); ++i) {
-    if (is_lost(losses.OfKey(stored.foreign_keys(i))))
-      return dependent(kForeignKey, i, "constraint " + stored.foreign_keys(i).name() + " on ");
-  }
-  return std::nullopt;
+  return out;
+}
+
+template <class Parts>
+void ErasePart(Parts* parts, int at) {
+  parts->DeleteSubrange(at, 1);
 }
 
 }  // namespace
@@ -159,11 +108,16 @@ bool Definer::IsSound(const Table& table, int column, CatalogPtr catalog) {
 }
 
 // Those that have no meaning along the session's search path had none before, either.
-std::optional<Dependent> Definer::FindUnboundDependent() {
+std::optional<Definer::Dependent> Definer::FindUnboundDependent() {
   const auto is_broken = [this](const Table& table, int column) {
     return !IsSound(table, column, session_.catalog) && IsSound(table, column, before_);
   };
-  for (const auto& [oid, table] : catalog_->tables()) {
+  std::vector<std::string> changed;
+  for (const auto& [was, is] : catalog_->TablesChangedSince(*before_)) {
+    if (was != nullptr && was->kind() == 'S') changed.push_back(was->name());
+  }
+  for (const TablePtr& table : catalog_->UnboundDefinitions(changed)) {
+    const Oid oid = table->oid();
     if (table->kind() == 'v' && !table->stored.has_bindings() && is_broken(*table, -1))
       return Dependent{.object = oid, .name = "view " + table->name(), .needs = "it"};
     for (int i = 0; i < table->stored.columns_size(); ++i) {
@@ -173,7 +127,7 @@ std::optional<Dependent> Definer::FindUnboundDependent() {
         continue;
       }
       return Dependent{
-          .kind = Dependent::Kind::kDefault,
+          .kind = PartKind::kDefault,
           .object = oid,
           .at = i,
           .name = fmt::format("the default of column {} of table {}", column.name(), table->name()),
@@ -183,63 +137,93 @@ std::optional<Dependent> Definer::FindUnboundDependent() {
   return std::nullopt;
 }
 
-std::optional<Dependent> Definer::FindDependent() {
-  const Losses losses(*before_, *catalog_);
-  for (const auto& [oid, table] : catalog_->tables()) {
-    if (std::optional<Dependent> found = DependentIn(*table, losses)) return found;
-  }
-  for (const auto& [oid, function] : catalog_->functions()) {
-    std::string lost = losses.OfSignature(*function);
-    if (lost.empty()) continue;
-    return Dependent{.object = oid, .name = "function " + function->name(), .needs = lost};
+std::optional<Definer::Dependent> Definer::FindDependent(Oid entry) {
+  const Losses losses(before_, *catalog_, session_.SearchPath());
+  const TablePtr table = catalog_->Find(entry);
+  const auto dependent = [&](const Dependency& one, std::string needs) {
+    // Only tables and composite types can lose a single column.
+    const bool whole = one.kind == PartKind::kColumn && table->kind() != 'r' && table->kind() != 'c';
+    const PartKind kind = whole ? PartKind::kWhole : one.kind;
+    return Dependent{.kind = kind,
+                     .object = entry,
+                     .at = one.at,
+                     .automatic = one.automatic,
+                     .name = DescribePart(entry, kind, one.at, *catalog_, names()),
+                     .needs = std::move(needs)};
+  };
+  bool lost_key = false;
+  for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
+    std::string lost = losses.Of(one);
+    if (lost.empty() && one.kind == PartKind::kForeignKey)
+      lost = losses.OfIndexUnder(table->stored.foreign_keys(one.at));
+    if (!lost.empty()) return dependent(one, std::move(lost));
+    lost_key = lost_key || (one.kind == PartKind::kWhole && losses.HasLostPrimaryKey(one.object));
   }
   // GROUP BY a primary key lets a view read the table's other columns.
-  const auto lost_its_key = [this](const catalog::Bindings::Name& name) {
-    const TablePtr was = before_->Find(name.oid());
-    const TablePtr is = catalog_->Find(name.oid());
-    return was != nullptr && is != nullptr && was->primary() != nullptr &&
-           (is->primary() == nullptr || is->primary()->oid() != was->primary()->oid());
-  };
-  for (const auto& [oid, view] : catalog_->tables()) {
-    if (std::ranges::any_of(view->stored.bindings().names(), lost_its_key) &&
-        !IsSound(*view, -1, session_.catalog)) {
-      return Dependent{.object = oid, .name = "view " + view->name(), .needs = "a primary key"};
-    }
+  const bool is_view = table != nullptr && !table->stored.query().empty();
+  if (lost_key && is_view && !IsSound(*table, -1, session_.catalog))
+    return dependent({}, "a primary key");
+  return std::nullopt;
+}
+
+SqlStatus Definer::DropDependent(const Dependent& found, std::map<Oid, TablePtr>* rewrites) {
+  using enum PartKind;
+  const TablePtr table = catalog_->Find(found.object);
+  if (found.kind == kWhole)
+    return table == nullptr ? Forget(found.object) : DropRelation(found.object, true);
+  if (table == nullptr) {
+    catalog::Domain domain = *catalog_->FindDomain(found.object);
+    ErasePart(domain.mutable_checks(), found.at);
+    return Store(std::move(domain));
   }
-  return FindUnboundDependent();
+  if (found.kind == kIndex) return RemoveIndex(table->stored.indexes(found.at).oid());
+  Relation changed = table->stored;
+  if (found.kind == kColumn) {
+    Todo todo;
+    COT_TRY(RemoveColumn(found.at, true, &changed, &todo));
+    if (todo.rebuild) rewrites->try_emplace(table->oid(), table);
+  } else if (found.kind == kDefault) {
+    changed.mutable_columns(found.at)->clear_default_text();
+    changed.mutable_columns(found.at)->clear_bindings();
+  } else if (found.kind == kCheck) {
+    ErasePart(changed.mutable_checks(), found.at);
+  } else if (found.kind == kTrigger) {
+    ErasePart(changed.mutable_triggers(), found.at);
+  } else if (found.kind == kPolicy) {
+    ErasePart(changed.mutable_policies(), found.at);
+  } else {
+    ErasePart(changed.mutable_foreign_keys(), found.at);
+  }
+  return Save(std::move(changed));
 }
 
 Task<SqlStatus> Definer::DropDependents(bool cascade) {
-  using enum Dependent::Kind;
+  guard_.AllowAll();
   // Tables are rewritten last, when none of their expressions names anything that is gone.
   std::map<Oid, TablePtr> rewrites;
-  for (;;) {
+  const auto drop = [&](const Dependent& found) -> SqlStatus {
+    if (!found.automatic) {
+      if (!cascade) return Depended(found.needs, found.name);
+      session_.Notice("NOTICE", {.state = "00000", .message = "drop cascades to " + found.name});
+    }
+    COT_TRY(DropDependent(found, &rewrites));
     Show();
-    const std::optional<Dependent> found = FindDependent();
-    if (!found) break;
-    if (!cascade) co_return Depended(found->needs, found->name);
-    session_.Notice("NOTICE", {.state = "00000", .message = "drop cascades to " + found->name});
-    const TablePtr table = catalog_->Find(found->object);
-    if (found->kind == kObject || found->kind == kIndex) {
-      COT_CO_TRY(found->kind == kIndex ? DropIndex(table->stored.indexes(found->at).oid())
-                 : table == nullptr    ? Forget(found->object)
-                                       : DropRelation(found->object, true));
-      continue;
+    return {};
+  };
+  Show();
+  // Each round drops one level of dependents.
+  for (bool again = true; again;) {
+    again = false;
+    for (const Oid entry : PossibleDependents(*before_, *catalog_)) {
+      while (const std::optional<Dependent> found = FindDependent(entry)) {
+        COT_CO_TRY(drop(*found));
+        again = true;
+      }
     }
-    Relation changed = table->stored;
-    if (found->kind == kColumn) {
-      Todo todo;
-      COT_CO_TRY(RemoveColumn(found->at, true, &changed, &todo));
-      if (todo.rebuild) rewrites.try_emplace(table->oid(), table);
-    } else if (found->kind == kDefault) {
-      changed.mutable_columns(found->at)->clear_default_text();
-      changed.mutable_columns(found->at)->clear_bindings();
-    } else if (found->kind == kCheck) {
-      changed.mutable_checks()->DeleteSubrange(found->at, 1);
-    } else {
-      changed.mutable_foreign_keys()->DeleteSubrange(found->at, 1);
+    if (const std::optional<Dependent> found = again ? std::nullopt : FindUnboundDependent()) {
+      COT_CO_TRY(drop(*found));
+      again = true;
     }
-    COT_CO_TRY(Save(std::move(changed)));
   }
   for (const auto& [oid, old] : rewrites) {
     const TablePtr now = catalog_->Find(oid);
@@ -250,12 +234,19 @@ Task<SqlStatus> Definer::DropDependents(bool cascade) {
 
 SqlStatus Definer::RefuseUsedColumn(const Relation& table, int column) const {
   const auto number = static_cast<std::uint32_t>(column) + 1;
-  for (const auto& [oid, view] : catalog_->tables()) {
-    for (const catalog::Bindings::Name& name : view->stored.bindings().names()) {
-      if (name.oid() != table.oid() || std::ranges::count(name.used(), number) == 0) continue;
+  for (const Oid entry : catalog_->DependentsOf(table.oid())) {
+    for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
+      if (one.object != table.oid() || one.column != number) continue;
+      if (one.kind == PartKind::kForeignKey) continue;
+      const bool is_relation = catalog_->Find(entry) != nullptr;
+      const std::string_view user = one.kind == PartKind::kTrigger  ? "in a trigger definition"
+                                    : one.kind == PartKind::kPolicy ? "in a policy definition"
+                                    : is_relation                   ? "by a view or rule"
+                                                                    : "by a function or procedure";
       SqlError error{.state = "0A000",
-                     .message = "cannot alter type of a column used by a view or rule"};
-      error.detail = fmt::format("view {} depends on column \"{}\"", view->name(),
+                     .message = fmt::format("cannot alter type of a column used {}", user)};
+      error.detail = fmt::format("{} depends on column \"{}\"",
+                                 DescribePart(entry, one.kind, one.at, *catalog_, names()),
                                  table.columns(column).name());
       return std::unexpected(std::move(error));
     }

@@ -5,8 +5,10 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/guard.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -38,16 +40,13 @@ std::string_view WordFor(PgQuery__ObjectType type) {
 
 Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
   const std::string_view word = WordFor(s->remove_type);
-  if (word.empty()) {
-    COT_CO_TRY(DropOther(*s));
-    co_return co_await DropDependents(s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE);
-  }
+  if (word.empty()) co_return DropExtensions(*s);
   tag_ = "DROP ";
   for (const char c : word) tag_ += c == ' ' ? c : static_cast<char>(c - 'a' + 'A');
   const bool cascade = s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   if (s->concurrent && (cascade || s->n_objects > 1))
     co_return Refuse("0A000", "DROP INDEX CONCURRENTLY takes one index, and no CASCADE");
-  const CatalogNames names(before_, session_.SearchPath());
+  const CatalogNames old_names(before_, session_.SearchPath());
   for (const Node* node : COT_NODES(s, objects)) {
     std::vector<std::string> name;
     if (node->node_case == COT_NODE(STRING)) name.emplace_back(WordOf(node));
@@ -57,7 +56,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     const bool schema = word == "schema";
     COT_CO_TRY(CheckObjectName(name, session_.start.database));
     // All names mean what they did before: one that comes twice must not find a second table.
-    const Oid oid = schema ? before_->SchemaOf(name.back()) : names.FindRelation(name);
+    const Oid oid = schema ? before_->SchemaOf(name.back()) : old_names.FindRelation(name);
     if (oid == 0) {
       const std::string message = fmt::format("{} \"{}\" does not exist", word, name.back());
       if (!s->missing_ok)
@@ -80,36 +79,43 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       COT_CO_TRY(DropRelation(oid, cascade));
     }
   }
-  co_return co_await DropDependents(cascade);
+  co_return SqlStatus();
 }
 
-SqlStatus Definer::DropOther(const PgQuery__DropStmt& s) {
-  if (s.remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION) {
-    tag_ = "DROP EXTENSION";
-    for (const Node* node : COT_NODES(&s, objects))
-      COT_TRY(DropExtension(WordOf(node), s.missing_ok));
-    return {};
-  }
-  const bool types = s.remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE;
-  if (!types && s.remove_type != PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION)
+SqlStatus Definer::DropExtensions(const PgQuery__DropStmt& s) {
+  if (s.remove_type != PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION)
     return Refuse("0A000", "dropping this kind of object is not supported");
-  tag_ = types ? "DROP TYPE" : "DROP FUNCTION";
-  for (const Node* node : COT_NODES(&s, objects)) {
-    COT_TRY(types ? DropType(COT_NODES(node->type_name, names), s.missing_ok)
-                  : DropFunction(*node->object_with_args, s.missing_ok));
-  }
+  tag_ = "DROP EXTENSION";
+  for (const Node* node : COT_NODES(&s, objects))
+    COT_TRY(DropExtension(WordOf(node), s.missing_ok));
   return {};
 }
 
 SqlStatus Definer::DropIndex(Oid oid) {
   const Catalog::Index found = catalog_->FindIndex(oid);
   if (found.index == nullptr) return {};
+  if (const catalog::Index* const parent = catalog_->FindIndex(found.index->parent()).index) {
+    return Refuse("2BP01", fmt::format("cannot drop index {} because index {} requires it",
+                                       found.index->name(), parent->name()));
+  }
   if (found.index->constraint()) {
     SqlError error{.state = "2BP01"};
     error.message =
         fmt::format("cannot drop index {} because constraint {} on table {} requires it",
                     found.index->name(), found.index->name(), found.table->name());
     return std::unexpected(std::move(error));
+  }
+  return RemoveIndex(oid);
+}
+
+SqlStatus Definer::RemoveIndex(Oid oid) {
+  COT_TRY(CheckStack());
+  const Catalog::Index found = catalog_->FindIndex(oid);
+  for (const Oid child : catalog_->ChildrenOf(found.table->oid())) {
+    const TablePtr partition = catalog_->Find(child);
+    for (const catalog::Index& index : partition->stored.indexes()) {
+      if (index.parent() == oid) COT_TRY(RemoveIndex(index.oid()));
+    }
   }
   COT_TRY(work_.EndStorage(found.index->storage()));
   Relation table = found.table->stored;
@@ -125,6 +131,11 @@ SqlStatus Definer::DropRelation(Oid oid, bool cascade) {
     if (!cascade && !table->stored.inline_views().empty()) {
       const TablePtr view = catalog_->Find(table->stored.inline_views(0));
       return Depended("table " + table->name(), "materialized view " + view->name());
+    }
+    COT_TRY(CheckStack());
+    if (table->is_partitioned()) {
+      for (const Oid partition : catalog_->ChildrenOf(oid))
+        COT_TRY(DropRelation(partition, cascade));
     }
     COT_TRY(DropInlineViews(*table));
     COT_TRY(work_.EndStorage(table->stored.storage()));
@@ -163,25 +174,9 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   const Oid schema = catalog_->SchemaOf(name);
   if (schema == 0) co_return SqlStatus();
   if (schema == kPublic) COT_CO_TRY(CheckUpgraded("DROP SCHEMA public"));
-  const std::map<Oid, TablePtr> all = catalog_->tables();
-  for (const auto& [oid, table] : all) {
-    if (table->stored.schema() != schema) continue;
-    if (!cascade) co_return Depended("schema " + name, "table " + table->name());
-    COT_CO_TRY(DropRelation(oid, true));
-  }
-  std::map<Oid, std::string> others;
-  for (const auto& [oid, type] : catalog_->enums()) {
-    if (type->schema() == schema) others[oid] = "type " + type->name();
-  }
-  for (const auto& [oid, function] : catalog_->functions()) {
-    if (function->schema() == schema) others[oid] = "function " + function->name();
-  }
-  for (const auto& [oid, extension] : catalog_->extensions()) {
-    if (extension.schema() == schema) others[oid] = "extension " + extension.name();
-  }
-  for (const auto& [oid, what] : others) {
-    if (!cascade) co_return Depended("schema " + name, what);
-    COT_CO_TRY(Forget(oid));
+  for (const Oid oid : catalog_->MembersOf(schema)) {
+    if (!cascade) co_return Depended("schema " + name, DescribeObject(oid, *catalog_, names()));
+    COT_CO_TRY(DropMember(oid, true));
   }
   COT_CO_TRY(Forget(schema));
   if (schema != kPublic) co_return SqlStatus();
@@ -191,6 +186,31 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   co_return work_.Put(EntryKey(kPublic), gone.SerializeAsString());
 }
 
+SqlStatus Definer::DropMember(Oid oid, bool cascade) {
+  if (catalog_->tables().contains(oid)) return DropRelation(oid, cascade);
+  if (const catalog::Extension* const extension = catalog_->extensions().Get(oid))
+    return DropExtension(std::string(extension->name()), false);
+  return HasObject(*catalog_, oid) ? Forget(oid) : SqlStatus();
+}
+
+Task<SqlStatus> Definer::DropObjects(std::vector<Oid> entries, bool cascade) {
+  // Tables come first, which takes their sequences along, and schemas last.
+  const auto rank = [this](Oid oid) {
+    const TablePtr table = catalog_->Find(oid);
+    if (table != nullptr && table->is_inline_view()) return 0;
+    return table != nullptr && table->is_table() ? 1 : catalog_->schemas().contains(oid) ? 3 : 2;
+  };
+  std::ranges::stable_sort(entries, {}, rank);
+  for (const Oid oid : entries) {
+    if (catalog_->schemas().contains(oid)) {
+      COT_CO_TRY(co_await DropSchema(std::string(catalog_->SchemaName(oid)), cascade));
+    } else {
+      COT_CO_TRY(DropMember(oid, cascade));
+    }
+  }
+  co_return co_await DropDependents(cascade);
+}
+
 Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
   tag_ = "TRUNCATE TABLE";
   std::set<Oid> tables;
@@ -198,33 +218,31 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
     COT_CO_ASSIGN(const TablePtr table, Find(*node->range_var, "r"));
     tables.insert(table->oid());
   }
-  for (bool again = true; again;) {
-    again = false;
-    for (const auto& [oid, other] : catalog_->tables()) {
-      for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
-        if (!tables.contains(key.table()) || tables.contains(oid)) continue;
-        if (s->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) {
-          SqlError error{
-              .state = "0A000",
-              .message = "cannot truncate a table referenced in a foreign key constraint"};
-          error.detail = fmt::format("Table \"{}\" references it.", other->name());
-          error.hint = "Truncate it at the same time, or use TRUNCATE ... CASCADE.";
-          co_return std::unexpected(std::move(error));
-        }
-        tables.insert(oid);
-        again = true;
+  for (std::vector<Oid> pending(tables.begin(), tables.end()); !pending.empty();) {
+    const Oid referenced = pending.back();
+    pending.pop_back();
+    for (const TablePtr& other : catalog_->ReferencingTables(referenced)) {
+      if (!tables.insert(other->oid()).second) continue;
+      if (s->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) {
+        SqlError error{.state = "0A000",
+                       .message = "cannot truncate a table referenced in a foreign key constraint"};
+        error.detail = fmt::format("Table \"{}\" references it.", other->name());
+        error.hint = "Truncate it at the same time, or use TRUNCATE ... CASCADE.";
+        co_return std::unexpected(std::move(error));
       }
+      pending.push_back(other->oid());
     }
   }
-  granted_ = !s->restart_seqs && std::ranges::all_of(tables, [this](Oid oid) {
-    return HasAnyPrivilege(session_, *catalog_->Find(oid), privilege::kTruncate);
-  });
+  for (const Oid oid : tables) {
+    COT_CO_TRY(CheckAnyPrivilege(session_, *catalog_->Find(oid), privilege::kTruncate));
+  }
   for (const Oid oid : tables) {
     Relation table = catalog_->Find(oid)->stored;
     COT_CO_TRY(co_await PlaceAnew(&table));
     const std::vector<TablePtr> restarted =
         s->restart_seqs ? SequencesOf(*catalog_, oid) : std::vector<TablePtr>();
     for (const TablePtr& sequence : restarted) {
+      COT_CO_TRY(CheckOwner(session_, *sequence));
       COT_CO_TRY(work_.Remove(sequence->prefix));
       COT_CO_TRY(co_await Restart(sequence->stored, std::nullopt));
     }

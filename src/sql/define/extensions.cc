@@ -32,10 +32,10 @@ std::vector<catalog::Function> MembersOf(const BuiltInExtension& extension) {
 }
 
 bool HasSignatureOf(const Catalog& catalog, const catalog::Function& function) {
-  return std::ranges::any_of(catalog.functions(), [&](const auto& one) {
-    return one.second->schema() == function.schema() && one.second->name() == function.name() &&
-           std::ranges::equal(one.second->arguments(), function.arguments(), {},
-                              &catalog::Argument::type, &catalog::Argument::type);
+  return std::ranges::any_of(catalog.FunctionsNamed(function.name()), [&](const FunctionPtr& one) {
+    return one->schema() == function.schema() &&
+           std::ranges::equal(one->arguments(), function.arguments(), {}, &catalog::Argument::type,
+                              &catalog::Argument::type);
   });
 }
 
@@ -62,7 +62,7 @@ SqlStatus Definer::CreateExtension(const PgQuery__CreateExtensionStmt& s) {
   if (built_in == all.end()) {
     SqlError error{.state = "0A000",
                    .message = fmt::format("extension \"{}\" is not available", name)};
-    error.hint = "The available extensions are \"uuid-ossp\" and pgcrypto.";
+    error.hint = "The available extensions are \"uuid-ossp\", pgcrypto and plpgsql.";
     return std::unexpected(std::move(error));
   }
   COT_TRY(CheckUpgraded("CREATE EXTENSION"));
@@ -101,7 +101,9 @@ SqlStatus Definer::DropExtension(std::string_view name, bool missing_ok) {
     return {};
   }
   COT_TRY(found);
-  for (const auto& [oid, function] : before_->functions()) {
+  if (found->oid() == kPlpgsqlExtension)
+    return Refuse("0A000", "DROP EXTENSION plpgsql is not supported");
+  for (const auto& [oid, function] : catalog_->functions()) {
     if (function->extension() == found->oid()) COT_TRY(Forget(oid));
   }
   return Forget(found->oid());

@@ -116,9 +116,20 @@ SqlStatus Definer::DropInlineViews(const Table& table) {
 }
 
 SqlStatus Definer::CheckInlineViews() {
-  for (const auto& [oid, table] : catalog_->tables()) {
-    if (table->is_inline_view()) COT_TRY(OpenInlineView(session_.database, *catalog_, *table));
+  std::set<Oid> affected;
+  for (const Oid oid : catalog_->EntriesChangedSince(*before_)) {
+    const TablePtr table = catalog_->Find(oid);
+    if (table == nullptr && before_->Find(oid) == nullptr) {
+      // A type, a function or a schema may change the meaning of any of them.
+      for (const TablePtr& view : catalog_->InlineViews()) affected.insert(view->oid());
+      break;
+    }
+    if (table == nullptr) continue;
+    if (table->is_inline_view()) affected.insert(oid);
+    for (const Oid view : table->stored.inline_views()) affected.insert(view);
   }
+  for (const Oid view : affected)
+    COT_TRY(OpenInlineView(session_.database, *catalog_, *catalog_->Find(view)));
   return {};
 }
 

@@ -25,6 +25,12 @@ void RenameInExpressions(catalog::Relation* table, const std::string& from, cons
     for (catalog::IndexPart& part : *index.mutable_parts())
       part.set_expression(renamed(part.expression()));
   }
+  for (catalog::Trigger& trigger : *table->mutable_triggers())
+    trigger.set_condition(renamed(trigger.condition()));
+  if (table->has_partition_key()) {
+    for (catalog::IndexPart& part : *table->mutable_partition_key()->mutable_parts())
+      part.set_expression(renamed(part.expression()));
+  }
   for (catalog::Column& column : *table->mutable_columns()) {
     if (column.generated()) column.set_default_text(renamed(column.default_text()));
   }
@@ -71,8 +77,9 @@ SqlStatus Definer::RenameSchema(const std::string& from, std::string name) {
   if (name.starts_with("pg_"))
     return Refuse("42939", fmt::format("unacceptable schema name \"{}\"", name));
   std::vector<std::pair<Oid, int>> serial;  // columns whose defaults name the schema
-  for (const auto& [number, table] : catalog_->tables()) {
-    if (table->stored.schema() != oid) continue;
+  for (const Oid number : catalog_->MembersOf(oid)) {
+    const TablePtr table = catalog_->Find(number);
+    if (table == nullptr) continue;
     for (int i = 0; i < table->stored.columns_size(); ++i) {
       if (IsSerial(*catalog_, table->stored.columns(i))) serial.emplace_back(number, i);
     }
@@ -132,7 +139,6 @@ SqlStatus Definer::RenameRelation(const std::string& name, Relation* table) {
 SqlStatus Definer::Rename(const PgQuery__RenameStmt& s) {
   if (s.rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA)
     return RenameSchema(s.subname, s.newname);
-  if (s.rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE) return RenameType(s);
   const bool column = s.rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
   const auto* const what =
       std::ranges::find(kRenamable, column ? s.relation_type : s.rename_type, &Renamable::type);

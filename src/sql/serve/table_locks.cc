@@ -35,9 +35,9 @@ bool IsLockable(const Catalog& catalog, Oid oid) {
 /// The keys of ACCESS EXCLUSIVE on each table of `before` that is altered or gone in `after`.
 std::vector<std::string> KeysOfAltered(const Catalog& before, const Catalog& after) {
   std::vector<std::string> keys;
-  for (const auto& [oid, was] : before.tables()) {
-    const TablePtr is = after.Find(oid);
-    if (is == was || !was->is_table()) continue;
+  for (const auto& [was, is] : after.TablesChangedSince(before)) {
+    if (was == nullptr || !was->is_table()) continue;
+    const Oid oid = was->oid();
     if (is != nullptr && is->stored.SerializeAsString() == was->stored.SerializeAsString())
       continue;
     keys.push_back(TableLockKey(oid, kReadersKey));

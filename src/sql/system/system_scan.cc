@@ -6,6 +6,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/plan/planner.h"
 #include "sql/run/execution.h"
+#include "sql/run/transition_table.h"
 #include "sql/state/prepared.h"
 #include "sql/state/sequences.h"
 #include "sql/system/system_tables.h"
@@ -105,6 +106,7 @@ class SystemCursor final : public Cursor {
 }  // namespace
 
 std::unique_ptr<Cursor> SystemScan::OpenCursor(Execution& x, const Frame& frame) const {
+  if (IsTransitionTable(*table)) return OpenTransitionTable(*this, x, frame);
   return std::make_unique<SystemCursor>(*this, x, frame);
 }
 
