@@ -42,6 +42,9 @@ enum class Mutant {
   kDecidedForEver,     ///< a plan is used with parameters that decide a condition otherwise
   kIgnoresClaim,       ///< a node analyzes a table that another one is analyzing
   kChangesCountTwice,  ///< changes that a sample has seen are added to its row count
+
+  kPolicyLeaks,       ///< a query's conditions are tested on the rows that a policy hides
+  kPlanOutlivesRole,  ///< a plan is used after its role's memberships changed
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
