@@ -1,0 +1,54 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "sql/catalog/inheritance.h"
+#include "sql/catalog/partition_map.h"
+#include "sql/plan/expression.h"
+
+namespace coterie::sql {
+
+struct SessionState;
+
+/// A table with the tables above and below it, as one statement's catalog has them. It looks at
+/// only those that it is asked for, so its cost does not grow with the number of partitions. It
+/// belongs to one session.
+class TableTree {
+ public:
+  /// Null: the table is neither partitioned nor a partition, and has no children.
+  static std::shared_ptr<const TableTree> Of(const CatalogPtr& catalog, const TablePtr& root);
+  TableTree(CatalogPtr catalog, TablePtr root)
+      : catalog_(std::move(catalog)), root_(std::move(root)) {}
+
+  const Catalog& catalog() const { return *catalog_; }
+  const TablePtr& root() const { return root_; }
+
+  struct Member {
+    TablePtr table;
+    ColumnMap columns;  ///< from the root to it
+  };
+  /// Valid as long as the tree. Requires: it is the root or a descendant.
+  const Member& MemberOf(Oid table) const;
+  /// The same for the `tableoid` that a scan of the tree gave.
+  const Member& MemberOf(const Datum& table) const {
+    return MemberOf(static_cast<Oid>(table.integer()));
+  }
+
+  struct Partitioning {
+    std::shared_ptr<const PartitionMap> map;
+    std::vector<ExprPtr> key;  ///< over a row of the root
+  };
+  /// Of a partitioned table that is the root, or above or below it. Valid as long as the tree.
+  SqlResult<const Partitioning*> PartitioningOf(SessionState& session, const Table& table) const;
+
+ private:
+  const CatalogPtr catalog_;
+  const TablePtr root_;
+  mutable std::map<Oid, Member> members_;
+  mutable std::map<Oid, Partitioning> partitionings_;
+};
+using TableTreePtr = std::shared_ptr<const TableTree>;
+
+}  // namespace coterie::sql
