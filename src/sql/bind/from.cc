@@ -55,7 +55,8 @@ std::shared_ptr<const logical::Scan> Binder::ScanOf(const FromItem& table) const
                                                              .alias = source.name,
                                                              .first = source.places.first,
                                                              .key = table.key_place,
-                                                             .forms = source.forms});
+                                                             .forms = source.forms,
+                                                             .tree = source.tree});
 }
 
 logical::NodePtr Binder::RowsOf(const FromItem* item) const {
@@ -167,7 +168,7 @@ SqlStatus Binder::Enter(Source source) {
 FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
   Source source{.name = std::move(name), .table = table};
   source.places.count = static_cast<int>(table->types.size());
-  source.places.first = ids_->Take(source.places.count + 1);  // the last is for the rows' keys
+  source.places.first = ids_->Take(source.places.count + 2);  // and a row's key and tableoid
   for (int i = 0; i < source.places.count; ++i) {
     const catalog::Column& column = table->stored.columns(i);
     const std::string_view called = context_->names->ColumnName(*table, i);
@@ -197,30 +198,42 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
   AddForms(&source);
+  IncludeDescendants(&source, name.inh);
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
   return item;
 }
 
-/// One that cannot be understood any more is not read by.
-void Binder::AddForms(Source* source) {
-  for (const catalog::Index& index : source->table->stored.indexes()) {
+std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const TablePtr& table,
+                                               ColumnId first) {
+  std::map<Oid, logical::IndexForm> forms;
+  for (const catalog::Index& index : table->stored.indexes()) {
     const auto is_column = [](const catalog::IndexPart& part) { return part.column() != 0; };
     if (index.predicate().empty() && std::ranges::all_of(index.parts(), is_column)) continue;
     if (IsBuilding(index)) continue;
-    const BindingScope scope(session_, BindingsOf(index));
-    const auto entry = EntryOf(*this, source->table, index);
+    const BindingScope scope(session, BindingsOf(index));
+    Binder binder(session, {}, {});
+    const auto entry = EntryOf(binder, table, index);
     if (!entry) continue;
-    logical::IndexForm form;
-    const int first = source->places.first;
+    logical::IndexForm& form = forms[index.oid()];
     for (int i = 0; i < index.parts_size(); ++i) {
       const ExprPtr& value = entry->parts[static_cast<std::size_t>(i)];
       form.parts.push_back(is_column(index.parts(i)) ? nullptr : Shifted(value, first));
     }
     for (const ExprPtr& one : Conjuncts(entry->predicate))
       form.predicate.push_back(Shifted(one, first));
-    source->forms[index.oid()] = std::move(form);
   }
+  return forms;
+}
+
+void Binder::AddForms(Source* source) {
+  source->forms = IndexFormsOf(session_, source->table, source->places.first);
+}
+
+void Binder::IncludeDescendants(Source* source, bool wanted) {
+  const TablePtr& table = source->table;
+  if (!wanted || (!table->is_partitioned() && !session_.catalog->HasChildren(table->oid()))) return;
+  source->tree = TableTree::Of(session_.catalog, table);
 }
 
 const SharedName* Binder::FindShared(std::string_view name) const {

@@ -8,4 +8,9 @@ namespace coterie::sql {
 SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
                                      const catalog::Index& index);
 
+/// The forms of the table's indexes, for a scan whose columns have ids from `first` on. An index
+/// that cannot be understood any more has none, and is not read.
+std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const TablePtr& table,
+                                               ColumnId first);
+
 }  // namespace coterie::sql

@@ -43,13 +43,6 @@ txn::IfLocked PolicyOf(PgQuery__LockWaitPolicy policy) {
                                                                : txn::IfLocked::kWait;
 }
 
-bool IsReferredTo(const Catalog& catalog, Oid table) {
-  return std::ranges::any_of(catalog.tables(), [table](const auto& other) {
-    return std::ranges::any_of(other.second->stored.foreign_keys(),
-                               [table](const auto& key) { return key.table() == table; });
-  });
-}
-
 /// What inner joins say of their rows.
 void AddJoined(const FromItem& item, std::vector<ExprPtr>* out) {
   if (item.kind != FromItem::Kind::kJoin) return;
@@ -132,12 +125,13 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
                           .places = source.places,
                           .key_place = item.key_place,
                           .mode = txn::LockMode::kKeyShare});
+    out->locks.back().tree = source.tree;
     target = std::prev(out->locks.end());
   }
   // The strongest counts.
   target->mode = std::max(target->mode, ModeOf(clause.strength));
   if (clause.strength == PG_QUERY__LOCK_CLAUSE_STRENGTH__LCS_FORUPDATE)
-    target->whole = IsReferredTo(*session_.catalog, source.table->oid());
+    target->whole = TreeIsReferenced(*session_.catalog, source.table);
   const txn::IfLocked policy = PolicyOf(clause.wait_policy);
   if (policy == txn::IfLocked::kFail || target->if_locked == txn::IfLocked::kWait)
     target->if_locked = policy;

@@ -38,6 +38,9 @@ std::vector<TablePtr> TableAndDescendants(const Catalog& catalog, const TablePtr
 /// The partitioned tables above a partition, the nearest first; none for any other table.
 std::vector<TablePtr> PartitionAncestors(const Catalog& catalog, const Table& table);
 
+/// Whether a foreign key references the table, a partitioned table above it, or a descendant.
+bool TreeIsReferenced(const Catalog& catalog, const TablePtr& table);
+
 /// How many parents of the table have the column, as pg_attribute.attinhcount.
 int InheritedCount(const Catalog& catalog, const catalog::Relation& table,
                    const catalog::Column& column);

@@ -14,6 +14,7 @@
 #include "sql/explain/expression_text.h"
 #include "sql/explain/identity.h"
 #include "sql/guard.h"
+#include "sql/plan/append.h"
 #include "sql/plan/startup_cost.h"
 #include "sql/plan/write.h"
 
@@ -131,6 +132,8 @@ class PlanDescriber {
       out->columns = shared_columns_[shared->query];
     } else if (const auto* const set = dynamic_cast<const SetOperation*>(&plan)) {
       DescribeSetInputs(*set, frame, out);
+    } else if (const auto* const append = dynamic_cast<const Append*>(&plan)) {
+      DescribeMembers(*append, frame, out);
     } else {
       ShownRow seen = *frame.row;  // an input may look at those before it
       for (const Plan* const input : plan.Inner()) {
@@ -172,6 +175,17 @@ class PlanDescriber {
     }
     for (ExplainedStep& member : members) member.relationship = "Member";
     out->step.children = std::move(members);
+  }
+
+  void DescribeMembers(const Append& append, const ShownFrame& frame, DescribedStep* out) {
+    for (const Plan* const member : append.Inner()) {
+      OverlayColumns(AddInput(*member, frame, out), &out->columns);
+      out->step.children.back().relationship = "Member";
+    }
+    if (append.oid_place >= 0) {
+      out->columns[append.oid_place] = {.text = "tableoid", .type = type_oid::kOid};
+      out->columns[append.oid_place].table = Quoted(append.alias);
+    }
   }
 
   void DescribeWith(const With& with, const ShownFrame& frame, DescribedStep* out) {
@@ -251,6 +265,8 @@ class PlanDescriber {
     if (const auto* const sort = dynamic_cast<const Sort*>(&plan)) {
       add("Sort Key", KeyTexts(sort->keys, columns, true));
       add("Presorted Key", KeyTexts(std::span(sort->keys).first(sort->presorted), columns, false));
+    } else if (const auto* const append = dynamic_cast<const Append*>(&plan)) {
+      add("Sort Key", KeyTexts(append->merge_keys, columns, true));
     } else if (const auto* const distinct = dynamic_cast<const Distinct*>(&plan)) {
       if (!distinct->sorted) add("Group Key", KeyTexts(distinct->keys, columns, false));
     } else if (const auto* const group = dynamic_cast<const Group*>(&plan)) {

@@ -13,6 +13,7 @@ constexpr std::size_t kSearchedColumnsMax = 64;
 }
 
 int Layout::Add(ColumnId column) {
+  if (const auto shared = shared_.find(column); shared != shared_.end()) return shared->second;
   if (columns_.size() >= kSearchedColumnsMax) places_[column] = width();
   columns_.push_back(column);
   return width() - 1;
@@ -28,6 +29,7 @@ int Layout::PlaceOf(ColumnId column) const {
   const auto searched = std::span(columns_).first(std::min(columns_.size(), kSearchedColumnsMax));
   if (const auto found = std::ranges::find(searched, column); found != searched.end())
     return static_cast<int>(found - searched.begin());
+  if (const auto shared = shared_.find(column); shared != shared_.end()) return shared->second;
   const auto found = places_.find(column);
   return found == places_.end() ? -1 : found->second;
 }

@@ -26,6 +26,9 @@ class Layout {
   int Add(ColumnId column);
   /// The same for each.
   Places Add(std::span<const ColumnId> columns);
+  /// Has the column use the place of another, of which it takes the role in some rows. Adding it
+  /// then gives that place.
+  void Share(ColumnId column, int place) { shared_[column] = place; }
   /// In this row; -1: it has none.
   int PlaceOf(ColumnId column) const;
   int width() const { return static_cast<int>(columns_.size()); }
@@ -46,6 +49,7 @@ class Layout {
   const PlanSubquery& plan_subquery_;
   std::vector<ColumnId> columns_;             // by place
   std::unordered_map<ColumnId, int> places_;  // only of a row that is too wide to be searched
+  std::unordered_map<ColumnId, int> shared_;  // see Share
   // A subquery that several expressions share is run once for a row, if it stays one expression.
   std::unordered_map<ExprPtr, ExprPtr> subqueries_;
   std::unordered_map<int, ExprPtr> constants_;  // by logical::Query::id

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sql/plan/path.h"
+#include "sql/plan/tree_paths.h"
 #include "sql/rewrite/rewriter.h"
 
 namespace coterie::sql {
@@ -95,6 +96,7 @@ class Search {
   const bool reverse_scans_;
   const Layout::PlanSubquery plan_subquery_;
   std::map<ColumnId, std::shared_ptr<const logical::Scan>> scans_;  // by their first columns
+  MemberScans member_scans_;
   struct SharedRows {
     double rows = 1000;
     const SharedQuery* query = nullptr;  // once its With is being built

@@ -123,24 +123,32 @@ class ConstantFolder {
   Estimator& estimator_;
 };
 
-/// The expressions of indexes must stay equal to those of the statement.
-NodePtr FoldIndexForms(const NodePtr& node, ConstantFolder& folder) {
+NodePtr WithFoldedForms(const NodePtr& node, Estimator& estimator) {
   if (node->scan->forms.empty()) return node;
   auto scan = std::make_shared<logical::Scan>(*node->scan);
-  for (auto& [index, form] : scan->forms) {
-    for (ExprPtr& part : form.parts) part = part == nullptr ? part : folder.Fold(part, false);
-    form.predicate = Conjuncts(folder.FoldConditions(form.predicate));
-  }
+  FoldIndexForms(scan.get(), estimator);
   return logical::Make({.kind = logical::Kind::kScan, .scan = std::move(scan)});
 }
 
 }  // namespace
 
+void FoldIndexForms(logical::Scan* scan, Estimator& estimator) {
+  ConstantFolder folder(estimator);
+  for (auto& [index, form] : scan->forms) {
+    for (ExprPtr& part : form.parts) part = part == nullptr ? part : folder.Fold(part, false);
+    form.predicate = Conjuncts(folder.FoldConditions(form.predicate));
+  }
+}
+
+ExprPtr FoldedValue(const ExprPtr& value, Estimator& estimator) {
+  return ConstantFolder(estimator).Fold(value, false);
+}
+
 NodePtr FoldConstants(const NodePtr& root, Rewriter& rewriter) {
   using enum logical::Kind;
   ConstantFolder folder(rewriter.estimator);
   return rewriter.Transform(root, [&](const NodePtr& node) {
-    if (node->kind == kScan) return FoldIndexForms(node, folder);
+    if (node->kind == kScan) return WithFoldedForms(node, rewriter.estimator);
     if (node->kind == kCompute || node->kind == kGroup || node->kind == kLimit)
       return rewriter.MapExpressions(node, [&](const ExprPtr& e) { return folder.Fold(e, false); });
     if (node->kind != kFilter && node->kind != kJoin) return node;

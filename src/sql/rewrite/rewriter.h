@@ -38,6 +38,8 @@ class Rewriter {
   static constexpr std::string_view kNeedsFiber = "COT02";
   /// Errors: 54001, 57014, kNeedsFiber.
   const SqlStatus& status() const { return status_; }
+  void Fail(SqlError error) { status_ = std::unexpected(std::move(error)); }
+  SessionState& session() const { return session_; }
   /// Whether it has worked so long that alternatives should not be tried any more.
   bool is_hurried() const;
 

@@ -23,6 +23,9 @@ logical::NodePtr PullUpComputes(const logical::NodePtr& root, Rewriter& rewriter
 
 /// Computes immutable expressions of constants, moves NOT inward, and simplifies AND, OR and CASE.
 logical::NodePtr FoldConstants(const logical::NodePtr& root, Rewriter& rewriter);
+/// The expressions of indexes and partition keys must stay equal to those of the statement.
+void FoldIndexForms(logical::Scan* scan, Estimator& estimator);
+ExprPtr FoldedValue(const ExprPtr& value, Estimator& estimator);
 
 /// (a AND b) OR (a AND c) becomes a AND (b OR c).
 logical::NodePtr FactorOr(const logical::NodePtr& root, Rewriter& rewriter);
