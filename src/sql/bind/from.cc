@@ -6,10 +6,10 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/building.h"
-#include "sql/catalog/view_options.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
+#include "sql/run/transition_table.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/sequences.h"
 #include "sql/types/type.h"
@@ -65,7 +65,8 @@ logical::NodePtr Binder::RowsOf(const FromItem* item) const {
     return MakeJoin(item->join, RowsOf(item->left.get()), RowsOf(item->right.get()),
                     item->conditions);
   if (item->kind != FromItem::Kind::kTable) return item->rows;
-  return logical::Make({.kind = logical::Kind::kScan, .scan = ScanOf(*item)});
+  return WithPolicies(logical::Make({.kind = logical::Kind::kScan, .scan = ScanOf(*item)}),
+                      item->policies);
 }
 
 SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
@@ -118,12 +119,7 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges 
   if (TablePtr table = bound ? names.BoundTable(name.schemaname, name.relname)
                              : session_.FindTable(name.schemaname, name.relname, !in_view)) {
     names.NoteTable(name.schemaname, *table, name.location);
-    // Who reads it needs no rights to its tables; but those of a view that is not bound may be
-    // others along another search path.
-    const bool of_view =
-        in_view && (bound || *name.schemaname != '\0' || table->stored.schema() == view_schema_);
-    if (!table->is_system() && table->oid() >= kFirstUserOid)
-      uses_[table->oid()] |= of_view ? needed & privilege::kChanges : needed;
+    COT_TRY(UseRelation(*table, name, needed));
     return table;
   }
   const std::string_view schema = name.schemaname;
@@ -189,18 +185,29 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
     if (const SharedName* const shared = FindShared(name.relname))
       return BindSharedScan(*shared, name);
   }
-  COT_ASSIGN(const TablePtr table, FindTable(name));
-  if (table->stored.kind() == "v") {
+  const bool sees_transition = *name.schemaname == '\0' && depth_ == 0 && !in_function_;
+  TablePtr table = sees_transition ? FindTransitionTable(session_, name.relname) : nullptr;
+  const bool is_transition = table != nullptr;
+  if (!is_transition) {
+    COT_ASSIGN(table, FindTable(name));
+  }
+  if (table->kind() == 'c')
+    return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
+  if (table->kind() == 'v') {
     COT_ASSIGN(Query view, BindView(*table));
-    return AddQuery(std::move(view), name.alias, name.relname);
+    COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
+    level_->sources.back().row_type = table->stored.row_type();
+    COT_TRY(SecureItem(table, name, item.get()));
+    return item;
   }
   FromItemPtr item = AddTable(table->kind() == 'S' ? SequenceAsTable(*table) : table, name.relname);
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
   AddForms(&source);
-  IncludeDescendants(&source, name.inh);
+  IncludeDescendants(&source, name.inh && !is_transition);
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
+  if (!is_transition) COT_TRY(SecureItem(table, name, item.get()));
   return item;
 }
 
@@ -251,12 +258,9 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
   const BindingScope scope(session_, BindingsOf(view.stored));
   Binder inner(session_, view.stored.query(), {});
-  inner.ids_ = ids_;
-  inner.depth_ = depth_ + 1;
-  inner.call_depth_ = call_depth_;
-  // Any user can create a temporary view, so it gives no rights to the tables that it reads.
-  const bool invoker = view.is_temporary() || IsViewOptionOn(view.stored, kSecurityInvoker);
-  inner.view_schema_ = invoker ? 0 : view.stored.schema();
+  inner.EnterView(view, *this);
+  inner.inlining_ = inlining_;
+  inner.inlined_ = inlined_;
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
   COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));

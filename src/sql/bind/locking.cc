@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "sql/bind/binder.h"
@@ -88,7 +89,7 @@ SqlResult<std::unique_ptr<logical::Node>> Binder::BindLocking(const PgQuery__Sel
   }
   Exprs all = conditions;
   AddJoined(*from, &all);
-  out->conditions = Conjuncts(all);
+  std::ranges::move(Conjuncts(all), std::back_inserter(out->conditions));
   return out;
 }
 
@@ -127,6 +128,7 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
                           .mode = txn::LockMode::kKeyShare});
     out->locks.back().tree = source.tree;
     target = std::prev(out->locks.end());
+    COT_TRY(SecureLocked(&item, out));
   }
   // The strongest counts.
   target->mode = std::max(target->mode, ModeOf(clause.strength));

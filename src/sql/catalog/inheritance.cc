@@ -70,6 +70,59 @@ std::vector<TablePtr> PartitionAncestors(const Catalog& catalog, const Table& ta
   return out;
 }
 
+std::vector<Oid> PartitionPathOf(const Catalog& catalog, Oid relation) {
+  std::vector<Oid> out;
+  if (const TablePtr table = catalog.Find(relation)) {
+    if (table->is_partitioned() || table->is_partition()) out.push_back(relation);
+    for (const TablePtr& above : PartitionAncestors(catalog, *table)) out.push_back(above->oid());
+    return out;
+  }
+  Catalog::Index at = catalog.FindIndex(relation);
+  if (at.index == nullptr || (at.index->parent() == 0 && !at.table->is_partitioned())) return out;
+  for (; at.index != nullptr; at = catalog.FindIndex(at.index->parent()))
+    out.push_back(at.index->oid());
+  return out;
+}
+
+std::vector<Row> PartitionTreeRows(const Catalog& catalog, Oid relation) {
+  const std::vector<Oid> path = PartitionPathOf(catalog, relation);
+  if (path.empty()) return {};
+  struct Found {
+    TablePtr table;
+    Oid oid;
+    Oid parent;
+    std::int64_t level;
+  };
+  const TablePtr indexed = catalog.FindIndex(relation).table;
+  std::vector<Found> all = {{.table = indexed != nullptr ? indexed : catalog.Find(relation),
+                             .oid = relation,
+                             .parent = path.size() > 1 ? path[1] : 0,
+                             .level = 0}};
+  std::vector<Row> out;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    const Found one = all[i];
+    out.push_back({Datum(std::int64_t{one.oid}),
+                   one.parent == 0 ? Datum() : Datum(std::int64_t{one.parent}),
+                   Datum(!one.table->is_partitioned()), Datum(one.level)});
+    for (const Oid oid : catalog.ChildrenOf(one.table->oid())) {
+      const TablePtr child = catalog.Find(oid);
+      if (indexed == nullptr) all.push_back({child, oid, one.oid, one.level + 1});
+      for (const catalog::Index& index : child->stored.indexes()) {
+        if (index.parent() == one.oid) all.push_back({child, index.oid(), one.oid, one.level + 1});
+      }
+    }
+  }
+  return out;
+}
+
+bool TreeIsReferenced(const Catalog& catalog, const TablePtr& table) {
+  const auto is_referenced = [&](const TablePtr& one) { return catalog.IsReferenced(one->oid()); };
+  if (is_referenced(table) || std::ranges::any_of(PartitionAncestors(catalog, *table), is_referenced))
+    return true;
+  return catalog.HasChildren(table->oid()) &&
+         std::ranges::any_of(TableAndDescendants(catalog, table), is_referenced);
+}
+
 int InheritedCount(const Catalog& catalog, const catalog::Relation& table,
                    const catalog::Column& column) {
   if (column.dropped()) return 0;

@@ -23,9 +23,8 @@ Datum BoundValue(Oid type, const catalog::PartitionBound::Value& value) {
 }
 
 std::shared_ptr<const PartitionMap> PartitionMap::Of(const Catalog& catalog, const Table& table) {
-  std::shared_ptr<const PartitionMap>& cached = catalog.CachedPartitions(table.oid());
-  if (cached == nullptr) cached = std::make_shared<const PartitionMap>(catalog, table);
-  return cached;
+  return catalog.CachedPartitions(
+      table.oid(), [&] { return std::make_shared<const PartitionMap>(catalog, table); });
 }
 
 PartitionMap::PartitionMap(const Catalog& catalog, const Table& table)

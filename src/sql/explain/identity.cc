@@ -49,7 +49,7 @@ std::vector<ExplainProperty> IdentityOf(const Plan& plan, std::string_view title
   if (const auto* const insert = dynamic_cast<const Insert*>(&plan))
     return WriteIdentity("Insert", *insert->rules);
   if (const auto* const modify = dynamic_cast<const Modify*>(&plan))
-    return WriteIdentity(modify->remove ? "Delete" : "Update", *modify->rules);
+    return WriteIdentity(ModifyVerb(*modify), *modify->rules);
   if (title == "Aggregate") return NodeOfType("Aggregate", "Strategy", "Plain");
   if (title == "HashAggregate") return NodeOfType("Aggregate", "Strategy", "Hashed");
   if (title == "GroupAggregate") return NodeOfType("Aggregate", "Strategy", "Sorted");

@@ -121,6 +121,7 @@ int CompareRows(const std::vector<SortKey>& keys, const Row& a, const Row& b);
 /// Equal rows stay as they are to each other.
 void SortRows(const std::vector<SortKey>& keys, Batch* rows);
 
+struct UserAggregate;
 struct AggregateCall {
   FunctionCall call{};
   std::vector<ExprPtr> arguments{};  ///< and behind them what its order needs
@@ -129,6 +130,7 @@ struct AggregateCall {
   bool distinct = false;
   Condition filter{};
   int place = 0;
+  std::shared_ptr<const UserAggregate> user{};  ///< owns call.aggregate; null: that is built in
 };
 
 /// A row for each group: its first one, with the keys and aggregates in places of their own.
@@ -176,6 +178,7 @@ struct WindowCall {
   Condition filter{};
   WindowFrame frame{};
   int place = 0;
+  std::shared_ptr<const UserAggregate> user{};  ///< owns call.aggregate; null: that is built in
 };
 /// All window functions over one order. `inner` is sorted by its keys, and each of those has a
 /// place. Keeps a partition's rows.
@@ -201,9 +204,6 @@ struct Extend final : Plan {
 struct Level final : Plan {
   PlanPtr inner;
   int width = 0;
-  /// Not 0: it is a call of a volatile function, nested in so many functions and views. Opening it
-  /// discards the answers that subqueries gave in earlier calls.
-  int call_depth = 0;
   COT_PLAN_STEP;
 };
 

@@ -192,10 +192,7 @@ Path Search::BarrierPath(const NodePtr& node, const Goal& goal) {
   if (node->fixed && !goal.order.empty()) return {};
   Goal below = goal;
   below.needed.Add(ColumnsOf(node->values));
-  if (node->call_depth != 0) below.limit = nullptr;
-  Path input = PathOf(node->input(), below);
-  if (node->call_depth == 0) return input;
-  return Boxed(std::move(input), *node, goal, node->call_depth);
+  return PathOf(node->input(), below);
 }
 
 }  // namespace coterie::sql

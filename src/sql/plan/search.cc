@@ -17,8 +17,7 @@ constexpr double kUnknownDistinctValues = 200;
 /// Whether its steps keep no rows, so that the width of the row costs them little.
 bool StreamsWideRows(const logical::Node& node) {
   using enum logical::Kind;
-  const bool passes = node.kind == kFilter || node.kind == kCompute ||
-                      (node.kind == kBarrier && node.call_depth == 0);
+  const bool passes = node.kind == kFilter || node.kind == kCompute || node.kind == kBarrier;
   if (passes) return StreamsWideRows(*node.input());
   return node.kind == kJoin || node.inputs.empty() || node.kind == kSetOperation;
 }
@@ -122,18 +121,17 @@ PlanPtr Search::Narrow(const Path& path, Layout& layout, const Exprs& outputs) {
   return project;
 }
 
-PlanPtr Search::AsLevel(const Path& path, const Exprs& outputs, Layout* around, int call_depth) {
+PlanPtr Search::AsLevel(const Path& path, const Exprs& outputs, Layout* around) {
   Layout layout(around, plan_subquery_);
   auto level = MakeStep<Level>(path.rows, path.cost);
   level->inner = Narrow(path, layout, outputs);
   level->width = layout.width();
-  level->call_depth = call_depth;
   return level;
 }
 
-Path Search::Boxed(Path path, const logical::Node& node, const Goal& goal, int call_depth) {
+Path Search::Boxed(Path path, const logical::Node& node, const Goal& goal) {
   Path out{.rows = path.rows, .cost = path.cost, .sorted = path.sorted};
-  out.build = [this, call_depth, inner = std::make_shared<Path>(std::move(path)),
+  out.build = [this, inner = std::make_shared<Path>(std::move(path)),
                name = NameOf(node),
                needed = goal.needed.Intersection(node.outputs)](Layout& layout) {
     std::vector<ColumnId> columns;
@@ -142,7 +140,7 @@ Path Search::Boxed(Path path, const logical::Node& node, const Goal& goal, int c
       columns.push_back(column);
       outputs.push_back(ColumnExpr(column));
     });
-    return ScanOfRows(AsLevel(*inner, outputs, &layout, call_depth), columns, name, layout);
+    return ScanOfRows(AsLevel(*inner, outputs, &layout), columns, name, layout);
   };
   return out;
 }

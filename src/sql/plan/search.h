@@ -50,9 +50,9 @@ class Search {
 
   // search.cc
   static PlanPtr Narrow(const Path& path, Layout& layout, const Exprs& outputs);
-  PlanPtr AsLevel(const Path& path, const Exprs& outputs, Layout* around, int call_depth = 0);
+  PlanPtr AsLevel(const Path& path, const Exprs& outputs, Layout* around);
   /// Has `build` read the needed columns from a Level of its own.
-  Path Boxed(Path path, const logical::Node& node, const Goal& goal, int call_depth = 0);
+  Path Boxed(Path path, const logical::Node& node, const Goal& goal);
   /// The path of a node whose steps give rows of its own columns.
   static Path OfRows(const NodePtr& node, double rows, double cost, BuildRows build);
   /// The column with its name, if it is a table's.

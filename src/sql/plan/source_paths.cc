@@ -6,6 +6,7 @@
 #include "sql/logical/expressions.h"
 #include "sql/plan/access.h"
 #include "sql/plan/costs.h"
+#include "sql/plan/routine_call.h"
 #include "sql/plan/search.h"
 
 namespace coterie::sql {
@@ -16,6 +17,8 @@ constexpr double kSystemTableRows = 200;
 constexpr double kFunctionRows = 100;
 
 double RowsOfCall(const Expr& call, Estimator& estimator) {
+  if (call.routine != nullptr && ReturnsSet(call))
+    return call.routine->function->rows() > 0 ? call.routine->function->rows() : kFunctionRows;
   if (call.kind != Expr::Kind::kCall || !call.call.function->set) return 1;
   const std::string_view name = call.call.function->name;
   if (name == "unnest") return estimator.Magnitude(call.arguments[0]).value_or(kFunctionRows);

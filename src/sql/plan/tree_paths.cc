@@ -2,6 +2,8 @@
 // with columns of its own, which then share the places of the root's columns.
 #include "sql/plan/tree_paths.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <vector>
@@ -106,6 +108,7 @@ class TreeScanPlanner {
     PrunedTree tree = PruneTree(root_, conditions_, own_, rewriter_);
     std::size_t sorted = order_.size();
     for (const TablePtr& table : ChoosePatterns(tree.leaves)) {
+      CheckColumnsOf(*table);
       if (!rewriter_.Step()) return {};
       std::shared_ptr<const logical::Scan> scan = ScanOfMember(table);
       std::optional<Path> path = PathOfMember(*scan, tree.leaves.size() == 1);
@@ -155,6 +158,21 @@ class TreeScanPlanner {
       if (append_.members.size() % 8 == 0 && !rewriter_.Step()) break;
     }
     return patterns;
+  }
+
+  /// Other sessions do not see a temporary child, so they can alter its parent without it.
+  void CheckColumnsOf(const Table& member) {
+    const ColumnMap& columns = root_.tree->MemberOf(member.oid()).columns;
+    for (int i = 0; i < root_.width() && !columns.is_identity(); ++i) {
+      const catalog::Column& column = root_.table->stored.columns(i);
+      const int own = columns.Down(i);
+      if (column.dropped() || (own >= 0 && member.stored.columns(own).type() == column.type()))
+        continue;
+      rewriter_.Fail({.state = "42804",
+                      .message = fmt::format("child table \"{}\" does not match column \"{}\" of "
+                                             "its parent any more",
+                                             member.name(), column.name())});
+    }
   }
 
   std::shared_ptr<const logical::Scan> ScanOfMember(const TablePtr& table) {

@@ -20,7 +20,10 @@ SqlError NoPartition(const Table& table, const Row& key, const TableTree& tree, 
   error.schema = tree.catalog().SchemaName(table.stored.schema());
   error.message = fmt::format("no partition of relation \"{}\" found for row", table.name());
   // An UPDATE may have taken a part of the key from a column that its user cannot read.
-  if (!HasAnyPrivilege(x.session, *tree.root(), privilege::kSelect)) return error;
+  if (!HasAnyPrivilege(x.session, *tree.root(), privilege::kSelect) ||
+      IsRowSecurityActive(x.session, *tree.root())) {
+    return error;
+  }
   const catalog::PartitionKey& definition = table.stored.partition_key();
   std::vector<std::string> names, values;
   for (int i = 0; i < definition.parts_size(); ++i) {
@@ -63,6 +66,7 @@ Task<SqlResult<bool>> FitsPartition(Execution* x, const TableTree* tree, const R
   Row key;
   for (TablePtr table = tree->root(); table->is_partition();) {
     TablePtr parent = tree->catalog().Find(table->stored.parents(0));
+    if (parent == nullptr) break;
     COT_CO_ASSIGN(const auto* const level, tree->PartitioningOf(x->session, *parent));
     if (!x->TryCompute(level->key, frame, &key))
       COT_CO_TRY(co_await x->Compute(&level->key, frame, &key));

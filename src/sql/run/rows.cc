@@ -310,7 +310,6 @@ std::unique_ptr<Cursor> Filter::OpenCursor(Execution& x, const Frame& frame) con
   return std::make_unique<FilterCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Level::OpenCursor(Execution& x, const Frame& frame) const {
-  if (call_depth != 0) x.BeginCall(call_depth);
   return std::make_unique<LevelCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Project::OpenCursor(Execution& x, const Frame& frame) const {

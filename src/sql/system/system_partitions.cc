@@ -1,0 +1,107 @@
+// The rows and functions of pg_catalog that describe partitions and inheritance.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <vector>
+
+#include "sql/catalog/inheritance.h"
+#include "sql/catalog/partition_map.h"
+#include "sql/catalog/partition_text.h"
+#include "sql/run/execution.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
+
+namespace coterie::sql {
+
+namespace {
+
+void FillInherits(const Catalog& catalog, Execution& /*execution*/, Rows& rows) {
+  const auto add = [&rows](Oid child, Oid parent, int position) {
+    rows.Add({{"inhrelid", Number(child)},
+              {"inhparent", Number(parent)},
+              {"inhseqno", Number(position)}});
+  };
+  for (const TablePtr& table : rows.Relations(catalog)) {
+    for (int i = 0; i < table->stored.parents_size(); ++i)
+      add(table->oid(), table->stored.parents(i), i + 1);
+    for (const catalog::Index& index : table->stored.indexes()) {
+      if (index.parent() != 0) add(index.oid(), index.parent(), 1);
+    }
+  }
+}
+
+void FillPartitionedTable(const Catalog& catalog, Execution& /*execution*/, Rows& rows) {
+  constexpr Oid kDefaultCollation = 100;
+  for (const TablePtr& table : rows.Relations(catalog)) {
+    if (!table->is_partitioned()) continue;
+    const catalog::PartitionKey& key = table->stored.partition_key();
+    std::vector<Oid> columns, collations;
+    std::vector<std::string> expressions;
+    for (int i = 0; i < key.parts_size(); ++i) {
+      columns.push_back(key.parts(i).column());
+      collations.push_back(CategoryOf(key.types(i)) == 'S' ? kDefaultCollation : 0);
+      if (columns.back() == 0) expressions.push_back(key.parts(i).expression());
+    }
+    const auto map = PartitionMap::Of(catalog, *table);
+    rows.Add({{"partrelid", Number(table->oid())},
+              {"partstrat", Letter(key.strategy()[0])},
+              {"partnatts", Number(key.parts_size())},
+              {"partdefid", Number(map->default_partition() < 0 ? 0 : map->partitions().back()->oid())},
+              {"partattrs", NumberVector(type_oid::kInt2, columns)},
+              {"partclass", NumberVector(type_oid::kOid, std::vector<Oid>(columns.size()))},
+              {"partcollation", NumberVector(type_oid::kOid, collations)},
+              {"partexprs", expressions.empty()
+                                ? Datum()
+                                : Text(fmt::format("{}", fmt::join(expressions, ", ")))}});
+  }
+}
+
+SqlResult<Datum> PartitionKeyDefinition(std::span<const Datum> arguments, Execution& x) {
+  const Catalog& catalog = *x.session.catalog;
+  const TablePtr table = catalog.Find(static_cast<Oid>(arguments[0].integer()));
+  if (table == nullptr || !table->is_partitioned()) return Datum();
+  return Text(PartitionKeyText(catalog, *table, *x.context()->names));
+}
+
+SqlResult<Datum> PartitionConstraintDefinition(std::span<const Datum> arguments, Execution& x) {
+  const Catalog& catalog = *x.session.catalog;
+  const TablePtr table = catalog.Find(static_cast<Oid>(arguments[0].integer()));
+  if (table == nullptr) return Datum();
+  const std::string text =
+      PartitionConstraintText(catalog, *table, *x.context()->names, x.call.style);
+  return text.empty() ? Datum() : Text(text);
+}
+
+SqlResult<Datum> PartitionRoot(std::span<const Datum> arguments, Execution& x) {
+  const std::vector<Oid> path =
+      PartitionPathOf(*x.session.catalog, static_cast<Oid>(arguments[0].integer()));
+  return path.empty() ? Datum() : Number(path.back());
+}
+
+}  // namespace
+
+std::span<const SystemRowSource> TableRowSources() {
+  static constexpr SystemRowSource kSources[] = {{"pg_inherits", FillInherits},
+                                                 {"pg_partitioned_table", FillPartitionedTable}};
+  return kSources;
+}
+
+std::span<const SessionFunction> TableCatalogFunctions() {
+  using namespace type_oid;
+  static const std::vector<SessionFunction> kFunctions = {
+      {.name = "pg_get_partkeydef",
+       .arguments = {kOid},
+       .result = kText,
+       .call = PartitionKeyDefinition},
+      {.name = "pg_get_partition_constraintdef",
+       .arguments = {kOid},
+       .result = kText,
+       .call = PartitionConstraintDefinition},
+      {.name = "pg_partition_root",
+       .arguments = {kRegclass},
+       .result = kRegclass,
+       .call = PartitionRoot}};
+  return kFunctions;
+}
+
+}  // namespace coterie::sql
