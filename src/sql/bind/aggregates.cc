@@ -39,32 +39,29 @@ std::string AggregateText(const AggregateCall& aggregate) {
 
 }  // namespace
 
-SqlResult<ExprPtr> Binder::BindAggregate(const PgQuery__FuncCall& call, FunctionCall found,
-                                         Exprs arguments, std::vector<std::set<Place>> captures) {
-  if (arguments.empty() && !call.agg_star) {
-    return Refuse("42809", "count(*) must be used to call a parameterless aggregate function",
+SqlResult<ExprPtr> Binder::BindAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate,
+                                         std::vector<std::set<Place>> captures) {
+  if (aggregate.arguments.empty() && !call.agg_star) {
+    return Refuse("42809",
+                  fmt::format("{}(*) must be used to call a parameterless aggregate function",
+                              LastWord(COT_NODES(&call, funcname))),
                   call.location);
   }
-  AggregateCall out{.call = std::move(found), .own = arguments.size()};
-  for (std::size_t i = 0; i < arguments.size(); ++i) {
-    COT_ASSIGN(out.arguments.emplace_back(),
-               Coerce(std::move(arguments[i]), out.call.arguments[i], -1, CastContext::kImplicit));
-  }
-  out.distinct = call.agg_distinct != 0;
-  COT_TRY(BindAggregateOrder(call, &out));
+  aggregate.distinct = call.agg_distinct != 0;
+  COT_TRY(BindAggregateOrder(call, &aggregate));
   if (call.agg_filter != nullptr) {
-    COT_ASSIGN(out.filter.emplace_back(), BindBool(call.agg_filter, "FILTER"));
+    COT_ASSIGN(aggregate.filter.emplace_back(), BindBool(call.agg_filter, "FILTER"));
   }
-  const int depth = OwnerDepth(out, level_);
-  if (depth == 0) return AddAggregate(call, std::move(out));
+  const int depth = OwnerDepth(aggregate, level_);
+  if (depth == 0) return AddAggregate(call, std::move(aggregate));
 
   // It is bound again in its owner; the queries in between look only at its result.
   QueryLevel* owner = level_;
   for (int i = 0; i < depth; ++i, owner = owner->outer)
     owner->captures = std::move(captures[static_cast<std::size_t>(i)]);
   const auto has_subquery = [](const ExprPtr& e) { return HasSubquery(*e); };
-  if (owner->shared != shared_ && (std::ranges::any_of(out.arguments, has_subquery) ||
-                                   std::ranges::any_of(out.filter, has_subquery))) {
+  if (owner->shared != shared_ && (std::ranges::any_of(aggregate.arguments, has_subquery) ||
+                                   std::ranges::any_of(aggregate.filter, has_subquery))) {
     return Refuse("0A000", "outer-level aggregate cannot use a nested CTE", call.location);
   }
   QueryLevel* const inner = std::exchange(level_, owner);
@@ -98,7 +95,8 @@ SqlStatus Binder::BindAggregateOrder(const PgQuery__FuncCall& call, AggregateCal
     COT_ASSIGN(out->arguments[i], Settle(std::move(out->arguments[i])));
     COT_ASSIGN(const SortKey key, EqualityOf(static_cast<int>(i), out->arguments[i]->type));
     // PostgreSQL removes duplicates by sorting, and applications rely on the order that results.
-    if (out->call.aggregate->name.ends_with("_agg")) out->order.push_back(key);
+    if (out->user != nullptr || out->call.aggregate->name.ends_with("_agg"))
+      out->order.push_back(key);
   }
   return {};
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "sql/bind/scope.h"
+#include "sql/bind/security.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/tree.h"
@@ -122,6 +123,19 @@ class Binder {
   /// What an assignment to that part takes; text if there is no such part.
   Oid TypeOfPart(Oid type, Nodes indirection) const;
 
+  // security.cc
+  /// Checks no privileges and applies no policies: for the queries of constraints.
+  void BypassSecurity() { authority_.role = kBootstrapRole; }
+  /// An expression of a policy over a row of `table` whose column ids begin at `first`.
+  SqlResult<ExprPtr> BindPolicy(const TablePtr& table, const catalog::PolicyExpression& expression,
+                                ColumnId first);
+  /// Notes that the statement needs a privilege on some columns, from 0, of a relation.
+  void UseColumns(const Table& relation, Privileges privilege, std::span<const int> columns);
+  /// Empty: row-level security does not apply. `command`: kSelect, kInsert, kUpdate or kDelete.
+  /// Errors: 42501, 42P17.
+  SqlResult<PolicyConditions> BindPolicies(const TablePtr& table, ColumnId first,
+                                           Privileges command, PolicyClause clause);
+
  private:
   friend class DomainBinder;
   friend class FunctionRowsBinder;
@@ -190,6 +204,14 @@ class Binder {
   // calls.cc
   SqlResult<ExprPtr> BindCall(const PgQuery__FuncCall& call);
   SqlResult<ExprPtr> BindFunction(std::string_view name, Exprs arguments, int location);
+  /// The rest of BindCall for a name that may be a user's function, or with named arguments.
+  SqlResult<ExprPtr> BindOverloadedCall(const PgQuery__FuncCall& call, bool in_from,
+                                        std::vector<std::set<Place>> captures);
+  /// The same for a built-in function or aggregate.
+  SqlResult<ExprPtr> BindBuiltInCall(const PgQuery__FuncCall& call, Exprs arguments,
+                                     std::vector<std::set<Place>> captures);
+  /// f(x) as a field of x, or as a cast to a user's type. Null: it is neither.
+  SqlResult<ExprPtr> BindFieldOrCast(const PgQuery__FuncCall& call, const ExprPtr& argument);
   /// A built-in function, whose arguments are still to be coerced.
   SqlResult<ExprPtr> BindResolved(FunctionCall call, Exprs arguments, int location);
   SqlResult<ExprPtr> BindSessionFunction(std::string_view name, Exprs* arguments, int location);
@@ -218,6 +240,8 @@ class Binder {
   SqlResult<Oid> TypeWindowFunction(const PgQuery__FuncCall& call, Exprs* arguments);
   SqlResult<ExprPtr> BindOffset(const Node* offset, std::string_view unit);
   SqlResult<ExprPtr> BindWindow(const PgQuery__FuncCall& call);
+  /// The aggregate that a window function is, with its arguments. Error: 42809, it is none.
+  SqlResult<WindowCall> BindWindowAggregate(const PgQuery__FuncCall& call);
   SqlResult<ExprPtr> BindWindowed(const PgQuery__FuncCall& call, WindowCall what, Oid type);
   SqlStatus BindWindowKeys(const PgQuery__WindowDef& definition, QueryLevel::WindowSet* out);
   SqlResult<WindowFrame> BindFrame(const PgQuery__WindowDef& definition,
@@ -242,10 +266,28 @@ class Binder {
   SqlResult<ExprPtr> BindUserCast(const ExprPtr& value, Oid type, CastContext context);
   /// `row.name` as name(row). Null: there is no such function.
   SqlResult<ExprPtr> BindFieldCall(ExprPtr row, std::string_view name, int location);
-  /// The statement needs EXECUTE on it.
+  SqlResult<ExprPtr> BindExtensionCall(const catalog::Function& function, Exprs arguments,
+                                       int location);
+
+  // security.cc
+  /// Sets this up to bind the query of a view that `outer` names.
+  void EnterView(const Table& view, const Binder& outer);
+  /// Whose privileges count for a relation that the text names so.
+  RoleId RoleFor(const Table& relation, const PgQuery__RangeVar& name) const;
+  SqlStatus UseRelation(const Table& relation, const PgQuery__RangeVar& name, Privileges needed);
   SqlStatus UseRoutine(const catalog::Function& function);
+  /// Gives an item of FROM its column privileges and its policies.
+  SqlStatus SecureItem(const TablePtr& relation, const PgQuery__RangeVar& name, FromItem* item);
+  /// The same for FOR UPDATE and its like, once for each item.
+  SqlStatus SecureLocked(FromItem* item, logical::Node* lock);
+  /// `rows` with only those that pass, behind a barrier.
+  static NodePtr WithPolicies(NodePtr rows, const Exprs& policies);
 
   // variables.cc
+  /// A variable's value as a part of this statement.
+  ExprPtr AdoptVariable(ExprPtr value, int location);
+  /// Null: the name is no variable, nor a field of one.
+  SqlResult<ExprPtr> FindVariable(const PgQuery__ColumnRef& reference);
   /// As BindColumn, BindParameter and ExpandStar, which they call for what is no variable.
   SqlResult<ExprPtr> BindColumnOrVariable(const PgQuery__ColumnRef& reference);
   SqlResult<ExprPtr> BindParameterOrVariable(const PgQuery__ParamRef& parameter);
@@ -289,6 +331,8 @@ class Binder {
   std::shared_ptr<const logical::Scan> ScanOf(const FromItem& table) const;
   SqlResult<FromItemPtr> AddQuery(Query query, const PgQuery__Alias* alias, std::string name);
   FromItemPtr AddTable(const TablePtr& table, std::string name);
+  /// Has a scan of the source's table read its partitions or children too, if `wanted`.
+  void IncludeDescendants(Source* source, bool wanted);
   SqlStatus Rename(Source* source, const PgQuery__Alias* alias);
   SqlStatus Enter(Source source);
   void AddForms(Source* source);
@@ -430,6 +474,7 @@ class Binder {
   const SharedScope* shared_ = nullptr;
   std::map<Oid, int> reads_;  // how often the statement names each table
   TableUses uses_;
+  Authority authority_;
   Oid view_schema_ = 0;        // of the view whose query it binds; 0: of none
   bool takes_sets_ = false;    // a function that gives rows may be called here
   bool in_step_ = false;       // of a recursive query

@@ -4,9 +4,13 @@
 #include <array>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "sql/bind/json_records.h"
+#include "sql/bind/routine_binder.h"
+#include "sql/catalog/routines.h"
 #include "sql/catalog/set_functions.h"
 #include "sql/run/session_functions.h"
+#include "sql/types/coercion.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -16,35 +20,30 @@ using Kind = Expr::Kind;
 namespace {
 
 /// Whether a call with these types may mean the function; 0 stands for any type.
-bool Takes(const SessionFunction& function, std::span<const Oid> types) {
+bool Takes(const SessionFunction& function, std::span<const Oid> types, const ObjectNames* names) {
   const std::size_t most = function.arguments.size();
   if (types.size() > most || types.size() + function.defaults < most) return false;
   for (std::size_t i = 0; i < types.size(); ++i) {
     const Oid wanted = function.arguments[i];
     if (wanted != 0 && types[i] != wanted && types[i] != type_oid::kUnknown &&
-        !CanCast(types[i], wanted, CastContext::kImplicit)) {
+        !CanCast(types[i], wanted, CastContext::kImplicit, names)) {
       return false;
     }
   }
   return true;
 }
 
-/// Whether a user's function has exactly these argument types while the built-in one needs casts.
-bool IsOverloadedByUser(const FunctionCall& built_in, std::span<const Oid> types, Nodes name,
-                        const Catalog& all, const CatalogNames& names) {
-  if (built_in.function == nullptr || std::ranges::equal(built_in.function->arguments, types))
-    return false;
-  return std::ranges::any_of(all.functions(), [&](const auto& one) {
-    const catalog::Function& own = *one.second;
-    return name.size() == 1 && own.name() == LastWord(name) &&
-           std::ranges::equal(own.arguments(), types, {}, &catalog::Argument::type) &&
-           names.MayMean({own.name()}, own);
-  });
-}
-
 constexpr std::array<std::string_view, 11> kWindowFunctions = {
     "row_number", "rank", "dense_rank",  "percent_rank", "cume_dist", "ntile",
     "lag",        "lead", "first_value", "last_value",   "nth_value"};
+
+/// Error: 42809, the call has a clause that only an aggregate can have.
+SqlStatus CheckNoAggregateClauses(const PgQuery__FuncCall& call) {
+  if (!call.agg_star && !call.agg_distinct && call.agg_filter == nullptr && call.n_agg_order == 0)
+    return {};
+  return Refuse("42809", fmt::format("{} is not an aggregate function",
+                                     LastWord(COT_NODES(&call, funcname))));
+}
 
 }  // namespace
 
@@ -55,7 +54,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   for (const auto& all :
        {SessionFunctions(), CatalogFunctions(), SequenceFunctions(), SharedFunctions()}) {
     for (const SessionFunction& one : all) {
-      if (one.name != name || !Takes(one, types)) continue;
+      if (one.name != name || !Takes(one, types, context_->names.get())) continue;
       const bool exact = std::ranges::equal(types, std::span(one.arguments).first(types.size()),
                                             [](Oid is, Oid wanted) { return is == wanted; });
       if (found == nullptr || exact) found = &one;
@@ -86,80 +85,138 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (session != nullptr) return session;
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
-  auto call = ResolveFunction(name, types);
+  auto call = ResolveFunction(name, types, false, context_->names.get());
   if (auto of_catalog = ResolveCatalogSetFunction(name, types)) call = std::move(*of_catalog);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
-  if (call->cast && types[0] == type_oid::kRecord)
+  if (call->cast && IsComposite(types[0]))
     return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
   if (call->cast) return Coerce(std::move(arguments[0]), call->result, -1, CastContext::kExplicit);
-  if (call->function != nullptr && call->function->volatility == 'v') ++volatiles_;
-  for (std::size_t i = 0; i < arguments.size() && i < call->arguments.size(); ++i) {
-    COT_ASSIGN(arguments[i],
-               Coerce(std::move(arguments[i]), call->arguments[i], -1, CastContext::kImplicit));
-  }
-  ExprPtr out = Expr::Make(Kind::kCall, call->result, std::move(arguments));
-  out->modifier = RecordModifierOf(*call);
-  out->call = std::move(*call);
-  out->location = location;
-  return out;
+  return BindResolved(std::move(*call), std::move(arguments), location);
 }
 
-SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
-  const bool takes_sets = std::exchange(takes_sets_, false);
-  const Nodes names = COT_NODES(&call, funcname);
-  const std::string_view name = LastWord(names);
-  const std::string_view built_in_schema =
-      name == "_pg_expandarray" ? "information_schema" : "pg_catalog";
-  const bool qualified = names.size() > 1 && WordOf(names[0]) != built_in_schema;
-  if (qualified && session_.catalog->functions().empty()) {
-    return Refuse("42883", fmt::format("function {}.{} does not exist", WordOf(names[0]), name),
-                  call.location);
+SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
+  if (call.function != nullptr && call.function->volatility == 'v') ++volatiles_;
+  for (std::size_t i = 0; i < arguments.size() && i < call.arguments.size(); ++i) {
+    COT_ASSIGN(arguments[i],
+               Coerce(std::move(arguments[i]), call.arguments[i], -1, CastContext::kImplicit));
   }
-  if (call.over != nullptr) return BindWindow(call);
+  ExprPtr out = Expr::Make(Kind::kCall, call.result, std::move(arguments));
+  out->modifier = RecordModifierOf(call);
+  out->call = std::move(call);
+  out->location = location;
+  if (!IsJsonRecordCall(*out)) return out;
+  if (out->arguments[0]->type == out->type) out->modifier = out->arguments[0]->modifier;
+  if (ReturnsSet(*out)) return out;
+  return CheckInput(std::move(out));
+}
+
+SqlResult<ExprPtr> Binder::BindFieldOrCast(const PgQuery__FuncCall& call, const ExprPtr& argument) {
+  const std::string_view name = LastWord(COT_NODES(&call, funcname));
+  const Oid from = TypeOf(*argument);
+  const RowShapePtr shape = FieldsOf(from, argument->modifier);
+  const bool is_field = call.n_funcname == 1 && shape != nullptr && shape->Find(name) >= 0;
+  Oid type = 0;
+  if (!is_field) {
+    std::vector<std::string> words;
+    for (const Node* node : COT_NODES(&call, funcname)) words.emplace_back(WordOf(node));
+    type = context_->names->FindType(words);
+    if (type == 0 || IsRowType(type)) return ExprPtr();
+    const Pathway::Kind way =
+        FindPathway(from, type, CastContext::kExplicit, context_->names.get()).kind;
+    if (from != type_oid::kUnknown && way != Pathway::Kind::kSame && way != Pathway::Kind::kText)
+      return ExprPtr();
+  }
+  COT_TRY(RoutineBinder(*this).CheckStorable("a field or a type in the place of a function"));
+  if (is_field) return SelectField(argument, name, call.location);
+  return Coerce(argument, type, -1, CastContext::kExplicit);
+}
+
+SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs arguments,
+                                           std::vector<std::set<Place>> captures) {
+  const std::string_view name = LastWord(COT_NODES(&call, funcname));
   if (std::ranges::find(kWindowFunctions, name) != kWindowFunctions.end()) {
     return Refuse("42809", fmt::format("window function {} requires an OVER clause", name),
                   call.location);
   }
-  if (call.func_variadic) return Refuse("0A000", "VARIADIC is not supported", call.location);
-  for (const Node* argument : COT_NODES(&call, args)) {
-    if (argument->node_case == COT_NODE(NAMED_ARG_EXPR)) {
-      return Refuse("0A000", "named arguments are not supported", call.location);
+  if (!AggregatesNamed(name).empty()) {
+    std::vector<Oid> types;
+    for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
+    auto found = ResolveFunction(name, types, false, context_->names.get());
+    if (found && found->aggregate != nullptr) {
+      for (std::size_t i = 0; i < arguments.size(); ++i) {
+        COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), found->arguments[i], -1,
+                                        CastContext::kImplicit));
+      }
+      const std::size_t own = arguments.size();
+      return BindAggregate(
+          call, {.call = std::move(*found), .arguments = std::move(arguments), .own = own},
+          std::move(captures));
     }
   }
+  const ExprPtr only = arguments.size() == 1 ? arguments[0] : nullptr;
+  SqlResult<ExprPtr> out = BindFunction(name, std::move(arguments), call.location);
+  if (!out && out.error().state == "42883" && only != nullptr) {
+    COT_ASSIGN(ExprPtr other, BindFieldOrCast(call, only));
+    if (other != nullptr) out = std::move(other);
+  }
+  if (const SqlStatus plain = CheckNoAggregateClauses(call); out && !plain)
+    return std::unexpected(At(plain.error(), call.location));
+  return out;
+}
+
+SqlResult<ExprPtr> Binder::BindOverloadedCall(const PgQuery__FuncCall& call, bool in_from,
+                                              std::vector<std::set<Place>> captures) {
+  RoutineBinder routines(*this);
+  COT_ASSIGN(RoutineBinder::Written written, routines.BindArguments(call));
+  const ExprPtr only = written.values.size() == 1 ? written.values[0] : nullptr;
+  auto resolved = routines.Resolve(&written);
+  if (!resolved && resolved.error().state == "42883" && only != nullptr &&
+      written.signature.names.empty() && CheckNoAggregateClauses(call)) {
+    COT_ASSIGN(ExprPtr cast, BindFieldOrCast(call, only));
+    if (cast != nullptr) return cast;
+  }
+  COT_ASSIGN(std::optional<RoutineBinder::Resolved> user, std::move(resolved));
+  if (!user && !call.func_variadic)
+    return BindBuiltInCall(call, std::move(written.values), std::move(captures));
+  if (user && KindOf(*user->call.function) == RoutineKind::kAggregate) {
+    if (!written.signature.names.empty())
+      return Refuse("0A000", "aggregates cannot use named arguments", call.location);
+    COT_ASSIGN(AggregateCall aggregate, routines.Aggregate(std::move(*user)));
+    return BindAggregate(call, std::move(aggregate), std::move(captures));
+  }
+  if (const SqlStatus plain = CheckNoAggregateClauses(call); !plain)
+    return std::unexpected(At(plain.error(), call.location));
+  if (!user) return routines.CallWithArray(std::move(written));
+  // FROM names its columns after the function's parameters.
+  return routines.Call(std::move(*user), /*inlines=*/!in_from);
+}
+
+SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
+  const bool in_from = std::exchange(takes_sets_, false);
+  if (call.over != nullptr) return BindWindow(call);
   if (call.agg_within_group) return Refuse("0A000", "WITHIN GROUP is not supported", call.location);
+  const bool plain = RoutineBinder(*this).IsPlain(call);
   std::vector<std::set<Place>> captures;  // in case it turns out to be an outer query's aggregate
   if (level_->outer != nullptr &&
-      std::ranges::find(AllAggregates(), name, &Aggregate::name) != AllAggregates().end()) {
+      (!plain || !AggregatesNamed(LastWord(COT_NODES(&call, funcname))).empty())) {
     for (const QueryLevel* level = level_; level != nullptr; level = level->outer)
       captures.push_back(level->captures);
   }
-  COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
-  std::vector<Oid> types;
-  for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
-  const auto found = ResolveFunction(name, types);
-  FunctionPtr own;
-  if (qualified || !found ||
-      IsOverloadedByUser(*found, types, names, *session_.catalog, *context_->names)) {
-    COT_ASSIGN(own, FindOwnFunction(names, arguments, call.location));
-    if (own == nullptr && qualified) {
-      return Refuse("42883", fmt::format("function {}.{} does not exist", WordOf(names[0]), name),
-                    call.location);
-    }
+  ExprPtr out;
+  if (plain) {
+    COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
+    COT_ASSIGN(out, BindBuiltInCall(call, std::move(arguments), std::move(captures)));
+  } else {
+    COT_ASSIGN(out, BindOverloadedCall(call, in_from, std::move(captures)));
   }
-  if (own == nullptr && found && found->aggregate != nullptr)
-    return BindAggregate(call, *found, std::move(arguments), std::move(captures));
-  if (call.agg_star || call.agg_distinct || call.agg_filter != nullptr || call.n_agg_order > 0) {
-    return Refuse("42809", fmt::format("{} is not an aggregate function", name), call.location);
-  }
-  COT_ASSIGN(ExprPtr out, own != nullptr ? BindOwnCall(*own, std::move(arguments), call.location)
-                                         : BindFunction(name, std::move(arguments), call.location));
-  if (out->kind != Kind::kCall || !out->call.function->set || takes_sets) return out;
+  if (!ReturnsSet(*out) || in_from) return out;
   return AddSetCall(std::move(out));
 }
 
 SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {
-  const std::string name(call->call.function->name);
-  if (!level_->takes_sets) {
+  const std::string name(call->session != nullptr ? call->session->name
+                                                  : call->call.function->name);
+  if (level_ == nullptr || !level_->takes_sets) {
     return Refuse("0A000", fmt::format("set-returning functions are not allowed here: {}", name),
                   call->location);
   }

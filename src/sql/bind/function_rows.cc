@@ -5,9 +5,16 @@
 #include <deque>
 #include <utility>
 
-#include "sql/bind/binder.h"
 #include "sql/bind/column_name.h"
-#include "sql/catalog/set_functions.h"
+#include "sql/bind/json_records.h"
+#include "sql/bind/routine_binder.h"
+#include "sql/bind/routine_inliner.h"
+#include "sql/bind/scoped_assign.h"
+#include "sql/catalog/routines.h"
+#include "sql/parse/fields.h"
+#include "sql/run/function_scan.h"
+#include "sql/run/routine.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -17,32 +24,43 @@ namespace {
 /// The functions of an item of FROM. unnest of several arrays is one for each of them.
 class CallsInFrom {
  public:
+  struct Call {
+    const Node* node;
+    Nodes definitions;  ///< of its columns
+  };
+
   explicit CallsInFrom(const PgQuery__RangeFunction& range) {
     for (const Node* node : COT_NODES(&range, functions)) {
-      const Node* const call = node->list->items[0];
+      const Nodes pair = COT_NODES(node->list, items);
+      const Node* const call = pair[0];
+      const bool defines = pair.size() > 1 && pair[1]->node_case == COT_NODE(LIST);
       const bool several = call->node_case == COT_NODE(FUNC_CALL) && call->func_call->n_args > 1 &&
-                           LastWord(COT_NODES(call->func_call, funcname)) == "unnest";
-      if (!several) all_.push_back(call);
+                           !defines && LastWord(COT_NODES(call->func_call, funcname)) == "unnest";
+      if (!several) all_.push_back({call, defines ? COT_NODES(pair[1]->list, items) : Nodes()});
       for (std::size_t i = 0; several && i < call->func_call->n_args; ++i) {
         PgQuery__FuncCall& one = calls_.emplace_back(*call->func_call);
         one.n_args = 1;
         one.args += i;
         Node& made = nodes_.emplace_back(*call);
         made.func_call = &one;
-        all_.push_back(&made);
+        all_.push_back({&made, {}});
       }
     }
   }
-  const std::vector<const Node*>& all() const { return all_; }
+  std::vector<Call>& all() { return all_; }
 
  private:
   std::deque<PgQuery__FuncCall> calls_;
   std::deque<Node> nodes_;
-  std::vector<const Node*> all_;
+  std::vector<Call> all_;
 };
 
 /// The name of a function's only OUT parameter, which an alias does not replace; "": it has none.
 std::string OutParameterOf(const Expr& call) {
+  if (call.routine != nullptr) {
+    const auto& outputs = call.routine->function->columns();
+    return outputs.size() == 1 ? outputs[0].name() : "";
+  }
   if (call.kind != Expr::Kind::kCall) return "";
   const std::string_view name = call.call.function->name;
   return name.contains("_array_elements")   ? "value"
@@ -50,60 +68,233 @@ std::string OutParameterOf(const Expr& call) {
                                             : "";
 }
 
+/// (record, a record of the types that a column definition list names)
+SqlResult<Datum> CheckDefinedFields(std::span<const Datum> arguments, Execution&) {
+  COT_TRY(CheckReturnedFields(arguments[0].array(), arguments[1].array().fields));
+  return arguments[0];
+}
+
+ExprPtr WithCheckedFields(ExprPtr record, const RowShape& shape) {
+  static const SessionFunction check = {.name = "check_columns",
+                                        .arguments = {type_oid::kRecord, type_oid::kRecord},
+                                        .result = type_oid::kRecord,
+                                        .call = CheckDefinedFields};
+  ExprPtr pattern = Expr::Constant(type_oid::kRecord, shape.Record(Row(shape.fields().size())));
+  ExprPtr out =
+      Expr::Make(Expr::Kind::kSession, type_oid::kRecord, {std::move(record), std::move(pattern)});
+  out->session = &check;
+  return out;
+}
+
 }  // namespace
 
-SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& range) {
-  COT_ASSIGN(FromItemPtr own, BindOwnRows(range));
-  if (own != nullptr) return own;
-  auto item = std::make_unique<FromItem>();
-  item->kind = FromItem::Kind::kFunction;
-  logical::Node rows{.kind = logical::Kind::kFunction, .ordinality = range.ordinality != 0};
-  Source source;
-  const std::string_view clause = std::exchange(level_->clause, "functions in FROM");
-  CallsInFrom calls(range);
-  for (const Node* const call : calls.all()) {
-    takes_sets_ = true;
-    COT_ASSIGN(ExprPtr value, Bind(call));
-    COT_ASSIGN(rows.values.emplace_back(), Settle(std::move(value)));
-  }
-  source.places.first = ids_->size();
-  for (std::size_t i = 0; i < rows.values.size(); ++i) {
-    const ExprPtr& value = rows.values[i];
-    const std::vector<RecordField> fields = RecordFieldsOf(value->type, value->modifier);
-    if (value->type == type_oid::kRecord && fields.empty()) {
-      return Refuse("0A000", "a record is not supported in FROM: write its fields");
+/// Binds one item of FROM that is a function or ROWS FROM.
+class FunctionRowsBinder {
+ public:
+  FunctionRowsBinder(Binder& binder, const PgQuery__RangeFunction& range)
+      : binder_(binder), range_(range) {}
+
+  SqlResult<FromItemPtr> Bind() {
+    CallsInFrom written(range_);
+    COT_TRY(AssignDefinitions(&written.all()));
+    for (const CallsInFrom::Call& call : written.all()) COT_TRY(AddCall(call));
+    const Call& first = calls_.front();
+    const bool single = calls_.size() == 1 && !range_.ordinality;
+    FromItemPtr item;
+    if (single) {
+      COT_ASSIGN(item, Inline());
     }
-    const std::string name = NameFor(calls.all()[i]);
-    if (source.name.empty()) source.name = name;
-    for (const RecordField& field : fields) {
-      const std::string column(field.name);
+    if (item == nullptr) {
+      COT_ASSIGN(item, Scan());
+    }
+    item->kind = FromItem::Kind::kFunction;
+    Source& source = binder_.level_->sources.back();
+    source.scalar = single && first.shape == nullptr;
+    if (single && first.shape != nullptr && first.value->type != type_oid::kRecord)
+      source.row_type = first.value->type;
+    return item;
+  }
+
+ private:
+  struct Call {
+    std::string name;
+    ExprPtr value;
+    RowShapePtr shape{};   ///< null: it gives a scalar
+    bool checked = false;  ///< nothing says that its records have that shape
+  };
+
+  /// A list behind the alias belongs to the only function.
+  SqlStatus AssignDefinitions(std::vector<CallsInFrom::Call>* calls) const {
+    if (range_.n_coldeflist == 0) return {};
+    const char* problem = nullptr;
+    if (range_.ordinality) problem = "WITH ORDINALITY cannot be used with a column definition list";
+    if (!calls->front().definitions.empty())
+      problem = "multiple column definition lists are not allowed for the same function";
+    if (calls->size() > 1) {
+      problem = range_.is_rowsfrom
+                    ? "ROWS FROM() with multiple functions cannot have a column definition list"
+                    : "UNNEST() with multiple arguments cannot have a column definition list";
+    }
+    if (problem != nullptr) return Refuse("42601", problem);
+    calls->front().definitions = COT_NODES(&range_, coldeflist);
+    return {};
+  }
+
+  SqlResult<RowShapePtr> ShapeOfDefinitions(Nodes definitions) {
+    COT_TRY(RoutineBinder(binder_).CheckStorable("a column definition list"));
+    if (definitions.size() > kColumnsMax) {
+      return Refuse("54011", fmt::format("column definition lists can have at most {} entries",
+                                         kColumnsMax));
+    }
+    std::vector<Field> fields;
+    for (const Node* node : definitions) {
+      const PgQuery__ColumnDef& column = *node->column_def;
+      if (column.type_name->setof)
+        return Refuse("42P16", fmt::format("column \"{}\" cannot be declared SETOF", column.colname));
+      if (column.coll_clause != nullptr)
+        COT_TRY(CheckCollation(COT_NODES(column.coll_clause, collname)));
+      COT_ASSIGN(const TypeRef type, binder_.FindTypeOf(*column.type_name));
+      if (std::ranges::count(fields, column.colname, &Field::name) > 0) {
+        return Refuse("42701",
+                      fmt::format("column name \"{}\" specified more than once", column.colname));
+      }
+      if (CategoryOf(type.type) == 'P' && type.type != type_oid::kRecord &&
+          type.type != type_oid::kRecordArray) {
+        return Refuse("42P16", fmt::format("column \"{}\" has pseudo-type {}", column.colname,
+                                           FormatType(type.type, -1)));
+      }
+      fields.push_back({.name = column.colname, .type = type.type, .modifier = type.modifier});
+    }
+    return std::make_shared<const RowShape>(std::move(fields));
+  }
+
+  SqlStatus Define(Nodes definitions, Call* call) {
+    const Expr& value = *call->value;
+    const bool has_outputs = value.routine != nullptr ? !value.routine->columns.empty()
+                                                      : SpreadFieldsOf(value) > 0;
+    if (value.type != type_oid::kRecord || has_outputs) {
+      return binder_.Refuse(
+          "42601",
+          !IsComposite(value.type)
+              ? "a column definition list is only allowed for functions returning \"record\""
+          : value.type == type_oid::kRecord
+              ? "a column definition list is redundant for a function with OUT parameters"
+              : "a column definition list is redundant for a function returning a named composite "
+                "type",
+          definitions[0]->column_def->location);
+    }
+    COT_ASSIGN(call->shape, ShapeOfDefinitions(definitions));
+    if (value.routine == nullptr) {
+      COT_ASSIGN(call->value, WithRecordShape(call->value, call->shape));
+      call->checked = true;
+      return {};
+    }
+    RoutineCall routine = *value.routine;
+    for (const Field& field : call->shape->fields())
+      routine.columns.push_back({.name = field.name, .type = field.type, .modifier = field.modifier});
+    call->value = MakeRoutineCall(std::move(routine), value.arguments);
+    return {};
+  }
+
+  SqlStatus AddCall(const CallsInFrom::Call& written) {
+    const ScopedAssign clause(binder_.level_->clause, "functions in FROM");
+    binder_.takes_sets_ = true;
+    Call& call = calls_.emplace_back(Call{.name = NameFor(written.node), .value = nullptr});
+    COT_ASSIGN(call.value, binder_.Bind(written.node));
+    COT_ASSIGN(call.value, binder_.Settle(std::move(call.value)));
+    if (!written.definitions.empty()) return Define(written.definitions, &call);
+    call.shape = binder_.FieldsOf(call.value->type, call.value->modifier);
+    if (call.shape != nullptr || call.value->type != type_oid::kRecord) return {};
+    return binder_.Refuse("42601",
+                          "a column definition list is required for functions returning \"record\"",
+                          call.value->location);
+  }
+
+  /// A function of one column has it under the alias, unless an OUT parameter names it.
+  std::string ColumnNameOf(const Call& call) const {
+    std::string out = OutParameterOf(*call.value);
+    if (!out.empty()) return out;
+    return range_.alias != nullptr && calls_.size() == 1 ? range_.alias->aliasname : call.name;
+  }
+
+  /// Null: the only function cannot be inlined.
+  SqlResult<FromItemPtr> Inline() {
+    const Call& call = calls_.front();
+    if (call.value->routine == nullptr) return FromItemPtr();
+    COT_ASSIGN(std::optional<Query> query,
+               RoutineInliner(binder_).AsQuery(*call.value->routine, call.value->arguments));
+    if (!query) return FromItemPtr();
+    if (call.shape == nullptr) query->columns[0].name = ColumnNameOf(call);
+    return binder_.AddQuery(std::move(*query), range_.alias, call.name);
+  }
+
+  /// Takes the fields of a call that the scan gives whole, in `whole`, into `columns`.
+  SqlStatus SelectFields(const Call& call, ColumnId whole, std::span<const VisibleColumn> columns) {
+    ExprPtr record = Expr::Slot(whole, call.value->type, call.value->modifier, call.name);
+    if (call.checked) record = WithCheckedFields(std::move(record), *call.shape);
+    for (std::size_t i = 0; i < columns.size(); ++i) {
+      const Expr& column = *columns[i].value;
+      ExprPtr field = Expr::Make(Expr::Kind::kField, column.type, {record});
+      field->place.slot = static_cast<int>(i);
+      field->modifier = column.modifier;
+      if (IsJsonRecordCall(*call.value)) {
+        COT_ASSIGN(field, binder_.CheckInput(std::move(field)));
+      }
+      field_columns_.push_back(column.place.slot);
+      fields_.push_back(std::move(field));
+    }
+    return {};
+  }
+
+  SqlResult<FromItemPtr> Scan() {
+    Source source{.name = calls_.front().name};
+    source.places.first = binder_.ids_->size();
+    const auto add = [&](const std::string& name, Oid type, std::int32_t modifier) {
       source.columns.push_back(
-          {.name = column, .value = Expr::Slot(NewPlace(), field.type, -1, column)});
+          {.name = name, .value = Expr::Slot(binder_.NewPlace(), type, modifier, name)});
+    };
+    for (const Call& call : calls_) {
+      if (call.shape == nullptr) {
+        add(ColumnNameOf(call), call.value->type, -1);
+        source.columns.back().value->name = call.name;
+        continue;
+      }
+      for (const Field& field : call.shape->fields()) add(field.name, field.type, field.modifier);
     }
-    if (fields.empty()) {
-      const std::string out = OutParameterOf(*value);
-      source.columns.push_back({.name = out.empty() ? name : out,
-                                .value = Expr::Slot(NewPlace(), value->type, -1, name)});
+    if (range_.ordinality) add("ordinality", type_oid::kInt8, -1);
+    source.places.count = binder_.ids_->size() - source.places.first;
+
+    logical::Node rows{.kind = logical::Kind::kFunction, .ordinality = range_.ordinality != 0};
+    std::span<const VisibleColumn> rest = source.columns;
+    for (const Call& call : calls_) {
+      const auto own = rest.first(call.shape == nullptr ? 1 : call.shape->fields().size());
+      rest = rest.subspan(own.size());
+      rows.values.push_back(call.value);
+      if (call.shape != nullptr && SpreadFieldsOf(*call.value) == 0) {
+        rows.columns.push_back(binder_.NewPlace());
+        COT_TRY(SelectFields(call, rows.columns.back(), own));
+        continue;
+      }
+      for (const VisibleColumn& column : own) rows.columns.push_back(column.value->place.slot);
     }
+    if (range_.ordinality) rows.columns.push_back(rest.front().value->place.slot);
+    COT_TRY(binder_.Rename(&source, range_.alias));
+    auto item = std::make_unique<FromItem>();
+    item->rows = MakeCompute(Make(std::move(rows)), std::move(field_columns_), std::move(fields_));
+    item->source = static_cast<int>(binder_.level_->sources.size());
+    COT_TRY(binder_.Enter(std::move(source)));
+    return item;
   }
-  level_->clause = clause;
-  if (range.ordinality) {
-    source.columns.push_back(
-        {.name = "ordinality", .value = Expr::Slot(NewPlace(), type_oid::kInt8, -1, "ordinality")});
-  }
-  source.places.count = ids_->size() - source.places.first;
-  for (const VisibleColumn& column : source.columns)
-    rows.columns.push_back(column.value->place.slot);
-  // A function of one column has it under the alias.
-  const bool one = rows.values.size() == 1 && rows.values[0]->type != type_oid::kRecord;
-  if (range.alias != nullptr && one && OutParameterOf(*rows.values[0]).empty())
-    source.columns[0].name = range.alias->aliasname;
-  source.scalar = one && !range.ordinality;
-  COT_TRY(Rename(&source, range.alias));
-  item->rows = Make(std::move(rows));
-  item->source = static_cast<int>(level_->sources.size());
-  COT_TRY(Enter(std::move(source)));
-  return item;
+
+  Binder& binder_;
+  const PgQuery__RangeFunction& range_;
+  std::vector<Call> calls_;
+  std::vector<ColumnId> field_columns_;  // that are computed from whole results
+  std::vector<ExprPtr> fields_;
+};
+
+SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& range) {
+  return FunctionRowsBinder(*this, range).Bind();
 }
 
 }  // namespace coterie::sql

@@ -4,7 +4,8 @@
 #include <array>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "sql/bind/routine_binder.h"
+#include "sql/catalog/routines.h"
 #include "sql/guard.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -140,6 +141,49 @@ SqlResult<Oid> Binder::TypeWindowFunction(const PgQuery__FuncCall& call, Exprs* 
   return type;
 }
 
+SqlResult<WindowCall> Binder::BindWindowAggregate(const PgQuery__FuncCall& call) {
+  const std::string_view name = LastWord(COT_NODES(&call, funcname));
+  RoutineBinder routines(*this);
+  COT_ASSIGN(RoutineBinder::Written written, routines.BindArguments(call));
+  std::optional<RoutineBinder::Resolved> user;
+  if (!routines.IsPlain(call)) {
+    COT_ASSIGN(user, routines.Resolve(&written));
+  }
+  WindowCall out;
+  if (!user) {
+    auto found = ResolveFunction(name, written.signature.types, false, context_->names.get());
+    if (!found) return std::unexpected(At(std::move(found.error()), call.location));
+    out.call = std::move(*found);
+    for (std::size_t i = 0; out.call.aggregate != nullptr && i < written.values.size(); ++i) {
+      COT_ASSIGN(out.arguments.emplace_back(), Coerce(std::move(written.values[i]),
+                                                      out.call.arguments[i], -1,
+                                                      CastContext::kImplicit));
+    }
+  } else if (KindOf(*user->call.function) == RoutineKind::kAggregate) {
+    if (user->call.function->aggregate().final_modify() == "w") {
+      return Refuse("0A000",
+                    fmt::format("aggregate function {} does not support use as a window function",
+                                name),
+                    call.location);
+    }
+    COT_ASSIGN(AggregateCall aggregate, routines.Aggregate(std::move(*user)));
+    out.call = std::move(aggregate.call);
+    out.arguments = std::move(aggregate.arguments);
+    out.user = std::move(aggregate.user);
+  }
+  if (out.call.aggregate == nullptr) {
+    return Refuse(
+        "42809",
+        fmt::format("OVER specified, but {} is not a window function nor an aggregate function",
+                    name),
+        call.location);
+  }
+  if (!out.arguments.empty() || call.agg_star) return out;
+  return Refuse("42809",
+                fmt::format("{}(*) must be used to call a parameterless aggregate function", name),
+                call.location);
+}
+
 SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
   const std::string_view name = LastWord(COT_NODES(&call, funcname));
   if (!level_->clause.empty()) {
@@ -150,41 +194,26 @@ SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
     return Refuse("0A000", "DISTINCT and ORDER BY are not implemented for window functions",
                   call.location);
   }
-  COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
-  COT_TRY(CheckNoSets(arguments, "window function calls"));
   WindowCall out;
   Oid type = 0;
-  if (IsOneOf(name, kCounting) || IsOneOf(name, kShares) || IsOneOf(name, kTaking)) {
+  const bool built_in = call.n_funcname == 1 || WordOf(call.funcname[0]) == "pg_catalog";
+  if (built_in && (IsOneOf(name, kCounting) || IsOneOf(name, kShares) || IsOneOf(name, kTaking))) {
     out.name = name;
-    COT_ASSIGN(type, TypeWindowFunction(call, &arguments));
-  } else if (arguments.empty() && !call.agg_star && name == "count") {
-    return Refuse("42809", "count(*) must be used to call a parameterless aggregate function",
-                  call.location);
+    COT_ASSIGN(RoutineBinder::Written written, RoutineBinder(*this).BindArguments(call));
+    if (!written.signature.names.empty() || call.func_variadic)
+      return std::unexpected(At(NoSuchFunction(written.signature), call.location));
+    out.arguments = std::move(written.values);
+    COT_ASSIGN(type, TypeWindowFunction(call, &out.arguments));
   } else {
-    std::vector<Oid> types;
-    for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
-    auto found = ResolveFunction(name, types);
-    if (!found) return std::unexpected(At(std::move(found.error()), call.location));
-    if (found->aggregate == nullptr) {
-      return Refuse("42809",
-                    fmt::format("OVER specified, but {} is not a window function nor an "
-                                "aggregate function",
-                                name),
-                    call.location);
-    }
-    for (std::size_t i = 0; i < arguments.size(); ++i) {
-      COT_ASSIGN(arguments[i],
-                 Coerce(std::move(arguments[i]), found->arguments[i], -1, CastContext::kImplicit));
-    }
-    out.call = std::move(*found);
+    COT_ASSIGN(out, BindWindowAggregate(call));
     type = out.call.result;
   }
+  COT_TRY(CheckNoSets(out.arguments, "window function calls"));
   if (call.agg_filter != nullptr) {
     COT_ASSIGN(ExprPtr filter, BindBool(call.agg_filter, "FILTER"));
     out.filter.push_back(std::move(filter));
     COT_TRY(CheckNoSets(out.filter, "FILTER"));
   }
-  out.arguments = std::move(arguments);
   return BindWindowed(call, std::move(out), type);
 }
 

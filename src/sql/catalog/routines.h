@@ -10,6 +10,10 @@
 
 namespace coterie::sql {
 
+inline constexpr std::size_t kRoutineParametersMax = 100;
+/// The name of every cast.
+inline constexpr std::string_view kCastName = "cast";
+
 enum class RoutineKind : char {
   kFunction = 'f',
   kProcedure = 'p',

@@ -226,7 +226,7 @@ void Execution::Reset() {
   if (!lists.empty()) lists.clear();
   if (!value_sets.empty()) value_sets.clear();
   function_rows.clear();
-  system_rows.clear();
+  system_rows.reset();
   for (const auto& [expression, answer] : kept_) memory_ -= BytesOf(answer);
   kept_.clear();
 }

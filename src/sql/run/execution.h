@@ -22,6 +22,7 @@ namespace coterie::sql {
 class AfterEvents;
 class Profile;
 class RowStore;
+class SystemRowCache;
 class ValueSet;
 class Work;
 struct SessionState;
@@ -164,7 +165,7 @@ class Execution {
   /// Rows that a WITH query has given, for those that refer to it.
   std::map<const void*, void*> shared;
   /// The rows of the system tables that the statement has read, by table.
-  std::map<Oid, Batch> system_rows;
+  std::shared_ptr<SystemRowCache> system_rows;
 
  private:
   friend class BufferMemory;

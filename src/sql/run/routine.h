@@ -33,6 +33,8 @@ runtime::Task<SqlResult<Datum>> RunAsRoutine(SessionState* session,
                                              const catalog::Function* function,
                                              runtime::Task<SqlResult<Datum>> body);
 
+/// For a record that stands for the columns of a result. Error: 42804, it has other types.
+SqlStatus CheckReturnedFields(const Array& record, std::span<const Oid> types);
 /// A record of call.result with these values as its fields. Requires: one for each call.columns.
 Datum RecordOfResult(const RoutineCall& call, Row fields);
 

@@ -1,0 +1,468 @@
+#include "sql/bind/routine_binder.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/feature.h"
+#include "sql/bind/routine_inliner.h"
+#include "sql/bind/scoped_assign.h"
+#include "sql/catalog/routines.h"
+#include "sql/guard.h"
+#include "sql/parse/parser.h"
+#include "sql/plan/user_aggregate.h"
+#include "sql/state/binding_scope.h"
+#include "sql/types/arrays.h"
+#include "sql/types/coercion.h"
+#include "sql/types/names.h"
+
+namespace coterie::sql {
+
+namespace {
+
+std::vector<std::string> WordsOfFunctionName(const PgQuery__FuncCall& call) {
+  std::vector<std::string> words;
+  for (const Node* node : COT_NODES(&call, funcname)) words.emplace_back(WordOf(node));
+  return words;
+}
+
+/// (function's oid, arguments, array): calls a function that takes VARIADIC "any" with the array's
+/// elements as its last arguments.
+SqlResult<Datum> CallWithElements(std::span<const Datum> arguments, std::span<const Oid> types,
+                                  const CallContext& context) {
+  const Function& function = *FindFunction(static_cast<Oid>(arguments[0].integer()));
+  const Datum& array = arguments.back();
+  if (array.is_null() && function.name != "format") return Datum();
+  Row values(arguments.begin() + 1, arguments.end() - 1);
+  std::vector<Oid> all(types.begin() + 1, types.end() - 1);
+  if (!array.is_null()) std::ranges::copy(array.array().elements, std::back_inserter(values));
+  all.resize(values.size(), ElementOf(types.back()));
+  if (function.strict && std::ranges::any_of(values, &Datum::is_null)) return Datum();
+  return function.call(values, all, context);
+}
+
+constexpr Function kCallWithElements = {.oid = 0,
+                                        .name = "variadic",
+                                        .arguments = {},
+                                        .result = type_oid::kAny,
+                                        .defaults = 0,
+                                        .variadic = false,
+                                        .strict = false,
+                                        .set = false,
+                                        .volatility = 's',
+                                        .call = CallWithElements};
+
+bool IsOfConstants(const Expr& e) {
+  if (e.arguments.empty()) return e.kind == Expr::Kind::kConstant;
+  return e.kind != Expr::Kind::kLet && !IsVolatileCall(e) &&
+         std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsOfConstants(*one); });
+}
+
+/// Whether the result is a record of the output parameters.
+bool ReturnsOutputs(const catalog::Function& function) {
+  return function.result() == type_oid::kRecord && !function.columns().empty() &&
+         (function.columns_size() > 1 || KindOf(function) == RoutineKind::kProcedure);
+}
+
+}  // namespace
+
+std::int32_t RecordModifierFor(const std::vector<Column>& columns, SessionState& session) {
+  std::vector<Field> fields;
+  fields.reserve(columns.size());
+  for (const Column& column : columns)
+    fields.push_back({.name = column.name, .type = column.type, .modifier = column.modifier});
+  return session.record_types.ModifierOf(std::move(fields));
+}
+
+SqlError ResultMismatch(Oid result, std::string detail) {
+  return {.state = "42P13",
+          .message = fmt::format("return type mismatch in function declared to return {}",
+                                 FormatType(result, -1)),
+          .detail = std::move(detail)};
+}
+
+SqlStatus RoutineBinder::CheckStorable(std::string_view what) const {
+  const SessionState& session = binder_.session_;
+  const bool records = session.scoped_names != nullptr && session.scoped_names->bound() == nullptr;
+  if (!records || session.database.host.has_feature(Feature::kSqlRoutines)) return {};
+  return Refuse("0A000", fmt::format("{} is not supported in a definition before all nodes are "
+                                     "upgraded",
+                                     what));
+}
+
+bool RoutineBinder::IsPlain(const PgQuery__FuncCall& call) const {
+  const Nodes arguments = COT_NODES(&call, args);
+  const auto is_named = [](const Node* node) {
+    return node->node_case == COT_NODE(NAMED_ARG_EXPR);
+  };
+  if (call.func_variadic || std::ranges::any_of(arguments, is_named)) return false;
+  const Nodes name = COT_NODES(&call, funcname);
+  const std::string_view schema =
+      LastWord(name) == "_pg_expandarray" ? "information_schema" : "pg_catalog";
+  if (name.size() > 1) return WordOf(name[name.size() - 2]) == schema;
+  const CatalogNames& names = *binder_.context_->names;
+  const Catalog& all = *binder_.session_.catalog;
+  if (names.bound() == nullptr) return !all.HasFunctionNamed(LastWord(name));
+  return VisibleFunctions(WordsOfFunctionName(call), all, names).empty();
+}
+
+SqlResult<RoutineBinder::Written> RoutineBinder::BindArguments(const PgQuery__FuncCall& call) {
+  Written out{.signature = {.name = WordsOfFunctionName(call), .variadic = call.func_variadic != 0},
+              .location = call.location};
+  if (call.n_args > kRoutineParametersMax) {
+    return binder_.Refuse(
+        "54023", fmt::format("cannot pass more than {} arguments to a function", kRoutineParametersMax),
+        call.location);
+  }
+  std::vector<std::string_view>& names = out.signature.names;
+  for (const Node* node : COT_NODES(&call, args)) {
+    if (node->node_case == COT_NODE(NAMED_ARG_EXPR)) {
+      const PgQuery__NamedArgExpr& named = *node->named_arg_expr;
+      if (std::ranges::count(names, std::string_view(named.name)) > 0) {
+        return binder_.Refuse("42601",
+                              fmt::format("argument name \"{}\" used more than once", named.name),
+                              named.location);
+      }
+      names.emplace_back(named.name);
+      node = named.arg;
+    } else if (!names.empty()) {
+      return binder_.Refuse("42601", "positional argument cannot follow named argument",
+                            call.location);
+    }
+    COT_ASSIGN(out.values.emplace_back(), binder_.Bind(node));
+  }
+  for (const ExprPtr& value : out.values) out.signature.types.push_back(binder_.TypeOf(*value));
+  if (!names.empty() || call.func_variadic) COT_TRY(CheckStorable("a named or VARIADIC argument"));
+  return out;
+}
+
+SqlResult<std::optional<RoutineBinder::Resolved>> RoutineBinder::Resolve(Written* written) {
+  const CallSignature& call = written->signature;
+  const CatalogNames& names = *binder_.context_->names;
+  const auto refuse = [&](SqlError error) {
+    return std::unexpected(binder_.At(std::move(error), written->location));
+  };
+  SqlResult<std::optional<Overload>> chosen = ChooseOverload(call, binder_.session_, names);
+  if (!chosen) return refuse(std::move(chosen.error()));
+  if (!*chosen) {
+    // It may still be a cast, a field, or a function that only the catalogs have.
+    if (call.name.size() == 1 && call.names.empty() && !call.procedure) return std::nullopt;
+    return refuse(NoSuchFunction(call));
+  }
+  const Overload& overload = **chosen;
+  const bool procedure =
+      overload.user != nullptr && KindOf(*overload.user) == RoutineKind::kProcedure;
+  if (procedure != call.procedure) {
+    return refuse(
+        {.state = "42809",
+         .message = fmt::format("{} is {}a procedure", DescribeCall(call), procedure ? "" : "not "),
+         .hint = procedure ? "To call a procedure, use CALL." : "To call a function, use SELECT."});
+  }
+  if (overload.user == nullptr) {
+    COT_TRY(ArrangeBuiltIn(overload, written));
+    return std::nullopt;
+  }
+  names.NoteFunction(call.name, overload.user->oid());
+  COT_ASSIGN(Resolved out, Arrange(overload, std::move(written->values), written->location));
+  return out;
+}
+
+SqlStatus RoutineBinder::ArrangeBuiltIn(const Overload& overload, Written* written) {
+  if (written->signature.names.empty()) return {};
+  Exprs values(std::ranges::max(overload.positions) + 1);
+  for (std::size_t i = 0; i < overload.positions.size(); ++i)
+    values[overload.positions[i]] = std::move(written->values[i]);
+  written->signature.names.clear();
+  written->signature.types.clear();
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    const catalog::Argument& parameter = overload.parameters[i];
+    if (values[i] == nullptr)
+      values[i] = Expr::Constant(type_oid::kUnknown, Datum(parameter.default_text()));
+    written->signature.types.push_back(binder_.TypeOf(*values[i]));
+  }
+  written->values = std::move(values);
+  return {};
+}
+
+SqlResult<ExprPtr> RoutineBinder::BindParameterDefault(const Node* expression, Oid type) {
+  QueryLevel level{.clause = "DEFAULT expressions"};
+  const ScopedAssign current(binder_.level_, &level);
+  COT_ASSIGN(ExprPtr value, binder_.Bind(expression));
+  if (!binder_.parameters_.empty()) return Refuse("42P02", "there is no parameter $1");
+  if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in DEFAULT expression");
+  const bool fits = IsPolymorphic(type) ? MayBeGiven({&value->type, 1}, {&type, 1},
+                                                     binder_.context_->names.get())
+                                        : CanAssign(*value, type);
+  if (!fits) {
+    return binder_.Refuse("42804",
+                          fmt::format("argument of DEFAULT must be type {}, not type {}",
+                                      FormatType(type, -1), FormatType(value->type, -1)),
+                          value->location);
+  }
+  if (IsPolymorphic(type)) return value;
+  return binder_.Coerce(std::move(value), type, -1, CastContext::kAssignment);
+}
+
+SqlResult<ExprPtr> RoutineBinder::DefaultOf(const catalog::Argument& input) {
+  // CREATE OR REPLACE can give a function a default that calls it.
+  constexpr int kDefaultsNestedMax = 32;
+  if (binder_.depth_ >= kDefaultsNestedMax) return std::unexpected(TooDeep());
+  COT_ASSIGN(const Parsed parsed, ParseExpression(input.default_text()));
+  const BindingScope scope(binder_.session_, BindingsOf(input));
+  Binder inner(binder_.session_, input.default_text(), {});
+  inner.ids_ = binder_.ids_;
+  inner.depth_ = binder_.depth_ + 1;
+  inner.inlining_ = binder_.inlining_;
+  inner.inlined_ = binder_.inlined_;
+  COT_ASSIGN(ExprPtr value,
+             RoutineBinder(inner).BindParameterDefault(parsed.statement, input.type()));
+  binder_.AddNeeds(inner);
+  return value;
+}
+
+SqlResult<ExprPtr> RoutineBinder::CoerceArgument(ExprPtr value, Oid type) {
+  if (type == type_oid::kUnknown) return binder_.Settle(std::move(value));
+  if (type == type_oid::kRecord && IsComposite(binder_.TypeOf(*value))) return value;
+  return binder_.Coerce(std::move(value), type, -1, CastContext::kImplicit);
+}
+
+void RoutineBinder::SetColumns(std::span<const Oid> outputs, RoutineCall* call) const {
+  const catalog::Function& function = *call->function;
+  if (ReturnsOutputs(function)) {
+    for (std::size_t i = 0; i < outputs.size(); ++i) {
+      const std::string& name = function.columns(static_cast<int>(i)).name();
+      call->columns.push_back(
+          {.name = name.empty() ? fmt::format("column{}", i + 1) : name, .type = outputs[i]});
+    }
+  } else if (const RowShapePtr shape = binder_.FieldsOf(call->result, -1)) {
+    for (const Field& field : shape->fields())
+      call->columns.push_back({.name = field.name, .type = field.type, .modifier = field.modifier});
+  }
+}
+
+SqlResult<RoutineCall> RoutineBinder::DeclaredCall(FunctionPtr function) {
+  RoutineCall out{.function = std::move(function)};
+  out.result = out.function->result();
+  for (const catalog::Argument& input : out.function->arguments()) out.types.push_back(input.type());
+  std::vector<Oid> outputs;
+  for (const catalog::Argument& output : out.function->columns()) outputs.push_back(output.type());
+  SetColumns(outputs, &out);
+  return out;
+}
+
+SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overload, Exprs values,
+                                                          int location) {
+  const catalog::Function& function = *overload.user;
+  COT_TRY(binder_.UseRoutine(function));
+  binder_.calls_routines_ = true;
+  const std::size_t written = values.size();
+  std::vector<std::size_t> positions = overload.positions;
+  std::vector<Oid> declared = overload.types;
+  int input = 0;
+  for (std::size_t at = 0; at < overload.parameters.size(); ++at) {
+    if (!IsInput(overload.parameters[at])) continue;
+    const catalog::Argument& parameter = function.arguments(input++);
+    if (std::ranges::count(positions, at) > 0) continue;
+    COT_ASSIGN(values.emplace_back(), DefaultOf(parameter));
+    positions.push_back(at);
+    declared.push_back(parameter.type());
+  }
+  std::vector<Oid> given;
+  for (const ExprPtr& value : values) given.push_back(binder_.TypeOf(*value));
+  for (const catalog::Argument& output : function.columns()) declared.push_back(output.type());
+  given.resize(declared.size(), type_oid::kUnknown);
+  auto result = SettleTypes(given, declared, function.result(), binder_.context_->names.get());
+  if (!result) return std::unexpected(binder_.At(std::move(result.error()), location));
+
+  Resolved out{.call = {.function = overload.user, .result = *result}, .location = location};
+  SetColumns(std::span(declared).subspan(values.size()), &out.call);
+  std::vector<Exprs> by_parameter(overload.parameters.size());
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    COT_ASSIGN(by_parameter[positions[i]].emplace_back(),
+               CoerceArgument(std::move(values[i]), declared[i]));
+  }
+  if (overload.gathers) {
+    const Oid element = by_parameter.back()[0]->type;
+    if (ArrayTypeOf(element) == 0 || (ElementOf(element) != 0 && CategoryOf(element) == 'A' && !IsDomain(element))) {
+      return binder_.Refuse(
+          "42704", fmt::format("could not find array type for data type {}", FormatType(element, -1)),
+          location);
+    }
+    by_parameter.back() = {
+        Expr::Make(Expr::Kind::kArray, ArrayTypeOf(element), std::move(by_parameter.back()))};
+  }
+  for (std::size_t at = 0; at < by_parameter.size(); ++at) {
+    if (IsOutput(overload.parameters[at])) {
+      const auto argument = std::ranges::find(positions, at) - positions.begin();
+      out.outputs.push_back(std::cmp_less(argument, written) ? static_cast<int>(argument) : -1);
+    }
+    if (!IsInput(overload.parameters[at])) continue;
+    out.call.types.push_back(by_parameter[at][0]->type);
+    out.arguments.push_back(std::move(by_parameter[at][0]));
+  }
+  return out;
+}
+
+SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
+  const FunctionPtr function = resolved.call.function;
+  const QueryLevel* const level = binder_.level_;
+  if (function->extension() != 0) return binder_.BindExtensionCall(*function, std::move(resolved.arguments), resolved.location);
+  const bool in_query = level != nullptr && (level->outer != nullptr ||
+                                             (level->clause != "DEFAULT expressions" &&
+                                              level->clause != "this expression"));
+  if (!in_query) COT_TRY(CheckStorable("a call of a user-defined function"));
+  if (inlines) {
+    COT_ASSIGN(ExprPtr body, RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));
+    if (body != nullptr) return body;
+  }
+  const bool is_volatile = function->volatility() == "v";
+  binder_.may_write_ = binder_.may_write_ || is_volatile;
+  binder_.volatiles_ += is_volatile ? 1 : 0;
+  const bool once = !is_volatile && !function->set() && level != nullptr && !level->sources.empty() &&
+                    std::ranges::all_of(resolved.arguments,
+                                        [](const ExprPtr& one) { return IsOfConstants(*one); });
+  const std::int32_t modifier =
+      resolved.call.result == type_oid::kRecord && !resolved.call.columns.empty()
+          ? RecordModifierFor(resolved.call.columns, binder_.session_)
+          : -1;
+  ExprPtr out = MakeRoutineCall(std::move(resolved.call), std::move(resolved.arguments));
+  out->modifier = modifier;
+  out->constant = once;
+  out->location = resolved.location;
+  return out;
+}
+
+SqlResult<ExprPtr> RoutineBinder::CallFunction(Oid function, Exprs arguments, int location) {
+  if (FunctionPtr user = binder_.session_.catalog->FindFunction(function)) {
+    COT_ASSIGN(Resolved resolved,
+               Arrange(PositionalOverload(std::move(user)), std::move(arguments), location));
+    return Call(std::move(resolved));
+  }
+  FunctionCall call{.function = FindFunction(function)};
+  if (call.function == nullptr)
+    return Refuse("42883", fmt::format("function with OID {} does not exist", function));
+  std::vector<Oid> given;
+  for (const ExprPtr& argument : arguments) given.push_back(binder_.TypeOf(*argument));
+  call.arguments.assign(call.function->arguments.begin(), call.function->arguments.end());
+  auto result =
+      SettleTypes(given, call.arguments, call.function->result, binder_.context_->names.get());
+  if (!result) return std::unexpected(binder_.At(std::move(result.error()), location));
+  call.result = *result;
+  return binder_.BindResolved(std::move(call), std::move(arguments), location);
+}
+
+SqlResult<ExprPtr> RoutineBinder::CallWithArray(Written written) {
+  const CatalogNames* const names = binder_.context_->names.get();
+  auto call = ResolveFunction(written.signature.name.back(), written.signature.types, true, names);
+  if (!call) return std::unexpected(binder_.At(std::move(call.error()), written.location));
+  const Function* const function = call->function;
+  if (function == nullptr)
+    return binder_.Refuse("0A000", "VARIADIC is not supported in this call", written.location);
+  const bool takes_any = function->variadic && function->arguments.back() == type_oid::kAny;
+  if (takes_any) {
+    call->arguments.back() = BaseType(written.signature.types.back(), names);
+    if (CategoryOf(call->arguments.back()) != 'A')
+      return binder_.Refuse("42804", "VARIADIC argument must be an array", written.location);
+  }
+  COT_ASSIGN(ExprPtr out,
+             binder_.BindResolved(std::move(*call), std::move(written.values), written.location));
+  if (!takes_any) return out;
+  out->arguments.insert(out->arguments.begin(),
+                        Expr::Constant(type_oid::kOid, Datum(std::int64_t{function->oid})));
+  out->call.arguments.insert(out->call.arguments.begin(), type_oid::kOid);
+  out->call.function = &kCallWithElements;
+  return out;
+}
+
+SqlResult<AggregateCall> RoutineBinder::Aggregate(Resolved resolved) {
+  const catalog::Function& function = *resolved.call.function;
+  const catalog::Function::Aggregate& steps = function.aggregate();
+  const std::vector<Oid>& types = resolved.call.types;
+  std::vector<Oid> given = types;
+  std::vector<Oid> declared;
+  for (const catalog::Argument& input : function.arguments()) declared.push_back(input.type());
+  COT_ASSIGN(const Oid state,
+             SettleTypes(given, declared, steps.state_type(), binder_.context_->names.get()));
+
+  const auto user = std::make_shared<UserAggregate>();
+  const Catalog& all = *binder_.session_.catalog;
+  user->name = fmt::format("{}.{}", all.SchemaName(function.schema()), function.name());
+  user->listed = {.oid = function.oid(),
+                  .name = user->name,
+                  .arguments = {},
+                  .result = resolved.call.result,
+                  .begin = nullptr};
+  if (steps.has_initial()) {
+    COT_ASSIGN(user->initial, FromText(state, -1, steps.initial(), binder_.context_->call.style));
+  }
+  Exprs row = {Expr::Slot(0, state)};
+  for (const Oid type : types) row.push_back(Expr::Slot(static_cast<int>(row.size()), type));
+  COT_ASSIGN(user->transition.emplace_back(),
+             CallFunction(steps.transition_function(), std::move(row), resolved.location));
+  const FunctionPtr own = all.FindFunction(steps.transition_function());
+  user->strict = own != nullptr ? own->strict() : FindFunction(steps.transition_function())->strict;
+  if (steps.final_function() != 0) {
+    row = {Expr::Slot(0, state)};
+    for (std::size_t i = 0; steps.final_extra() && i < types.size(); ++i)
+      row.push_back(Expr::Constant(types[i], Datum()));
+    COT_ASSIGN(user->result.emplace_back(),
+               CallFunction(steps.final_function(), std::move(row), resolved.location));
+  }
+  AggregateCall out{
+      .call = {.aggregate = &user->listed, .arguments = types, .result = resolved.call.result},
+      .arguments = std::move(resolved.arguments),
+      .own = types.size()};
+  out.user = user;
+  return out;
+}
+
+bool RoutineBinder::CanAssign(const Expr& value, Oid type) {
+  const Oid from = binder_.TypeOf(value);
+  if (from == type || from == type_oid::kUnknown ||
+      CanCast(from, type, CastContext::kAssignment, binder_.context_->names.get())) {
+    return true;
+  }
+  const auto cast =
+      binder_.BindUserCast(Expr::Constant(from, Datum()), type, CastContext::kAssignment);
+  return cast && *cast != nullptr;
+}
+
+SqlResult<RoutineBinder::Result> RoutineBinder::CoerceResult(const RoutineCall& call,
+                                                             Exprs columns) {
+  const auto mismatch = [&](std::string detail) {
+    return std::unexpected(
+        binder_.At(ResultMismatch(call.result, binder_.context_->names->WithNames(std::move(detail))), -1));
+  };
+  const bool record = call.result == type_oid::kRecord;
+  if (!record && !IsRowType(call.result)) {
+    if (columns.size() != 1) return mismatch("Final statement must return exactly one column.");
+    if (!CanAssign(*columns[0], call.result))
+      return mismatch(fmt::format("Actual return type is {}.", FormatType(columns[0]->type, -1)));
+  }
+  if (columns.size() == 1 && KindOf(*call.function) != RoutineKind::kProcedure) {
+    if (record && IsComposite(columns[0]->type)) return Result{std::move(columns), true};
+    if (!record && CanAssign(*columns[0], call.result)) {
+      COT_ASSIGN(columns[0],
+                 binder_.Coerce(std::move(columns[0]), call.result, -1, CastContext::kAssignment));
+      return Result{std::move(columns), true};
+    }
+  }
+  if (record && call.columns.empty()) return Result{std::move(columns), false};
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (i == call.columns.size()) return mismatch("Final statement returns too many columns.");
+    const Column& wanted = call.columns[i];
+    if (!CanAssign(*columns[i], wanted.type)) {
+      return mismatch(fmt::format("Final statement returns {} instead of {} at column {}.",
+                                  FormatType(columns[i]->type, -1), FormatType(wanted.type, -1),
+                                  i + 1));
+    }
+    COT_ASSIGN(columns[i], binder_.Coerce(std::move(columns[i]), wanted.type, wanted.modifier,
+                                          CastContext::kAssignment));
+  }
+  if (columns.size() < call.columns.size())
+    return mismatch("Final statement returns too few columns.");
+  return Result{std::move(columns), false};
+}
+
+}  // namespace coterie::sql
