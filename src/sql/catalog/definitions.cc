@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "sql/catalog/building.h"
 #include "sql/catalog/names.h"
 #include "sql/define/definer.h"
@@ -32,6 +34,20 @@ std::string PartsOf(const Table& table, const catalog::Index& index) {
 std::string IncludedBy(const Table& table, const catalog::Index& index) {
   return index.include().empty() ? ""
                                  : fmt::format(" INCLUDE ({})", NamesOf(table, index.include()));
+}
+
+/// " WITH (fillfactor='70')".
+std::string StorageOptionsText(const catalog::Index& index) {
+  std::string out;
+  for (const std::string& option : index.options()) {
+    const std::size_t equals = std::min(option.find('='), option.size());
+    std::string value;
+    for (const char c : option.substr(std::min(equals + 1, option.size())))
+      value.append(c == '\'' ? 2 : 1, c);
+    if (Quoted(value) != value) value = "'" + value + "'";
+    out += fmt::format("{}{}={}", out.empty() ? "" : ", ", Quoted(option.substr(0, equals)), value);
+  }
+  return out.empty() ? out : " WITH (" + out + ")";
 }
 
 std::string_view ActionOf(std::string_view letter) {
@@ -82,23 +98,30 @@ std::string PartOf(const Table& table, const catalog::IndexPart& part) {
 std::string DefinitionOf(const Catalog& catalog, const Table& table, const catalog::Index& index,
                          bool pretty) {
   const std::string schema = Quoted(catalog.SchemaName(table.stored.schema())) + ".";
-  std::string out =
-      fmt::format("CREATE {}INDEX {} ON {}{} USING btree ({}){}", index.unique() ? "UNIQUE " : "",
-                  Quoted(index.name()), pretty ? "" : schema, Quoted(table.name()),
-                  PartsOf(table, index), IncludedBy(table, index));
+  std::string out = fmt::format(
+      "CREATE {}INDEX {} ON {}{}{} USING btree ({}){}", IsDeclaredUnique(index) ? "UNIQUE " : "",
+      Quoted(index.name()), table.is_partitioned() ? "ONLY " : "", pretty ? "" : schema,
+      Quoted(table.name()), PartsOf(table, index), IncludedBy(table, index));
+  if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
+  out += StorageOptionsText(index);
   const std::string predicate = PredicateOf(index);
   if (!predicate.empty()) out += fmt::format(" WHERE ({})", predicate);
   return out;
 }
 
 std::string ConstraintOf(const Table& table, const catalog::Index& index) {
-  return fmt::format("{} ({}){}", index.primary() ? "PRIMARY KEY" : "UNIQUE", PartsOf(table, index),
-                     IncludedBy(table, index));
+  std::string out = IsDeclaredPrimary(index) ? "PRIMARY KEY" : "UNIQUE";
+  if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
+  out += fmt::format(" ({}){}", PartsOf(table, index), IncludedBy(table, index));
+  if (index.deferrable()) out += " DEFERRABLE";
+  if (index.deferred()) out += " INITIALLY DEFERRED";
+  return out;
 }
 
 std::string ConstraintOf(const catalog::Check& check, bool pretty) {
-  const std::string out = pretty ? fmt::format("CHECK ({})", check.expression())
-                                 : fmt::format("CHECK (({}))", check.expression());
+  std::string out = pretty ? fmt::format("CHECK ({})", check.expression())
+                           : fmt::format("CHECK (({}))", check.expression());
+  if (check.no_inherit()) out += " NO INHERIT";
   return check.not_valid() ? out + " NOT VALID" : out;
 }
 
@@ -108,6 +131,7 @@ std::string ConstraintOf(const Catalog& catalog, const Table& table, const catal
   const std::string name = names.NameOf(type_oid::kRegclass, key.table());
   std::string out = fmt::format("FOREIGN KEY ({}) REFERENCES {}({})", NamesOf(table, key.columns()),
                                 name, NamesOf(*parent, key.references()));
+  if (key.match_full()) out += " MATCH FULL";
   if (key.on_update() != "a") out += fmt::format(" ON UPDATE {}", ActionOf(key.on_update()));
   if (key.on_delete() != "a") out += fmt::format(" ON DELETE {}", ActionOf(key.on_delete()));
   if (!key.delete_sets().empty()) out += fmt::format(" ({})", NamesOf(table, key.delete_sets()));

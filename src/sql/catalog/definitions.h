@@ -12,6 +12,13 @@ namespace coterie::sql {
 /// `pretty`: as people are shown it, without its schema.
 std::string DefinitionOf(const Catalog& catalog, const Table& table, const catalog::Index& index,
                          bool pretty = false);
+/// Also of a deferrable constraint, whose index is stored as a plain one.
+inline bool IsDeclaredUnique(const catalog::Index& index) {
+  return index.unique() || index.deferrable();
+}
+inline bool IsDeclaredPrimary(const catalog::Index& index) {
+  return index.primary() || index.deferrable_primary();
+}
 /// "a DESC", "lower(b)".
 std::string PartOf(const Table& table, const catalog::IndexPart& part);
 /// "PRIMARY KEY (a, b)".

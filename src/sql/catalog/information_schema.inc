@@ -10,10 +10,10 @@ COT_INFORMATION_VIEW(tables,
   "TEMPORARY' ELSE 'BASE TABLE' END AS table_type, NULL::name AS "
   "self_referencing_column_name, NULL::text AS reference_generation, NULL::name AS "
   "user_defined_type_catalog, NULL::name AS user_defined_type_schema, NULL::name AS "
-  "user_defined_type_name, CASE c.relkind WHEN 'r' THEN 'YES' ELSE 'NO' END AS "
+  "user_defined_type_name, CASE WHEN c.relkind <> 'v' THEN 'YES' ELSE 'NO' END AS "
   "is_insertable_into, 'NO' AS is_typed, NULL::text AS commit_action FROM "
   "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
-  "c.relkind IN ('r', 'v')")
+  "c.relkind IN ('r', 'p', 'v')")
 COT_INFORMATION_VIEW(columns,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name, a.attnum::int AS ordinal_position, CASE WHEN "
@@ -38,12 +38,12 @@ COT_INFORMATION_VIEW(columns,
   "END::varchar AS "
   "identity_generation, CASE WHEN a.attgenerated = 's' THEN 'ALWAYS' ELSE 'NEVER' END AS "
   "is_generated, CASE WHEN a.attgenerated = 's' THEN pg_get_expr(d.adbin, d.adrelid) END AS "
-  "generation_expression, CASE c.relkind WHEN 'r' THEN 'YES' ELSE 'NO' END AS is_updatable "
+  "generation_expression, CASE WHEN c.relkind <> 'v' THEN 'YES' ELSE 'NO' END AS is_updatable "
   "FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = a.attrelid JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_type t ON t.oid = "
   "a.atttypid JOIN pg_catalog.pg_namespace o ON o.oid = t.typnamespace LEFT JOIN "
   "pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum WHERE a.attnum > "
-  "0 AND NOT a.attisdropped AND c.relkind IN ('r', 'v')")
+  "0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')")
 COT_INFORMATION_VIEW(views,
   "SELECT current_database() AS table_catalog, schemaname AS table_schema, viewname AS "
   "table_name, definition AS view_definition, 'NONE' AS check_option, 'NO' AS is_updatable, "
@@ -56,7 +56,7 @@ COT_INFORMATION_VIEW(table_constraints,
   "CASE WHEN k.condeferrable THEN 'YES' ELSE 'NO' END AS is_deferrable, CASE WHEN "
   "k.condeferred THEN 'YES' ELSE 'NO' END AS initially_deferred, 'YES' AS enforced FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = k.conrelid JOIN "
-  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace")
+  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE k.contype <> 't'")
 COT_INFORMATION_VIEW(key_column_usage,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
@@ -69,7 +69,8 @@ COT_INFORMATION_VIEW(key_column_usage,
 COT_INFORMATION_VIEW(referential_constraints,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS unique_constraint_catalog, pn.nspname "
-  "AS unique_constraint_schema, pk.conname AS unique_constraint_name, 'NONE' AS "
+  "AS unique_constraint_schema, pk.conname AS unique_constraint_name, "
+  "CASE k.confmatchtype WHEN 'f' THEN 'FULL' ELSE 'NONE' END AS "
   "match_option, CASE k.confupdtype WHEN 'c' THEN 'CASCADE' WHEN 'n' THEN 'SET NULL' WHEN "
   "'d' THEN 'SET DEFAULT' WHEN 'r' THEN 'RESTRICT' ELSE 'NO ACTION' END AS update_rule, CASE "
   "k.confdeltype WHEN 'c' THEN 'CASCADE' WHEN 'n' THEN 'SET NULL' WHEN 'd' THEN 'SET "
@@ -103,3 +104,4 @@ COT_INFORMATION_VIEW(check_constraints,
   "AS constraint_name, substr(pg_get_constraintdef(k.oid), 7)::varchar AS check_clause FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace n ON n.oid = k.connamespace WHERE "
   "k.contype = 'c'")
+#include "sql/catalog/information_privileges.inc"

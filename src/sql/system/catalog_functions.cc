@@ -89,22 +89,32 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
   const CatalogNames& names = *x.context()->names;
   const Oid oid = OidOf(arguments[0]);
-  for (const auto& [number, table] : catalog.tables()) {
-    for (const catalog::Index& index : table->stored.indexes()) {
-      if (index.constraint() && index.constraint_oid() == oid)
-        return Datum::Text(ConstraintOf(*table, index));
-    }
-    for (const catalog::Check& check : table->stored.checks()) {
-      if (check.oid() != oid) continue;
-      catalog::Check shown = check;
-      const std::string& text = check.expression();
-      shown.set_expression(
-          ShownText(text, ExpressionBindings(check, text, *table, catalog, names), catalog, names));
-      return Datum::Text(ConstraintOf(shown, arguments.size() > 1 && arguments[1].boolean()));
-    }
-    for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
-      if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key, names));
-    }
+  const auto check_text = [&](const catalog::Check& check, const catalog::Bindings& bound) {
+    catalog::Check shown = check;
+    shown.set_expression(ShownText(check.expression(), bound, catalog, names));
+    return Datum::Text(ConstraintOf(shown, arguments.size() > 1 && arguments[1].boolean()));
+  };
+  if (const DomainPtr domain = catalog.FindDomain(catalog.EntryOfPart(oid))) {
+    const auto check = std::ranges::find(domain->checks(), oid, &catalog::Check::oid);
+    return check_text(*check, check->bindings());
+  }
+  const TablePtr table = catalog.TableOfPart(oid);
+  if (table == nullptr) return Datum();
+  for (const catalog::Index& index : table->stored.indexes()) {
+    if (index.constraint() && index.constraint_oid() == oid)
+      return Datum::Text(ConstraintOf(*table, index));
+  }
+  for (const catalog::Check& check : table->stored.checks()) {
+    if (check.oid() != oid) continue;
+    return check_text(check, ExpressionBindings(check, check.expression(), *table, catalog, names));
+  }
+  for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
+    if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key, names));
+  }
+  for (const catalog::Trigger& trigger : table->stored.triggers()) {
+    if (trigger.constraint_oid() != oid) continue;
+    return Datum(fmt::format("TRIGGER{}{}", trigger.deferrable() ? " DEFERRABLE" : "",
+                             trigger.deferred() ? " INITIALLY DEFERRED" : ""));
   }
   return Datum();
 }
@@ -370,6 +380,13 @@ std::span<const SessionFunction> CatalogFunctions() {
           "pg_ts_config_is_visible", "pg_ts_dict_is_visible", "pg_ts_parser_is_visible",
           "pg_ts_template_is_visible"}) {
       all.push_back({.name = name, .arguments = {kOid}, .result = kBool, .call = Yes});
+    }
+    for (const auto list : {PrivilegeCatalogFunctions, RoutineCatalogFunctions,
+                            TableCatalogFunctions, TriggerCatalogFunctions, TypeCatalogFunctions}) {
+      std::erase_if(all, [list](const SessionFunction& own) {
+        return std::ranges::count(list(), own.name, &SessionFunction::name) > 0;
+      });
+      std::ranges::copy(list(), std::back_inserter(all));
     }
     return all;
   }();

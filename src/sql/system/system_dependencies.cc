@@ -3,7 +3,9 @@
 #include <vector>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/dependencies.h"
 #include "sql/catalog/inferred_bindings.h"
+#include "sql/catalog/routines.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
@@ -22,8 +24,17 @@ struct ObjectAddress {
 };
 
 /// pg_depend.deptype [PG15 §53.18].
-enum class Dependency : char { kNormal = 'n', kAuto = 'a', kInternal = 'i', kExtension = 'e' };
+enum class DependencyType : char {
+  kNormal = 'n',
+  kAuto = 'a',
+  kInternal = 'i',
+  kExtension = 'e',
+  kPrimaryPartition = 'P',
+  kSecondaryPartition = 'S',
+};
 
+/// Adds the rows of catalog/dependencies.h, those that say which object owns which, and those of
+/// definitions from before format version 10, whose names are resolved now.
 class DependencyRows {
  public:
   DependencyRows(const Catalog& catalog, Execution& x, Rows& rows)
@@ -32,51 +43,65 @@ class DependencyRows {
   void AddRelation(const Table& table) {
     const catalog::Relation& stored = table.stored;
     const ObjectAddress self{kPgClass, table.oid()};
-    Add(self, {kPgNamespace, stored.schema()});
-    if (stored.row_type() != 0) Add({kPgType, stored.row_type()}, self, Dependency::kInternal);
+    const ObjectAddress row_type{kPgType, stored.row_type()};
+    if (table.kind() == 'c') {
+      AddType(stored.row_type(), stored.schema());
+      Add(self, row_type, kInternal);
+    } else {
+      Add(self, {kPgNamespace, stored.schema()});
+    }
+    if (stored.row_type() != 0 && table.kind() != 'c') {
+      Add(row_type, self, kInternal);
+      Add({kPgType, PartnerOf(stored.row_type())}, row_type, kInternal);
+    }
+    if (table.is_partition()) Add(self, {kPgClass, stored.parents(0)}, kAuto);
     if (stored.sequence().owner_table() != 0) AddOwnedSequence(table);
     if (!stored.query().empty()) AddView(table);
-    for (int i = 0; i < stored.columns_size(); ++i) AddColumn(table, i);
+    for (int i = 0; i < stored.columns_size(); ++i) AddDefault(table, i);
     for (const catalog::Index& index : stored.indexes()) AddIndex(table, index);
-    for (const catalog::Check& check : stored.checks()) {
-      const ObjectAddress constraint{kPgConstraint, check.oid()};
-      Add(constraint, self, Dependency::kAuto);
-      AddNamed(constraint, ExpressionBindings(check, check.expression(), table, catalog_, names_));
-    }
-    for (const catalog::ForeignKey& key : stored.foreign_keys()) {
-      const ObjectAddress constraint{kPgConstraint, key.oid()};
-      for (const std::uint32_t column : key.columns())
-        Add(constraint, {kPgClass, table.oid(), column}, Dependency::kAuto);
-      for (const std::uint32_t column : key.references())
-        Add(constraint, {kPgClass, key.table(), column});
-      AddObject(constraint, ReferencedIndexOf(catalog_, key));
-    }
+    AddConstraints(table);
+    for (const catalog::Trigger& trigger : stored.triggers()) AddTrigger(table, trigger);
+    for (const catalog::Policy& policy : stored.policies())
+      Add({kPgPolicy, policy.oid()}, self, kAuto);
+    for (const Dependency& one : DependenciesOf(stored)) AddListed(AddressOf(table, one), one);
   }
 
-  void AddEnum(const catalog::Enum& type) {
-    Add({kPgType, type.oid()}, {kPgNamespace, type.schema()});
-    Add({kPgType, PartnerOf(type.oid())}, {kPgType, type.oid()}, Dependency::kInternal);
+  void AddType(Oid type, Oid schema) {
+    Add({kPgType, type}, {kPgNamespace, schema});
+    Add({kPgType, PartnerOf(type)}, {kPgType, type}, kInternal);
+  }
+
+  void AddDomain(const catalog::Domain& domain) {
+    const ObjectAddress self{kPgType, domain.oid()};
+    AddType(domain.oid(), domain.schema());
+    for (const catalog::Check& check : domain.checks())
+      Add({kPgConstraint, check.oid()}, self, kAuto);
+    for (const Dependency& one : DependenciesOf(domain)) {
+      const bool is_check = one.kind == PartKind::kCheck;
+      AddListed(is_check ? ObjectAddress{kPgConstraint, domain.checks(one.at).oid()} : self, one);
+    }
   }
 
   void AddExtension(const catalog::Extension& extension) {
-    Add({kPgExtension, extension.oid()}, {kPgNamespace, extension.schema()});
+    if (extension.schema() != kPgCatalog)
+      Add({kPgExtension, extension.oid()}, {kPgNamespace, extension.schema()});
   }
 
   void AddFunction(const catalog::Function& function) {
-    const ObjectAddress self{kPgProc, function.oid()};
-    Add(self, {kPgNamespace, function.schema()});
-    if (function.extension() != 0)
-      Add(self, {kPgExtension, function.extension()}, Dependency::kExtension);
-    AddObject(self, function.result());
-    for (const catalog::Argument& column : function.columns()) AddObject(self, column.type());
+    const ObjectAddress self{SystemTableOf(function), function.oid()};
+    if (KindOf(function) != RoutineKind::kCast) Add(self, {kPgNamespace, function.schema()});
+    if (function.extension() != 0) Add(self, {kPgExtension, function.extension()}, kExtension);
+    for (const Dependency& one : DependenciesOf(function)) AddListed(self, one);
     for (const catalog::Argument& argument : function.arguments()) {
-      AddObject(self, argument.type());
+      if (argument.has_bindings()) continue;
       AddNamed(self, InferBindings(argument.default_text(), function.schema(), catalog_, names_));
     }
   }
 
  private:
-  void Add(ObjectAddress from, ObjectAddress on, Dependency type = Dependency::kNormal) {
+  using enum DependencyType;
+
+  void Add(ObjectAddress from, ObjectAddress on, DependencyType type = kNormal) {
     rows_.Add({{"classid", Number(from.table)},
                {"objid", Number(from.oid)},
                {"objsubid", Number(from.column)},
@@ -87,10 +112,17 @@ class DependencyRows {
   }
 
   /// On a relation, an index, a function or a type, unless it is built in.
-  void AddObject(ObjectAddress from, Oid oid) {
+  void AddObject(ObjectAddress from, Oid oid, DependencyType type = kNormal) {
     if (oid < kFirstUserOid) return;
     const bool relation = catalog_.Find(oid) != nullptr || catalog_.FindIndex(oid).index != nullptr;
-    Add(from, {relation ? kPgClass : catalog_.functions().contains(oid) ? kPgProc : kPgType, oid});
+    const FunctionPtr function = catalog_.FindFunction(oid);
+    const Oid table = relation ? kPgClass : function != nullptr ? SystemTableOf(*function) : kPgType;
+    Add(from, {table, oid}, type);
+  }
+
+  void AddListed(ObjectAddress from, const Dependency& one) {
+    if (one.column != 0) return Add(from, {kPgClass, one.object, one.column});
+    AddObject(from, one.object, one.automatic ? kAuto : kNormal);
   }
 
   void AddNamed(ObjectAddress from, const catalog::Bindings& bound) {
@@ -102,6 +134,68 @@ class DependencyRows {
       AddObject(from, literal.oid());
   }
 
+  template <class Part>
+  void AddUnbound(ObjectAddress from, const Part& part, const std::string& text,
+                  const Table& table) {
+    if (!part.has_bindings() && !text.empty())
+      AddNamed(from, ExpressionBindings(part, text, table, catalog_, names_));
+  }
+
+  static ObjectAddress AddressOf(const Table& table, const Dependency& one) {
+    const catalog::Relation& stored = table.stored;
+    switch (one.kind) {
+      case PartKind::kWhole:
+        break;
+      case PartKind::kColumn:
+        if (stored.columns(one.at).type() == one.object)
+          return {kPgClass, table.oid(), static_cast<std::uint32_t>(one.at) + 1};
+        [[fallthrough]];  // the expression of a generated column
+      case PartKind::kDefault:
+        return {kPgAttrdef, DefaultOid(table.oid(), one.at)};
+      case PartKind::kCheck:
+        return {kPgConstraint, stored.checks(one.at).oid()};
+      case PartKind::kIndex:
+        return {kPgClass, stored.indexes(one.at).oid()};
+      case PartKind::kForeignKey:
+        return {kPgConstraint, stored.foreign_keys(one.at).oid()};
+      case PartKind::kTrigger:
+        return {kPgTrigger, stored.triggers(one.at).oid()};
+      case PartKind::kPolicy:
+        return {kPgPolicy, stored.policies(one.at).oid()};
+    }
+    return {stored.query().empty() ? kPgClass : kPgRewrite, table.oid()};
+  }
+
+  /// A partition's copy of a part of its parent goes with either of the two.
+  void AddCopy(ObjectAddress copy, Oid original, const Table& partition) {
+    if (original == 0) return;
+    Add(copy, {copy.table, original}, kPrimaryPartition);
+    Add(copy, {kPgClass, partition.oid()}, kSecondaryPartition);
+  }
+
+  void AddConstraints(const Table& table) {
+    for (const catalog::Check& check : table.stored.checks()) {
+      const ObjectAddress constraint{kPgConstraint, check.oid()};
+      Add(constraint, {kPgClass, table.oid()}, kAuto);
+      AddUnbound(constraint, check, check.expression(), table);
+    }
+    for (const catalog::ForeignKey& key : table.stored.foreign_keys()) {
+      const ObjectAddress constraint{kPgConstraint, key.oid()};
+      for (const std::uint32_t column : key.columns())
+        Add(constraint, {kPgClass, table.oid(), column}, kAuto);
+      AddObject(constraint, ReferencedIndexOf(catalog_, key));
+      AddCopy(constraint, key.parent(), table);
+    }
+  }
+
+  void AddTrigger(const Table& table, const catalog::Trigger& trigger) {
+    const ObjectAddress self{kPgTrigger, trigger.oid()};
+    Add(self, {kPgClass, table.oid()}, kAuto);
+    if (trigger.constraint_oid() != 0)
+      Add({kPgConstraint, trigger.constraint_oid()}, self, kInternal);
+    AddCopy(self, trigger.parent(), table);
+  }
+
   void AddOwnedSequence(const Table& sequence) {
     const catalog::Sequence& rules = sequence.stored.sequence();
     const TablePtr owner = catalog_.Find(rules.owner_table());
@@ -110,14 +204,14 @@ class DependencyRows {
         owner->stored.columns(static_cast<int>(rules.owner_column()) - 1);
     const bool identity = !column.identity().empty() && column.sequence() == sequence.oid();
     Add({kPgClass, sequence.oid()}, {kPgClass, owner->oid(), rules.owner_column()},
-        identity ? Dependency::kInternal : Dependency::kAuto);
+        identity ? kInternal : kAuto);
   }
 
   void AddView(const Table& view) {
     const ObjectAddress rule{kPgRewrite, view.oid()};
-    Add(rule, {kPgClass, view.oid()}, Dependency::kInternal);
+    Add(rule, {kPgClass, view.oid()}, kInternal);
     const catalog::Bindings bound = QueryBindings(view, catalog_, names_);
-    AddNamed(rule, bound);
+    if (!view.stored.has_bindings()) AddNamed(rule, bound);
     for (const catalog::Bindings::Name& name : bound.names()) {
       const TablePtr table = catalog_.Find(name.oid());
       if (table != nullptr && NeedsPrimaryKey(view, *table, session_))
@@ -125,30 +219,27 @@ class DependencyRows {
     }
   }
 
-  void AddColumn(const Table& table, int at) {
+  void AddDefault(const Table& table, int at) {
     const catalog::Column& column = table.stored.columns(at);
-    if (column.dropped()) return;
-    const ObjectAddress self{kPgClass, table.oid(), static_cast<std::uint32_t>(at) + 1};
-    AddObject(self, column.type());
-    if (column.default_text().empty()) return;
+    if (column.dropped() || column.default_text().empty()) return;
     const ObjectAddress value{kPgAttrdef, DefaultOid(table.oid(), at)};
-    Add(value, self, column.generated() ? Dependency::kInternal : Dependency::kAuto);
+    Add(value, {kPgClass, table.oid(), static_cast<std::uint32_t>(at) + 1},
+        column.generated() ? kInternal : kAuto);
     if (IsSerial(catalog_, column)) return AddObject(value, column.sequence());
-    AddNamed(value, ExpressionBindings(column, column.default_text(), table, catalog_, names_));
+    AddUnbound(value, column, column.default_text(), table);
   }
 
   void AddIndex(const Table& table, const catalog::Index& index) {
     const ObjectAddress self{kPgClass, index.oid()};
     const ObjectAddress owner =
         index.constraint() ? ObjectAddress{kPgConstraint, index.constraint_oid()} : self;
-    if (index.constraint()) Add(self, owner, Dependency::kInternal);
+    if (index.constraint()) Add(self, owner, kInternal);
     for (const catalog::IndexPart& part : index.parts()) {
-      Add(owner, {kPgClass, table.oid(), part.column()}, Dependency::kAuto);
-      if (part.column() == 0)
-        AddNamed(self, ExpressionBindings(index, part.expression(), table, catalog_, names_));
+      Add(owner, {kPgClass, table.oid(), part.column()}, kAuto);
+      AddUnbound(self, index, part.expression(), table);
     }
-    if (!index.predicate().empty())
-      AddNamed(self, ExpressionBindings(index, index.predicate(), table, catalog_, names_));
+    AddUnbound(self, index, index.predicate(), table);
+    AddCopy(self, index.parent(), table);
   }
 
   const Catalog& catalog_;
@@ -163,14 +254,16 @@ void FillDepend(const Catalog& catalog, Execution& x, Rows& rows) {
   DependencyRows all(catalog, x, rows);
   for (const auto& [oid, table] : catalog.tables()) all.AddRelation(*table);
   for (const auto& [oid, extension] : catalog.extensions()) all.AddExtension(extension);
-  for (const auto& [oid, type] : catalog.enums()) all.AddEnum(*type);
+  for (const auto& [oid, type] : catalog.enums()) all.AddType(oid, type->schema());
+  for (const auto& [oid, type] : catalog.domains()) all.AddDomain(*type);
   for (const auto& [oid, function] : catalog.functions()) all.AddFunction(*function);
 }
 
 // A view's query is its rule, which has the view's number.
 void FillRewrite(const Catalog& catalog, Execution&, Rows& rows) {
-  for (const auto& [oid, view] : catalog.tables()) {
+  for (const TablePtr& view : rows.Relations(catalog)) {
     if (view->stored.query().empty()) continue;
+    const Oid oid = view->oid();
     rows.Add({{"oid", Number(oid)},
               {"rulename", Text("_RETURN")},
               {"ev_class", Number(oid)},

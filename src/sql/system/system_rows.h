@@ -84,6 +84,15 @@ std::span<const SessionFunction> TableCatalogFunctions();
 std::span<const SessionFunction> TriggerCatalogFunctions();
 std::span<const SessionFunction> TypeCatalogFunctions();
 
+// system_relations.cc
+void FillClass(const Catalog& catalog, Execution& execution, Rows& rows);
+void FillAttribute(const Catalog& catalog, Execution& execution, Rows& rows);
+void FillIndex(const Catalog& catalog, Execution& execution, Rows& rows);
+void FillConstraint(const Catalog& catalog, Execution& execution, Rows& rows);
+void FillAttrdef(const Catalog& catalog, Execution& execution, Rows& rows);
+/// pg_class.relhastriggers.
+bool ShowsTriggers(const Catalog& catalog, const Table& table);
+
 // system_dependencies.cc
 void FillDepend(const Catalog& catalog, Execution& execution, Rows& rows);
 void FillRewrite(const Catalog& catalog, Execution& execution, Rows& rows);

@@ -44,15 +44,15 @@ class SystemCursor final : public Cursor {
   }
 
  private:
-  /// A correlated subquery scans its table for each outer row, so a statement computes it once.
   Task<SqlStatus> Load() {
     const Table* const table = plan_.table.get();
     // set_config changes pg_settings, and nextval the sequences, within a statement.
     const bool of_sequences = table->stored.has_sequence() || table->name() == "pg_sequences";
     if (!of_sequences && table->name() != "pg_settings" && table->name() != "pg_prepared_xacts") {
-      if (!x_.system_rows.contains(table->oid()))
-        x_.system_rows.emplace(table->oid(), SystemRows(*table, x_));
-      rows_ = &x_.system_rows[table->oid()];
+      if (x_.system_rows == nullptr) x_.system_rows = std::make_shared<SystemRowCache>();
+      cache_ = x_.system_rows;
+      COT_CO_ASSIGN(const bool keyed, co_await LoadByKey());
+      rows_ = keyed ? &own_rows_ : &cache_->All(*table, x_);
       co_return SqlStatus();
     }
     if (of_sequences || table->name() == "pg_prepared_xacts") {
@@ -65,6 +65,27 @@ class SystemCursor final : public Cursor {
     }
     rows_ = &own_rows_;
     co_return SqlStatus();
+  }
+
+  /// Whether the condition is on a key, so that own_rows_ has the rows that may pass.
+  Task<SqlResult<bool>> LoadByKey() {
+    const std::vector<ExprPtr> conjuncts = Conjuncts(plan_.condition);
+    const std::optional<SystemKeyCondition> found =
+        FindSystemKeyCondition(*plan_.table, plan_.places.first, conjuncts);
+    if (!found) co_return false;
+    const std::vector<ExprPtr> wanted(1, found->value);
+    Row values;
+    const SqlStatus computed = co_await x_.Compute(&wanted, frame_, &values);
+    // The condition raises the error itself, unless an earlier one guards it.
+    if (!computed) co_return false;
+    if (found->any && !values[0].is_null()) values = Row(values[0].array().elements);
+    // 0 stands for no relation, and many rows have it.
+    const bool is_name = found->key.kind == SystemKey::Kind::kName;
+    const auto is_zero = [](const Datum& one) { return !one.is_null() && one.integer() == 0; };
+    if (!is_name && std::ranges::any_of(values, is_zero)) co_return false;
+    own_rows_ = cache_->WithKey(*plan_.table, found->key, values, x_);
+    x_.Spend(own_rows_.size());
+    co_return true;
   }
 
   /// Finds `column = outer column` in the condition, which rejects most rows without copying them.
@@ -95,6 +116,7 @@ class SystemCursor final : public Cursor {
   const SystemScan& plan_;
   Execution& x_;
   const Frame frame_;
+  std::shared_ptr<SystemRowCache> cache_;
   const Batch* rows_ = nullptr;
   Batch own_rows_;
   std::size_t at_ = 0;

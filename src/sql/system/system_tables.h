@@ -1,11 +1,43 @@
 #pragma once
 
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/system_keys.h"
 #include "sql/plan/plan.h"
 
 namespace coterie::sql {
 
-/// What a table of pg_catalog has now: rows of all of its columns.
-Batch SystemRows(const Table& table, Execution& execution);
+/// The rows of a table of pg_catalog, as the session's catalog has it. With `wanted`, rows about
+/// other relations may be missing.
+Batch SystemRows(const Table& table, Execution& execution,
+                 std::optional<std::vector<TablePtr>> wanted = std::nullopt);
+
+/// The rows of system tables that one statement has computed. A correlated subquery or a nested loop
+/// scans its table for each outer row.
+class SystemRowCache {
+ public:
+  /// Valid as long as the cache.
+  const Batch& All(const Table& table, Execution& execution);
+  /// At least the rows that have one of the key's values. Requires: none of them is 0.
+  Batch WithKey(const Table& table, SystemKey key, std::span<const Datum> values,
+                Execution& execution);
+
+ private:
+  /// Positions of rows, by a key's value as text.
+  using KeyIndex = std::multimap<std::string, std::size_t>;
+  struct Computed {
+    std::optional<Batch> all;
+    std::map<int, KeyIndex> indexes;  // by column
+    std::size_t keyed_rows = 0;       // that were computed for single keys
+  };
+  std::map<Oid, Computed> tables_;
+};
 
 }  // namespace coterie::sql
