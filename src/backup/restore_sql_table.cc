@@ -94,6 +94,11 @@ Result<SqlTableRequest> FindSqlTable(const RestoreSpec& spec, OpenBackup& backup
         ErrorCode::kInvalidArgument,
         fmt::format("{} is a view or a sequence. Only a table can be restored alone.", spec.table));
   }
+  if (request.table->is_partitioned()) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("{} is a partitioned table. Restore each partition, and attach it.",
+                            spec.table));
+  }
   if (name.empty()) return request;
   COT_ASSIGN(auto renamed, SplitTableName(name, wanted.first));
   request.schema = std::move(renamed.first);

@@ -18,18 +18,24 @@ constexpr Duration kRepairTimeout = 60s;
 constexpr Knob kCatalogPageRows("sql_repair_page_rows", 500);
 
 // Each row has a name, its table, the statements that drop and create it, and the one that restores
-// its comment. An index's row ends with its definition as a plain index.
+// its comment. An index's row ends with its definition as a plain index. The indexes and foreign
+// keys of partitions are dropped and created with those of their partitioned table.
 constexpr std::string_view kIndexQuery = R"(
   SELECT i.indexrelid::regclass::text, i.indrelid::regclass::text,
     coalesce('ALTER TABLE ' || i.indrelid::regclass::text || ' DROP CONSTRAINT ' ||
       quote_ident(c.conname), 'DROP INDEX ' || i.indexrelid::regclass::text),
     coalesce('ALTER TABLE ' || i.indrelid::regclass::text || ' ADD CONSTRAINT ' ||
-      quote_ident(c.conname) || ' ' || pg_get_constraintdef(c.oid), pg_get_indexdef(i.indexrelid)),
+      quote_ident(c.conname) || ' ' || pg_get_constraintdef(c.oid), d.definition),
     'COMMENT ON INDEX ' || i.indexrelid::regclass::text || ' IS ' ||
       quote_literal(obj_description(i.indexrelid, 'pg_class')),
-    pg_get_indexdef(i.indexrelid)
-  FROM pg_index i LEFT JOIN pg_constraint c ON c.conindid = i.indexrelid AND c.contype = 'u'
-  WHERE NOT i.indisprimary AND i.indexrelid >= 16384 ORDER BY i.indexrelid)";
+    d.definition
+  FROM pg_index i JOIN pg_class r ON r.oid = i.indexrelid
+    LEFT JOIN pg_constraint c ON c.conindid = i.indexrelid AND c.contype IN ('u', 'p')
+    CROSS JOIN LATERAL (SELECT CASE WHEN r.relkind = 'I' AND i.indisvalid
+      THEN regexp_replace(pg_get_indexdef(i.indexrelid), ' ON ONLY ', ' ON ')
+      ELSE pg_get_indexdef(i.indexrelid) END AS definition) d
+  WHERE NOT (i.indisprimary AND i.indimmediate) AND NOT r.relispartition AND i.indexrelid >= 16384
+  ORDER BY i.indexrelid)";
 constexpr std::string_view kForeignKeyQuery = R"(
   SELECT conname::text, conrelid::regclass::text,
     'ALTER TABLE ' || conrelid::regclass::text || ' DROP CONSTRAINT ' || quote_ident(conname),
@@ -37,7 +43,7 @@ constexpr std::string_view kForeignKeyQuery = R"(
       ' ' || pg_get_constraintdef(oid),
     'COMMENT ON CONSTRAINT ' || quote_ident(conname) || ' ON ' || conrelid::regclass::text ||
       ' IS ' || quote_literal(obj_description(oid, 'pg_constraint'))
-  FROM pg_constraint WHERE contype = 'f' AND convalidated ORDER BY oid)";
+  FROM pg_constraint WHERE contype = 'f' AND convalidated AND conparentid = 0 ORDER BY oid)";
 
 class SqlRepair {
  public:

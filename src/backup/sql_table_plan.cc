@@ -33,7 +33,8 @@ class SqlTablePlanner {
   Result<SqlTablePlan> Run() {
     COT_ASSIGN(schema_, FindSchema(request_.schema));
     if (target_.IsTaken(schema_, request_.name) ||
-        target_.FindEnum(schema_, request_.name) != nullptr) {
+        target_.FindEnum(schema_, request_.name) != nullptr ||
+        target_.FindDomain(schema_, request_.name) != nullptr) {
       return Fail(ErrorCode::kNotEmpty,
                   fmt::format("{} exists. Drop or rename it, or pass --as NAME.", NewName()));
     }
@@ -45,7 +46,9 @@ class SqlTablePlanner {
     Renumber(old_, request_.name, &table);
     plan_.table = table.oid();
     table.set_row_type(target_.NewOid());
+    row_type_ = table.row_type();
     table.clear_inline_views();
+    Detach(&table);
     for (const sql::TablePtr& own : sql::SequencesOf(source_, old_.oid())) {
       catalog::Relation sequence = own->stored;
       Renumber(*own, FreeName(own->name()), &sequence);
@@ -59,6 +62,8 @@ class SqlTablePlanner {
     }
     COT_TRY(MapIndexes(&table));
     COT_TRY(MapForeignKeys(&table));
+    COT_TRY(MapTriggers(&table));
+    COT_TRY(MapPolicies(&table));
     Store(std::move(table));
     plan_.rows.emplace_back(sql::VersionKey(), target_.VersionRecord());
     return std::move(plan_);
@@ -104,17 +109,90 @@ class SqlTablePlanner {
     to->set_identity(fmt::format("{:016x}", request_.identity));
   }
 
+  /// A partition, a child or a typed table becomes an ordinary table, as after DETACH PARTITION.
+  void Detach(catalog::Relation* table) {
+    table->clear_of_type();
+    if (table->parents().empty()) return;
+    const sql::TablePtr parent = source_.Find(table->parents(0));
+    plan_.notes += fmt::format("The table is not attached to {}, which was its parent.\n",
+                               SourceName(parent->stored.schema(), parent->name()));
+    table->clear_parents();
+    table->clear_partition_bound();
+    for (catalog::Column& column : *table->mutable_columns()) column.clear_only_inherited();
+    for (catalog::Check& check : *table->mutable_checks()) check.clear_only_inherited();
+  }
+
+  static std::unexpected<Error> LacksType(const std::string& name) {
+    return CannotRestoreTable(fmt::format(
+        "The table needs the type {} as it was. Create it first, or restore the whole keyspace.",
+        name));
+  }
+
+  /// The same constraints are required, because the restored rows are not checked.
+  Result<sql::Oid> MapDomain(const catalog::Domain& domain) {
+    const sql::DomainPtr there =
+        target_.FindDomain(target_.SchemaOf(source_.SchemaName(domain.schema())), domain.name());
+    const std::string name = SourceName(domain.schema(), domain.name());
+    if (there == nullptr) return LacksType(name);
+    COT_ASSIGN(const sql::Oid base, MapType(domain.base()));
+    const auto held_before = [&domain](const catalog::Check& check) {
+      return check.not_valid() || std::ranges::any_of(domain.checks(), [&check](const auto& old) {
+               return old.expression() == check.expression() && !old.not_valid();
+             });
+    };
+    const bool same = there->base() == base && there->modifier() == domain.modifier() &&
+                      (domain.not_null() || !there->not_null()) &&
+                      std::ranges::all_of(there->checks(), held_before);
+    if (!same) return LacksType(name);
+    return there->oid();
+  }
+
+  Result<sql::Oid> MapRowType(const sql::Table& relation) {
+    if (relation.oid() == old_.oid()) return row_type_;
+    const sql::Oid schema = relation.stored.schema();
+    const sql::TablePtr there =
+        target_.Find(target_.SchemaOf(source_.SchemaName(schema)), relation.name());
+    std::vector<sql::Field> fields = relation.shape->fields();
+    for (sql::Field& field : fields) {
+      COT_ASSIGN(field.type, MapType(field.type));
+    }
+    if (there == nullptr || there->stored.row_type() == 0 || there->shape->fields() != fields)
+      return LacksType(SourceName(schema, relation.name()));
+    return there->stored.row_type();
+  }
+
+  /// Whether stored values of a type mean the same in the target. Arrays and records contain the
+  /// OIDs of their own type and of their parts'.
+  Result<bool> KeepsValues(sql::Oid type, bool is_part = false) {
+    if (type < sql::kFirstUserOid) return true;
+    COT_ASSIGN(const sql::Oid mapped, MapType(type));
+    const bool names_itself = is_part || sql::IsCatalogArray(type) || sql::IsRowType(type);
+    if (names_itself && mapped != type) return false;
+    if (sql::IsCatalogArray(type)) return KeepsValues(sql::PartnerOf(type), true);
+    if (const sql::DomainPtr domain = source_.FindDomain(type))
+      return KeepsValues(domain->base(), is_part);
+    const sql::TablePtr relation = source_.FindRowType(type);
+    if (relation == nullptr) return true;
+    for (const sql::Field& field : relation->shape->fields()) {
+      COT_ASSIGN(const bool keeps, KeepsValues(field.type, true));
+      if (!keeps) return false;
+    }
+    return true;
+  }
+
   /// Rows hold an enum's value with its sort key, so an existing type must have the same keys. A
   /// missing one is created, if possible with its old oid, which the values of arrays contain.
   Result<sql::Oid> MapType(sql::Oid oid) {
     if (oid < sql::kFirstUserOid) return oid;
-    if (sql::IsEnumArray(oid)) {
+    if (sql::IsCatalogArray(oid)) {
       COT_ASSIGN(const sql::Oid element, MapType(sql::PartnerOf(oid)));
       return sql::PartnerOf(element);
     }
+    if (const sql::DomainPtr domain = source_.FindDomain(oid)) return MapDomain(*domain);
+    if (const sql::TablePtr relation = source_.FindRowType(oid)) return MapRowType(*relation);
     const sql::EnumPtr type = source_.FindEnum(oid);
     if (type == nullptr)
-      return CannotRestoreTable("The table's definition names a type that is not an enum.");
+      return CannotRestoreTable("The table's definition names a type that is gone.");
     const std::string name = SourceName(type->schema(), type->name());
     COT_ASSIGN(const sql::Oid schema, FindSchema(source_.SchemaName(type->schema())));
     if (const sql::EnumPtr there = target_.FindEnum(schema, type->name())) {
@@ -129,7 +207,7 @@ class SqlTablePlanner {
       }
       return there->oid();
     }
-    if (target_.IsTaken(schema, type->name()))
+    if (target_.IsTaken(schema, type->name()) || target_.FindDomain(schema, type->name()) != nullptr)
       return CannotRestoreTable(
           fmt::format("The table uses the type {}, whose name is taken.", name));
     catalog::Enum created = *type;
@@ -162,8 +240,9 @@ class SqlTablePlanner {
     return oids_[oid] = there->oid();
   }
 
-  /// The same body is required, because restored index entries and checks rest on its results.
-  Result<sql::Oid> MapFunction(sql::Oid oid) {
+  /// `same_body`: restored index entries and checks rest on its results.
+  Result<sql::Oid> MapFunction(sql::Oid oid, bool same_body = true) {
+    if (oid < sql::kFirstUserOid) return oid;
     const auto found = source_.functions().find(oid);
     if (found == source_.functions().end())
       return CannotRestoreTable("The table's definition names a function that is gone.");
@@ -173,11 +252,14 @@ class SqlTablePlanner {
       COT_ASSIGN(types.emplace_back(), MapType(argument.type()));
     }
     const sql::Oid schema = target_.SchemaOf(source_.SchemaName(function.schema()));
-    for (const auto& [other_oid, other] : target_.functions()) {
-      if (other->schema() == schema && other->name() == function.name() &&
-          other->body() == function.body() &&
+    for (const sql::FunctionPtr& other : target_.FunctionsNamed(function.name())) {
+      const bool same = other->body() == function.body() &&
+                        std::ranges::equal(other->statements(), function.statements(), {},
+                                           &catalog::Function::Statement::text,
+                                           &catalog::Function::Statement::text);
+      if (other->schema() == schema && other->kind() == function.kind() && (same || !same_body) &&
           std::ranges::equal(other->arguments(), types, {}, &catalog::Argument::type))
-        return other_oid;
+        return other->oid();
     }
     return CannotRestoreTable(
         fmt::format("The table's definition needs the function {} as it was. Create it, or its "
@@ -185,11 +267,27 @@ class SqlTablePlanner {
                     SourceName(function.schema(), function.name())));
   }
 
-  Status MapBindings(catalog::Bindings* bindings) {
+  /// Bindings name columns by their numbers, so those that are read must be in the same places.
+  Result<sql::Oid> MapNamedRelation(const catalog::Bindings::Name& name) {
+    COT_ASSIGN(const sql::Oid oid, MapRelation(name.oid()));
+    if (name.oid() == old_.oid()) return oid;
+    const sql::TablePtr was = source_.Find(name.oid());
+    const sql::TablePtr is = target_.Find(oid);
+    for (const std::uint32_t number : name.used()) {
+      const int at = static_cast<int>(number) - 1;
+      if (is->ColumnOf(was->stored.columns(at).name()) == at) continue;
+      return CannotRestoreTable(fmt::format("The table's definition needs the columns that {} had.",
+                                            SourceName(was->stored.schema(), was->name())));
+    }
+    return oid;
+  }
+
+  Status MapBindings(catalog::Bindings* bindings, bool same_bodies = true) {
     for (catalog::Bindings::Name& name : *bindings->mutable_names()) {
-      COT_ASSIGN(const sql::Oid oid, name.kind() == "r"   ? MapRelation(name.oid())
+      const bool is_relation = name.kind() == "r" || name.kind() == "a";
+      COT_ASSIGN(const sql::Oid oid, is_relation          ? MapNamedRelation(name)
                                      : name.kind() == "t" ? MapType(name.oid())
-                                                          : MapFunction(name.oid()));
+                                                          : MapFunction(name.oid(), same_bodies));
       name.set_oid(oid);
     }
     for (catalog::Bindings::Literal& literal : *bindings->mutable_literals()) {
@@ -208,11 +306,13 @@ class SqlTablePlanner {
       return Ok();
     }
     COT_ASSIGN(const sql::Oid type, MapType(column->type()));
-    if (sql::IsEnumArray(type) && type != column->type()) {
-      return CannotRestoreTable(
-          fmt::format("Column {} is an array of an enum that has another oid in this database. "
-                      "Restore the whole keyspace with --as.",
-                      sql::Quoted(column->name())));
+    COT_ASSIGN(const bool keeps_values, KeepsValues(column->type()));
+    if (!keeps_values) {
+      return CannotRestoreTable(fmt::format(
+          "Column {} is {} that has another oid in this database. "
+          "Restore the whole keyspace with --as.",
+          sql::Quoted(column->name()),
+          sql::IsEnumArray(type) ? "an array of an enum" : "an array or a row of a type"));
     }
     column->set_type(type);
     const bool serial = sql::IsSerial(source_, *column);
@@ -246,6 +346,7 @@ class SqlTablePlanner {
       catalog::Index& index = *table->add_indexes() = before;
       index.set_oid(target_.NewOid());
       if (index.constraint_oid() != 0) index.set_constraint_oid(target_.NewOid());
+      index.clear_parent();
       index.set_name(FreeName(before.name()));
       index.set_storage(before.primary() ? table->storage()
                                          : storages_.at(sql::StorageKey(before.storage())));
@@ -264,6 +365,7 @@ class SqlTablePlanner {
         catalog::ForeignKey& key = *table->add_foreign_keys() = before;
         key.set_oid(target_.NewOid());
         key.set_table(table->oid());
+        key.clear_parent();
         continue;
       }
       const sql::TablePtr parent = source_.Find(before.table());
@@ -283,11 +385,42 @@ class SqlTablePlanner {
     return Ok();
   }
 
+  Status MapTriggers(catalog::Relation* table) {
+    table->clear_triggers();
+    for (const catalog::Trigger& before : old_.stored.triggers()) {
+      if (before.parent() != 0) continue;  // ATTACH PARTITION adds it again
+      catalog::Trigger& trigger = *table->add_triggers() = before;
+      trigger.set_oid(target_.NewOid());
+      if (trigger.constraint_oid() != 0) trigger.set_constraint_oid(target_.NewOid());
+      COT_ASSIGN(const sql::Oid function, MapFunction(before.function(), /*same_body=*/false));
+      trigger.set_function(function);
+      if (before.referenced_table() != 0) {
+        COT_ASSIGN(const sql::Oid other, MapRelation(before.referenced_table()));
+        trigger.set_referenced_table(other);
+      }
+      if (trigger.has_bindings())
+        COT_TRY(MapBindings(trigger.mutable_bindings(), /*same_bodies=*/false));
+    }
+    return Ok();
+  }
+
+  Status MapPolicies(catalog::Relation* table) {
+    for (catalog::Policy& policy : *table->mutable_policies()) {
+      policy.set_oid(target_.NewOid());
+      if (policy.condition().has_bindings())
+        COT_TRY(MapBindings(policy.mutable_condition()->mutable_bindings(), /*same_bodies=*/false));
+      if (policy.check().has_bindings())
+        COT_TRY(MapBindings(policy.mutable_check()->mutable_bindings(), /*same_bodies=*/false));
+    }
+    return Ok();
+  }
+
   const SqlTableRequest& request_;
   const sql::Catalog& source_;
   const sql::Table& old_;
   sql::Catalog target_;
   sql::Oid schema_ = 0;
+  sql::Oid row_type_ = 0;
   std::map<std::string, std::uint32_t> storages_;  // the new ones, by the old key prefix
   std::map<sql::Oid, sql::Oid> oids_;              // of relations
   std::set<std::string> names_;                    // that this plan takes

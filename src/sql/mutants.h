@@ -45,6 +45,7 @@ enum class Mutant {
 
   kPolicyLeaks,       ///< a query's conditions are tested on the rows that a policy hides
   kPlanOutlivesRole,  ///< a plan is used after its role's memberships changed
+  kPrunesDefault,  ///< pruning skips the default partition, though a later key part may be NULL
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

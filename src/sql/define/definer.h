@@ -119,6 +119,8 @@ class Definer {
   SqlStatus DropMember(Oid oid, bool cascade);
   /// With where it is.
   SqlStatus ForgetSequence(const Table& sequence);
+  /// In the order of the statement, with descendants and cascades. Errors: 42501, 42809, 0A000.
+  SqlResult<std::vector<Oid>> TruncatedTables(const PgQuery__TruncateStmt& statement);
   Done Truncate(const PgQuery__TruncateStmt* statement);
 
   // dependencies.cc

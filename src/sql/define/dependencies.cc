@@ -7,8 +7,10 @@
 #include <map>
 #include <utility>
 
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/definer.h"
+#include "sql/parse/columns.h"
 #include "sql/parse/parser.h"
 #include "sql/state/binding_scope.h"
 
@@ -48,6 +50,18 @@ class Losses {
     return fmt::format("constraint {} on table {}", index->name(), was->name());
   }
 
+  /// A dropped partition of the table that a foreign key references.
+  std::string OfPartitionUnder(const catalog::ForeignKey& key) const {
+    const TablePtr referenced = now_.Find(key.table());
+    if (referenced == nullptr || !referenced->is_partitioned()) return "";
+    for (const auto& [was, is] : now_.TablesChangedSince(before_)) {
+      if (was == nullptr || is != nullptr) continue;
+      if (std::ranges::count(PartitionAncestors(before_, *was), key.table(), &Table::oid) > 0)
+        return DescribeObject(was->oid(), before_, names_);
+    }
+    return "";
+  }
+
   bool HasLostPrimaryKey(Oid table) const {
     const TablePtr was = before_.Find(table);
     const TablePtr is = now_.Find(table);
@@ -72,9 +86,22 @@ std::set<Oid> PossibleDependents(const Catalog& before, const Catalog& now) {
     const TablePtr table = before.Find(oid);
     if (table == nullptr) continue;
     add(table->stored.row_type());
+    if (now.Find(oid) == nullptr) {
+      for (const TablePtr& above : PartitionAncestors(before, *table)) add(above->oid());
+    }
     for (const catalog::Index& index : table->stored.indexes()) add(index.oid());
   }
   return out;
+}
+
+/// Otherwise the whole relation goes with the column: a view, or a table that is partitioned by it.
+bool CanLoseColumn(const Table& table, int at) {
+  const auto is_over_it = [&](const catalog::IndexPart& part) {
+    if (part.column() != 0) return std::cmp_equal(part.column(), at + 1);
+    return ColumnsIn(part.expression()).contains(table.stored.columns(at).name());
+  };
+  return (table.kind() == 'r' || table.kind() == 'c') &&
+         std::ranges::none_of(table.stored.partition_key().parts(), is_over_it);
 }
 
 template <class Parts>
@@ -141,8 +168,7 @@ std::optional<Definer::Dependent> Definer::FindDependent(Oid entry) {
   const Losses losses(before_, *catalog_, session_.SearchPath());
   const TablePtr table = catalog_->Find(entry);
   const auto dependent = [&](const Dependency& one, std::string needs) {
-    // Only tables and composite types can lose a single column.
-    const bool whole = one.kind == PartKind::kColumn && table->kind() != 'r' && table->kind() != 'c';
+    const bool whole = one.kind == PartKind::kColumn && !CanLoseColumn(*table, one.at);
     const PartKind kind = whole ? PartKind::kWhole : one.kind;
     return Dependent{.kind = kind,
                      .object = entry,
@@ -154,8 +180,11 @@ std::optional<Definer::Dependent> Definer::FindDependent(Oid entry) {
   bool lost_key = false;
   for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
     std::string lost = losses.Of(one);
-    if (lost.empty() && one.kind == PartKind::kForeignKey)
-      lost = losses.OfIndexUnder(table->stored.foreign_keys(one.at));
+    if (lost.empty() && one.kind == PartKind::kForeignKey) {
+      const catalog::ForeignKey& key = table->stored.foreign_keys(one.at);
+      lost = losses.OfIndexUnder(key);
+      if (lost.empty()) lost = losses.OfPartitionUnder(key);
+    }
     if (!lost.empty()) return dependent(one, std::move(lost));
     lost_key = lost_key || (one.kind == PartKind::kWhole && losses.HasLostPrimaryKey(one.object));
   }

@@ -1,9 +1,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
@@ -34,6 +36,14 @@ std::string_view WordFor(PgQuery__ObjectType type) {
     default:
       return "";
   }
+}
+
+/// Also those that reference a partitioned table above it.
+std::vector<TablePtr> TablesReferencingRowsOf(const Catalog& catalog, const TablePtr& table) {
+  std::vector<TablePtr> out = catalog.ReferencingTables(table->oid());
+  for (const TablePtr& above : PartitionAncestors(catalog, *table))
+    std::ranges::copy(catalog.ReferencingTables(above->oid()), std::back_inserter(out));
+  return out;
 }
 
 }  // namespace
@@ -74,6 +84,10 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     if (schema) {
       COT_CO_TRY(co_await DropSchema(name.back(), cascade));
     } else if (table == nullptr) {
+      if (s->concurrent && before_->FindIndex(oid).table->is_partitioned()) {
+        co_return Refuse("0A000", fmt::format("cannot drop partitioned index \"{}\" concurrently",
+                                              name.back()));
+      }
       COT_CO_TRY(DropIndex(oid));
     } else {
       COT_CO_TRY(DropRelation(oid, cascade));
@@ -200,7 +214,7 @@ Task<SqlStatus> Definer::DropObjects(std::vector<Oid> entries, bool cascade) {
     if (table != nullptr && table->is_inline_view()) return 0;
     return table != nullptr && table->is_table() ? 1 : catalog_->schemas().contains(oid) ? 3 : 2;
   };
-  std::ranges::stable_sort(entries, {}, rank);
+  std::ranges::sort(entries, {}, [&rank](Oid oid) { return std::pair(rank(oid), oid); });
   for (const Oid oid : entries) {
     if (catalog_->schemas().contains(oid)) {
       COT_CO_TRY(co_await DropSchema(std::string(catalog_->SchemaName(oid)), cascade));
@@ -211,31 +225,41 @@ Task<SqlStatus> Definer::DropObjects(std::vector<Oid> entries, bool cascade) {
   co_return co_await DropDependents(cascade);
 }
 
-Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
-  tag_ = "TRUNCATE TABLE";
-  std::set<Oid> tables;
-  for (const Node* node : COT_NODES(s, relations)) {
-    COT_CO_ASSIGN(const TablePtr table, Find(*node->range_var, "r"));
-    tables.insert(table->oid());
+SqlResult<std::vector<Oid>> Definer::TruncatedTables(const PgQuery__TruncateStmt& s) {
+  std::vector<Oid> out;
+  std::set<Oid> seen;
+  const auto add = [&](const TablePtr& table, bool descends) -> SqlStatus {
+    COT_TRY(CheckAnyPrivilege(session_, *table, privilege::kTruncate));
+    for (const TablePtr& one : descends ? TableAndDescendants(*catalog_, table) : std::vector{table}) {
+      if (seen.insert(one->oid()).second) out.push_back(one->oid());
+    }
+    return {};
+  };
+  for (const Node* node : COT_NODES(&s, relations)) {
+    COT_ASSIGN(const TablePtr table, Find(*node->range_var, "r"));
+    if (!node->range_var->inh && table->is_partitioned())
+      return Refuse("42809", "cannot truncate only a partitioned table");
+    COT_TRY(add(table, node->range_var->inh));
   }
-  for (std::vector<Oid> pending(tables.begin(), tables.end()); !pending.empty();) {
-    const Oid referenced = pending.back();
-    pending.pop_back();
-    for (const TablePtr& other : catalog_->ReferencingTables(referenced)) {
-      if (!tables.insert(other->oid()).second) continue;
-      if (s->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) {
+  for (std::size_t next = 0; next < out.size(); ++next) {
+    for (const TablePtr& other : TablesReferencingRowsOf(*catalog_, catalog_->Find(out[next]))) {
+      if (seen.contains(other->oid())) continue;
+      if (s.behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) {
         SqlError error{.state = "0A000",
                        .message = "cannot truncate a table referenced in a foreign key constraint"};
         error.detail = fmt::format("Table \"{}\" references it.", other->name());
         error.hint = "Truncate it at the same time, or use TRUNCATE ... CASCADE.";
-        co_return std::unexpected(std::move(error));
+        return std::unexpected(std::move(error));
       }
-      pending.push_back(other->oid());
+      COT_TRY(add(other, other->is_partitioned()));
     }
   }
-  for (const Oid oid : tables) {
-    COT_CO_TRY(CheckAnyPrivilege(session_, *catalog_->Find(oid), privilege::kTruncate));
-  }
+  return out;
+}
+
+Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
+  tag_ = "TRUNCATE TABLE";
+  COT_CO_ASSIGN(const std::vector<Oid> tables, TruncatedTables(*s));
   for (const Oid oid : tables) {
     Relation table = catalog_->Find(oid)->stored;
     COT_CO_TRY(co_await PlaceAnew(&table));

@@ -53,6 +53,8 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   if (from->is_temporary() || view.schema() == kTemporary) {
     co_return Refuse("0A000", "materialized views must not be temporary, nor use temporary tables");
   }
+  if (from->is_partitioned() || catalog_->HasChildren(from->oid()))
+    co_return Refuse("0A000", "an inline view cannot read a table with partitions or children");
   COT_CO_TRY(CheckMayReadAll(from->stored));
   view.set_source(from->oid());
   view.set_unicode_case(session_.database.host.knows_bindings());
