@@ -33,6 +33,7 @@ TableUse& TableUse::operator|=(const TableUse& other) {
   add(other.own);
   std::ranges::for_each(other.of_owners, add);
   has_policies = has_policies || other.has_policies;
+  if (policy_error == nullptr) policy_error = other.policy_error;
   return *this;
 }
 

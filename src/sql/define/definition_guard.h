@@ -25,6 +25,7 @@ class DefinitionGuard {
   SqlStatus Admit(const Catalog& now, catalog::Relation* relation);
   SqlStatus Admit(const Catalog& now, catalog::Schema* schema);
   SqlStatus Admit(const Catalog& now, catalog::Enum* type);
+  SqlStatus Admit(const Catalog& now, catalog::Domain* type);
   SqlStatus Admit(const Catalog& now, catalog::Function* function);
   SqlStatus Admit(const Catalog& now, catalog::Extension* extension);
   /// Before an entry is removed from `now`.

@@ -3,82 +3,196 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <memory>
-#include <optional>
 #include <utility>
 
-#include "access/rights.h"
 #include "node/access/access_control.h"
-#include "sql/catalog/layout.h"
+#include "sql/state/object_rights.h"
 
 namespace coterie::sql {
 
 namespace {
 
-/// The catalog shows it as the owner of everything, whether or not there is such a user.
-constexpr std::string_view kOwnerRole = "postgres";
-/// What the key of a table does not stand for.
-constexpr Privileges kRarePrivileges =
-    privilege::kAll & ~(privilege::kSelect | privilege::kChanges);
-
-const access::Rights* LoginRights(const SessionState& session) {
-  return session.start.rights ? session.start.rights() : nullptr;
-}
-
-bool MayBecome(const SessionState& session, std::string_view role) {
-  const access::Rights* const own = LoginRights(session);
-  if (own == nullptr || own->root()) return true;
-  const node::AccessControl* const access = session.database.host.access;
-  const access::User* const user =
-      access == nullptr ? nullptr : access->users().Find(session.start.user);
-  // A user of the same name as the role would be taken in its place.
-  return user != nullptr && !user->disabled && user->roles.contains(role) &&
-         access->users().Find(role) == nullptr;
-}
-
-std::string GrantKey(const Table& relation) {
-  return EntryKey(relation.oid()) + relation.stored.identity();
-}
-
-/// Outside the catalog, so that a write to it through another protocol does no harm.
-std::string PrivilegePrefix(const Table& relation) { return TurnKey() + GrantKey(relation) + '/'; }
-
-std::string PrivilegeKey(const Table& relation, std::size_t bit) {
-  return PrivilegePrefix(relation) + privilege::kLetters[bit];
-}
-
-/// Those among `wanted` that `rights` has.
-Privileges Allowed(const access::Rights& rights, const std::string& keyspace, const Table& relation,
-                   Privileges wanted) {
-  if (HasAllOfDatabase(rights, keyspace)) return wanted;
-  const std::string key = GrantKey(relation);
-  Privileges has = 0;
-  if (rights.AllowsKey(access::kRead, keyspace, key)) has |= privilege::kSelect;
-  if (rights.AllowsKey(access::kWrite, keyspace, key)) has |= privilege::kChanges;
-  if ((wanted & ~has) == 0) return wanted;
-  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
-    if (rights.AllowsKey(access::kWrite, keyspace, PrivilegeKey(relation, bit))) has |= 1U << bit;
-  }
-  return (relation.kind() == 'S' ? privilege::DecodeForSequence(has) : has) & wanted;
-}
+/// Spreads a number over all bits, so that stamps made of several do not coincide.
+constexpr std::uint64_t kStampMultiplier = 0x9e37'79b9'7f4a'7c15U;
 
 /// Temporary tables are the session's own.
-bool Changes(const SessionState& session, const TableUses& uses, bool locks) {
+bool ChangesSharedTables(const SessionState& session, const TableUses& uses, bool locks) {
   return std::ranges::any_of(uses, [&](const auto& use) {
-    const bool changes = locks || (use.second & privilege::kChanges) != 0;
+    const bool changes = locks || (Privileges{use.second} & privilege::kChanges) != 0;
     const TablePtr table = changes ? session.catalog->Find(use.first) : nullptr;
     return table != nullptr && !table->is_temporary();
   });
 }
 
+/// The relation as the newest known catalog has it, since privileges do not follow snapshots. Null:
+/// the session's is the newest.
+TablePtr NewerRelation(const SessionState& session, const Table& relation) {
+  const Catalog& newest = *session.database.catalog();
+  if (session.catalog_changed || newest.version() <= session.catalog->version()) return nullptr;
+  return newest.Find(relation.oid());
+}
+
+HeldPrivileges HeldNow(const SessionState& session, const Actor& actor, const Table& relation) {
+  const TablePtr newer = NewerRelation(session, relation);
+  return HeldOn(session, actor, newer != nullptr ? *newer : relation);
+}
+
+bool HasOnColumns(const Actor& actor, const Table& relation, Privileges privilege,
+                  const ColumnSet& columns) {
+  const auto has = [&](int column) {
+    return (HeldOnColumn(actor, relation, column).privileges & privilege) != 0;
+  };
+  bool allowed = !columns.empty();
+  columns.ForEach([&](int column) { allowed = allowed && has(column); });
+  for (int i = 0; columns.empty() && !allowed && i < relation.stored.columns_size(); ++i)
+    allowed = has(i);
+  return allowed;
+}
+
+SqlStatus CheckNeeds(const SessionState& session, const Actor& actor, const Table& relation,
+                     const RelationNeeds& needs) {
+  if (needs.privileges == 0) return {};
+  Privileges missing = needs.privileges & ~HeldOn(session, actor, relation).privileges;
+  for (const auto& [privilege, columns] : {std::pair(privilege::kSelect, &needs.selected),
+                                           std::pair(privilege::kInsert, &needs.inserted),
+                                           std::pair(privilege::kUpdate, &needs.updated)}) {
+    if ((missing & privilege) != 0 && HasOnColumns(actor, relation, privilege, *columns))
+      missing &= ~privilege;
+  }
+  if (missing == 0) return {};
+  return DenyPrivilege(WordOfRelation(relation), relation.name());
+}
+
+std::string PoliciesRecord(const Table& table) {
+  std::string out;
+  for (const catalog::Policy& policy : table.stored.policies()) out += policy.SerializeAsString();
+  return out;
+}
+
+/// A historical read has the policies of its time, and must not see what later ones hide.
+SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, const Table& then,
+                            const Table& now) {
+  if (PolicyScopeOf(actor, now) != PolicyScope::kAll) return {};
+  const Settings& settings = session.settings;
+  const bool stale =
+      settings.Get("coterie.max_staleness") != "0" && settings.IsOn("transaction_read_only");
+  if (!stale && settings.Get("coterie.as_of").empty()) return {};
+  if (PolicyScopeOf(actor, then) == PolicyScope::kAll && PoliciesRecord(then) == PoliciesRecord(now))
+    return {};
+  return Refuse("42501", fmt::format("cannot read table \"{}\" as of a time before its row-level "
+                                     "security changed",
+                                     now.name()));
+}
+
+/// An inline view gets all rows of its source, so its owner must still be allowed to read them.
+SqlStatus CheckInlineViewOwner(const SessionState& session, const Table& view) {
+  const ActorPtr owner = ActorOf(session, OwnerOf(view.stored.security()));
+  TablePtr source = session.catalog->Find(view.stored.source());
+  if (source == nullptr) return {};
+  if (TablePtr newer = NewerRelation(session, *source)) source = std::move(newer);
+  if ((HeldOn(session, *owner, *source).privileges & privilege::kSelect) != 0 &&
+      PolicyScopeOf(*owner, *source) != PolicyScope::kAll) {
+    return {};
+  }
+  SqlError error = DenyPrivilege("materialized view", view.name()).error();
+  error.detail = fmt::format("Its owner may not read all of table {}.", source->name());
+  return std::unexpected(std::move(error));
+}
+
+SqlStatus CheckUse(const SessionState& session, const Actor& actor, const Table& seen,
+                   const TableUse& use) {
+  const TablePtr newer = NewerRelation(session, seen);
+  const Table& relation = newer != nullptr ? *newer : seen;
+  const auto check = [&](const Actor& who, const RelationNeeds& needs) -> SqlStatus {
+    COT_TRY(CheckNeeds(session, who, relation, needs));
+    if (newer == nullptr || needs.privileges == 0) return {};
+    return CheckPastPolicies(session, who, seen, relation);
+  };
+  COT_TRY(check(actor, use.own));
+  for (const RelationNeeds& needs : use.of_owners) {
+    // It could read the table directly, whatever the view's owner may.
+    if (actor.reads_database && needs.privileges == privilege::kSelect) continue;
+    COT_TRY(check(*ActorOf(session, needs.role), needs));
+  }
+  if (!relation.is_inline_view() || actor.reads_database) return {};
+  return CheckInlineViewOwner(session, relation);
+}
+
+SqlStatus CheckUses(const SessionState& session, const Actor& actor, const TableUses& uses) {
+  for (const auto& [oid, use] : uses) {
+    if (use.policy_error != nullptr) return std::unexpected(*use.policy_error);
+  }
+  if (actor.owns_all()) return {};
+  for (const auto& [oid, use] : uses) {
+    if (const TablePtr relation = session.catalog->Find(oid))
+      COT_TRY(CheckUse(session, actor, *relation, use));
+  }
+  return {};
+}
+
+SqlStatus CheckMayBecome(const SessionState& session, bool session_user, std::string_view name) {
+  if (!session_user && name == "none") return {};
+  if (session_user && name == session.start.user) return {};
+  const std::optional<RoleId> id = FindRoleId(session, name);
+  if (!id) return Refuse("22023", fmt::format("role \"{}\" does not exist", name));
+  const ActorPtr login = LoginActor(session);
+  if (session_user) {
+    if (login->unrestricted) return {};
+    return Refuse("42501",
+                  fmt::format("permission denied to set session authorization \"{}\"", name));
+  }
+  const std::string user = SessionUserOf(session);
+  const std::optional<RoleId> user_id = FindRoleId(session, user);
+  const ActorPtr from = user == session.start.user ? login : ActorOf(session, user_id.value_or(0));
+  if (name == user || IsMemberOf(session, *from, *id)) return {};
+  return Refuse("42501", fmt::format("permission denied to set role \"{}\"", name));
+}
+
 }  // namespace
 
-std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name) {
-  if (const access::User* const user = users.Find(name)) return access::Rights(users, *user);
-  if (!users.roles.contains(name)) return std::nullopt;
-  access::User member;
-  member.roles.emplace(name);
-  return access::Rights(users, member);
+const std::string& CurrentUserOf(const SessionState& session) {
+  if (session.roles.switched) return session.roles.switched->name;
+  return CurrentRoles(session).outer_user;
+}
+
+const std::string& SessionUserOf(const SessionState& session) {
+  return CurrentRoles(session).session_user;
+}
+
+UserSwitch::UserSwitch(SessionState& session, const catalog::Security& of_object, bool restricted)
+    : roles_(session.roles), outer_(roles_.switched) {
+  const RoleId id = OwnerOf(of_object);
+  const ActorPtr login = LoginActor(session);
+  std::string name = login->id == id ? login->name : ActorOf(session, id)->name;
+  if (name.empty()) name = fmt::format("unknown (OID={})", id);
+  roles_.switched = {
+      .id = id, .name = std::move(name), .restricted = restricted || (outer_ && outer_->restricted)};
+}
+
+SqlStatus CheckNotRestricted(const SessionState& session, std::string_view action) {
+  if (!session.roles.switched || !session.roles.switched->restricted) return {};
+  return Refuse("42501", fmt::format("cannot {} within security-restricted operation", action));
+}
+
+SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
+                             std::string_view value) {
+  if (name == "session_replication_role") {
+    if (CurrentActor(session)->owns_all() || value == "origin") return {};
+    return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name));
+  }
+  if (session.roles.switched) {
+    return Refuse("42501",
+                  fmt::format("cannot set parameter \"{}\" within {}", name,
+                              session.roles.switched->restricted ? "security-restricted operation"
+                                                                 : "security-definer function"));
+  }
+  return CheckMayBecome(session, name == "session_authorization", value);
+}
+
+std::uint64_t PlanStamp(const SessionState& session) {
+  const RoleState& roles = CurrentRoles(session);
+  return ((roles.users_revision << 1U) | (roles.row_security ? 1U : 0U)) ^
+         (roles.switched ? roles.switched->id * kStampMultiplier : 0);
 }
 
 SqlStatus CheckMayChange(const SessionState& session) {
@@ -88,188 +202,108 @@ SqlStatus CheckMayChange(const SessionState& session) {
   return Refuse("57P03", current.error().message);
 }
 
-const access::Rights* CurrentRights(const SessionState& session) {
-  static const access::Rights kNoRights;
-  const std::string& role = session.CurrentUser();
-  const node::AccessControl* const access = session.database.host.access;
-  if (role == session.start.user || access == nullptr) return LoginRights(session);
-  if (!MayBecome(session, role)) return &kNoRights;  // the membership was revoked
-  const access::Users& users = access->users();
-  const bool known = users.Find(role) != nullptr || users.roles.contains(role);
-  if (role == kOwnerRole && (!known || !users.enabled)) return LoginRights(session);
-  SessionState::RoleRights& cached = session.role_rights;
-  if (cached.role != role || cached.revision != users.revision) {
-    cached = {.role = role,
-              .revision = users.revision,
-              .rights = std::make_shared<const access::Rights>(
-                  RightsNamed(users, role).value_or(access::Rights()))};
-  }
-  return cached.rights.get();
+bool AreRightsStale(const SessionState& session) {
+  return CurrentRoles(session).revocations != session.database.revocations_seen &&
+         !CurrentActor(session)->owns_all();
 }
 
-SqlStatus CheckMaySetRole(const SessionState& session, std::string_view role) {
-  if (role == session.start.user) return {};
-  const node::AccessControl* const access = session.database.host.access;
-  if (role != kOwnerRole && (access == nullptr || !RightsNamed(access->users(), role)))
-    return Refuse("22023", fmt::format("role \"{}\" does not exist", role));
-  if (MayBecome(session, role)) return {};
-  return Refuse("42501", fmt::format("permission denied to set role \"{}\"", role));
-}
-
-access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access) {
-  return {.keyspace = keyspace, .keys = access::OneKey(GrantKey(relation)), .access = access};
-}
-
-std::vector<access::Grant> GrantsFor(const std::string& keyspace, const Table& relation,
-                                     Privileges privileges) {
-  std::vector<access::Grant> out;
-  std::uint8_t whole = 0;
-  if ((privileges & privilege::kSelect) != 0) whole |= access::kRead;
-  if ((privileges & privilege::kChanges) == privilege::kChanges) whole |= access::kWrite;
-  if (whole != 0) out.push_back(GrantOn(keyspace, relation, whole));
-  const auto add = [&](access::Range keys) {
-    out.push_back({.keyspace = keyspace, .keys = std::move(keys), .access = access::kWrite});
-  };
-  if (privileges == privilege::kAll) {  // one grant for the rest, since all grants share 1 MiB
-    add(access::Prefix(PrivilegePrefix(relation)));
-    return out;
-  }
-  const Privileges single =
-      privileges & ((whole & access::kWrite) != 0 ? kRarePrivileges : ~privilege::kSelect);
-  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
-    if ((single & (1U << bit)) != 0) add(access::OneKey(PrivilegeKey(relation, bit)));
-  }
-  return out;
-}
-
-Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
-                        const Table& relation) {
-  const std::string key = GrantKey(relation);
-  const std::string prefix = PrivilegePrefix(relation);
-  Privileges out = 0;
-  for (const access::Grant& grant : grants) {
-    if (grant.keyspace != keyspace) continue;
-    if (grant.keys.begin == key && grant.keys == access::OneKey(key)) {
-      if ((grant.access & access::kRead) != 0) out |= privilege::kSelect;
-      if ((grant.access & access::kWrite) != 0) out |= privilege::kChanges;
-    }
-    if ((grant.access & access::kWrite) == 0 || !grant.keys.begin.starts_with(prefix)) continue;
-    if (grant.keys == access::Prefix(prefix)) out |= privilege::kAll;
-    for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
-      if (grant.keys == access::OneKey(PrivilegeKey(relation, bit))) out |= 1U << bit;
-    }
-  }
-  return out;
-}
-
-std::string AclLetters(std::span<const access::Grant> grants, const std::string& keyspace,
-                       const Table& relation) {
-  const Privileges held = PrivilegesIn(grants, keyspace, relation);
-  std::string letters;
-  if (relation.kind() == 'S') {
-    const Privileges decoded = privilege::DecodeForSequence(held);
-    if ((decoded & privilege::kSelect) != 0) letters += "r";
-    if ((decoded & privilege::kUpdate) != 0) letters += "w";
-    if ((decoded & privilege::kUsage) != 0) letters += "U";
-    return letters;
-  }
-  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
-    if ((held & (1U << bit)) != 0) letters += privilege::kLetters[bit];
-  }
-  return letters;
-}
-
-access::Grant DatabaseGrant(std::string keyspace) {
-  return {.keyspace = std::move(keyspace),
-          .keys = access::AllKeys(),
-          .access = access::kRead | access::kWrite};
-}
-
-access::Grant ConnectGrant(std::string keyspace) {
-  return {
-      .keyspace = std::move(keyspace), .keys = access::OneKey(TurnKey()), .access = access::kRead};
-}
-
-SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks) {
-  if (SqlStatus known = CheckMayChange(session); !known && Changes(session, uses, locks))
-    return known;
-  return CheckRightsOf(session, session.CurrentUser(), uses, locks);
+runtime::Task<SqlStatus> RefreshRights(SessionState* session) {
+  // The count rises after the catalog's change has committed, so this read sees that change.
+  const std::uint64_t revocations = CurrentRoles(*session).revocations;
+  COT_CO_TRY(co_await session->database.LatestCatalog());
+  session->database.revocations_seen = revocations;
+  co_return SqlStatus();
 }
 
 std::uint64_t RightsRevision(const SessionState& session) {
-  const node::AccessControl* const access = session.database.host.access;
-  return access == nullptr ? 0 : access->users().revision;
+  return UsersRevision(session) ^ (session.database.catalog()->version() * kStampMultiplier);
+}
+
+SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks) {
+  if (uses.empty()) return {};
+  SqlStatus known = CheckMayChange(session);
+  if (!known && ChangesSharedTables(session, uses, locks)) return known;
+  return CheckUses(session, *CurrentActor(session), uses);
 }
 
 SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, const TableUses& uses,
-                        bool locks) {
+                        bool /*locks*/) {
   if (uses.empty()) return {};
-  COT_ASSIGN(const RightsPtr rights, RightsOf(session, role));
-  const std::string& keyspace = session.database.keyspace();
-  if (rights == nullptr || HasAllOfDatabase(*rights, keyspace)) return {};
-  for (const auto& [oid, used] : uses) {
-    const TablePtr table = session.catalog->Find(oid);
-    if (table == nullptr || table->is_temporary()) continue;
-    const Privileges needed =
-        locks && used == privilege::kSelect ? used | privilege::kUpdate : used;
-    if (Allowed(*rights, keyspace, *table, needed) == needed) continue;
-    return Refuse("42501",
-                  fmt::format("permission denied for {} {}",
-                              table->stored.kind() == "v" ? "view" : "table", table->name()));
-  }
-  return {};
+  COT_ASSIGN(const ActorPtr actor, ActorNamed(session, role));
+  return CheckUses(session, *actor, uses);
 }
 
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges) {
-  return HasAnyPrivilege(session, CurrentRights(session), relation, privileges);
+  return (HeldNow(session, *CurrentActor(session), relation).privileges & privileges) != 0;
+}
+
+SqlStatus CheckAnyPrivilege(const SessionState& session, const Table& relation,
+                            Privileges privileges) {
+  if (HasAnyPrivilege(session, relation, privileges)) return {};
+  return DenyPrivilege(WordOfRelation(relation), relation.name());
 }
 
 SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence,
                               Privileges sufficient) {
   if (HasAnyPrivilege(session, sequence, sufficient)) return {};
   const TablePtr owner = session.catalog->Find(sequence.stored.sequence().owner_table());
-  if ((sufficient & privilege::kUsage) != 0 && owner != nullptr &&
-      HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate)) {
+  if ((sufficient & privilege::kUsage) != 0 && owner != nullptr) {
+    const ActorPtr actor = CurrentActor(session);
+    if (HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate) ||
+        HasOnColumns(*actor, *owner, privilege::kInsert, {})) {
+      return {};
+    }
+  }
+  return DenyPrivilege("sequence", sequence.name());
+}
+
+bool IsOwner(const SessionState& session, const catalog::Security& of_object) {
+  return CurrentActor(session)->Owns(OwnerOf(of_object));
+}
+
+SqlStatus CheckOwner(const SessionState& session, const Table& relation) {
+  if (relation.is_temporary() || IsOwner(session, relation.stored.security())) return {};
+  return DenyOwnership(WordOfRelation(relation), relation.name());
+}
+
+SqlStatus CheckMayExecute(const SessionState& session, const catalog::Function& function) {
+  if (!function.security().has_acl() ||
+      HeldOn(*CurrentActor(session), function.security(), AclKind::kRoutine).privileges != 0) {
     return {};
   }
-  return Refuse("42501", fmt::format("permission denied for sequence {}", sequence.name()));
+  const std::optional<SecuredEntry> entry = FindSecured(*session.catalog, function.oid());
+  return DenyPrivilege(entry ? entry->word : "function", function.name());
 }
 
 SqlStatus CheckMayDefine(const SessionState& session) {
   COT_TRY(CheckMayChange(session));
-  const access::Rights* const rights = CurrentRights(session);
-  if (rights == nullptr || HasAllOfDatabase(*rights, session.database.keyspace())) return {};
-  SqlError error{
-      .state = "42501",
-      .message = fmt::format("permission denied for database {}", session.database.keyspace())};
-  error.detail = "Creating, altering and dropping objects needs ALL on the database.";
+  if (CurrentActor(session)->owns_all()) return {};
+  SqlError error = DenyPrivilege("database", session.start.database).error();
+  error.detail = "Only a superuser or a role with ALL on the database may do this.";
   return std::unexpected(std::move(error));
 }
 
-SqlResult<RightsPtr> RightsOf(const SessionState& session, std::string_view role) {
-  if (role == session.CurrentUser()) return RightsPtr(RightsPtr(), CurrentRights(session));
-  if (role == session.start.user) return RightsPtr(RightsPtr(), LoginRights(session));
-  const access::Users none;
-  const node::AccessControl* const access = session.database.host.access;
-  const access::Users& users = access == nullptr ? none : access->users();
-  std::optional<access::Rights> rights =
-      role == "public" ? access::Rights(users, access::User()) : RightsNamed(users, role);
-  if (role == kOwnerRole && (!rights || !users.enabled)) return RightsPtr();
-  if (!rights) return Refuse("42704", fmt::format("role \"{}\" does not exist", role));
-  return std::make_shared<const access::Rights>(std::move(*rights));
+bool MayUseSchema(const SessionState& session, Oid schema) {
+  return CheckSchemaUsage(session, schema).has_value();
 }
 
-bool HasAnyPrivilege(const SessionState& session, const access::Rights* rights,
-                     const Table& relation, Privileges privileges) {
-  if (rights == nullptr || relation.is_temporary()) return privileges != 0;
-  const Oid schema = relation.stored.schema();
-  if (schema == kPgCatalog || schema == kInformationSchema)
-    return (privileges & privilege::kSelect) != 0;
-  return Allowed(*rights, session.database.keyspace(), relation, privileges) != 0;
+bool IsRowSecurityActive(const SessionState& session, const Table& table) {
+  return table.stored.row_security() &&
+         PolicyScopeOf(*CurrentActor(session), table) == PolicyScope::kAll;
 }
 
-bool HasAllOfDatabase(const access::Rights& rights, const std::string& keyspace) {
-  return rights.AllowsAll(access::kRead, keyspace) && rights.AllowsAll(access::kWrite, keyspace);
+bool MayShowColumn(const SessionState& session, const Table& table, int column) {
+  const TablePtr newer = NewerRelation(session, table);
+  const Table& now = newer != nullptr ? *newer : table;
+  if (IsRowSecurityActive(session, now)) return false;
+  const ActorPtr actor = CurrentActor(session);
+  const Privileges held =
+      HeldOn(session, *actor, now).privileges | HeldOnColumn(*actor, now, column).privileges;
+  return (held & privilege::kSelect) != 0;
+}
+
+const access::Rights* CurrentRights(const SessionState& session) {
+  return RightsOf(session, *CurrentActor(session));
 }
 
 }  // namespace coterie::sql

@@ -55,7 +55,9 @@ struct RoleState final : RoleNames {
   std::uint64_t users_revision = 0;
   access::UsersPtr pending;  ///< the users with `changes` applied; null: not computed
   std::map<RoleId, std::shared_ptr<const Actor>> actors;
+  std::shared_ptr<const Actor> login_actor;
   std::shared_ptr<const Actor> outer_actor;
+  std::uint64_t revocations = 0;  ///< of the database, see AreRightsStale
 };
 
 }  // namespace coterie::sql

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "access/change.h"
+#include "access/rights.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/privileges.h"
+
+// The cluster's grants on keys (src/access) that mean something to SQL.
+//
+// Before format version 11, a privilege on a relation is a grant on a key made of its catalog entry
+// and its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and DELETE
+// together. Any other privilege is the right to write a key that ends in that key and its letter.
+// Such grants stay valid beside the catalog's ACLs.
+
+namespace coterie::sql {
+
+/// ALL on a database: it counts as the owner of every object.
+access::Grant DatabaseGrant(std::string keyspace);
+bool HasAllOfDatabase(const access::Rights& rights, const std::string& keyspace);
+/// CONNECT: any grant in the keyspace allows that, and this one allows nothing else.
+access::Grant ConnectGrant(std::string keyspace);
+/// The same for a role that has a privilege in the database's catalog.
+access::Grant GuestGrant(std::string keyspace);
+/// Whether it is one of those two, or stands for a privilege on a relation.
+bool IsSqlOnlyGrant(const access::Grant& grant);
+
+/// What the rights allow on a relation.
+Privileges PrivilegesByKeys(const access::Rights& rights, const std::string& keyspace,
+                            const Table& relation);
+/// What those among `grants` stand for that name the relation.
+Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
+                        const Table& relation);
+/// Adds privileges to the holder's grants on the relation, or removes them.
+access::Refusal EditKeyGrants(access::Users& users, const access::Holder& holder,
+                              const std::string& keyspace, const Table& relation,
+                              Privileges privileges, bool is_grant);
+
+}  // namespace coterie::sql

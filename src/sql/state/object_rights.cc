@@ -1,0 +1,144 @@
+#include "sql/state/object_rights.h"
+
+#include <fmt/format.h>
+
+#include "sql/state/key_grants.h"
+#include "sql/state/rights.h"
+
+namespace coterie::sql {
+
+namespace {
+
+HeldPrivileges EverythingOf(AclKind kind) { return {AllPrivilegesOf(kind), AllPrivilegesOf(kind)}; }
+
+bool HasDataRole(const Actor& actor) {
+  return actor.roles.contains(kReadAllRole) || actor.roles.contains(kWriteAllRole);
+}
+
+}  // namespace
+
+std::unexpected<SqlError> DenyPrivilege(std::string_view word, std::string_view name) {
+  return Refuse("42501", fmt::format("permission denied for {} {}", word, name));
+}
+
+std::unexpected<SqlError> DenyOwnership(std::string_view word, std::string_view name) {
+  return Refuse("42501", fmt::format("must be owner of {} {}", word, name));
+}
+
+HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, AclKind kind) {
+  return actor.owns_all() ? EverythingOf(kind) : HeldBy(actor.roles, security, kind);
+}
+
+HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation) {
+  const AclKind kind = relation.kind() == 'S' ? AclKind::kSequence : AclKind::kTable;
+  if (actor.unrestricted || relation.is_temporary()) return EverythingOf(kind);
+  if (relation.oid() < kFirstUserOid) return {.privileges = privilege::kSelect};
+  if (actor.has_database) return EverythingOf(kind);
+  HeldPrivileges held = HeldBy(actor.roles, relation.stored.security(), kind);
+  if (actor.roles.contains(kReadAllRole)) held.privileges |= privilege::kSelect;
+  if (actor.roles.contains(kWriteAllRole)) held.privileges |= privilege::kChanges;
+  if (const access::Rights* const rights = RightsOf(session, actor))
+    held.privileges |= PrivilegesByKeys(*rights, session.database.keyspace(), relation);
+  held.privileges &= AllPrivilegesOf(kind);
+  return held;
+}
+
+HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int column) {
+  if (column >= relation.stored.columns_size() || relation.stored.columns(column).dropped())
+    return {};
+  return HeldBy(actor.roles, relation.stored.columns(column).acl(),
+                OwnerOf(relation.stored.security()));
+}
+
+HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema) {
+  if (schema.oid() == kTemporary) return EverythingOf(AclKind::kSchema);
+  HeldPrivileges held = HeldOn(actor, SecurityOf(schema), AclKind::kSchema);
+  if (actor.reads_database || HasDataRole(actor)) held.privileges |= privilege::kUsage;
+  return held;
+}
+
+bool IsTrustedLanguage(std::string_view language) {
+  return language == "sql" || language == "plpgsql";
+}
+
+HeldPrivileges HeldOnLanguage(const Actor& actor, const Catalog& catalog, std::string_view name) {
+  catalog::Security security;
+  if (const catalog::Acl* const acl = FindLanguageAcl(catalog, name)) *security.mutable_acl() = *acl;
+  return HeldOn(actor, security, AclKind::kLanguage);
+}
+
+HeldPrivileges HeldOnDatabase(const SessionState& session, const Actor& actor,
+                              const std::string& database) {
+  const access::Rights* const rights = RightsOf(session, actor);
+  if (rights == nullptr) return EverythingOf(AclKind::kDatabase);
+  HeldPrivileges held =
+      HeldBy(actor.roles, DatabaseSecurityIn(VisibleUsers(session), database).security(),
+             AclKind::kDatabase);
+  // The front ends decide who connects, and they know only grants on keys.
+  held.privileges &= ~privilege::kConnect;
+  if (rights->AllowsSome(database)) held.privileges |= privilege::kConnect;
+  if (HasAllOfDatabase(*rights, database)) held.privileges = AllPrivilegesOf(AclKind::kDatabase);
+  return held;
+}
+
+SqlStatus CheckDatabasePrivilege(const SessionState& session, Privileges privilege) {
+  const ActorPtr actor = CurrentActor(session);
+  const std::string& database = session.start.database;
+  if (actor->owns_all() || (HeldOnDatabase(session, *actor, database).privileges & privilege) != 0)
+    return {};
+  if (privilege != privilege::kTemporaryTables) return DenyPrivilege("database", database);
+  return Refuse("42501", fmt::format("permission denied to create temporary tables in database "
+                                     "\"{}\"",
+                                     database));
+}
+
+SqlStatus CheckMayCreateIn(const SessionState& session, const Catalog& catalog, Oid schema) {
+  if (schema == kTemporary) {
+    COT_TRY(CheckNotRestricted(session, "create temporary table"));
+    return CheckDatabasePrivilege(session, privilege::kTemporaryTables);
+  }
+  const ActorPtr actor = CurrentActor(session);
+  if (actor->owns_all()) return {};
+  const auto found = catalog.schemas().find(schema);
+  if (found != catalog.schemas().end() &&
+      (HeldOnSchema(*actor, found->second).privileges & privilege::kCreate) != 0) {
+    return {};
+  }
+  return DenyPrivilege("schema", catalog.SchemaName(schema));
+}
+
+SqlStatus CheckTypeUsage(const SessionState& session, const Catalog& catalog, Oid type) {
+  const std::optional<SecuredEntry> entry = FindSecuredType(catalog, type);
+  if (!entry || HeldOn(*CurrentActor(session), entry->security, AclKind::kType).privileges != 0)
+    return {};
+  return DenyPrivilege("type", entry->name);
+}
+
+SqlStatus CheckLanguageUsage(const SessionState& session, std::string_view language) {
+  const ActorPtr actor = CurrentActor(session);
+  if (actor->owns_all()) return {};
+  if (IsTrustedLanguage(language) &&
+      HeldOnLanguage(*actor, *session.catalog, language).privileges != 0) {
+    return {};
+  }
+  return DenyPrivilege("language", language);
+}
+
+SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema, bool strict) {
+  const auto found = session.catalog->schemas().find(schema);
+  if (found == session.catalog->schemas().end() || (!strict && !found->second.checks_usage()))
+    return {};
+  if ((HeldOnSchema(*CurrentActor(session), found->second).privileges & privilege::kUsage) != 0)
+    return {};
+  return DenyPrivilege("schema", found->second.name());
+}
+
+PolicyScope PolicyScopeOf(const Actor& actor, const Table& table) {
+  if (!table.stored.row_security() || actor.Has(access::SqlRole::kBypassRowSecurity))
+    return PolicyScope::kNone;
+  if (actor.has_database || actor.roles.contains(OwnerOf(table.stored.security())))
+    return table.stored.force_row_security() ? PolicyScope::kAll : PolicyScope::kNone;
+  return actor.reads_database ? PolicyScope::kWrites : PolicyScope::kAll;
+}
+
+}  // namespace coterie::sql
