@@ -91,7 +91,7 @@ enum class Feature : std::uint8_t {
   kCatalogLeases,          ///< leases on the SQL catalog, and the record of what a version changed
   kSqlRoutines,            ///< PL/pgSQL, procedures, aggregates, and further forms of functions
   kSqlTriggers,            ///< triggers, options of views, and deferrable unique constraints
-  kSqlUserTypes,           ///< domains and composite types
+  kSqlDomains,             ///< domains and composite types
   kSqlOwnership,           ///< owners, privileges beyond tables, nested roles, and row security
   kSqlPartitions,          ///< partitioned tables, and further options of tables and indexes
   kCount,                  ///< not a feature
@@ -186,7 +186,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kCatalogLeases, 11},
     {Feature::kSqlRoutines, 11},
     {Feature::kSqlTriggers, 11},
-    {Feature::kSqlUserTypes, 11},
+    {Feature::kSqlDomains, 11},
     {Feature::kSqlOwnership, 11},
     {Feature::kSqlPartitions, 11},
 };
