@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """pg_dump and pg_restore move a database from Coterie to Debian's PostgreSQL 15 and the other way.
 
-The reference is sql/dump/source.sql loaded into PostgreSQL directly. A restored copy must answer sql/dump/probes.sql in the same way."""
+The reference is sql/dump/'s sources loaded into PostgreSQL directly. A restored copy must answer the probes there in the same way."""
 
 import difflib
 import os
@@ -11,7 +11,17 @@ from pathlib import Path
 from demo_cluster import DemoCluster, claim, main, run, wait_for
 
 HERE = Path(__file__).resolve().parent
-SOURCE, PROBES = HERE / "sql/dump/source.sql", HERE / "sql/dump/probes.sql"
+SOURCES = ["-f", HERE / "sql/dump/source.sql", "-f", HERE / "sql/dump/procedural.sql"]
+PROBES = ["-f", HERE / "sql/dump/procedural_probes.sql", "-f", HERE / "sql/dump/probes.sql"]
+ROLES = "DO $$BEGIN CREATE ROLE clerk; CREATE ROLE keeper; EXCEPTION WHEN duplicate_object THEN NULL; END$$"
+# None of these prints an expression, whose text may have other casts and parentheses.
+DESCRIBE = ["\\d app.spread", "\\d app.spread_0", "\\d app.x_line", "\\d app.audit", "\\d app.reading_purchase", "\\d app.ids", "\\dP app.*",
+            "\\dt app.*", "\\di app.*", "\\dT app.*", "\\da app.*", "\\df app.record", "\\dD app.code", "\\dp app.audit", "\\ddp", "\\dn+ app",
+            "\\dx plpgsql", "\\dL plpgsql", "\\sf app.record"]
+DESCRIBE_WITH_EXPRESSIONS = {"\\d+ app.purchase": ["POLICY \"own\"", "Triggers:", "Disabled user triggers:", "NULLS NOT DISTINCT", "Referenced by:"],
+                             "\\d+ app.reading": ["Partition key: RANGE (day)", "app.a_2021 FOR VALUES FROM"],
+                             "\\d+ app.a_2020_north": ["Partition of: app.a_2020", "Partition constraint:", "ON TABLE app.reading"],
+                             "\\df+ app.*": ["definer", "plpgsql", "proc", "agg"], "\\dD+ app.*": ["a count"], "\\dp app.*": ["clerk=r/postgres"]}
 
 
 def succeed(*words, **more):
@@ -25,7 +35,7 @@ def psql(database, *words, **more):
 
 
 def new_postgres(name):
-    psql("user=postgres dbname=postgres", "-c", f"CREATE DATABASE {name}")
+    psql("user=postgres dbname=postgres", "-c", f"CREATE DATABASE {name}", "-c", ROLES)
     return f"user=postgres dbname={name}"
 
 
@@ -33,12 +43,12 @@ def new_coterie(demo, name):
     made = demo.coterie("keyspace", "create", name, "--replication", "raft", "--partition", "range")
     claim(made.code == 0, "the keyspace is created", made)
     database = f"host={demo.nodes['n1']['address']} user=postgres dbname={name}"
-    wait_for("it is served", lambda: run("psql", "-X", "-d", database, "-c", "SELECT 1").code == 0)
+    wait_for("it is served", lambda: run("psql", "-X", "-d", database, "-c", ROLES).code == 0)
     return database
 
 
 def loaded(database):
-    psql(database, "-f", SOURCE)
+    psql(database, *SOURCES)
     return database
 
 
@@ -53,10 +63,10 @@ def copy_custom(demo, source, target, *options):
 
 
 def claim_like_reference(name, *copies):
-    wanted = psql(loaded(new_postgres(name)), "-f", PROBES).splitlines()
+    wanted = psql(loaded(new_postgres(name)), *PROBES).splitlines()
     claim(len(wanted) > 150, "the probes describe the reference", *wanted)
     for copy in copies:
-        got = psql(copy, "-f", PROBES).splitlines()
+        got = psql(copy, *PROBES).splitlines()
         claim(got == wanted, f"{copy} is like the reference", *difflib.unified_diff(wanted, got, lineterm="", n=0))
 
 
@@ -81,9 +91,20 @@ def a_dump_of_postgresql_restores_into_coterie(demo):
     claim_like_reference("second", plain, custom, back)
 
 
+def psql_describes_objects_as_on_postgresql(demo):
+    ours, theirs = loaded(new_coterie(demo, "described")), loaded(new_postgres("described"))
+    commands = [word for command in DESCRIBE for word in ("-c", command)]
+    got, wanted = (succeed("psql", "-XA", "-v", "ON_ERROR_STOP=1", "-d", database, *commands).splitlines() for database in (ours, theirs))
+    claim(got == wanted, "the descriptions are equal", *difflib.unified_diff(wanted, got, lineterm="", n=1))
+    for command, parts in DESCRIBE_WITH_EXPRESSIONS.items():
+        shown = succeed("psql", "-XA", "-v", "ON_ERROR_STOP=1", "-d", ours, "-c", command)
+        claim(all(part in shown for part in parts), f"{command} shows {parts}", shown)
+
+
 if __name__ == "__main__":
     if "PG_DUMP_PEER" not in os.environ:  # peer starts PostgreSQL, sets PGHOST and runs this script again
         peer = HERE / "sql/peer"
         command = [peer, sys.executable, Path(__file__).resolve(), Path(sys.argv[1]).resolve(), *sys.argv[2:]]
         os.execve(peer, command, {**os.environ, "PG_DUMP_PEER": "1"})
-    main(a_dump_of_coterie_restores_into_postgresql, a_dump_of_postgresql_restores_into_coterie, cluster=DemoCluster(nodes=1))
+    main(a_dump_of_coterie_restores_into_postgresql, a_dump_of_postgresql_restores_into_coterie, psql_describes_objects_as_on_postgresql,
+         cluster=DemoCluster(nodes=1))
