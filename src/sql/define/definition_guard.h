@@ -1,8 +1,9 @@
 #pragma once
 
 #include <optional>
+#include <set>
 
-#include "sql/catalog/privileges.h"
+#include "sql/catalog/acl.h"
 #include "sql/parse/tree.h"
 #include "sql/state/session_state.h"
 
@@ -16,7 +17,7 @@ class DefinitionGuard {
   /// It outlives the guard.
   explicit DefinitionGuard(SessionState& session) : session_(session) {}
 
-  /// Before the statement runs.
+  /// Before the statement runs, and before each element of CREATE SCHEMA.
   SqlStatus Authorize(const Node& statement);
   /// What changes from now on follows from what was allowed, whoever owns it.
   void AllowAll() { authorized_ = true; }
@@ -32,15 +33,21 @@ class DefinitionGuard {
   SqlStatus AdmitDrop(const Catalog& now, Oid entry) const;
 
  private:
-  /// Gives a new object its owner and default privileges. `kind`: as pg_default_acl has it.
-  void Adopt(const Catalog& now, char kind, Oid schema, RoleId owner,
-             catalog::Security* security) const;
-  RoleId NewOwner() const;
-  SqlStatus AdmitNew(const Catalog& now, catalog::Relation* relation) const;
+  /// What all kinds of entries have in common.
+  template <class Object>
+  SqlStatus AdmitEntry(const Catalog& now, Oid schema, AclKind kind, Object* object);
+  /// The owner and default privileges of a new object.
+  catalog::Security NewSecurity(const Catalog& now, AclKind kind, Oid schema, RoleId owner) const;
 
   SessionState& session_;
   bool authorized_ = false;
+  bool grants_ = false;              // the statement is a GRANT or REVOKE
   std::optional<RoleId> new_owner_;  // of CREATE SCHEMA ... AUTHORIZATION
+  std::set<Oid> created_;
 };
+
+/// Checks the statement's targets by their names, before it reads any row. Returns whether it has
+/// found and checked all that the statement changes directly.
+SqlResult<bool> AuthorizeByName(SessionState& session, const Node& statement);
 
 }  // namespace coterie::sql

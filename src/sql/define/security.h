@@ -1,20 +1,41 @@
 #pragma once
 
-#include "coterie/sql.pb.h"
-#include "sql/error.h"
+#include "runtime/task.h"
+#include "sql/catalog/secured.h"
 #include "sql/parse/tree.h"
 
-// The commands of ALTER TABLE about security. The caller saves the relation.
+// The statements about owners, privileges and policies that change the catalog. Errors: 42501, 42704;
+// 0A000 before format version 11; and those of their objects' names.
 
 namespace coterie::sql {
 
 class Definer;
 
-/// Also changes the owner of its sequences. Errors: 42501, 42704, 0A000.
+// Commands of ALTER TABLE. The caller saves the relation.
+
+/// Also changes the owner of its sequences.
 SqlStatus ChangeRelationOwner(Definer& definer, const PgQuery__RoleSpec& owner,
                               catalog::Relation* relation);
-/// ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY. Errors: 42809, 0A000.
+/// ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY. Error: also 42809.
 SqlStatus SetRowSecurity(Definer& definer, PgQuery__AlterTableType command,
                          catalog::Relation* table);
+
+// grants.cc
+SqlStatus RunGrant(Definer& definer, const Node& statement);
+SqlStatus AlterDefaultPrivileges(Definer& definer, const Node& statement);
+/// The entry of a type that GRANT or OWNER TO names. Nullopt: it is built in, or a table's.
+SqlResult<std::optional<SecuredEntry>> FindNamedType(Definer& definer, Nodes name, bool domain);
+
+// ownership.cc
+SqlStatus AlterObjectOwner(Definer& definer, const Node& statement);
+SqlStatus ReassignOwned(Definer& definer, const Node& statement);
+runtime::Task<SqlStatus> DropOwned(Definer* definer, const Node* statement);
+
+// policies.cc
+SqlStatus CreatePolicy(Definer& definer, const Node& statement);
+SqlStatus AlterPolicy(Definer& definer, const Node& statement);
+SqlStatus RenamePolicy(Definer& definer, const Node& statement);
+SqlStatus CommentOnPolicy(Definer& definer, const Node& statement);
+SqlStatus DropPolicy(Definer& definer, const Node& statement);
 
 }  // namespace coterie::sql

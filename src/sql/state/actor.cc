@@ -23,6 +23,10 @@ const access::Users& CommittedUsers(const SessionState& session) {
   return access == nullptr ? kNoUsers : access->users();
 }
 
+bool HasPendingChanges(const RoleState& roles) {
+  return !roles.changes.empty() && roles.changes.back().serial != 0;
+}
+
 void NoteRights(const SessionState& session, const access::Rights& rights, Actor* actor) {
   const std::string& keyspace = session.database.keyspace();
   actor->superuser = actor->unrestricted = rights.root();
@@ -79,7 +83,7 @@ ActorPtr MakeLoginActor(const SessionState& session) {
   actor.name = name;
   if (rights == nullptr) {
     actor.unrestricted = actor.administers = true;
-  } else if (session.roles.changes.empty()) {
+  } else if (!HasPendingChanges(session.roles)) {
     NoteRights(session, *rights, &actor);
     actor.rights = nullptr;  // the node has one copy for all sessions
   }
@@ -152,10 +156,12 @@ RoleState& CurrentRoles(const SessionState& session) {
 
 const access::Users& VisibleUsers(const SessionState& session) {
   RoleState& roles = CurrentRoles(session);
-  if (roles.changes.empty()) return CommittedUsers(session);
+  if (!HasPendingChanges(roles)) return CommittedUsers(session);
   if (roles.pending == nullptr) {
     auto users = std::make_shared<access::Users>(CommittedUsers(session));
-    for (const RoleChange& change : roles.changes) change.make(*users);
+    for (const RoleChange& change : roles.changes) {
+      if (change.make) change.make(*users);
+    }
     roles.pending = std::move(users);
   }
   return *roles.pending;
@@ -163,6 +169,11 @@ const access::Users& VisibleUsers(const SessionState& session) {
 
 void AddRoleChange(SessionState& session, RoleChange change) {
   if (session.database.host.access == nullptr) return;
+  if (!change.make) {
+    change.serial = session.roles.changes.empty() ? 0 : session.roles.changes.back().serial;
+    session.roles.changes.push_back(std::move(change));
+    return;
+  }
   // Applying only the new change keeps a transaction with many of them from taking quadratic time.
   auto users = std::make_shared<access::Users>(VisibleUsers(session));
   change.make(*users);

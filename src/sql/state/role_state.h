@@ -21,7 +21,7 @@ struct SessionState;
 /// transaction has committed.
 struct RoleChange {
   std::string what;  ///< for the audit log; "": it is not logged
-  std::function<access::Refusal(access::Users&)> make;
+  std::function<access::Refusal(access::Users&)> make{};  ///< empty: it is only logged
   std::uint64_t serial = 0;  ///< AddRoleChange sets it
 };
 

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "sql/catalog/secured.h"
+#include "sql/state/actor.h"
+
+// What the statements about owners, ACLs and policies share: their changes of the catalog, and what
+// those mean for the cluster's users.
+
+namespace coterie::sql {
+
+class Definer;
+
+/// Replaces the owner and the ACL of any entry.
+SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security);
+
+/// Whether the current user may give an object to the role. Errors: 42501; 0A000, before format
+/// version 11 it lacks ALL on the database.
+SqlStatus CheckMayBecomeOwner(const SessionState& session, RoleId role);
+
+/// Edits the grants of a role in the cluster, if it still exists when the transaction commits.
+/// kPublicRoleId: those of PUBLIC.
+using HolderEdit = std::function<access::Refusal(access::Users&, const access::Holder&)>;
+access::Refusal EditHolder(access::Users& users, RoleId role, const HolderEdit& edit);
+/// Null: it has none.
+const std::vector<access::Grant>* GrantsOfHolder(const access::Users& users, RoleId role);
+
+/// Lets a role connect to the database, because it gets a privilege in it.
+void AdmitGuest(SessionState& session, RoleId role);
+/// Ends that for those of `roles` that have nothing in the catalog any more.
+void DismissGuests(SessionState& session, const Catalog& catalog, RoleSet roles);
+/// The transaction takes access away, which statements with older snapshots must notice.
+void NoteRevocation(SessionState& session);
+/// Has the audit log record the statement when its transaction commits.
+void AuditAtCommit(SessionState& session, std::string_view text, std::string_view tag);
+
+/// Makes the role the owner of a database, and gives it ALL on that.
+RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database, RoleId to);
+void StoreDatabaseSecurity(const std::string& database, const catalog::DatabaseSecurity& security,
+                           access::Users* users);
+
+}  // namespace coterie::sql

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sql/state/actor.h"
+
+namespace coterie::sql {
+
+/// What a GRANT or REVOKE says, apart from its objects.
+struct GrantClause {
+  bool is_grant = true;
+  bool grant_option = false;
+  bool cascade = false;
+  bool all = false;           ///< ALL PRIVILEGES, without columns
+  Privileges privileges = 0;  ///< that it lists without columns
+  std::vector<RoleId> grantees{};
+  struct OnColumns {
+    Privileges privileges;
+    Nodes columns;
+  };
+  std::vector<OnColumns> on_columns{};
+
+  /// Its privileges on an object of that kind.
+  Privileges On(AclKind kind) const {
+    return all ? AllPrivilegesOf(kind) : privileges & AllPrivilegesOf(kind);
+  }
+};
+/// `valid`: the privileges that it may list for its objects, which errors call `word`. Errors:
+/// 0LP01, 42601, 42704, 0A000.
+SqlResult<GrantClause> ReadGrantClause(const PgQuery__GrantStmt& statement,
+                                       const SessionState& session, Privileges valid,
+                                       std::string_view word);
+
+/// An object whose ACL is edited.
+struct GrantedObject {
+  AclKind kind;
+  RoleId owner;
+  std::string_view word;
+  std::string_view name;
+  /// Of a column: the table's ACL, whose grant options count too.
+  const catalog::Acl* of_table = nullptr;
+  bool warns = true;  ///< if not all privileges can be granted or revoked
+};
+/// Grants or revokes those of `privileges` for which `actor` has the grant option. `as_owner`: it has
+/// all, in the owner's name. Errors: 42501, and as EditAcl.
+SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_owner,
+                           const GrantClause& clause, Privileges privileges,
+                           const GrantedObject& object, catalog::Acl* acl);
+/// Without any check of the grantor.
+SqlStatus EditAclByClause(const SessionState& session, const GrantClause& clause,
+                          Privileges privileges, RoleId grantor, RoleId owner, catalog::Acl* acl);
+
+/// Error 0A000: a REVOKE would have no effect, because a grantee itself has the privilege through a
+/// grant on the database's keyspace.
+SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& clause,
+                               Privileges privileges, std::string_view object);
+
+}  // namespace coterie::sql
