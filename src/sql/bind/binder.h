@@ -295,6 +295,8 @@ class Binder {
 
   // coerce.cc
   Oid TypeOf(const Expr& expression) const;
+  SqlResult<ExprPtr> CoerceLiteral(ExprPtr value, Oid type, std::int32_t modifier,
+                                   CastContext context);
   SqlResult<ExprPtr> CoerceColumn(ExprPtr value, const catalog::Column& column);
   /// What is of no type yet becomes text.
   SqlResult<ExprPtr> Settle(ExprPtr value);

@@ -143,14 +143,15 @@ class FunctionRowsBinder {
   SqlResult<RowShapePtr> ShapeOfDefinitions(Nodes definitions) {
     COT_TRY(RoutineBinder(binder_).CheckStorable("a column definition list"));
     if (definitions.size() > kColumnsMax) {
-      return Refuse("54011", fmt::format("column definition lists can have at most {} entries",
-                                         kColumnsMax));
+      return Refuse(
+          "54011", fmt::format("column definition lists can have at most {} entries", kColumnsMax));
     }
     std::vector<Field> fields;
     for (const Node* node : definitions) {
       const PgQuery__ColumnDef& column = *node->column_def;
       if (column.type_name->setof)
-        return Refuse("42P16", fmt::format("column \"{}\" cannot be declared SETOF", column.colname));
+        return Refuse("42P16",
+                      fmt::format("column \"{}\" cannot be declared SETOF", column.colname));
       if (column.coll_clause != nullptr)
         COT_TRY(CheckCollation(COT_NODES(column.coll_clause, collname)));
       COT_ASSIGN(const TypeRef type, binder_.FindTypeOf(*column.type_name));
@@ -170,8 +171,8 @@ class FunctionRowsBinder {
 
   SqlStatus Define(Nodes definitions, Call* call) {
     const Expr& value = *call->value;
-    const bool has_outputs = value.routine != nullptr ? !value.routine->columns.empty()
-                                                      : SpreadFieldsOf(value) > 0;
+    const bool has_outputs =
+        value.routine != nullptr ? !value.routine->columns.empty() : SpreadFieldsOf(value) > 0;
     if (value.type != type_oid::kRecord || has_outputs) {
       return binder_.Refuse(
           "42601",
@@ -191,7 +192,8 @@ class FunctionRowsBinder {
     }
     RoutineCall routine = *value.routine;
     for (const Field& field : call->shape->fields())
-      routine.columns.push_back({.name = field.name, .type = field.type, .modifier = field.modifier});
+      routine.columns.push_back(
+          {.name = field.name, .type = field.type, .modifier = field.modifier});
     call->value = MakeRoutineCall(std::move(routine), value.arguments);
     return {};
   }

@@ -129,9 +129,10 @@ SqlResult<ExprPtr> Binder::BindExtensionCall(const catalog::Function& function, 
 
 SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int location) {
   RoutineBinder routines(*this);
-  RoutineBinder::Written written{.signature = {.name = {std::string(name)}, .types = {TypeOf(*row)}},
-                                 .values = {std::move(row)},
-                                 .location = location};
+  RoutineBinder::Written written{
+      .signature = {.name = {std::string(name)}, .types = {TypeOf(*row)}},
+      .values = {std::move(row)},
+      .location = location};
   const auto chosen = ChooseOverload(written.signature, session_, *context_->names);
   if (!chosen || !*chosen) return ExprPtr();
   const FunctionPtr user = (*chosen)->user;
@@ -188,8 +189,8 @@ SqlResult<ExprPtr> Binder::BindUserCast(const ExprPtr& value, Oid type, CastCont
                                      : FindFunction(cast->implementation())->arguments.size());
     // The function's body may use this very cast.
     COT_TRY(CheckStack());
-    COT_ASSIGN(ExprPtr out, RoutineBinder(*this).CallFunction(cast->implementation(),
-                                                              std::move(arguments), value->location));
+    COT_ASSIGN(ExprPtr out, RoutineBinder(*this).CallFunction(
+                                cast->implementation(), std::move(arguments), value->location));
     return ExplicitCastTo(std::move(out), type);
   }
   return ExprPtr();

@@ -39,8 +39,7 @@ constexpr NamedParameters kNamedParameters[] = {
     {"jsonb_set_lax",
      {"jsonb_in", "path", "replacement", "create_if_missing=true", "null_value_treatment"}},
     {"make_date", {"year", "month", "day"}},
-    {"make_interval",
-     {"years=0", "months=0", "weeks=0", "days=0", "hours=0", "mins=0", "secs=0"}},
+    {"make_interval", {"years=0", "months=0", "weeks=0", "days=0", "hours=0", "mins=0", "secs=0"}},
     {"make_time", {"hour", "min", "sec"}},
     {"make_timestamp", {"year", "month", "mday", "hour", "min", "sec"}},
     {"make_timestamptz", {"year", "month", "mday", "hour", "min", "sec", "timezone"}},
@@ -52,14 +51,6 @@ struct RankedOverload {
   int path_position = 0;
   bool is_ambiguous = false;  ///< another one takes the same types
 };
-
-/// The type of each argument that a VARIADIC parameter of this type gathers.
-Oid GatheredType(Oid declared) {
-  if (declared == type_oid::kAny) return declared;
-  if (declared == type_oid::kAnyarray) return type_oid::kAnyelement;
-  return declared == type_oid::kAnycompatiblearray ? Oid{type_oid::kAnycompatible}
-                                                   : ElementOf(declared);
-}
 
 bool PlaceNamedArguments(const CallSignature& call, Overload* out) {
   const std::size_t positional = call.types.size() - call.names.size();
@@ -180,9 +171,8 @@ std::vector<FunctionPtr> VisibleFunctions(const std::vector<std::string>& name,
   std::vector<FunctionPtr> out;
   if (names.bound() == nullptr) {
     out = catalog.FunctionsNamed(name.back());
-    std::erase_if(out, [&](const FunctionPtr& one) {
-      return IsRoutine(*one) && !names.MayMean(name, *one);
-    });
+    std::erase_if(
+        out, [&](const FunctionPtr& one) { return IsRoutine(*one) && !names.MayMean(name, *one); });
     return out;
   }
   // They may have been renamed since.

@@ -25,7 +25,7 @@ struct CallSignature {
 
 /// A function, and how a call's arguments go to its parameters.
 struct Overload {
-  FunctionPtr user{};  ///< null: it is built in
+  FunctionPtr user{};                  ///< null: it is built in
   const Function* built_in = nullptr;  ///< null also for an aggregate or a session's function
   /// Those that take arguments. The default of a built-in function's is the text of its value.
   std::vector<catalog::Argument> parameters{};

@@ -112,7 +112,8 @@ SqlResult<RoutineBinder::Written> RoutineBinder::BindArguments(const PgQuery__Fu
               .location = call.location};
   if (call.n_args > kRoutineParametersMax) {
     return binder_.Refuse(
-        "54023", fmt::format("cannot pass more than {} arguments to a function", kRoutineParametersMax),
+        "54023",
+        fmt::format("cannot pass more than {} arguments to a function", kRoutineParametersMax),
         call.location);
   }
   std::vector<std::string_view>& names = out.signature.names;
@@ -191,9 +192,9 @@ SqlResult<ExprPtr> RoutineBinder::BindParameterDefault(const Node* expression, O
   COT_ASSIGN(ExprPtr value, binder_.Bind(expression));
   if (!binder_.parameters_.empty()) return Refuse("42P02", "there is no parameter $1");
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in DEFAULT expression");
-  const bool fits = IsPolymorphic(type) ? MayBeGiven({&value->type, 1}, {&type, 1},
-                                                     binder_.context_->names.get())
-                                        : CanAssign(*value, type);
+  const bool fits = IsPolymorphic(type)
+                        ? MayBeGiven({&value->type, 1}, {&type, 1}, binder_.context_->names.get())
+                        : CanAssign(*value, type);
   if (!fits) {
     return binder_.Refuse("42804",
                           fmt::format("argument of DEFAULT must be type {}, not type {}",
@@ -241,10 +242,11 @@ void RoutineBinder::SetColumns(std::span<const Oid> outputs, RoutineCall* call) 
   }
 }
 
-SqlResult<RoutineCall> RoutineBinder::DeclaredCall(FunctionPtr function) {
+RoutineCall RoutineBinder::DeclaredCall(FunctionPtr function) {
   RoutineCall out{.function = std::move(function)};
   out.result = out.function->result();
-  for (const catalog::Argument& input : out.function->arguments()) out.types.push_back(input.type());
+  for (const catalog::Argument& input : out.function->arguments())
+    out.types.push_back(input.type());
   std::vector<Oid> outputs;
   for (const catalog::Argument& output : out.function->columns()) outputs.push_back(output.type());
   SetColumns(outputs, &out);
@@ -284,9 +286,11 @@ SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overlo
   }
   if (overload.gathers) {
     const Oid element = by_parameter.back()[0]->type;
-    if (ArrayTypeOf(element) == 0 || (ElementOf(element) != 0 && CategoryOf(element) == 'A' && !IsDomain(element))) {
+    if (ArrayTypeOf(element) == 0 ||
+        (ElementOf(element) != 0 && CategoryOf(element) == 'A' && !IsDomain(element))) {
       return binder_.Refuse(
-          "42704", fmt::format("could not find array type for data type {}", FormatType(element, -1)),
+          "42704",
+          fmt::format("could not find array type for data type {}", FormatType(element, -1)),
           location);
     }
     by_parameter.back() = {
@@ -307,19 +311,22 @@ SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overlo
 SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
   const FunctionPtr function = resolved.call.function;
   const QueryLevel* const level = binder_.level_;
-  if (function->extension() != 0) return binder_.BindExtensionCall(*function, std::move(resolved.arguments), resolved.location);
-  const bool in_query = level != nullptr && (level->outer != nullptr ||
-                                             (level->clause != "DEFAULT expressions" &&
-                                              level->clause != "this expression"));
+  if (function->extension() != 0)
+    return binder_.BindExtensionCall(*function, std::move(resolved.arguments), resolved.location);
+  const bool in_query =
+      level != nullptr && (level->outer != nullptr || (level->clause != "DEFAULT expressions" &&
+                                                       level->clause != "this expression"));
   if (!in_query) COT_TRY(CheckStorable("a call of a user-defined function"));
   if (inlines) {
-    COT_ASSIGN(ExprPtr body, RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));
+    COT_ASSIGN(ExprPtr body,
+               RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));
     if (body != nullptr) return body;
   }
   const bool is_volatile = function->volatility() == "v";
   binder_.may_write_ = binder_.may_write_ || is_volatile;
   binder_.volatiles_ += is_volatile ? 1 : 0;
-  const bool once = !is_volatile && !function->set() && level != nullptr && !level->sources.empty() &&
+  const bool once = !is_volatile && !function->set() && level != nullptr &&
+                    !level->sources.empty() &&
                     std::ranges::all_of(resolved.arguments,
                                         [](const ExprPtr& one) { return IsOfConstants(*one); });
   const std::int32_t modifier =
@@ -431,8 +438,8 @@ bool RoutineBinder::CanAssign(const Expr& value, Oid type) {
 SqlResult<RoutineBinder::Result> RoutineBinder::CoerceResult(const RoutineCall& call,
                                                              Exprs columns) {
   const auto mismatch = [&](std::string detail) {
-    return std::unexpected(
-        binder_.At(ResultMismatch(call.result, binder_.context_->names->WithNames(std::move(detail))), -1));
+    return std::unexpected(binder_.At(
+        ResultMismatch(call.result, binder_.context_->names->WithNames(std::move(detail))), -1));
   };
   const bool record = call.result == type_oid::kRecord;
   if (!record && !IsRowType(call.result)) {

@@ -56,7 +56,7 @@ class RoutineBinder {
   /// `columns`: those of the statement. Error: 42P13.
   SqlResult<Result> CoerceResult(const RoutineCall& call, Exprs columns);
   /// A call with the declared types and no arguments, to check a function's body.
-  SqlResult<RoutineCall> DeclaredCall(FunctionPtr function);
+  RoutineCall DeclaredCall(FunctionPtr function);
   /// The default of a parameter of this type, which may be polymorphic. Errors: 42804, 0A000.
   SqlResult<ExprPtr> BindParameterDefault(const Node* expression, Oid type);
 

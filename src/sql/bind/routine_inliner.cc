@@ -65,8 +65,7 @@ ExprPtr NullForNullArguments(ExprPtr body, const std::vector<ExprPtr>& parameter
   for (const ExprPtr& parameter : parameters)
     given.push_back(Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool, {parameter}));
   const Oid type = body->type;
-  ExprPtr all =
-      given.size() == 1 ? given[0] : Expr::Make(Expr::Kind::kAnd, type_oid::kBool, given);
+  ExprPtr all = given.size() == 1 ? given[0] : Expr::Make(Expr::Kind::kAnd, type_oid::kBool, given);
   return Expr::Make(Expr::Kind::kCase, type,
                     {std::move(all), std::move(body), Expr::Constant(type, Datum())});
 }
@@ -143,7 +142,8 @@ SqlResult<ExprPtr> RoutineInliner::AsExpression(const RoutineCall& call, const E
   const Node* const target = select.target_list[0]->res_target->val;
   // `x.*` gives columns there, and a record in an expression.
   const auto is_star = [](Nodes parts) { return parts.back()->node_case == COT_NODE(A_STAR); };
-  if ((target->node_case == COT_NODE(COLUMN_REF) && is_star(COT_NODES(target->column_ref, fields))) ||
+  if ((target->node_case == COT_NODE(COLUMN_REF) &&
+       is_star(COT_NODES(target->column_ref, fields))) ||
       (target->node_case == COT_NODE(A_INDIRECTION) &&
        is_star(COT_NODES(target->a_indirection, indirection)))) {
     return ExprPtr();
@@ -154,10 +154,11 @@ SqlResult<ExprPtr> RoutineInliner::AsExpression(const RoutineCall& call, const E
   const BindingScope scope(binder_.session_, body->bindings);
   Binder inner(binder_.session_, body->text, call.types);
   Enter(function, &variables, &inner);
-  const auto result =
-      inner.BindExpression(target)
-          .and_then([&](ExprPtr value) { return inner.Settle(std::move(value)); })
-          .and_then([&](ExprPtr value) { return RoutineBinder(inner).CoerceResult(call, {std::move(value)}); });
+  const auto result = inner.BindExpression(target)
+                          .and_then([&](ExprPtr value) { return inner.Settle(std::move(value)); })
+                          .and_then([&](ExprPtr value) {
+                            return RoutineBinder(inner).CoerceResult(call, {std::move(value)});
+                          });
   binder_.inlined_ = inner.inlined_;
   if (!result && EndsBinding(result.error())) return std::unexpected(result.error());
   if (!result || ExceedsVolatility(*result->values[0], function)) return ExprPtr();
@@ -214,12 +215,13 @@ SqlResult<std::optional<Query>> RoutineInliner::AsQuery(const RoutineCall& call,
 
   logical::NodePtr rows = query->root;
   if (!columns.empty() || !given.empty()) {
-    logical::NodePtr row =
-        MakeFilter(MakeCompute(binder_.RowsOf(nullptr), std::move(columns), std::move(computed)), given);
+    logical::NodePtr row = MakeFilter(
+        MakeCompute(binder_.RowsOf(nullptr), std::move(columns), std::move(computed)), given);
     rows = logical::Make({.kind = logical::Kind::kJoin, .inputs = {row, rows}, .fixed = true});
   }
   Query out;
-  static_cast<logical::Query&>(out) = binder_.WithValues(std::move(rows), std::move(result->values));
+  static_cast<logical::Query&>(out) =
+      binder_.WithValues(std::move(rows), std::move(result->values));
   out.columns = call.columns;
   if (out.columns.empty()) out.columns.push_back({.name = function.name(), .type = call.result});
   return out;

@@ -72,7 +72,8 @@ SqlResult<ExprPtr> Binder::FindVariable(const PgQuery__ColumnRef& reference) {
 SqlResult<ExprPtr> Binder::BindColumnOrVariable(const PgQuery__ColumnRef& reference) {
   if (variables_ == nullptr) return BindColumn(reference);
   const Variables::Conflict conflict = variables_->conflict();
-  const bool has_columns = level_ != nullptr && (!level_->sources.empty() || level_->outer != nullptr);
+  const bool has_columns =
+      level_ != nullptr && (!level_->sources.empty() || level_->outer != nullptr);
   if (conflict == Variables::Conflict::kUseVariable || !has_columns) {
     COT_ASSIGN(ExprPtr variable, FindVariable(reference));
     if (variable != nullptr) return variable;

@@ -155,16 +155,16 @@ SqlResult<WindowCall> Binder::BindWindowAggregate(const PgQuery__FuncCall& call)
     if (!found) return std::unexpected(At(std::move(found.error()), call.location));
     out.call = std::move(*found);
     for (std::size_t i = 0; out.call.aggregate != nullptr && i < written.values.size(); ++i) {
-      COT_ASSIGN(out.arguments.emplace_back(), Coerce(std::move(written.values[i]),
-                                                      out.call.arguments[i], -1,
-                                                      CastContext::kImplicit));
+      COT_ASSIGN(
+          out.arguments.emplace_back(),
+          Coerce(std::move(written.values[i]), out.call.arguments[i], -1, CastContext::kImplicit));
     }
   } else if (KindOf(*user->call.function) == RoutineKind::kAggregate) {
     if (user->call.function->aggregate().final_modify() == "w") {
-      return Refuse("0A000",
-                    fmt::format("aggregate function {} does not support use as a window function",
-                                name),
-                    call.location);
+      return Refuse(
+          "0A000",
+          fmt::format("aggregate function {} does not support use as a window function", name),
+          call.location);
     }
     COT_ASSIGN(AggregateCall aggregate, routines.Aggregate(std::move(*user)));
     out.call = std::move(aggregate.call);

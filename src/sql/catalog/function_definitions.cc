@@ -2,79 +2,142 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <vector>
 
 #include "sql/catalog/inferred_bindings.h"
+#include "sql/catalog/routines.h"
 #include "sql/catalog/shown_text.h"
-#include "sql/types/enums.h"
+#include "sql/parse/parser.h"
+#include "sql/types/names.h"
+#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
 namespace {
-
-bool ReturnsRowType(const catalog::Function& function) {
-  return function.result() >= kFirstUserOid && !IsOfCatalog(function.result());
-}
 
 std::string NameAndType(const catalog::Argument& argument, const CatalogNames& names) {
   const std::string type = names.TypeName(argument.type());
   return argument.name().empty() ? type : Quoted(argument.name()) + " " + type;
 }
 
+std::string_view KeywordOfMode(const catalog::Argument& parameter, bool of_procedure) {
+  if (parameter.mode() == "o") return "OUT ";
+  if (parameter.mode() == "b") return "INOUT ";
+  if (parameter.mode() == "v") return "VARIADIC ";
+  return of_procedure ? "IN " : "";
+}
+
+/// A line with the options that differ from their defaults; empty if none does.
+std::string RoutineOptionsText(const catalog::Function& function) {
+  std::string out;
+  if (function.volatility() != "v") out += function.volatility() == "i" ? " IMMUTABLE" : " STABLE";
+  if (!function.parallel().empty())
+    out += function.parallel() == "s" ? " PARALLEL SAFE" : " PARALLEL RESTRICTED";
+  if (function.strict()) out += " STRICT";
+  if (function.security_definer()) out += " SECURITY DEFINER";
+  if (function.leakproof()) out += " LEAKPROOF";
+  if (function.cost() != 0 && function.cost() != kDefaultRoutineCost)
+    out += fmt::format(" COST {:g}", function.cost());
+  if (function.rows() != 0 && function.rows() != kDefaultRoutineRows)
+    out += fmt::format(" ROWS {:g}", function.rows());
+  return out.empty() ? out : out + '\n';
+}
+
+/// search_path is a list of names, each of which is a literal of its own.
+std::string SettingValueText(const catalog::Function::Setting& setting) {
+  if (setting.name() != "search_path") return QuoteLiteral(setting.value());
+  std::vector<std::string> names(1);
+  bool quoted = false;
+  const std::string& text = setting.value();
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '"' && quoted && at + 1 < text.size() && text[at + 1] == '"') {
+      names.back() += text[at++];
+    } else if (text[at] == '"') {
+      quoted = !quoted;
+    } else if (text[at] == ',' && !quoted) {
+      names.emplace_back();
+    } else if (text[at] != ' ' || quoted) {
+      names.back() += text[at];
+    }
+  }
+  for (std::string& name : names) name = QuoteLiteral(name);
+  return fmt::format("{}", fmt::join(names, ", "));
+}
+
 }  // namespace
 
-ResultForm ResultFormOf(const catalog::Function& function) {
-  if (function.columns().empty() || ReturnsRowType(function)) return ResultForm::kType;
-  const bool named = std::ranges::none_of(
-      function.columns(), [](const catalog::Argument& column) { return column.name().empty(); });
-  return function.set() && named ? ResultForm::kTable : ResultForm::kOutArguments;
+std::string ParameterDefaultText(const catalog::Function& function, const catalog::Argument& input,
+                                 const Catalog& catalog, const CatalogNames& names) {
+  const std::string& text = input.default_text();
+  const std::string shown =
+      ShownText(text,
+                input.has_bindings() ? input.bindings()
+                                     : InferBindings(text, function.schema(), catalog, names),
+                catalog, names);
+  // PostgreSQL shows the type that a literal was given, and schema tools compare these texts.
+  const SqlResult<Parsed> parsed = ParseExpression(text);
+  const bool literal = parsed && parsed->statement->node_case == COT_NODE(A_CONST) &&
+                       (parsed->statement->a_const->isnull ||
+                        parsed->statement->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL);
+  if (!literal || CategoryOf(input.type()) == 'P' || IsDomain(input.type())) return shown;
+  return fmt::format("{}::{}", shown,
+                     input.type() == type_oid::kBpchar ? "bpchar" : names.TypeName(input.type()));
 }
 
 std::string FunctionArgumentsText(const catalog::Function& function, bool with_defaults,
                                   const Catalog& catalog, const CatalogNames& names) {
   std::vector<std::string> all;
-  for (const catalog::Argument& argument : function.arguments()) {
-    std::string& text = all.emplace_back(NameAndType(argument, names));
-    const std::string& value = argument.default_text();
-    if (!with_defaults || value.empty()) continue;
-    text += " DEFAULT " + ShownText(value, InferBindings(value, function.schema(), catalog, names),
-                                    catalog, names);
-  }
-  if (ResultFormOf(function) == ResultForm::kOutArguments) {
-    for (const catalog::Argument& column : function.columns())
-      all.push_back("OUT " + NameAndType(column, names));
+  int inputs = 0;
+  for (const catalog::Argument& parameter : ParametersOf(function)) {
+    if (parameter.mode() == "t") continue;
+    std::string& text =
+        all.emplace_back(KeywordOfMode(parameter, KindOf(function) == RoutineKind::kProcedure));
+    text += NameAndType(parameter, names);
+    if (!IsInput(parameter)) continue;
+    const catalog::Argument& input = function.arguments(inputs++);
+    if (with_defaults && !input.default_text().empty())
+      text += " DEFAULT " + ParameterDefaultText(function, input, catalog, names);
   }
   return fmt::format("{}", fmt::join(all, ", "));
 }
 
 std::string FunctionResultText(const catalog::Function& function, const CatalogNames& names) {
-  if (ResultFormOf(function) == ResultForm::kTable) {
-    std::vector<std::string> columns;
-    for (const catalog::Argument& column : function.columns())
-      columns.push_back(NameAndType(column, names));
-    return fmt::format("TABLE({})", fmt::join(columns, ", "));
+  std::vector<std::string> columns;
+  for (const catalog::Argument& parameter : ParametersOf(function)) {
+    if (parameter.mode() == "t") columns.push_back(NameAndType(parameter, names));
   }
-  return (function.set() ? "SETOF " : "") +
-         (ReturnsRowType(function) ? names.NameOf(type_oid::kRegtype, function.result())
-                                   : names.TypeName(function.result()));
+  if (!columns.empty()) return fmt::format("TABLE({})", fmt::join(columns, ", "));
+  return (function.set() ? "SETOF " : "") + names.TypeName(function.result());
+}
+
+std::string StandardBodyText(const catalog::Function& function, const Catalog& catalog,
+                             const CatalogNames& names) {
+  std::string out = "BEGIN ATOMIC\n";
+  for (const catalog::Function::Statement& statement : function.statements()) {
+    const std::string text = ShownText(statement.text(), statement.bindings(), catalog, names);
+    if (function.standard_body() == "r") return "RETURN" + text.substr(text.find(' '));
+    out += fmt::format(" {};\n", text);
+  }
+  return out + "END";
 }
 
 std::string FunctionDefinitionText(const catalog::Function& function, const Catalog& catalog,
                                    const CatalogNames& names) {
-  std::string options = function.volatility() == "i"   ? " IMMUTABLE"
-                        : function.volatility() == "s" ? " STABLE"
-                                                       : "";
-  if (function.strict()) options += " STRICT";
-  if (!options.empty()) options += '\n';
-  std::string tag = "$function";
+  const bool procedure = KindOf(function) == RoutineKind::kProcedure;
+  std::string out =
+      fmt::format("CREATE OR REPLACE {} {}.{}({})\n", procedure ? "PROCEDURE" : "FUNCTION",
+                  Quoted(catalog.SchemaName(function.schema())), Quoted(function.name()),
+                  FunctionArgumentsText(function, /*with_defaults=*/true, catalog, names));
+  if (!procedure) out += fmt::format(" RETURNS {}\n", FunctionResultText(function, names));
+  out += fmt::format(" LANGUAGE {}\n", IsPlpgsql(function) ? "plpgsql" : "sql");
+  out += RoutineOptionsText(function);
+  for (const catalog::Function::Setting& setting : function.settings())
+    out += fmt::format(" SET {} TO {}\n", Quoted(setting.name()), SettingValueText(setting));
+  if (!function.standard_body().empty())
+    return out + StandardBodyText(function, catalog, names) + '\n';
+  std::string tag = procedure ? "$procedure" : "$function";
   while (function.body().contains(tag)) tag += 'x';
-  return fmt::format(
-      "CREATE OR REPLACE FUNCTION {0}.{1}({2})\n RETURNS {3}\n LANGUAGE sql\n"
-      "{4}AS {5}${6}{5}$\n",
-      Quoted(catalog.SchemaName(function.schema())), Quoted(function.name()),
-      FunctionArgumentsText(function, /*with_defaults=*/true, catalog, names),
-      FunctionResultText(function, names), options, tag, function.body());
+  return out + fmt::format("AS {0}${1}{0}$\n", tag, function.body());
 }
 
 }  // namespace coterie::sql

@@ -45,6 +45,8 @@ inline bool IsOutput(const catalog::Argument& parameter) {
   return parameter.mode() == "o" || parameter.mode() == "b" || parameter.mode() == "t";
 }
 bool IsVariadic(const catalog::Function& function);
+/// The type of each argument that a VARIADIC parameter of this type gathers. 0: it is no array.
+Oid GatheredType(Oid declared);
 
 /// What it cannot exist without. Built-in objects are included.
 struct RoutineReferences {

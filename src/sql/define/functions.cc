@@ -1,274 +1,315 @@
-// Functions of users, whose bodies are one statement of SQL.
+// CREATE FUNCTION and CREATE PROCEDURE.
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
+#include "base/feature.h"
+#include "sql/bind/argument_variables.h"
+#include "sql/bind/routine_binder.h"
 #include "sql/define/definer.h"
+#include "sql/define/routine_clauses.h"
+#include "sql/define/routine_lookup.h"
+#include "sql/define/routine_statements.h"
 #include "sql/parse/fields.h"
-#include "sql/parse/parser.h"
+#include "sql/plpgsql/plpgsql.h"
+#include "sql/run/sql_function.h"
+#include "sql/state/nested.h"
+#include "sql/state/routine_settings.h"
+#include "sql/types/coercion.h"
 #include "sql/types/names.h"
-#include "sql/types/type.h"
 
 namespace coterie::sql {
 
+using runtime::Task;
+
 namespace {
 
-std::string_view WordIn(const PgQuery__DefElem& option) { return WordOf(option.arg); }
-
-bool IsOn(const PgQuery__DefElem& option) {
-  return option.arg != nullptr && option.arg->node_case == COT_NODE(BOOLEAN) &&
-         option.arg->boolean->boolval != 0;
+bool HasPolymorphicInput(const catalog::Function& function) {
+  return std::ranges::any_of(function.arguments(), IsPolymorphic, &catalog::Argument::type);
 }
 
-/// RETURN expression, or BEGIN ATOMIC with one statement.
-SqlResult<std::string> BodyOf(const Node* body) {
-  if (body->node_case == COT_NODE(RETURN_STMT)) {
-    COT_TRY(CheckQueryFields(*body->return_stmt->returnval));
-    COT_ASSIGN(const std::string text, TextOfExpression(body->return_stmt->returnval));
-    return "SELECT " + text;
-  }
-  const Nodes outer = COT_NODES(body->list, items);
-  const Nodes statements = outer.size() == 1 && outer[0]->node_case == COT_NODE(LIST)
-                               ? COT_NODES(outer[0]->list, items)
-                               : outer;
-  if (statements.size() != 1)
-    return Refuse("0A000", "functions of several statements are not supported");
-  if (statements[0]->node_case == COT_NODE(RETURN_STMT)) return BodyOf(statements[0]);
-  if (statements[0]->node_case == PG_QUERY__NODE__NODE__NOT_SET)
-    return Refuse("0A000", "functions without a statement are not supported");
-  COT_TRY(CheckQueryFields(*statements[0]));
-  return TextOfStatement(statements[0]);
-}
-
-SqlStatus ReadOption(const PgQuery__DefElem& option, catalog::Function* out) {
-  const std::string_view name = option.defname;
-  if (name == "language") {
-    const std::string_view language = WordIn(option);
-    if (language == "sql" || language == "SQL") return {};
-    return Refuse("0A000", fmt::format("functions in language \"{}\" are not supported: write "
-                                       "them in sql",
-                                       language));
-  }
-  if (name == "as") {
-    const Nodes parts = COT_NODES(option.arg->list, items);
-    if (parts.size() > 1) return Refuse("42P13", "only one AS item needed for language \"sql\"");
-    out->set_body(std::string(WordOf(parts[0])));
-  } else if (name == "volatility") {
-    out->set_volatility(std::string(WordIn(option).substr(0, 1)));
-  } else if (name == "strict") {
-    out->set_strict(IsOn(option));
-  } else if (name == "security"
-                 ? IsOn(option)
-                 : name == "set" || name == "window" || name == "support" || name == "transform") {
-    return Refuse("0A000", fmt::format("this option of functions is not supported: {}", name));
-  }
-  return {};
-}
-
-SqlStatus ReadFunctionOptions(const PgQuery__CreateFunctionStmt& s, catalog::Function* out) {
-  std::set<std::string_view> given;
+/// LANGUAGE and AS.
+SqlStatus ReadLanguageAndBody(const PgQuery__CreateFunctionStmt& s, catalog::Function* out) {
+  std::string_view language;
+  Nodes parts;
   for (const Node* node : COT_NODES(&s, options)) {
-    COT_TRY(ReadOption(*node->def_elem, out));
-    if (!given.insert(node->def_elem->defname).second)
-      return Refuse("42601", "conflicting or redundant options");
+    const PgQuery__DefElem& option = *node->def_elem;
+    if (std::string_view(option.defname) == "language") language = WordOf(option.arg);
+    if (std::string_view(option.defname) == "as") parts = COT_NODES(option.arg->list, items);
   }
-  if (given.contains("as") == (s.sql_body != nullptr))
-    return Refuse("42P13", "a function needs exactly one body");
-  if (s.sql_body == nullptr && !given.contains("language"))
-    return Refuse("42P13", "no language specified");
+  if (language.empty() && s.sql_body == nullptr) return Refuse("42P13", "no language specified");
+  if (language.empty() || language == "SQL") language = "sql";
+  if (language != "sql" && language != "plpgsql") {
+    const bool known = language == "c" || language == "internal";
+    return Refuse(known ? "0A000" : "42704",
+                  known ? fmt::format("functions in language \"{}\" are not supported", language)
+                        : fmt::format("language \"{}\" does not exist", language));
+  }
+  if (parts.empty() == (s.sql_body == nullptr))
+    return Refuse("42P13", parts.empty() ? "no function body specified"
+                                         : "duplicate function body specified");
+  if (s.sql_body != nullptr && language != "sql")
+    return Refuse("42P13", "inline SQL function body only valid for language SQL");
+  if (parts.size() > 1)
+    return Refuse("42P13", fmt::format("only one AS item needed for language \"{}\"", language));
+  if (language != "sql") out->set_language(std::string(language));
+  if (!parts.empty()) out->set_body(std::string(WordOf(parts[0])));
   return {};
 }
 
-SqlStatus CheckSignature(const catalog::Function& function) {
-  for (const auto* list : {&function.arguments(), &function.columns()}) {
-    std::set<std::string_view> names;
-    for (const catalog::Argument& one : *list) {
-      if (one.name().empty() || names.insert(one.name()).second) continue;
-      return Refuse("42P13", fmt::format("parameter name \"{}\" used more than once", one.name()));
-    }
+SqlResult<Oid> FindResultType(Definer& definer, const PgQuery__TypeName& written) {
+  PgQuery__TypeName name = written;
+  name.setof = 0;
+  const SqlResult<TypeRef> type = definer.NewBinder().FindTypeOf(name);
+  if (type) return type->type;
+  // Before format version 11 a table's row type can be named here, and nowhere else.
+  const Nodes words = COT_NODES(&name, names);
+  const TablePtr table = definer.session().FindTable(
+      words.size() > 1 ? WordOf(words[words.size() - 2]) : "", LastWord(words));
+  if (table == nullptr || table->stored.row_type() < kFirstUserOid || name.n_array_bounds > 0 ||
+      name.pct_type || type.error().state != "0A000") {
+    return std::unexpected(type.error());
   }
-  const auto has_default = [](const catalog::Argument& one) { return !one.default_text().empty(); };
-  if (std::ranges::is_sorted(function.arguments(), {}, has_default)) return {};
-  return Refuse("42P13", "input parameters after one with a default value must also have defaults");
+  return table->stored.row_type();
 }
 
-/// Whether the calls of `old` that exist can go on with `now`.
-SqlStatus CheckReplacement(const catalog::Function& old, const catalog::Function& now) {
-  const auto same = [](const catalog::Argument& a, const catalog::Argument& b) {
-    return a.type() == b.type() && a.name() == b.name();
-  };
-  if (old.result() != now.result() || old.set() != now.set() ||
-      (old.result() == type_oid::kRecord &&
-       !std::ranges::equal(old.columns(), now.columns(), same))) {
-    return Refuse("42P13", "cannot change return type of existing function");
-  }
-  for (int i = 0; i < old.arguments_size(); ++i) {
-    const catalog::Argument& was = old.arguments(i);
-    if (!was.name().empty() && was.name() != now.arguments(i).name())
-      return Refuse("42P13",
-                    fmt::format("cannot change name of input parameter \"{}\"", was.name()));
-    if (!was.default_text().empty() && now.arguments(i).default_text().empty())
-      return Refuse("42P13", "cannot remove parameter defaults from existing function");
-  }
-  return {};
-}
-
-}  // namespace
-
-SqlStatus Definer::CreateFunction(const PgQuery__CreateFunctionStmt& s) {
-  tag_ = "CREATE FUNCTION";
-  if (s.is_procedure) return Refuse("0A000", "procedures are not supported: write a function");
-  if (!session_.database.host.knows_types())
-    return Refuse("0A000", "functions are not supported before all nodes are upgraded");
-  const Nodes name = COT_NODES(&s, funcname);
-  catalog::Function function;
-  COT_ASSIGN(const Oid schema,
-             session_.CreationSchema(name.size() > 1 ? WordOf(name[name.size() - 2]) : ""));
-  function.set_name(std::string(LastWord(name)));
-  function.set_schema(schema);
-  function.set_volatility("v");
-  COT_TRY(ReadFunctionOptions(s, &function));
-  if (s.sql_body != nullptr) {
-    COT_ASSIGN(std::string body, BodyOf(s.sql_body));
-    function.set_body(std::move(body));
-  }
-  COT_ASSIGN(const std::vector<std::string> statements, SplitStatements(function.body()));
-  if (statements.size() != 1)
-    return Refuse("0A000", "functions of several statements are not supported");
-  COT_ASSIGN(const Parsed body, Parse(function.body()));
-  if (body.statement == nullptr)
-    return Refuse("0A000", "functions without a statement are not supported");
-  COT_TRY(ReadSignature(s, &function));
-  COT_TRY(CheckSignature(function));
-  COT_TRY(NewBinder().CheckFunction(function));
-
-  const auto same = std::ranges::find_if(catalog_->functions(), [&](const auto& one) {
-    return one.second->schema() == schema && one.second->name() == function.name() &&
-           std::ranges::equal(one.second->arguments(), function.arguments(), {},
-                              &catalog::Argument::type, &catalog::Argument::type);
-  });
-  if (same == catalog_->functions().end()) {
-    function.set_oid(catalog_->NewOid());
-    return Store(std::move(function));
-  }
-  const catalog::Function& old = *same->second;
-  if (!s.replace) {
-    return Refuse("42723", fmt::format("function \"{}\" already exists with same argument types",
-                                       function.name()));
-  }
-  COT_TRY(CheckReplacement(old, function));
-  function.set_oid(old.oid());
-  function.set_comment(old.comment());
-  return Store(std::move(function));
-}
-
-SqlStatus Definer::ReadSignature(const PgQuery__CreateFunctionStmt& s, catalog::Function* out) {
-  Binder binder = NewBinder();
-  for (const Node* node : COT_NODES(&s, parameters)) {
-    const PgQuery__FunctionParameter& parameter = *node->function_parameter;
-    const bool comes_out = parameter.mode == PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_OUT ||
-                           parameter.mode == PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_TABLE;
-    const bool both = parameter.mode == PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_INOUT;
-    if (parameter.mode == PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_VARIADIC)
-      return Refuse("0A000", "VARIADIC arguments are not supported");
-    COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*parameter.arg_type));
-    if (CategoryOf(type.type) == 'P')
-      return Refuse("0A000",
-                    fmt::format("arguments of type {} are not supported", NameOf(type.type)));
-    catalog::Argument argument;
-    argument.set_name(parameter.name);
-    argument.set_type(type.type);
-    if (comes_out || both) *out->add_columns() = argument;
-    if (comes_out && parameter.defexpr != nullptr)
-      return Refuse("42P13", "only input parameters can have default values");
-    if (comes_out) continue;
-    if (parameter.defexpr != nullptr) {
-      COT_TRY(NewBinder().BindAlone(parameter.defexpr, type.type));
-      COT_ASSIGN(std::string text, TextOfExpression(parameter.defexpr));
-      argument.set_default_text(std::move(text));
-    }
-    *out->add_arguments() = std::move(argument);
-  }
+SqlStatus ReadResultType(Definer& definer, const PgQuery__CreateFunctionStmt& s,
+                         catalog::Function* out) {
+  const auto& outputs = out->columns();
+  Oid implied = outputs.empty()       ? 0
+                : outputs.size() == 1 ? outputs[0].type()
+                                      : Oid{type_oid::kRecord};
+  if (s.is_procedure) implied = outputs.empty() ? type_oid::kVoid : type_oid::kRecord;
+  out->set_result(implied);
   if (s.return_type != nullptr) {
-    out->set_set(s.return_type->setof != 0);
-    PgQuery__TypeName plain = *s.return_type;
-    plain.setof = 0;
-    // Rows of a table.
-    const Nodes words = COT_NODES(&plain, names);
-    const TablePtr table = session_.FindTable(
-        words.size() > 1 ? WordOf(words[words.size() - 2]) : "", LastWord(words));
-    if (table != nullptr && table->stored.row_type() >= kFirstUserOid && out->columns().empty() &&
-        plain.n_array_bounds == 0) {
-      out->set_result(table->stored.row_type());
-      for (const catalog::Column& column : table->stored.columns()) {
-        if (column.dropped()) continue;
-        catalog::Argument& own = *out->add_columns();
-        own.set_name(column.name());
-        own.set_type(column.type());
-      }
-    } else {
-      COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(plain));
-      out->set_result(type.type);
-      const auto& columns = out->columns();
-      if (!columns.empty() &&
-          type.type != (columns.size() == 1 ? columns[0].type() : Oid{type_oid::kRecord})) {
-        return Refuse("42P13", "function result type must match the OUT parameters");
-      }
-      if (type.type == type_oid::kRecord && out->columns().empty()) {
-        return Refuse("0A000",
-                      "functions that return records must say of which columns: RETURNS "
-                      "TABLE");
-      }
+    COT_ASSIGN(const Oid type, FindResultType(definer, *s.return_type));
+    if (implied != 0 && type != implied) {
+      return Refuse("42P13",
+                    fmt::format("function result type must be {} because of OUT parameters",
+                                definer.NameOf(implied)));
     }
+    out->set_result(type);
+    out->set_set(s.return_type->setof != 0);
   }
-  const auto columns = out->columns_size();
-  if (out->result() == 0 && columns > 0)
-    out->set_result(columns == 1 ? out->columns(0).type() : Oid{type_oid::kRecord});
   if (out->result() == 0) return Refuse("42P13", "function result type must be specified");
   return {};
 }
 
-SqlResult<FunctionPtr> Definer::FindFunction(const PgQuery__ObjectWithArgs& named) {
-  const Nodes name = COT_NODES(&named, objname);
-  std::vector<Oid> types;
-  for (const Node* node : COT_NODES(&named, objargs)) {
-    COT_ASSIGN(const Binder::TypeRef type, NewBinder().FindTypeOf(*node->type_name));
-    types.push_back(type.type);
+SqlStatus CheckRoutineTypes(const catalog::Function& function) {
+  COT_TRY(CheckDetermined(function.result(), function, "result"));
+  for (const catalog::Argument& output : function.columns())
+    COT_TRY(CheckDetermined(output.type(), function, "result"));
+  for (const catalog::Argument& input : function.arguments())
+    COT_TRY(RefuseRangeType(input.type()));
+  if (IsPlpgsql(function)) return {};
+  const auto is_pseudo = [](Oid type) { return CategoryOf(type) == 'P' && !IsPolymorphic(type); };
+  const Oid result = function.result();
+  if (is_pseudo(result) && result != type_oid::kRecord && result != type_oid::kVoid)
+    return Refuse("42P13",
+                  fmt::format("SQL functions cannot return type {}", FormatType(result, -1)));
+  for (const catalog::Argument& input : function.arguments()) {
+    if (!is_pseudo(input.type())) continue;
+    return Refuse("42P13", fmt::format("SQL functions cannot have arguments of type {}",
+                                       FormatType(input.type(), -1)));
   }
-  std::vector<Oid> schemas = session_.SearchPath();
-  if (name.size() > 1) schemas = {catalog_->SchemaOf(WordOf(name[name.size() - 2]))};
-  std::vector<FunctionPtr> found;
-  for (const auto& [oid, function] : catalog_->functions()) {
-    const bool fits = function->name() == LastWord(name) &&
-                      std::ranges::find(schemas, function->schema()) != schemas.end() &&
-                      (named.args_unspecified || std::ranges::equal(function->arguments(), types,
-                                                                    {}, &catalog::Argument::type));
-    if (fits) found.push_back(function);
-  }
-  if (found.size() == 1) return found[0];
-  if (found.size() > 1)
-    return Refuse("42725", fmt::format("function name \"{}\" is not unique", LastWord(name)));
-  std::string shown;
-  for (const Oid type : types) shown += (shown.empty() ? "" : ",") + NameOf(type);
-  const std::string message =
-      named.args_unspecified ? fmt::format("could not find a function named \"{}\"", LastWord(name))
-                             : fmt::format("function {}({}) does not exist", LastWord(name), shown);
-  return Refuse("42883", message);
+  return {};
 }
 
-SqlStatus Definer::DropFunction(const PgQuery__ObjectWithArgs& named, bool missing_ok) {
-  const SqlResult<FunctionPtr> found = FindFunction(named);
-  if (!found && missing_ok && found.error().state == "42883") {
-    session_.Notice("NOTICE", {.state = "00000", .message = found.error().message + ", skipping"});
+/// Binds a statement of a SQL function, if it is one that can be bound before it runs. `last`: it
+/// must give the function's result.
+SqlStatus CheckBodyStatement(Binder& binder, const Node* statement, const FunctionPtr& function,
+                             bool last) {
+  RoutineBinder routines(binder);
+  const RoutineCall call = routines.DeclaredCall(function);
+  ArgumentVariables variables(*function, ArgumentVariables::Parameters(call.types));
+  binder.SetVariables(&variables);
+  const bool gives_result = last && call.result != type_oid::kVoid;
+  if (statement->node_case == COT_NODE(CALL_STMT)) {
+    COT_ASSIGN(const ProcedureCall inner,
+               binder.BindProcedureCall(*statement->call_stmt->funccall));
+    if (!inner.outputs.empty()) return std::unexpected(CallWithOutputsInSql());
+  }
+  if (!TakesParameters(statement))
+    return gives_result ? std::unexpected(NoFinalQuery(call.result)) : SqlStatus();
+  COT_ASSIGN(const Query query, binder.BindStatement(statement));
+  if (!gives_result) return {};
+  if (query.columns.empty() && statement->node_case != COT_NODE(SELECT_STMT))
+    return std::unexpected(NoFinalQuery(call.result));
+  std::vector<ExprPtr> columns;
+  for (const Column& column : query.columns)
+    columns.push_back(Expr::Slot(0, column.type, column.modifier));
+  COT_TRY(routines.CoerceResult(call, std::move(columns)));
+  return {};
+}
+
+SqlError InFunctionBody(SqlError error, std::string_view text, const catalog::Function& function,
+                        const Definer& definer) {
+  error.message = definer.names().WithNames(std::move(error.message));
+  error.SetQuery(text);
+  error.AddContext(fmt::format("SQL function \"{}\"", function.name()));
+  return error;
+}
+
+/// The statements of RETURN or BEGIN ATOMIC as texts. RETURN becomes SELECT.
+SqlResult<std::vector<std::string>> StandardStatementsOf(const Node* body) {
+  std::vector<const Node*> nodes = {body};
+  if (body->node_case == COT_NODE(LIST)) {
+    const Node* const list = body->list->items[0];
+    nodes.clear();
+    if (list->node_case == COT_NODE(LIST))
+      nodes.assign(list->list->items, list->list->items + list->list->n_items);
+  }
+  std::vector<std::string> out;
+  for (const Node* node : nodes) {
+    if (node->node_case == COT_NODE(RETURN_STMT)) {
+      COT_TRY(CheckQueryFields(*node->return_stmt->returnval));
+      COT_ASSIGN(const std::string text, TextOfExpression(node->return_stmt->returnval));
+      out.push_back("SELECT " + text);
+      continue;
+    }
+    if (!TakesParameters(node))
+      return Refuse("0A000", "a utility statement is not supported in unquoted SQL function body");
+    COT_TRY(CheckQueryFields(*node));
+    COT_ASSIGN(out.emplace_back(), TextOfStatement(node));
+  }
+  return out;
+}
+
+/// Such a body is bound now, so it keeps its meaning, and what it names cannot be dropped.
+SqlStatus SetStandardBody(Definer& definer, const Node* body, catalog::Function* out) {
+  if (HasPolymorphicInput(*out)) {
+    return Refuse("42P13",
+                  "SQL function with unquoted function body cannot have polymorphic arguments");
+  }
+  COT_ASSIGN(const std::vector<std::string> texts, StandardStatementsOf(body));
+  if (!definer.session().database.host.has_feature(Feature::kSqlRoutines)) {
+    out->set_body(fmt::format("{}", fmt::join(texts, "; ")));
     return {};
   }
-  COT_ASSIGN(const FunctionPtr function, found);
-  const auto extension = catalog_->extensions().find(function->extension());
-  if (extension == catalog_->extensions().end()) return Forget(function->oid());
-  return Refuse("2BP01", fmt::format("cannot drop function {} because extension {} requires it",
-                                     function->name(), extension->second.name()));
+  if (texts.empty() && out->result() != type_oid::kVoid)
+    return std::unexpected(InFunctionBody(NoFinalQuery(out->result()), "", *out, definer));
+  const auto function = std::make_shared<const catalog::Function>(*out);
+  catalog::Relation owner;
+  owner.set_schema(out->schema());
+  for (const std::string& text : texts) {
+    COT_ASSIGN(const Parsed parsed, Parse(text));
+    auto bound = definer.Record(owner, text, [&](Binder& binder) {
+      return CheckBodyStatement(binder, parsed.statement, function, &text == &texts.back());
+    });
+    if (!bound)
+      return std::unexpected(InFunctionBody(std::move(bound.error()), text, *out, definer));
+    catalog::Function::Statement& statement = *out->add_statements();
+    statement.set_text(text);
+    *statement.mutable_bindings() = bound->value_or(catalog::Bindings());
+  }
+  out->set_standard_body(body->node_case == COT_NODE(RETURN_STMT) ? "r" : "a");
+  return {};
+}
+
+/// Requires: the session sees the function, which may call itself.
+Task<SqlStatus> CheckSqlBody(Definer* definer, FunctionPtr function) {
+  SessionState& session = definer->session();
+  RoutineSettings settings(session.settings);
+  COT_CO_TRY(settings.Apply(*function));
+  const auto fail = [&](SqlError error, std::string_view text) {
+    return std::unexpected(InFunctionBody(std::move(error), text, *function, *definer));
+  };
+  auto statements = ParseSqlFunction(*function);
+  if (!statements) co_return fail(std::move(statements.error()), function->body());
+  if (HasPolymorphicInput(*function)) co_return SqlStatus();
+  if (statements->empty() && function->result() != type_oid::kVoid)
+    co_return fail(NoFinalQuery(function->result()), "");
+  for (const SqlFunctionStatement& one : *statements) {
+    if (&one != &statements->front()) {
+      co_await runtime::Yield(session.database.world().executor());
+      COT_CO_TRY(session.CheckRunning());
+    }
+    Binder binder(session, one.text, {});
+    SqlStatus sound =
+        CheckBodyStatement(binder, one.parsed.statement, function, &one == &statements->back());
+    if (!sound) co_return fail(std::move(sound.error()), one.text);
+  }
+  co_return SqlStatus();
+}
+
+/// Leaves what a node of format version 10 reads. Error: 0A000, it could not run the function.
+SqlStatus ReduceToVersion10(Definer& definer, catalog::Function* function) {
+  const auto is_new = [](Oid type) {
+    return CategoryOf(type) == 'P' || (IsOfCatalog(type) && !IsEnum(DefiningType(type)));
+  };
+  const Oid result = function->result();
+  const char* what = nullptr;
+  if (IsPlpgsql(*function)) {
+    what = "PL/pgSQL";
+  } else if (KindOf(*function) == RoutineKind::kProcedure) {
+    what = "a procedure";
+  } else if (HasOwnEnvironment(*function)) {
+    what = "a function with SET or SECURITY DEFINER";
+  } else if (IsVariadic(*function) ||
+             std::ranges::any_of(function->parameters(), is_new, &catalog::Argument::type) ||
+             (result == type_oid::kRecord && function->columns().empty())) {
+    what = "a function with such parameters or such a result";
+  } else {
+    COT_ASSIGN(const std::vector<SqlFunctionStatement> all, ParseSqlFunction(*function));
+    if (all.size() != 1 || !TakesParameters(all[0].parsed.statement))
+      what = "a function that is not one query";
+  }
+  if (what != nullptr) return CheckRoutinesUpgraded(definer, what);
+  function->clear_parameters();
+  function->clear_leakproof();
+  function->clear_cost();
+  function->clear_rows();
+  function->clear_parallel();
+  if (!IsRowType(result)) return {};
+  const RowShapePtr shape = definer.names().ShapeOf(result);
+  for (const Field& field : shape->fields()) {
+    catalog::Argument& column = *function->add_columns();
+    column.set_name(field.name);
+    column.set_type(field.type);
+  }
+  return {};
+}
+
+SqlResult<catalog::Function> ReadRoutine(Definer& definer, const PgQuery__CreateFunctionStmt& s) {
+  const Nodes name = COT_NODES(&s, funcname);
+  catalog::Function out;
+  COT_ASSIGN(const Oid schema, SchemaForRoutine(definer, name));
+  out.set_name(std::string(LastWord(name)));
+  out.set_schema(schema);
+  out.set_volatility("v");
+  if (s.is_procedure) out.set_kind("p");
+  COT_TRY(ReadLanguageAndBody(s, &out));
+  COT_TRY(ReadParameters(definer, COT_NODES(&s, parameters), &out));
+  COT_TRY(ReadResultType(definer, s, &out));
+  COT_TRY(ReadRoutineOptions(definer, COT_NODES(&s, options), &out));
+  COT_TRY(CheckRoutineTypes(out));
+  if (s.sql_body != nullptr) COT_TRY(SetStandardBody(definer, s.sql_body, &out));
+  if (!definer.session().database.host.has_feature(Feature::kSqlRoutines))
+    COT_TRY(ReduceToVersion10(definer, &out));
+  return out;
+}
+
+}  // namespace
+
+Task<SqlStatus> CreateRoutine(Definer* definer, const Node* statement) {
+  const PgQuery__CreateFunctionStmt& s = *statement->create_function_stmt;
+  SessionState& session = definer->session();
+  definer->SetTag(s.is_procedure ? "CREATE PROCEDURE" : "CREATE FUNCTION");
+  if (!session.database.host.knows_types())
+    co_return Refuse("0A000", "functions are not supported before all nodes are upgraded");
+  COT_CO_ASSIGN(catalog::Function routine, ReadRoutine(*definer, s));
+  COT_CO_TRY(StoreRoutine(*definer, s.replace != 0, &routine));
+  definer->Show();
+  const FunctionPtr stored = definer->current().FindFunction(routine.oid());
+  const bool checks = session.settings.IsOn("check_function_bodies");
+  if (IsPlpgsql(routine)) {
+    RoutineSettings settings(session.settings);
+    if (checks) COT_CO_TRY(settings.Apply(routine));
+    co_return co_await plpgsql::Validate(&session, stored.get());
+  }
+  if (checks && routine.standard_body().empty()) co_return co_await CheckSqlBody(definer, stored);
+  co_return SqlStatus();
 }
 
 }  // namespace coterie::sql

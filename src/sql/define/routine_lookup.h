@@ -13,7 +13,7 @@ namespace coterie::sql {
 
 class Definer;
 
-/// `type`: FUNCTION, PROCEDURE, ROUTINE, AGGREGATE or OPERATOR. Errors: 42883, 42725, 42809; 42501,
+/// `type`: FUNCTION, PROCEDURE, ROUTINE, AGGREGATE or OPERATOR. Errors: 42883, 42725, 42809; 0A000,
 /// it is built in; those of its types and its schema.
 SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithArgs& named,
                                    PgQuery__ObjectType type);
@@ -36,6 +36,9 @@ struct SupportFunction {
 /// Errors: 42883, 42804, 42809; 0A000, it is built in and depends on the session.
 SqlResult<SupportFunction> FindSupportFunction(Definer& definer, Nodes name,
                                                const std::vector<Oid>& types, bool exact);
+
+/// Whether a value of one type is a value of the other as it is.
+bool NeedsNoConversion(Oid from, Oid to, const CatalogNames& names);
 
 /// The schema in which a new routine or operator of this name lies. pg_temp makes it temporary.
 SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name);

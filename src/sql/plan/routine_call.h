@@ -26,6 +26,7 @@ struct RoutineCall {
   /// For the language, which need not look up its compiled function again. It is weak because a
   /// recursive function's plans own calls of that function.
   mutable std::weak_ptr<void> compiled{};
+  mutable RowShapePtr shape{};  ///< of `columns`, once RecordOfResult has needed it
 };
 using RoutineCallPtr = std::shared_ptr<const RoutineCall>;
 

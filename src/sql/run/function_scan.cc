@@ -1,9 +1,11 @@
+#include "sql/run/function_scan.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "sql/catalog/set_functions.h"
 #include "sql/plan/nodes.h"
-#include "sql/run/execution.h"
+#include "sql/run/routine.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -15,9 +17,15 @@ namespace {
 /// What one function gives, element by element. generate_series gives them as they are wanted.
 class Elements {
  public:
-  Elements(const ExprPtr& call, Execution& x) : whole_{call}, call_(*call), x_(x) {}
+  Elements(const ExprPtr& call, std::size_t spread, Execution& x)
+      : whole_{call}, call_(*call), spread_(spread), x_(x) {}
 
-  Task<SqlStatus> Begin(Frame frame, Memory* memory) {
+  /// See SpreadFieldsOf.
+  std::size_t spread() const { return spread_; }
+
+  /// `in_from` false: it is in a select list.
+  Task<SqlStatus> Begin(Frame frame, bool in_from, Memory* memory) {
+    if (call_.routine != nullptr && ReturnsSet(call_)) co_return co_await Invoke(frame, in_from);
     const bool set = call_.kind == Expr::Kind::kCall && call_.call.function->set;
     series_ = set && call_.call.function->name == "generate_series";
     Row values;
@@ -46,6 +54,16 @@ class Elements {
     co_return SqlStatus();
   }
 
+  /// Whether its rows are those of a user's function, which are taken by NextRow.
+  bool has_rows() const { return rows_ != nullptr; }
+  /// False: await Load before NextRow.
+  bool IsLoaded() {
+    return rows_ == nullptr || at_ == rows_->size() || rows_->Find(at_) != nullptr;
+  }
+  Task<SqlResult<const Row*>> Load() { return rows_->Load(at_); }
+  /// Null: there are no more.
+  const Row* NextRow() { return at_ == rows_->size() ? nullptr : rows_->Find(at_++); }
+
   /// False: there are no more.
   SqlResult<bool> Next(Datum* out) {
     *out = Datum();
@@ -61,6 +79,28 @@ class Elements {
   }
 
  private:
+  /// As in PostgreSQL, a function in FROM is not called again for the same arguments when its scan
+  /// starts over.
+  Task<SqlStatus> Invoke(Frame frame, bool in_from) {
+    const auto is_fixed = [](const ExprPtr& e) {
+      return IsFixed(*e) && !IsVolatile(*e) && !HasSubquery(*e);
+    };
+    const bool once = in_from && std::ranges::all_of(call_.arguments, is_fixed);
+    if (const auto known = x_.function_rows.find(&call_); known != x_.function_rows.end()) {
+      rows_ = known->second;
+      co_return SqlStatus();
+    }
+    Invocation invocation{.call = call_.routine.get(), .session = &x_.session, .caller = &x_};
+    COT_CO_TRY(co_await x_.Compute(&call_.arguments, frame, &invocation.arguments));
+    if (IsVolatileCall(call_)) x_.subqueries.Invalidate();
+    rows_ = std::make_shared<RowStore>(x_);
+    invocation.rows = rows_.get();
+    COT_CO_TRY(co_await CallRoutine(std::move(invocation)));
+    COT_CO_TRY(co_await rows_->Write());
+    if (once) x_.function_rows[&call_] = rows_;
+    co_return SqlStatus();
+  }
+
   bool IsUp(Oid type) const {
     if (type == type_oid::kInt4 || type == type_oid::kInt8) return step_.integer() > 0;
     if (type == type_oid::kNumeric) {
@@ -71,10 +111,12 @@ class Elements {
 
   const std::vector<ExprPtr> whole_;
   const Expr& call_;
+  const std::size_t spread_;
   Execution& x_;
   bool series_ = false;
   Datum next_, stop_, step_;
   std::vector<Datum> all_;
+  std::shared_ptr<RowStore> rows_;
   std::size_t at_ = 0;
 };
 
@@ -82,16 +124,22 @@ class FunctionCursor final : public Cursor {
  public:
   FunctionCursor(const FunctionScan& plan, Execution& x, const Frame& frame)
       : plan_(plan), x_(x), frame_(frame), memory_(x) {
-    for (const ExprPtr& call : plan.calls) calls_.emplace_back(call, x);
+    for (const ExprPtr& call : plan.calls)
+      calls_.emplace_back(call, plan.slots.empty() ? SpreadFieldsOf(*call) : 0, x);
   }
 
   Task<SqlResult<Batch>> Next(std::size_t) override {
     if (!std::exchange(begun_, true)) {
-      for (Elements& call : calls_) COT_CO_TRY(co_await call.Begin(frame_, &memory_));
+      for (Elements& call : calls_)
+        COT_CO_TRY(co_await call.Begin(frame_, plan_.slots.empty(), &memory_));
     }
     for (bool more = true; more;) {
       Batch out;
-      while (more && out.size() < kBatchRows.value()) {
+      for (stored_bytes_ = 0;
+           more && out.size() < kBatchRows.value() && !x_.EndsBatch(stored_bytes_);) {
+        for (Elements& call : calls_) {
+          if (!call.IsLoaded()) COT_CO_TRY(co_await call.Load());
+        }
         Row& row = out.emplace_back(*frame_.row);
         COT_CO_ASSIGN(more, Fill(&row));
         if (!more) out.pop_back();
@@ -103,24 +151,40 @@ class FunctionCursor final : public Cursor {
   }
 
  private:
+  /// Puts the call's next result into `places`, or NULLs. False: there is none.
+  SqlResult<bool> Take(Elements& call, const Expr& expression, std::span<Datum> places) {
+    std::ranges::fill(places, Datum());
+    if (!call.has_rows()) {
+      Datum value;
+      COT_ASSIGN(const bool more, call.Next(&value));
+      if (call.spread() == 0) {
+        places[0] = std::move(value);
+      } else if (!value.is_null()) {
+        std::ranges::copy(std::span(value.array().elements).first(places.size()), places.begin());
+      }
+      return more;
+    }
+    const Row* const fields = call.NextRow();
+    if (fields == nullptr) return false;
+    for (const Datum& field : *fields) stored_bytes_ += BytesOf(field);
+    if (call.spread() == 0 && !expression.routine->columns.empty()) {
+      places[0] = RecordOfResult(*expression.routine, *fields);
+    } else {
+      std::ranges::copy(std::span(*fields).first(places.size()), places.begin());
+    }
+    return true;
+  }
+
   SqlResult<bool> Fill(Row* row) {
     bool any = false;
     auto place = static_cast<std::size_t>(plan_.places.first);
     for (std::size_t i = 0; i < calls_.size(); ++i) {
-      Datum value;
-      COT_ASSIGN(const bool more, calls_[i].Next(&value));
+      if (!plan_.slots.empty()) place = static_cast<std::size_t>(plan_.slots[i]);
+      const std::size_t count = std::max<std::size_t>(calls_[i].spread(), 1);
+      COT_ASSIGN(const bool more,
+                 Take(calls_[i], *plan_.calls[i], std::span(*row).subspan(place, count)));
       any = any || more;
-      if (!plan_.slots.empty()) {
-        (*row)[static_cast<std::size_t>(plan_.slots[i])] = std::move(value);
-      } else if (plan_.calls[i]->type != type_oid::kRecord) {
-        (*row)[place++] = std::move(value);
-      } else {
-        const Expr& call = *plan_.calls[i];
-        const std::size_t fields = value.is_null() ? RecordFieldsOf(call.type, call.modifier).size()
-                                                   : value.array().elements.size();
-        for (std::size_t field = 0; field < fields; ++field)
-          (*row)[place++] = value.is_null() ? Datum() : value.array().elements[field];
-      }
+      place += count;
     }
     if (plan_.ordinality) (*row)[place] = Datum(++ordinal_);
     return any;
@@ -132,10 +196,17 @@ class FunctionCursor final : public Cursor {
   Memory memory_;
   std::vector<Elements> calls_;
   std::int64_t ordinal_ = 0;
+  std::size_t stored_bytes_ = 0;  // that the batch has taken from users' functions
   bool begun_ = false;
 };
 
 }  // namespace
+
+std::size_t SpreadFieldsOf(const Expr& call) {
+  if (call.routine != nullptr) return ReturnsSet(call) ? call.routine->columns.size() : 0;
+  if (call.kind != Expr::Kind::kCall || call.type != type_oid::kRecord) return 0;
+  return RecordFieldsOf(call.type, RecordModifierOf(call.call)).size();
+}
 
 std::unique_ptr<Cursor> FunctionScan::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<FunctionCursor>(*this, x, frame);

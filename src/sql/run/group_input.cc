@@ -3,15 +3,36 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/plan/append.h"
 #include "sql/run/profile.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
 
+namespace {
+
+/// Whether the shards can aggregate each of its tables by itself.
+bool StreamsEachMember(const Append& append) {
+  return append.merge_keys.empty() && append.oid_place < 0 &&
+         std::ranges::all_of(
+             append.patterns,
+             [](const PlanPtr& pattern) {
+               const auto* const scan = dynamic_cast<const TableScan*>(pattern.get());
+               return scan != nullptr && TableStream::Takes(*scan);
+             });
+}
+
+}  // namespace
+
 GroupInput::GroupInput(const Group& plan, Execution& x, const Frame& frame)
-    : plan_(plan), x_(x), current_(frame) {
+    : plan_(plan), x_(x), frame_(frame), current_(frame) {
   arguments_.calls.resize(plan.aggregates.size());
+  const auto* const append = dynamic_cast<const Append*>(plan.inner.get());
+  if (append != nullptr && !plan.sorted && x.profile == nullptr && StreamsEachMember(*append)) {
+    append_ = append;
+    return;
+  }
   scan_ = dynamic_cast<const TableScan*>(plan.inner.get());
   if (scan_ == nullptr || !TableStream::Takes(*scan_)) {
     inner_ = plan.inner->Open(x, frame);
@@ -61,7 +82,24 @@ SqlResult<bool> GroupInput::TryAdvance() {
   }
 }
 
+Task<SqlResult<bool>> GroupInput::FillFromMembers(std::size_t want) {
+  if (!members_) {
+    COT_CO_ASSIGN(members_, co_await MembersToRead(append_, &x_, frame_));
+  }
+  for (;;) {
+    if (stream_ != nullptr) {
+      COT_CO_ASSIGN(const bool more, co_await stream_->Fill(want));
+      if (more) co_return true;
+    }
+    if (next_member_ == members_->size()) co_return false;
+    scan_ = &dynamic_cast<const TableScan&>(append_->ScanOf((*members_)[next_member_++]));
+    stream_ = std::make_unique<TableStream>(*scan_, &plan_, x_, frame_);
+    current_.row = &stream_->row();
+  }
+}
+
 Task<SqlResult<bool>> GroupInput::Fill(std::size_t want) {
+  if (append_ != nullptr) co_return co_await FillFromMembers(want);
   if (stream_ != nullptr) {
     const StepMeter meter(x_, *scan_);
     co_return co_await stream_->Fill(want);

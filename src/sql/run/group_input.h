@@ -14,6 +14,8 @@
 
 namespace coterie::sql {
 
+struct Append;
+
 /// What a row gives the aggregates of its groups.
 struct GroupArguments {
   struct OfCall {
@@ -50,6 +52,7 @@ class GroupInput {
   /// False: more rows have to be read.
   SqlResult<bool> NextRow();
   runtime::Task<SqlResult<bool>> Fill(std::size_t want);
+  runtime::Task<SqlResult<bool>> FillFromMembers(std::size_t want);
   bool TryEvaluate(const std::vector<ExprPtr>& expressions, Row* out);
   bool TryCompute();
   runtime::Task<SqlStatus> Compute();
@@ -58,6 +61,10 @@ class GroupInput {
 
   const Group& plan_;
   Execution& x_;
+  const Frame frame_;
+  const Append* append_ = nullptr;  // whose members are streamed one after the other
+  std::optional<std::vector<std::size_t>> members_;
+  std::size_t next_member_ = 0;
   const TableScan* scan_ = nullptr;
   std::unique_ptr<TableStream> stream_;  // null: inner_ gives the rows
   std::unique_ptr<Cursor> inner_;

@@ -65,8 +65,12 @@ SqlStatus GroupStates::Add(std::size_t group, const GroupArguments& arguments) {
 SqlStatus GroupStates::AddTo(std::size_t group, std::size_t aggregate,
                              std::span<const Datum> values) {
   RunningAggregate& running = running_[group * plan_.aggregates.size() + aggregate];
-  if (!running.keeps_values() || !budget_.IsDue(memory_.bytes()))
-    return running.Add(values, memory_);
+  if (!running.keeps_values() || !budget_.IsDue(memory_.bytes())) {
+    const bool was_queued = running.has_queued();
+    COT_TRY(running.Add(values, memory_));
+    if (!was_queued && running.has_queued()) queued_.push_back(&running);
+    return {};
+  }
   deferred_.resize(plan_.aggregates.size());
   std::unique_ptr<Sorter>& sorter = deferred_[aggregate];
   if (sorter == nullptr) {
@@ -77,6 +81,9 @@ SqlStatus GroupStates::AddTo(std::size_t group, std::size_t aggregate,
 }
 
 Task<SqlStatus> GroupStates::Write() {
+  for (RunningAggregate* const running : queued_)
+    COT_CO_TRY(co_await running->Apply(&x_, &memory_));
+  queued_.clear();
   for (const std::unique_ptr<Sorter>& sorter : deferred_) {
     if (sorter != nullptr) COT_CO_TRY(co_await sorter->Write());
   }
@@ -128,6 +135,7 @@ SqlResult<Row> GroupStates::Finish(std::size_t group) {
 }
 
 void GroupStates::RemoveLast() {
+  queued_.clear();
   for (std::size_t i = 0; i < width_; ++i) kept_.pop_back();
   for (std::size_t i = 0; i < plan_.aggregates.size(); ++i) running_.pop_back();
   sets_.pop_back();

@@ -40,7 +40,8 @@ class GroupStates {
   /// Its wide row. Once for each group.
   SqlResult<Row> Finish(std::size_t group);
 
-  /// Removes the last group, and after the only one all that is left. Requires: there is one.
+  /// Removes the last group, and after the only one all that is left. Requires: there is one, and
+  /// all are complete.
   void RemoveLast();
 
  private:
@@ -55,6 +56,7 @@ class GroupStates {
   std::vector<std::optional<FoldKind>> foldings_;  // by aggregate
   std::deque<Datum> kept_;
   std::deque<RunningAggregate> running_;
+  std::vector<RunningAggregate*> queued_;  // that have rows for Write to apply
   std::vector<std::uint32_t> sets_;
   std::vector<std::unique_ptr<Sorter>> deferred_;  // by aggregate: see RunningAggregate::Defer
 };

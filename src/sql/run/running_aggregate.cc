@@ -10,8 +10,12 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-RunningAggregate::RunningAggregate(const AggregateCall& call, Execution& x)
-    : call_(&call), state_(call.call.aggregate->begin(call.call.arguments, x.call)) {
+RunningAggregate::RunningAggregate(const AggregateCall& call, Execution& x) : call_(&call) {
+  if (call.user != nullptr) {
+    user_ = std::make_unique<User>(UserAggregateState(*call.user));
+  } else {
+    state_ = call.call.aggregate->begin(call.call.arguments, x.call);
+  }
   if (call.distinct || !call.order.empty()) kept_ = std::make_unique<Kept>();
 }
 
@@ -50,6 +54,10 @@ SqlStatus RunningAggregate::Defer(std::span<const Datum> values, std::size_t gro
 }
 
 SqlStatus RunningAggregate::Accumulate(std::span<const Datum> values, Memory& memory) {
+  if (user_ != nullptr) {
+    user_->state.Queue(values.first(call_->own));
+    return {};
+  }
   COT_TRY(state_->Add(values.first(call_->own)));
   const bool large = call_->own > 0 && values[call_->own - 1].sharers() + values[0].sharers() > 0;
   if (++added_ % 64 != 0 && !large) return {};
@@ -57,13 +65,31 @@ SqlStatus RunningAggregate::Accumulate(std::span<const Datum> values, Memory& me
   return bytes_ > was ? memory.Take(bytes_ - was) : SqlStatus();
 }
 
+Task<SqlStatus> RunningAggregate::Apply(Execution* x, Memory* memory) {
+  COT_CO_TRY(co_await user_->state.Apply(x));
+  const std::size_t was = std::exchange(bytes_, std::max(bytes_, user_->state.bytes()));
+  co_return memory->Take(bytes_ - was);
+}
+
 Task<SqlStatus> RunningAggregate::Complete(Execution* x, std::size_t group, Sorter* deferred) {
+  return user_ != nullptr ? CompleteUser(x, group, deferred) : AddKept(x, group, deferred);
+}
+
+Task<SqlStatus> RunningAggregate::CompleteUser(Execution* x, std::size_t group, Sorter* deferred) {
+  if (has_kept()) COT_CO_TRY(co_await AddKept(x, group, deferred));
+  COT_CO_TRY(co_await user_->state.Apply(x));
+  COT_CO_ASSIGN(user_->result, co_await user_->state.Finish(x));
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> RunningAggregate::AddKept(Execution* x, std::size_t group, Sorter* deferred) {
   COT_CO_TRY(co_await SortKept(x));
   const std::size_t count = call_->arguments.size();
   Memory memory(*x);
   Datum last_key;
   for (std::size_t at = 0; kept_->defers || at < kept_->rows.size();) {
     if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
+    if (has_queued()) COT_CO_TRY(co_await Apply(x, &memory));
     Row* next = nullptr;
     if (kept_->defers) {
       COT_CO_ASSIGN(next, co_await deferred->Peek());

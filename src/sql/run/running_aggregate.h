@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -10,6 +11,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/sorter.h"
+#include "sql/run/user_aggregate_state.h"
 #include "sql/types/folded.h"
 
 namespace coterie::sql {
@@ -32,12 +34,16 @@ class RunningAggregate {
     return static_cast<FoldingAccumulator&>(*state_).Take(part);
   }
 
-  bool is_complete() const { return kept_ == nullptr || (kept_->rows.empty() && !kept_->defers); }
+  /// Whether a user's aggregate has rows that wait for Apply.
+  bool has_queued() const { return user_ != nullptr && user_->state.has_queued(); }
+  runtime::Task<SqlStatus> Apply(Execution* x, Memory* memory);
+
+  bool is_complete() const { return user_ != nullptr ? user_->result.has_value() : !has_kept(); }
   /// Adds the values that were kept or deferred, in order. Requires: it is not complete, and
   /// earlier groups are.
   runtime::Task<SqlStatus> Complete(Execution* x, std::size_t group, Sorter* deferred);
   /// Requires: is_complete().
-  SqlResult<Datum> Finish() const { return state_->Finish(); }
+  SqlResult<Datum> Finish() const { return user_ != nullptr ? *user_->result : state_->Finish(); }
 
  private:
   struct Kept {
@@ -45,12 +51,20 @@ class RunningAggregate {
     Batch rows{};
     bool defers = false;
   };
+  struct User {
+    UserAggregateState state;
+    std::optional<Datum> result{};
+  };
+  bool has_kept() const { return kept_ != nullptr && (!kept_->rows.empty() || kept_->defers); }
+  runtime::Task<SqlStatus> AddKept(Execution* x, std::size_t group, Sorter* deferred);
+  runtime::Task<SqlStatus> CompleteUser(Execution* x, std::size_t group, Sorter* deferred);
   SqlStatus Accumulate(std::span<const Datum> values, Memory& memory);
   std::string DistinctKeyOf(std::span<const Datum> values) const;
   runtime::Task<SqlStatus> SortKept(Execution* x);
 
   const AggregateCall* call_;
-  std::unique_ptr<Accumulator> state_;
+  std::unique_ptr<Accumulator> state_;  // one of these two
+  std::unique_ptr<User> user_;
   std::unique_ptr<Kept> kept_;
   std::size_t added_ = 0;
   std::size_t bytes_ = 0;

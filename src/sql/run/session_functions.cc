@@ -9,6 +9,7 @@
 #include "runtime/waits.h"
 #include "sql/catalog/names.h"
 #include "sql/run/execution.h"
+#include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/system/privilege_functions.h"
 #include "sql/types/texts.h"
@@ -32,7 +33,9 @@ SqlResult<Datum> CurrentDatabase(Arguments, Execution& x) {
 SqlResult<Datum> CurrentUser(Arguments, Execution& x) {
   return Datum::Text(x.session.CurrentUser());
 }
-SqlResult<Datum> SessionUser(Arguments, Execution& x) { return Datum::Text(x.session.start.user); }
+SqlResult<Datum> SessionUser(Arguments, Execution& x) {
+  return Datum::Text(SessionUserOf(x.session));
+}
 SqlResult<Datum> BackendPid(Arguments, Execution& x) {
   return Datum(std::int64_t{x.session.start.process});
 }

@@ -7,6 +7,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/row_store.h"
+#include "sql/run/user_aggregate_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -63,6 +64,7 @@ struct WindowState {
   Extent not_null{0, 0};                 ///< the rows that have such a value
   std::array<std::size_t, 2> found{};    ///< where the last frame of RANGE began and ended
   std::unique_ptr<Accumulator> state{};  ///< of an aggregate, over the rows `done`
+  std::unique_ptr<UserAggregateState> user_state{};  ///< instead, of a user's
   Extent done{0, 0};
   Datum last{};  ///< what `state` came to
 
@@ -293,8 +295,13 @@ class WindowCursor final : public Cursor {
   Task<SqlResult<Datum>> Aggregate(WindowState* one, Extent extent) {
     const WindowCall& call = *one->call;
     Extent& done = one->done;
-    if (one->state == nullptr || extent.begin != done.begin || extent.end < done.end) {
-      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
+    const bool begun = one->state != nullptr || one->user_state != nullptr;
+    if (!begun || extent.begin != done.begin || extent.end < done.end) {
+      if (call.user != nullptr) {
+        one->user_state = std::make_unique<UserAggregateState>(*call.user);
+      } else {
+        one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
+      }
       done = {extent.begin, extent.begin};
     } else if (extent.end == done.end) {
       co_return one->last;
@@ -311,20 +318,33 @@ class WindowCursor final : public Cursor {
         if (holds[0].is_null() || !holds[0].boolean()) continue;
       }
       const std::span<const Datum> arguments = one->ArgumentsIn(*row);
+      if (call.user != nullptr) {
+        one->user_state->Queue(arguments);
+        COT_CO_TRY(co_await one->user_state->Apply(&x_));
+        if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
+        continue;
+      }
       COT_CO_TRY(one->state->Add(arguments));
       if (arguments.empty() || arguments[0].sharers() == 0) continue;
       x_.Spend(BytesOf(arguments[0]));
       if (one->state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
       if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
     }
-    COT_CO_ASSIGN(one->last, one->state->Finish());
+    if (call.user != nullptr) {
+      COT_CO_ASSIGN(one->last, co_await one->user_state->Finish(&x_));
+    } else {
+      COT_CO_ASSIGN(one->last, one->state->Finish());
+    }
     x_.Spend(BytesOf(one->last));
     co_return one->last;
   }
 
   std::size_t StateBytes() const {
     std::size_t bytes = 0;
-    for (const WindowState& one : states_) bytes += one.state != nullptr ? one.state->bytes() : 0;
+    for (const WindowState& one : states_) {
+      if (one.state != nullptr) bytes += one.state->bytes();
+      if (one.user_state != nullptr) bytes += one.user_state->bytes();
+    }
     return bytes;
   }
 

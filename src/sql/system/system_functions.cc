@@ -1,12 +1,17 @@
-// pg_proc.
+// pg_proc, pg_aggregate, pg_language, pg_operator and pg_cast, and the functions that describe
+// routines.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
 
 #include "sql/catalog/function_definitions.h"
+#include "sql/catalog/routines.h"
 #include "sql/run/execution.h"
-#include "sql/system/system_rows.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type_io.h"
@@ -15,12 +20,14 @@ namespace coterie::sql {
 
 namespace {
 
+constexpr Oid kLanguageInternal = 12, kLanguageC = 13, kLanguageSql = 14, kLanguagePlpgsql = 13563;
+
 void AddBuiltInFunction(const Function& function, char kind, Rows& rows) {
   rows.Add({{"oid", Number(function.oid)},
             {"proname", Text(function.name)},
             {"pronamespace", Number(kPgCatalog)},
             {"proowner", Number(kPostgresRole)},
-            {"prolang", Number(12)},
+            {"prolang", Number(kLanguageInternal)},
             {"procost", Datum(1.0)},
             {"prokind", Letter(kind)},
             {"proisstrict", Datum(function.strict)},
@@ -45,51 +52,75 @@ Function ListedFunction(Oid oid, std::string_view name, std::span<const Oid> arg
   return out;
 }
 
-void AddUserFunction(const catalog::Function& function, Rows& rows) {
-  std::vector<Oid> inputs;
+Oid LanguageOf(const catalog::Function& function) {
+  if (KindOf(function) == RoutineKind::kAggregate) return kLanguageInternal;
+  return IsPlpgsql(function) ? kLanguagePlpgsql : kLanguageSql;
+}
+
+void SetParameterColumns(const catalog::Function& function, Rows& rows) {
   Row types, modes, names;
-  const auto add = [&](const catalog::Argument& argument, char mode) {
-    types.push_back(Number(argument.type()));
-    modes.push_back(Letter(mode));
-    names.push_back(Text(argument.name()));
-  };
-  std::int64_t defaults = 0;
-  for (const catalog::Argument& argument : function.arguments()) {
-    inputs.push_back(argument.type());
-    add(argument, 'i');
-    if (!argument.default_text().empty()) ++defaults;
+  bool plain = true, named = false;
+  for (const catalog::Argument& parameter : ParametersOf(function)) {
+    types.push_back(Number(parameter.type()));
+    modes.push_back(Letter(parameter.mode()[0]));
+    names.push_back(Text(parameter.name()));
+    plain = plain && parameter.mode() == "i";
+    named = named || !parameter.name().empty();
+    if (parameter.mode() == "v")
+      rows.Set({{"provariadic", Number(GatheredType(parameter.type()))}});
   }
-  const ResultForm form = ResultFormOf(function);
-  const bool outputs = form != ResultForm::kType;
-  for (int i = 0; outputs && i < function.columns_size(); ++i)
-    add(function.columns(i), form == ResultForm::kTable ? 't' : 'o');
-  const bool named =
-      std::ranges::any_of(names, [](const Datum& name) { return !name.text().empty(); });
+  if (!plain) {
+    rows.Set({{"proallargtypes", ArrayOf(type_oid::kOid, std::move(types))},
+              {"proargmodes", ArrayOf(type_oid::kChar, std::move(modes))}});
+  }
+  if (named) rows.Set({{"proargnames", ArrayOf(type_oid::kText, std::move(names))}});
+}
+
+void AddUserFunction(const catalog::Function& function, const Catalog& catalog, Execution& x,
+                     Rows& rows) {
+  const CatalogNames& names = *x.context()->names;
+  const bool aggregate = KindOf(function) == RoutineKind::kAggregate;
+  std::vector<Oid> inputs;
+  std::vector<std::string> defaults;
+  for (const catalog::Argument& input : function.arguments()) {
+    inputs.push_back(input.type());
+    if (!input.default_text().empty())
+      defaults.push_back(ParameterDefaultText(function, input, catalog, names));
+  }
+  const float cost = function.cost() != 0 ? function.cost() : aggregate ? 1 : kDefaultRoutineCost;
+  const float count = function.rows() != 0 ? function.rows() : kDefaultRoutineRows;
   rows.Add({{"oid", Number(function.oid())},
             {"proname", Text(function.name())},
             {"pronamespace", Number(function.schema())},
-            {"proowner", Number(kPostgresRole)},
-            {"prolang", Number(14)},
-            {"procost", Datum(100.0)},
-            {"prorows", Datum(function.set() ? 1000.0 : 0.0)},
-            {"prokind", Letter('f')},
+            {"proowner", OwnerOid(function.security(), x)},
+            {"prolang", Number(LanguageOf(function))},
+            {"procost", Datum(double{cost})},
+            {"prorows", Datum(function.set() ? double{count} : 0.0)},
+            {"prokind", Letter(static_cast<char>(KindOf(function)))},
+            {"prosecdef", Datum(function.security_definer())},
+            {"proleakproof", Datum(function.leakproof())},
             {"proisstrict", Datum(function.strict())},
             {"proretset", Datum(function.set())},
             {"provolatile", Letter(function.volatility()[0])},
-            {"proparallel", Letter('u')},
+            {"proparallel", Letter(function.parallel().empty() ? 'u' : function.parallel()[0])},
             {"pronargs", Number(function.arguments_size())},
-            {"pronargdefaults", Number(defaults)},
+            {"pronargdefaults", Number(std::ssize(defaults))},
             {"prorettype", Number(function.result())},
             {"proargtypes", NumberVector(type_oid::kOid, inputs)},
-            {"proallargtypes", outputs ? ArrayOf(type_oid::kOid, types) : Datum()},
-            {"proargmodes", outputs ? ArrayOf(type_oid::kChar, modes) : Datum()},
-            {"proargnames", named ? ArrayOf(type_oid::kText, names) : Datum()},
-            {"prosrc", Text(function.body())}});
+            {"prosrc", Text(aggregate ? "aggregate_dummy" : std::string_view(function.body()))},
+            {"proacl", AclOf(function.security(), x)}});
+  SetParameterColumns(function, rows);
+  if (!defaults.empty())
+    rows.Set({{"proargdefaults", Datum(fmt::format("{}", fmt::join(defaults, ", ")))}});
+  if (!function.standard_body().empty())
+    rows.Set({{"prosqlbody", Datum(StandardBodyText(function, catalog, names))}});
+  Row settings;
+  for (const catalog::Function::Setting& one : function.settings())
+    settings.emplace_back(fmt::format("{}={}", one.name(), one.value()));
+  if (!settings.empty()) rows.Set({{"proconfig", ArrayOf(type_oid::kText, std::move(settings))}});
 }
 
-}  // namespace
-
-void FillProc(const Catalog& catalog, Execution&, Rows& rows) {
+void FillRoutines(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const Function& function : AllFunctions()) AddBuiltInFunction(function, 'f', rows);
   for (const Aggregate& one : AllAggregates())
     AddBuiltInFunction(ListedFunction(one.oid, one.name, one.arguments, one.result), 'a', rows);
@@ -98,7 +129,174 @@ void FillProc(const Catalog& catalog, Execution&, Rows& rows) {
     AddBuiltInFunction(ListedFunction(one.oid, one.name, {&one.argument, 1}, one.result), 'f',
                        rows);
   }
-  for (const auto& [oid, function] : catalog.functions()) AddUserFunction(*function, rows);
+  for (const auto& [oid, function] : catalog.functions()) {
+    if (IsRoutine(*function)) AddUserFunction(*function, catalog, x, rows);
+  }
+}
+
+void FillUserAggregates(const Catalog& catalog, Execution&, Rows& rows) {
+  using Steps = catalog::Function::Aggregate;
+  const auto modify = [](const Steps& steps) {
+    return Letter(steps.final_modify().empty() ? 'r' : steps.final_modify()[0]);
+  };
+  const auto initial = [](const Steps& steps) {
+    return steps.has_initial() ? Text(steps.initial()) : Datum();
+  };
+  for (const auto& [oid, function] : catalog.functions()) {
+    if (KindOf(*function) != RoutineKind::kAggregate) continue;
+    const Steps& plain = function->aggregate();
+    const Steps& moving = function->moving_aggregate();
+    rows.Add({{"aggfnoid", Number(oid)},
+              {"aggkind", Letter('n')},
+              {"aggtransfn", Number(plain.transition_function())},
+              {"aggfinalfn", Number(plain.final_function())},
+              {"aggcombinefn", Number(plain.combine_function())},
+              {"aggmtransfn", Number(moving.transition_function())},
+              {"aggminvtransfn", Number(moving.inverse_function())},
+              {"aggmfinalfn", Number(moving.final_function())},
+              {"aggfinalextra", Datum(plain.final_extra())},
+              {"aggmfinalextra", Datum(moving.final_extra())},
+              {"aggfinalmodify", modify(plain)},
+              {"aggmfinalmodify", modify(moving)},
+              {"aggtranstype", Number(plain.state_type())},
+              {"aggtransspace", Number(plain.state_space())},
+              {"aggmtranstype", Number(moving.state_type())},
+              {"aggmtransspace", Number(moving.state_space())},
+              {"agginitval", initial(plain)},
+              {"aggminitval", initial(moving)}});
+  }
+}
+
+void FillUserOperators(const Catalog& catalog, Execution& x, Rows& rows) {
+  for (const auto& [oid, function] : catalog.functions()) {
+    if (KindOf(*function) != RoutineKind::kOperator) continue;
+    const bool prefix = function->arguments_size() == 1;
+    rows.Add({{"oid", Number(oid)},
+              {"oprname", Text(function->name())},
+              {"oprnamespace", Number(function->schema())},
+              {"oprowner", OwnerOid(function->security(), x)},
+              {"oprkind", Letter(prefix ? 'l' : 'b')},
+              {"oprleft", Number(prefix ? 0 : function->arguments(0).type())},
+              {"oprright", Number(function->arguments(prefix ? 0 : 1).type())},
+              {"oprresult", Number(function->result())},
+              {"oprcode", Number(function->implementation())}});
+  }
+}
+
+void FillUserCasts(const Catalog& catalog, Execution&, Rows& rows) {
+  for (const auto& [oid, function] : catalog.functions()) {
+    if (KindOf(*function) != RoutineKind::kCast) continue;
+    rows.Add({{"oid", Number(oid)},
+              {"castsource", Number(function->arguments(0).type())},
+              {"casttarget", Number(function->result())},
+              {"castfunc", Number(function->implementation())},
+              {"castcontext", Letter(function->cast_context()[0])},
+              {"castmethod", Letter(function->implementation() == 0 ? 'i' : 'f')}});
+  }
+}
+
+void FillLanguages(const Catalog&, Execution& x, Rows& rows) {
+  constexpr std::pair<Oid, std::string_view> kLanguages[] = {{kLanguageInternal, "internal"},
+                                                             {kLanguageC, "c"},
+                                                             {kLanguageSql, "sql"},
+                                                             {kLanguagePlpgsql, "plpgsql"}};
+  for (const auto& [oid, name] : kLanguages) {
+    rows.Add({{"oid", Number(oid)},
+              {"lanname", Text(name)},
+              {"lanowner", Number(kPostgresRole)},
+              {"lanispl", Datum(oid == kLanguagePlpgsql)},
+              {"lanpltrusted", Datum(oid >= kLanguageSql)},
+              {"lanacl", LanguageAcl(name, x)}});
+  }
+}
+
+/// Null: the oid is no routine of a user.
+FunctionPtr RoutineWithOid(const Datum& oid, const Execution& x) {
+  FunctionPtr function = x.session.catalog->FindFunction(static_cast<Oid>(oid.integer()));
+  return function != nullptr && IsRoutine(*function) ? function : nullptr;
+}
+
+/// Of a built-in function only the types are known.
+template <bool kWithDefaults>
+SqlResult<Datum> RoutineArguments(std::span<const Datum> arguments, Execution& x) {
+  if (const FunctionPtr own = RoutineWithOid(arguments[0], x)) {
+    return Datum(
+        FunctionArgumentsText(*own, kWithDefaults, *x.session.catalog, *x.context()->names));
+  }
+  const Function* const function = FindFunction(static_cast<Oid>(arguments[0].integer()));
+  if (function == nullptr) return Datum();
+  std::string out;
+  for (const Oid type : function->arguments)
+    out += (out.empty() ? "" : ", ") + FormatType(type, -1);
+  return Datum(std::move(out));
+}
+
+SqlResult<Datum> RoutineResult(std::span<const Datum> arguments, Execution& x) {
+  if (const FunctionPtr own = RoutineWithOid(arguments[0], x)) {
+    if (KindOf(*own) == RoutineKind::kProcedure) return Datum();
+    return Datum(FunctionResultText(*own, *x.context()->names));
+  }
+  const Function* const function = FindFunction(static_cast<Oid>(arguments[0].integer()));
+  if (function == nullptr) return Datum();
+  return Datum((function->set ? "SETOF " : "") + FormatType(function->result, -1));
+}
+
+SqlResult<Datum> RoutineDefinition(std::span<const Datum> arguments, Execution& x) {
+  const FunctionPtr own = RoutineWithOid(arguments[0], x);
+  if (own == nullptr) return Datum();
+  if (KindOf(*own) == RoutineKind::kAggregate)
+    return Refuse("42809", fmt::format("\"{}\" is an aggregate function", own->name()));
+  return Datum(FunctionDefinitionText(*own, *x.session.catalog, *x.context()->names));
+}
+
+SqlResult<Datum> RoutineStandardBody(std::span<const Datum> arguments, Execution& x) {
+  const FunctionPtr own = RoutineWithOid(arguments[0], x);
+  if (own == nullptr || own->standard_body().empty()) return Datum();
+  return Datum(StandardBodyText(*own, *x.session.catalog, *x.context()->names));
+}
+
+/// (routine, the position of a parameter among all, from 1)
+SqlResult<Datum> RoutineParameterDefault(std::span<const Datum> arguments, Execution& x) {
+  const FunctionPtr own = RoutineWithOid(arguments[0], x);
+  if (own == nullptr) return Datum();
+  const std::vector<catalog::Argument> all = ParametersOf(*own);
+  const std::int64_t at = arguments[1].integer() - 1;
+  if (at < 0 || at >= std::ssize(all) || !IsInput(all[static_cast<std::size_t>(at)]))
+    return Datum();
+  const catalog::Argument& input =
+      own->arguments(static_cast<int>(std::count_if(all.begin(), all.begin() + at, IsInput)));
+  if (input.default_text().empty()) return Datum();
+  return Datum(ParameterDefaultText(*own, input, *x.session.catalog, *x.context()->names));
+}
+
+}  // namespace
+
+std::span<const SystemRowSource> RoutineRowSources() {
+  static constexpr SystemRowSource kSources[] = {{"pg_proc", FillRoutines},
+                                                 {"pg_aggregate", FillUserAggregates},
+                                                 {"pg_operator", FillUserOperators},
+                                                 {"pg_cast", FillUserCasts},
+                                                 {"pg_language", FillLanguages}};
+  return kSources;
+}
+
+std::span<const SessionFunction> RoutineCatalogFunctions() {
+  using type_oid::kOid;
+  using type_oid::kText;
+  const auto text_of = [](std::string_view name, decltype(SessionFunction::call) call) {
+    return SessionFunction{.name = name, .arguments = {kOid}, .result = kText, .call = call};
+  };
+  static const std::vector<SessionFunction> all = {
+      text_of("pg_get_function_arguments", RoutineArguments<true>),
+      text_of("pg_get_function_identity_arguments", RoutineArguments<false>),
+      text_of("pg_get_function_result", RoutineResult),
+      text_of("pg_get_functiondef", RoutineDefinition),
+      text_of("pg_get_function_sqlbody", RoutineStandardBody),
+      {.name = "pg_get_function_arg_default",
+       .arguments = {kOid, type_oid::kInt4},
+       .result = kText,
+       .call = RoutineParameterDefault}};
+  return all;
 }
 
 }  // namespace coterie::sql

@@ -1,0 +1,83 @@
+#include "sql/run/routine.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "sql/catalog/routines.h"
+#include "sql/plpgsql/plpgsql.h"
+#include "sql/run/sql_function.h"
+#include "sql/state/rights.h"
+#include "sql/state/routine_settings.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+Task<SqlResult<Datum>> ResultOfStrictRoutine() { co_return Datum(); }
+
+}  // namespace
+
+bool HasOwnEnvironment(const catalog::Function& function) {
+  return function.security_definer() || !function.settings().empty();
+}
+
+Task<SqlResult<Datum>> RunAsRoutine(SessionState* session, const catalog::Function* function,
+                                    Task<SqlResult<Datum>> body) {
+  std::optional<UserSwitch> as_owner;
+  if (function->security_definer()) as_owner.emplace(*session, function->security());
+  RoutineSettings settings(session->settings);
+  COT_CO_TRY(settings.Apply(*function));
+  co_return co_await std::move(body);
+}
+
+// This is no coroutine, so that a plain call has no frame here.
+Task<SqlResult<Datum>> CallRoutine(Invocation invocation) {
+  const catalog::Function& function = *invocation.call->function;
+  if (function.strict() && std::ranges::any_of(invocation.arguments, &Datum::is_null))
+    return ResultOfStrictRoutine();
+  SessionState* const session = invocation.session;
+  const bool own_environment = HasOwnEnvironment(function);
+  // The end of a transaction would undo its settings and its user.
+  invocation.atomic = invocation.atomic || own_environment;
+  Task<SqlResult<Datum>> body = IsPlpgsql(function) ? plpgsql::Call(std::move(invocation))
+                                                    : CallSqlFunction(std::move(invocation));
+  if (!own_environment) return body;
+  return RunAsRoutine(session, &function, std::move(body));
+}
+
+SqlStatus CheckReturnedFields(const Array& record, std::span<const Oid> types) {
+  if (std::ranges::equal(record.fields, types)) return {};
+  SqlError error{.state = "42804",
+                 .message = "function return row and query-specified return row do not match"};
+  if (record.fields.size() != types.size()) {
+    error.detail =
+        fmt::format("Returned row contains {} attribute{}, but query expects {}.",
+                    record.fields.size(), record.fields.size() == 1 ? "" : "s", types.size());
+  } else {
+    const auto [returned, expected] = std::ranges::mismatch(record.fields, types);
+    error.detail = fmt::format("Returned type {} at ordinal position {}, but query expects {}.",
+                               FormatType(*returned, -1), expected - types.begin() + 1,
+                               FormatType(*expected, -1));
+  }
+  return std::unexpected(std::move(error));
+}
+
+Datum RecordOfResult(const RoutineCall& call, Row fields) {
+  if (call.shape == nullptr) {
+    std::vector<Field> all;
+    all.reserve(call.columns.size());
+    for (const Column& column : call.columns)
+      all.push_back({.name = column.name, .type = column.type, .modifier = column.modifier});
+    call.shape = std::make_shared<const RowShape>(std::move(all));
+  }
+  Datum out = call.shape->Record(std::move(fields));
+  if (IsRowType(call.result)) out.OwnArray().row_type = call.result;
+  return out;
+}
+
+}  // namespace coterie::sql

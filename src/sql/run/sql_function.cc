@@ -1,0 +1,284 @@
+#include "sql/run/sql_function.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "sql/bind/argument_variables.h"
+#include "sql/bind/routine_binder.h"
+#include "sql/bind/scoped_assign.h"
+#include "sql/catalog/routines.h"
+#include "sql/state/binding_scope.h"
+#include "sql/state/nested.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+/// How the rows of a function's last statement become its result.
+struct ResultConversion {
+  PreparedPtr statement;
+  std::vector<ExprPtr> values{};  ///< over such a row; empty: its values have the right types
+  bool whole = false;             ///< see RoutineBinder::Result
+  RowShapePtr own_shape{};        ///< of a record whose fields only the statement tells
+  std::vector<Oid> field_types{};
+};
+
+/// A function's statements for one list of argument and result types.
+struct CompiledSqlFunction {
+  explicit CompiledSqlFunction(const RoutineCall& call)
+      : function(call.function), variables(*function, ArgumentVariables::Parameters(call.types)) {}
+
+  const FunctionPtr function;
+  ArgumentVariables variables;
+  std::vector<SqlFunctionStatement> statements;
+  std::vector<PreparedPtr> prepared;  // by statement; null until it first runs
+  std::shared_ptr<const ResultConversion> conversion;
+};
+
+/// SessionState::sql_functions.
+struct SqlFunctionCache {
+  CatalogPtr catalog;
+  std::map<std::string, std::shared_ptr<CompiledSqlFunction>> bodies;
+};
+
+std::string KeyOfCompiled(const RoutineCall& call) {
+  std::string key = fmt::format("{}({})", call.function->oid(), fmt::join(call.types, ","));
+  for (const Column& column : call.columns)
+    key += fmt::format(" {}/{}", column.type, column.modifier);
+  return key;
+}
+
+SqlResult<std::shared_ptr<CompiledSqlFunction>> CompiledFor(const RoutineCall& call,
+                                                            SessionState& session) {
+  static constexpr Knob kBodiesMax("sql.cached_function_bodies", 256);
+  if (const std::shared_ptr<void> known = call.compiled.lock())
+    return std::static_pointer_cast<CompiledSqlFunction>(known);
+  if (session.sql_functions == nullptr)
+    session.sql_functions = std::make_shared<SqlFunctionCache>();
+  auto& cache = *static_cast<SqlFunctionCache*>(session.sql_functions.get());
+  if (cache.catalog != session.catalog || cache.bodies.size() >= kBodiesMax.value()) {
+    cache.bodies.clear();
+    cache.catalog = session.catalog;
+  }
+  std::shared_ptr<CompiledSqlFunction>& body = cache.bodies[KeyOfCompiled(call)];
+  // A statement that began before CREATE OR REPLACE still calls the old function.
+  if (body == nullptr || body->function != call.function) {
+    auto made = std::make_shared<CompiledSqlFunction>(call);
+    COT_ASSIGN(made->statements, ParseSqlFunction(*call.function));
+    made->prepared.resize(made->statements.size());
+    body = std::move(made);
+  }
+  call.compiled = body;
+  return body;
+}
+
+/// One call of a SQL function.
+class SqlFunctionRun {
+ public:
+  SqlFunctionRun(Invocation invocation, NestedStatements& nested,
+                 std::shared_ptr<CompiledSqlFunction> body)
+      : invocation_(std::move(invocation)),
+        call_(*invocation_.call),
+        session_(*invocation_.session),
+        nested_(nested),
+        body_(std::move(body)),
+        options_{.read_only = call_.function->volatility() != "v"} {}
+
+  std::size_t size() const { return body_->statements.size(); }
+  Datum& result() { return result_; }
+
+  Task<SqlStatus> Run(std::size_t at) {
+    PreparedPtr statement = body_->prepared[at];
+    if (statement == nullptr || !nested_.IsCurrent(*statement)) {
+      COT_CO_ASSIGN(statement, co_await Prepare(at));
+    }
+    Row parameters = statement->parameters.empty() ? Row() : invocation_.arguments;
+    if (at + 1 < size() || call_.result == type_oid::kVoid) {
+      COT_CO_TRY(co_await nested_.Run(std::move(statement), std::move(parameters), options_, 0));
+      co_return SqlStatus();
+    }
+    if (body_->conversion == nullptr || body_->conversion->statement != statement) {
+      COT_CO_ASSIGN(body_->conversion, ConversionOf(statement));
+    }
+    conversion_ = body_->conversion;
+    if (call_.function->set())
+      co_return co_await StoreAll(std::move(statement), std::move(parameters));
+    COT_CO_ASSIGN(NestedResult first,
+                  co_await nested_.Run(std::move(statement), std::move(parameters), options_, 1));
+    if (first.rows.empty()) co_return SqlStatus();
+    Row& row = first.rows[0];
+    if (!conversion_->values.empty()) COT_CO_TRY(co_await Convert(&row));
+    COT_CO_ASSIGN(result_, ValueOfRow(std::move(row)));
+    co_return SqlStatus();
+  }
+
+ private:
+  Task<SqlResult<PreparedPtr>> Prepare(std::size_t at) {
+    const SqlFunctionStatement& source = body_->statements[at];
+    const bool has_plan = TakesParameters(source.parsed.statement);
+    if (!has_plan && !constants_) {
+      std::vector<ExprPtr> values;
+      for (std::size_t i = 0; i < call_.types.size(); ++i)
+        values.push_back(Expr::Constant(call_.types[i], invocation_.arguments[i]));
+      constants_.emplace(*call_.function, std::move(values));
+    }
+    NestedSource nested{.text = source.text,
+                        .parsed = &source.parsed,
+                        .parameters = has_plan ? call_.types : std::vector<Oid>(),
+                        .variables = has_plan ? &body_->variables : &*constants_,
+                        .bindings = source.bindings};
+    COT_CO_ASSIGN(PreparedPtr out, co_await nested_.Prepare(std::move(nested)));
+    if (!out->outputs.empty()) co_return std::unexpected(CallWithOutputsInSql());
+    if (has_plan) body_->prepared[at] = out;
+    co_return out;
+  }
+
+  SqlResult<std::shared_ptr<const ResultConversion>> ConversionOf(const PreparedPtr& statement) {
+    if (!statement->returns_rows()) return std::unexpected(NoFinalQuery(call_.result));
+    std::vector<ExprPtr> columns;
+    std::vector<Field> fields;
+    for (const Column& column : statement->columns) {
+      columns.push_back(Expr::Slot(static_cast<int>(columns.size()), column.type, column.modifier));
+      fields.push_back({.name = column.name, .type = column.type, .modifier = column.modifier});
+    }
+    Binder binder(session_, "", {});
+    COT_ASSIGN(RoutineBinder::Result result, RoutineBinder(binder).CoerceResult(call_, columns));
+    ResultConversion out{.statement = statement, .whole = result.whole};
+    if (result.values != columns) out.values = std::move(result.values);
+    if (!out.whole && call_.result == type_oid::kRecord && call_.columns.empty())
+      out.own_shape = std::make_shared<const RowShape>(std::move(fields));
+    for (const Column& column : call_.columns) out.field_types.push_back(column.type);
+    return std::make_shared<const ResultConversion>(std::move(out));
+  }
+
+  Task<SqlStatus> Convert(Row* row) {
+    if (!execution_) {
+      execution_.emplace(
+          Execution::Surroundings{
+              .world = session_.database.world(), .work = nested_.work(), .session = session_},
+          no_parameters_, session_.MakeContext());
+    }
+    Row converted;
+    const Frame frame{.row = row};
+    if (!execution_->TryInTurn(conversion_->values, frame, &converted))
+      COT_CO_TRY(co_await execution_->Compute(&conversion_->values, frame, &converted));
+    *row = std::move(converted);
+    co_return SqlStatus();
+  }
+
+  /// A converted row as Invocation::rows takes it.
+  SqlResult<Row> FieldsOfRow(Row row) const {
+    if (conversion_->own_shape != nullptr)
+      return Row{conversion_->own_shape->Record(std::move(row))};
+    if (!conversion_->whole || call_.columns.empty()) return row;
+    if (row[0].is_null()) return Row(call_.columns.size());
+    COT_TRY(CheckReturnedFields(row[0].array(), conversion_->field_types));
+    return row[0].array().elements;
+  }
+
+  SqlResult<Datum> ValueOfRow(Row row) const {
+    if (conversion_->whole && (row[0].is_null() || call_.result != type_oid::kRecord))
+      return std::move(row[0]);
+    COT_ASSIGN(row, FieldsOfRow(std::move(row)));
+    if (call_.columns.empty() && !IsRowType(call_.result)) return std::move(row[0]);
+    return RecordOfResult(call_, std::move(row));
+  }
+
+  Task<SqlStatus> StoreAll(PreparedPtr statement, Row parameters) {
+    const std::unique_ptr<Portal> portal =
+        nested_.Open(std::move(statement), std::move(parameters), options_);
+    for (bool done = false; !done;) {
+      COT_CO_ASSIGN(Portal::Rows batch, co_await portal->Fetch(0));
+      done = batch.done;
+      for (Row& row : batch.rows) {
+        if (!conversion_->values.empty()) COT_CO_TRY(co_await Convert(&row));
+        COT_CO_ASSIGN(row, FieldsOfRow(std::move(row)));
+        if (row.empty()) row.push_back(RecordOfResult(call_, {}));
+        COT_CO_TRY(invocation_.rows->Add(std::move(row)));
+      }
+      COT_CO_TRY(co_await invocation_.rows->Write());
+    }
+    co_return SqlStatus();
+  }
+
+  const Invocation invocation_;
+  const RoutineCall& call_;
+  SessionState& session_;
+  NestedStatements& nested_;
+  const std::shared_ptr<CompiledSqlFunction> body_;
+  const NestedOptions options_;
+  std::optional<ArgumentVariables> constants_;  // for statements without a plan
+  std::shared_ptr<const ResultConversion> conversion_;
+  const Row no_parameters_{};
+  std::optional<Execution> execution_;  // of the conversion
+  Datum result_;
+};
+
+}  // namespace
+
+SqlResult<std::vector<SqlFunctionStatement>> ParseSqlFunction(const catalog::Function& function) {
+  std::vector<SqlFunctionStatement> out;
+  for (const catalog::Function::Statement& one : function.statements())
+    out.push_back({.text = one.text(), .bindings = BindingsOf(one)});
+  if (function.standard_body().empty()) {
+    COT_ASSIGN(std::vector<std::string> texts, SplitStatements(function.body()));
+    for (std::string& text : texts) out.push_back({.text = std::move(text)});
+  }
+  for (SqlFunctionStatement& one : out) {
+    COT_ASSIGN(one.parsed, Parse(one.text));
+  }
+  std::erase_if(out,
+                [](const SqlFunctionStatement& one) { return one.parsed.statement == nullptr; });
+  return out;
+}
+
+SqlError NoFinalQuery(Oid result) {
+  return ResultMismatch(
+      result, "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.");
+}
+
+SqlError CallWithOutputsInSql() {
+  return {.state = "0A000",
+          .message = "calling procedures with output arguments is not supported in SQL functions"};
+}
+
+Task<SqlResult<Datum>> CallSqlFunction(Invocation invocation) {
+  SessionState& session = *invocation.session;
+  const RoutineCall& call = *invocation.call;
+  COT_CO_ASSIGN(NestedStatements* const nested, NestedStatementsOf(session));
+  NestingLevel level(session);
+  COT_CO_TRY(level.Check());
+  const ScopedAssign no_trigger(session.trigger, nullptr);
+  const auto in_function = [&](SqlError error, std::string_view where) {
+    error.message =
+        CatalogNames(session.catalog, session.SearchPath()).WithNames(std::move(error.message));
+    error.AddContext(fmt::format("SQL function \"{}\" {}", call.function->name(), where));
+    return std::unexpected(std::move(error));
+  };
+  auto body = CompiledFor(call, session);
+  if (!body) {
+    body.error().SetQuery(call.function->body());
+    co_return in_function(std::move(body.error()), "during startup");
+  }
+  SqlFunctionRun run(std::move(invocation), *nested, std::move(*body));
+  if (run.size() == 0 && call.result != type_oid::kVoid)
+    co_return in_function(NoFinalQuery(call.result), "during startup");
+  for (std::size_t at = 0; at < run.size(); ++at) {
+    SqlStatus done = co_await run.Run(at);
+    if (!done) co_return in_function(std::move(done.error()), fmt::format("statement {}", at + 1));
+  }
+  if (run.result().is_null() && KindOf(*call.function) == RoutineKind::kProcedure &&
+      !call.columns.empty()) {
+    co_return Refuse("22004", "procedure returned null record");
+  }
+  co_return std::move(run.result());
+}
+
+}  // namespace coterie::sql
