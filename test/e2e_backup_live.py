@@ -108,6 +108,57 @@ def one_sql_table():
         refused(demo, 1, "whose values differ", *backup, "--table", "item")
 
 
+PROCEDURAL = """
+CREATE DOMAIN amount AS int CHECK (VALUE > 0);
+CREATE TYPE point2 AS (x int, y int);
+CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.note := TG_TABLE_NAME; RETURN NEW; END';
+CREATE TABLE guarded (id int PRIMARY KEY, n amount, at point2, note text);
+CREATE TRIGGER stamp BEFORE INSERT ON guarded FOR EACH ROW WHEN (NEW.id > 1) EXECUTE FUNCTION stamp();
+CREATE ROLE guarded_reader;
+GRANT SELECT (id) ON guarded TO guarded_reader;
+CREATE POLICY odd ON guarded USING (id % 2 = 1);
+ALTER TABLE guarded ENABLE ROW LEVEL SECURITY;
+INSERT INTO guarded VALUES (1, 1, '(1,2)'), (2, 2, '(3,4)');
+CREATE TABLE part (id int PRIMARY KEY) PARTITION BY RANGE (id);
+CREATE TABLE part_1 PARTITION OF part FOR VALUES FROM (0) TO (10);
+INSERT INTO part VALUES (5)"""
+
+
+def check_guarded(table, database):
+    added = sql(f"INSERT INTO {table} VALUES (3, 3, '(5,6)') RETURNING note", database)
+    claim(added == table, "its trigger fires", added)
+    claim(sql(f"SELECT sum((at).y) FROM {table}", database) == "12", "its rows have their composite values")
+    claim("violates check" in psql(f"INSERT INTO {table} VALUES (4, 0)", database).err, "its domain holds")
+    seen = sql(f"SET ROLE guarded_reader; SELECT sum(id) FROM {table}", database)
+    claim(seen == "4", "its policy and its column privilege hold", seen)
+
+
+def tables_with_triggers_policies_and_partitions():
+    with shared_cluster(1) as demo:
+        wait_for("SQL is served", lambda: psql("SELECT 1").code == 0)
+        sql("CREATE DATABASE rich")
+        sql(PROCEDURAL, "rich")
+        backup = demo.path / "rich", "--keyspace", "rich"
+        does(demo, "backup", "create", *backup)
+        does(demo, "backup", "restore", *backup, "--table", "guarded", "--as", "copy")
+        check_guarded("copy", "rich")
+
+        refused(demo, 1, "is a partitioned table", *backup, "--table", "part", "--as", "whole")
+        sql("DROP TABLE part_1", "rich")
+        claim("not attached" in does(demo, "backup", "restore", *backup, "--table", "part_1"), "a partition comes back detached")
+        attached = sql("ALTER TABLE part ATTACH PARTITION part_1 FOR VALUES FROM (0) TO (10); SELECT * FROM part", "rich")
+        claim(attached == "5", "it can be attached again", attached)
+
+        sql("DROP TABLE guarded, copy; DROP FUNCTION stamp", "rich")
+        refused(demo, 1, "needs the function public.stamp", *backup, "--table", "guarded")
+        sql("ALTER DOMAIN amount ADD CHECK (VALUE > 1)", "rich")
+        refused(demo, 1, "needs the type public.amount", *backup, "--table", "guarded")
+
+        does(demo, "backup", "restore", *backup, "--as", "rich_again")
+        check_guarded("guarded", "rich_again")
+        claim(sql("SELECT tableoid::regclass FROM part", "rich_again") == "part_1", "a whole database keeps its partitions")
+
+
 def an_unfinished_sql_table_is_invisible():
     with shared_cluster(1) as demo:
         sql("CREATE TABLE big AS SELECT n FROM generate_series(1, 3000) n")
@@ -376,6 +427,7 @@ def access_keys_survive_an_encrypted_backup():
 
 main(
     one_sql_table,
+    tables_with_triggers_policies_and_partitions,
     an_unfinished_sql_table_is_invisible,
     one_cql_table,
     one_bucket,

@@ -73,8 +73,8 @@ async def main(urls):
     events = await first.connector.execute_query_all_async("SELECT type::text, count(*) FROM procrastinate_events GROUP BY 1")
     events = {row["type"]: row["count"] for row in events}
     assert (events["deferred"], events["started"], events["succeeded"]) == (wanted + 1, wanted + 2, wanted), events
-    await first.job_manager.delete_old_jobs(nb_hours=0, include_cancelled=True)
-    assert not list(await first.job_manager.list_jobs_async())
+    await first.job_manager.delete_old_jobs(nb_hours=0)
+    assert [job.status for job in await first.job_manager.list_jobs_async()] == ["cancelled"]
     for app in apps:
         await app.close_async()
 

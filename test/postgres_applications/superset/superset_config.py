@@ -3,6 +3,6 @@
 import os
 
 SQLALCHEMY_DATABASE_URI = os.environ["METADATA_URL"]
-SECRET_KEY = "only for this test"
+SECRET_KEY = "a key that protects nothing but this test"
 WTF_CSRF_ENABLED = False
 TALISMAN_ENABLED = False
