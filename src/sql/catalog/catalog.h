@@ -95,6 +95,7 @@ class Catalog {
       std::span<const std::optional<std::string>> entries) const;
 
   std::uint64_t version() const { return version_.number(); }
+  Oid next_oid() const { return version_.next_oid(); }
   /// An estimate of its memory.
   std::size_t bytes() const { return bytes_; }
 

@@ -126,11 +126,11 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
                        (token.before.ends_with(" AS ") && token.before.contains("CAST("));
     if (name.kind() == "t" && casts && names.FindType(words) != name.oid())
       return names.TypeName(name.oid());
-    const auto function = catalog.functions().find(name.oid());
-    if (name.kind() == "f" && token.after.starts_with('(') &&
-        function != catalog.functions().end() && !names.MayMean(words, *function->second)) {
-      return Quoted(catalog.SchemaName(function->second->schema())) + "." + Quoted(words.back());
-    }
+    const FunctionPtr function = name.kind() == "f" ? catalog.FindFunction(name.oid()) : nullptr;
+    if (function == nullptr || !token.after.starts_with('(') || names.MayMean(words, *function))
+      continue;
+    if (names.MayMean({function->name()}, *function)) return Quoted(function->name());
+    return Quoted(catalog.SchemaName(function->schema())) + "." + Quoted(function->name());
   }
   return std::string(token.text);
 }

@@ -137,6 +137,9 @@ SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
 }
 
 SqlStatus Definer::NoteVersion() {
+  // Higher OIDs stand for other classes of types (types/user_types.h).
+  if (catalog_->next_oid() > kLastRowType || session_.next_temporary > kLastTemporaryRowType)
+    return Refuse("54000", "all object identifiers are used up");
   if (touched_) COT_TRY(WriteCatalogVersion(session_.database, *catalog_, work_));
   Show();
   return {};
