@@ -27,11 +27,12 @@ bool IsInWord(char c) {
 /// Behind the string literal, the qualified name or the single character at `at`.
 std::size_t EndOfToken(std::string_view text, std::size_t at) {
   const bool literal = text[at] == '\'';
+  if (text[at] == '.') return at + 1;
   std::size_t end = at;
   while (end < text.size()) {
     if (text[end] == (literal ? '\'' : '"')) {
       end = std::min(text.find(text[end], end + 1), text.size() - 1) + 1;
-    } else if (!literal && (IsInWord(text[end]) || (text[end] == '.' && end > at))) {
+    } else if (!literal && (IsInWord(text[end]) || text[end] == '.')) {
       ++end;
     } else {
       break;
@@ -120,6 +121,13 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
     if (name.kind() == "r" && std::ranges::count(name.offsets(), token.before.size()) > 0) {
       if (const TablePtr table = catalog.Find(name.oid()))
         return ShownRelation(token, name, *table, names);
+    }
+    const bool selects = token.before.ends_with(").") || token.before.ends_with("].");
+    if (name.kind() == "a" && selects && words.size() == 1) {
+      const TablePtr type = catalog.Find(name.oid());
+      const auto field = std::ranges::find(name.columns(), words[0]);
+      if (type != nullptr && field != name.columns().end())
+        return Quoted(type->stored.columns(static_cast<int>(field - name.columns().begin())).name());
     }
     if (!std::ranges::equal(name.words(), words)) continue;
     const bool casts = token.before.ends_with("::") ||

@@ -9,6 +9,7 @@
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/statements.h"
+#include "sql/define/type_definer.h"
 #include "sql/parse/parser.h"
 #include "sql/state/catalog_reader.h"
 #include "sql/state/prepared.h"
@@ -78,6 +79,11 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
   if (drops) {
     const bool cascade = statement->drop_stmt->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     COT_CO_TRY(co_await DropDependents(cascade));
+  }
+  for (const auto& [was, is] : catalog_->TablesChangedSince(*before_)) {
+    if (was == nullptr || is == nullptr) continue;
+    TypeDefiner types(this);
+    COT_CO_TRY(co_await types.FollowRowType(was));
   }
   COT_CO_TRY(co_await PlaceSequences());
   if (touched_) COT_CO_TRY(CheckInlineViews());

@@ -213,7 +213,6 @@ class Definer {
   friend class TableAlteration;
   friend class TableHierarchy;
   friend class TableLike;
-  friend class TypeDefiner;
 
   SessionState& session_;
   Work& work_;

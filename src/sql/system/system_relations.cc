@@ -64,7 +64,7 @@ void AddAttribute(Oid relation, std::string_view name, Oid type, std::int32_t mo
   const Type* const info = FindType(held);
   const int length = info != nullptr ? info->length : IsEnum(held) ? 4 : -1;
   const bool array = IsCatalogArray(type) || (!IsDomain(type) && info != nullptr && info->element != 0);
-  const bool collates = info != nullptr && info->category == 'S';
+  const bool collates = CategoryOf(type) == 'S';
   rows.Add({{"attrelid", Number(relation)},
             {"attname", Text(name)},
             {"atttypid", Number(type)},
