@@ -14,6 +14,25 @@ namespace {
 constexpr int kReadMax = 16;  // spans that the leader of a final write looks at again itself
 }  // namespace
 
+void Transaction::Guard(Span span, clock::HybridTime upto) {
+  COT_ASSERT(stage_ == Stage::kOpen && upto.value != 0);
+  if (!COT_TXN_MUTANT(kIgnoreGuards)) guards_.push_back({std::move(span), upto.value});
+}
+
+std::uint64_t Transaction::GuardedUpto() const {
+  std::uint64_t upto = UINT64_MAX;
+  for (const Guarded& guard : guards_) upto = std::min(upto, guard.upto);
+  return upto;
+}
+
+bool Transaction::CheckGuards() {
+  for (; !guards_.empty() && needed_ < options_.sizes.pieces; guards_.pop_back()) {
+    const Guarded& guard = guards_.back();
+    if (guard.upto < commit_at_) LookAgain(guard.span, guard.upto, commit_at_);
+  }
+  return needed_ > 0;
+}
+
 void Transaction::Commit(clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (streams()) return BeginFlush({}, Stage::kSealing);
@@ -24,7 +43,7 @@ void Transaction::Commit(clock::HybridTime now) {
   const ShardId first = routes_.ShardOf(owner_.anchor());
   const bool one_write = routes_.ShardOf(std::prev(writes_.all().end())->first) == first &&
                          writes_.all().size() <= options_.sizes.final_keys &&
-                         writes_.bytes() <= kPairBytesMax;
+                         writes_.bytes() <= kPairBytesMax && now.value < GuardedUpto();
   one_write ? SendFinal() : Place();
 }
 
@@ -91,6 +110,7 @@ void Transaction::SendFinal() {
   write.set_may_move(looked ? COT_TXN_MUTANT(kWriteLater)
                             : MayMove() || COT_TXN_MUTANT(kNoRefresh));
   write.set_final(true);
+  if (!guards_.empty()) write.set_latest(GuardedUpto());
   if (!looked && !AddRead(write)) return LookElsewhere();
   Need(std::move(job));
 }
@@ -121,6 +141,8 @@ void Transaction::Place() {
   // As late as may be: then nobody has read there later. What it has read it would have to look at
   // again for that.
   if (MayMove() || commit_at_ == 0) commit_at_ = std::max(commit_at_, owner_.alive());
+  // A staged record could commit before the guarded spans are checked.
+  if (commit_at_ > GuardedUpto()) return PlaceAll();
   staged_at_ = commit_at_;
   Check();  // once all intents are there, nobody asks any more
 }
@@ -171,6 +193,7 @@ void Transaction::OnWritten(Job job, const Reply& reply) {
       floor_ = std::max(floor_, reply.at());
       return Place();
     }
+    if (reply.result() == Reply::LATER && reply.at() > GuardedUpto()) return Place();
     if (reply.result() == Reply::LATER) return MoveTo(reply.at(), Stage::kFinal);
     at_ = reply.at();
     // Its leader has unlocked what was locked there. Locks that the write did not name may have
@@ -306,10 +329,12 @@ void Transaction::ResolveSome() {
   }
 }
 
-void Transaction::OnResolved(Job job) {
+void Transaction::OnResolved(Job job, const Reply& reply) {
+  if (stage_ == Stage::kUndoing && reply.result() == Reply::CHANGED) return End(Fate::kRestart);
   if (job.then) return Send(std::move(*job.then));
   --needed_;
   ResolveSome();
+  if (needed_ == 0 && stage_ == Stage::kUndoing) stage_ = Stage::kOpen;
   if (needed_ == 0 && fate_ == Fate::kCommitted) Forget();
 }
 

@@ -140,7 +140,9 @@ std::uint64_t Transaction::Mark() {
 void Transaction::Release(std::uint64_t savepoint) {
   writes_.Release(savepoint);
   lock_marks_.resize(savepoint);
-  if (lock_marks_.empty()) lock_undo_.clear();
+  if (!lock_marks_.empty()) return;
+  lock_undo_.clear();
+  undoable_.clear();
 }
 
 bool Transaction::UnlockSome(std::uint64_t savepoint) {
@@ -311,6 +313,7 @@ void Transaction::CheckSome() {
   }
   if (needed_ > 0) return;
   if (stage_ == Stage::kRefreshing) return GoOn();
+  if (placed_ && CheckGuards()) return;
   if (streams()) return Record();
   if (writes_.empty()) return End(Fate::kCommitted);
   if (looked_at_ != 0) return SendFinal();

@@ -38,6 +38,15 @@ enum class Mutant {
   kForgiveLostLocks,   ///< a lock that was lost counts as held if its key is unchanged
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
   kPresumeDead,        ///< an inquiry takes a transaction that lives for aborted
+
+  kSeesLaterWrites,       ///< a snapshot sees buffered writes that came after it
+  kSeesLaterIntents,      ///< the same of flushed writes
+  kFlushForgetsVersions,  ///< a flush replaces an intent whose value a snapshot or savepoint needs
+  kKeepFlushedWrites,     ///< a rollback to a savepoint leaves what was flushed since
+  kUndoUnordered,         ///< a late duplicate of a flush brings back what was rolled back
+  kCommitsUndone,         ///< an intent that was rolled back becomes a value
+  kNoWriteFloor,          ///< a key that an undone intent has guarded is written before its commit
+  kIgnoreGuards,          ///< a commit does not check the spans that it relies on
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::txn

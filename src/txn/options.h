@@ -1,11 +1,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
 #include "coterie/txn.pb.h"
 
 namespace coterie::txn {
@@ -60,6 +62,22 @@ struct ScanPart {
   /// Not in reverse.
   bool read_ahead = false;
 };
+
+/// When a statement of a kReadCommitted transaction reads.
+struct ReadTime {
+  std::uint64_t at = 0;     ///< 0: the next read decides
+  std::uint64_t first = 0;  ///< what `at` was at its first read
+  std::map<ShardId, std::uint64_t> seen{};
+};
+
+/// How a transaction reads beside its own writes.
+struct ReadView {
+  /// It sees only its writes with a lower number, which is pinned; 0: all.
+  std::uint64_t before = 0;
+  /// No other transaction writes the keys any more, so the reads are never refreshed.
+  bool is_private = false;
+};
+
 struct ScanPage {
   std::vector<Item> items;
   /// What the next part begins with (in reverse: its end); "": there is no more.

@@ -56,6 +56,20 @@ void Transaction::BeginStatement() {
   seen_.clear();
 }
 
+void Transaction::SwapReadTime(ReadTime& other) {
+  COT_ASSERT(options_.isolation == Isolation::kReadCommitted);
+  floor_ = std::max(floor_, at_);
+  std::swap(at_, other.at);
+  std::swap(statement_at_, other.first);
+  seen_.swap(other.seen);
+}
+
+void Transaction::AdvanceTo(clock::HybridTime at) {
+  COT_ASSERT(stage_ == Stage::kOpen && options_.as_of.value == 0);
+  asked_.clear();
+  MoveTo(at.value, Stage::kReading);
+}
+
 void Transaction::Read(std::vector<ScanPart> parts, clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen && !parts.empty());
   asked_.clear();
@@ -145,12 +159,15 @@ void Transaction::AskFor(std::size_t part) {
   job.shard = routes_.ShardOf(span.begin());
   *read.mutable_id() = id_;
   read.set_limit(wanted.limit);
-  read.set_own(streams());
+  // A snapshot that is older than all its intents reads like one of a transaction that has none.
+  const bool has_intents = streams() && (view_.before == 0 || view_.before > oldest_flushed_);
+  read.set_own(has_intents);
+  if (has_intents && view_.before <= newest_flushed_) read.set_own_before(view_.before);
   const auto* const written = OwnWalk(writes_.all(), span, wanted.reverse).Get();
-  bool own = streams() || written != nullptr;
+  bool own = has_intents || written != nullptr;
   // A few writes do not keep a long scan's program from the rows before them.
   const bool is_long = wanted.program != nullptr && wanted.limit == kOnlyValues && !wanted.reverse;
-  if (is_long && !streams() && written != nullptr && written->first > span.begin()) {
+  if (is_long && !has_intents && written != nullptr && written->first > span.begin()) {
     span.set_end(written->first);
     own = false;
   }
@@ -227,10 +244,11 @@ void Transaction::Overlay(Asked& asked, Span& covered,
       }
       return;
     }
-    if (!takes_own || !write->second.removed) {
+    const Writes::Value* const version = takes_own ? write->second.Before(view_.before) : nullptr;
+    if (version != nullptr ? !version->removed : !takes_own || both) {
       Item& item = asked.page.items.emplace_back();
       item.set_key(key);
-      item.set_value(takes_own ? write->second.bytes : next->value());
+      item.set_value(version != nullptr ? version->bytes : next->value());
       bytes += item.key().size() + item.value().size();
     }
     if (takes_own) own.Next();
@@ -241,7 +259,7 @@ void Transaction::Overlay(Asked& asked, Span& covered,
 /// What a lock keeps as it is need not be looked at again; nor what is not promised to stay.
 void Transaction::Remember(const Span& span) {
   if (options_.isolation == Isolation::kReadCommitted || options_.as_of.value != 0) return;
-  if (span.begin() == span.end() && !span.end().empty()) return;
+  if (view_.is_private || (span.begin() == span.end() && !span.end().empty())) return;
   if (IsOneKey(span) && Keeps(span.begin())) return;
   if (!read_.empty() && !span.begin().empty() && read_.back().end() == span.begin()) {
     read_.back().set_end(span.end());

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/knob.h"
+#include "txn/own_versions.h"
 #include "txn/spans.h"
 #include "txn/transaction.h"
 
@@ -18,7 +19,7 @@ constexpr auto kNotLocked = static_cast<std::uint32_t>(LockMode::kExclusive) + 1
 
 // -- flushing ----------------------------------------------------------------------------
 
-void Transaction::Flush(Span span, clock::HybridTime now) {
+void Transaction::Flush(Span span, clock::HybridTime now, bool numbered) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && (streams() || !placed_));
   const auto first = writes_.all().lower_bound(span.begin());
   if (first == writes_.all().end() || (!span.end().empty() && first->first >= span.end())) return;
@@ -31,12 +32,17 @@ void Transaction::Flush(Span span, clock::HybridTime now) {
   }
   lock_undo_.clear();
   std::ranges::fill(lock_marks_, std::size_t{0});
+  if (!numbered) writes_.LoseSavepoints();
+  numbered_ = numbered;
   BeginFlush(std::move(span), Stage::kOpen);
 }
 
 void Transaction::BeginFlush(Span span, Stage next) {
   stage_ = Stage::kFlushing;
   next_ = next;
+  // Nothing reads or rolls back after the last flush.
+  if (next == Stage::kSealing) numbered_ = false;
+  writes_.BeginDrop(span);
   flushing_ = std::move(span);
   ++flushes_;
   FlushSome();
@@ -56,18 +62,27 @@ void Transaction::FlushSome() {
     write.set_at(std::max(at_, floor_));
     write.set_may_move(true);
     write.set_sequence(flushes_);
+    if (numbered_) SetPins(writes_.pins(), write);
     const auto first = at;
     for (std::size_t keys = 0, bytes = 0;
          is_before(end) && keys < options_.sizes.piece_keys && bytes < options_.sizes.piece_bytes;
          ++at, ++keys) {
-      bytes += at->first.size() + at->second.bytes.size();
+      const Writes::Value& value = at->second;
       AddMutation(*at, write);
+      Mutation& mutation = *write.mutable_mutations()->rbegin();
+      if (numbered_) SetVersions(value, write, mutation);
+      bytes += mutation.older().empty() ? at->first.size() + value.bytes.size()
+                                        : mutation.ByteSizeLong();
+      oldest_flushed_ =
+          std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
+      newest_flushed_ = std::max(newest_flushed_, mutation.number());
       locked_.erase(at->first);
       ++flushed_keys_;
     }
     Span& span = flushed_.emplace_back();
     span.set_begin(first->first);
     span.set_end(write.mutations().rbegin()->key() + '\0');
+    if (numbered_) NoteUndoable(write);
     at = writes_.Drop(first, at);
     Need(std::move(job));
   }
@@ -136,33 +151,45 @@ void Transaction::EndStream() {
   SweepSome();
 }
 
-/// Asks the shards where its intents are, page by page, and resolves each page.
+/// Asks the shards where its intents are, page by page, and resolves or undoes each page.
 void Transaction::SweepSome() {
-  while (needed_ < options_.sizes.pieces && !flushed_.empty()) {
-    Span& rest = flushed_.back();
+  std::vector<Span>& spans = stage_ == Stage::kUndoing ? undoing_ : flushed_;
+  while (needed_ < options_.sizes.pieces && !spans.empty()) {
+    Span& rest = spans.back();
     Job job{.shard = routes_.ShardOf(rest.begin())};
     Refresh& list = *job.request.mutable_refresh();
     *list.mutable_id() = id_;
     list.set_purpose(Refresh::LIST);
+    if (stage_ == Stage::kUndoing) list.set_written_from(undo_from_);
     list.mutable_span()->set_begin(rest.begin());
     list.mutable_span()->set_end(std::string(FirstEnd(rest.end(), routes_.EndOf(rest.begin()))));
     rest.set_begin(list.span().end());
-    if (rest.begin() == rest.end()) flushed_.pop_back();
+    if (rest.begin() == rest.end()) spans.pop_back();
     Need(std::move(job));
   }
 }
 
 void Transaction::OnListed(Job job, const Reply& reply) {
+  if (stage_ == Stage::kFindingWriter) {
+    --needed_;
+    found_writer_ = reply.writer();
+    stage_ = Stage::kOpen;
+    return;
+  }
   Job resolve{.shard = job.shard};
   if (!reply.next().empty()) {
     job.request.mutable_refresh()->mutable_span()->set_begin(reply.next());
     resolve.then = std::make_unique<Job>(std::move(job));
   }
-  if (reply.keys().empty()) return OnResolved(std::move(resolve));
+  if (reply.keys().empty()) return OnResolved(std::move(resolve), reply);
   Resolve& what = *resolve.request.mutable_resolve();
   *what.mutable_id() = id_;
   what.set_committed(fate_ == Fate::kCommitted);
   what.set_at(commit_at_);
+  if (stage_ == Stage::kUndoing) {
+    what.set_undo_from(undo_from_);
+    what.set_sequence(flushes_);
+  }
   *what.mutable_keys() = reply.keys();
   Send(std::move(resolve));
 }

@@ -27,14 +27,16 @@ Status Transaction::Put(std::string key, std::string value) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
   const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
-  return writes_.Set(std::move(key), {.bytes = std::move(value), .since = since});
+  return writes_.Set(std::move(key), 
+                     {.bytes = std::move(value), .since = since, .writer = writer_});
 }
 
 Status Transaction::Remove(std::string key) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
   const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
-  return writes_.Set(std::move(key), {.bytes = {}, .removed = true, .since = since});
+  return writes_.Set(std::move(key), 
+                     {.bytes = {}, .removed = true, .since = since, .writer = writer_});
 }
 
 void Transaction::Beat() {
@@ -83,7 +85,7 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   }
   if (ask == Request::kProve && !job.doubt) return OnFound(reply);
   if (ask == Request::kProve) return OnProved(std::move(job), reply);
-  if (ask == Request::kResolve) return OnResolved(std::move(job));
+  if (ask == Request::kResolve) return OnResolved(std::move(job), reply);
   if (ask == Request::kWaits) return OnTold(std::move(job), reply);
   if (ask == Request::kUnlock && job.then) return Send(std::move(*job.then));
   if (ask == Request::kUnlock) {

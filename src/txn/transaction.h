@@ -74,6 +74,12 @@ class Transaction {
 
   /// At kReadCommitted: what is there from now on is read.
   void BeginStatement();
+  /// At kReadCommitted: exchanges the time at which it reads, so that a statement keeps its own.
+  void SwapReadTime(ReadTime& other);
+  /// Applies to all reads from now on. Locks always return the latest write.
+  void SetReadView(ReadView view) { view_ = view; }
+  /// Reads at `at` or later from now on. It restarts if what it has read has changed by then.
+  void AdvanceTo(clock::HybridTime at);
   /// A page of each part. `now`, by the coordinator's clock, is what time it reads if it has read
   /// nothing yet, and the parts are in several shards.
   void Read(std::vector<ScanPart> parts, clock::HybridTime now);
@@ -95,6 +101,16 @@ class Transaction {
   Status Remove(std::string key);
   void AllowLargeValues() { writes_.AllowLargeValues(); }
   const Writes& writes() const { return writes_; }
+  /// Snapshots, as Writes has them.
+  std::uint64_t Pin(std::uint64_t pinned = 0) { return writes_.Pin(pinned); }
+  void Unpin(std::uint64_t number) { writes_.Unpin(number); }
+  /// Names the statement that writes from now on; not 0.
+  void SetWriter(std::uint64_t writer) { writer_ = writer; }
+  /// The statement that last wrote the key, if that write has the number `from` or a higher one;
+  /// else 0. nullopt: only the shard knows. Then FindWriter asks it, and `found_writer` answers.
+  std::optional<std::uint64_t> KnownWriterOf(std::string_view key, std::uint64_t from) const;
+  void FindWriter(const std::string& key, std::uint64_t from);
+  std::uint64_t found_writer() const { return found_writer_; }
   /// Savepoints, as Writes has them.
   std::uint64_t Mark();
   void Release(std::uint64_t savepoint);
@@ -102,9 +118,15 @@ class Transaction {
   bool GoBackSome(std::uint64_t savepoint, std::size_t steps) {
     return writes_.GoBackSome(savepoint, steps);
   }
+  /// Undoes what it has flushed since. Those keys stay locked until the transaction ends.
+  void UndoFlushed(std::uint64_t savepoint);
   /// Gives back some of what it has locked since, at kReadCommitted: elsewhere locks keep what was
   /// read as it is. False: there is more.
   bool UnlockSome(std::uint64_t savepoint);
+  /// At any level, its commit fails if another transaction writes in `span` after `upto` and before
+  /// that commit. A commit by `upto` costs no more; only that needs version 11. It has no effect on
+  /// a transaction without writes, and must not be followed by Announce or Prepare.
+  void Guard(Span span, clock::HybridTime upto);
   /// `now`: by the coordinator's clock.
   void Commit(clock::HybridTime now);
   /// Leaves what it writes in the shards, where others wait for what becomes of it: Commit says
@@ -115,8 +137,9 @@ class Transaction {
   // Large transactions: see README.md. They need version 10.
 
   /// Sends the writes within `span` to their shards as intents, and forgets them and their locks.
-  /// From then on it must Beat, and can neither be prepared nor go back to an existing savepoint.
-  void Flush(Span span, clock::HybridTime now);
+  /// From then on it must Beat, and cannot be prepared. `numbered` needs version 11. Without it,
+  /// existing savepoints are lost, and existing snapshots may see the writes.
+  void Flush(Span span, clock::HybridTime now, bool numbered = false);
   bool streams() const { return owner_.streams(); }
   std::size_t flushed_keys() const { return flushed_keys_; }
   std::size_t locked_keys() const { return locked_.size(); }
@@ -225,6 +248,8 @@ class Transaction {
     kFinal,       ///< all writes are in one shard, and were sent there
     kPlacing,     ///< intents
     kFlushing,    ///< intents of one that streams
+    kUndoing,     ///< some of those, back to a savepoint
+    kFindingWriter,
     kSealing,     ///< its commit time is fixed, and told to the shards
     kChecking,    ///< nobody was faster with what it has only locked
     kRecording,   ///< the record says what becomes of them
@@ -277,6 +302,16 @@ class Transaction {
     std::uint64_t at;   ///< it was so then
     std::string grant;  ///< differs if the lock was lost and granted again
     bool IsAs(const Found& other) const { return since == other.since && held == other.held; }
+  };
+
+  /// Flushed writes that a savepoint may take back.
+  struct Undoable {
+    Span span{};
+    std::uint64_t newest = 0;  ///< none of their numbers is higher
+  };
+  struct Guarded {
+    Span span;
+    std::uint64_t upto;
   };
 
   void Send(Job job);
@@ -335,6 +370,10 @@ class Transaction {
   // committing.cc
   /// It can take place later than it has read, without another look at that.
   bool MayMove() const { return options_.isolation != Isolation::kSerializable || read_.empty(); }
+  /// The latest commit time at which no guarded span has to be checked.
+  std::uint64_t GuardedUpto() const;
+  /// False: there is nothing to wait for.
+  bool CheckGuards();
   void SendFinal();
   bool AddRead(Write& write) const;
   void LookElsewhere();
@@ -354,7 +393,7 @@ class Transaction {
   void ResolveAll();
   void ResolveSome();
   void Forget();
-  void OnResolved(Job job);
+  void OnResolved(Job job, const Reply& reply);
 
   // streaming.cc
   void BeginFlush(Span span, Stage next);
@@ -367,6 +406,9 @@ class Transaction {
   void EndStream();
   void SweepSome();
   void OnListed(Job job, const Reply& reply);
+
+  // undoing.cc
+  void NoteUndoable(const Write& write);
 
   // two_steps.cc
   void PlaceToStay(clock::HybridTime alive);
@@ -393,6 +435,10 @@ class Transaction {
   std::vector<Span> read_;
   std::size_t read_bytes_ = 0;
   Writes writes_;
+  ReadView view_;
+  std::uint64_t writer_ = 1;
+  std::uint64_t found_writer_ = 0;
+  std::vector<Guarded> guards_;
   Verdict verdict_;
 
   std::vector<Asked> asked_;
@@ -442,6 +488,12 @@ class Transaction {
   Span flushing_;              // what is left of the flush that is under way
   std::vector<Span> flushed_;  // all its intents are within these
   std::size_t flushed_keys_ = 0;
+  bool numbered_ = false;                      // the flush that is under way
+  std::uint64_t oldest_flushed_ = UINT64_MAX;  // the bounds of the numbers in its intents
+  std::uint64_t newest_flushed_ = 0;
+  std::vector<Undoable> undoable_;
+  std::vector<Span> undoing_;  // what is left of the rollback that is under way
+  std::uint64_t undo_from_ = 0;
 
   std::uint64_t next_call_ = 1;
   std::size_t needed_ = 0;

@@ -5,6 +5,7 @@
 #include "model/ranges/layout.h"
 #include "model/ranges/store.h"
 #include "txn/mutants.h"
+#include "txn/own_versions.h"
 #include "txn/parts.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
@@ -110,7 +111,7 @@ Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
   }
   // A key's versions come into being in the order of their times; and what removed a key may be
   // forgotten before the history begins.
-  HybridTime last = HistoryBegin(meta_);
+  HybridTime last = std::max(HistoryBegin(meta_), HybridTime(meta_.write_floor()));
   for (const txn::Mutation& mutation : write.mutations()) {
     COT_ASSIGN(const Last found, NewestOf(mutation.key()));
     const HybridTime newest = found.at;
@@ -156,8 +157,7 @@ Result<Reply> Applier::Run(const txn::Write& write) {
     intent.set_sequence(write.sequence());
     // A request that comes twice must not make it invisible to those who have to wait for it.
     intent.set_at(before ? std::min(before->at(), write.at()) : write.at());
-    intent.set_removed(mutation.removed());
-    intent.set_value(mutation.value());
+    txn::MergeVersions(before, write, mutation, intent);
     since = std::max(since, intent.at());
     SetIntent(mutation.key(), &intent);
   }
@@ -166,13 +166,34 @@ Result<Reply> Applier::Run(const txn::Write& write) {
   return reply;
 }
 
+// An intent stays even if nothing is left of it: it has taken the place of the key's lock, and its
+// sequence keeps a late duplicate of a flush from bringing the value back.
+Result<Reply> Applier::Undo(const txn::Resolve& resolve) {
+  for (const std::string& key : resolve.keys()) {
+    COT_ASSIGN(const auto before, IntentOf(key));
+    if (!before || !txn::IsSame(before->owner().id(), resolve.id())) continue;
+    if (before->sequence() >= resolve.sequence()) continue;  // a duplicate
+    txn::Intent& intent = *google::protobuf::Arena::CreateMessage<txn::Intent>(&arena_);
+    intent = *before;
+    if (!txn::UndoVersions(resolve.undo_from(), intent)) return Changed();
+    if (!COT_TXN_MUTANT(kUndoUnordered)) intent.set_sequence(resolve.sequence());
+    SetIntent(key, &intent);
+  }
+  return Done();
+}
+
 Result<Reply> Applier::Run(const txn::Resolve& resolve) {
+  if (resolve.undo_from() != 0) return Undo(resolve);
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto intent, IntentOf(key));
     if (!intent || !txn::IsSame(intent->owner().id(), resolve.id())) continue;
     // A duplicate of a flush that comes after its key was resolved may have an outdated value.
     const bool streamed = intent->sequence() != 0;
-    if (resolve.committed() && !(streamed && intent->at() > resolve.at())) {
+    if (resolve.committed() && intent->undone() && !COT_TXN_MUTANT(kCommitsUndone)) {
+      // It leaves no version that would move later writes of the key past the commit.
+      if (!COT_TXN_MUTANT(kNoWriteFloor))
+        meta_.set_write_floor(std::max(meta_.write_floor(), resolve.at()));
+    } else if (resolve.committed() && !(streamed && intent->at() > resolve.at())) {
       // Who streams has moved this shard's clock past the commit before anybody was told of it.
       const std::uint64_t moved =
           streamed ? 0 : resolve.at() - std::min(resolve.at(), intent->at());
@@ -352,6 +373,7 @@ Reply Applier::Run(const txn::Absorb& absorb) {
   meta_.set_now(std::max(meta_.now(), last.now()));
   meta_.set_newest(std::max(meta_.newest(), last.newest()));
   meta_.set_moved(std::max(meta_.moved(), last.moved()));
+  meta_.set_write_floor(std::max(meta_.write_floor(), last.write_floor()));
   meta_.set_bytes(meta_.bytes() + last.bytes());
   meta_.set_map(std::max(meta_.map(), last.map()));
   meta_.clear_attempt();

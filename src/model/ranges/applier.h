@@ -60,6 +60,7 @@ class Applier {
   Result<txn::Reply> Run(const txn::Beat& beat);
   Result<txn::Reply> Run(const txn::Push& push);
   Result<txn::Reply> Run(const txn::Resolve& resolve);
+  Result<txn::Reply> Undo(const txn::Resolve& resolve);
   Result<txn::Reply> Run(const txn::Forget& forget);
   txn::Reply Run(const txn::Keep& keep);
   txn::Reply Run(const txn::Freeze& freeze);

@@ -54,6 +54,8 @@ txn::Write ForTheLog(const txn::Write& write, std::uint64_t at) {
   logged.set_final(write.final());
   logged.set_sequence(write.sequence());
   logged.set_reclaims(write.reclaims());
+  *logged.mutable_pins() = write.pins();
+  logged.set_pinned_upto(write.pinned_upto());
   if (at <= write.staged_at()) {  // else its record would promise what is not so
     logged.set_staged_at(write.staged_at());
     *logged.mutable_promised() = write.promised();
@@ -205,7 +207,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
 Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
   if (refresh.purpose() == txn::Refresh::ADVANCE) return Decision();  // the request's clock does it
   if (refresh.purpose() == txn::Refresh::LIST) {
-    COT_ASSIGN(txn::Reply listed, store_.ListIntents(refresh.id(), refresh.span()));
+    COT_ASSIGN(txn::Reply listed,
+               store_.ListIntents(refresh.id(), refresh.span(), refresh.written_from()));
     return Decision{.reply = std::move(listed)};
   }
   if (IsUnsettled(refresh.span(), refresh.upto())) return Decision{.what = Do::kWait};
@@ -241,10 +244,11 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
   for (const txn::Mutation& mutation : write.mutations()) {
     at = std::max(at, read_.LastRead(mutation.key(), write.owner().id()).value + 1);
   }
-  const bool moves = at > wanted && !write.may_move() && write.read_at() != 0;
+  const bool too_late = write.latest() != 0 && at > write.latest();
+  const bool moves = at > wanted && !write.may_move() && write.read_at() != 0 && !too_late;
   COT_ASSIGN(std::optional<Decision> other, LookAgain(write, at, moves));
   if (other) return std::move(*other);
-  if (at > wanted && !write.may_move() && !moves) {
+  if (too_late || (at > wanted && !write.may_move() && !moves)) {
     txn::Reply later;
     later.set_result(txn::Reply::LATER);
     later.set_at(at);
@@ -391,7 +395,7 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
   if (lock.owner().streams()) {
     COT_ASSIGN(own, store_.IntentOn(key));
   }
-  if (own) {
+  if (own && !own->undone()) {
     reply.add_keys();
     item.set_key(key);
     item.set_own(true);
@@ -399,8 +403,9 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
     item.set_value(own->value());
     return Ok();
   }
-  reply.add_keys(GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
+  reply.add_keys(own ? "" : GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
   COT_ASSIGN(item, store_.Newest(key));
+  item.set_own(own.has_value());
   reply.set_at(std::max(reply.at(), item.since() + 1));
   return Ok();
 }

@@ -12,6 +12,7 @@
 #include "sql/types/row_scan.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
+#include "txn/own_versions.h"
 #include "txn/routes.h"
 
 namespace coterie::ranges {
@@ -34,6 +35,12 @@ constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be re
 constexpr std::size_t kListedBytesMax = 256u << 10;
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
+
+Reply Unreadable() {
+  Reply reply;
+  reply.set_result(Reply::CHANGED);
+  return reply;
+}
 
 /// Each key of a span with its newest version that is not later than `upto`, from one side on.
 class Walk {
@@ -130,7 +137,8 @@ class Walk {
 /// How far a reader gets before it meets an intent that may count at `upto`.
 struct Way {
   txn::Span span;
-  Reply blocked;  ///< keys: none, or those where it would begin
+  Reply blocked;      ///< keys: none, or those where it would begin
+  bool lost = false;  ///< an intent of the reader no longer has the version that it asks for
 };
 using KeyedIntents = std::vector<std::pair<std::string, txn::Intent>>;
 struct Reader {
@@ -140,6 +148,7 @@ struct Reader {
   bool reverse = false;
   KeyedIntents* own = nullptr;  ///< takes a page of its own intents; null: they are ignored
   std::size_t own_max = 0;
+  std::uint64_t own_before = 0;  ///< as Read has it
 
   bool Ignores(const txn::Id& other) const {
     const auto is_other = [&](const txn::Id& one) { return txn::IsSame(one, other); };
@@ -173,9 +182,15 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
       }
       continue;
     }
-    const bool own = reader.own != nullptr && txn::IsSame(intent.owner().id(), reader.id);
+    bool own = reader.own != nullptr && txn::IsSame(intent.owner().id(), reader.id);
+    if (own && reader.own_before != 0 && !COT_TXN_MUTANT(kSeesLaterIntents)) {
+      way.lost = !txn::UndoVersions(reader.own_before, intent);
+      if (way.lost) return way;
+    }
+    own = own && !intent.undone();
     if (own && reader.own->size() < reader.own_max && bytes < kBytesMax.value()) {
       bytes += key.size() + intent.value().size();
+      intent.clear_older();
       reader.own->emplace_back(key, std::move(intent));
       continue;
     }
@@ -324,7 +339,8 @@ Result<bool> Store::ReadOne(const txn::Span& span, std::uint64_t at, Reply& repl
   return true;
 }
 
-Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span) const {
+Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
+                                 std::uint64_t written_from) const {
   Reply reply;
   COT_ASSIGN(const std::string first, lookups_.FirstIntentIn(span));
   if (first.empty()) return reply;
@@ -342,7 +358,9 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span) const
     const auto size = static_cast<int>(at->value().size());
     if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
     bytes += key.size() + at->value().size();
-    if (txn::IsSame(intent.owner().id(), id)) reply.add_keys(std::move(key));
+    if (!txn::IsSame(intent.owner().id(), id) || intent.number() < written_from) continue;
+    reply.add_keys(std::move(key));
+    if (written_from != 0) reply.set_writer(intent.writer());
   }
   COT_TRY(at->status());
   return reply;
@@ -372,8 +390,9 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   const std::uint64_t upto = std::max(read.at(), seen);
   const bool reverse = read.reverse();
   const std::size_t own_max = read.limit() == 0 ? kItemsMax.value() : read.limit();
-  const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max};
+  const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max, read.own_before()};
   COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), reader));
+  if (way.lost) return Unreadable();
   if (!way.blocked.keys().empty()) return way.blocked;
   Walk walk(*engine_, way.span, HybridTime(upto + meta_.moved()), reverse);
   const bool some_removed = tombstones().Any(read.span(), HybridTime(), HybridTime(upto));

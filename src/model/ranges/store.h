@@ -89,8 +89,10 @@ class Store final : public model::StateMachine {
                                    const Lookups::IntentVisitor& visit) const {
     return lookups_.VisitIntents(span, visit);
   }
-  /// A page of the keys in the span on which a transaction has intents.
-  Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span) const;
+  /// A page of the keys in the span on which a transaction has intents, whose number is
+  /// `written_from` or higher.
+  Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span,
+                                 std::uint64_t written_from = 0) const;
   /// What a key holds, whoever may have an intent there, and since when.
   Result<txn::Item> Newest(const std::string& key) const;
   /// Its `since` alone.

@@ -15,16 +15,17 @@ class LargeTransaction {
   /// Whether the cluster's active version allows it. Nothing else here may be called otherwise.
   virtual bool IsAvailable() const = 0;
   /// Whether it is time to Flush: the buffered writes are near a limit, or exceed `bytes_max`,
-  /// or the node is short of memory. While a savepoint exists only the limits count.
+  /// or the node is short of memory. Before version 11, only the limits count while a savepoint
+  /// exists.
   virtual bool IsFull(std::size_t bytes_max) const = 0;
   /// Sends the buffered writes within `span` to their shards, where they stay invisible to others
-  /// until the commit. Afterwards the transaction cannot be prepared, or rolled back to a savepoint
-  /// that exists now.
+  /// until the commit. Afterwards the transaction cannot be prepared. Before version 11 it cannot
+  /// be rolled back to a savepoint that exists now either, and existing pins may see the writes.
   virtual runtime::Task<Status> Flush(txn::Span span) = 0;
   /// Whether it has flushed something.
   virtual bool streams() const = 0;
-  /// Whether there is a savepoint that it can be rolled back to.
-  virtual bool has_savepoint() const = 0;
+  /// Whether Flush would end a savepoint.
+  virtual bool FlushLosesSavepoint() const = 0;
   virtual bool CanRollBackTo(RangeTransaction::Savepoint savepoint) const = 0;
 
   /// Keeps new writers out of `span` until the transaction ends, so that it can read all of the

@@ -122,7 +122,7 @@ class RangeTransaction {
   virtual void AllowWhenFull(std::string_view /*prefix*/) {}
   /// Whether nobody has written in these spans since `since`, not even the same value. Also false
   /// if the history does not reach back that far. Requires: it has read all of the spans. Error
-  /// kUnimplemented: it is not a transaction of Ranges::Run.
+  /// kUnimplemented: this kind of transaction cannot tell.
   virtual runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> /*spans*/,
                                                 clock::HybridTime /*since*/) {
     co_return Fail(ErrorCode::kUnimplemented);
@@ -142,6 +142,29 @@ class OpenTransaction : public RangeTransaction {
   virtual clock::HybridTime began() const = 0;
   /// What is asked of it from now on must be done by then.
   virtual void SetDeadline(Instant deadline) = 0;
+
+  // Statements within statements: see "Numbered writes" in txn/README.md.
+
+  /// Returns a number above those of all its writes so far, which it can read at (ReadView::before)
+  /// until Unpin. `pinned` not 0: pins that number once more.
+  virtual std::uint64_t Pin(std::uint64_t pinned) = 0;
+  virtual void Unpin(std::uint64_t number) = 0;
+  /// Applies to all reads from now on, but not to locks.
+  virtual void SetReadView(txn::ReadView view) = 0;
+  /// Exchanges the time at which it reads. Requires: it is at kReadCommitted.
+  virtual void SwapReadTime(txn::ReadTime& other) = 0;
+  /// Names the statement that writes from now on; not 0.
+  virtual void SetWriter(std::uint64_t writer) = 0;
+  /// The statement that last wrote the key, if that was after the pin `from`; else 0.
+  virtual runtime::Task<Result<std::uint64_t>> WriterOf(std::string key, std::uint64_t from) = 0;
+
+  /// Reads at `at` or later from now on. Error kContended: what it has read has changed by then.
+  virtual runtime::Task<Status> AdvanceTo(clock::HybridTime at) = 0;
+  /// At any level, Commit fails with kContended if another transaction has written in `span` after
+  /// `upto`, and before the commit's time. It is free if the commit is no later than `upto`; a time
+  /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
+  virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
+
   /// Its operations for work on whole tables; null: it has none.
   virtual LargeTransaction* large() { return nullptr; }
 };

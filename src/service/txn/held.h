@@ -53,6 +53,10 @@ class Held final : public OpenTransaction, public LargeTransaction {
     return session_->RollBackTo(savepoint);
   }
   void Release(Savepoint savepoint) override { session_->Release(savepoint); }
+  runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
+                                        clock::HybridTime since) override {
+    return session_->SameSince(std::move(spans), since);
+  }
   void AllowWhenFull(std::string_view prefix) override { session_->AllowWhenFull(prefix); }
   void ChargeTo(const runtime::MemoryAccount& account) override { session_->ChargeTo(account); }
   void AllowLargeValues() override { session_->AllowLargeValues(); }
@@ -62,6 +66,18 @@ class Held final : public OpenTransaction, public LargeTransaction {
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
+  std::uint64_t Pin(std::uint64_t pinned) override { return session_->Pin(pinned); }
+  void Unpin(std::uint64_t number) override { session_->Unpin(number); }
+  void SetReadView(txn::ReadView view) override { session_->SetReadView(view); }
+  void SwapReadTime(txn::ReadTime& other) override { session_->SwapReadTime(other); }
+  void SetWriter(std::uint64_t writer) override { session_->SetWriter(writer); }
+  runtime::Task<Result<std::uint64_t>> WriterOf(std::string key, std::uint64_t from) override {
+    return session_->WriterOf(std::move(key), from);
+  }
+  runtime::Task<Status> AdvanceTo(clock::HybridTime at) override { return session_->AdvanceTo(at); }
+  void Guard(txn::Span span, clock::HybridTime upto) override {
+    session_->Guard(std::move(span), upto);
+  }
   LargeTransaction* large() override { return this; }
 
   // LargeTransaction
@@ -69,7 +85,7 @@ class Held final : public OpenTransaction, public LargeTransaction {
   bool IsFull(std::size_t bytes_max) const override { return session_->IsFull(bytes_max); }
   runtime::Task<Status> Flush(txn::Span span) override { return session_->Flush(std::move(span)); }
   bool streams() const override { return session_->streams(); }
-  bool has_savepoint() const override { return session_->buffer().has_savepoint(); }
+  bool FlushLosesSavepoint() const override { return session_->FlushLosesSavepoint(); }
   bool CanRollBackTo(Savepoint savepoint) const override {
     return session_->buffer().CanGoBack(savepoint);
   }

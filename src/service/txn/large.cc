@@ -10,7 +10,7 @@
 namespace coterie::node {
 
 namespace {
-// Streaming rules out PREPARE and open savepoints, so it begins shortly before the buffer is full.
+// Streaming rules out PREPARE, so it begins shortly before the buffer is full.
 constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
 constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
 constexpr std::size_t kFirstFlushLocks = 100'000;
@@ -24,10 +24,14 @@ bool Session::AllStream() const {
   return HasFeature(owner_.host_.control.map()->active_version, Feature::kStreamedTransactions);
 }
 
+bool Session::AllNumberWrites() const {
+  return HasFeature(owner_.host_.control.map()->active_version, Feature::kWriteSequences);
+}
+
 bool Session::IsFull(std::size_t bytes_max) const {
   const txn::Writes& writes = core_.writes();
   if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
-  if (writes.has_savepoint()) return false;
+  if (FlushLosesSavepoint()) return false;
   if (writes.bytes() >= bytes_max) return true;
   if (writes.bytes() >= kShortFlushBytes.value() && memory_.IsShort()) return true;
   if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
@@ -37,7 +41,7 @@ bool Session::IsFull(std::size_t bytes_max) const {
 
 runtime::Task<Status> Session::Flush(txn::Span span) {
   COT_CO_TRY(Usable());
-  core_.Flush(std::move(span), owner_.Tick());
+  core_.Flush(std::move(span), owner_.Tick(), AllNumberWrites());
   if (core_.streams() && !std::exchange(beats_, true)) scope_.Spawn(BeatLoop());
   co_return co_await Drive();
 }

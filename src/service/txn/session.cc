@@ -229,6 +229,22 @@ void Session::BeginStatement() {
   if (Usable()) core_.BeginStatement();
 }
 
+runtime::Task<Result<std::uint64_t>> Session::WriterOf(std::string key, std::uint64_t from) {
+  COT_CO_TRY(Usable());
+  if (const std::optional<std::uint64_t> known = core_.KnownWriterOf(key, from)) co_return *known;
+  core_.FindWriter(key, from);
+  COT_CO_TRY(co_await Drive());
+  co_return core_.found_writer();
+}
+
+runtime::Task<Status> Session::AdvanceTo(clock::HybridTime at) {
+  COT_CO_TRY(Usable());
+  // The leaders that it reads from must hear of that time, or their successors would not know it.
+  COT_CO_TRY(owner_.clock_.Observe(at, owner_.host_.world.WallNow()));
+  core_.AdvanceTo(at);
+  co_return co_await Drive();
+}
+
 runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   COT_CO_TRY(Usable());
   if (!core_.writes().CanGoBack(savepoint)) {
@@ -236,6 +252,12 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   }
   while (!core_.GoBackSome(savepoint, kUndoneAtOnce.value())) {
     co_await runtime::Yield(owner_.host_.world.executor());
+    COT_CO_TRY(Usable());
+  }
+  if (core_.streams()) {
+    deadline_ += static_cast<std::int64_t>(core_.flushed_keys()) * kCommitFlushedKey;
+    core_.UndoFlushed(savepoint);
+    COT_CO_TRY(co_await Drive());
   }
   for (bool done = false; !done;) {
     done = core_.UnlockSome(savepoint);

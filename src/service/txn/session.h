@@ -66,6 +66,18 @@ class Session final : public RangeTransaction {
   clock::HybridTime at() const { return core_.at(); }
   clock::HybridTime began() const { return clock::HybridTime(id_.began()); }
 
+  // As OpenTransaction has them.
+  std::uint64_t Pin(std::uint64_t pinned) { return core_.Pin(pinned); }
+  void Unpin(std::uint64_t number) { core_.Unpin(number); }
+  void SetReadView(txn::ReadView view) { core_.SetReadView(view); }
+  void SwapReadTime(txn::ReadTime& other) { core_.SwapReadTime(other); }
+  void SetWriter(std::uint64_t writer) { core_.SetWriter(writer); }
+  runtime::Task<Result<std::uint64_t>> WriterOf(std::string key, std::uint64_t from);
+  runtime::Task<Status> AdvanceTo(clock::HybridTime at);
+  void Guard(txn::Span span, clock::HybridTime upto) {
+    if (Usable()) core_.Guard(std::move(span), upto);
+  }
+
   // large.cc: as LargeTransaction has them.
   bool IsFull(std::size_t bytes_max) const;
   runtime::Task<Status> Flush(txn::Span span);
@@ -73,6 +85,7 @@ class Session final : public RangeTransaction {
   const txn::Writes& buffer() const { return core_.writes(); }
   runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers);
   bool AllStream() const;
+  bool FlushLosesSavepoint() const { return core_.writes().has_savepoint() && !AllNumberWrites(); }
 
   // two_steps.cc
   /// What it has locked for itself is among what it writes from now on.
@@ -102,6 +115,8 @@ class Session final : public RangeTransaction {
  private:
   /// Whether anything more may be asked of it.
   Status Usable() const;
+  /// Whether all shards keep the numbers of flushed writes.
+  bool AllNumberWrites() const;
   /// Gives the core a reply, unless there is no memory for it. Then the transaction fails.
   void Step(std::uint64_t call, const txn::Reply& reply);
   /// What LockAhead has found, if it has not written the key since; else null.

@@ -5,7 +5,7 @@
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kBufferedKeyOverhead = 128;  // a map's node with two strings
+constexpr std::size_t kBufferedKeyOverhead = 160;  // a map's node with a key and a value
 constexpr std::size_t kLockedKeyOverhead = 256;    // here and at the leader
 constexpr std::size_t kReplyItemOverhead = 96;
 // A commit has up to so much in flight, as a request and as a log entry.
