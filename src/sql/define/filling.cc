@@ -11,6 +11,7 @@
 #include "sql/run/inner.h"
 #include "sql/run/sorter.h"
 #include "sql/run/table_writer.h"
+#include "sql/state/rights.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -61,23 +62,20 @@ Task<SqlStatus> Definer::PlaceAnew(Relation* table) {
   co_return co_await Place(table);
 }
 
-// They are only noticed by who is serializable.
+// Rows that others commit after they were read would escape the change.
 SqlStatus Definer::CheckMayReadAll(const Relation& table) const {
-  if (table.storage() == 0 || work_.isolation() == txn::Isolation::kSerializable ||
-      work_.HasBegun(table.storage())) {
-    return {};
-  }
-  SqlError error{.state = "0A000"};
-  error.message = "this change of a table is not supported after changes of rows";
-  error.hint = "Do it first, in a transaction of its own, or at SERIALIZABLE.";
-  return std::unexpected(std::move(error));
+  work_.WatchStorage(table.storage());
+  return {};
 }
 
 Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(BindExpressions(old.get(), &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
-  if (old != nullptr && tag_ == "ALTER TABLE") {
+  // CREATE INDEX that stands alone is built online after a conflict. One that follows writes in its
+  // transaction has no second try.
+  const bool follows_writes = work_.isolation() == txn::Isolation::kReadCommitted && reads;
+  if (old != nullptr && (tag_ == "ALTER TABLE" || follows_writes)) {
     const bool verifies = !todo.indexes.empty() || !todo.checks.empty();
     const TableChange change{old->stored, table, todo.rebuild, verifies};
     COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
@@ -112,6 +110,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   }
   COT_CO_ASSIGN(const TableRulesPtr all, NewBinder().RulesOf(to));
   TableRules rules = *all;
+  rules.tree = nullptr;
   for (const catalog::Check& check : to->stored.checks()) {
     if (!check.not_valid()) continue;
     std::erase_if(rules.checks, [&](const auto& one) { return one.name == check.name(); });
@@ -144,6 +143,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
 }
 
 Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexes) {
+  const UserSwitch owner(session_, table->stored.security(), /*restricted=*/true);
   COT_CO_ASSIGN(const TableRulesPtr all, NewBinder().RulesOf(table));
   TableRules rules{.table = table};
   for (const TableRules::Entry& entry : all->entries) {

@@ -5,6 +5,7 @@
 
 #include "resilience/backoff.h"
 #include "runtime/executor.h"
+#include "sql/catalog/inheritance.h"
 
 namespace coterie::sql {
 
@@ -32,26 +33,27 @@ std::set<std::uint32_t> StoragesReadBy(const TableChange& change, const Catalog&
       return old.oid() == key.oid() && !old.not_valid();
     });
     const TablePtr parent = catalog.Find(key.table());
-    if (parent != nullptr && !key.not_valid() && (change.rebuilds || !was_valid))
-      storages.insert(parent->stored.storage());
+    if (parent == nullptr || key.not_valid() || (was_valid && !change.rebuilds)) continue;
+    for (const TablePtr& one : TableAndDescendants(catalog, parent))
+      storages.insert(one->stored.storage());
   }
   if (!change.rebuilds) return storages;
-  for (const auto& [oid, table] : catalog.tables()) {
-    const auto& keys = table->stored.foreign_keys();
-    if (std::ranges::count(keys, change.now.oid(), &catalog::ForeignKey::table) > 0)
-      storages.insert(table->stored.storage());
-  }
+  for (const TablePtr& table : catalog.ReferencingTables(change.now.oid()))
+    storages.insert(table->stored.storage());
   return storages;
 }
 
 }  // namespace
 
 runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change) {
-  if (work->isolation() != txn::Isolation::kSerializable) co_return SqlStatus();
+  if (change.old.schema() == kTemporary) co_return SqlStatus();
   runtime::World& world = session->database.world();
   const Instant until = world.Now() + kWritersPatience;
   for (const std::uint32_t storage : StoragesReadBy(change, *session->catalog)) {
     if (storage == 0 || work->HasBegun(storage)) continue;
+    work->WatchStorage(storage);
+    // A lock would move the snapshot.
+    if (work->isolation() == txn::Isolation::kSnapshot) continue;
     for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
       COT_CO_ASSIGN(const bool alone, co_await work->LockStorage(storage, world.Now() >= until));
       if (alone) break;
@@ -59,7 +61,8 @@ runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, Table
       COT_CO_TRY(session->CheckRunning());
     }
   }
-  co_return SqlStatus();
+  // At read committed it must see what the earlier writers have committed.
+  co_return work->BeginStatement();
 }
 
 }  // namespace coterie::sql

@@ -16,7 +16,7 @@ struct TableChange {
 
 /// Keeps new writers out of the tables whose rows the change reads, until the transaction ends, and
 /// waits up to 5 s for earlier writers. Otherwise any write to those tables would make the
-/// transaction fail. Errors: 57014, 40001.
+/// transaction fail, which at repeatable read it does. Errors: 57014, 40001.
 runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change);
 
 }  // namespace coterie::sql

@@ -20,6 +20,14 @@ constexpr int kLargeRowReadsMax = 10;
 
 using LoadedRow = SqlResult<std::optional<std::string>>;
 
+/// For ReadChunks.
+struct SnapshotChunks {
+  Execution* x;
+  auto GetMany(std::vector<std::string> keys) const {
+    return x->work.GetMany(std::move(keys), &x->snapshot);
+  }
+};
+
 SqlResult<LargeRow> DecodeLargeRow(std::string_view stored) {
   std::optional<LargeRow> row = LargeRow::Decode(stored);
   if (!row) return Refuse("XX001", "a record of the database cannot be read");
@@ -96,6 +104,10 @@ Task<SqlResult<bool>> LoadLargeRow(Execution* x, std::string* stored, std::size_
     if (!row) {
       COT_CO_TRY(co_await x->Reserve(2 * large.bytes));  // the record, and its values
       COT_CO_ASSIGN(row, co_await ReadChunks<LoadedRow>(&x->work, &large));
+    }
+    if (!row) {
+      const SnapshotChunks earlier{x};
+      COT_CO_ASSIGN(row, co_await ReadChunks<LoadedRow>(&earlier, &large));
     }
     Work latest(x->session.database, txn::Isolation::kReadCommitted);
     latest.ChargeTo(x->session.memory);

@@ -107,7 +107,10 @@ class LockCursor final : public Cursor {
  private:
   /// Who knows the key locks that first, and has the row with it. Is there none, the key is locked.
   Task<SqlStatus> LockKey() {
-    const TableScan* const scan = x_.work.locks_writes() ? FoundByKey(plan_) : nullptr;
+    // Other parts of the statement must go on seeing the row as of their snapshot.
+    const bool is_only_writer = !x_.snapshot.has_other_writers();
+    const TableScan* const scan =
+        x_.work.locks_writes() && is_only_writer ? FoundByKey(plan_) : nullptr;
     if (scan == nullptr) co_return SqlStatus();
     const std::optional<std::string> key = KeyFoundBy(*scan, x_, frame_);
     if (!key) co_return SqlStatus();
@@ -125,8 +128,17 @@ class LockCursor final : public Cursor {
     x_.work.Trust();
   }
 
+  /// Null: the target has no descendants.
+  static const TableTree::Member* MemberOf(const LockRows::Target& target, const Row& row) {
+    if (target.tree == nullptr) return nullptr;
+    return &target.tree->MemberOf(row[static_cast<std::size_t>(target.key_place) + 1]);
+  }
+  static const Table& TableOf(const LockRows::Target& target, const Row& row) {
+    const TableTree::Member* const member = MemberOf(target, row);
+    return member == nullptr ? *target.table : *member->table;
+  }
   static std::string KeyOf(const LockRows::Target& target, const Row& row) {
-    return target.table->prefix +
+    return TableOf(target, row).prefix +
            std::string(row[static_cast<std::size_t>(target.key_place)].text());
   }
 
@@ -147,10 +159,17 @@ class LockCursor final : public Cursor {
     for (Row& row : *rows) {
       const std::string key = KeyOf(*target, row);
       const auto now = held->find(key);
-      const bool taken = now != held->end() && now->second.has_value() &&
-                         (!target->whole || held->contains(ReferenceKey(key)));
-      if (now != held->end() && !now->second) NoteMissing(*target->table);
-      if (!taken) continue;
+      if (now == held->end() || (target->whole && !held->contains(ReferenceKey(key)))) continue;
+      if (x_.snapshot.has_later_writes()) {
+        COT_CO_ASSIGN(const Work::Writer writer, co_await x_.work.WriterOf(key, &x_.snapshot));
+        // FOR UPDATE skips a row that its own transaction has changed since. A write decides itself.
+        if (writer != Work::Writer::kNone && plan_.words.empty()) kept.push_back(std::move(row));
+        if (writer != Work::Writer::kNone) continue;
+      }
+      if (!now->second) {
+        NoteMissing(TableOf(*target, row));
+        continue;
+      }
       COT_CO_ASSIGN(const bool holds, co_await Holds(target, &*now->second, &row));
       if (holds) kept.push_back(std::move(row));
     }
@@ -183,14 +202,17 @@ class LockCursor final : public Cursor {
     const std::span<Datum> own =
         std::span(*row).subspan(static_cast<std::size_t>(target->places.first),
                                 static_cast<std::size_t>(target->places.count));
+    const TableTree::Member* const member = MemberOf(*target, *row);
+    if (member != nullptr && !member->columns.is_identity())
+      co_return co_await HoldsInMember(target, *now, own, row);
     if (IsLargeRow(*now)) co_return co_await HoldsLarge(target, *now, own, row);
     if (EncodeValues(target->table->types, own) == *now || COT_SQL_MUTANT(kNoSecondLook))
       co_return true;
     if (target->mode == txn::LockMode::kKeyShare) {
-      COT_CO_ASSIGN(const bool same, KeepsKey(*target->table, own, *now));
+      COT_CO_ASSIGN(const bool same, KeepsKey(TableOf(*target, *row), own, *now));
       if (same) co_return true;
     }
-    COT_CO_TRY(ReadRow(*target->table, *now, own));
+    COT_CO_TRY(ReadRow(TableOf(*target, *row), *now, own));
     co_return co_await Passes(row);
   }
 
@@ -200,13 +222,27 @@ class LockCursor final : public Cursor {
     Row newest(own.size());
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now, newest.size()));
     if (!exists) co_return false;
-    COT_CO_TRY(ReadRow(*target->table, std::exchange(now, {}), newest));
+    COT_CO_TRY(ReadRow(TableOf(*target, *row), std::exchange(now, {}), newest));
     const auto same = [&](std::size_t i) {
       if (own[i].is_text() && newest[i].is_text()) return own[i].text() == newest[i].text();
       return EncodeValues(types.subspan(i, 1), own.subspan(i, 1)) ==
              EncodeValues(types.subspan(i, 1), {&newest[i], 1});
     };
     if (std::ranges::all_of(std::views::iota(std::size_t{0}, newest.size()), same)) co_return true;
+    std::ranges::move(newest, own.begin());
+    co_return co_await Passes(row);
+  }
+
+  Task<SqlResult<bool>> HoldsInMember(const LockRows::Target* target, std::string now,
+                                      std::span<Datum> own, Row* row) {
+    const TableTree::Member* const member = MemberOf(*target, *row);
+    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now));
+    if (!exists) co_return false;
+    Row stored(member->table->types.size());
+    COT_CO_TRY(ReadRow(*member->table, now, stored));
+    Row newest = member->columns.ToAncestor(std::move(stored));
+    const std::vector<Oid>& types = target->table->types;
+    if (EncodeValues(types, own) == EncodeValues(types, newest)) co_return true;
     std::ranges::move(newest, own.begin());
     co_return co_await Passes(row);
   }

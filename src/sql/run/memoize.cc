@@ -48,10 +48,8 @@ class MemoizeCursor final : public Cursor {
   }
 
  private:
-  /// A step may see what its own statement writes.
   [[nodiscard]] bool MayCache() const {
-    return recorded_bytes_ <= kMemoizedBytesMax.value() && x_.subqueries.epoch() == epoch_ &&
-           !x_.work.has_written();
+    return recorded_bytes_ <= kMemoizedBytesMax.value() && x_.subqueries.epoch() == epoch_;
   }
 
   void Record(const Batch& rows) {

@@ -119,7 +119,7 @@ Task<SqlStatus> RowFetcher::GetRows() {
     }
     keys.push_back(plan_.table->prefix + record.row_key);
   }
-  COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+  COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys), &x_.snapshot));
   for (std::size_t i = 0; i < missing.size(); ++i) {
     cache_bytes_ += kCachedRowOverheadBytes + (values[i] ? values[i]->size() : 0);
     *missing[i] = std::move(values[i]);

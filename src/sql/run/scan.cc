@@ -28,7 +28,7 @@ class IndexScanCursor final : public Cursor {
       COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
       if (spans.size() == 1 && spans[0].single) {  // the commonest case needs no reader
         std::vector<std::string> keys = {spans[0].begin};
-        COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+        COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys), &x_.snapshot));
         if (values[0]) AddOnlyRecord(spans[0].begin, std::move(*values[0]));
       } else {
         for (KeySpan& span : spans) reader_.Add(std::move(span), /*tag=*/0);

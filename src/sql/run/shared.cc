@@ -1,9 +1,11 @@
 // WITH: queries that are run once, however many refer to them.
 #include <algorithm>
+#include <optional>
 #include <unordered_set>
 #include <utility>
 
 #include "sql/plan/nodes.h"
+#include "sql/run/after_events.h"
 #include "sql/run/execution.h"
 #include "sql/run/row_store.h"
 #include "sql/state/work.h"
@@ -82,10 +84,31 @@ class SharedRows {
   std::size_t step_end_ = 0;
 };
 
+/// Up to `want` rows from `*at` on, and before `all`.
+Task<SqlResult<Batch>> ReadSharedRows(Execution* x, RowStore* rows, std::size_t* at,
+                                      std::size_t all, std::size_t want) {
+  const std::size_t end = std::min(all, *at + std::min(want, kBatchRows.value()));
+  Batch out;
+  out.reserve(end - *at);
+  for (std::size_t bytes = 0; *at < end && !x->EndsBatch(bytes); ++*at) {
+    const Row* row = rows->Find(*at);
+    if (row == nullptr) {
+      COT_CO_ASSIGN(row, co_await rows->Load(*at));
+      for (const Datum& value : *row) bytes += BytesOf(value);
+    }
+    out.push_back(*row);
+  }
+  co_return out;
+}
+
 class WithCursor final : public Cursor {
  public:
   WithCursor(const With& plan, Execution& x, const Frame& frame) : plan_(plan), x_(x) {
     x.subqueries.Invalidate();  // its queries may look at `frame`
+    if (std::ranges::any_of(plan.queries, [](const auto& query) { return query->eager; })) {
+      x.snapshot.NoteSeveralWriters();
+      events_.emplace(x).Collect();
+    }
     for (const auto& query : plan.queries) {
       shared_.push_back(std::make_unique<SharedRows>(*query, x, frame));
       before_.push_back(std::exchange(x.shared[query.get()], shared_.back().get()));
@@ -102,21 +125,36 @@ class WithCursor final : public Cursor {
   }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (!std::exchange(begun_, true)) {
-      for (std::size_t i = 0; i < shared_.size(); ++i) {
-        if (plan_.queries[i]->eager) COT_CO_TRY(co_await shared_[i]->Fill(~std::size_t{0}));
-      }
-    }
-    co_return co_await inner_->Next(want);
+    if (!events_) co_return co_await inner_->Next(want);
+    if (!result_) COT_CO_TRY(co_await RunAll());
+    co_return co_await ReadSharedRows(&x_, &*result_, &at_, result_->size(), want);
   }
 
  private:
+  /// All writes are done before the first row is returned. As in PostgreSQL, the main query runs
+  /// first, and then what is left of the others, from the last one on.
+  Task<SqlStatus> RunAll() {
+    result_.emplace(x_);
+    for (;;) {
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows.value()));
+      if (rows.empty()) break;
+      for (Row& row : rows) COT_CO_TRY(result_->Add(std::move(row)));
+      COT_CO_TRY(co_await result_->Write());
+    }
+    for (std::size_t i = shared_.size(); i-- > 0;) {
+      if (plan_.queries[i]->eager) COT_CO_TRY(co_await shared_[i]->Fill(~std::size_t{0}));
+    }
+    co_return co_await events_->Fire();
+  }
+
   const With& plan_;
   Execution& x_;
+  std::optional<AfterEvents> events_;  // if some of its queries write
   std::vector<std::unique_ptr<SharedRows>> shared_;
   std::vector<void*> before_;  // what an execution around this one has under the same names
   std::unique_ptr<Cursor> inner_;
-  bool begun_ = false;
+  std::optional<RowStore> result_;
+  std::size_t at_ = 0;
 };
 
 class SharedCursor final : public Cursor {
@@ -129,18 +167,7 @@ class SharedCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!step_) COT_CO_TRY(co_await rows_.Fill(at_ + std::min(want, kBatchRows.value())));
     const std::size_t all = step_ ? rows_.step_end() : rows_.rows().size();
-    const std::size_t end = std::min(all, at_ + std::min(want, kBatchRows.value()));
-    Batch out;
-    out.reserve(end - at_);
-    for (std::size_t bytes = 0; at_ < end && !x_.EndsBatch(bytes); ++at_) {
-      const Row* row = rows_.rows().Find(at_);
-      if (row == nullptr) {
-        COT_CO_ASSIGN(row, co_await rows_.rows().Load(at_));
-        for (const Datum& value : *row) bytes += BytesOf(value);
-      }
-      out.push_back(*row);
-    }
-    co_return out;
+    co_return co_await ReadSharedRows(&x_, &rows_.rows(), &at_, all, want);
   }
 
  private:

@@ -118,7 +118,7 @@ SpanReader::Request SpanReader::PlanRequest(std::size_t count) {
 
 Task<SqlStatus> SpanReader::Send(Request request) {
   if (!request.keys.empty()) {
-    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(request.keys)));
+    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(request.keys), &x_.snapshot));
     for (std::size_t i = 0; i < values.size(); ++i) {
       Source& source = *request.key_sources[i];
       if (values[i]) Hold(source, source.span.begin, std::move(*values[i]));
@@ -127,7 +127,7 @@ Task<SqlStatus> SpanReader::Send(Request request) {
   }
   std::vector<txn::ScanPage> pages;
   if (!request.parts.empty()) {
-    COT_CO_ASSIGN(pages, co_await x_.work.ScanMany(std::move(request.parts)));
+    COT_CO_ASSIGN(pages, co_await x_.work.ScanMany(std::move(request.parts), &x_.snapshot));
   }
   for (std::size_t i = 0; i < pages.size(); ++i) {
     Source& source = *request.part_sources[i];

@@ -43,7 +43,7 @@ SqlStatus SqlSession::MayPrepare(std::string_view gid) const {
       })) {
     return Cannot("has created a cursor WITH HOLD");
   }
-  if (state_.catalog_changed || !role_changes.empty())
+  if (state_.catalog_changed || !state_.roles.changes.empty())
     return Cannot("has changed tables, roles or other objects");
   if (std::ranges::any_of(state_.advisory, [](const auto& lock) {
         return std::ranges::any_of(lock.second.transaction, [](int held) { return held > 0; });
@@ -61,13 +61,15 @@ SqlStatus SqlSession::MayPrepare(std::string_view gid) const {
 Task<SqlStatus> SqlSession::PrepareWork(std::string gid) {
   Database& database = state_.database;
   if (work_ == nullptr) work_ = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
+  // Deferred triggers may do what cannot be prepared.
+  COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
   COT_CO_TRY(MayPrepare(gid));
   CloseCursors();
   std::unique_ptr<Work> work = std::move(work_);
   if (work->isolation() == txn::Isolation::kSerializable)  // it has only read
     work = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
-  COT_CO_TRY(co_await CheckDeferredKeys(&state_, work.get(), /*all=*/true));
-  COT_CO_TRY(co_await CheckTables(work.get()));
+  // A schema change must find it among the prepared ones, so it locks the catalog's version.
+  COT_CO_TRY(co_await CheckTables(work.get(), /*may_lease=*/false));
   COT_CO_TRY(database.locks().Check(state_));
   Work reader(database, txn::Isolation::kReadCommitted);
   COT_CO_ASSIGN(const auto all, co_await ListPrepared(&reader, nullptr));

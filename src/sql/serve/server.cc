@@ -12,6 +12,7 @@
 #include "resilience/backoff.h"
 #include "sql/serve/sql_session.h"
 #include "sql/stats/statistics_cache.h"
+#include "sql/types/reals.h"
 
 namespace coterie::sql {
 
@@ -61,6 +62,9 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
     ReloadStatistics(message);
     TellSiblings([message](Server& other) { other.ReloadStatistics(message); });
     return runtime::Ready<std::string>(std::string());
+  });
+  peers->OnCall(node::Method::kCatalogLease, [this](NodeId, std::string name, Instant deadline) {
+    return GiveUpAllLeases(std::move(name), deadline);
   });
   const auto others = [this] {
     std::vector<NodeId> out;
@@ -248,6 +252,11 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.knows_user_limits = [this] {
     return HasFeature(directory_.map()->active_version, Feature::kUserLimits);
   };
+  database->host.has_feature = [this](Feature feature) {
+    return HasFeature(directory_.map()->active_version, feature);
+  };
+  database->host.catalog_of = [this](std::string other) { return LatestCatalogOf(std::move(other)); };
+  ShareLeases(database.get(), name);
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {
     const placement::ClusterMapPtr map = directory_.map();
@@ -276,6 +285,18 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     };
   }
   return database;
+}
+
+Task<SqlResult<CatalogPtr>> Server::LatestCatalogOf(std::string name) {
+  const placement::ClusterMapPtr map = directory_.map();
+  const placement::Keyspace* const keyspace = map->Find(name);
+  node::Ranges* const ranges = directory_.ranges();
+  if (!IsDatabase(keyspace) || ranges == nullptr)
+    co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+  if (control_.IsBeingRestored(name))
+    co_return Refuse("57P03", fmt::format("database \"{}\" is being restored", name));
+  const std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
+  co_return co_await database->LatestCatalog();
 }
 
 Task<SqlStatus> Server::MakeKeyspace(std::string name) {
@@ -346,9 +367,9 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   co_await database->statistics().Preload();
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
-  for (const auto& [setting, value] : state.start.settings)
-    COT_CO_TRY(state.settings.Set(setting, value));
-  COT_CO_TRY(state.settings.Set("session_authorization", state.start.user));
+  for (const auto& [setting, value] : state.start.settings) {
+    if (!IsWord(setting, "session_authorization")) COT_CO_TRY(state.settings.Set(setting, value));
+  }
   state.settings.Settle();
   co_return session;
 }

@@ -73,6 +73,16 @@ class Server {
   void AnnounceStatistics(const std::string& message);
   runtime::Task<void> SendStatisticsNews(NodeId to, std::string message);
   void ReloadStatistics(std::string_view message);
+  /// See Database::Host::catalog_of.
+  runtime::Task<SqlResult<CatalogPtr>> LatestCatalogOf(std::string name);
+  // lease_calls.cc. An answer is a timestamp in eight bytes.
+  void ShareLeases(Database* database, const std::string& name);
+  runtime::Task<std::optional<clock::HybridTime>> RevokeLeases(std::string name, NodeId node,
+                                                               Instant deadline);
+  runtime::Task<Result<std::string>> CallLeaseHolder(std::string name, NodeId node,
+                                                     Instant deadline);
+  runtime::Task<Result<std::string>> GiveUpAllLeases(std::string name, Instant deadline);
+  runtime::Task<Result<clock::HybridTime>> GiveUpLease(std::string name);
   bool HasSessions(const std::string& name);
   /// On any reactor.
   runtime::Task<bool> IsInUse(std::string name);
@@ -86,6 +96,7 @@ class Server {
   std::string temp_dir_;
   std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
   std::size_t index_ = 0;
+  const Instant started_ = world_.BootNow();
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   // Last: they use the databases.

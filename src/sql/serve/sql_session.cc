@@ -4,27 +4,29 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 #include <utility>
 
-#include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
-#include "sql/catalog/building.h"
-#include "sql/catalog/layout.h"
 #include "sql/mutants.h"
-#include "sql/run/deferred_keys.h"
 #include "sql/serve/commands.h"
+#include "sql/serve/nested_statements.h"
 #include "sql/serve/portal.h"
-#include "sql/serve/roles.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/fiber.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/offloader.h"
-#include "sql/stats/statistics_cache.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
+
+SqlSession::SqlSession(Database& database, SessionStart start) : state_(database, std::move(start)) {
+  state_.catalog = database.catalog();
+  nested_ = MakeNestedStatements(*this);
+  state_.nested = nested_.get();
+}
 
 SqlSession::~SqlSession() {
   state_.cursors.clear();
@@ -63,27 +65,7 @@ txn::Isolation IsolationOf(std::string_view level) {
 
 namespace {
 
-constexpr Duration kPatience = 30s;
 constexpr std::int64_t kTimestampEpochUs = 946'684'800'000'000;  ///< since when timestamps count
-
-/// All that decides what is written with a table's rows, and where it is looked whether those that
-/// they refer to are there.
-std::string RulesIn(const Catalog& catalog, Oid oid) {
-  const TablePtr table = catalog.Find(oid);
-  if (table == nullptr) return "";
-  catalog::Relation stored = table->stored;
-  for (catalog::Index& index : *stored.mutable_indexes()) index.set_predicate(PredicateOf(index));
-  std::string out = stored.SerializeAsString();
-  for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
-    if (const TablePtr parent = catalog.Find(key.table())) out += parent->prefix;
-  }
-  for (const auto& [number, other] : catalog.tables()) {
-    for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
-      if (key.table() == oid) out += other->stored.SerializeAsString();
-    }
-  }
-  return out;
-}
 
 /// What a plan is found by.
 std::string KeyOf(std::string_view text, const std::vector<Oid>& parameters) {
@@ -127,6 +109,8 @@ bool NeedsCatalog(const Node* statement) {
     case COT_NODE(INSERT_STMT):
     case COT_NODE(UPDATE_STMT):
     case COT_NODE(DELETE_STMT):
+    case COT_NODE(MERGE_STMT):
+    case COT_NODE(CALL_STMT):
     case COT_NODE(COPY_STMT):
     case COT_NODE(DECLARE_CURSOR_STMT):
     case COT_NODE(EXPLAIN_STMT):
@@ -139,49 +123,7 @@ bool NeedsCatalog(const Node* statement) {
 }  // namespace
 
 SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
-  const Node* const node = statement->node();
-  statement->catalog = state_.catalog;
-  statement->search_path = state_.settings.Get("search_path");
-  statement->user = state_.CurrentUser();
-  if (node == nullptr) return {};
-  statement->ends_transaction = EndsTransaction(node);
-  switch (node->node_case) {
-    case COT_NODE(SELECT_STMT):
-      statement->tag = "SELECT";
-      statement->selects = true;
-      break;
-    case COT_NODE(INSERT_STMT):
-      statement->tag = "INSERT 0";
-      break;
-    case COT_NODE(UPDATE_STMT):
-      statement->tag = "UPDATE";
-      break;
-    case COT_NODE(DELETE_STMT):
-      statement->tag = "DELETE";
-      break;
-    case COT_NODE(MERGE_STMT):
-      return Refuse("0A000", "MERGE is not supported");
-    case COT_NODE(COPY_STMT):
-      return PrepareCopy(*this, statement);
-    default: {
-      statement->parameters = std::move(parameters);
-      COT_TRY(PrepareCommand(*this, statement));
-      COT_ASSIGN(statement->columns, ColumnsOfCommand(*this, node));
-      return {};
-    }
-  }
-  Binder binder(state_, statement->text, std::move(parameters));
-  COT_ASSIGN(Query query, binder.BindStatement(node));
-  COT_ASSIGN(statement->parameters, binder.Parameters());
-  statement->columns = std::move(query.columns);
-  statement->plans = std::make_shared<PlanVariants>(std::move(static_cast<logical::Query&>(query)),
-                                                    binder.column_ids(), statement->text.size());
-  statement->locks = binder.locks();
-  statement->uses = binder.uses();
-  statement->calls_redis = binder.calls_redis();
-  statement->writes =
-      node->node_case != COT_NODE(SELECT_STMT) || binder.writes() || binder.calls_redis();
-  return {};
+  return BindStatement(*this, statement, std::move(parameters));
 }
 
 Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> parameters) {
@@ -236,12 +178,8 @@ void SqlSession::KeepPlan(std::string key, const StatementPtr& statement) {
   if (lasts && !key.empty()) plans_.Keep(state_.database.world(), std::move(key), statement);
 }
 
-/// Whether it would be planned so now. What has no plan means the same always.
 bool SqlSession::IsCurrent(const Statement& statement) const {
-  if (!statement.has_plan() && statement.copy == nullptr) return true;
-  return statement.catalog == state_.catalog && statement.user == state_.CurrentUser() &&
-         (statement.search_path == state_.settings.Get("search_path") ||
-          COT_SQL_MUTANT(kOneSearchPath));
+  return sql::IsCurrent(state_, statement);
 }
 
 StatementPtr SqlSession::Latest(StatementPtr statement) {
@@ -282,6 +220,7 @@ Task<SqlResult<std::unique_ptr<Portal>>> SqlSession::Bind(
 
 void SqlSession::NoteBegin() {
   temporary_before_ = state_.temporary;
+  temporary_functions_before_ = state_.temporary_functions;
   state_.catalog_changed = false;
   state_.transaction_time = TimestampNow(state_.database.world());
   state_.settings.BeginTransaction();
@@ -328,13 +267,15 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* p
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
   work->ChargeTo(state_.memory);
-  if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
-    work->Assume(state_.catalog);
-  } else {
-    COT_CO_TRY(co_await SeeCatalog(work.get()));
+  if (!SeeLeasedCatalog(work.get())) {
+    if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
+      work->Assume(state_.catalog);
+    } else {
+      COT_CO_TRY(co_await SeeCatalog(work.get()));
+    }
   }
   for (Savepoint& one : savepoints_) {
-    COT_CO_ASSIGN(one.mark, work->Mark());
+    COT_CO_ASSIGN(one.mark, co_await work->Mark());
     one.catalog = state_.catalog;
   }
   if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
@@ -347,10 +288,11 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* p
 /// At read committed it sees what the tables are now, too. At other levels they are as they were,
 /// unless all before it asked for nothing, and so never found out whether its catalog is old.
 Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
+  if (work_->is_unsettled()) COT_CO_TRY(co_await work_->Settle());
   if (work_->isolation() != txn::Isolation::kReadCommitted && work_->has_catalog())
     co_return SqlStatus();
   COT_CO_TRY(work_->BeginStatement());
-  if (state_.catalog_changed) co_return SqlStatus();
+  if (state_.catalog_changed || SeeLeasedCatalog(work_.get())) co_return SqlStatus();
   if (plan != nullptr && plan->changes_one_table && work_->has_catalog()) {
     work_->Trust();
     co_return SqlStatus();
@@ -360,6 +302,13 @@ Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
     co_return SqlStatus();
   }
   co_return co_await SeeCatalog(work_.get());
+}
+
+bool SqlSession::SeeLeasedCatalog(Work* work) {
+  CatalogPtr shared = work->TakeLeasedCatalog();
+  if (shared == nullptr) return false;
+  state_.catalog = state_.WithTemporary(std::move(shared));
+  return true;
 }
 
 Task<SqlStatus> SqlSession::SeeCatalog(Work* work) {
@@ -398,6 +347,7 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan)
   COT_CO_TRY(CheckFailed(nullptr));
   if (manner == Manner::kDefines && turn_ == nullptr && !COT_SQL_MUTANT(kNoTurns))
     COT_CO_TRY(co_await AwaitTurn());
+  if (state_.depth > 0) co_return co_await EnterWithin(false, manner == Manner::kDefines);
   const txn::Isolation wanted = manner == Manner::kAsTold
                                     ? IsolationOf(state_.settings.Get("transaction_isolation"))
                                     : txn::Isolation::kSerializable;
@@ -411,9 +361,36 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan)
   } else if (!planned) {
     COT_CO_TRY(co_await BeginStatement(plan));
   }
+  // From now on it goes by a catalog of its own, and its commit cannot compare the tables.
+  if (manner == Manner::kDefines && !state_.catalog_changed)
+    COT_CO_TRY(CheckWrittenTables(*work_, *state_.catalog));
   work_->StandAlone(manner == Manner::kAtOnce);
   work_->PassPrepared(true);
   co_return work_.get();
+}
+
+Task<SqlResult<Work*>> SqlSession::EnterWithin(bool read_only, bool defines) {
+  const auto level = [this] { return IsolationOf(state_.settings.Get("transaction_isolation")); };
+  if (work_ == nullptr) {
+    COT_CO_TRY(co_await Begin(level()));
+    co_return work_.get();
+  }
+  Work& work = *work_;
+  const bool first = std::exchange(untouched_, false);
+  if (first && savepoints_.empty() && !work.has_written() && !work.has_locked())
+    work.Restart(level());
+  if (work.assumes()) COT_CO_TRY(co_await work.LookUpCatalog());
+  if (read_only && !first) co_return &work;
+  if (work.is_unsettled()) COT_CO_TRY(co_await work.Settle());
+  const bool renews = work.isolation() == txn::Isolation::kReadCommitted;
+  if (renews) COT_CO_TRY(work.BeginStatement());
+  if (state_.catalog_changed) co_return &work;
+  // A statement that writes rows may still be running, and needs the tables that it was bound to.
+  const bool refreshes = renews ? defines || work.written().empty()
+                                : !work.has_catalog() && (first || defines);
+  if (refreshes && !SeeLeasedCatalog(&work)) COT_CO_TRY(co_await SeeCatalog(&work));
+  if (defines) COT_CO_TRY(CheckWrittenTables(work, *state_.catalog));
+  co_return &work;
 }
 
 Task<SqlStatus> SqlSession::LockTablesOf(const Statement* statement) {
@@ -422,132 +399,17 @@ Task<SqlStatus> SqlSession::LockTablesOf(const Statement* statement) {
   co_return co_await table_locks_.TakeFor(statement);
 }
 
-Task<SqlStatus> SqlSession::CheckTables(Work* work) {
-  const Instant until = state_.database.world().Now() + kPatience;
-  const bool reads_all = work->isolation() == txn::Isolation::kSerializable;
-  if (!work->has_written() && !work->trusts()) co_return SqlStatus();
-  if (reads_all && !state_.catalog_changed) co_return SqlStatus();
-  // Whoever changes the catalog stands in line for it with those who only write.
-  const txn::LockMode mode =
-      state_.catalog_changed ? txn::LockMode::kExclusive : txn::LockMode::kShared;
-  COT_CO_ASSIGN(const Work::Held held,
-                co_await work->Lock({VersionKey()}, mode, txn::IfLocked::kWait, until));
-  if (reads_all || state_.catalog_changed) co_return SqlStatus();
-  catalog::Version version;
-  if (!version.ParseFromString(held.begin()->second.value_or(""))) {
-    co_return Refuse("XX001", "the catalog cannot be read");
-  }
-  const auto is_known = [&version](const auto& table) {
-    return table.second->version() == version.number();
-  };
-  if (std::ranges::all_of(work->written(), is_known)) co_return SqlStatus();
-  COT_CO_TRY(work->BeginStatement());
-  COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.CatalogOf(work));
-  const CatalogPtr now = state_.WithTemporary(std::move(shared));
-  for (const auto& [table, then] : work->written()) {
-    if (table >= kFirstTemporaryOid) continue;  // nobody else has changed it
-    if (RulesIn(*then, table) == RulesIn(*now, table) || COT_SQL_MUTANT(kTablesChange)) continue;
-    co_return Refuse("40001", "could not serialize access due to a concurrent change of a table");
-  }
-  co_return SqlStatus();
-}
-
-void SqlSession::NoteDefinitions(const Catalog& before) {
-  StatisticsCache& cache = state_.database.statistics();
-  auto old = before.tables().begin();
-  for (const auto& [oid, table] : state_.catalog->tables()) {
-    while (old != before.tables().end() && old->first < oid) ++old;
-    const Table* const was =
-        old != before.tables().end() && old->first == oid ? old->second.get() : nullptr;
-    if (table.get() == was || !table->is_table() || table->is_system()) continue;
-    const std::uint32_t storage = table->stored.storage();
-    cache.NoteDefinition(
-        table, was != nullptr ? was->stored.storage() != storage : cache.Find(storage) == nullptr);
-  }
-}
-
-void SqlSession::Close(bool committed) {
-  std::erase_if(state_.cursors, [&](const auto& cursor) {
-    return !committed && cursor.second.generation == generation_;
-  });
-  ++generation_;
-  EndPortals(0);
-  turn_.reset();
-  table_locks_.Release();
-  replaced_work_.reset();
-  savepoints_.clear();
-  state_.deferred.clear();
-  state_.constraint_modes = {};
-  state_.settings.EndTransaction(committed);
-  if (committed) {
-    state_.database.channels().Obey(&state_);
-  } else {
-    state_.listening = {};
-  }
-  const bool own = state_.temporary_changed;
-  if (own && !committed) state_.ChangeTemporary(std::exchange(temporary_before_, {}));
-  if (own && committed) KeepStorages();
-  const bool defined = state_.catalog_changed || own;
-  const CatalogPtr before = defined ? state_.database.catalog() : nullptr;
-  if (state_.catalog_changed && committed) {
-    const bool mixed = own || !state_.temporary.empty();
-    state_.database.NoteCatalog(mixed ? state_.catalog->With({}) : state_.catalog);
-  }
-  if (defined) state_.catalog = state_.WithTemporary(state_.database.catalog());
-  if (defined && committed) NoteDefinitions(*before);
-  if (committed) {
-    state_.statistics.Commit(defined ? state_.catalog.get() : nullptr);
-  } else {
-    state_.statistics.RollBack();
-  }
-  state_.catalog_changed = state_.temporary_changed = untouched_ = planned_ = false;
-}
-
-Task<SqlStatus> SqlSession::Commit() {
-  CloseCursors();
-  SqlStatus done;
-  if (const std::unique_ptr<Work> work = std::move(work_)) {
-    done = co_await CheckDeferredKeys(&state_, work.get(), /*all=*/true);
-    if (done && !state_.temporary.empty()) done = co_await SettleTemporary(work.get());
-    if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
-    if (done) done = co_await CheckTables(work.get());
-    if (done) done = state_.database.locks().Check(state_);
-    if (done) done = co_await work->Commit();
-    if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());
-  }
-  // Notifications that other reactors have committed before come first.
-  if (done && !state_.listening.empty() && state_.database.host.await_siblings)
-    co_await state_.database.host.await_siblings();
-  std::vector<RoleChange> roles = std::exchange(role_changes, {});
-  Close(done.has_value());
-  if (!state_.advisory.empty()) co_await LetGoOfLocks();
-  if (done && !roles.empty()) {
-    done = co_await MakeRoleChanges(&state_, std::move(roles));
-    if (!done) done.error().detail = "The transaction is committed, but not its changes of roles.";
-  }
-  if (done || done.error().state != Work::kOldCatalog) co_return done;
-  // Its first question came with the commit, so nothing has happened.
-  COT_CO_TRY(co_await ReadCatalog());
-  co_return Refuse("40001", "could not serialize access due to a concurrent change of a table");
-}
-
-Task<void> SqlSession::LetGoOfLocks() {
-  if (!state_.advisory.empty() && !COT_SQL_MUTANT(kKeepsLocks))
-    co_await state_.database.locks().GiveAll(&state_, true);
-}
-
-void SqlSession::Abandon() {
-  CloseCursors();
-  work_.reset();
-  role_changes.clear();
-  Close(false);
-}
-
 Task<SqlStatus> SqlSession::EndImplicit() {
   state_.cancelled = false;
   parse_memory_.Resize(0);
-  alone_ = planned_ = false;
+  alone_ = planned_ = has_committed_ = false;
   const bool failed = std::exchange(failed_, false);
+  // The first statement fixes the snapshot, also if it has read nothing. After an error here, the
+  // next statement's read does that, or fails in the same way.
+  if (transaction_ == Transaction::kOpen && !is_untouched() && work_->has_leased_catalog() &&
+      work_->at() == clock::HybridTime()) {
+    std::ignore = co_await work_->FixReadTime();
+  }
   if (transaction_ != Transaction::kIdle) co_return SqlStatus();
   if (!failed) co_return co_await Commit();
   Abandon();
@@ -570,20 +432,6 @@ void SqlSession::Fail() {
 
 SqlStatus SqlSession::Set(std::string_view name, std::string value) {
   return state_.settings.Set(name, std::move(value));
-}
-
-Session::Told SqlSession::TakeTold() {
-  Told out = std::exchange(state_.told, {});
-  state_.told.end = out.end;
-  state_.told_bytes = 0;
-  state_.told_memory.Resize(0);
-  std::erase_if(out.notices, [&](const Told::Notice& notice) {
-    const std::string& least = state_.settings.Get("client_min_messages");
-    return (notice.severity == "NOTICE" && (least == "warning" || least == "error")) ||
-           (notice.severity == "WARNING" && least == "error");
-  });
-  out.settings = state_.settings.TakeReported();
-  return out;
 }
 
 }  // namespace coterie::sql

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -10,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "access/change.h"
 #include "sql/serve/plan_cache.h"
 #include "sql/serve/table_locks.h"
 #include "sql/state/session_state.h"
@@ -20,21 +20,13 @@ namespace coterie::sql {
 
 class StatementPortal;
 
-/// A change of the cluster's users, roles and grants, made on what there is then.
-struct RoleChange {
-  std::string what;  ///< as the audit log has it
-  std::function<access::Refusal(access::Users&)> make;
-};
-
 /// What a value of transaction_isolation means.
 txn::Isolation IsolationOf(std::string_view level);
 
 /// A session as doors ask it: see session.h. What its statements share is in SessionState.
 class SqlSession final : public Session {
  public:
-  SqlSession(Database& database, SessionStart start) : state_(database, std::move(start)) {
-    state_.catalog = database.catalog();
-  }
+  SqlSession(Database& database, SessionStart start);
   /// It keeps the database for as long as it lives.
   SqlSession(std::shared_ptr<Database> database, SessionStart start)
       : SqlSession(*database, std::move(start)) {
@@ -59,7 +51,10 @@ class SqlSession final : public Session {
   void Cancel() override { state_.cancelled = true; }
   std::string Setting(std::string_view name) const override { return state_.settings.Get(name); }
   SqlStatus Set(std::string_view name, std::string value) override;
-  Told TakeTold() override;
+  Told TakeTold() override { return state_.TakeTold(); }
+  void OnManyNotices(std::function<runtime::Task<bool>()> send) override {
+    state_.send_notices = std::move(send);
+  }
   void OnTold(std::function<void()> told) override { state_.on_told = std::move(told); }
 
   // For portals and commands.
@@ -67,6 +62,9 @@ class SqlSession final : public Session {
   SessionState& state() { return state_; }
   /// Binds a statement in the catalog that the session sees. Each execution chooses its plan.
   SqlStatus Plan(Statement* statement, std::vector<Oid> parameters);
+  /// Plan, which yields if the statement is large.
+  runtime::Task<SqlStatus> PlanInTurns(Statement* statement, std::vector<Oid> parameters);
+  PlanCache& plans() { return plans_; }
   /// The statement as it is planned now. Error: 0A000, its rows would be of other types.
   runtime::Task<SqlResult<StatementPtr>> Renew(StatementPtr statement);
   /// How a statement wants to be run.
@@ -78,9 +76,17 @@ class SqlSession final : public Session {
   /// The transaction that a statement which begins now is part of; begins one if there is none.
   /// Outlives the call. `plan`: of a statement that IsCurrent, which may turn out to be bound in an
   /// old catalog only when it runs (Work::kOldCatalog): then ReadCatalog, and Enter again. Null:
-  /// its catalog is certain.
+  /// its catalog is certain. Within another statement it is EnterNested, with the turn for kDefines.
   runtime::Task<SqlResult<Work*>> Enter(Manner manner = Manner::kAsTold,
                                         const PlanVariant* plan = nullptr);
+  /// The same for a routine's statement, before it is bound and before its Execution is made. It
+  /// never replaces the Work. Unless it is `read_only`, at read committed it gets a new read time, and
+  /// the latest catalog if the transaction has not begun to write rows.
+  runtime::Task<SqlResult<Work*>> EnterNested(bool read_only) {
+    return EnterWithin(read_only, /*defines=*/false);
+  }
+  /// Null: no transaction is open.
+  Work* work() const { return work_.get(); }
   /// Whether it would be bound so in the catalog that the session has last seen.
   bool IsCurrent(const Statement& statement) const;
   TableLocks& table_locks() { return table_locks_; }
@@ -102,15 +108,27 @@ class SqlSession final : public Session {
   std::uint64_t NextPortal() { return ++portals_; }
   /// See Portal::is_gone.
   bool IsGone(std::uint64_t portal) const;
-  bool is_alone() const { return alone_ && transaction_ == Transaction::kIdle; }
+  bool is_alone() const { return alone_ && transaction_ == Transaction::kIdle && state_.depth == 0; }
   /// BEGIN and its like; they answer a tag.
   runtime::Task<SqlResult<std::string>> Transact(const PgQuery__TransactionStmt* statement);
-  /// SAVEPOINT, ROLLBACK TO or RELEASE within one statement, also outside a transaction block.
-  /// Requires: the statement has entered its transaction.
-  runtime::Task<SqlStatus> MoveInternalSavepoint(PgQuery__TransactionStmtKind kind);
+
+  // A savepoint within one statement, also outside a transaction block. Subtransactions nest, and
+  // each call ends the innermost, whatever it returns.
+
+  runtime::Task<SqlStatus> BeginSubtransaction();
+  SqlStatus ReleaseSubtransaction();
+  /// After an error the whole transaction has failed.
+  runtime::Task<SqlStatus> RollBackSubtransaction();
+  bool has_subtransaction() const { return !savepoints_.empty() && savepoints_.back().name.empty(); }
+
+  /// COMMIT or ROLLBACK within CALL or DO. It destroys the Work, and another one is open afterwards,
+  /// also after an error. Errors: those of Commit; 2D000, in a block or a subtransaction.
+  runtime::Task<SqlStatus> EndNestedTransaction(bool commits, bool chains);
+  /// Whether that may have committed something since the last EndImplicit. Then the statement must
+  /// not be run again.
+  bool has_committed() const { return has_committed_; }
 
   std::map<std::string, StatementPtr, std::less<>> prepared;  ///< PREPARE
-  std::vector<RoleChange> role_changes;                       ///< of the transaction
 
  private:
   /// Begins the transaction, or begins it anew at another level: nothing was done in it.
@@ -124,17 +142,24 @@ class SqlSession final : public Session {
   /// Errors: 53200, 57014.
   runtime::Task<SqlStatus> ReserveForParsing(std::string_view text);
   runtime::Task<SqlStatus> EnterToPlan();
-  /// Plan, which yields if the statement is large.
-  runtime::Task<SqlStatus> PlanInTurns(Statement* statement, std::vector<Oid> parameters);
+  /// `defines`: it has the turn to change the catalog.
+  runtime::Task<SqlResult<Work*>> EnterWithin(bool read_only, bool defines);
   void NoteBegin();
-  /// Whether tables that were written are still what they were then.
-  runtime::Task<SqlStatus> CheckTables(Work* work);
+  /// The catalog as it is now, with the session's own tables.
+  runtime::Task<SqlStatus> SeeCatalog(Work* work);
+  /// The same without a request. False: the reactor has no lease.
+  bool SeeLeasedCatalog(Work* work);
+  // commit.cc
+  /// Deferred constraints and triggers, and ON COMMIT.
+  runtime::Task<SqlStatus> RunBeforeCommit();
+  /// Makes sure that the tables that were written are still what they were then when it commits.
+  runtime::Task<SqlStatus> CheckTables(Work* work, bool may_lease);
+  /// Error: 40001, one of those differs in `now`.
+  static SqlStatus CheckWrittenTables(const Work& work, const Catalog& now);
   /// It is over, whoever began it.
   void Close(bool committed);
   /// Tells the statistics of the tables that the committed transaction has defined.
   void NoteDefinitions(const Catalog& before);
-  /// The catalog as it is now, with the session's own tables.
-  runtime::Task<SqlStatus> SeeCatalog(Work* work);
   /// Gives back what was locked until the transaction ends, which it has.
   runtime::Task<void> LetGoOfLocks();
   // temporary.cc
@@ -143,18 +168,24 @@ class SqlSession final : public Session {
   /// What its own tables have from now on, or have no more.
   void KeepStorages();
   /// Those that do not outlive a transaction.
-  void CloseCursors() {
-    std::erase_if(state_.cursors, [](const auto& cursor) { return !cursor.second.held; });
-  }
+  void CloseCursors();
   /// Those with a number above `last_kept`.
   void EndPortals(std::uint64_t last_kept);
   SqlStatus CheckFailed(const Node* statement);
   /// The same as it was planned since, if that is current and gives the same columns.
   StatementPtr Latest(StatementPtr statement);
   void KeepPlan(std::string key, const StatementPtr& statement);
+  // savepoints.cc
+  runtime::Task<SqlResult<std::string>> MoveSavepoint(const PgQuery__TransactionStmt* statement);
+  runtime::Task<SqlStatus> PushSavepoint(std::string name);
+  SqlStatus ReleaseSavepoint(std::size_t at);
+  runtime::Task<SqlStatus> RollBackToSavepoint(std::size_t at);
   // transact.cc
   SqlStatus SetModes(Nodes options);
-  runtime::Task<SqlResult<std::string>> MoveSavepoint(const PgQuery__TransactionStmt* statement);
+  /// What AND CHAIN keeps.
+  using TransactionModes = std::array<std::string, 3>;
+  TransactionModes ModesNow() const;
+  SqlStatus RestoreModes(const TransactionModes& modes);
   runtime::Task<SqlResult<std::string>> Chain(PgQuery__TransactionStmt statement);
   /// Waits until no other open transaction changes the catalog, but not for long: then both go on,
   /// and who commits later gets 40001. Error: 57014.
@@ -167,29 +198,32 @@ class SqlSession final : public Session {
   runtime::Task<SqlResult<std::string>> FinishPrepared(std::string gid, bool commits);
 
   struct Savepoint {
-    std::string name;
+    std::string name;  // "": a subtransaction's, which no client can write
     Work::Savepoint mark;
     CatalogPtr catalog;
     bool catalog_changed;
     SessionState::Temporaries temporary;
+    std::map<Oid, FunctionPtr> temporary_functions;
     std::size_t changes;  // of what it listens to,
     std::size_t notifications;
     std::size_t role_changes;
-    std::size_t deferred;
-    SessionState::ConstraintModes constraint_modes;
-    Settings settings;
+    DeferredState deferred;
+    std::shared_ptr<const Settings> settings;
     std::set<std::string> cursors;
     std::uint64_t portals;
   };
   std::shared_ptr<Database> kept_database_;  // before all that uses it
   std::vector<Savepoint> savepoints_;
   SessionState::Temporaries temporary_before_;  // the transaction
+  std::map<Oid, FunctionPtr> temporary_functions_before_;
+  std::shared_ptr<const Settings> saved_settings_;  // savepoints share it while nothing is set
   std::set<std::uint32_t> storages_;            // of its own tables, as they were committed
 
   SessionState state_;
   /// For the largest statement that was parsed since the last EndImplicit.
   runtime::Reservation parse_memory_{state_.memory};
   PlanCache plans_;
+  std::unique_ptr<NestedStatements> nested_;
   TableLocks table_locks_{state_};
   std::unique_ptr<Work> work_;
   /// What `work_` was until DDL made the transaction serializable. Open portals read on through it.
@@ -206,6 +240,7 @@ class SqlSession final : public Session {
   bool untouched_ = false;  // nothing but the catalog was read in it
   bool planned_ = false;    // the next statement was planned as it is to be run
   bool alone_ = false;
+  bool has_committed_ = false;
 };
 
 }  // namespace coterie::sql

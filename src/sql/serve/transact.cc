@@ -12,6 +12,11 @@ namespace coterie::sql {
 
 using runtime::Task;
 
+namespace {
+constexpr std::array<std::string_view, 3> kChainedModes = {
+    "transaction_isolation", "transaction_read_only", "transaction_deferrable"};
+}  // namespace
+
 Task<SqlStatus> SqlSession::AwaitTurn() {
   // PostgreSQL has only those wait who change the same, and one client may have both connections.
   constexpr Duration kTurnPatience = 5s;
@@ -68,94 +73,31 @@ SqlStatus SqlSession::SetModes(Nodes options) {
   return {};
 }
 
-Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__TransactionStmt* s) {
-  const std::string name = s->savepoint_name;
-  if (transaction_ == Transaction::kIdle) {
-    co_return Refuse("25P01", "savepoints can only be used in transaction blocks");
-  }
-  if (s->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_SAVEPOINT) {
-    if (work_ == nullptr) {
-      COT_CO_TRY(co_await Begin(IsolationOf(state_.settings.Get("transaction_isolation"))));
-      untouched_ = true;
-    }
-    COT_CO_ASSIGN(const Work::Savepoint mark, work_->Mark());
-    savepoints_.push_back({.name = name,
-                           .mark = mark,
-                           .catalog = state_.catalog,
-                           .catalog_changed = state_.catalog_changed,
-                           .temporary = state_.temporary,
-                           .changes = state_.listening.changes.size(),
-                           .notifications = state_.listening.notifications.size(),
-                           .role_changes = role_changes.size(),
-                           .deferred = state_.deferred.size(),
-                           .constraint_modes = state_.constraint_modes,
-                           .settings = state_.settings,
-                           .cursors = {},
-                           .portals = portals_});
-    for (const auto& [cursor, unused] : state_.cursors) savepoints_.back().cursors.insert(cursor);
-    co_return "SAVEPOINT";
-  }
-  const auto last =
-      std::ranges::find(savepoints_.rbegin(), savepoints_.rend(), name, &Savepoint::name);
-  if (last == savepoints_.rend())
-    co_return Refuse("3B001", fmt::format("savepoint \"{}\" does not exist", name));
-  const auto at = static_cast<std::size_t>(savepoints_.rend() - last) - 1;
-  if (s->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE) {
-    // READ ONLY ends with the subtransaction that set it.
-    const std::string& read_only = savepoints_[at].settings.Get("transaction_read_only");
-    if (read_only != state_.settings.Get("transaction_read_only"))
-      COT_CO_TRY(state_.settings.Set("transaction_read_only", read_only, true));
-    work_->Release(savepoints_[at].mark);
-    savepoints_.resize(at);
-    co_return "RELEASE";
-  }
-  COT_CO_TRY(co_await work_->RollBackTo(savepoints_[at].mark));
-  savepoints_.resize(at + 1);
-  EndPortals(savepoints_[at].portals);
-  std::erase_if(state_.cursors, [&](const auto& cursor) {
-    return !savepoints_[at].cursors.contains(cursor.first);
-  });
-  if (state_.temporary_changed) state_.ChangeTemporary(savepoints_[at].temporary);
-  Unsay(&state_, savepoints_[at].changes, savepoints_[at].notifications);
-  role_changes.resize(savepoints_[at].role_changes);
-  state_.deferred.resize(savepoints_[at].deferred);
-  state_.constraint_modes = savepoints_[at].constraint_modes;
-  state_.settings.GoBackTo(savepoints_[at].settings);
-  state_.catalog = savepoints_[at].catalog;
-  state_.catalog_changed = savepoints_[at].catalog_changed;
-  transaction_ = Transaction::kOpen;
-  co_return "ROLLBACK";
+SqlSession::TransactionModes SqlSession::ModesNow() const {
+  TransactionModes modes;
+  for (std::size_t i = 0; i < modes.size(); ++i) modes[i] = state_.settings.Get(kChainedModes[i]);
+  return modes;
 }
 
-Task<SqlStatus> SqlSession::MoveInternalSavepoint(PgQuery__TransactionStmtKind kind) {
-  std::string name;  // no client can write an empty one
-  PgQuery__TransactionStmt statement{};
-  statement.kind = kind;
-  statement.savepoint_name = name.data();
-  const Transaction was = std::exchange(transaction_, Transaction::kOpen);
-  const SqlResult<std::string> moved = co_await MoveSavepoint(&statement);
-  transaction_ = was;
-  COT_CO_TRY(moved);
-  co_return SqlStatus();
+SqlStatus SqlSession::RestoreModes(const TransactionModes& modes) {
+  for (std::size_t i = 0; i < modes.size(); ++i)
+    COT_TRY(state_.settings.Set(kChainedModes[i], modes[i], true));
+  return {};
 }
 
 /// COMMIT AND CHAIN: another begins at once, and is as this one was.
 Task<SqlResult<std::string>> SqlSession::Chain(PgQuery__TransactionStmt statement) {
-  static constexpr std::string_view kModes[] = {"transaction_isolation", "transaction_read_only",
-                                                "transaction_deferrable"};
   const bool commits = statement.kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT;
   if (transaction_ == Transaction::kIdle) {
     co_return Refuse("25P01", fmt::format("{} AND CHAIN can only be used in transaction blocks",
                                           commits ? "COMMIT" : "ROLLBACK"));
   }
-  std::vector<std::string> modes;
-  for (const std::string_view mode : kModes) modes.push_back(state_.settings.Get(mode));
+  const TransactionModes modes = ModesNow();
   statement.chain = false;
   COT_CO_ASSIGN(std::string tag, co_await Transact(&statement));
   NoteBegin();
   transaction_ = Transaction::kOpen;
-  for (std::size_t i = 0; i < modes.size(); ++i)
-    COT_CO_TRY(state_.settings.Set(kModes[i], modes[i], true));
+  COT_CO_TRY(RestoreModes(modes));
   co_return tag;
 }
 

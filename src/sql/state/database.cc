@@ -10,6 +10,8 @@
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/catalog_lease.h"
+#include "sql/state/catalog_reader.h"
 #include "sql/state/offloader.h"
 #include "sql/state/sweeper.h"
 #include "sql/state/work.h"
@@ -27,24 +29,9 @@ constexpr Duration kPatience = 30s;
 constexpr Knob kStoragesAtOnce("sql.storages", 32);
 constexpr std::uint32_t kLostAtOnce = 400;
 constexpr Duration kRestorePoll = 1s;
-constexpr Knob kCatalogPage("sql.catalog_page", 500);
 /// Longer than any transaction lives: see Work::Commit.
 constexpr std::int64_t kLostAfterNs = std::chrono::nanoseconds(std::chrono::hours(24)).count();
 constexpr Duration kNoteKeptEvery = std::chrono::hours(6);
-
-Task<SqlResult<std::vector<txn::Item>>> ReadEntries(Work* work) {
-  std::vector<txn::Item> entries;
-  std::string from = EntryKey(0);
-  const std::string end = PrefixEnd(from.substr(0, 2));
-  for (bool more = true; more;) {
-    COT_CO_ASSIGN(auto page,
-                  co_await work->Scan(from, end, static_cast<std::uint32_t>(kCatalogPage.value())));
-    more = page.size() == static_cast<std::uint32_t>(kCatalogPage.value());
-    if (more) from = page.back().key() + '\0';
-    std::ranges::move(page, std::back_inserter(entries));
-  }
-  co_return entries;
-}
 
 Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
   const std::string key = StoragesKey();
@@ -61,20 +48,6 @@ Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
 
 Task<Status> PutNote(RangeTransaction* transaction, std::string key, std::string note) {
   co_return transaction->Put(std::move(key), std::move(note));
-}
-
-/// An estimate, since measuring each definition would make every schema change slow.
-std::size_t EstimateCatalogBytes(const Catalog& catalog) {
-  constexpr std::size_t kObjectBytes = 1024;
-  constexpr std::size_t kPartBytes = 256;
-  std::size_t bytes = kObjectBytes * (catalog.tables().size() + catalog.functions().size() +
-                                      catalog.enums().size());
-  for (const auto& [oid, table] : catalog.tables()) {
-    const catalog::Relation& stored = table->stored;
-    const int parts = stored.columns_size() + stored.checks_size() + (2 * stored.indexes_size());
-    bytes += stored.query().size() + (kPartBytes * static_cast<std::size_t>(parts));
-  }
-  return bytes;
 }
 
 Task<Status> ListLost(RangeTransaction* transaction, std::int64_t now_ns,
@@ -136,7 +109,8 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
       locks_(std::make_unique<AdvisoryLocks>(*this)),
       statistics_(std::make_unique<StatisticsCache>(*this, [this] { refresher_->Wake(); })),
       refresher_(std::make_unique<StatisticsRefresher>(*this)),
-      sweeper_(std::make_unique<Sweeper>(*this)) {}
+      sweeper_(std::make_unique<Sweeper>(*this)),
+      lease_(std::make_unique<CatalogLease>(*this)) {}
 
 Database::~Database() {
   refresher_.reset();
@@ -148,7 +122,7 @@ void Database::AdoptCatalog(const CatalogPtr& catalog) {
   if (catalog->version() <= catalog_->version()) return;
   catalog_ = catalog;
   catalog_charge_ =
-      world_.memory().Charge(runtime::MemoryConsumer::kCatalogs, EstimateCatalogBytes(*catalog));
+      world_.memory().Charge(runtime::MemoryConsumer::kCatalogs, catalog->bytes());
 }
 
 const std::string& Database::keyspace() const {
@@ -179,10 +153,10 @@ Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
       co_return catalog_;
     }
     const clock::HybridTime version_at = work->at();
-    COT_CO_ASSIGN(const std::vector<txn::Item> entries, co_await ReadEntries(work));
+    SqlResult<CatalogPtr> read = co_await ReadCatalog(work, catalog_, record);
     // At read committed the read time can move, and the entries would be those of another version.
-    if (work->at() != version_at) continue;
-    COT_CO_ASSIGN(CatalogPtr catalog, Catalog::Read(record, entries));
+    if (work->at() != version_at && (read || read.error().state == "XX001")) continue;
+    COT_CO_ASSIGN(CatalogPtr catalog, std::move(read));
     AdoptCatalog(catalog);
     work->NoteCatalog(catalog);
     co_return catalog;

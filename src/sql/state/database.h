@@ -4,10 +4,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "base/feature.h"
 #include "node/kind/ranges.h"
 #include "runtime/memory_pool.h"
 #include "runtime/scope.h"
@@ -23,6 +25,7 @@ class KeyCommands;
 namespace coterie::sql {
 
 class AdvisoryLocks;
+class CatalogLease;
 class Offloader;
 class StatisticsCache;
 class StatisticsRefresher;
@@ -48,6 +51,7 @@ class Database {
   SqlStatus CheckExists() const;
   Channels& channels() { return channels_; }
   AdvisoryLocks& locks() { return *locks_; }
+  CatalogLease& lease() { return *lease_; }
   StatisticsCache& statistics() { return *statistics_; }
   StatisticsRefresher& refresher() { return *refresher_; }
 
@@ -68,6 +72,8 @@ class Database {
     std::function<bool()> knows_scan_programs = [] { return true; };
     /// The same of users' limits, from version 11 on.
     std::function<bool()> knows_user_limits = [] { return true; };
+    /// Whether the cluster's active format version has it.
+    std::function<bool(Feature)> has_feature = [](Feature) { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     /// Whether its keyspace is being restored from a backup.
@@ -91,10 +97,22 @@ class Database {
     bool refreshes_statistics = false;  ///< in the background
     /// Has the other nodes read a table's statistics again; empty: there are none.
     std::function<void(Oid table, std::uint32_t storage)> announce_statistics{};
+    /// The latest catalog of another database; empty: there is none. Errors: 3D000, 57P03.
+    std::function<runtime::Task<SqlResult<CatalogPtr>>(std::string name)> catalog_of{};
+
+    std::uint64_t node = 0;
+    /// Whether the reactor may take a lease on the catalog now.
+    std::function<bool()> may_lease = [] { return false; };
+    /// CatalogLease::GiveUp on all reactors of a node, which may be this one. Also nullopt if it has
+    /// not answered by the deadline. Empty: there are no leases.
+    std::function<runtime::Task<std::optional<clock::HybridTime>>(std::uint64_t node,
+                                                                  Instant deadline)>
+        revoke_leases{};
   };
   Host host;
   /// Never null. The databases of a reactor share one.
   std::shared_ptr<Offloader> offloader;
+  std::uint64_t revocations_seen = 0;  ///< see AreRightsStale
 
   /// As last seen by anybody here; it may be old.
   const CatalogPtr& catalog() const { return catalog_; }
@@ -138,6 +156,7 @@ class Database {
   std::unique_ptr<StatisticsCache> statistics_;
   std::unique_ptr<StatisticsRefresher> refresher_;
   std::unique_ptr<Sweeper> sweeper_;
+  std::unique_ptr<CatalogLease> lease_;
   runtime::Scope scope_;
 };
 

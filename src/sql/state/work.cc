@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
@@ -21,19 +22,7 @@ using runtime::Task;
 
 namespace {
 
-/// For each thing that is asked of the keyspace.
-constexpr Duration kPatience = 30s;
 constexpr Knob kLocksAtOnce("sql.lock_keys", 1000);
-
-using Portion = std::map<std::string, std::optional<std::string>>;
-
-Task<Status> WriteAll(RangeTransaction* transaction, std::shared_ptr<const Portion> portion) {
-  transaction->AllowLargeValues();
-  for (const auto& [key, value] : *portion) {
-    COT_CO_TRY(value ? transaction->Put(key, *value) : transaction->Remove(key));
-  }
-  co_return Ok();
-}
 
 /// The storage of a row or an index entry; 0 for other keys, such as a large row's chunks.
 std::uint32_t RowStorageOf(std::string_view key) {
@@ -43,17 +32,24 @@ std::uint32_t RowStorageOf(std::string_view key) {
 }  // namespace
 
 Work::~Work() {
+  while (newest_snapshot_ != nullptr) newest_snapshot_->Release();
   if (!committed_) database_.Sweep({noted_.begin(), noted_.end()});
 }
 
-bool Work::IsOwn(const std::string& key) const {
-  return !own_.empty() && isolation_ != txn::Isolation::kSnapshot && HasBegun(StorageOf(key));
+void Work::Restart(txn::Isolation isolation) {
+  COT_ASSERT(!has_written_ && !has_locked() && marked_storages_.empty());
+  for (Snapshot* one = newest_snapshot_; one != nullptr; one = one->older_) one->time_.reset();
+  transaction_.reset();
+  isolation_ = isolation;
+  assumed_ = leased_ = newest_catalog_ = nullptr;
+  catalog_at_ = {};
+  has_catalog_ = false;
 }
 
 SqlResult<node::OpenTransaction*> Work::Open() {
   if (over_) return Refuse("25P02", "current transaction is aborted");
   COT_TRY(database_.CheckExists());
-  const Instant deadline = database_.world().Now() + kPatience;
+  const Instant deadline = database_.world().Now() + kRequestTimeout;
   if (transaction_ == nullptr) {
     const bool past = as_of_ != clock::HybridTime();
     auto begun = database_.ranges().Begin(
@@ -108,101 +104,45 @@ void Work::CountLocked(std::uint32_t storage) {
   AddToCounts(1, 1);
 }
 
-void Work::Assume(CatalogPtr catalog) {
-  assumed_ = std::move(catalog);
-  written_before_ = written_;
-}
-
-Task<SqlStatus> Work::LookUpCatalog() {
-  COT_CO_ASSIGN(node::OpenTransaction* const from, Open());
-  ++rounds_;
-  const auto version = co_await from->Get(VersionKey());
-  if (!version) co_return std::unexpected(ErrorOf(version.error()));
-  co_return JudgeCatalog(*version);
-}
-
-SqlStatus Work::JudgeCatalog(const std::optional<std::string>& found) {
-  const CatalogPtr assumed = std::exchange(assumed_, nullptr);
-  has_catalog_ = true;
-  catalog::Version version;
-  const bool sound = version.ParseFromString(found.value_or(""));
-  const bool same = version.number() == assumed->version() || COT_SQL_MUTANT(kOldCatalog);
-  if (sound && same) {
-    NoteCatalog(assumed);
-    return {};
-  }
-  written_ = std::move(written_before_);
-  return Refuse(kOldCatalog, "the catalog has changed");
-}
-
-void Work::NoteCatalog(CatalogPtr catalog) {
-  has_catalog_ = true;
-  if (isolation_ != txn::Isolation::kReadCommitted) return;
-  catalog_at_ = at();
-  if (newest_catalog_ != nullptr) {
-    if (catalog->version() <= newest_catalog_->version()) return;
-    for (const auto& [oid, table] : newest_catalog_->tables()) {
-      if (table->is_table() && !table->is_temporary()) retired_.merge(table->Storages());
-    }
-    for (const auto& [oid, table] : catalog->tables()) {
-      for (const std::uint32_t storage : table->Storages()) retired_.erase(storage);
-    }
-  }
-  newest_catalog_ = std::move(catalog);
-}
-
-// At read committed the read time can pass that of the plan's catalog: when a statement first
-// reaches another shard, or when other statements run while a cursor is open.
-Task<SqlStatus> Work::CheckNotRetired(std::uint32_t storage) {
-  if (newest_catalog_ == nullptr || storage == 0) co_return SqlStatus();
-  const auto is_checked_at_commit = [this, storage](const auto& written) {
-    const TablePtr table = written.second->Find(written.first);
-    return statement_trusts_ && table != nullptr && table->Storages().contains(storage);
-  };
-  if (at() != catalog_at_ && std::ranges::none_of(written_, is_checked_at_commit)) {
-    ++rounds_;
-    COT_CO_ASSIGN(CatalogPtr catalog, co_await database_.LatestCatalog());
-    NoteCatalog(std::move(catalog));
-  }
-  if (!retired_.contains(storage)) co_return SqlStatus();
-  co_return Refuse("40001", "could not serialize access due to a concurrent change of a table");
-}
-
-Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::string key) {
-  if (!IsOwn(key)) co_return Open();
-  COT_CO_TRY(co_await FlushPortions());
-  const Instant deadline = database_.world().Now() + kPatience;
-  if (reader_ == nullptr) {
-    auto begun = database_.ranges().Begin(database_.keyspace(), {}, deadline);
-    if (!begun) co_return std::unexpected(ErrorOf(begun.error()));
-    reader_ = std::move(*begun);
-    if (account_) reader_->ChargeTo(*account_);
-  }
-  reader_->SetDeadline(deadline);
-  co_return reader_.get();
+Task<SqlStatus> Work::CheckRead(std::uint32_t storage, clock::HybridTime read_at,
+                                bool may_be_swept) {
+  if (read_at == clock::HybridTime()) co_return SqlStatus();
+  StartWatches(read_at);
+  // Database::CatalogOf reads the catalog itself.
+  if (storage != 0 && MustReadLeasedVersion()) co_return co_await ReadLeasedVersion();
+  if (!may_be_swept || newest_catalog_ == nullptr || HasBegun(storage)) co_return SqlStatus();
+  co_return co_await CheckNotRetired(storage, read_at);
 }
 
 Task<SqlResult<std::vector<txn::Item>>> Work::Scan(std::string begin, std::string end,
                                                    std::uint32_t limit) {
   if (assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
-  COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(begin));
-  ++rounds_;
   const std::uint32_t storage = StorageOf(begin);
   const std::uint32_t counted = RowStorageOf(begin);
+  COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, nullptr));
+  if (from == nullptr) co_return std::vector<txn::Item>();
+  ++rounds_;
+  Reading reading(*this, from, nullptr, storage);
   auto items = co_await from->Scan(std::move(begin), std::move(end), limit);
+  const clock::HybridTime read_at = reading.End();
   if (!items) co_return std::unexpected(ErrorOf(items.error()));
   CountRead(counted, items->size(), items->size());
-  COT_CO_TRY(co_await CheckNotRetired(storage));
+  COT_CO_TRY(co_await CheckRead(storage, read_at, /*may_be_swept=*/true));
   co_return std::move(*items);
 }
 
-Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::ScanPart> parts) {
+Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::ScanPart> parts,
+                                                           Snapshot* snapshot) {
   if (assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
-  COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(parts.front().begin));
-  ++rounds_;
+  if (snapshot != nullptr && snapshot->work_ != this) snapshot = nullptr;
   const std::uint32_t storage = StorageOf(parts.front().begin);
   const std::uint32_t counted = RowStorageOf(parts.front().begin);
+  COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, snapshot));
+  if (from == nullptr) co_return std::vector<txn::ScanPage>(parts.size());
+  ++rounds_;
+  Reading reading(*this, from, snapshot, storage);
   auto pages = co_await from->ScanMany(std::move(parts));
+  const clock::HybridTime read_at = reading.End();
   if (!pages) co_return std::unexpected(ErrorOf(pages.error()));
   for (const txn::ScanPage& page : *pages) {
     for (const txn::Item& item : page.items) {
@@ -210,7 +150,7 @@ Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::Scan
       CountRead(counted, counts.read, counts.sent);
     }
   }
-  COT_CO_TRY(co_await CheckNotRetired(storage));
+  COT_CO_TRY(co_await CheckRead(storage, read_at, /*may_be_swept=*/true));
   co_return std::move(*pages);
 }
 
@@ -220,40 +160,60 @@ SqlResult<std::vector<std::string>> Work::BordersIn(const std::string& begin,
   return transaction->BordersIn(begin, end);
 }
 
-Task<SqlResult<std::optional<std::string>>> Work::Get(std::string key) {
+Task<SqlResult<std::optional<std::string>>> Work::Get(std::string key, Snapshot* snapshot) {
   std::vector<std::string> keys(1, std::move(key));
-  COT_CO_ASSIGN(auto values, co_await GetMany(std::move(keys)));
+  COT_CO_ASSIGN(auto values, co_await GetMany(std::move(keys), snapshot));
   co_return std::move(values.front());
 }
 
+// Nobody else changes what it has locked, nor the table that has the row. A statement that has
+// locked a key itself wants the newest version, unless that is its own.
+const std::optional<std::string>* Work::KnownValue(const std::string& key,
+                                                   const Snapshot* snapshot) const {
+  const auto known = known_.find(key);
+  if (known == known_.end()) return nullptr;
+  const std::uint64_t serial = known->second.serial;
+  const bool sees = snapshot == nullptr || serial < snapshot->serial_ ||
+                    (serial == snapshot->serial_ && !snapshot->has_later_writes());
+  return sees || COT_SQL_MUTANT(kKnowsLaterValues) ? &known->second.value : nullptr;
+}
+
 Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
-    std::vector<std::string> keys) {
+    std::vector<std::string> keys, Snapshot* snapshot) {
+  if (snapshot != nullptr && snapshot->work_ != this) snapshot = nullptr;
   std::vector<std::optional<std::string>> values(keys.size());
   std::vector<std::size_t> places;  // of what has to be asked for
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    // Nobody else changes what it has locked, nor the table that has the row.
-    if (const auto known = known_.find(keys[i]); known != known_.end()) {
-      values[i] = known->second.value;
+    if (const std::optional<std::string>* const known = KnownValue(keys[i], snapshot)) {
+      values[i] = *known;
     } else {
       places.push_back(i);
     }
   }
   for (std::size_t next = 0; next < places.size();) {
+    const std::uint32_t storage = StorageOf(keys[places[next]]);
+    const std::uint32_t counted = RowStorageOf(keys[places[next]]);
+    if (assumed_ != nullptr && HasBegun(storage)) COT_CO_TRY(co_await LookUpCatalog());
     std::vector<std::string> ask;
     const bool judges = assumed_ != nullptr;
     if (judges) ask.push_back(VersionKey());
     const std::size_t first = next;
-    for (; next < places.size() && ask.size() < kKeysAtOnce.value(); ++next)
-      ask.push_back(std::move(keys[places[next]]));
-    COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(ask.back()));
+    // Storages that the transaction began are each read in a way of their own.
+    do {
+      ask.push_back(std::move(keys[places[next++]]));
+    } while (next < places.size() && ask.size() < kKeysAtOnce.value() &&
+             (own_.empty() || StorageOf(keys[places[next]]) == storage));
+    COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, snapshot));
+    if (from == nullptr) continue;
     ++rounds_;
-    const std::uint32_t storage = StorageOf(ask.back());
-    const std::uint32_t counted = RowStorageOf(ask.back());
+    Reading reading(*this, from, snapshot, storage);
     auto found = co_await from->GetMany(std::move(ask));
+    const clock::HybridTime read_at = reading.End();
     if (!found) co_return std::unexpected(ErrorOf(found.error()));
     if (judges) COT_CO_TRY(JudgeCatalog(found->front()));
-    if (std::ranges::any_of(*found, std::logical_not()))
-      COT_CO_TRY(co_await CheckNotRetired(storage));
+    const bool misses = std::ranges::any_of(*found, std::logical_not());
+    if (misses || leased_ != nullptr || !watches_.empty())
+      COT_CO_TRY(co_await CheckRead(storage, read_at, misses));
     auto value = found->begin() + (judges ? 1 : 0);
     std::uint64_t rows = 0;
     for (std::size_t n = first; n < next; ++n, ++value) {
@@ -270,6 +230,7 @@ Task<SqlResult<RangeTransaction*>> Work::Lend() {
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   ++rounds_;
   has_written_ = true;
+  BeginWrite(*transaction);
   co_return transaction;
 }
 
@@ -278,8 +239,14 @@ SqlStatus Work::BeginStatement() {
   statement_trusts_ = false;
   unlocked_rows_.clear();
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  transaction->BeginStatement();
+  RenewReadTime(*transaction);
   return {};
+}
+
+Task<SqlStatus> Work::Settle() {
+  COT_CO_TRY(co_await EndFilling());
+  if (HasOldWatches()) COT_CO_TRY(co_await RenewWatches());
+  co_return SqlStatus();
 }
 
 Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockMode mode,
@@ -318,6 +285,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
       continue;
     }
     locks_ += locked->size();
+    if (MustReadLeasedVersion()) COT_CO_TRY(co_await ReadLeasedVersion());
     for (RangeTransaction::Locked& one : *locked) {
       // ALTER TABLE may have moved the row meanwhile: the commit checks, even without a write.
       if (!one.value && !written_.empty()) Trust();
@@ -329,7 +297,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
   co_return out;
 }
 
-bool Work::recycles_locks() const { return large() != nullptr && !large()->has_savepoint(); }
+bool Work::recycles_locks() const { return large() != nullptr && !large()->FlushLosesSavepoint(); }
 
 Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writers) {
   COT_CO_TRY(Open());
@@ -351,7 +319,8 @@ void Work::Know(const std::string& key, const std::optional<std::string>& value,
     known_bytes_ = 0;
     return;
   }
-  known_[key] = {value, mode};
+  const std::uint64_t serial = newest_snapshot_ == nullptr ? snapshots_ : newest_snapshot_->serial_;
+  known_[key] = {.value = value, .mode = mode, .serial = serial};
 }
 
 void Work::Abandon() {
@@ -359,20 +328,28 @@ void Work::Abandon() {
   transaction_.reset();
 }
 
-SqlResult<Work::Savepoint> Work::Mark() {
-  COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  return Savepoint{.mark = transaction->Mark(),
-                   .own = own_,
-                   .ended = ended_.size(),
-                   .written = written_,
-                   .wrote = wrote_.size()};
+Task<SqlResult<Work::Savepoint>> Work::Mark() {
+  if (is_filling_) COT_CO_TRY(co_await EndFilling());
+  // A rollback brings back the catalog of this moment, so the transaction cannot take another.
+  if (leased_ != nullptr && !has_catalog()) COT_CO_TRY(co_await ReadLeasedVersion());
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  marked_storages_.push_back(begun_.size());
+  co_return Savepoint{.mark = transaction->Mark(),
+                      .depth = marked_storages_.size() - 1,
+                      .begun = begun_.size(),
+                      .ended = ended_.size(),
+                      .written = written_order_.size(),
+                      .wrote = wrote_order_.size(),
+                      .watches = watches_.size(),
+                      .new_version = new_version_};
+}
+
+void Work::ForgetWrittenFrom(std::size_t count) {
+  for (; written_order_.size() > count; written_order_.pop_back())
+    written_.erase(written_order_.back());
 }
 
 Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
-  if (!std::ranges::includes(own_, savepoint.own)) {
-    co_return Refuse(
-        "0A000", "rows of a table that the transaction made cannot be rolled back to a savepoint");
-  }
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   if (large() != nullptr && !large()->CanRollBackTo(savepoint.mark)) {
     co_return std::unexpected(
@@ -383,12 +360,13 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
   if (!COT_SQL_MUTANT(kKnowsTooMuch)) known_.clear();
   known_bytes_ = 0;
   if (!COT_SQL_MUTANT(kSweepsWhatStays)) ended_.resize(savepoint.ended);
-  for (const auto& [storage, writes] : own_) {
-    if (writes > 0 && !savepoint.own.contains(storage)) ended_.push_back(storage);
-  }
-  written_ = std::move(savepoint.written);
-  if (wrote_.size() > savepoint.wrote)
-    std::erase_if(wrote_, [&](const auto& key) { return key.second >= savepoint.wrote; });
+  marked_storages_.resize(savepoint.depth + 1);
+  ForgetStoragesFrom(savepoint.begun);
+  ForgetWrittenFrom(savepoint.written);
+  for (; wrote_order_.size() > savepoint.wrote; wrote_order_.pop_back())
+    wrote_.erase(wrote_order_.back());
+  watches_.resize(savepoint.watches);
+  new_version_ = savepoint.new_version;
   const Status done = co_await transaction->RollBackTo(savepoint.mark);
   if (!done) co_return std::unexpected(ErrorOf(done.error()));
   co_return SqlStatus();
@@ -396,6 +374,8 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
 
 void Work::Release(Savepoint savepoint) {
   if (transaction_ != nullptr) transaction_->Release(savepoint.mark);
+  marked_storages_.resize(savepoint.depth);
+  if (marked_storages_.empty()) wrote_order_.clear();
 }
 
 SqlStatus Work::Put(std::string key, std::string value) {
@@ -406,19 +386,21 @@ SqlStatus Work::Remove(std::string key) { return Write(std::move(key), std::null
 
 SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   has_written_ = true;
-  if (IsOwn(key)) {
-    ++own_[StorageOf(key)];
-    pending_bytes_ += key.size() + (value ? value->size() : 0);
-    constexpr std::size_t kPendingStepBytes = 256U << 10;
-    if (pending_bytes_ >= pending_memory_.bytes() + kPendingStepBytes &&
-        !pending_memory_.TryGrowOptional(pending_bytes_ - pending_memory_.bytes())) {
-      pending_pressed_ = true;
-    }
-    pending_.insert_or_assign(pending_.end(), std::move(key), std::move(value));
+  if (OwnStorage* const own = own_.empty() ? nullptr : FindOwn(StorageOf(key));
+      own != nullptr && TakesPortions(*own)) {
+    AddToPortion(std::move(key), std::move(value));
     return {};
   }
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  if (isolation_ == txn::Isolation::kSnapshot && !streams_) wrote_.try_emplace(key, wrote_.size());
+  BeginWrite(*transaction);
+  if (key.size() == 2 && value && key == VersionKey()) {
+    catalog::Version version;
+    if (version.ParseFromString(*value)) new_version_ = version.number();
+  }
+  if (isolation_ == txn::Isolation::kSnapshot && !streams_) {
+    const auto [place, is_new] = wrote_.insert(key);
+    if (is_new && !marked_storages_.empty()) wrote_order_.push_back(place);
+  }
   if (const auto known = known_.find(key); known != known_.end())
     Know(key, value, known->second.mode);
   const Status done = value ? transaction->Put(std::move(key), std::move(*value))
@@ -448,51 +430,12 @@ Task<SqlStatus> Work::Flush() {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> Work::FlushPortions() {
-  while (!pending_.empty()) {
-    auto portion = std::make_shared<Portion>();
-    for (std::size_t bytes = 0; !pending_.empty() && bytes < kPortionBytes.value() &&
-                                portion->size() < kPortionKeys.value();) {
-      auto next = pending_.extract(pending_.begin());
-      bytes += next.key().size() + (next.mapped() ? next.mapped()->size() : 0);
-      const std::uint32_t storage = StorageOf(next.key());
-      if (noted_.insert(storage).second) {
-        const std::int64_t now_ns = database_.world().WallNow().earliest_ns;
-        (*portion)[GarbageKey(storage)] = EncodeGarbage({.noted_ns = now_ns});
-      }
-      portion->insert(portion->end(), std::move(next));
-    }
-    const auto done = co_await database_.ranges().Run(
-        database_.keyspace(), [portion](RangeTransaction& t) { return WriteAll(&t, portion); },
-        database_.world().Now() + kPatience);
-    if (!done) co_return std::unexpected(ErrorOf(done.error()));
-    reader_.reset();
-  }
-  pending_bytes_ = 0;
-  pending_memory_.Resize(0);
-  pending_pressed_ = false;
-  co_return SqlStatus();
-}
-
-Task<SqlResult<std::uint32_t>> Work::BeginStorage() {
-  COT_CO_ASSIGN(const std::uint32_t storage, co_await database_.NewStorage());
-  own_.emplace(storage, 0);
-  co_return storage;
-}
-
-SqlStatus Work::EndStorage(std::uint32_t storage) {
-  ended_.push_back(storage);
-  if (IsOwn(StorageKey(storage))) return {};  // it stays noted as begun, if anything is in it
-  const std::int64_t now_ns = database_.world().WallNow().earliest_ns;
-  return Put(GarbageKey(storage), EncodeGarbage({.ended = true, .noted_ns = now_ns}));
-}
-
 Task<SqlStatus> Work::Prepare(std::string name, std::string note) {
   node::TwoSteps* const steps = database_.ranges().two_steps();
   if (steps == nullptr) co_return Refuse("0A000", "PREPARE TRANSACTION is not supported here");
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   const Status done = co_await steps->Prepare(transaction, std::move(name), std::move(note),
-                                              database_.world().Now() + kPatience);
+                                              database_.world().Now() + kRequestTimeout);
   if (done) co_return SqlStatus();
   if (done.error().code == ErrorCode::kTransactionExists) {
     co_return Refuse("42710", "transaction identifier is already in use");
@@ -508,28 +451,20 @@ void Work::PassPrepared(bool passes) {
 
 Task<SqlStatus> Work::Commit() {
   COT_CO_TRY(co_await FlushPortions());
-  // What it has noted itself is nothing that others have written since its last statement began.
-  if (!noted_.empty() && transaction_ != nullptr) transaction_->BeginStatement();
-  for (const std::uint32_t storage : noted_) {
-    if (std::ranges::find(ended_, storage) == ended_.end() && !own_tables_.contains(storage)) {
-      COT_CO_TRY(Remove(GarbageKey(storage)));
-    }
-  }
-  for (const std::uint32_t storage : own_tables_) {
-    const std::int64_t now_ns = database_.world().WallNow().earliest_ns;
-    if (!noted_.contains(storage))
-      COT_CO_TRY(Put(GarbageKey(storage), EncodeGarbage({.noted_ns = now_ns})));
-  }
+  COT_CO_TRY(SettleStorages());
+  if (new_version_ != 0) COT_CO_TRY(co_await PrepareSchemaChange());
   // Without writes, too: a transaction that has lost a row lock must be told.
-  if (transaction_ != nullptr && (has_written_ || has_locked())) {
-    COT_CO_TRY(Open());
+  if (over_ || (transaction_ != nullptr && (has_written_ || has_locked()))) {
+    COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+    GuardCommit(*transaction);
     // Who may have committed must not have its storages swept, also if nobody awaits the answer.
     committed_ = true;
-    const Status done = co_await transaction_->Commit();
-    if (!done) {
-      committed_ = done.error().outcome == Outcome::kUnknown;
-      co_return std::unexpected(ErrorOf(done.error()));
-    }
+    const Status done = co_await transaction->Commit();
+    committed_ = done || done.error().outcome == Outcome::kUnknown;
+    if (lease_commit_ && (done || !committed_))
+      lease_commit_->Finish(done ? at() : clock::HybridTime());
+    lease_commit_.reset();
+    if (!done) co_return std::unexpected(ErrorOf(done.error()));
   }
   committed_ = true;
   database_.Sweep(std::exchange(ended_, {}));

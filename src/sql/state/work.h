@@ -18,17 +18,26 @@
 #include "node/kind/ranges.h"
 #include "runtime/memory_budget.h"
 #include "sql/error.h"
+#include "sql/state/catalog_lease.h"
 #include "sql/state/database.h"
+#include "sql/state/snapshot.h"
 
 namespace coterie::sql {
 
+/// 40001.
+std::unexpected<SqlError> TableHasChanged();
+
 /// What a session reads and writes in one transaction.
 ///
+/// A read with a Snapshot sees what that does. One without sees all of the transaction's writes, and
+/// at read committed what others had committed at the last BeginStatement.
+///
 /// A storage that the transaction itself began (CREATE TABLE, TRUNCATE, CREATE INDEX) is nobody
-/// else's before the catalog says so. So what is written there goes in portions, each committed at
-/// once, and a COPY or an index of any size is still one transaction: if that ends without effect,
-/// what is left is swept. Not so at repeatable read, to which its own portions would be what others
-/// have written since.
+/// else's before the catalog says so. So the first statement that writes there *fills* it in
+/// portions, each committed at once: if the transaction ends without effect, what is left is swept.
+/// Later statements write there as anywhere else, so that snapshots and savepoints hold. There are no
+/// portions at repeatable read, to which they would be what others have written since, nor under a
+/// savepoint that is younger than the storage.
 class Work {
  public:
   /// The state of an error that no client sees: what was assumed of the catalog is not so.
@@ -45,36 +54,67 @@ class Work {
   }
   /// Without Commit nothing of it has happened.
   ~Work();
+  Work(const Work&) = delete;
+  Work& operator=(const Work&) = delete;
+  /// Begins again at another level. Requires: it has neither written nor locked.
+  void Restart(txn::Isolation isolation);
 
   /// What is in [begin, end) in key order, what was written here included; `limit` 0: all.
   runtime::Task<SqlResult<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
                                                         std::uint32_t limit);
   /// Some of what is in each of the parts, as RangeTransaction::ScanMany. Requires: they are in one
   /// storage.
-  runtime::Task<SqlResult<std::vector<txn::ScanPage>>> ScanMany(std::vector<txn::ScanPart> parts);
+  runtime::Task<SqlResult<std::vector<txn::ScanPage>>> ScanMany(std::vector<txn::ScanPart> parts,
+ Snapshot* snapshot = nullptr);
   /// As RangeTransaction::BordersIn.
   SqlResult<std::vector<std::string>> BordersIn(const std::string& begin, const std::string& end);
   /// Error: 54000, there is too much for one transaction.
   SqlStatus Put(std::string key, std::string value);
   SqlStatus Remove(std::string key);
   /// What a key holds; nullopt: nothing.
-  runtime::Task<SqlResult<std::optional<std::string>>> Get(std::string key);
+  runtime::Task<SqlResult<std::optional<std::string>>> Get(std::string key, Snapshot* snapshot = nullptr);
   /// What each of the keys holds, asked for a thousand at a time. Requires: they are in one
   /// storage.
   runtime::Task<SqlResult<std::vector<std::optional<std::string>>>> GetMany(
-      std::vector<std::string> keys);
+      std::vector<std::string> keys, Snapshot* snapshot = nullptr);
+  enum class Writer : std::uint8_t {
+    kNone,
+    kThisStatement,   ///< which includes its WITH queries
+    kOtherStatement,  ///< a nested one, or a later one if the snapshot is a cursor's
+  };
+  /// Which statement of the transaction last wrote or removed the key after the snapshot was taken.
+  /// It makes a request only if writes were flushed since then.
+  runtime::Task<SqlResult<Writer>> WriterOf(std::string key, const Snapshot* snapshot);
   /// The transaction itself, for who reads and writes keys that are not SQL's; until the statement
   /// goes on.
   runtime::Task<SqlResult<node::RangeTransaction*>> Lend();
-  /// A statement begins: at read committed it sees what is there now.
+  /// At read committed, new snapshots and reads without one see what is there now.
   SqlStatus BeginStatement();
+  /// Whether Settle has anything to do.
+  bool is_unsettled() const { return is_filling_ || HasOldWatches(); }
+  /// To be awaited before a client's or a routine's statement takes a new snapshot.
+  runtime::Task<SqlStatus> Settle();
+  /// The read time is otherwise chosen by the first read. A cursor needs it when it is declared.
+  runtime::Task<SqlStatus> FixReadTime();
 
   /// The statement that begins was planned in `catalog`, which may be old: whether it is turns out
   /// with the first thing that is asked for, which fails then (kOldCatalog). Nothing is left of the
   /// statement, and it can begin anew.
   void Assume(CatalogPtr catalog);
-  /// Whether the catalog's version was looked up in this transaction.
-  bool has_catalog() const { return has_catalog_; }
+  bool assumes() const { return assumed_ != nullptr; }
+  /// Settles that at once. Requires: it assumes.
+  runtime::Task<SqlStatus> LookUpCatalog();
+  /// The committed catalog without a request, for a statement that begins; null: the reactor has no
+  /// lease. Above read committed, a later read fails with 40001 if its time has another version.
+  CatalogPtr TakeLeasedCatalog();
+  bool has_leased_catalog() const { return leased_ != nullptr; }
+  /// The committed catalog, which is then still current when Commit succeeds; null: the reactor has
+  /// no lease. Schema changes wait for this transaction from now on, so Commit must follow at once.
+  CatalogPtr CommitUnderLease();
+  /// At serializable, before Commit: that fails if the catalog has changed. Error: 40001.
+  runtime::Task<SqlStatus> KeepCatalogUntilCommit();
+  /// Whether the transaction has committed itself to a version of the catalog.
+  bool has_catalog() const { return has_catalog_ || (leased_ != nullptr && has_written_); }
   /// It has just read this catalog.
   void NoteCatalog(CatalogPtr catalog);
   /// The statement that begins goes by the catalog of the one before: what it writes, or does not,
@@ -110,32 +150,41 @@ class Work {
   bool recycles_locks() const;
   /// As LargeTransaction::LockSpan, of a whole storage; true if span locks are not to be had.
   runtime::Task<SqlResult<bool>> LockStorage(std::uint32_t storage, bool ignores_writers);
+  /// A schema change is about to read all rows of a storage. Commit fails if another transaction
+  /// has written there after the next read, as it does at serializable anyway.
+  void WatchStorage(std::uint32_t storage);
   /// Whether it has locked the key so, or more, and knows what that holds.
   bool Knows(const std::string& key, txn::LockMode mode) const {
     const auto known = known_.find(key);
     return known != known_.end() && known->second.mode >= mode;
   }
   bool HasBegun(std::uint32_t storage) const { return own_.contains(storage); }
-  /// Whether the key is in a storage that this transaction began, and writes in portions.
+  /// Whether the key is in a storage that this transaction began, and so needs no lock.
   bool IsOwn(const std::string& key) const;
 
   /// Whether it has written the key. Requires: it is at repeatable read, and does not stream.
   bool HasWritten(const std::string& key) const { return wrote_.contains(key); }
 
   /// Rows of a table are about to be written as a catalog says.
-  void NoteWriting(Oid table, const CatalogPtr& catalog) { written_.try_emplace(table, catalog); }
+  void NoteWriting(Oid table, const CatalogPtr& catalog) {
+    if (written_.try_emplace(table, catalog).second) written_order_.push_back(table);
+  }
   const std::map<Oid, CatalogPtr>& written() const { return written_; }
 
   struct Savepoint {
     std::uint64_t mark = 0;
-    std::map<std::uint32_t, std::uint64_t> own;
+    std::size_t depth = 0;  ///< the savepoints before it
+    std::size_t begun = 0;
     std::size_t ended = 0;
-    std::map<Oid, CatalogPtr> written;
+    std::size_t written = 0;
     std::size_t wrote = 0;
+    std::size_t watches = 0;
+    std::uint64_t new_version = 0;
   };
-  SqlResult<Savepoint> Mark();
-  /// What was written after it has not been. Error: 0A000, some of that is in storages that the
-  /// transaction began before it, and is not taken back.
+  /// Takes constant time, and usually makes no request.
+  runtime::Task<SqlResult<Savepoint>> Mark();
+  /// What was written after it has not been. Error: 0A000, before format version 11, some of that
+  /// was flushed.
   runtime::Task<SqlStatus> RollBackTo(Savepoint savepoint);
   void Release(Savepoint savepoint);
 
@@ -153,7 +202,8 @@ class Work {
   /// begun, and is swept when nobody says any more that it is wanted (Database::Keep).
   void KeepNoted(std::uint32_t storage) { own_tables_.insert(storage); }
 
-  /// Errors: 40001; 40003: it may be committed.
+  /// If it has written the catalog's version, it first revokes all leases on that. Errors: 40001;
+  /// 40003: it may be committed.
   runtime::Task<SqlStatus> Commit();
   /// Instead of Commit: see node::TwoSteps. Errors: 42710, and those of Commit.
   runtime::Task<SqlStatus> Prepare(std::string name, std::string note);
@@ -178,36 +228,111 @@ class Work {
   bool shares_rows() const { return shares_rows_; }
 
  private:
+  friend class Snapshot;
+
+  static constexpr Duration kRequestTimeout = 30s;
   static constexpr Knob kKeysAtOnce{"sql.read_keys", 1000};
   static constexpr Knob kPortionKeys{"sql.portion_keys", 500, 4};
   static constexpr Knob kPortionBytes{"sql.portion_bytes", 512u << 10, 256};
   static constexpr std::size_t kLocksMax = 100'000;
   static constexpr Knob kKnownBytes{"sql.known_bytes", 1u << 20, 64};
 
+  struct OwnStorage {
+    std::size_t ordinal = 0;  ///< in `begun_`
+    /// Snapshots with a lower serial number see no portions; 0: there are none.
+    std::uint64_t filled_by = 0;
+    clock::HybridTime portions_at{};  ///< when the last one was committed
+    bool buffered = false;            ///< the transaction itself has written there
+  };
+  struct Watch {
+    txn::Span span;
+    clock::HybridTime since{};  ///< 0: nothing was read yet
+  };
+  /// Makes the transaction read one storage as a snapshot does, until End.
+  class Reading {
+   public:
+    Reading(Work& work, node::OpenTransaction* from, Snapshot* snapshot, std::uint32_t storage);
+    Reading(const Reading&) = delete;
+    Reading& operator=(const Reading&) = delete;
+    ~Reading() { End(); }
+    /// Returns the time at which it has read; 0: that was another transaction.
+    clock::HybridTime End();
+
+   private:
+    Work& work_;
+    bool is_main_;
+    txn::ReadTime* time_ = nullptr;
+  };
+
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlResult<node::OpenTransaction*> Open();
   /// Null: the transaction is not open, or the cluster has no large transactions.
   node::LargeTransaction* large() const { return transaction_ == nullptr ? nullptr : large_; }
-  runtime::Task<SqlStatus> FlushPortions();
-  /// Who reads the key: of its own storages that is another transaction.
-  runtime::Task<SqlResult<node::OpenTransaction*>> ReaderOf(std::string key);
+  /// What a locked key holds, if the snapshot would read the same; else null.
+  const std::optional<std::string>* KnownValue(const std::string& key,
+                                               const Snapshot* snapshot) const;
+  void ForgetWrittenFrom(std::size_t count);
+  /// To be awaited after a read. `may_be_swept`: it may have missed rows. Error: 40001.
+  runtime::Task<SqlStatus> CheckRead(std::uint32_t storage, clock::HybridTime read_at,
+                                     bool may_be_swept);
   void Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode);
-  /// Whether the catalog is as it was assumed: by its version, which LookUpCatalog reads.
-  SqlStatus JudgeCatalog(const std::optional<std::string>& version);
-  runtime::Task<SqlStatus> LookUpCatalog();
   /// Count rows of a table or an index; `storage` 0: they are neither.
   void CountRead(std::uint32_t storage, std::uint64_t read, std::uint64_t sent);
   void CountLocked(std::uint32_t storage);
   void AddToCounts(std::uint64_t read, std::uint64_t sent);
-  /// To be awaited after a read. Error 40001: the storage may have been swept before it.
-  runtime::Task<SqlStatus> CheckNotRetired(std::uint32_t storage);
+
+  // snapshot.cc
+  /// Before a write: names its statement, and pins what the snapshots see.
+  void BeginWrite(node::OpenTransaction& transaction);
+  /// Snapshots keep the time that they have.
+  void RenewReadTime(node::OpenTransaction& transaction);
+
+  // work_storages.cc
+  /// Null: it is not IsOwn.
+  OwnStorage* FindOwn(std::uint32_t storage);
+  /// Decides how the next write reaches the storage.
+  bool TakesPortions(OwnStorage& own);
+  void AddToPortion(std::string key, std::optional<std::string> value);
+  runtime::Task<SqlStatus> FlushPortions();
+  /// Storages that have portions get no more.
+  runtime::Task<SqlStatus> EndFilling();
+  /// The transaction that reads a storage, which is another one if there are only portions. Null:
+  /// the storage is empty.
+  runtime::Task<SqlResult<node::OpenTransaction*>> ReaderOf(std::uint32_t storage,
+                                                            const Snapshot* snapshot);
+  void ForgetStoragesFrom(std::size_t ordinal);
+  /// Before the commit: which storages stay noted.
+  SqlStatus SettleStorages();
+
+  // work_catalog.cc
+  /// Whether the catalog is as it was assumed: by its version, which LookUpCatalog reads.
+  SqlStatus JudgeCatalog(const std::optional<std::string>& version);
+  /// Error 40001: the storage may have been swept before the read.
+  runtime::Task<SqlStatus> CheckNotRetired(std::uint32_t storage, clock::HybridTime read_at);
+  /// Whether the read time has moved to where the lease does not vouch for the catalog.
+  bool MustReadLeasedVersion();
+  runtime::Task<SqlStatus> ReadLeasedVersion();
+  void StartWatches(clock::HybridTime read_at);
+  bool HasOldWatches() const;
+  runtime::Task<SqlStatus> RenewWatches();
+  runtime::Task<SqlStatus> PrepareSchemaChange();
+  void GuardCommit(node::OpenTransaction& transaction);
 
   Database& database_;
   txn::Isolation isolation_;
   std::unique_ptr<node::OpenTransaction> transaction_;
   std::unique_ptr<node::OpenTransaction> reader_;  // of own storages: sees every portion
-  std::map<std::uint32_t, std::uint64_t> own_;     // storages, and how often each was written
-  std::set<std::uint32_t> noted_;                  // of those: something was written there
+  Snapshot* newest_snapshot_ = nullptr;
+  std::uint64_t snapshots_ = 0;  // the last serial number
+  std::uint64_t writer_ = 0;     // that of the last write
+  std::uint64_t newest_writer_ = 0;
+  std::map<std::uint32_t, OwnStorage> own_;
+  std::vector<std::uint32_t> begun_;          // the same in order
+  std::vector<std::size_t> marked_storages_;  // for each savepoint, how many there were
+  std::uint64_t filling_from_ = 0;            // the lowest `filled_by` that still gets portions
+  bool is_filling_ = false;
+  std::set<std::uint32_t> noted_;                  // those with a committed portion
+  std::vector<std::uint32_t> rolled_back_;         // of those: a savepoint has taken them back
   std::set<std::uint32_t> own_tables_;             // that stay noted
   std::vector<std::uint32_t> ended_;
   std::map<std::string, std::optional<std::string>> pending_;
@@ -229,13 +354,20 @@ class Work {
   struct Known {
     std::optional<std::string> value;
     txn::LockMode mode;
+    std::uint64_t serial;  ///< the newest snapshot's, when it was locked or written
   };
   FingerMap<Known> known_;  // of what is locked: nobody else changes it
   std::size_t known_bytes_ = 0;
   std::map<Oid, CatalogPtr> written_;
-  std::map<std::string, std::size_t> wrote_;  // at repeatable read: keys, numbered as first written
+  std::vector<Oid> written_order_;
+  std::set<std::string> wrote_;  // at repeatable read
+  std::vector<std::set<std::string>::iterator> wrote_order_;  // since the first savepoint
   CatalogPtr assumed_;                        // null: nothing is, or it was looked up
-  std::map<Oid, CatalogPtr> written_before_;  // that was assumed
+  std::size_t written_before_ = 0;            // that was assumed
+  CatalogPtr leased_;  // above read committed: the catalog, unless its version was read
+  std::optional<CatalogLease::Commit> lease_commit_;
+  std::uint64_t new_version_ = 0;  // of the catalog, which it has written
+  std::vector<Watch> watches_;
   // At read committed: the newest catalog seen, the read time for which it is recent enough, and
   // the storages that only the catalogs before it had.
   CatalogPtr newest_catalog_;

@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "node/kind/ranges.h"
+#include "sql/catalog/layout.h"
 #include "sql/types/row_scan.h"
 #include "txn/only_values.h"
 
@@ -13,19 +14,17 @@ namespace coterie::sql::testing {
 
 using runtime::Task;
 
-namespace {
-constexpr std::size_t kMutationsMax = 1000;  // less than real ones have: portions are tried, too
-}
-
 class MemoryRanges::Open final : public node::OpenTransaction {
  public:
   Open(MemoryRanges& all, txn::Isolation isolation)
-      : all_(all), isolation_(isolation), at_(all.now_) {}
+      : all_(all), isolation_(isolation), began_(all.now_) {}
   ~Open() override { Unlock(); }
 
   Task<Result<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
                                             std::uint32_t limit) override {
     ++all_.scans;
+    if (at_ == 0) at_ = all_.now_;
+    if (begin <= VersionKey() && VersionKey() < end) ++all_.version_requests;
     if (limit != 1 && all_.next_scan_delay != Duration()) {
       co_await runtime::Sleep(*all_.executor, std::exchange(all_.next_scan_delay, {}));
       if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
@@ -42,8 +41,11 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       if (!more_stored && !more_written) break;
       const bool own = more_written && (!more_stored || written->first <= stored->first);
       const std::string key = own ? written->first : stored->first;
-      const std::optional<std::string> value = own ? written->second : At(stored->second);
-      if (more_stored && stored->first == key) ++stored;
+      const bool is_stored = more_stored && stored->first == key;
+      const OwnWrite* const seen = own ? Seen(written->second) : nullptr;
+      std::optional<std::string> value;
+      if (seen != nullptr || is_stored) value = seen != nullptr ? seen->value : At(stored->second);
+      if (is_stored) ++stored;
       if (own) ++written;
       if (!value) ++all_.passed;
       if (!value) continue;
@@ -54,7 +56,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       last = key + '\0';
       break;
     }
-    if (isolation_ == txn::Isolation::kSerializable)
+    if (isolation_ == txn::Isolation::kSerializable && !view_.is_private)
       reads_.emplace_back(std::move(begin), std::move(last));
     co_return out;
   }
@@ -123,6 +125,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
                                          txn::IfLocked if_locked) override {
     ++all_.locks;
     std::ranges::sort(keys);
+    if (std::ranges::binary_search(keys, VersionKey())) ++all_.version_requests;
     std::vector<Locked> out;
     for (std::string& key : keys) {
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kSkip) continue;
@@ -134,11 +137,12 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       const Versions& versions = all_.versions_[key];
       const std::uint64_t since = versions.empty() ? 0 : versions.rbegin()->first;
       const bool sees_one_moment = isolation_ != txn::Isolation::kReadCommitted;
+      if (sees_one_moment && at_ == 0) at_ = all_.now_;
       if (sees_one_moment && since > at_) co_return Fail(ErrorCode::kContended);
       if (mode != txn::LockMode::kKeyShare) locked_.try_emplace(key, since);
       std::optional<std::string> value =
           versions.empty() ? std::nullopt : versions.rbegin()->second;
-      if (const auto own = writes_.find(key); own != writes_.end()) value = own->second;
+      if (const auto own = writes_.find(key); own != writes_.end()) value = own->second.back().value;
       out.push_back({.key = std::move(key), .value = std::move(value)});
     }
     co_return out;
@@ -154,15 +158,37 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     co_return true;
   }
   void BeginStatement() override {
-    if (isolation_ == txn::Isolation::kReadCommitted) at_ = all_.now_;
+    if (isolation_ == txn::Isolation::kReadCommitted) at_ = 0;
+  }
+  // It keeps all versions of its writes, pinned or not.
+  std::uint64_t Pin(std::uint64_t pinned) override { return pinned != 0 ? pinned : ++number_; }
+  void Unpin(std::uint64_t /*number*/) override {}
+  void SetReadView(txn::ReadView view) override { view_ = view; }
+  void SwapReadTime(txn::ReadTime& other) override { std::swap(at_, other.at); }
+  void SetWriter(std::uint64_t writer) override { writer_ = writer; }
+  Task<Result<std::uint64_t>> WriterOf(std::string key, std::uint64_t from) override {
+    const auto own = writes_.find(key);
+    co_return own != writes_.end() && own->second.back().number >= from ? own->second.back().writer
+                                                                        : 0;
+  }
+  Task<Status> AdvanceTo(clock::HybridTime at) override {
+    if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
+    at_ = all_.now_ = std::max(all_.now_, at.value);
+    co_return Ok();
+  }
+  void Guard(txn::Span span, clock::HybridTime upto) override {
+    guards_.emplace_back(std::move(span), upto.value);
   }
   Savepoint Mark() override {
-    marks_.push_back({writes_, OwnLocks()});
+    marks_.push_back({++number_, OwnLocks()});
     return marks_.size();
   }
   Task<Status> RollBackTo(Savepoint savepoint) override {
     marks_.resize(savepoint);
-    writes_ = marks_.back().writes;
+    for (auto& [key, versions] : writes_)
+      std::erase_if(versions, [&](const OwnWrite& one) { return one.number >= marks_.back().number; });
+    std::erase_if(writes_, [](const auto& one) { return one.second.empty(); });
+    std::erase_if(since_, [this](const auto& one) { return !writes_.contains(one.first); });
     if (isolation_ != txn::Isolation::kReadCommitted) co_return Ok();
     Unlock();
     for (const auto& [key, mode] : marks_.back().locks) all_.holders_[key][this] = mode;
@@ -171,7 +197,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     co_return Ok();
   }
   void Release(Savepoint savepoint) override { marks_.resize(savepoint - 1); }
-  clock::HybridTime began() const override { return clock::HybridTime(at_); }
+  clock::HybridTime began() const override { return clock::HybridTime(began_); }
 
   Status Put(std::string key, std::string value) override {
     return Write(std::move(key), std::move(value));
@@ -184,9 +210,15 @@ class MemoryRanges::Open final : public node::OpenTransaction {
         --all_.contended;
         co_return Fail(ErrorCode::kContended);
       }
-      for (const auto& [key, value] : writes_) {
+      if (all_.next_commit_delay != Duration())
+        co_await runtime::Sleep(*all_.executor, std::exchange(all_.next_commit_delay, {}));
+      for (const auto& [key, own] : writes_) {
+        const bool stays = own.back().value.has_value();
         COT_CO_TRY(
-            co_await WaitFor(key, value ? txn::LockMode::kNoKeyUpdate : txn::LockMode::kExclusive));
+            co_await WaitFor(key, stays ? txn::LockMode::kNoKeyUpdate : txn::LockMode::kExclusive));
+      }
+      for (const auto& [span, upto] : guards_) {
+        if (HasChanged(span.begin(), span.end(), upto)) co_return Fail(ErrorCode::kContended);
       }
       for (const auto& [key, since] : since_) {
         const auto versions = all_.versions_.find(key);
@@ -197,7 +229,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       }
       if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
       at_ = ++all_.now_;
-      for (auto& [key, value] : writes_) all_.versions_[key][at_] = value;
+      for (auto& [key, own] : writes_) all_.versions_[key][at_] = own.back().value;
     }
     Unlock();
     co_return Ok();
@@ -206,14 +238,28 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   void SetDeadline(Instant) override {}
 
  private:
-  bool ReadsHaveChanged() const {
-    for (const auto& [begin, end] : reads_) {
-      for (auto i = all_.versions_.lower_bound(begin);
-           i != all_.versions_.end() && (end.empty() || i->first < end); ++i) {
-        if (!i->second.empty() && i->second.rbegin()->first > at_) return true;
-      }
+  struct OwnWrite {
+    std::uint64_t number;
+    std::uint64_t writer;
+    std::optional<std::string> value;
+  };
+  /// Null: all are too new for the view.
+  const OwnWrite* Seen(const std::vector<OwnWrite>& versions) const {
+    for (auto one = versions.rbegin(); one != versions.rend(); ++one) {
+      if (view_.before == 0 || one->number < view_.before) return &*one;
+    }
+    return nullptr;
+  }
+  bool HasChanged(const std::string& begin, const std::string& end, std::uint64_t after) const {
+    for (auto i = all_.versions_.lower_bound(begin);
+         i != all_.versions_.end() && (end.empty() || i->first < end); ++i) {
+      if (!i->second.empty() && i->second.rbegin()->first > after) return true;
     }
     return false;
+  }
+  bool ReadsHaveChanged() const {
+    return std::ranges::any_of(
+        reads_, [this](const auto& span) { return HasChanged(span.first, span.second, at_); });
   }
   /// Whether somebody else has locked the key so that it cannot be had in `mode`.
   bool IsHeld(const std::string& key, txn::LockMode mode) const {
@@ -250,20 +296,26 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   Status Write(std::string key, std::optional<std::string> value) {
     if (isolation_ != txn::Isolation::kSerializable && !since_.contains(key)) {
       const auto locked = locked_.find(key);
-      since_[key] = locked == locked_.end() ? at_ : locked->second;
+      if (locked != locked_.end() || at_ != 0)
+        since_[key] = locked == locked_.end() ? at_ : locked->second;
     }
-    writes_[std::move(key)] = std::move(value);
-    return writes_.size() > kMutationsMax ? Status(Fail(ErrorCode::kTooManyOperations)) : Ok();
+    writes_[std::move(key)].push_back({number_, writer_, std::move(value)});
+    return writes_.size() > all_.mutations_max ? Status(Fail(ErrorCode::kTooManyOperations)) : Ok();
   }
 
   MemoryRanges& all_;
   const txn::Isolation isolation_;
-  std::uint64_t at_;
+  const std::uint64_t began_;
+  std::uint64_t at_ = 0;  // 0: the next read decides
+  std::uint64_t number_ = 1;
+  std::uint64_t writer_ = 1;
+  txn::ReadView view_;
+  std::vector<std::pair<txn::Span, std::uint64_t>> guards_;
   std::map<std::string, std::uint64_t> locked_;  // when they had been written last
   std::map<std::string, std::uint64_t> since_;   // nobody may have written them later
-  std::map<std::string, std::optional<std::string>> writes_;
+  std::map<std::string, std::vector<OwnWrite>> writes_;
   struct Marked {
-    std::map<std::string, std::optional<std::string>> writes;
+    std::uint64_t number;
     std::map<std::string, txn::LockMode> locks;
   };
   std::vector<Marked> marks_;
@@ -286,7 +338,7 @@ Task<Result<clock::HybridTime>> MemoryRanges::Run(std::string, Body body, Instan
     Open transaction(*this, isolation);
     COT_CO_TRY(co_await body(transaction));
     const Status done = co_await transaction.Commit();
-    if (done) co_return transaction.at();
+    if (done) co_return transaction.at() == clock::HybridTime() ? clock::HybridTime(now_) : transaction.at();
     if (done.error().code != ErrorCode::kContended) co_return std::unexpected(done.error());
   }
 }

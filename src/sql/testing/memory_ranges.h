@@ -41,12 +41,16 @@ class MemoryRanges final : public node::Ranges {
   /// The next scan of several keys takes so long, and must then see what was committed meanwhile,
   /// as it does on a shard if that write was in progress when the transaction first read there.
   Duration next_scan_delay{};
+  Duration next_commit_delay{};
+  /// Of one transaction. Less than real ones have, so that portions are tried, too.
+  std::size_t mutations_max = 1000;
   bool down = false;                   ///< nobody answers what Run asks
   std::vector<std::string> borders{};  ///< where shards would begin
   bool runs_programs = true;           ///< as nodes from version 11 on do
   std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
   std::size_t locks = 0;   ///< requests
+  std::size_t version_requests = 0;  ///< reads and locks of the catalog's version
   std::size_t passed = 0;  ///< keys that scans came by, and that held nothing any more
   /// Keys that have a value now and begin so.
   std::size_t CountOf(const std::string& prefix) const;

@@ -1,0 +1,211 @@
+// What a transaction checks before it commits, and what the session does when it has ended.
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "sql/catalog/building.h"
+#include "sql/catalog/inheritance.h"
+#include "sql/catalog/layout.h"
+#include "sql/mutants.h"
+#include "sql/run/deferred_keys.h"
+#include "sql/serve/roles.h"
+#include "sql/serve/sql_session.h"
+#include "sql/state/advisory_locks.h"
+#include "sql/stats/statistics_cache.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+constexpr Duration kVersionLockTimeout = 30s;
+
+/// The constraints of the domains within the columns' types, and the fields of composite ones.
+std::string TypeRulesOf(const Catalog& catalog, const Table& table) {
+  std::string out;
+  std::set<Oid> seen;
+  std::vector<Oid> types;
+  const auto add_columns = [&types](const Table& of) {
+    for (const catalog::Column& column : of.stored.columns()) types.push_back(column.type());
+  };
+  for (add_columns(table); !types.empty();) {
+    const Oid type = types.back();
+    types.pop_back();
+    if (type < kFirstUserOid || !seen.insert(type).second) continue;
+    if (IsCatalogArray(type)) {
+      types.push_back(ElementOf(type));
+    } else if (const DomainPtr domain = catalog.FindDomain(type)) {
+      out += domain->SerializeAsString();
+      types.push_back(domain->base());
+    } else if (const TablePtr row = catalog.FindRowType(type)) {
+      for (const catalog::Column& field : row->stored.columns()) out += field.SerializeAsString();
+      add_columns(*row);
+    }
+  }
+  return out;
+}
+
+/// All that decides what is written with a table's rows, and where it is looked whether those that
+/// they refer to are there.
+std::string RulesIn(const Catalog& catalog, Oid oid) {
+  const TablePtr table = catalog.Find(oid);
+  if (table == nullptr) return "";
+  catalog::Relation stored = table->stored;
+  for (catalog::Index& index : *stored.mutable_indexes()) index.set_predicate(PredicateOf(index));
+  std::string out = stored.SerializeAsString() + TypeRulesOf(catalog, *table);
+  for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
+    const TablePtr parent = catalog.Find(key.table());
+    if (parent == nullptr) continue;
+    for (const TablePtr& one : TableAndDescendants(catalog, parent)) out += one->prefix;
+  }
+  std::vector<TablePtr> referenced = PartitionAncestors(catalog, *table);
+  referenced.push_back(table);
+  for (const TablePtr& one : referenced) {
+    for (const TablePtr& other : catalog.ReferencingTables(one->oid()))
+      out += other->stored.SerializeAsString();
+  }
+  return out;
+}
+
+}  // namespace
+
+SqlStatus SqlSession::CheckWrittenTables(const Work& work, const Catalog& now) {
+  for (const auto& [table, then] : work.written()) {
+    // Nobody else changes a temporary table.
+    if (table >= kFirstTemporaryOid || then->version() == now.version()) continue;
+    if (RulesIn(*then, table) != RulesIn(now, table) && !COT_SQL_MUTANT(kTablesChange))
+      return TableHasChanged();
+  }
+  return {};
+}
+
+Task<SqlStatus> SqlSession::CheckTables(Work* work, bool may_lease) {
+  // Work::Commit checks the version that a schema change began with.
+  if ((!work->has_written() && !work->trusts()) || state_.catalog_changed) co_return SqlStatus();
+  if (work->isolation() == txn::Isolation::kSerializable)
+    co_return co_await work->KeepCatalogUntilCommit();
+  if (const CatalogPtr leased = may_lease ? work->CommitUnderLease() : nullptr)
+    co_return CheckWrittenTables(*work, *leased);
+  // Whoever changes the catalog stands in line for it with those who only write.
+  const Instant until = state_.database.world().Now() + kVersionLockTimeout;
+  COT_CO_ASSIGN(const Work::Held held, co_await work->Lock({VersionKey()}, txn::LockMode::kShared,
+                                                           txn::IfLocked::kWait, until));
+  catalog::Version version;
+  if (!version.ParseFromString(held.begin()->second.value_or(""))) {
+    co_return Refuse("XX001", "the catalog cannot be read");
+  }
+  const auto is_known = [&version](const auto& table) {
+    return table.second->version() == version.number();
+  };
+  if (std::ranges::all_of(work->written(), is_known)) co_return SqlStatus();
+  COT_CO_TRY(work->BeginStatement());
+  COT_CO_ASSIGN(const CatalogPtr now, co_await state_.database.CatalogOf(work));
+  co_return CheckWrittenTables(*work, *now);
+}
+
+void SqlSession::NoteDefinitions(const Catalog& before) {
+  StatisticsCache& cache = state_.database.statistics();
+  for (const auto& [was, table] : state_.catalog->TablesChangedSince(before)) {
+    if (table == nullptr || !table->is_table() || table->is_system()) continue;
+    const std::uint32_t storage = table->stored.storage();
+    cache.NoteDefinition(
+        table, was != nullptr ? was->stored.storage() != storage : cache.Find(storage) == nullptr);
+  }
+}
+
+void SqlSession::CloseCursors() {
+  std::erase_if(state_.cursors,
+                [](const auto& cursor) { return !cursor.second.held && !cursor.second.pinned; });
+}
+
+void SqlSession::Close(bool committed) {
+  std::erase_if(state_.cursors, [&](const auto& cursor) {
+    return !committed && !cursor.second.pinned && cursor.second.generation == generation_;
+  });
+  ++generation_;
+  EndPortals(0);
+  turn_.reset();
+  table_locks_.Release();
+  replaced_work_.reset();
+  savepoints_.clear();
+  saved_settings_.reset();
+  state_.deferred = {};
+  state_.settings.EndTransaction(committed);
+  if (committed) {
+    state_.database.channels().Obey(&state_);
+  } else {
+    state_.listening = {};
+  }
+  const bool own = state_.temporary_changed;
+  if (own && !committed) {
+    state_.ChangeTemporary(std::exchange(temporary_before_, {}));
+    state_.ChangeTemporaryFunctions(std::exchange(temporary_functions_before_, {}));
+  }
+  if (own && committed) KeepStorages();
+  const bool defined = state_.catalog_changed || own;
+  const CatalogPtr before = defined ? state_.database.catalog() : nullptr;
+  if (state_.catalog_changed && committed) {
+    const bool mixed = own || !state_.temporary.empty() || !state_.temporary_functions.empty();
+    state_.database.NoteCatalog(mixed ? state_.catalog->With({}) : state_.catalog);
+  }
+  if (defined) state_.catalog = state_.WithTemporary(state_.database.catalog());
+  if (defined && committed) NoteDefinitions(*before);
+  if (committed) {
+    state_.statistics.Commit(defined ? state_.catalog.get() : nullptr);
+  } else {
+    state_.statistics.RollBack();
+  }
+  state_.catalog_changed = state_.temporary_changed = untouched_ = planned_ = false;
+}
+
+// Triggers are nested statements, so the transaction is still the session's meanwhile.
+Task<SqlStatus> SqlSession::RunBeforeCommit() {
+  if (work_->is_unsettled()) COT_CO_TRY(co_await work_->Settle());
+  COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
+  if (state_.temporary.empty()) co_return SqlStatus();
+  co_return co_await SettleTemporary(work_.get());
+}
+
+Task<SqlStatus> SqlSession::Commit() {
+  SqlStatus done;
+  if (work_ != nullptr) done = co_await RunBeforeCommit();
+  CloseCursors();
+  if (const std::unique_ptr<Work> work = std::move(work_)) {
+    if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
+    if (done) done = co_await CheckTables(work.get(), /*may_lease=*/true);
+    if (done) done = state_.database.locks().Check(state_);
+    if (done) done = co_await work->Commit();
+    if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());
+  }
+  // Notifications that other reactors have committed before come first.
+  if (done && !state_.listening.empty() && state_.database.host.await_siblings)
+    co_await state_.database.host.await_siblings();
+  std::vector<RoleChange> roles = std::exchange(state_.roles.changes, {});
+  Close(done.has_value());
+  if (!state_.advisory.empty()) co_await LetGoOfLocks();
+  if (done && !roles.empty()) {
+    done = co_await MakeRoleChanges(&state_, std::move(roles));
+    if (!done) done.error().detail = "The transaction is committed, but not its changes of roles.";
+  }
+  if (done || !done.error().Is(Work::kOldCatalog)) co_return done;
+  // Its first question came with the commit, so nothing has happened.
+  COT_CO_TRY(co_await ReadCatalog());
+  co_return TableHasChanged();
+}
+
+Task<void> SqlSession::LetGoOfLocks() {
+  if (!state_.advisory.empty() && !COT_SQL_MUTANT(kKeepsLocks))
+    co_await state_.database.locks().GiveAll(&state_, true);
+}
+
+void SqlSession::Abandon() {
+  CloseCursors();
+  work_.reset();
+  state_.roles.changes.clear();
+  Close(false);
+}
+
+}  // namespace coterie::sql
