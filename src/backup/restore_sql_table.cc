@@ -16,6 +16,7 @@
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/names.h"
+#include "sql/state/catalog_lease.h"
 #include "sql/stats/record.h"
 
 namespace coterie::cli {
@@ -247,6 +248,8 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
   const auto finish = [&]() -> Result<std::string> {
     COT_ASSIGN(const std::uint64_t rows, restore.Fill(backup, from));
     COT_ASSIGN(const std::string notes, restore.Publish(rows));
+    // Nodes notice a version that SQL has not written when they renew their leases on it.
+    SleepFor(sql::CatalogLease::kTerm + 100ms);
     return fmt::format("Restored table {}.{} in {}: {} rows, equal to the backup.\n{}",
                        sql::Quoted(request.schema), sql::Quoted(request.name), from.name, rows,
                        notes);

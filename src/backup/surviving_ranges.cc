@@ -96,7 +96,7 @@ Status SurvivingRanges::VisitPage(const txn::Reply& page, const Visit& visit) {
     const Transaction& transaction = TransactionOf(item.key(), intent.owner());
     // A shard discards a flush that arrives after the commit (model/ranges/applier.cc).
     const bool late = intent.sequence() != 0 && intent.at() > transaction.at;
-    if (transaction.state != txn::COMMITTED || late) continue;
+    if (transaction.state != txn::COMMITTED || late || intent.undone()) continue;
     txn::Item& row = rows[item.key()];
     if (row.since() > transaction.at) continue;
     row.set_key(item.key());

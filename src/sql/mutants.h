@@ -46,6 +46,16 @@ enum class Mutant {
   kPolicyLeaks,       ///< a query's conditions are tested on the rows that a policy hides
   kPlanOutlivesRole,  ///< a plan is used after its role's memberships changed
   kPrunesDefault,  ///< pruning skips the default partition, though a later key part may be NULL
+
+  kOuterReadsLater,         ///< a statement takes the read time of one that is nested in it
+  kKnowsLaterValues,        ///< a snapshot sees what a locked key was changed to later
+  kSeesLaterPortions,       ///< a snapshot sees the rows that a new table got later
+  kPortionsUnderSavepoint,  ///< rows of a new table outlast a rollback to a savepoint
+  kWritersSlipPast,         ///< DDL after a write misses rows that others commit meanwhile
+  kKeepsLeases,             ///< a schema change does not revoke the leases on the catalog
+  kLeaseForEver,            ///< a lease is used after it has expired
+  kPresumesLeaseOver,       ///< a schema change does not wait for a holder that is silent
+  kLeaseForgetsCommits,     ///< a lease is given up while commits rely on it
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
