@@ -154,11 +154,12 @@ SqlResult<ExprPtr> RoutineInliner::AsExpression(const RoutineCall& call, const E
   const BindingScope scope(binder_.session_, body->bindings);
   Binder inner(binder_.session_, body->text, call.types);
   Enter(function, &variables, &inner);
-  const auto result = inner.BindExpression(target)
-                          .and_then([&](ExprPtr value) { return inner.Settle(std::move(value)); })
-                          .and_then([&](ExprPtr value) {
-                            return RoutineBinder(inner).CoerceResult(call, {std::move(value)});
-                          });
+  const auto bind = [&]() -> SqlResult<RoutineBinder::Result> {
+    COT_ASSIGN(ExprPtr value, inner.BindExpression(target));
+    COT_ASSIGN(value, inner.Settle(std::move(value)));
+    return RoutineBinder(inner).CoerceResult(call, {std::move(value)});
+  };
+  const SqlResult<RoutineBinder::Result> result = bind();
   binder_.inlined_ = inner.inlined_;
   if (!result && EndsBinding(result.error())) return std::unexpected(result.error());
   if (!result || ExceedsVolatility(*result->values[0], function)) return ExprPtr();
@@ -198,22 +199,24 @@ SqlResult<std::optional<Query>> RoutineInliner::AsQuery(const RoutineCall& call,
   Binder inner(binder_.session_, body->text, {});
   Enter(function, &variables, &inner);
   inner.level_ = &around;
-  SqlResult<Query> query = inner.BindStatement(body->parsed.statement, &around);
-  auto result = query.and_then([&](const Query& bound) {
+  logical::NodePtr rows;
+  const auto bind = [&]() -> SqlResult<RoutineBinder::Result> {
+    COT_ASSIGN(const Query query, inner.BindStatement(body->parsed.statement, &around));
+    rows = query.root;
     Exprs outputs;
-    for (std::size_t i = 0; i < bound.columns.size(); ++i) {
-      const Column& column = bound.columns[i];
-      outputs.push_back(Expr::Slot(bound.outputs[i]->place.slot, column.type, column.modifier));
+    for (std::size_t i = 0; i < query.columns.size(); ++i) {
+      const Column& column = query.columns[i];
+      outputs.push_back(Expr::Slot(query.outputs[i]->place.slot, column.type, column.modifier));
     }
     return RoutineBinder(inner).CoerceResult(call, std::move(outputs));
-  });
+  };
+  SqlResult<RoutineBinder::Result> result = bind();
   binder_.inlined_ = inner.inlined_;
   if (!result && EndsBinding(result.error())) return std::unexpected(result.error());
   if (!result || inner.writes_ || inner.locks_ || result->whole != call.columns.empty())
     return std::nullopt;
   binder_.AddNeeds(inner);
 
-  logical::NodePtr rows = query->root;
   if (!columns.empty() || !given.empty()) {
     logical::NodePtr row = MakeFilter(
         MakeCompute(binder_.RowsOf(nullptr), std::move(columns), std::move(computed)), given);

@@ -239,8 +239,7 @@ Task<SqlStatus> Execution::Rest() {
 }
 
 bool Execution::IsCached(const Expr& e) const {
-  // A subquery may see what its own statement writes.
-  return e.kind == Expr::Kind::kSubquery && !e.constant && !e.is_volatile && !work.has_written();
+  return e.kind == Expr::Kind::kSubquery && !e.constant && !e.is_volatile;
 }
 
 const Datum* Execution::Answer(const Expr& expression, const Frame& frame) {

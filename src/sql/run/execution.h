@@ -16,6 +16,7 @@
 #include "sql/run/statement_budget.h"
 #include "sql/run/subquery_cache.h"
 #include "sql/state/context.h"
+#include "sql/state/snapshot.h"
 
 namespace coterie::sql {
 
@@ -54,6 +55,7 @@ class Execution {
         work(around.work),
         session(around.session),
         parameters(its_parameters),
+        snapshot(around.work),
         context_(std::move(context)),
         call(context_->call),
         budget_(around.session) {}
@@ -62,6 +64,7 @@ class Execution {
   Work& work;
   SessionState& session;
   const Row& parameters;
+  Snapshot snapshot;
 
  private:
   const std::shared_ptr<const Context> context_;

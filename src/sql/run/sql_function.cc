@@ -164,6 +164,7 @@ class SqlFunctionRun {
           Execution::Surroundings{
               .world = session_.database.world(), .work = nested_.work(), .session = session_},
           no_parameters_, session_.MakeContext());
+      if (invocation_.caller != nullptr) execution_->snapshot.Share(invocation_.caller->snapshot);
     }
     Row converted;
     const Frame frame{.row = row};
