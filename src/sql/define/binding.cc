@@ -5,18 +5,15 @@
 #include <utility>
 
 #include "sql/bind/index_entry.h"
-#include "sql/define/definer.h"
+#include "sql/define/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
 
-namespace {
-
-/// Whether it gives the same for the same row, whenever and by whichever session it is computed.
 bool IsImmutable(const Expr& e) {
-  if (e.kind == Expr::Kind::kSession) return false;
+  if (e.kind == Expr::Kind::kSession && !IsImmutableRoutineCall(e)) return false;
   if (e.kind == Expr::Kind::kCast && e.type != e.compared &&
       (e.type == type_oid::kTimestamptz || e.compared == type_oid::kTimestamptz)) {
     return false;
@@ -29,17 +26,15 @@ bool IsImmutable(const Expr& e) {
   return std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsImmutable(*one); });
 }
 
-SqlStatus CheckIndexEntry(const TableRules::Entry& entry) {
+namespace {
+
+SqlStatus CheckIndexEntry(const Definer& definer, const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
     if (!IsImmutable(*part))
       return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
     if (part->type == type_oid::kRecord)
       return Refuse("42P16", "an index expression has pseudo-type record");
-    if (!IsOrdered(part->type)) {
-      return Refuse("42704", fmt::format("data type {} has no default operator class for access "
-                                         "method \"btree\"",
-                                         FormatType(part->type, -1)));
-    }
+    COT_TRY(definer.CheckOrdered(part->type));
   }
   if (!entry.predicate.empty() && !IsImmutable(*entry.predicate[0]))
     return Refuse("42P17", "functions in index predicate must be marked IMMUTABLE");
@@ -99,7 +94,7 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
   };
   for (int i = old == nullptr ? 0 : old->stored.columns_size(); i < table->columns_size(); ++i) {
     catalog::Column& column = *table->mutable_columns(i);
-    if (!column.generated()) continue;
+    if (!column.generated() || column.has_bindings()) continue;
     COT_TRY(keep(&column, column.default_text(), [&](Binder& binder) -> SqlStatus {
       COT_ASSIGN(const ExprPtr value, binder.BindOver(now, column.default_text(), 0));
       COT_TRY(CheckGenerated(*now, column, *value));
@@ -108,6 +103,7 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
     }));
   }
   for (catalog::Check& check : *table->mutable_checks()) {
+    if (check.has_bindings()) continue;  // a copy means what its original means
     if (old != nullptr &&
         std::ranges::count(old->stored.checks(), check.oid(), &catalog::Check::oid) > 0)
       continue;
@@ -119,10 +115,10 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
   for (catalog::Index& index : *table->mutable_indexes()) {
     std::string texts = index.predicate();
     for (const catalog::IndexPart& part : index.parts()) texts += part.expression();
-    if (texts.empty() || before_->FindIndex(index.oid()).index != nullptr) continue;
+    if (texts.empty() || index.has_bindings() || before_->FindIndex(index.oid()).index != nullptr) continue;
     COT_TRY(keep(&index, texts, [&](Binder& binder) -> SqlStatus {
       COT_ASSIGN(const TableRules::Entry entry, EntryOf(binder, now, index));
-      return CheckIndexEntry(entry);
+      return CheckIndexEntry(*this, entry);
     }));
   }
   return {};

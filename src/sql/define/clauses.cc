@@ -23,7 +23,9 @@ bool IsTuning(std::string_view name, char kind) {
   constexpr std::array<std::string_view, 6> kOfTables = {
       "toast_tuple_target",          "parallel_workers",  "vacuum_index_cleanup", "vacuum_truncate",
       "log_autovacuum_min_duration", "user_catalog_table"};
-  if (kind == 'v') return name == "security_barrier" || name == "security_invoker";
+  if (kind == 'v')
+    return name == "security_barrier" || name == "security_invoker" || name == "check_option";
+  if (kind == 'p') return false;
   if (name == "fillfactor") return true;
   if (kind == 'i') return name == "deduplicate_items";
   return name.starts_with("autovacuum_") || std::ranges::count(kOfTables, name) > 0;
@@ -48,10 +50,8 @@ SqlStatus CheckStorageOption(const PgQuery__DefElem& option, char kind) {
     error.hint = "Tables have the guarantees of their database; see coterie keyspace explain.";
     return std::unexpected(std::move(error));
   }
-  if (kind == 'r' && name == "oids")
+  if ((kind == 'r' || kind == 'p') && name == "oids")
     return SaysFalse(value) ? SqlStatus() : Refuse("0A000", "tables WITH OIDS are not supported");
-  if (kind == 'v' && name == "check_option")
-    return Refuse("0A000", fmt::format("the view option {} is not supported", name));
   const std::string_view space = option.defnamespace;
   if (!space.empty() && (space != "toast" || kind != 'r'))
     return Refuse("22023", fmt::format("unrecognized parameter namespace \"{}\"", space));
@@ -91,6 +91,7 @@ SqlStatus CheckOperatorClass(Nodes name, Oid type) {
                                        "\"btree\"",
                                        written));
   }
+  type = RepresentationOf(type);
   if (type == 0 || type == of->oid || (of->category == 'S' && CategoryOf(type) == 'S')) return {};
   return Refuse("42804", fmt::format("operator class \"{}\" does not accept data type {}", written,
                                      FormatType(type, -1)));
@@ -133,6 +134,16 @@ SqlResult<std::string> StoredTextOf(const Node* expression) {
   return TextOverTable(expression);
 }
 
+SqlStatus CheckWithoutColumns(const Node& expression, std::string_view clause) {
+  for (const ProtobufCMessage* node : NodesBelow(expression)) {
+    if (node->descriptor == &pg_query__sub_link__descriptor)
+      return Refuse("0A000", fmt::format("cannot use subquery in {} expression", clause));
+    if (node->descriptor == &pg_query__column_ref__descriptor)
+      return Refuse("0A000", fmt::format("cannot use column reference in {} expression", clause));
+  }
+  return {};
+}
+
 SqlStatus CheckColumnName(std::string_view name) {
   constexpr std::string_view kSystem[] = {"tableoid", "ctid", "xmin", "cmin", "xmax", "cmax"};
   if (std::ranges::count(kSystem, name) == 0) return {};
@@ -141,7 +152,8 @@ SqlStatus CheckColumnName(std::string_view name) {
 }
 
 SqlStatus CheckColumnType(std::string_view column, Oid type) {
-  if (CategoryOf(type) != 'P' && type != type_oid::kUnknown) return {};
+  if (CategoryOf(type) != 'P' && type != type_oid::kUnknown && type != type_oid::kRecordArray)
+    return {};
   return Refuse("42P16",
                 fmt::format("column \"{}\" has pseudo-type {}", column, FormatType(type, -1)));
 }

@@ -19,7 +19,7 @@ SqlStatus CheckCollation(Nodes name, Oid type);
 SqlStatus CheckOperatorClass(Nodes name, Oid type);
 /// TABLESPACE and USING of a table or an index; "": not given. Errors: 0A000, 42704.
 SqlStatus CheckPlacement(std::string_view tablespace, std::string_view table_method = "");
-/// WITH (...) of a relation of pg_class's `kind`: 'r', 'v' or 'i'. Errors: 22023, 0A000.
+/// WITH (...) of a relation of pg_class's `kind`: 'r', 'p', 'v' or 'i'. Errors: 22023, 0A000.
 SqlStatus CheckStorageOptions(Nodes options, char kind);
 /// The first word of `database.schema.name`; "": there is none. Error: 0A000, it is not `own`.
 SqlStatus CheckDatabaseName(std::string_view written, std::string_view own);
@@ -28,6 +28,8 @@ SqlStatus CheckObjectName(const std::vector<std::string>& words, std::string_vie
 /// How the catalog keeps an expression over one table. Error: 0A000, it has a clause that the
 /// binder would ignore.
 SqlResult<std::string> StoredTextOf(const Node* expression);
+/// Error: 0A000, it names a column or has a subquery.
+SqlStatus CheckWithoutColumns(const Node& expression, std::string_view clause);
 /// Of a table's column. Error: 42701, PostgreSQL has a system column of the name.
 SqlStatus CheckColumnName(std::string_view name);
 /// Error: 42P16, nothing can be stored as a pseudo-type.

@@ -6,10 +6,13 @@
 #include "sql/catalog/definitions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/table_commands.h"
+#include "sql/define/type_definer.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/types/names.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -17,7 +20,9 @@ namespace coterie::sql {
 namespace {
 
 /// 0: it is no serial type.
-Oid SerialType(std::string_view name) {
+Oid SerialType(const PgQuery__ColumnDef& definition) {
+  if (definition.type_name == nullptr) return 0;
+  const std::string_view name = LastWord(COT_NODES(definition.type_name, names));
   if (name == "serial" || name == "serial4") return type_oid::kInt4;
   if (name == "bigserial" || name == "serial8") return type_oid::kInt8;
   if (name == "smallserial" || name == "serial2") return type_oid::kInt2;
@@ -88,46 +93,72 @@ SqlStatus CheckConsistent(const std::vector<PgQuery__Constraint>& all, bool seri
 
 }  // namespace
 
-SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo) {
+SqlStatus Definer::CheckColumnOf(const Relation& relation, std::string_view name, Oid type) {
+  COT_TRY(CheckColumnType(name, type));
+  return TypeDefiner(this).CheckMember(relation, type);
+}
+
+SqlResult<catalog::Column> Definer::ReadColumn(const PgQuery__ColumnDef& definition) {
   COT_TRY(CheckFields(definition.base,
                       "colname type_name is_local constraints coll_clause compression"));
+  catalog::Column column;
+  column.set_name(definition.colname);
+  column.set_modifier(-1);
+  if (definition.type_name == nullptr) return column;
+  column.set_type(SerialType(definition));
+  if (column.type() != 0 && definition.type_name->n_array_bounds > 0)
+    return Refuse("0A000", "array of serial is not implemented");
+  if (column.type() != 0) return column;
+  COT_ASSIGN(const Binder::TypeRef type, NewBinder().FindTypeOf(*definition.type_name));
+  column.set_type(type.type);
+  column.set_modifier(type.modifier);
+  return column;
+}
+
+SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo) {
   const std::string name = definition.colname;
   COT_TRY(CheckColumnName(name));
   if (NumberOf(name, *table) != 0) {
-    return Refuse("42701", table->storage() == 0
-                               ? fmt::format("column \"{}\" specified more than once", name)
-                               : fmt::format("column \"{}\" of relation \"{}\" already exists",
-                                             name, table->name()));
+    return Refuse("42701", fmt::format("column \"{}\" of relation \"{}\" already exists", name,
+                                       table->name()));
   }
   if (static_cast<std::size_t>(table->columns_size()) >= kColumnsMax) {
     return Refuse("54011", "tables can have at most 1600 columns");
   }
-  const Oid serial = SerialType(LastWord(COT_NODES(definition.type_name, names)));
-  if (serial != 0 && definition.type_name->n_array_bounds > 0)
-    return Refuse("0A000", "array of serial is not implemented");
-  catalog::Column& column = *table->add_columns();
-  column.set_name(name);
-  column.set_modifier(-1);
-  column.set_type(serial);
-  if (serial == 0) {
-    Binder binder = NewBinder();
-    COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*definition.type_name));
-    COT_TRY(CheckColumnType(name, type.type));
-    column.set_type(type.type);
-    column.set_modifier(type.modifier);
-  }
+  COT_ASSIGN(catalog::Column column, ReadColumn(definition));
+  COT_TRY(CheckColumnOf(*table, name, column.type()));
+  *table->add_columns() = std::move(column);
+  return DefineColumn(definition, table->columns_size() - 1, table, todo);
+}
+
+SqlStatus Definer::DefineColumn(const PgQuery__ColumnDef& definition, int at, Relation* table,
+                                Todo* todo) {
+  catalog::Column& column = *table->mutable_columns(at);
   if (definition.coll_clause != nullptr)
     COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), column.type()));
+  if (*definition.compression != '\0' && has_new_table_forms()) {
+    COT_ASSIGN(*column.mutable_compression(), CompressionOf(definition.compression));
+  }
+  const bool serial = SerialType(definition) != 0;
   COT_ASSIGN(const auto constraints, WithAttributes(COT_NODES(&definition, constraints)));
-  COT_TRY(CheckConsistent(constraints, serial != 0, name));
-  const int at = table->columns_size() - 1;
-  if (serial != 0) {
+  COT_TRY(CheckConsistent(constraints, serial, column.name()));
+  if (serial) {
     COT_TRY(OwnSequence({}, at, table));
-    table->mutable_columns(at)->set_not_null(true);
+    column.set_not_null(true);
   }
   for (const PgQuery__Constraint& constraint : constraints)
     COT_TRY(ConstrainColumn(constraint, at, table, todo));
   return {};
+}
+
+void Definer::DrawFrom(const Relation& sequence, catalog::Column* column) const {
+  const std::string name = NameOf(sequence);
+  column->set_default_text(fmt::format("nextval({}::regclass)", QuoteLiteral(name)));
+  if (!session_.database.host.knows_bindings()) return;
+  catalog::Bindings::Literal& literal = *column->mutable_bindings()->add_literals();
+  literal.set_type(type_oid::kRegclass);
+  literal.set_text(name);
+  literal.set_oid(sequence.oid());
 }
 
 /// A sequence that lives and dies with the column, and its default.
@@ -151,6 +182,7 @@ SqlStatus Definer::OwnSequence(Nodes options, int column, Relation* table) {
       return Refuse("42P07", fmt::format("relation \"{}\" already exists", name));
   }
   COT_ASSIGN(Relation sequence, NewSequence(name, table->schema(), owner.type(), others));
+  sequence.set_unlogged(table->unlogged());
   sequence.mutable_sequence()->set_owner_table(table->oid());
   sequence.mutable_sequence()->set_owner_column(static_cast<std::uint32_t>(column) + 1);
   owner.set_sequence(sequence.oid());
@@ -161,19 +193,21 @@ SqlStatus Definer::OwnSequence(Nodes options, int column, Relation* table) {
 SqlStatus Definer::SetDefault(const Node* expression, int at, Relation* table) {
   catalog::Column& column = *table->mutable_columns(at);
   COT_TRY(CheckQueryFields(*expression));
+  COT_TRY(CheckWithoutColumns(*expression, "DEFAULT"));
   // Once as it was written, for the positions of errors.
   COT_TRY(NewBinder().BindDefault(expression, column));
   COT_ASSIGN(std::string text, TextOfExpression(expression));
   const bool literal = expression->node_case == COT_NODE(A_CONST) &&
                        expression->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL;
   // "character" would mean char(1). An interval's fields decide how its text is read.
-  if (literal && column.type() == type_oid::kBpchar) {
+  const CatalogNames types = names();
+  const Oid base = BaseType(column.type(), &types);
+  if (literal && base == type_oid::kBpchar) {
     text += "::bpchar";
-  } else if (literal && ElementOf(column.type()) == type_oid::kBpchar) {
+  } else if (literal && ElementOf(base) == type_oid::kBpchar) {
     text += "::bpchar[]";
   } else if (literal) {
-    text +=
-        "::" + NameOf(column.type(), column.type() == type_oid::kInterval ? column.modifier() : -1);
+    text += "::" + NameOf(base, base == type_oid::kInterval ? column.modifier() : -1);
   }
   COT_ASSIGN(std::optional<catalog::Bindings> bound,
              Record(*table, text, [&](Binder& binder) -> SqlStatus {

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/column_name.h"
+#include "sql/catalog/building.h"
 #include "sql/define/clauses.h"
-#include "sql/define/definer.h"
+#include "sql/define/table_commands.h"
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
@@ -28,10 +30,61 @@ bool HasConstraint(const catalog::Relation& table, std::string_view name) {
 bool IsRedundant(const catalog::Index& index, const catalog::Relation& table) {
   return table.storage() == 0 &&
          std::ranges::any_of(table.indexes(), [&](const catalog::Index& other) {
-           return std::ranges::equal(index.include(), other.include()) &&
+           return index.deferrable() == other.deferrable() &&
+                  index.deferred() == other.deferred() &&
+                  index.nulls_not_distinct() == other.nulls_not_distinct() && other.parent() == 0 &&
+                  std::ranges::equal(index.include(), other.include()) &&
                   std::ranges::equal(index.parts(), other.parts(), {}, &catalog::IndexPart::column,
                                      &catalog::IndexPart::column);
          });
+}
+
+/// The index of a deferrable constraint holds duplicates for a while, so it is a plain one.
+void MakeConstraint(const PgQuery__Constraint& c, catalog::Index* index) {
+  const bool primary = c.contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
+  index->set_constraint(true);
+  index->set_deferrable(c.deferrable != 0);
+  index->set_deferred(c.initdeferred != 0);
+  index->set_unique(!index->deferrable());
+  index->set_primary(primary && !index->deferrable());
+  index->set_deferrable_primary(primary && index->deferrable());
+}
+
+/// "a_b_lower", as its generated name has them.
+std::string ColumnsInNameOf(const catalog::Index& index, const catalog::Relation& table) {
+  std::vector<std::string> names;
+  const auto add = [&](std::uint32_t number) {
+    names.push_back(table.columns(static_cast<int>(number) - 1).name());
+  };
+  for (const catalog::IndexPart& part : index.parts()) {
+    if (part.column() != 0) {
+      add(part.column());
+      continue;
+    }
+    const SqlResult<Parsed> parsed = ParseExpression(part.expression());
+    names.push_back(parsed ? NameFor(parsed->statement) : "?column?");
+    if (names.back() == "?column?") names.back() = "expr";
+  }
+  std::ranges::for_each(index.include(), add);
+  return IndexColumnNames(names);
+}
+
+SqlStatus CheckMayBackConstraint(const catalog::Index& index) {
+  const auto refuse = [&](std::string_view what) {
+    return Refuse("42809", fmt::format("index \"{}\" {}", index.name(), what));
+  };
+  if (index.constraint()) {
+    return Refuse("55000",
+                  fmt::format("index \"{}\" is already associated with a constraint", index.name()));
+  }
+  if (IsBuilding(index)) return Refuse("55000", fmt::format("index \"{}\" is not valid", index.name()));
+  if (!index.unique()) return refuse("is not a unique index");
+  if (!index.predicate().empty()) return refuse("is a partial index");
+  for (const catalog::IndexPart& part : index.parts()) {
+    if (part.column() == 0) return refuse("contains expressions");
+    if (part.descending()) return refuse("does not have default sorting behavior");
+  }
+  return {};
 }
 
 SqlStatus SetActions(const PgQuery__Constraint& c, const catalog::Relation& table,
@@ -91,13 +144,15 @@ Violation ViolationOf(const catalog::Column& column, const catalog::Relation& ta
 Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& table,
                       const std::string& name, const catalog::Relation& parent,
                       const std::string& parent_name) {
-  std::string joined, nulls;
+  std::string joined, nulls, any;
   for (int i = 0; i < key.columns_size(); ++i) {
     const std::string from = Quoted(table.columns(static_cast<int>(key.columns(i)) - 1).name());
     const std::string to = Quoted(parent.columns(static_cast<int>(key.references(i)) - 1).name());
     joined += fmt::format("{}p.{} = c.{}", joined.empty() ? "" : " AND ", to, from);
     nulls += fmt::format("c.{} IS NOT NULL AND ", from);
+    any += fmt::format("{}c.{} IS NOT NULL", i == 0 ? "" : " OR ", from);
   }
+  if (key.match_full()) nulls = fmt::format("({}) AND ", any);
   Violation out{
       .query = fmt::format(
           "SELECT 1 FROM {} AS c WHERE {} NOT EXISTS (SELECT 1 FROM {} AS p WHERE {}) LIMIT 1",
@@ -113,18 +168,28 @@ Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& t
 std::string Definer::FreeName(const Relation& table, std::string_view columns,
                               std::string_view label) const {
   for (int n = 0;; ++n) {
-    const std::string name = GeneratedName(
-        table.name(), columns, n == 0 ? std::string(label) : fmt::format("{}{}", label, n));
-    const auto has_it = [&](const auto& other) {
-      const Relation& stored = other.second->stored;
-      return stored.schema() == table.schema() && other.first != table.oid() &&
-             HasConstraint(stored, name);
-    };
+    std::string name = GeneratedName(table.name(), columns,
+                                     n == 0 ? std::string(label) : fmt::format("{}{}", label, n));
+    const auto is_other = [&](const TablePtr& other) { return other->oid() != table.oid(); };
     if (RefuseTakenName(table, name) && !HasConstraint(table, name) &&
-        std::ranges::none_of(catalog_->tables(), has_it)) {
+        !new_index_names_.contains({table.schema(), name}) &&
+        std::ranges::none_of(catalog_->TablesWithConstraint(table.schema(), name), is_other)) {
       return name;
     }
   }
+}
+
+Violation Definer::ViolationOfKey(const catalog::ForeignKey& key, const Relation& table,
+                                  const Relation& referenced) const {
+  return ViolationOf(key, table, OnlyNameOf(table), referenced,
+                     referenced.has_partition_key() ? NameOf(referenced) : OnlyNameOf(referenced));
+}
+
+SqlStatus Definer::CheckOrdered(Oid type) const {
+  if (names().IsOrdered(type)) return {};
+  return Refuse("42704",
+                fmt::format("data type {} has no default operator class for access method \"btree\"",
+                            NameOf(type)));
 }
 
 // The statement may have dropped an index of the table already, or added one.
@@ -160,8 +225,10 @@ const catalog::Index* Definer::UniqueIndexOver(const Relation& table,
   for (const catalog::Index& index : table.indexes()) {
     std::vector<std::uint32_t> parts;
     for (const catalog::IndexPart& part : index.parts()) parts.push_back(part.column());
-    if (index.unique() && index.predicate().empty() && std::ranges::is_permutation(parts, columns))
+    if (index.unique() && !index.invalid() && index.predicate().empty() &&
+        std::ranges::is_permutation(parts, columns)) {
       return &index;
+    }
   }
   return nullptr;
 }
@@ -187,7 +254,16 @@ SqlStatus Definer::AddConstraint(const PgQuery__Constraint& c, const std::string
     case PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE:
       return AddUnique(c, column, table, todo);
     case PG_QUERY__CONSTR_TYPE__CONSTR_CHECK:
-      return AddCheck(c, table, todo);
+    {
+      COT_TRY(CheckFields(c.base,
+                          "contype conname raw_expr is_no_inherit skip_validation initially_valid"));
+      catalog::Check check;
+      COT_ASSIGN(*check.mutable_expression(), StoredTextOf(c.raw_expr));
+      check.set_name(c.conname);
+      check.set_not_valid(c.skip_validation != 0);
+      check.set_no_inherit(c.is_no_inherit != 0 && has_new_table_forms());
+      return AddCheck(std::move(check), table, todo);
+    }
     case PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN:
       return AddForeignKey(c, column, table, todo);
     default:
@@ -195,88 +271,115 @@ SqlStatus Definer::AddConstraint(const PgQuery__Constraint& c, const std::string
   }
 }
 
-SqlStatus Definer::AddUnique(const PgQuery__Constraint& c, const std::string& column,
-                             Relation* table, Todo* todo) {
-  if (*c.indexname != '\0') return Refuse("0A000", "constraints USING INDEX are not supported");
-  if (c.nulls_not_distinct) return Refuse("0A000", "NULLS NOT DISTINCT is not supported");
-  if (c.deferrable) return Refuse("0A000", "deferrable unique constraints are not supported");
-  COT_TRY(CheckFields(c.base, "contype conname keys including options indexspace"));
-  COT_TRY(CheckPlacement(c.indexspace));
-  COT_TRY(CheckStorageOptions(COT_NODES(&c, options), 'i'));
-  const bool primary = c.contype == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY;
-  if (primary && !table->indexes().empty() && table->indexes(0).primary()) {
+SqlResult<Oid> Definer::AddIndex(catalog::Index index, Relation* table, Todo* todo) {
+  const bool primary = IsPrimaryKey(index);
+  if (primary && std::ranges::any_of(table->indexes(), IsPrimaryKey)) {
     return Refuse("42P16", fmt::format("multiple primary keys for table \"{}\" are not allowed",
                                        table->name()));
   }
+  for (int i = 0; primary && i < index.parts_size(); ++i) {
+    catalog::Column& column = *table->mutable_columns(static_cast<int>(index.parts(i).column()) - 1);
+    if (!column.not_null() && table->storage() != 0)
+      todo->checks.push_back(ViolationOf(column, *table, OnlyNameOf(*table)));
+    column.set_not_null(true);
+  }
+  if (index.name().empty()) {
+    index.set_name(primary ? FreeName(*table, "", "pkey")
+                           : FreeName(*table, ColumnsInNameOf(index, *table),
+                                      index.constraint() ? "key" : "idx"));
+  }
+  COT_TRY(RefuseTakenName(*table, index.name()));
+  if (index.constraint()) COT_TRY(RefuseTakenConstraint(*table, index.name()));
+  new_index_names_.emplace(table->schema(), index.name());
+  const Oid oid = catalog_->NewOid();
+  index.set_oid(oid);
+  if (index.constraint()) index.set_constraint_oid(catalog_->NewOid());
+  if (index.storage() == 0) todo->indexes.insert(oid);
+  const bool orders_rows = index.primary();
+  *table->add_indexes() = std::move(index);
+  if (!orders_rows) return oid;
+  todo->rebuild = todo->rebuild || table->storage() != 0;
+  for (int i = table->indexes_size() - 1; i > 0; --i)  // it comes first
+    table->mutable_indexes()->SwapElements(i, i - 1);
+  return oid;
+}
+
+SqlStatus Definer::AddUnique(const PgQuery__Constraint& c, const std::string& column,
+                             Relation* table, Todo* todo) {
+  COT_TRY(CheckFields(c.base,
+                      "contype conname keys including options indexspace indexname deferrable "
+                      "initdeferred nulls_not_distinct"));
+  if (c.nulls_not_distinct) COT_TRY(CheckNewTableForms("NULLS NOT DISTINCT"));
+  if (c.deferrable) COT_TRY(CheckNewTableForms("a deferrable unique constraint"));
+  if (*c.indexname != '\0') return AddUniqueUsingIndex(c, table, todo);
+  COT_TRY(CheckPlacement(c.indexspace));
+  COT_TRY(CheckStorageOptions(COT_NODES(&c, options), 'i'));
   COT_ASSIGN(std::vector<std::uint32_t> columns, NumbersOf(COT_NODES(&c, keys), *table));
   if (!column.empty()) columns = {NumberOf(column, *table)};
-  std::vector<std::string> names;
   catalog::Index index;
   for (const std::uint32_t number : columns) {
-    catalog::Column& part = *table->mutable_columns(static_cast<int>(number) - 1);
+    const catalog::Column& part = table->columns(static_cast<int>(number) - 1);
     if (std::ranges::count(columns, number) > 1)
       return Refuse("42701", fmt::format("column \"{}\" appears twice in key", part.name()));
-    if (!IsOrdered(part.type())) {
-      return Refuse(
-          "42704",
-          fmt::format("data type {} has no default operator class for access method \"btree\"",
-                      NameOf(part.type())));
-    }
-    if (primary) {
-      if (!part.not_null() && table->storage() != 0)
-        todo->checks.push_back(ViolationOf(part, *table, NameOf(*table)));
-      part.set_not_null(true);
-    }
+    COT_TRY(CheckOrdered(part.type()));
     index.add_parts()->set_column(number);
-    names.push_back(part.name());
   }
   COT_ASSIGN(const std::vector<std::uint32_t> include, NumbersOf(COT_NODES(&c, including), *table));
-  for (const std::uint32_t number : include) {
-    index.add_include(number);
-    names.push_back(table->columns(static_cast<int>(number) - 1).name());
-  }
-  std::string name = c.conname;
-  if (name.empty() && IsRedundant(index, *table)) return {};
-  if (name.empty())
-    name = FreeName(*table, primary ? "" : IndexColumnNames(names), primary ? "pkey" : "key");
-  COT_TRY(RefuseTakenName(*table, name));
-  COT_TRY(RefuseTakenConstraint(*table, name));
-  index.set_name(std::move(name));
-  index.set_oid(catalog_->NewOid());
-  index.set_constraint_oid(catalog_->NewOid());
-  index.set_unique(true);
-  index.set_primary(primary);
-  index.set_constraint(true);
-  todo->indexes.insert(index.oid());
-  todo->rebuild = todo->rebuild || (primary && table->storage() != 0);
-  *table->add_indexes() = std::move(index);
-  if (primary) {  // it comes first
-    for (int i = table->indexes_size() - 1; i > 0; --i)
-      table->mutable_indexes()->SwapElements(i, i - 1);
-  }
+  for (const std::uint32_t number : include) index.add_include(number);
+  MakeConstraint(c, &index);
+  index.set_name(c.conname);
+  index.set_nulls_not_distinct(c.nulls_not_distinct != 0);
+  SetStoredOptions(*this, COT_NODES(&c, options), index.mutable_options());
+  if (index.name().empty() && !IsPrimaryKey(index) && IsRedundant(index, *table)) return {};
+  COT_TRY(AddIndex(std::move(index), table, todo));
   return {};
 }
 
-SqlStatus Definer::AddCheck(const PgQuery__Constraint& c, Relation* table, Todo* todo) {
-  // No table has children, so NO INHERIT changes nothing.
-  COT_TRY(CheckFields(c.base,
-                      "contype conname raw_expr is_no_inherit skip_validation initially_valid"));
-  catalog::Check check;
-  COT_ASSIGN(std::string text, StoredTextOf(c.raw_expr));
-  const std::set<std::string> over = ColumnsIn(text);
-  const std::string name = c.conname;
-  COT_TRY(RefuseTakenConstraint(*table, name));
-  check.set_name(name.empty() ? FreeName(*table, over.size() == 1 ? *over.begin() : "", "check")
-                              : name);
-  check.set_not_valid(table->storage() != 0 && c.skip_validation);
+SqlStatus Definer::AddUniqueUsingIndex(const PgQuery__Constraint& c, Relation* table, Todo* todo) {
+  const std::string_view name = c.indexname;
+  if (table->storage() == 0) return Refuse("0A000", "cannot use an existing index in CREATE TABLE");
+  if (table->has_partition_key())
+    return Refuse("0A000", "ADD CONSTRAINT USING INDEX is not supported on partitioned tables");
+  auto& all = *table->mutable_indexes();
+  const auto found = std::ranges::find(all, name, &catalog::Index::name);
+  if (found == all.end()) {
+    if (!catalog_->IsTaken(table->schema(), name))
+      return Refuse("42704", fmt::format("index \"{}\" does not exist", name));
+    return Refuse("55000", fmt::format("index \"{}\" does not belong to table \"{}\"", name,
+                                       table->name()));
+  }
+  COT_TRY(CheckMayBackConstraint(*found));
+  catalog::Index index = *found;
+  const Oid oid = index.oid();
+  all.erase(found);
+  MakeConstraint(c, &index);
+  if (*c.conname != '\0' && c.conname != name) {
+    index.set_name(c.conname);
+    Notice(fmt::format("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"{}\" to \"{}\"",
+                       name, c.conname));
+  }
+  // The entries of a primary key are the rows, and those of a deferrable one have other keys.
+  const bool keeps_entries = index.unique() && !index.primary();
+  if (!keeps_entries) {
+    COT_TRY(work_.EndStorage(index.storage()));
+    index.clear_storage();
+  }
+  COT_ASSIGN(const Oid added, AddIndex(std::move(index), table, todo));
+  std::ranges::find(all, added, &catalog::Index::oid)->set_oid(oid);
+  if (todo->indexes.erase(added) > 0) todo->indexes.insert(oid);
+  return {};
+}
+
+SqlStatus Definer::AddCheck(catalog::Check check, Relation* table, Todo* todo) {
+  if (check.name().empty()) {
+    const std::set<std::string> over = ColumnsIn(check.expression());
+    check.set_name(FreeName(*table, over.size() == 1 ? *over.begin() : "", "check"));
+  }
   check.set_unicode_case(session_.database.host.knows_bindings());
   check.set_common_types(session_.database.host.knows_common_types());
-  check.set_oid(catalog_->NewOid());
-  check.set_expression(std::move(text));
-  if (table->storage() != 0 && !c.skip_validation) {
-    todo->checks.push_back(ViolationOf(check, *table, NameOf(*table)));
-  }
-  *table->add_checks() = std::move(check);
+  COT_ASSIGN(const bool added, AddOrMergeCheck(*this, check, table));
+  if (added && todo != nullptr && table->storage() != 0 && !check.not_valid())
+    todo->checks.push_back(ViolationOf(check, *table, OnlyNameOf(*table)));
   return {};
 }
 
@@ -284,11 +387,20 @@ SqlStatus Definer::AddCheck(const PgQuery__Constraint& c, Relation* table, Todo*
 SqlResult<std::vector<std::uint32_t>> Definer::FindReferences(const PgQuery__Constraint& c,
                                                               const Relation& parent) {
   COT_ASSIGN(std::vector<std::uint32_t> references, NumbersOf(COT_NODES(&c, pk_attrs), parent));
-  if (references.empty() && !parent.indexes().empty() && parent.indexes(0).primary()) {
-    for (const catalog::IndexPart& part : parent.indexes(0).parts())
-      references.push_back(part.column());
+  const auto primary = std::ranges::find_if(parent.indexes(), IsPrimaryKey);
+  if (references.empty() && primary != parent.indexes().end()) {
+    for (const catalog::IndexPart& part : primary->parts()) references.push_back(part.column());
   }
   if (UniqueIndexOver(parent, references) != nullptr) return references;
+  for (const catalog::Index& index : parent.indexes()) {
+    if (!index.deferrable() ||
+        !std::ranges::is_permutation(index.parts(), references, {}, &catalog::IndexPart::column)) {
+      continue;
+    }
+    return Refuse("55000", fmt::format("cannot use a deferrable {} for referenced table \"{}\"",
+                                       c.n_pk_attrs == 0 ? "primary key" : "unique constraint",
+                                       parent.name()));
+  }
   if (references.empty()) {
     return Refuse(
         "42704", fmt::format("there is no primary key for referenced table \"{}\"", parent.name()));
@@ -314,7 +426,8 @@ SqlResult<catalog::Relation> Definer::FindParent(const PgQuery__RangeVar& name,
 }
 
 SqlStatus Definer::CheckComparable(const catalog::ForeignKey& key, const Relation& table,
-                                   const Relation& parent) {
+                                   const Relation& parent) const {
+  const CatalogNames types = names();
   for (int i = 0; i < key.columns_size(); ++i) {
     const catalog::Column& from = table.columns(static_cast<int>(key.columns(i)) - 1);
     const catalog::Column& to = parent.columns(static_cast<int>(key.references(i)) - 1);
@@ -322,8 +435,9 @@ SqlStatus Definer::CheckComparable(const catalog::ForeignKey& key, const Relatio
       return type == type_oid::kInt2 || type == type_oid::kInt4 || type == type_oid::kInt8;
     };
     // Equality alone would allow a fraction to refer to an integer.
-    const bool narrows = is_integer(to.type()) && !is_integer(from.type());
-    if (!narrows && ResolveOperator("=", to.type(), from.type())) continue;
+    const Oid own = BaseType(from.type(), &types), theirs = BaseType(to.type(), &types);
+    const bool narrows = is_integer(theirs) && !is_integer(own);
+    if (own == theirs || (!narrows && ResolveOperator("=", theirs, own))) continue;
     return Refuse("42804", fmt::format("foreign key constraint cannot be implemented: key columns "
                                        "\"{}\" and \"{}\" are of incompatible types",
                                        from.name(), to.name()));
@@ -331,9 +445,16 @@ SqlStatus Definer::CheckComparable(const catalog::ForeignKey& key, const Relatio
   return {};
 }
 
+std::string Definer::ForeignKeyName(const catalog::ForeignKey& key, const Relation& table) {
+  std::string columns;
+  for (const std::uint32_t number : key.columns())
+    columns += (columns.empty() ? "" : "_") + table.columns(static_cast<int>(number) - 1).name();
+  return FreeName(table, columns, "fkey");
+}
+
 SqlStatus Definer::AddForeignKey(const PgQuery__Constraint& c, const std::string& column,
                                  Relation* table, Todo* todo) {
-  if (c.fk_matchtype[0] == 'f') return Refuse("0A000", "MATCH FULL is not supported");
+  if (c.fk_matchtype[0] == 'f') COT_TRY(CheckNewTableForms("MATCH FULL"));
   COT_TRY(CheckFields(c.base,
                       "contype conname deferrable initdeferred pktable fk_attrs pk_attrs "
                       "fk_matchtype fk_upd_action fk_del_action fk_del_set_cols skip_validation "
@@ -357,11 +478,9 @@ SqlStatus Definer::AddForeignKey(const PgQuery__Constraint& c, const std::string
   if (columns.size() != references.size()) {
     return Refuse("42830", "number of referencing and referenced columns for foreign key disagree");
   }
-  std::string names;
   for (std::size_t i = 0; i < columns.size(); ++i) {
     key.add_columns(columns[i]);
     key.add_references(references[i]);
-    names += (i == 0 ? "" : "_") + table->columns(static_cast<int>(columns[i]) - 1).name();
   }
   COT_TRY(CheckComparable(key, *table, parent));
   COT_ASSIGN(const std::vector<std::uint32_t> sets,
@@ -370,14 +489,15 @@ SqlStatus Definer::AddForeignKey(const PgQuery__Constraint& c, const std::string
   COT_TRY(SetActions(c, *table, &key));
   const std::string name = c.conname;
   COT_TRY(RefuseTakenConstraint(*table, name));
-  key.set_name(name.empty() ? FreeName(*table, names, "fkey") : name);
+  key.set_name(name.empty() ? ForeignKeyName(key, *table) : name);
+  key.set_match_full(c.fk_matchtype[0] == 'f');
   key.set_oid(catalog_->NewOid());
   key.set_table(parent.oid());
   key.set_deferrable(c.deferrable);
   key.set_deferred(c.initdeferred);
   key.set_not_valid(table->storage() != 0 && c.skip_validation);
   if (table->storage() != 0 && !c.skip_validation) {
-    todo->checks.push_back(ViolationOf(key, *table, NameOf(*table), parent, NameOf(parent)));
+    todo->checks.push_back(ViolationOfKey(key, *table, parent));
   }
   *table->add_foreign_keys() = std::move(key);
   return {};

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
+#include "sql/define/table_commands.h"
 #include "sql/define/view_options.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -20,16 +22,13 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-SqlStatus Definer::CheckSupported(const PgQuery__CreateStmt& s) {
-  if (s.n_inh_relations > 0) return Refuse("0A000", "inheritance is not supported");
-  if (s.partspec != nullptr || s.partbound != nullptr)
-    return Refuse("0A000", "partitioned tables are not supported");
-  if (s.of_typename != nullptr) return Refuse("0A000", "typed tables are not supported");
-  COT_TRY(CheckFields(s.base,
-                      "relation table_elts options oncommit tablespacename access_method "
-                      "if_not_exists"));
-  COT_TRY(CheckPlacement(s.tablespacename, s.access_method));
-  return CheckStorageOptions(COT_NODES(&s, options), 'r');
+bool Definer::has_new_table_forms() const {
+  return session_.database.host.has_feature(Feature::kSqlPartitions);
+}
+
+SqlStatus Definer::CheckNewTableForms(std::string_view words) const {
+  if (has_new_table_forms()) return {};
+  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", words));
 }
 
 void Definer::BeTemporary() {
@@ -85,7 +84,9 @@ SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
     return Refuse("42P07", fmt::format("relation \"{}\" already exists", name.relname));
   }
   COT_TRY(RefuseTakenType(schema, name.relname));
-  return EmptyRelation(name.relname, schema, kind);
+  Relation out = EmptyRelation(name.relname, schema, kind);
+  out.set_unlogged(name.relpersistence[0] == 'u' && has_new_table_forms());
+  return out;
 }
 
 catalog::Relation Definer::EmptyRelation(std::string_view name, Oid schema, std::string_view kind) {
@@ -117,39 +118,13 @@ SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, R
       return Refuse("42701", "column \"" + name + "\" specified more than once");
     }
     if (relation->kind() != "v") COT_TRY(CheckColumnName(name));
-    COT_TRY(CheckColumnType(name, columns[i].type));
+    COT_TRY(CheckColumnOf(*relation, name, columns[i].type));
     catalog::Column& column = *relation->add_columns();
     column.set_name(name);
     column.set_type(columns[i].type);
     column.set_modifier(columns[i].modifier);
   }
   return {};
-}
-
-Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
-  tag_ = "CREATE TABLE";
-  COT_CO_TRY(CheckSupported(*s));
-  COT_CO_TRY(SetAtCommit(s->oncommit, *s->relation));
-  auto fresh = NewRelation(*s->relation, "r");
-  if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();
-  COT_CO_TRY(fresh);
-  Relation table = std::move(*fresh);
-  Todo todo;
-  for (const Node* node : COT_NODES(s, table_elts)) {
-    if (node->node_case == COT_NODE(TABLE_LIKE_CLAUSE))
-      co_return Refuse("0A000", "LIKE is not supported in CREATE TABLE");
-    if (node->node_case == COT_NODE(COLUMN_DEF))
-      COT_CO_TRY(AddColumn(*node->column_def, &table, &todo));
-    if (node->node_case == COT_NODE(CONSTRAINT))
-      todo.constraints.push_back({.written = *node->constraint});
-  }
-  COT_CO_TRY(AddConstraints(&table, &todo));
-  COT_CO_TRY(co_await Place(&table));
-  // Its expressions may name it.
-  COT_CO_TRY(Save(table));
-  Show();
-  COT_CO_TRY(BindExpressions(nullptr, &table));
-  co_return Save(std::move(table));
 }
 
 Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
@@ -167,7 +142,9 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   }
   COT_CO_TRY(fresh);
   Relation table = std::move(*fresh);
+  SetStoredOptions(*this, COT_NODES(s->into, options), table.mutable_options());
   Binder binder = NewBinder();
+  binder.SetVariables(session_.command_variables);
   COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_TRY(RefuseParameters(binder));
@@ -207,7 +184,7 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
 namespace {
 
 SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
-  COT_TRY(CheckFields(s.base, "view aliases query replace options"));
+  COT_TRY(CheckFields(s.base, "view aliases query replace options with_check_option"));
   if (s.view->relpersistence[0] == 'u')
     return Refuse("42601", "views cannot be unlogged because they do not have storage");
   if (const PgQuery__WithClause* const with = s.query->select_stmt->with_clause) {
@@ -218,6 +195,38 @@ SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
   }
   return CheckStorageOptions(COT_NODES(&s, options), 'v');
 }
+
+SqlStatus CheckSchemaElement(const Node& element, std::string_view schema) {
+  const PgQuery__RangeVar* name = nullptr;
+  if (element.node_case == COT_NODE(CREATE_SEQ_STMT)) name = element.create_seq_stmt->sequence;
+  if (element.node_case == COT_NODE(CREATE_STMT)) name = element.create_stmt->relation;
+  if (element.node_case == COT_NODE(VIEW_STMT)) name = element.view_stmt->view;
+  if (element.node_case == COT_NODE(INDEX_STMT)) name = element.index_stmt->relation;
+  if (element.node_case == COT_NODE(CREATE_TRIG_STMT)) name = element.create_trig_stmt->relation;
+  if (!Definer::Takes(&element))
+    return Refuse("0A000", "this GRANT is not supported within CREATE SCHEMA");
+  if (name == nullptr) return {};
+  if (*name->schemaname != '\0' && name->schemaname != schema) {
+    return Refuse("42P15", fmt::format("CREATE specifies a schema ({}) different from the one being "
+                                       "created ({})",
+                                       name->schemaname, schema));
+  }
+  if (!Definer::IsTemporary(*name)) return {};
+  return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
+}
+
+class RestoredSetting {
+ public:
+  RestoredSetting(Settings& settings, Settings::Saved saved)
+      : settings_(settings), saved_(std::move(saved)) {}
+  RestoredSetting(const RestoredSetting&) = delete;
+  RestoredSetting& operator=(const RestoredSetting&) = delete;
+  ~RestoredSetting() { settings_.Restore(std::move(saved_)); }
+
+ private:
+  Settings& settings_;
+  Settings::Saved saved_;
+};
 
 }  // namespace
 
@@ -237,9 +246,6 @@ SqlStatus Definer::SetQuery(const Node* query, Relation* view) {
 
 Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
-  if (s->with_check_option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
-    co_return Refuse("0A000", "WITH CHECK OPTION is not supported");
-  }
   COT_CO_TRY(CheckViewClauses(*s));
   COT_CO_ASSIGN(const Query query, NewBinder().BindStatement(s->query));
   COT_CO_ASSIGN(const Oid schema, SchemaFor(*s->view));
@@ -269,13 +275,12 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
     }
     std::ranges::copy(old->stored.columns(), view.mutable_columns()->begin());  // with comments
   }
+  COT_CO_TRY(SetCheckOption(s->with_check_option, session_, &view));
   co_return Save(std::move(view));
 }
 
 Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   tag_ = "CREATE SCHEMA";
-  if (s->n_schema_elts > 0)
-    co_return Refuse("0A000", "CREATE SCHEMA with elements is not supported");
   std::string name = s->schemaname;
   if (name.empty() && s->authrole != nullptr) name = s->authrole->rolename;
   if (name.empty()) name = session_.CurrentUser();  // AUTHORIZATION CURRENT_USER
@@ -289,9 +294,32 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
     co_return Refuse("42939", fmt::format("unacceptable schema name \"{}\"", name));
   catalog::Schema schema;
   schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
-  schema.set_name(std::move(name));
+  schema.set_name(name);
   schema.set_owner(kPostgresRole);
-  co_return Store(std::move(schema));
+  COT_CO_TRY(Store(std::move(schema)));
+  if (s->n_schema_elts == 0) co_return SqlStatus();
+  const std::string path = session_.settings.Get("search_path");
+  COT_CO_ASSIGN(Settings::Saved saved,
+                session_.settings.Override(
+                    "search_path", Quoted(name) + (path.empty() ? "" : ", ") + path));
+  const RestoredSetting restored(session_.settings, std::move(saved));
+  COT_CO_TRY(co_await CreateSchemaElements(std::move(name), COT_NODES(s, schema_elts)));
+  tag_ = "CREATE SCHEMA";
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> Definer::CreateSchemaElements(std::string schema, Nodes elements) {
+  // PostgreSQL creates them by kind, so one may name another that is written after it.
+  for (const auto kind : {COT_NODE(CREATE_SEQ_STMT), COT_NODE(CREATE_STMT), COT_NODE(VIEW_STMT),
+                          COT_NODE(INDEX_STMT), COT_NODE(CREATE_TRIG_STMT), COT_NODE(GRANT_STMT)}) {
+    for (const Node* element : elements) {
+      if (element->node_case != kind) continue;
+      COT_CO_TRY(CheckSchemaElement(*element, schema));
+      Show();
+      COT_CO_TRY(co_await Run(element));
+    }
+  }
+  co_return SqlStatus();
 }
 
 }  // namespace coterie::sql

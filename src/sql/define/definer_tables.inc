@@ -14,12 +14,21 @@
     std::vector<Constraint> constraints{};          // that wait until all columns are there
   };
 
-  // create.cc
+  // create_table.cc
   Done CreateTable(const PgQuery__CreateStmt* statement);
+
+  // create.cc
   Done CreateTableAs(const PgQuery__CreateTableAsStmt* statement);
   Done CreateView(const PgQuery__ViewStmt* statement);
   Done CreateSchema(const PgQuery__CreateSchemaStmt* statement);
-  SqlStatus CheckSupported(const PgQuery__CreateStmt& statement);
+  Done CreateSchemaElements(std::string schema, Nodes elements);
+  /// Whether all nodes know partitions, inheritance and the other definitions of format version 11.
+  bool has_new_table_forms() const;
+  /// Error: 0A000, they do not.
+  SqlStatus CheckNewTableForms(std::string_view words) const;
+  void Notice(std::string message, std::string_view state = "00000") {
+    session_.Notice("NOTICE", {.state = state, .message = std::move(message)});
+  }
   /// In which a new relation of the name lies. Errors: 3F000, 42501, 42P16, 0A000.
   SqlResult<Oid> SchemaFor(const PgQuery__RangeVar& name);
   SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
@@ -31,7 +40,7 @@
   Relation EmptyRelation(std::string_view name, Oid schema, std::string_view kind);
   SqlStatus SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name);
   /// Those of a query, the first of them by other `names`. Errors: 42601, 42701.
-  static SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
+  SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
   /// Stores the query of a view or materialized view, and what its names mean.
   SqlStatus SetQuery(const Node* query, Relation* view);
   /// What is made from now on is the session's own (kTemporary).
@@ -42,6 +51,15 @@
 
   // columns.cc
   SqlStatus AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo);
+  /// Its name and type; the type is 0 if none is written.
+  SqlResult<catalog::Column> ReadColumn(const PgQuery__ColumnDef& definition);
+  /// Gives a column of the table the default and the constraints that are written.
+  SqlStatus DefineColumn(const PgQuery__ColumnDef& definition, int column, Relation* table,
+                         Todo* todo);
+  /// Whether the relation can have a column of the type. Errors: 42P16, 0A000.
+  SqlStatus CheckColumnOf(const Relation& relation, std::string_view name, Oid type);
+  /// Makes a sequence that the column does not own its default.
+  void DrawFrom(const Relation& sequence, catalog::Column* column) const;
   SqlStatus SetDefault(const Node* expression, int column, Relation* table);
   SqlStatus ConstrainColumn(const PgQuery__Constraint& constraint, int column, Relation* table,
                             Todo* todo);
@@ -62,7 +80,18 @@
                           Relation* table, Todo* todo);
   SqlStatus AddUnique(const PgQuery__Constraint& constraint, const std::string& column,
                       Relation* table, Todo* todo);
-  SqlStatus AddCheck(const PgQuery__Constraint& constraint, Relation* table, Todo* todo);
+  SqlStatus AddUniqueUsingIndex(const PgQuery__Constraint& constraint, Relation* table, Todo* todo);
+  /// Gives it its OIDs, and a name unless it has one. Returns its OID.
+  SqlResult<Oid> AddIndex(catalog::Index index, Relation* table, Todo* todo);
+  /// Names it unless it has a name. `todo` null: the rows are known to pass.
+  SqlStatus AddCheck(catalog::Check check, Relation* table, Todo* todo);
+  std::string ForeignKeyName(const catalog::ForeignKey& key, const Relation& table);
+  Violation ViolationOfKey(const catalog::ForeignKey& key, const Relation& table,
+                           const Relation& referenced) const;
+  /// What FROM needs to read the table without its descendants.
+  std::string OnlyNameOf(const Relation& table) const { return "ONLY " + NameOf(table); }
+  /// Error: 42704, its values cannot be in an index.
+  SqlStatus CheckOrdered(Oid type) const;
   SqlStatus AddForeignKey(const PgQuery__Constraint& constraint, const std::string& column,
                           Relation* table, Todo* todo);
   SqlResult<std::vector<std::uint32_t>> FindReferences(const PgQuery__Constraint& constraint,
@@ -70,8 +99,8 @@
   /// What REFERENCES names: `table` itself, as it is by now, or another.
   SqlResult<Relation> FindParent(const PgQuery__RangeVar& name, const Relation& table);
   /// Error: 42804, its columns cannot be compared.
-  static SqlStatus CheckComparable(const catalog::ForeignKey& key, const Relation& table,
-                                   const Relation& parent);
+  SqlStatus CheckComparable(const catalog::ForeignKey& key, const Relation& table,
+                            const Relation& parent) const;
   /// From 1; 0: there is none of that name.
   static std::uint32_t NumberOf(std::string_view column, const Relation& table);
   SqlResult<std::vector<std::uint32_t>> NumbersOf(Nodes names, const Relation& table);
@@ -89,28 +118,15 @@
 
   // alter.cc
   Done AlterTable(const PgQuery__AlterTableStmt* statement);
-  SqlStatus Alter(const PgQuery__AlterTableCmd& command, const TablePtr& old, Relation* table,
-                  Todo* todo);
-  SqlStatus KeepDefault(int column, Relation* table, Todo* todo);
-  SqlStatus AlterColumn(const PgQuery__AlterTableCmd& command, const TablePtr& old, Relation* table,
-                        Todo* todo);
-  SqlStatus ChangeType(const PgQuery__AlterTableCmd& command, int column, const TablePtr& old,
-                       Relation* table, Todo* todo);
-  SqlStatus DropColumn(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
+
+  // alter_columns.cc
   /// With its indexes, constraints and sequences.
   SqlStatus RemoveColumn(int column, bool cascade, Relation* table, Todo* todo);
-  SqlStatus ChangeIdentity(const PgQuery__AlterTableCmd& command, int column, Relation* table,
-                           Todo* todo);
-  /// What rests on a column that has a new type.
-  SqlStatus FollowType(int column, Relation* table, Todo* todo);
-  /// Whether defaults and foreign keys fit the new types, once all commands are applied.
-  SqlStatus CheckNewTypes(const Relation& table, const Todo& todo);
-  SqlStatus Validate(std::string_view constraint, Relation* table, Todo* todo);
-  SqlStatus DropConstraint(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
 
   // sequences.cc
   SqlStatus CreateSequence(const PgQuery__CreateSeqStmt& statement);
   Done AlterSequence(const PgQuery__AlterSeqStmt* statement);
+  Done ChangeSequence(TablePtr old, Nodes options);
   /// It is not saved yet.
   SqlResult<Relation> NewSequence(const std::string& name, Oid schema, Oid type, Nodes options);
   /// `fresh`: what is not said gets its default, instead of staying.
@@ -122,3 +138,9 @@
   SqlStatus Disown(const Relation& sequence);
   /// Bounds that were those of its type follow. Error: 22023, it is no integer type.
   static SqlStatus SetSequenceType(Oid type, catalog::Sequence* sequence);
+
+ private:
+  // Indexes that the statement has named, by schema. Their tables may not be saved yet.
+  std::set<std::pair<Oid, std::string>> new_index_names_;
+
+ public:

@@ -6,7 +6,7 @@
 #include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
 #include "sql/define/clauses.h"
-#include "sql/define/definer.h"
+#include "sql/define/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -38,12 +38,7 @@ SqlStatus Definer::AddPart(const PgQuery__IndexElem& element, const Table& table
   const Oid type = table.types[static_cast<std::size_t>(column)];
   COT_TRY(CheckCollation(COT_NODES(&element, collation), type));
   COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), type));
-  if (!IsOrdered(type)) {
-    return Refuse(
-        "42704",
-        fmt::format("data type {} has no default operator class for access method \"btree\"",
-                    NameOf(type)));
-  }
+  COT_TRY(CheckOrdered(table.stored.columns(column).type()));
   part.set_column(static_cast<std::uint32_t>(column) + 1);
   return {};
 }
@@ -54,25 +49,23 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   if (!method.empty() && method != "btree") {
     co_return Refuse("0A000", fmt::format("access method \"{}\" is not supported", method));
   }
-  if (s->nulls_not_distinct) co_return Refuse("0A000", "NULLS NOT DISTINCT is not supported");
+  if (s->nulls_not_distinct) COT_CO_TRY(CheckNewTableForms("NULLS NOT DISTINCT"));
   COT_CO_TRY(CheckFields(s->base,
                          "idxname relation access_method table_space index_params options "
-                         "index_including_params where_clause unique concurrent if_not_exists"));
+                         "index_including_params where_clause unique concurrent if_not_exists "
+                         "nulls_not_distinct"));
   COT_CO_TRY(CheckPlacement(s->table_space));
   COT_CO_TRY(CheckStorageOptions(COT_NODES(s, options), 'i'));
   COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rm"));
-  Relation table = old->stored;
-  catalog::Index index;
-  std::vector<std::string> columns;
-  for (const Node* node : COT_NODES(s, index_params)) {
-    COT_CO_TRY(AddPart(*node->index_elem, *old, &index));
-    const Node* const expression = node->index_elem->expr;
-    const std::string part = expression != nullptr ? NameFor(expression) : node->index_elem->name;
-    columns.push_back(part == "?column?" ? "expr" : part);
+  if (s->concurrent && old->is_partitioned() && !old->is_temporary()) {
+    co_return Refuse("0A000", fmt::format("cannot create index on partitioned table \"{}\" concurrently",
+                                          old->name()));
   }
+  catalog::Index index;
+  for (const Node* node : COT_NODES(s, index_params))
+    COT_CO_TRY(AddPart(*node->index_elem, *old, &index));
   for (const Node* node : COT_NODES(s, index_including_params)) {
     COT_CO_TRY(CheckFields(node->index_elem->base, "name"));
-    columns.emplace_back(node->index_elem->name);
     const int column = old->ColumnOf(node->index_elem->name);
     if (column < 0)
       co_return Refuse("42703",
@@ -84,26 +77,29 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     index.set_predicate(std::move(text));
   }
   const std::string name = s->idxname;
-  if (!name.empty() && catalog_->IsTaken(table.schema(), name)) {
+  if (!name.empty() && catalog_->IsTaken(old->stored.schema(), name)) {
     const std::string message = fmt::format("relation \"{}\" already exists", name);
     if (!s->if_not_exists) co_return Refuse("42P07", message);
     session_.Notice("NOTICE", {.state = "42P07", .message = message + ", skipping"});
     co_return SqlStatus();
   }
-  index.set_name(name.empty() ? FreeName(table, IndexColumnNames(columns), "idx") : name);
-  index.set_oid(catalog_->NewOid());
+  index.set_name(name);
+  index.set_nulls_not_distinct(s->nulls_not_distinct != 0);
+  SetStoredOptions(*this, COT_NODES(s, options), index.mutable_options());
   index.set_unique(s->unique);
   index.set_unicode_case(session_.database.host.knows_bindings());
   index.set_common_types(session_.database.host.knows_common_types());
-  Todo todo;
-  if (online_ && !old->is_temporary()) {
-    building_ = index.oid();
-    BeginBuilding(&index);
-  } else {
-    todo.indexes.insert(index.oid());
+  TableDrafts drafts(*this);
+  TableDraft& draft = drafts.Open(old->oid());
+  const bool is_online = online_ && !old->is_temporary() && !old->is_partitioned();
+  if (is_online) BeginBuilding(&index);
+  COT_CO_ASSIGN(const Oid oid, AddIndex(std::move(index), &draft.table, &draft.todo));
+  if (is_online) {
+    building_ = oid;
+    draft.todo.indexes.clear();
   }
-  *table.add_indexes() = std::move(index);
-  co_return co_await Finish(old, std::move(table), std::move(todo));
+  COT_CO_TRY(PassOnConstraints(drafts, old->oid(), ConstraintOidsOf(old->stored), s->relation->inh != 0));
+  co_return co_await drafts.Finish();
 }
 
 // Whoever has written to the table since the index was begun has written to that, prepared

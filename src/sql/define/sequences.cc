@@ -148,16 +148,7 @@ SqlStatus Definer::Disown(const Relation& sequence) {
   if (column.sequence() != sequence.oid()) return {};
   if (!column.identity().empty())
     return Refuse("0A000", "cannot change ownership of identity sequence");
-  if (IsSerial(*catalog_, column)) {
-    const std::string name = NameOf(sequence);
-    column.set_default_text(fmt::format("nextval({}::regclass)", QuoteLiteral(name)));
-    if (session_.database.host.knows_bindings()) {
-      catalog::Bindings::Literal& literal = *column.mutable_bindings()->add_literals();
-      literal.set_type(type_oid::kRegclass);
-      literal.set_text(name);
-      literal.set_oid(sequence.oid());
-    }
-  }
+  if (IsSerial(*catalog_, column)) DrawFrom(sequence, &column);
   column.clear_sequence();
   return Save(std::move(changed));
 }
@@ -185,6 +176,7 @@ SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
   }
   COT_TRY(RefuseTakenType(schema, name));
   COT_ASSIGN(Relation sequence, NewSequence(name, schema, type_oid::kInt8, COT_NODES(&s, options)));
+  sequence.set_unlogged(s.sequence->relpersistence[0] == 'u' && has_new_table_forms());
   return Save(std::move(sequence));
 }
 
@@ -193,16 +185,20 @@ Task<SqlStatus> Definer::AlterSequence(const PgQuery__AlterSeqStmt* s) {
   const SqlResult<TablePtr> old = Find(*s->sequence, "S");
   if (s->missing_ok && SkipsMissing(old)) co_return SqlStatus();
   COT_CO_TRY(old);
-  Relation changed = (*old)->stored;
+  co_return co_await ChangeSequence(*old, COT_NODES(s, options));
+}
+
+Task<SqlStatus> Definer::ChangeSequence(TablePtr old, Nodes options) {
+  Relation changed = old->stored;
   std::optional<std::int64_t> restart;
-  COT_CO_TRY(ReadOptions(COT_NODES(s, options), /*fresh=*/false, &changed, &restart));
+  COT_CO_TRY(ReadOptions(options, /*fresh=*/false, &changed, &restart));
   session_.drawn.erase(changed.oid());
   // Where it was stays: transactions that are under way draw on from there.
   if (restart) co_return co_await Restart(std::move(changed), restart);
-  const catalog::Sequence& was = (*old)->stored.sequence();
+  const catalog::Sequence& was = old->stored.sequence();
   const catalog::Sequence& is = changed.sequence();
   if (is.start() != was.start() || is.min() > was.min() || is.max() < was.max()) {
-    COT_CO_ASSIGN(const std::int64_t last, co_await PinSequence(&session_.database, old->get()));
+    COT_CO_ASSIGN(const std::int64_t last, co_await PinSequence(&session_.database, old.get()));
     if (last < is.min() || last > is.max())
       co_return Refuse("22023", fmt::format("RESTART value ({}) is out of bounds", last));
   }
@@ -216,10 +212,9 @@ bool Definer::MayMove(const Relation& sequence) const {
 
 Task<SqlStatus> Definer::PlaceSequences() {
   std::vector<Relation> made;
-  for (const auto& [oid, table] : catalog_->tables()) {
-    const Relation& one = table->stored;
-    if (one.kind() == "S" && one.storage() == 0 && before_->Find(oid) == nullptr && MayMove(one))
-      made.push_back(one);
+  for (const auto& [was, is] : catalog_->TablesChangedSince(*before_)) {
+    if (was == nullptr && is->kind() == 'S' && is->stored.storage() == 0 && MayMove(is->stored))
+      made.push_back(is->stored);
   }
   for (Relation& sequence : made) COT_CO_TRY(co_await Restart(std::move(sequence), std::nullopt));
   co_return SqlStatus();

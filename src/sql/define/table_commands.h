@@ -40,6 +40,10 @@ inline bool IsUniqueKey(const catalog::Index& index) {
   return index.unique() || index.deferrable();
 }
 
+// binding.cc
+/// Whether it gives the same for the same row, whenever and by whichever session it is computed.
+bool IsImmutable(const Expr& expression);
+
 // alter_columns.cc
 /// From 0. Errors: 42703; 0A000, it is a system column.
 SqlResult<int> FindAlteredColumn(const catalog::Relation& table, std::string_view name);

@@ -131,7 +131,7 @@ COT_EXPLAIN_STEP(SharedScan, (step ? "WorkTable Scan on " : "CTE Scan on ") + Qu
 COT_EXPLAIN_STEP(Insert, "Insert on " + Quoted(rules->table->name()), InsertDetails(*this),
                  source.get())
 COT_EXPLAIN_STEP(LockRows, words.empty() ? "" : "LockRows", DetailLines(), inner.get())
-COT_EXPLAIN_STEP(Modify, (remove ? "Delete on " : "Update on ") + Quoted(rules->table->name()),
+COT_EXPLAIN_STEP(Modify, std::string(ModifyVerb(*this)) + " on " + Quoted(rules->table->name()),
                  DetailLines(), inner.get())
 
 std::string With::Title() const { return ""; }

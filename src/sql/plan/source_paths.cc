@@ -3,6 +3,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sql/catalog/system_keys.h"
 #include "sql/logical/expressions.h"
 #include "sql/plan/access.h"
 #include "sql/plan/costs.h"
@@ -14,6 +15,10 @@ namespace coterie::sql {
 namespace {
 
 constexpr double kSystemTableRows = 200;
+/// Above this estimate, it matters whether a scan of a system table has a key.
+constexpr double kSmallSystemTableRows = 500;
+constexpr double kSystemKeyRows = 2;
+constexpr double kSystemKeyCost = 10;
 constexpr double kFunctionRows = 100;
 
 double RowsOfCall(const Expr& call, Estimator& estimator) {
@@ -62,10 +67,17 @@ Path Search::ScanPath(const NodePtr& scan, const Exprs& conditions, const Goal& 
 
 Path Search::SystemScanPath(const NodePtr& scan, const Exprs& conditions) {
   Path out{.rows = kSystemTableRows * (conditions.empty() ? 1 : 0.1), .cost = kSystemTableRows};
-  out.build = [scan, conditions, rows = out.rows](Layout& layout) {
+  const Table& table = *scan->scan->table;
+  const double all = estimator_.RowsOf(table);
+  if (all > kSmallSystemTableRows && HasSystemKeys(table)) {
+    const auto key = FindSystemKeyCondition(table, scan->scan->first, Conjuncts(conditions));
+    out.rows = key ? kSystemKeyRows : all * (conditions.empty() ? 1 : 0.1);
+    out.cost = key ? kSystemKeyCost : all;
+  }
+  out.build = [scan, conditions, rows = out.rows, total = out.cost](Layout& layout) {
     std::vector<ColumnId> columns(scan->scan->table->types.size());
     std::iota(columns.begin(), columns.end(), scan->scan->first);
-    auto step = MakeStep<SystemScan>(rows, kSystemTableRows);
+    auto step = MakeStep<SystemScan>(rows, total);
     step->table = scan->scan->table;
     step->places = layout.Add(columns);
     step->condition = layout.LowerCondition(conditions);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/state/rights.h"
 #include "sql/stats/analyze.h"
 #include "sql/stats/statistics_cache.h"
@@ -59,11 +60,17 @@ SqlResult<std::vector<AnalysisRequest>> VacuumedTables(SessionState& state,
   const PgQuery__VacuumStmt& s = *statement.node()->vacuum_stmt;
   std::vector<AnalysisRequest> out;
   for (const Node* node : COT_NODES(&s, rels)) {
-    COT_ASSIGN(TablePtr table,
+    COT_ASSIGN(const TablePtr table,
                Binder(state, statement.text, {}).FindTable(*node->vacuum_relation->relation));
-    COT_ASSIGN(std::vector<int> columns,
+    COT_ASSIGN(const std::vector<int> columns,
                AnalyzedColumns(COT_NODES(node->vacuum_relation, va_cols), *table, analyze));
-    out.push_back({.table = std::move(table), .columns = std::move(columns)});
+    // The planner estimates a partitioned table by the statistics of its partitions.
+    for (const TablePtr& one : table->is_partitioned() ? TableAndDescendants(*state.catalog, table)
+                                                       : std::vector{table}) {
+      const ColumnMap map(*table, *one);
+      AnalysisRequest& request = out.emplace_back(AnalysisRequest{.table = one, .columns = columns});
+      for (int& column : request.columns) column = map.Down(column);
+    }
   }
   if (s.n_rels > 0) return out;
   for (const auto& [oid, table] : state.catalog->tables()) {
@@ -122,10 +129,10 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   COT_CO_ASSIGN(std::vector<AnalysisRequest> requests, VacuumedTables(state, *statement, analyze));
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
-    if (!table.is_temporary() && !CheckMayDefine(state)) {
+    if (!table.is_temporary() && !CheckOwner(state, table)) {
       state.Notice("WARNING", {.state = "01000",
                                .message = fmt::format(
-                                   "skipping \"{}\": it needs ALL on the database", table.name())});
+                                   "skipping \"{}\": only its owner can analyze it", table.name())});
     } else if (analyze && table.is_table() && !table.is_system()) {
       COT_CO_TRY(co_await AnalyzeAndPublish(&state, work, std::move(request)));
     }
