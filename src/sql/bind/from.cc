@@ -185,7 +185,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
     if (const SharedName* const shared = FindShared(name.relname))
       return BindSharedScan(*shared, name);
   }
-  const bool sees_transition = *name.schemaname == '\0' && depth_ == 0 && !in_function_;
+  const bool sees_transition = *name.schemaname == '\0' && depth_ == 0;
   TablePtr table = sees_transition ? FindTransitionTable(session_, name.relname) : nullptr;
   const bool is_transition = table != nullptr;
   if (!is_transition) {

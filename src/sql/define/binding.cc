@@ -26,12 +26,18 @@ bool IsImmutable(const Expr& e) {
   return std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsImmutable(*one); });
 }
 
+bool HasWholeRow(const Expr& e) {
+  return (e.kind == Expr::Kind::kRecord && e.names != nullptr) ||
+         std::ranges::any_of(e.arguments, [](const ExprPtr& one) { return HasWholeRow(*one); });
+}
+
 namespace {
 
 SqlStatus CheckIndexEntry(const Definer& definer, const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
     if (!IsImmutable(*part))
       return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
+    if (HasWholeRow(*part)) return Refuse("0A000", "a whole row in an index is not supported");
     if (part->type == type_oid::kRecord)
       return Refuse("42P16", "an index expression has pseudo-type record");
     COT_TRY(definer.CheckOrdered(part->type));

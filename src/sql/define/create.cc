@@ -57,6 +57,17 @@ bool Definer::IsTemporary(const PgQuery__RangeVar& name) {
 bool Definer::MakesTemporary(const Node* statement) {
   if (statement->node_case == COT_NODE(CREATE_STMT))
     return IsTemporary(*statement->create_stmt->relation);
+  const auto is_in_temporary = [](Nodes name) {
+    return name.size() == 2 && WordOf(name[0]) == "pg_temp";
+  };
+  if (statement->node_case == COT_NODE(CREATE_FUNCTION_STMT))
+    return is_in_temporary(COT_NODES(statement->create_function_stmt, funcname));
+  if (statement->node_case == COT_NODE(DROP_STMT)) {
+    return std::ranges::all_of(COT_NODES(statement->drop_stmt, objects), [&](const Node* object) {
+      return object->node_case == COT_NODE(OBJECT_WITH_ARGS) &&
+             is_in_temporary(COT_NODES(object->object_with_args, objname));
+    });
+  }
   if (statement->node_case == COT_NODE(VIEW_STMT)) return IsTemporary(*statement->view_stmt->view);
   return statement->node_case == COT_NODE(CREATE_TABLE_AS_STMT) &&
          IsTemporary(*statement->create_table_as_stmt->into->rel);

@@ -267,11 +267,11 @@ class TableCreation {
   /// Foreign keys come last, since they may reference an index that LIKE copies.
   SqlStatus AddConstraints() {
     auto& written = draft_.todo.constraints;
-    const auto foreign = std::ranges::stable_partition(written, [](const Definer::Constraint& one) {
-      return one.written.contype != PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN;
-    });
-    std::vector<Definer::Constraint> keys(foreign.begin(), foreign.end());
-    written.erase(foreign.begin(), foreign.end());
+    std::vector<Definer::Constraint> keys;
+    for (Definer::Constraint& one : std::exchange(written, {})) {
+      const bool is_key = one.written.contype == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN;
+      (is_key ? keys : written).push_back(std::move(one));
+    }
     COT_TRY(definer_.AddConstraints(&table_, &draft_.todo));
     for (const Like& like : likes_) COT_TRY(CopyConstraints(like));
     written = std::move(keys);

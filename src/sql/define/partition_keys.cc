@@ -40,6 +40,7 @@ SqlStatus CheckKeyColumn(const Table& table, const std::string& name) {
 SqlResult<Oid> BindKeyPart(Binder& binder, const TablePtr& table, const catalog::IndexPart& part) {
   if (part.column() != 0) return table->types[part.column() - 1];
   COT_ASSIGN(const ExprPtr value, binder.BindOver(table, part.expression(), 0));
+  if (HasWholeRow(*value)) return Refuse("0A000", "a whole row in a partition key is not supported");
   if (value->type == type_oid::kRecord)
     return Refuse("42P16", "a partition key expression has pseudo-type record");
   if (!IsImmutable(*value))

@@ -43,6 +43,8 @@ inline bool IsUniqueKey(const catalog::Index& index) {
 // binding.cc
 /// Whether it gives the same for the same row, whenever and by whichever session it is computed.
 bool IsImmutable(const Expr& expression);
+/// Such a value changes with ADD COLUMN, so no stored key may depend on it.
+bool HasWholeRow(const Expr& expression);
 
 // alter_columns.cc
 /// From 0. Errors: 42703; 0A000, it is a system column.
