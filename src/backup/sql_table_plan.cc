@@ -65,6 +65,7 @@ class SqlTablePlanner {
     COT_TRY(MapTriggers(&table));
     COT_TRY(MapPolicies(&table));
     Store(std::move(table));
+    plan_.rows.emplace_back(sql::ChangesKey(target_.version()), target_.ChangesRecord());
     plan_.rows.emplace_back(sql::VersionKey(), target_.VersionRecord());
     return std::move(plan_);
   }
@@ -73,6 +74,7 @@ class SqlTablePlanner {
   template <class Object>
   void Store(Object object) {
     const sql::Oid oid = object.oid();
+    target_.NoteChange(oid);
     plan_.rows.emplace_back(sql::EntryKey(oid), target_.Put(std::move(object)));
   }
 

@@ -195,4 +195,40 @@ COT_INFORMATION_VIEW(attributes,
   "a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_type "
   "b ON b.oid = a.atttypid JOIN pg_catalog.pg_namespace o ON o.oid = b.typnamespace WHERE "
   "c.relkind = 'c' AND a.attnum > 0 AND NOT a.attisdropped")
+COT_INFORMATION_VIEW(routine_routine_usage,
+  "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
+  "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
+  "un.nspname AS routine_schema, (u.proname || '_' || u.oid)::name AS routine_name FROM "
+  "pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN "
+  "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_proc u ON "
+  "u.oid = d.refobjid AND d.refclassid = 1255 JOIN pg_catalog.pg_namespace un ON un.oid = "
+  "u.pronamespace WHERE p.prokind IN ('f', 'p') AND u.prokind IN ('f', 'p')")
+COT_INFORMATION_VIEW(routine_table_usage,
+  "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
+  "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
+  "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS table_catalog, "
+  "cn.nspname AS table_schema, c.relname AS table_name FROM pg_catalog.pg_proc p JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN pg_catalog.pg_depend d ON d.objid = "
+  "p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON c.oid = d.refobjid AND d.refclassid ="
+  " 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = c.relnamespace WHERE c.relkind IN ('r', 'v',"
+  " 'p')")
+COT_INFORMATION_VIEW(routine_column_usage,
+  "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
+  "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
+  "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS table_catalog, "
+  "cn.nspname AS table_schema, c.relname AS table_name, a.attname AS column_name FROM "
+  "pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN "
+  "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON "
+  "c.oid = d.refobjid AND d.refclassid = 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = "
+  "c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = "
+  "d.refobjsubid WHERE c.relkind IN ('r', 'v', 'p')")
+COT_INFORMATION_VIEW(routine_sequence_usage,
+  "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
+  "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
+  "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS "
+  "sequence_catalog, cn.nspname AS sequence_schema, c.relname AS sequence_name FROM "
+  "pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN "
+  "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON "
+  "c.oid = d.refobjid AND d.refclassid = 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = "
+  "c.relnamespace WHERE c.relkind = 'S'")
 #include "sql/catalog/information_privileges.inc"
