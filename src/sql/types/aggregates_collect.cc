@@ -116,6 +116,17 @@ class Gathered final : public Accumulator {
 
 }  // namespace
 
+SqlResult<Datum> StackArrays(Oid element, std::vector<Datum> arrays) {
+  if (arrays.empty()) return ArrayOf(element, {});
+  const CallContext context;
+  Gathered all(ArrayTypeOf(element), context);
+  for (Datum& array : arrays) {
+    const Datum taken = std::move(array);
+    if (auto added = all.Add({&taken, 1}); !added) return std::unexpected(std::move(added.error()));
+  }
+  return all.Finish();
+}
+
 namespace functions {
 
 COT_SQL_AGGREGATE(BeginJoined, "string_agg(text,text) string_agg(bytea,bytea)") {

@@ -268,26 +268,6 @@ std::string VectorToText(const Array& array) {
   return out;
 }
 
-std::string RecordToText(const Array& record, const TextStyle& style) {
-  std::string out = "(";
-  for (std::size_t i = 0; i < record.elements.size(); ++i) {
-    if (i > 0) out += ',';
-    if (record.elements[i].is_null()) continue;
-    const std::string text = ToText(record.fields[i], record.elements[i], style);
-    if (!text.empty() && text.find_first_of("(),\"\\ \t\n\r\v\f") == std::string::npos) {
-      out += text;
-      continue;
-    }
-    out += '"';
-    for (const char c : text) {
-      if (c == '"' || c == '\\') out += c;
-      out += c;
-    }
-    out += '"';
-  }
-  return out + ')';
-}
-
 Datum ArrayOf(Oid element, std::vector<Datum> elements) {
   Array array{.element = element, .elements = std::move(elements)};
   if (!array.elements.empty()) {
@@ -305,7 +285,8 @@ SqlResult<Datum> BoundedElements::Finish(Oid element_type) {
 
 Oid ArrayTypeOf(Oid element) {
   const Type* const type = FindType(element);
-  return type != nullptr ? type->array : IsEnum(element) ? PartnerOf(element) : 0;
+  if (type != nullptr) return type->array;
+  return IsEnum(element) || IsDomain(element) || IsRowType(element) ? PartnerOf(element) : 0;
 }
 
 }  // namespace coterie::sql

@@ -342,6 +342,30 @@ COT_SQL(ArraysOverlap, "arrayoverlap") {
   return Datum(std::ranges::any_of(some, [&](const Datum& element) { return set.Has(element); }));
 }
 
+COT_SQL(BucketInArray, "width_bucket_array") {
+  const Array& bounds = a[1].array();
+  if (bounds.dimensions.size() > 1)
+    return Refuse(state::kSubscript, "thresholds must be one-dimensional array");
+  if (std::ranges::any_of(bounds.elements, &Datum::is_null))
+    return Refuse(state::kNullNotAllowed, "thresholds array must not contain NULLs");
+  if (!IsOrdered(types[0])) {
+    return Refuse(state::kNoFunction,
+                  fmt::format("could not identify a comparison function for type {}",
+                              FormatType(types[0], -1)));
+  }
+  // The thresholds need not be sorted, so std::upper_bound cannot be used.
+  std::size_t low = 0;
+  for (std::size_t high = bounds.elements.size(); low < high;) {
+    const std::size_t middle = (low + high) / 2;
+    if (Compare(types[0], a[0], bounds.elements[middle]) < 0) {
+      high = middle;
+    } else {
+      low = middle + 1;
+    }
+  }
+  return Integer(static_cast<std::int64_t>(low));
+}
+
 COT_SQL(Unnest, "array_unnest") { return ArrayOf(a[0].array().element, a[0].array().elements); }
 COT_SQL(GenerateSubscripts, "generate_subscripts generate_subscripts_nodir") {
   const auto* const dimension = DimensionAt(a[0], a[1].integer());

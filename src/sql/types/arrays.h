@@ -18,6 +18,11 @@ std::string ArrayToText(const Array& array, const TextStyle& style);
 /// "1 2 3": an int2vector, or an oidvector.
 SqlResult<Datum> VectorFromText(Oid element, std::string_view text);
 std::string VectorToText(const Array& array);
+/// The fields of a row type, to read a value of it. Errors: 0A000, it is `record`; 42704.
+SqlResult<RowShapePtr> RequireShape(Oid type, const TextStyle& style);
+/// What the fields of a value of `type` are called; null: f1, f2 and so on.
+std::shared_ptr<const std::vector<std::string>> FieldNamesOf(Oid type, const Array& record,
+                                                             const TextStyle& style);
 /// Errors: 22P02, and those of the fields.
 SqlResult<Datum> RecordFromText(const RowShape& shape, std::string_view text,
                                 const TextStyle& style);

@@ -12,7 +12,7 @@
 namespace coterie::sql {
 namespace {
 
-constexpr int kDepthMax = 8;
+constexpr int kDepthMax = kTypeDepthMax;
 
 void Put(std::uint64_t value, int bytes, std::string& out) {
   for (int i = bytes - 1; i >= 0; --i) out += static_cast<char>(value >> (8 * i) & 0xff);
@@ -83,7 +83,7 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
   const auto flags = in.Unsigned(4);
   const auto type = static_cast<Oid>(in.Unsigned(4));
   if (!in.good || dimensions > kDimensionsMax || flags > 1) return BadBinary("an array");
-  if (type != element) {
+  if (type != element && !IsOfCatalog(type) && !IsOfCatalog(element)) {
     return Refuse(
         state::kMismatch,
         fmt::format("binary data has array element type {} instead of expected {}", type, element));
@@ -113,6 +113,38 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
   }
   if (!in.complete()) return BadBinary("an array");
   return Datum(std::move(array));
+}
+
+SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
+                                  const TextStyle& style, int depth) {
+  Reader in{bytes};
+  const std::uint64_t count = in.Unsigned(4);
+  if (!in.good) return BadBinary("a record");
+  if (count != shape.fields().size()) {
+    return Refuse(state::kMismatch, fmt::format("wrong number of columns: {}, expected {}", count,
+                                                shape.fields().size()));
+  }
+  Row values;
+  for (const Field& field : shape.fields()) {
+    const auto type = static_cast<Oid>(in.Unsigned(4));
+    const std::int32_t size = in.Int4();
+    if (!in.good || size < -1 || size > std::ssize(in.rest)) return BadBinary("a record");
+    // The OIDs of users' types differ between databases.
+    if (type != field.type && !IsOfCatalog(type) && !IsOfCatalog(field.type)) {
+      return Refuse(state::kMismatch,
+                    fmt::format("binary data has type {} instead of expected {} in record column {}",
+                                type, field.type, values.size() + 1));
+    }
+    values.emplace_back();
+    if (size == -1) continue;
+    const auto length = static_cast<std::size_t>(size);
+    auto value = ReadAny(field.type, field.modifier, in.rest.substr(0, length), style, depth + 1);
+    if (!value) return value;
+    values.back() = std::move(*value);
+    in.rest.remove_prefix(length);
+  }
+  if (!in.complete()) return BadBinary("a record");
+  return shape.Record(std::move(values));
 }
 
 SqlResult<Datum> IntegerFromBinary(Oid type, std::int32_t modifier, std::string_view bytes) {
@@ -169,6 +201,10 @@ SqlResult<Datum> RealFromBinary(Oid type, std::string_view bytes) {
 SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes,
                          const TextStyle& style, int depth) {
   if (depth > kDepthMax) return BadBinary("a value");
+  if (IsDomain(type)) {
+    const TypeRef base = BaseType(type, modifier, style.names);
+    return ReadAny(base.type, base.modifier, bytes, style, depth);
+  }
   switch (FormOf(type)) {
     case Form::kBoolean:
       if (bytes.size() != 1) return BadBinary("boolean");
@@ -196,9 +232,12 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
       return FromText(type, modifier, bytes.substr(1), {});
     case Form::kArray:
       return ArrayFromBinary(ElementOf(type), modifier, bytes, style, depth);
+    case Form::kRecord:
+      return Then(RequireShape(type, style), [&](const RowShapePtr& shape) {
+        return RecordFromBinary(*shape, bytes, style, depth);
+      });
     case Form::kText:
     case Form::kPaddedText:
-    case Form::kRecord:
     case Form::kUnordered:
       break;
   }
@@ -220,6 +259,7 @@ SqlResult<Datum> FromBinary(Oid type, std::int32_t modifier, std::string_view by
 }
 
 std::string ToBinary(Oid type, const Datum& value) {
+  type = RepresentationOf(type);
   std::string out;
   switch (FormOf(type)) {
     case Form::kBoolean:

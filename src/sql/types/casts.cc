@@ -1,3 +1,6 @@
+#include <algorithm>
+
+#include "base/status.h"
 #include "sql/types/arrays.h"
 #include "sql/types/coercion.h"
 #include "sql/types/forms.h"
@@ -50,6 +53,31 @@ SqlResult<Datum> CastElements(const Array& from, Oid to, std::int32_t modifier, 
   return Datum(std::move(array));
 }
 
+/// By position. A field that has no cast is read from its text, as PL/pgSQL assigns it.
+SqlResult<Datum> CastFields(const Array& from, Oid to, const CallContext& call) {
+  COT_ASSIGN(const RowShapePtr shape, RequireShape(to, call.style));
+  Row values(shape->fields().size());
+  for (std::size_t i = 0; i < std::min(values.size(), from.fields.size()); ++i) {
+    if (from.elements[i].is_null()) continue;
+    const Field& field = shape->fields()[i];
+    const Oid type = from.fields[i];
+    if (CanCast(type, field.type, CastContext::kAssignment, call.style.names)) {
+      COT_ASSIGN(values[i], Cast(from.elements[i], type, field.type, field.modifier,
+                                 CastContext::kAssignment, call));
+    } else {
+      COT_ASSIGN(values[i], FromText(field.type, field.modifier,
+                                     ToText(type, from.elements[i], call.style), call.style));
+    }
+  }
+  return shape->Record(std::move(values));
+}
+
+/// A value of a row type keeps that type as a `record`.
+Datum AsRecord(Datum value, Oid from) {
+  if (IsRowType(from) && value.array().row_type != from) value.OwnArray().row_type = from;
+  return value;
+}
+
 /// An oid has no sign, an integer has; the bits are the same.
 Datum Held(Oid type, const Datum& value) {
   if (FormOf(type) != Form::kInteger || WidthOf(type) != 4) return value;
@@ -67,6 +95,10 @@ std::unexpected<SqlError> NoCast(Oid from, Oid to) {
 SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifier,
                       CastContext context, const CallContext& call) {
   if (value.is_null()) return value;
+  if (IsDomain(from) || IsDomain(to)) {
+    const TypeRef base = BaseType(to, modifier, call.style.names);
+    return Cast(value, BaseType(from, call.style.names), base.type, base.modifier, context, call);
+  }
   const bool on_request = context == CastContext::kExplicit;
   const auto fit = [&](Datum turned) { return Fit(to, std::move(turned), modifier, on_request); };
   const auto by_text = [&](std::string_view text) {
@@ -75,11 +107,12 @@ SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifie
   };
   if (from == type_oid::kUnknown) return by_text(value.text());
   if (to == type_oid::kAny) return value;
-  const Pathway way = FindPathway(from, to, context);
+  const Pathway way = FindPathway(from, to, context, call.style.names);
   switch (way.kind) {
     case Pathway::Kind::kNone:
       return NoCast(from, to);
     case Pathway::Kind::kSame:
+      if (IsComposite(to)) return AsRecord(value, from);
       if (value.is_array() && modifier >= 0) {
         return CastElements(value.array(), to, modifier, context, call);
       }
@@ -90,6 +123,8 @@ SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifie
           [&](const Datum& turned) { return turned.is_null() ? turned : fit(Held(to, turned)); });
     case Pathway::Kind::kElements:
       return CastElements(value.array(), to, modifier, context, call);
+    case Pathway::Kind::kFields:
+      return CastFields(value.array(), to, call);
     case Pathway::Kind::kText:
       return by_text(ToText(from, value, call.style));
   }

@@ -40,9 +40,13 @@ bool IsVector(Oid type) {
 
 }  // namespace
 
-Pathway FindPathway(Oid from, Oid to, CastContext context) {
+Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* names) {
   using Kind = Pathway::Kind;
   if (from == to) return {Kind::kSame};
+  from = BaseType(from, names);
+  to = BaseType(to, names);
+  if (from == to || (IsRowType(from) && to == type_oid::kRecord)) return {Kind::kSame};
+  if (from == type_oid::kRecord && IsRowType(to)) return {Kind::kFields};
   if (const CastRow* const cast = FindCast(from, to)) {
     if (!Allows(cast->context, context)) return {};
     if (cast->by_text) return {Kind::kText};
@@ -51,7 +55,8 @@ Pathway FindPathway(Oid from, Oid to, CastContext context) {
   }
   const Oid from_element = ElementOf(from), to_element = ElementOf(to);
   if (from_element != 0 && to_element != 0 && from != type_oid::kName && !IsVector(to) &&
-      FindPathway(from_element, to_element, context)) {
+      (from_element != type_oid::kRecord || !IsComposite(to_element)) &&
+      FindPathway(from_element, to_element, context, names)) {
     return {Kind::kElements};
   }
   if (context != CastContext::kImplicit && CategoryOf(to) == 'S') return {Kind::kText};
@@ -59,36 +64,40 @@ Pathway FindPathway(Oid from, Oid to, CastContext context) {
   return {};
 }
 
-bool CanCast(Oid from, Oid to, CastContext context) {
+bool CanCast(Oid from, Oid to, CastContext context, const ObjectNames* names) {
   if (from == to || from == type_oid::kUnknown || to == type_oid::kAny) return true;
-  if (IsPolymorphic(to)) return MayBeGiven(std::span(&from, 1), std::span(&to, 1));
-  return static_cast<bool>(FindPathway(from, to, context));
+  if (IsPolymorphic(to)) return MayBeGiven(std::span(&from, 1), std::span(&to, 1), names);
+  return static_cast<bool>(FindPathway(from, to, context, names));
 }
 
-std::optional<Oid> FindCommonType(std::span<const Oid> types) {
+std::optional<Oid> FindCommonType(std::span<const Oid> types, const ObjectNames* names) {
   if (types.empty()) return std::nullopt;
   Oid common = types[0];
   if (common != type_oid::kUnknown && std::ranges::count(types, common) == std::ssize(types)) {
     return common;
   }
-  for (const Oid type : types.subspan(1)) {
+  // A domain is kept only if all have it.
+  common = BaseType(common, names);
+  for (const Oid given : types.subspan(1)) {
+    const Oid type = BaseType(given, names);
     if (type == type_oid::kUnknown || type == common) continue;
     if (common == type_oid::kUnknown) {
       common = type;
     } else if (CategoryOf(type) != CategoryOf(common)) {
       return std::nullopt;
-    } else if (!IsPreferred(common) && CanCast(common, type, CastContext::kImplicit) &&
-               !CanCast(type, common, CastContext::kImplicit)) {
+    } else if (!IsPreferred(common) && CanCast(common, type, CastContext::kImplicit, names) &&
+               !CanCast(type, common, CastContext::kImplicit, names)) {
       common = type;
     }
   }
   return common == type_oid::kUnknown ? type_oid::kText : common;
 }
 
-SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct) {
-  if (const auto common = FindCommonType(types)) {
+SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct,
+                          const ObjectNames* names) {
+  if (const auto common = FindCommonType(types, names)) {
     for (const Oid type : types) {
-      if (CanCast(type, *common, CastContext::kImplicit)) continue;
+      if (CanCast(type, *common, CastContext::kImplicit, names)) continue;
       return Refuse(state::kCannotCast, fmt::format("{} could not convert type {} to {}", construct,
                                                     FormatType(type, -1), FormatType(*common, -1)));
     }
@@ -96,7 +105,8 @@ SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct
   }
   // The first two of different categories are the ones to name.
   Oid first = 0;
-  for (const Oid type : types) {
+  for (const Oid given : types) {
+    const Oid type = BaseType(given, names);
     if (type == type_oid::kUnknown) continue;
     if (first == 0) first = type;
     if (CategoryOf(type) != CategoryOf(first)) {

@@ -67,15 +67,17 @@ Form FormOf(Oid type) {
     case type_oid::kVoid:
       return Form::kUnordered;
     default: {
+      if (IsDomain(type)) return FormOf(RepresentationOfDomain(type));
+      if (IsRowType(type)) return Form::kRecord;
       const Type* const known = FindType(type);
-      if (known == nullptr) return IsEnumArray(type) ? Form::kArray : Form::kText;
+      if (known == nullptr) return IsCatalogArray(type) ? Form::kArray : Form::kText;
       return known->element != 0 ? Form::kArray : Form::kUnordered;
     }
   }
 }
 
 int WidthOf(Oid integer_type) {
-  switch (integer_type) {
+  switch (RepresentationOf(integer_type)) {
     case type_oid::kInt2:
       return 2;
     case type_oid::kInt8:
@@ -90,6 +92,7 @@ int WidthOf(Oid integer_type) {
 }
 
 bool IsOrdered(Oid type) {
+  type = RepresentationOf(type);
   const Form form = FormOf(type);
   if (form == Form::kArray) return IsOrdered(ElementOf(type));
   return form != Form::kUnordered && type != type_oid::kXid && type != type_oid::kCid;
@@ -120,6 +123,9 @@ int CompareArrays(const Array& a, const Array& b) {
   const std::size_t both = std::min(a.elements.size(), b.elements.size());
   for (std::size_t i = 0; i < both; ++i) {
     const Oid type = a.fields.empty() ? a.element : a.fields[i];
+    // Anonymous records of different types can meet in a sort.
+    if (i < b.fields.size() && type != b.fields[i] && FormOf(type) != FormOf(b.fields[i]))
+      return Order(FormOf(type), FormOf(b.fields[i]));
     if (const int order = CompareNullable(type, a.elements[i], b.elements[i])) return order;
   }
   if (const int order = Order(a.elements.size(), b.elements.size())) return order;

@@ -16,7 +16,7 @@ SqlResult<int> OrderArrays(Arguments a, Types types) {
                   fmt::format("could not identify a comparison function for type {}",
                               FormatType(type->element, -1)));
   }
-  if (a[0].array().element != a[1].array().element) {
+  if (GenericTypeOf(a[0].array().element) != GenericTypeOf(a[1].array().element)) {
     return Refuse(state::kMismatch, "cannot compare arrays of different element types");
   }
   return Compare(types[0], a[0], a[1]);
@@ -24,24 +24,6 @@ SqlResult<int> OrderArrays(Arguments a, Types types) {
 SqlResult<Datum> Answer(SqlResult<int> order, bool (*holds)(int)) {
   if (!order) return std::unexpected(std::move(order.error()));
   return Datum(holds(*order));
-}
-
-/// Error: 42804, the fields are of different types, or not as many.
-SqlResult<int> OrderRecords(Arguments a) {
-  const Array& left = a[0].array();
-  const Array& right = a[1].array();
-  if (left.fields.size() != right.fields.size()) {
-    return Refuse(state::kMismatch,
-                  "cannot compare record types with different numbers of columns");
-  }
-  for (std::size_t i = 0; i < left.fields.size(); ++i) {
-    if (left.fields[i] == right.fields[i]) continue;
-    return Refuse(
-        state::kMismatch,
-        fmt::format("cannot compare dissimilar column types {} and {} at record column {}",
-                    FormatType(left.fields[i], -1), FormatType(right.fields[i], -1), i + 1));
-  }
-  return Compare(type_oid::kRecord, a[0], a[1]);
 }
 
 }  // namespace
@@ -156,24 +138,6 @@ COT_SQL(GreaterArrays, "array_gt") {
 }
 COT_SQL(GreaterOrEqualArrays, "array_ge") {
   return Answer(OrderArrays(a, types), [](int order) { return order >= 0; });
-}
-COT_SQL(EqualRecords, "record_eq") {
-  return Answer(OrderRecords(a), [](int order) { return order == 0; });
-}
-COT_SQL(UnequalRecords, "record_ne") {
-  return Answer(OrderRecords(a), [](int order) { return order != 0; });
-}
-COT_SQL(LessRecords, "record_lt") {
-  return Answer(OrderRecords(a), [](int order) { return order < 0; });
-}
-COT_SQL(LessOrEqualRecords, "record_le") {
-  return Answer(OrderRecords(a), [](int order) { return order <= 0; });
-}
-COT_SQL(GreaterRecords, "record_gt") {
-  return Answer(OrderRecords(a), [](int order) { return order > 0; });
-}
-COT_SQL(GreaterOrEqualRecords, "record_ge") {
-  return Answer(OrderRecords(a), [](int order) { return order >= 0; });
 }
 
 }  // namespace coterie::sql::functions

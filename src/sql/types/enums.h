@@ -18,7 +18,7 @@ std::string PlaceBetween(std::string_view low, std::string_view high);
 /// A value by its label, which `style.names` knows. Error: 22P02.
 SqlResult<Datum> EnumFromText(Oid type, std::string_view text, const TextStyle& style);
 
-/// As FromBinary in type.h, of enums and their arrays too.
+/// As FromBinary in type.h, of the catalog's types too.
 SqlResult<Datum> FromBinary(Oid type, std::int32_t modifier, std::string_view bytes,
                             const TextStyle& style);
 

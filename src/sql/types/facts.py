@@ -14,7 +14,8 @@ HERE = Path(__file__).resolve().parent
 TYPES = """bool bytea char name int8 int2 int2vector int4 regproc text oid xid cid oidvector json pg_node_tree
 float4 float8 unknown aclitem bpchar varchar date time timestamp timestamptz interval timetz numeric regprocedure
 regoper regoperator regclass regtype record cstring any anyarray void trigger internal anyelement anynonarray uuid
-jsonb anyenum regnamespace regrole xid8 anycompatible anycompatiblearray anycompatiblenonarray""".split()
+jsonb anyenum regnamespace regrole xid8 anycompatible anycompatiblearray anycompatiblenonarray
+refcursor _record event_trigger anyrange anymultirange anycompatiblerange anycompatiblemultirange""".split()
 HEAD = "// Written by facts.py from the catalogs of PostgreSQL {}.\n"
 
 
@@ -140,7 +141,8 @@ def type_io(known):
     write("type_io.inc", [f"COT_TYPE_IO({', '.join(row)})" for row in rows] + [
         f'COT_IO_FUNCTION({oid}, "{name}", {result}, {argument})' for oid, name, result, argument in ask(f"""
             select oid, proname, prorettype, proargtypes[0] from pg_proc
-            where oid in ({used}) or proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send') order by oid""")])
+            where oid in ({used}) or proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send',
+                'domain_in', 'domain_recv') order by oid""")])
 
 
 if __name__ == "__main__":

@@ -34,10 +34,10 @@ std::string IsoText(Oid type, const Datum& value, const CallContext& context) {
 void Append(Oid type, const Datum& value, const CallContext& context, std::string& out);
 
 void AppendDimension(const Array& array, std::size_t depth, std::size_t& next,
-                     const CallContext& context, std::string& out) {
+                     const CallContext& context, std::string& out, std::string_view comma = ",") {
   out += '[';
   for (std::int32_t i = 0; i < array.dimensions[depth].length; ++i) {
-    if (i > 0) out += ',';
+    if (i > 0) out += comma;
     if (depth + 1 < array.dimensions.size()) {
       AppendDimension(array, depth + 1, next, context, out);
     } else {
@@ -47,11 +47,13 @@ void AppendDimension(const Array& array, std::size_t depth, std::size_t& next,
   out += ']';
 }
 
-void AppendRecord(const Array& record, const CallContext& context, std::string& out) {
+void AppendRecord(Oid type, const Array& record, const CallContext& context, std::string& out,
+                  std::string_view comma = ",") {
+  const auto names = FieldNamesOf(type, record, context.style);
   out += '{';
   for (std::size_t i = 0; i < record.elements.size(); ++i) {
-    if (i > 0) out += ',';
-    AppendJsonString(record.names != nullptr ? (*record.names)[i] : fmt::format("f{}", i + 1), out);
+    if (i > 0) out += comma;
+    AppendJsonString(names != nullptr ? (*names)[i] : fmt::format("f{}", i + 1), out);
     out += ':';
     Append(record.fields[i], record.elements[i], context, out);
   }
@@ -63,6 +65,8 @@ void Append(Oid type, const Datum& value, const CallContext& context, std::strin
     out += "null";
     return;
   }
+  if (IsComposite(type)) return AppendRecord(type, value.array(), context, out);
+  type = RepresentationOf(type);
   switch (type) {
     case type_oid::kBool:
       out += value.boolean() ? "true" : "false";
@@ -75,9 +79,6 @@ void Append(Oid type, const Datum& value, const CallContext& context, std::strin
     case type_oid::kTimestamp:
     case type_oid::kTimestamptz:
       AppendJsonString(IsoText(type, value, context), out);
-      return;
-    case type_oid::kRecord:
-      AppendRecord(value.array(), context, out);
       return;
     case type_oid::kInt2:
     case type_oid::kInt4:
@@ -117,6 +118,7 @@ SqlStatus AppendKey(Oid type, const Datum& value, const CallContext& context, st
   if (value.is_null()) {
     return Refuse(state::kBadParameter, "field name must not be null");
   }
+  type = RepresentationOf(type);
   if (value.is_array() || type == type_oid::kJson || type == type_oid::kJsonb) {
     return Refuse(state::kBadParameter, "key value must be scalar, not array, composite, or json");
   }
@@ -251,6 +253,19 @@ namespace functions {
 COT_SQL(ToJson, "to_json array_to_json row_to_json") {
   std::string out;
   Append(types[0], a[0], context, out);
+  return CheckedResult(std::move(out), context);
+}
+COT_SQL(ToPrettyJson, "array_to_json_pretty row_to_json_pretty") {
+  const std::string_view comma = a[1].boolean() ? ",\n " : ",";
+  std::string out;
+  std::size_t next = 0;
+  if (IsComposite(types[0])) {
+    AppendRecord(types[0], a[0].array(), context, out, comma);
+  } else if (a[0].array().dimensions.empty()) {
+    out = "[]";
+  } else {
+    AppendDimension(a[0].array(), 0, next, context, out, comma);
+  }
   return CheckedResult(std::move(out), context);
 }
 COT_SQL(ToJsonb, "to_jsonb") {

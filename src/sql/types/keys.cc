@@ -14,7 +14,7 @@ namespace {
 /// What a value begins with; kEnd closes an array.
 enum : std::uint8_t { kEnd, kValue, kNull };
 /// Arrays and records in each other.
-constexpr int kDepthMax = 8;
+constexpr int kDepthMax = kTypeDepthMax + 1;
 constexpr std::uint64_t kSign64 = std::uint64_t{1} << 63;
 constexpr std::uint32_t kSign32 = std::uint32_t{1} << 31;
 
@@ -33,7 +33,8 @@ std::uint64_t BiasOf(Oid integer_type) {
 
 void PutRecord(const Array& record, std::string& out) {
   PutKeyUnsigned(record.fields.size(), 2, out);
-  for (const Oid field : record.fields) PutKeyUnsigned(field, 4, out);
+  // Equal records must have equal keys, even if a field of one has a domain and the other's its base.
+  for (const Oid field : record.fields) PutKeyUnsigned(GenericTypeOf(field), 4, out);
   for (std::size_t i = 0; i < record.elements.size(); ++i) {
     AppendKey(record.fields[i], record.elements[i], false, out);
   }
@@ -112,7 +113,7 @@ Datum ReadValue(Oid type, KeyReader& key, int depth);
 Datum ReadElement(Oid type, KeyReader& key, int depth, std::uint8_t mark) {
   if (mark == kNull) return {};
   if (mark != kValue) key.Fail();
-  return ReadValue(type, key, depth + 1);
+  return ReadValue(RepresentationOf(type), key, depth + 1);
 }
 
 Datum ReadArray(Oid element, KeyReader& key, int depth) {
@@ -230,7 +231,8 @@ bool IsExactInKey(Oid type) {
     case Form::kJsonb:
       return false;
     case Form::kArray:
-      return IsExactInKey(ElementOf(type));
+      // The OID of a domain does not tell the exact type of its elements.
+      return !IsDomain(type) && IsExactInKey(ElementOf(type));
     case Form::kRecord:
       return false;
     default:
@@ -241,7 +243,7 @@ bool IsExactInKey(Oid type) {
 void AppendKey(Oid type, const Datum& value, bool descending, std::string& out) {
   const std::size_t begin = out.size();
   out += static_cast<char>(value.is_null() ? kNull : kValue);
-  if (!value.is_null()) PutValue(type, value, out);
+  if (!value.is_null()) PutValue(RepresentationOf(type), value, out);
   if (!descending) return;
   for (std::size_t i = begin; i < out.size(); ++i) out[i] = static_cast<char>(~out[i]);
 }

@@ -15,6 +15,11 @@ using namespace type_oid;
 bool IsCompatible(Oid type) {
   return type == kAnycompatible || type == kAnycompatiblearray || type == kAnycompatiblenonarray;
 }
+/// There are no range types yet, so no argument matches these.
+bool IsRangeOfAny(Oid type) {
+  return type == kAnyrange || type == kAnymultirange || type == kAnycompatiblerange ||
+         type == kAnycompatiblemultirange;
+}
 bool IsArrayOfAny(Oid type) { return type == kAnyarray || type == kAnycompatiblearray; }
 bool IsArray(Oid type) { return ElementOf(type) != 0 && CategoryOf(type) == 'A'; }
 
@@ -38,13 +43,17 @@ SqlStatus SetElement(Oid element, Oid given, Settled& settled) {
 }
 
 /// The type of an array's elements, or of what stands by itself. Error: 42804.
-SqlResult<Oid> ElementGiven(Oid given, Oid declared) {
+SqlResult<Oid> ElementGiven(Oid given, Oid declared, const ObjectNames* names) {
+  if (IsRangeOfAny(declared)) {
+    return Mismatch(fmt::format("argument declared {} is not a range type but type {}",
+                                FormatType(declared, -1), FormatType(given, -1)));
+  }
   if (!IsArrayOfAny(declared)) {
     const bool not_array = declared == kAnynonarray || declared == kAnycompatiblenonarray;
     if (not_array && IsArray(given)) {
       return Mismatch("type matched to anynonarray is an array type: " + FormatType(given, -1));
     }
-    if (declared == kAnyenum && CategoryOf(given) != 'E') {
+    if (declared == kAnyenum && !IsEnum(given)) {
       return Mismatch("type matched to anyenum is not an enum type: " + FormatType(given, -1));
     }
     return given;
@@ -53,10 +62,10 @@ SqlResult<Oid> ElementGiven(Oid given, Oid declared) {
     return Mismatch(fmt::format("argument declared {} is not an array but type {}",
                                 FormatType(declared, -1), FormatType(given, -1)));
   }
-  return ElementOf(given);
+  return ElementOf(BaseType(given, names));
 }
 
-SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> declared) {
+SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> declared, const ObjectNames* names) {
   Settled settled;
   std::vector<Oid> compatible;
   bool any_compatible = false;
@@ -64,7 +73,7 @@ SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> decla
     if (!IsPolymorphic(declared[i])) continue;
     any_compatible |= IsCompatible(declared[i]);
     if (given[i] == kUnknown) continue;
-    const auto element = ElementGiven(given[i], declared[i]);
+    const auto element = ElementGiven(given[i], declared[i], names);
     if (!element) return std::unexpected(element.error());
     if (IsCompatible(declared[i])) {
       compatible.push_back(*element);
@@ -73,7 +82,7 @@ SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> decla
     }
   }
   if (!compatible.empty()) {
-    const auto common = CommonType(compatible, "arguments of anycompatible family");
+    const auto common = CommonType(compatible, "arguments of anycompatible family", names);
     if (!common) return std::unexpected(common.error());
     settled.compatible = *common;
   } else if (any_compatible) {
@@ -86,7 +95,7 @@ SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> decla
 SqlResult<Oid> Actual(Oid declared, const Settled& settled) {
   if (!IsPolymorphic(declared)) return declared;
   const Oid element = IsCompatible(declared) ? settled.compatible : settled.element;
-  if (element == 0) {
+  if (element == 0 || IsRangeOfAny(declared)) {
     return Mismatch("could not determine polymorphic type because input has type unknown");
   }
   if (!IsArrayOfAny(declared)) return element;
@@ -100,27 +109,31 @@ SqlResult<Oid> Actual(Oid declared, const Settled& settled) {
 
 bool IsPolymorphic(Oid type) {
   return type == kAnyelement || type == kAnyarray || type == kAnynonarray || type == kAnyenum ||
-         IsCompatible(type);
+         IsCompatible(type) || IsRangeOfAny(type);
 }
 
-bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared) {
+bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared, const ObjectNames* names) {
   bool polymorphic = false;
   for (std::size_t i = 0; i < given.size(); ++i) {
     if (IsPolymorphic(declared[i])) {
       polymorphic = true;
-    } else if (!CanCast(given[i], declared[i], CastContext::kImplicit)) {
+    } else if (!CanCast(given[i], declared[i], CastContext::kImplicit, names)) {
       return false;
     }
   }
-  return !polymorphic || Settle(given, declared).has_value();
+  return !polymorphic || Settle(given, declared, names).has_value();
 }
 
-SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result) {
-  const auto settled = Settle(given, declared);
+SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result, const ObjectNames* names) {
+  const auto settled = Settle(given, declared, names);
   if (!settled) return std::unexpected(settled.error());
   for (std::size_t i = 0; i < declared.size(); ++i) {
     if (declared[i] == kAny) {
       declared[i] = given[i];
+      continue;
+    }
+    if (declared[i] == kRecord && IsComposite(given[i])) {
+      declared[i] = BaseType(given[i], names);
       continue;
     }
     const auto actual = Actual(declared[i], *settled);

@@ -75,7 +75,11 @@ std::span<const IoFunction> AllIoFunctions() { return kIoFunctions; }
 
 TypeIo TypeIoOf(Oid type) {
   if (IsEnum(type)) return {.input = 3506, .output = 3507, .receive = 3532, .send = 3533};
-  const Oid like = IsEnumArray(type) ? type_oid::kTextArray : type;
+  if (IsDomain(type)) {
+    const TypeIo base = TypeIoOf(RepresentationOfDomain(type));
+    return {.input = 2597, .output = base.output, .receive = 2598, .send = base.send};
+  }
+  const Oid like = IsCatalogArray(type) ? type_oid::kTextArray : GenericTypeOf(type);
   const auto* const row = std::ranges::find(kTypeIo, like, &std::pair<Oid, TypeIo>::first);
   return row == std::end(kTypeIo) ? TypeIo() : row->second;
 }

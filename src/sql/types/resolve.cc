@@ -16,6 +16,7 @@ struct Candidate {
   Oid result = 0;
   bool gathers = false;   ///< the last arguments go into one array
   bool variadic = false;  ///< in whichever way
+  std::size_t position = 0;  ///< see BestCandidates
 };
 using Candidates = std::vector<Candidate>;
 
@@ -71,7 +72,7 @@ void KeepByCategory(Candidates& candidates, std::span<const Oid> given) {
 }
 
 /// If all that have a type have the same, the others are taken for it, too.
-void KeepByKnownType(Candidates& candidates, std::span<const Oid> given) {
+void KeepByKnownType(Candidates& candidates, std::span<const Oid> given, const ObjectNames* names) {
   Oid known = kUnknown;
   for (const Oid type : given) {
     if (type == kUnknown) continue;
@@ -80,16 +81,21 @@ void KeepByKnownType(Candidates& candidates, std::span<const Oid> given) {
   }
   if (known == kUnknown) return;
   const std::vector<Oid> assumed(given.size(), known);
-  const auto fits = [&](const Candidate& c) { return MayBeGiven(assumed, c.types); };
+  const auto fits = [&](const Candidate& c) { return MayBeGiven(assumed, c.types, names); };
   if (std::ranges::count_if(candidates, fits) == 1) {
     std::erase_if(candidates, std::not_fn(fits));
   }
 }
 
 /// [PG15 §10.3], from the second step on: one is left, or it is not clear which is meant.
-void Select(Candidates& candidates, std::span<const Oid> given) {
-  std::erase_if(candidates, [&](const Candidate& c) { return !MayBeGiven(given, c.types); });
+void Select(Candidates& candidates, std::span<const Oid> given, const ObjectNames* names) {
+  std::erase_if(candidates, [&](const Candidate& c) { return !MayBeGiven(given, c.types, names); });
   if (candidates.size() <= 1) return;
+  std::vector<Oid> bases;
+  if (std::ranges::any_of(given, IsDomain)) {
+    for (const Oid type : given) bases.push_back(BaseType(type, names));
+    given = bases;
+  }
   KeepBest(candidates, [&](const Candidate& candidate) {
     int exact = 0;
     for (std::size_t i = 0; i < given.size(); ++i) {
@@ -109,12 +115,12 @@ void Select(Candidates& candidates, std::span<const Oid> given) {
   });
   if (candidates.size() == 1 || std::ranges::count(given, kUnknown) == 0) return;
   KeepByCategory(candidates, given);
-  if (candidates.size() > 1) KeepByKnownType(candidates, given);
+  if (candidates.size() > 1) KeepByKnownType(candidates, given, names);
 }
 
-SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given) {
+SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given, const ObjectNames* names) {
   FunctionCall call{.function = candidate.function, .aggregate = candidate.aggregate};
-  const auto result = SettleTypes(given, candidate.types, candidate.result);
+  const auto result = SettleTypes(given, candidate.types, candidate.result, names);
   if (!result) return std::unexpected(result.error());
   call.arguments = std::move(candidate.types);
   call.result = *result;
@@ -198,7 +204,7 @@ std::unexpected<SqlError> Explain(bool ambiguous, std::string_view what, std::st
 
 /// A type's name before one argument asks for a cast, where that takes no function of its own.
 bool IsCast(std::string_view name, std::span<const Oid> arguments) {
-  if (arguments.size() != 1) return false;
+  if (arguments.size() != 1 || IsComposite(arguments[0])) return false;
   const Type* const type = FindType(name);
   if (type == nullptr || type->category == 'P') return false;
   if (arguments[0] == kUnknown) return true;
@@ -208,26 +214,38 @@ bool IsCast(std::string_view name, std::span<const Oid> arguments) {
 
 }  // namespace
 
+std::vector<std::size_t> BestCandidates(std::span<const std::vector<Oid>> candidates,
+                                        std::span<const Oid> given, const ObjectNames* names) {
+  Candidates all;
+  for (const std::vector<Oid>& types : candidates)
+    all.push_back({.types = types, .position = all.size()});
+  Select(all, given, names);
+  std::vector<std::size_t> out;
+  out.reserve(all.size());
+  for (const Candidate& candidate : all) out.push_back(candidate.position);
+  return out;
+}
+
 SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const Oid> arguments,
-                                        bool gathered) {
+                                        bool gathered, const ObjectNames* names) {
   Candidates candidates = CandidatesOf(name, arguments.size(), gathered);
   const auto exact = std::ranges::find_if(
       candidates, [&](const Candidate& c) { return std::ranges::equal(c.types, arguments); });
-  if (exact != candidates.end()) return Complete(std::move(*exact), arguments);
+  if (exact != candidates.end()) return Complete(std::move(*exact), arguments, names);
   if (IsCast(name, arguments)) {
     const Oid type = FindType(name)->oid;
     return FunctionCall{
         .cast = true, .arguments = {arguments.begin(), arguments.end()}, .result = type};
   }
-  Select(candidates, arguments);
-  if (candidates.size() == 1) return Complete(std::move(candidates[0]), arguments);
+  Select(candidates, arguments, names);
+  if (candidates.size() == 1) return Complete(std::move(candidates[0]), arguments, names);
   auto error = Explain(!candidates.empty(), "function", Shown(name, arguments));
   error.error().message = fmt::format("function {} {}", Shown(name, arguments),
                                       candidates.empty() ? "does not exist" : "is not unique");
   return error;
 }
 
-SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right) {
+SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right, const ObjectNames* names) {
   const bool prefix = left == 0;
   std::vector<Oid> given = prefix ? std::vector{right} : std::vector{left, right};
   const auto candidate_of = [prefix](const Operator& row) -> Candidate {
@@ -236,19 +254,19 @@ SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid rig
             .result = row.result};
   };
   // First as if a literal were of the other's type.
-  const Oid assumed_left = !prefix && left == kUnknown ? right : left;
-  const Oid assumed_right = !prefix && right == kUnknown ? left : right;
+  const Oid assumed_left = BaseType(!prefix && left == kUnknown ? right : left, names);
+  const Oid assumed_right = BaseType(!prefix && right == kUnknown ? left : right, names);
   const std::span<const Operator> named = OperatorsNamed(name);
   for (const Operator& row : named) {
     if (row.left == assumed_left && row.right == assumed_right)
-      return Complete(candidate_of(row), given);
+      return Complete(candidate_of(row), given, names);
   }
   Candidates candidates;
   for (const Operator& row : named) {
     if ((row.left == 0) == prefix) candidates.push_back(candidate_of(row));
   }
-  Select(candidates, given);
-  if (candidates.size() == 1) return Complete(std::move(candidates[0]), given);
+  Select(candidates, given, names);
+  if (candidates.size() == 1) return Complete(std::move(candidates[0]), given, names);
   const std::string shown =
       prefix ? fmt::format("{} {}", name, FormatType(right, -1))
              : fmt::format("{} {} {}", FormatType(left, -1), name, FormatType(right, -1));

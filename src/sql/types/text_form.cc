@@ -139,13 +139,19 @@ SqlResult<Datum> OtherFromText(Oid type, std::int32_t modifier, std::string_view
       return VectorFromText(type_oid::kOid, text);
     case type_oid::kVoid:
       return Datum(std::string());
-    case type_oid::kRecord:
-      return Refuse(state::kNotSupported, "input of anonymous composite types is not implemented");
     default:
       break;
   }
+  if (IsDomain(type)) {
+    const TypeRef base = BaseType(type, modifier, style.names);
+    return FromText(base.type, base.modifier, text, style);
+  }
+  if (IsComposite(type)) {
+    return Then(RequireShape(type, style),
+                [&](const RowShapePtr& shape) { return RecordFromText(*shape, text, style); });
+  }
   if (IsEnum(type)) return EnumFromText(type, text, style);
-  if (IsEnumArray(type)) return ArrayFromText(PartnerOf(type), modifier, text, style);
+  if (IsCatalogArray(type)) return ArrayFromText(PartnerOf(type), modifier, text, style);
   const Type* const known = FindType(type);
   if (known == nullptr) return CheckedTextDatum(type, modifier, text);
   if (known->element != 0) return ArrayFromText(known->element, modifier, text, style);
@@ -188,6 +194,7 @@ SqlResult<Datum> FromText(Oid type, std::int32_t modifier, std::string_view text
     case type_oid::kName:
     case type_oid::kUnknown:
     case type_oid::kCstring:
+    case type_oid::kRefcursor:
       return CheckedTextDatum(type, modifier, text);
     case type_oid::kBytea:
       return Then(BytesFromText(text), OfText);
@@ -256,6 +263,8 @@ std::string ToText(Oid type, const Datum& value, const TextStyle& style) {
     default:
       break;
   }
+  if (IsDomain(type)) return ToText(RepresentationOfDomain(type), value, style);
+  if (IsRowType(type)) return RecordToText(value.array(), style);
   if (FormOf(type) == Form::kInteger) return fmt::format_int(value.integer()).str();
   if (IsEnum(type)) return std::string(EnumLabel(value.text()));
   return value.is_array() ? ArrayToText(value.array(), style) : value.text();

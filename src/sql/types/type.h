@@ -79,6 +79,12 @@ inline Oid BaseType(Oid type, const ObjectNames* names) {
   return names != nullptr ? names->BaseOfDomain(type).type : RepresentationOfDomain(type);
 }
 
+/// The same with the base's modifier in place of `modifier`.
+inline TypeRef BaseType(Oid type, std::int32_t modifier, const ObjectNames* names) {
+  if (!IsDomain(type)) return {.type = type, .modifier = modifier};
+  return names != nullptr ? names->BaseOfDomain(type) : TypeRef{RepresentationOfDomain(type)};
+}
+
 /// What texts of dates, numbers and bytes depend on.
 struct TextStyle {
   std::string_view time_zone = "UTC";  ///< an IANA name, or an offset as PostgreSQL reads it

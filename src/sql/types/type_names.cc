@@ -126,12 +126,12 @@ std::string WithSingleBlanks(std::string_view text) {
 }  // namespace
 
 std::string FormatType(Oid type, std::int32_t modifier) {
-  if (IsEnumArray(type)) return FormatType(PartnerOf(type), modifier) + "[]";
-  if (IsEnum(type)) return fmt::format("{}{}", kTypeByNumber, type);
+  if (IsCatalogArray(type)) return FormatType(PartnerOf(type), modifier) + "[]";
+  if (IsOfCatalog(type)) return fmt::format("{}{}", kTypeByNumber, type);
   const Type* const known = FindType(type);
   if (known == nullptr) return "???";
   const bool vector = type == type_oid::kInt2vector || type == type_oid::kOidvector;
-  if (known->element != 0 && known->category == 'A' && !vector) {
+  if (known->element != 0 && CategoryOf(type) == 'A' && !vector) {
     return FormatType(known->element, modifier) + "[]";
   }
   if (modifier < 0) return std::string(known->sql_name);
@@ -161,7 +161,7 @@ std::string FormatType(Oid type, std::int32_t modifier) {
 
 SqlResult<std::int32_t> TypeModifier(Oid type, std::span<const std::int32_t> written) {
   if (written.empty()) return -1;
-  if (const Oid element = ElementOf(type); element != 0 && type != type_oid::kName) {
+  if (const Oid element = ElementOf(type); element != 0 && !IsDomain(type)) {
     return TypeModifier(element, written);
   }
   switch (type) {

@@ -66,16 +66,20 @@ const Type* FindType(std::string_view name) {
 std::span<const Type> AllTypes() { return kTypes; }
 
 char CategoryOf(Oid type) {
-  const Type* const known = FindType(type);
-  return known != nullptr ? known->category : IsEnumArray(type) ? 'A' : 'E';
+  if (IsDomain(type) && IsComposite(type)) return 'C';
+  type = RepresentationOf(type);
+  if (IsCatalogArray(type) || type == type_oid::kRecordArray) return 'A';
+  if (const Type* const known = FindType(type)) return known->category;
+  return IsRowType(type) ? 'C' : 'E';
 }
 bool IsPreferred(Oid type) {
   const Type* const known = FindType(type);
   return known != nullptr && known->preferred;
 }
 Oid ElementOf(Oid type) {
+  type = RepresentationOf(type);
   const Type* const known = FindType(type);
-  if (known == nullptr) return IsEnumArray(type) ? PartnerOf(type) : 0;
+  if (known == nullptr) return IsCatalogArray(type) ? PartnerOf(type) : 0;
   return type == type_oid::kName ? 0 : known->element;  // pg_type gives name an element type
 }
 

@@ -40,7 +40,8 @@ constexpr bool IsRowType(Oid type) {
 }
 /// The array type of an enum, a domain or a row type.
 constexpr bool IsCatalogArray(Oid type) {
-  return IsOfCatalog(type) && !IsEnum(type) && !IsDomain(type) && !IsRowType(type);
+  const bool assigned = type <= kLastEnum || (type >= kFirstTemporaryRowType && type <= INT32_MAX);
+  return assigned && IsOfCatalog(type) && !IsEnum(type) && !IsDomain(type) && !IsRowType(type);
 }
 constexpr bool IsEnumArray(Oid type) { return IsEnum(type ^ 1U); }
 /// The array type of a catalog type, or the reverse. Requires: IsOfCatalog(type).
@@ -57,6 +58,8 @@ Oid RepresentationOfDomain(Oid domain);
 inline Oid RepresentationOf(Oid type) {
   return IsDomain(type) ? RepresentationOfDomain(type) : type;
 }
+/// The same within arrays too, and for row types and enums themselves.
+Oid GenericTypeOf(Oid type);
 /// The base of a domain over a built-in type that is not an array; any other type itself.
 Oid PlainType(Oid type);
 /// Whether the values are records: `record`, a row type, or a domain over one.

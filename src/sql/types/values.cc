@@ -10,7 +10,7 @@
 namespace coterie::sql {
 namespace {
 
-constexpr int kDepthMax = 8;
+constexpr int kDepthMax = kTypeDepthMax;
 constexpr std::uint64_t kArray = 1, kRecord = 2;
 
 std::uint64_t Zigzag(std::int64_t value) {
@@ -67,7 +67,7 @@ std::optional<Array> TakeShape(std::string_view& bytes, std::size_t& count) {
   return array;
 }
 
-Taken TakeArray(std::uint64_t kind, std::string_view& bytes, int depth) {
+Taken TakeArray(Oid type, std::uint64_t kind, std::string_view& bytes, int depth) {
   if (depth > kDepthMax || kind > kRecord) return std::nullopt;
   Array array;
   std::size_t count = 0;
@@ -80,6 +80,7 @@ Taken TakeArray(std::uint64_t kind, std::string_view& bytes, int depth) {
       array.fields.push_back(static_cast<Oid>(*field));
     }
     count = array.fields.size();
+    if (IsRowType(type)) array.row_type = type;
   } else {
     auto shape = TakeShape(bytes, count);
     if (!shape) return std::nullopt;
@@ -133,14 +134,14 @@ Taken Take(Oid type, std::string_view& bytes, int depth) {
       const auto bits = GetFixed64(bytes);
       if (!bits) return std::nullopt;
       const auto real = std::bit_cast<double>(*bits);
-      return Datum(type == type_oid::kFloat4 ? static_cast<double>(static_cast<float>(real))
+      return Datum(RepresentationOf(type) == type_oid::kFloat4 ? static_cast<double>(static_cast<float>(real))
                                              : real);
     }
     case Form::kInterval:
       return TakeInterval(bytes);
     case Form::kArray:
     case Form::kRecord:
-      return TakeArray(*head, bytes, depth);
+      return TakeArray(type, *head, bytes, depth);
     default:
       return TakeText(form, static_cast<std::size_t>(*head - 1), bytes);
   }
