@@ -3,17 +3,46 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "base/feature.h"
+#include "sql/bind/type_binders.h"
 #include "sql/parse/parser.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
+#include "sql/types/value_parts.h"
 
 namespace coterie::sql {
 
 using Kind = Expr::Kind;
+
+namespace {
+
+SqlResult<Datum> CallOutput(Arguments a, Types types, const CallContext& context) {
+  return Datum(ToText(types[0], a[0], context.style));
+}
+/// A value's text, which has no type yet.
+constexpr Function kOutputFunction = InternalFunction("output", 's', true, CallOutput);
+
+/// The column that `relation.column%TYPE` names. Errors: 42601, 42P01, 42703.
+SqlResult<TypeRef> FindColumnType(Nodes names, const SessionState& session) {
+  if (names.size() < 2)
+    return Refuse("42601", "improper %TYPE reference (too few dotted names)");
+  const std::string_view relation = WordOf(names[names.size() - 2]);
+  const TablePtr table =
+      session.FindTable(names.size() > 2 ? WordOf(names[names.size() - 3]) : "", relation);
+  if (table == nullptr)
+    return Refuse("42P01", fmt::format("relation \"{}\" does not exist", relation));
+  const int column = table->ColumnOf(LastWord(names));
+  if (column < 0) {
+    return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist",
+                                       LastWord(names), relation));
+  }
+  return TypeRef{table->stored.columns(column).type(), table->stored.columns(column).modifier()};
+}
+
+}  // namespace
 
 Binder::Binder(SessionState& session, std::string_view text, std::vector<Oid> parameters)
     : session_(session),
@@ -65,27 +94,33 @@ SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier
   if (value->kind == Kind::kParameter) {
     Oid& settled = parameters_[static_cast<std::size_t>(value->place.slot)];
     if (settled == 0 || settled == type_oid::kUnknown) settled = type;
-    value->type = settled;
+    if (std::exchange(value->type, settled) == type_oid::kUnknown && IsOfCatalog(settled)) {
+      COT_ASSIGN(value, CheckInput(std::move(value)));
+    }
   }
   if (value->type == type && (modifier == -1 || modifier == value->modifier)) return value;
-  if (value->kind == Kind::kConstant && value->type == type_oid::kUnknown) {
-    // Reading a text refuses one that is too long; an explicit cast cuts it.
-    const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
-    if (context == CastContext::kExplicit && modifier != -1 && CategoryOf(scalar) == 'S') {
-      COT_ASSIGN(value, Coerce(std::move(value), type, -1, context));
-      return Coerce(std::move(value), type, modifier, context);
-    }
-    ExprPtr out = Expr::Constant(type, Datum());
-    out->modifier = modifier;
-    out->location = value->location;
-    if (value->value.is_null()) return out;
-    auto read = ReadLiteral(value->value, type, modifier);
-    if (!read) return std::unexpected(At(std::move(read.error()), value->location));
-    out->value = std::move(*read);
-    return out;
+  const CatalogNames* const names = context_->names.get();
+  const bool of_catalog = IsOfCatalog(value->type) || IsOfCatalog(type);
+  if (of_catalog && !RowBinder(*this).MayCoerce(value, type, context)) {
+    return Refuse("42846", fmt::format("cannot cast type {} to {}", FormatType(value->type, -1),
+                                       FormatType(type, -1)));
   }
-  if (value->type != type && value->type != type_oid::kUnknown &&
-      !CanCast(value->type, type, context)) {
+  if (IsDomain(value->type) || IsDomain(type)) {
+    const TypeRef base = BaseType(type, modifier, names);
+    COT_ASSIGN(value, Coerce(DomainBinder(*this).ToBase(std::move(value)), base.type, base.modifier,
+                             context));
+    return IsDomain(type) ? DomainBinder(*this).ToDomain(std::move(value), type) : value;
+  }
+  if (value->kind == Kind::kConstant && value->type == type_oid::kUnknown)
+    return CoerceLiteral(std::move(value), type, modifier, context);
+  const bool built_in = CanCast(value->type, type, context, names);
+  if (value->type != type && value->type != type_oid::kUnknown && (of_catalog || !built_in)) {
+    COT_ASSIGN(ExprPtr own, BindUserCast(value, type, context));
+    if (own != nullptr) return Coerce(std::move(own), type, modifier, context);
+  }
+  if (IsComposite(value->type) && IsComposite(type))
+    return RowBinder(*this).CoerceRow(std::move(value), {type, modifier}, context);
+  if (!built_in) {
     return Refuse("42846", fmt::format("cannot cast type {} to {}", FormatType(value->type, -1),
                                        FormatType(type, -1)));
   }
@@ -104,13 +139,47 @@ SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier
   out->compared = value->type;
   out->context = context;
   out->location = value->location;
-  return out;
+  return CheckInput(std::move(out));
+}
+
+SqlResult<ExprPtr> Binder::CoerceLiteral(ExprPtr value, Oid type, std::int32_t modifier,
+                                         CastContext context) {
+  // Reading a text refuses one that is too long; an explicit cast cuts it.
+  const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
+  if (context == CastContext::kExplicit && modifier != -1 && CategoryOf(scalar) == 'S') {
+    COT_ASSIGN(value, CoerceLiteral(std::move(value), type, -1, context));
+    return Coerce(std::move(value), type, modifier, context);
+  }
+  ExprPtr out = Expr::Constant(type, Datum());
+  out->modifier = modifier;
+  out->location = value->location;
+  if (value->value.is_null()) return out;
+  auto read = ReadLiteral(value->value, type, modifier);
+  if (!read) return std::unexpected(At(std::move(read.error()), value->location));
+  out->value = std::move(*read);
+  return CheckInput(std::move(out));
+}
+
+SqlResult<ExprPtr> Binder::CoerceAssigned(ExprPtr value, Oid type, std::int32_t modifier) {
+  constexpr CastContext kContext = CastContext::kAssignment;
+  const Oid from = TypeOf(*value);
+  const Oid base = BaseType(type, context_->names.get());
+  if (IsComposite(from) && IsRowType(base) && BaseType(from, context_->names.get()) != base) {
+    if (SqlResult<ExprPtr> exact = Coerce(value, type, modifier, kContext)) return exact;
+    ExprPtr fields = Expr::Make(Kind::kCast, base, {std::move(value)});
+    fields->compared = type_oid::kRecord;
+    fields->context = kContext;
+    COT_ASSIGN(value, CheckInput(std::move(fields)));
+  } else if (!RowBinder(*this).MayCoerce(value, type, kContext)) {
+    value = Expr::Make(Kind::kCall, type_oid::kUnknown, {std::move(value)});
+    value->call = {.function = &kOutputFunction, .arguments = {from}, .result = value->type};
+  }
+  return Coerce(std::move(value), type, modifier, kContext);
 }
 
 SqlResult<ExprPtr> Binder::CoerceColumn(ExprPtr value, const catalog::Column& column) {
   const Oid type = TypeOf(*value);
-  if (type != column.type() && type != type_oid::kUnknown &&
-      !CanCast(type, column.type(), CastContext::kAssignment)) {
+  if (!RowBinder(*this).MayCoerce(value, column.type(), CastContext::kAssignment)) {
     SqlError error{.state = "42804"};
     error.message =
         fmt::format("column \"{}\" is of type {} but expression is of type {}", column.name(),
@@ -123,8 +192,10 @@ SqlResult<ExprPtr> Binder::CoerceColumn(ExprPtr value, const catalog::Column& co
 
 SqlResult<ExprPtr> Binder::Settle(ExprPtr value) {
   if (TypeOf(*value) != type_oid::kUnknown) {
-    value->type = TypeOf(*value);
-    return value;
+    RowBinder(*this).NoteFields(*value);
+    if (value->type == TypeOf(*value)) return value;
+    const Oid settled = TypeOf(*value);
+    return Coerce(std::move(value), settled, -1, CastContext::kImplicit);
   }
   return Coerce(std::move(value), type_oid::kText, -1, CastContext::kImplicit);
 }
@@ -132,7 +203,7 @@ SqlResult<ExprPtr> Binder::Settle(ExprPtr value) {
 SqlResult<Oid> Binder::Common(std::span<const ExprPtr> values, std::string_view construct) {
   std::vector<Oid> types;
   for (const ExprPtr& value : values) types.push_back(TypeOf(*value));
-  auto type = CommonType(types, construct);
+  auto type = CommonType(types, construct, context_->names.get());
   if (!type) {
     const int location = values.empty() ? -1 : values.back()->location;
     return std::unexpected(At(std::move(type.error()), location));
@@ -166,8 +237,12 @@ SqlResult<Query> Binder::CoerceQuery(Query query, std::span<const Oid> types, Ca
 
 SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
   const Nodes names = COT_NODES(&name, names);
-  if (name.setof || name.pct_type)
-    return Refuse("0A000", "SETOF and %TYPE are not supported", name.location);
+  if (name.setof) return Refuse("0A000", "SETOF is not supported here", name.location);
+  if (name.pct_type) {
+    SqlResult<TypeRef> found = FindColumnType(names, session_);
+    if (!found) return std::unexpected(At(std::move(found.error()), name.location));
+    return found;
+  }
   const std::string_view word = LastWord(names);
   const Type* const known =
       names.size() > 1 && WordOf(names[0]) != "pg_catalog" ? nullptr : FindType(word);
@@ -176,6 +251,8 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     std::vector<std::string> words;
     for (const Node* node : names) words.emplace_back(WordOf(node));
     type = context_->names->FindType(words);
+    if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlUserTypes))
+      return Refuse("0A000", "row types are not supported before all nodes are upgraded");
   }
   if (type == 0) {
     return Refuse("42704", fmt::format("type \"{}\" does not exist", word), name.location);
@@ -193,7 +270,7 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     if (!modifier) return std::unexpected(At(std::move(modifier.error()), name.location));
     out.modifier = *modifier;
   }
-  if (name.n_array_bounds > 0 && (ElementOf(type) == 0 || type == type_oid::kName))
+  if (name.n_array_bounds > 0 && (ElementOf(type) == 0 || ArrayTypeOf(type) != 0))
     out.type = ArrayTypeOf(type);
   if (out.type == 0) {
     return Refuse("42704", fmt::format("type \"{}[]\" does not exist", word), name.location);

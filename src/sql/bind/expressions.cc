@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <iterator>
 #include <utility>
 
-#include "sql/bind/binder.h"
-#include "sql/catalog/set_functions.h"
+#include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/arrays.h"
@@ -20,7 +18,6 @@ using Kind = Expr::Kind;
 namespace {
 
 constexpr std::size_t kRowFieldsMax = 1664;
-constexpr std::size_t kSubscriptsMax = 6;
 
 SqlStatus CheckCollatable(Oid type) {
   const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
@@ -29,33 +26,8 @@ SqlStatus CheckCollatable(Oid type) {
                 fmt::format("collations are not supported by type {}", FormatType(type, -1)));
 }
 
-COT_SQL(NameSubscript, "raw_array_subscript_handler") {
-  const std::string& name = a[0].text();
-  const std::int64_t at = a[1].integer();
-  if (at < 0 || at >= FindType(type_oid::kName)->length) return Datum();
-  const auto byte = static_cast<std::size_t>(at);
-  return Integer(byte < name.size() ? static_cast<std::int8_t>(name[byte]) : 0);
-}
-
-/// name[i]: a name is an array of "char" from 0, padded with zeros.
-ExprPtr ByteOfName(std::vector<ExprPtr> arguments) {
-  static constexpr Oid kArguments[] = {type_oid::kName, type_oid::kInt4};
-  static constexpr Function kSubscript = {.oid = 0,
-                                          .name = "name_subscript",
-                                          .arguments = kArguments,
-                                          .result = type_oid::kChar,
-                                          .defaults = 0,
-                                          .variadic = false,
-                                          .strict = true,
-                                          .set = false,
-                                          .volatility = 'i',
-                                          .call = NameSubscript};
-  ExprPtr out = Expr::Make(Kind::kCall, type_oid::kChar, std::move(arguments));
-  out->call = {.function = &kSubscript,
-               .arguments = {type_oid::kName, type_oid::kInt4},
-               .result = type_oid::kChar};
-  return out;
-}
+/// Unlike a domain over an array, an int2vector or an oidvector, it has no array type of its own.
+bool IsTrueArray(Oid type) { return CategoryOf(type) == 'A' && ArrayTypeOf(type) == 0; }
 
 }  // namespace
 
@@ -76,9 +48,9 @@ SqlResult<ExprPtr> Binder::Bind(const Node* node) {
     case COT_NODE(A_CONST):
       return BindConstant(*node->a_const);
     case COT_NODE(PARAM_REF):
-      return BindParameter(*node->param_ref);
+      return BindParameterOrVariable(*node->param_ref);
     case COT_NODE(COLUMN_REF):
-      return BindColumn(*node->column_ref);
+      return BindColumnOrVariable(*node->column_ref);
     case COT_NODE(A_EXPR):
       return BindOperator(*node->a_expr);
     case COT_NODE(BOOL_EXPR):
@@ -140,7 +112,7 @@ SqlResult<ExprPtr> Binder::BindBool(const Node* node, std::string_view clause) {
   level_->clause = before;
   COT_ASSIGN(ExprPtr value, std::move(bound));
   const Oid type = TypeOf(*value);
-  if (type != type_oid::kBool && type != type_oid::kUnknown) {
+  if (PlainType(type) != type_oid::kBool && type != type_oid::kUnknown) {
     return Refuse("42804", fmt::format("argument of {} must be type boolean, not type {}", clause,
                                        FormatType(type, -1)));
   }
@@ -188,20 +160,13 @@ SqlResult<ExprPtr> Binder::BindParameter(const PgQuery__ParamRef& parameter) {
     return Refuse("42P02", fmt::format("there is no parameter ${}", parameter.number),
                   parameter.location);
   }
-  if (in_function_) {
-    COT_ASSIGN(ExprPtr argument,
-               FindVisible("", fmt::format("${}", parameter.number), parameter.location));
-    if (argument != nullptr) return argument;
-    return Refuse("42P02", fmt::format("there is no parameter ${}", parameter.number),
-                  parameter.location);
-  }
   const auto number = static_cast<std::size_t>(parameter.number);
   if (parameters_.size() < number) parameters_.resize(number);
   const Oid known = parameters_[number - 1];
   ExprPtr out = Expr::Make(Kind::kParameter, known == 0 ? type_oid::kUnknown : known);
   out->place.slot = parameter.number - 1;
   out->location = parameter.location;
-  return out;
+  return CheckInput(std::move(out));
 }
 
 SqlResult<ExprPtr> Binder::BindLogic(const PgQuery__BoolExpr& logic) {
@@ -213,7 +178,7 @@ SqlResult<ExprPtr> Binder::BindLogic(const PgQuery__BoolExpr& logic) {
   for (const Node* node : COT_NODES(&logic, args)) {
     COT_ASSIGN(ExprPtr one, Bind(node));
     const Oid type = TypeOf(*one);
-    if (type != type_oid::kBool && type != type_oid::kUnknown) {
+    if (PlainType(type) != type_oid::kBool && type != type_oid::kUnknown) {
       return Refuse("42804",
                     fmt::format("argument of {} must be type boolean, not type {}", word,
                                 FormatType(type, -1)),
@@ -246,7 +211,7 @@ SqlResult<ExprPtr> Binder::BindTest(Kind kind, const Node* argument) {
   } else {
     COT_ASSIGN(value, Settle(std::move(value)));
   }
-  const bool of_fields = of_null && value->type == type_oid::kRecord;
+  const bool of_fields = of_null && IsComposite(value->type);
   ExprPtr out = Expr::Make(kind, type_oid::kBool, {std::move(value)});
   out->joined = of_fields;
   return out;
@@ -310,10 +275,11 @@ SqlResult<ExprPtr> Binder::BindChoice(Kind kind, Nodes arguments, std::string_vi
 
 SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
   COT_ASSIGN(const TypeRef to, FindTypeOf(*cast.type_name));
-  const Oid element = ElementOf(to.type);
-  const bool of_array = cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && CategoryOf(to.type) == 'A';
+  const Oid base = BaseType(to.type, context_->names.get());
+  const bool of_array = cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && CategoryOf(base) == 'A';
   COT_ASSIGN(ExprPtr value,
-             of_array ? BindArray(*cast.arg->a_array_expr, element) : Bind(cast.arg));
+             of_array ? BindArray(*cast.arg->a_array_expr, ElementOf(base)) : Bind(cast.arg));
+  if (to.type == type_oid::kRecord && IsComposite(value->type)) return value;
   const int location = cast.location >= 0 ? cast.location : value->location;
   SqlResult<ExprPtr> done = Coerce(std::move(value), to.type, to.modifier, CastContext::kExplicit);
   if (!done && done.error().position == 0 && done.error().state == "42846") {
@@ -330,12 +296,8 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
   for (const Node* node : COT_NODES(&array, elements)) {
     const bool nested = node->node_case == COT_NODE(A_ARRAY_EXPR);
     COT_ASSIGN(ExprPtr one, nested ? BindArray(*node->a_array_expr, element) : Bind(node));
-    const Oid own = TypeOf(*one);
-    if (CategoryOf(own) == 'A' && ArrayTypeOf(own) != 0) {  // int2vector and oidvector
-      return Refuse("0A000", fmt::format("arrays of {} are not supported", FormatType(own, -1)),
-                    array.location);
-    }
-    joined = joined || CategoryOf(own) == 'A';
+    RowBinder(*this).NoteFields(*one);
+    joined = joined || IsTrueArray(TypeOf(*one));
     elements.push_back(std::move(one));
   }
   if (elements.empty() && element == 0) {
@@ -351,7 +313,7 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
     COT_ASSIGN(one, Coerce(std::move(one), type, -1, CastContext::kExplicit));
   }
   // An array of arrays is of the same type as each of them.
-  const bool nests = joined || (ElementOf(type) != 0 && ArrayTypeOf(type) == 0);
+  const bool nests = joined || IsTrueArray(type);
   const Oid whole = nests ? type : ArrayTypeOf(type);
   if (whole == 0) {
     return Refuse("42704",
@@ -360,73 +322,23 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
   }
   ExprPtr out = Expr::Make(Kind::kArray, whole, std::move(elements));
   out->joined = nests;
-  if (element == 0 && type != type_oid::kRecord) out->modifier = CommonModifier(out->arguments);
+  if (element == 0) out->modifier = CommonModifier(out->arguments);
   return out;
 }
 
 /// ROW (a, t.*): a star stands for its columns.
 SqlResult<ExprPtr> Binder::BindRow(const PgQuery__RowExpr& row) {
-  ExprPtr out = Expr::Make(Kind::kRecord, type_oid::kRecord);
-  for (const Node* node : COT_NODES(&row, args)) {
-    COT_ASSIGN(ExprPtr field, Bind(node));
-    const bool star = node->node_case == COT_NODE(COLUMN_REF) &&
-                      COT_NODES(node->column_ref, fields).back()->node_case == COT_NODE(A_STAR);
-    if (star) {
-      std::ranges::copy(field->arguments, std::back_inserter(out->arguments));
-    } else {
-      out->arguments.push_back(std::move(field));
-    }
-    if (out->arguments.size() > kRowFieldsMax) {
-      return Refuse("54011", "ROW expressions can have at most 1664 entries", row.location);
-    }
-  }
+  COT_ASSIGN(Exprs fields, RowBinder(*this).BindList(COT_NODES(&row, args)));
+  if (fields.size() > kRowFieldsMax)
+    return Refuse("54011", "ROW expressions can have at most 1664 entries", row.location);
+  ExprPtr out = Expr::Make(Kind::kRecord, type_oid::kRecord, std::move(fields));
+  out->location = row.location;
   return out;
 }
 
-SqlResult<ExprPtr> Binder::FieldOf(const Expr& record, std::string_view name, int location) const {
-  for (std::size_t i = 0; record.kind == Kind::kRecord && i < record.arguments.size(); ++i) {
-    const std::string own =
-        record.names == nullptr ? fmt::format("f{}", i + 1) : (*record.names)[i];
-    if (own == name) return record.arguments[i];
-  }
-  const std::vector<RecordField> fields = RecordFieldsOf(record.type, record.modifier);
-  if (const auto field = std::ranges::find(fields, name, &RecordField::name);
-      field != fields.end()) {
-    ExprPtr out = Expr::Make(Kind::kField, field->type, {std::make_shared<Expr>(record)});
-    out->place.slot = static_cast<int>(field - fields.begin());
-    return out;
-  }
-  return Refuse("42703", fmt::format("could not identify column \"{}\" in record data type", name),
-                location);
-}
-
 SqlResult<ExprPtr> Binder::BindIndirection(const PgQuery__AIndirection& indirection) {
-  COT_ASSIGN(ExprPtr array, Bind(indirection.arg));
-  Nodes steps = COT_NODES(&indirection, indirection);
-  for (; !steps.empty() && !WordOf(steps.front()).empty(); steps = steps.subspan(1)) {
-    COT_ASSIGN(array, FieldOf(*array, WordOf(steps.front()), array->location));
-  }
-  if (steps.empty()) return array;
-  if (steps.size() > kSubscriptsMax)
-    return Refuse("54000", "number of array dimensions exceeds the maximum (6)");
-  const Oid element = CategoryOf(array->type) == 'A' ? ElementOf(array->type) : 0;
-  Exprs arguments = {array};
-  for (const Node* node : steps) {
-    if (node->node_case != COT_NODE(A_INDICES)) {
-      return Refuse("0A000", "this way into a value is not supported");
-    }
-    if (node->a_indices->is_slice) return Refuse("0A000", "slices of arrays are not supported");
-    COT_ASSIGN(ExprPtr index, Bind(node->a_indices->uidx));
-    COT_ASSIGN(index, Coerce(std::move(index), type_oid::kInt4, -1, CastContext::kAssignment));
-    arguments.push_back(std::move(index));
-  }
-  if (array->type == type_oid::kName && steps.size() == 1) return ByteOfName(std::move(arguments));
-  if (element == 0) {
-    return Refuse("42804", fmt::format("cannot subscript type {} because it does not support "
-                                       "subscripting",
-                                       FormatType(array->type, -1)));
-  }
-  return Expr::Make(Kind::kSubscript, element, std::move(arguments));
+  COT_ASSIGN(ExprPtr value, Bind(indirection.arg));
+  return SubscriptBinder(*this).BindSteps(std::move(value), COT_NODES(&indirection, indirection));
 }
 
 SqlResult<ExprPtr> Binder::BindValueFunction(const PgQuery__SQLValueFunction& function) {

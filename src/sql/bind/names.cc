@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "sql/bind/type_binders.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -23,9 +23,11 @@ SqlResult<const Source*> FindTableSource(const QueryLevel& level, std::string_vi
   return found;
 }
 
-/// No table has children, so tableoid is a constant, except where an outer join found no row. A
+/// Unless descendants are read too, tableoid is a constant, except where an outer join found no row. A
 /// NOT NULL column shows that. Error: 0A000, the table has none.
 SqlResult<ExprPtr> TableOidOf(const Source& source) {
+  if (source.tree != nullptr)
+    return Expr::Slot(source.places.first + source.places.count + 1, type_oid::kOid, -1, "tableoid");
   ExprPtr oid = Expr::Constant(type_oid::kOid, Datum(std::int64_t{source.table->oid()}));
   if (!source.nullable) return oid;
   for (const VisibleColumn& column : source.columns) {
@@ -37,6 +39,41 @@ SqlResult<ExprPtr> TableOidOf(const Source& source) {
                       {std::move(found), std::move(oid), Expr::Constant(type_oid::kOid, Datum())});
   }
   return Refuse("0A000", "tableoid in an outer join is supported only with a NOT NULL column");
+}
+
+struct FoundSource {
+  QueryLevel* level = nullptr;
+  const Source* source = nullptr;  ///< null: there is none
+  int depth = 0;
+};
+
+/// The innermost item of FROM that has the name.
+FoundSource FindSourceNamed(QueryLevel* level, std::string_view name) {
+  for (int depth = 0; level != nullptr && !name.empty(); level = level->outer, ++depth) {
+    if (level->hidden) continue;
+    for (const Source& source : std::span(level->sources).subspan(level->first_source)) {
+      if (source.name == name && !source.hidden) return {level, &source, depth};
+    }
+  }
+  return {};
+}
+
+/// The fields of a source's whole row. Those of a table include the columns that were added after
+/// the stored definition that names it.
+std::vector<ExprPtr> WholeRowColumns(const Source& source) {
+  std::vector<ExprPtr> out;
+  const Table* const table = source.table.get();
+  if (table == nullptr || source.columns.size() >= table->shape->fields().size()) {
+    for (const VisibleColumn& column : source.columns) out.push_back(column.value);
+    return out;
+  }
+  for (int i = 0; i < table->stored.columns_size(); ++i) {
+    const catalog::Column& column = table->stored.columns(i);
+    if (column.dropped()) continue;
+    out.push_back(
+        Expr::Slot(source.places.first + i, column.type(), column.modifier(), column.name()));
+  }
+  return out;
 }
 
 }  // namespace
@@ -87,53 +124,44 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   const std::string_view table = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
   COT_ASSIGN(ExprPtr found, FindVisible(table, name, reference.location));
   if (found != nullptr) return found;
-  if (name == "tableoid" && level_ != nullptr && !level_->hidden) {
-    COT_ASSIGN(const Source* const source, FindTableSource(*level_, table));
-    if (source != nullptr) {
-      COT_ASSIGN(ExprPtr oid, TableOidOf(*source));
-      Use(*level_, *oid);
-      return oid;
-    }
+  int depth = 0;
+  for (QueryLevel* level = level_; level != nullptr && name == "tableoid";
+       level = level->outer, ++depth) {
+    if (level->hidden) continue;
+    COT_ASSIGN(const Source* const source, FindTableSource(*level, table));
+    if (source == nullptr) continue;
+    COT_ASSIGN(const ExprPtr oid, TableOidOf(*source));
+    Use(*level, *oid);
+    Capture(depth, *oid);
+    return Deepened(oid, depth);
   }
   if (table.empty()) {
     if (ExprPtr row = FindRow(name, reference.location, true)) return row;
     return Refuse("42703", fmt::format("column \"{}\" does not exist", name), reference.location);
   }
-  for (const QueryLevel* level = level_; level != nullptr; level = level->outer) {
-    for (const Source& source : std::span(level->sources).subspan(level->first_source)) {
-      if (source.name != table || source.hidden || level->hidden) continue;
-      return Refuse("42703", fmt::format("column {}.{} does not exist", table, name),
-                    reference.location);
-    }
+  if (ExprPtr row = FindRow(table, reference.location, true)) {
+    COT_ASSIGN(ExprPtr call, BindFieldCall(std::move(row), name, reference.location));
+    if (call != nullptr) return call;
+    return Refuse("42703", fmt::format("column {}.{} does not exist", table, name),
+                  reference.location);
   }
   return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table),
                 reference.location);
 }
 
 ExprPtr Binder::FindRow(std::string_view table, int location, bool as_value) {
-  int depth = 0;
-  for (QueryLevel* level = level_; level != nullptr; level = level->outer, ++depth) {
-    if (level->hidden) continue;
-    const auto sources = std::span(level->sources).subspan(level->first_source);
-    const auto source = std::ranges::find_if(sources, [&](const Source& one) {
-      return one.name == table && !one.hidden && !table.empty();
-    });
-    if (source == sources.end()) continue;
-    ExprPtr out = Expr::Make(Expr::Kind::kRecord, type_oid::kRecord);
-    std::vector<std::string> names;
-    for (const VisibleColumn& column : source->columns) {
-      Use(*level, *column.value);
-      Capture(depth, *column.value);
-      out->arguments.push_back(std::make_shared<Expr>(*Deepened(column.value, depth)));
-      names.push_back(column.name);
-    }
-    if (as_value && source->scalar) return out->arguments[0];
-    out->names = std::make_shared<const std::vector<std::string>>(std::move(names));
-    out->joined = source->nullable;
-    out->location = location;
-    return out;
+  const auto [level, source, depth] = FindSourceNamed(level_, table);
+  if (source == nullptr) return nullptr;
+  Exprs columns = WholeRowColumns(*source);
+  for (ExprPtr& column : columns) {
+    Use(*level, *column);
+    Capture(depth, *column);
+    column = std::make_shared<Expr>(*Deepened(column, depth));
   }
-  return nullptr;
+  if (as_value && source->scalar) return columns[0];
+  ExprPtr out = RowBinder(*this).WholeRow(*source, std::move(columns));
+  out->location = location;
+  return out;
 }
 
 /// Null: there is none.
@@ -168,6 +196,8 @@ void Binder::Use(QueryLevel& level, const Expr& column) {
       const int at = place.slot - source.places.first;
       if (at < 0 || at >= source.places.count) continue;
       source.used.insert(at);
+      if (source.relation != 0)
+        uses_[source.relation].Of(source.role).AddColumn(privilege::kSelect, at);
       if (source.table != nullptr) context_->names->NoteColumn(*source.table, at);
     }
   });
@@ -198,9 +228,12 @@ SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Ta
     return {};
   }
   const std::string_view table = WordOf(fields[fields.size() - 2]);
-  if (const ExprPtr row = FindRow(table, reference.location)) {
-    for (std::size_t i = 0; i < row->arguments.size(); ++i)
-      out->push_back({.name = (*row->names)[i], .value = row->arguments[i]});
+  if (const auto [level, source, depth] = FindSourceNamed(level_, table); source != nullptr) {
+    for (const VisibleColumn& column : source->columns) {
+      Use(*level, *column.value);
+      Capture(depth, *column.value);
+      out->push_back({column.name, std::make_shared<Expr>(*Deepened(column.value, depth))});
+    }
     return {};
   }
   return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table),

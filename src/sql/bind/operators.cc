@@ -24,18 +24,18 @@ bool IsInteger(Oid type) {
 }
 
 /// The type by whose order two values can be compared at once; 0: an operator's function must.
-Oid ComparedAs(Oid left, Oid right) {
+Oid ComparedAs(Oid left, Oid right, const CatalogNames& names) {
   if (IsInteger(left) && IsInteger(right)) return type_oid::kInt8;
-  if (left != right || !IsOrdered(left) || left == type_oid::kRecord) return 0;
+  if (left != right || !names.IsOrdered(left) || left == type_oid::kRecord) return 0;
   return left;
 }
 
 /// What an operator turned out to be, put into an expression that applies it.
-void SetOperator(std::string_view sign, const FunctionCall& call, Expr* out) {
+void SetOperator(std::string_view sign, const FunctionCall& call, const CatalogNames& names, Expr* out) {
   const auto comparison = std::ranges::find(kComparisons, sign);
   const Oid compared = comparison == kComparisons.end() || call.arguments.size() != 2
                            ? 0
-                           : ComparedAs(call.arguments[0], call.arguments[1]);
+                           : ComparedAs(call.arguments[0], call.arguments[1], names);
   if (compared == 0) {
     out->call = call;
     return;
@@ -80,8 +80,10 @@ Nodes ItemsOf(const Node* node) {
 
 SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr right,
                                    int location) {
+  COT_ASSIGN(ExprPtr own, BindUserOperator(sign, &left, &right, location));
+  if (own != nullptr) return own;
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
-  auto call = ResolveOperator(sign, left_type, TypeOf(*right));
+  auto call = ResolveOperator(sign, left_type, TypeOf(*right), context_->names.get());
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));
@@ -92,7 +94,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   }
   ExprPtr out = Expr::Make(Kind::kCall, call->result, std::move(arguments));
   out->location = location;
-  SetOperator(sign, *call, out.get());
+  SetOperator(sign, *call, *context_->names, out.get());
   if (out->compared != 0) out->kind = Kind::kCompare;
   return out;
 }
@@ -128,6 +130,8 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
       Let let;
       COT_ASSIGN(ExprPtr equal,
                  Operate("=", let.Share(std::move(left)), std::move(right), e.location));
+      if (equal->arguments.size() != 2 || equal->type != type_oid::kBool)
+        return Refuse("0A000", "NULLIF is not supported with this = operator", e.location);
       left = equal->arguments[0];  // as the operator takes it: NULLIF(1, 2.5) is numeric
       const Oid type = left->type;
       ExprPtr out = std::move(let).In(
@@ -152,7 +156,7 @@ SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distin
     COT_ASSIGN(left, Settle(std::move(left)));
     return Expr::Make(distinct ? Kind::kIsNotNull : Kind::kIsNull, type_oid::kBool, {left});
   }
-  if (left->kind == Kind::kRecord && right->kind == Kind::kRecord) {
+  if (AreRowConstructors(*left, *right)) {
     if (left->arguments.size() != right->arguments.size())
       return Refuse("42601", "unequal number of entries in row expressions", location);
     COT_TRY(CheckStack());
@@ -169,6 +173,8 @@ SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distin
     equal->kind = distinct ? Kind::kIsDistinct : Kind::kIsNotDistinct;
     return equal;
   }
+  if (equal->arguments.size() != 2 || equal->type != type_oid::kBool)
+    return Refuse("0A000", "IS DISTINCT FROM is not supported with this = operator", location);
   // Two types that an operator compares: COALESCE(a = b, a IS NULL AND b IS NULL).
   Exprs nulls;
   for (ExprPtr& side : equal->arguments) {
@@ -182,10 +188,12 @@ SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distin
 
 SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array,
                                           bool any, int location) {
-  Oid type = TypeOf(*array);
+  const CatalogNames* const names = context_->names.get();
+  Oid type = BaseType(TypeOf(*array), names);
   if (type == type_oid::kUnknown) {
     // '{1,2}' or $1: an array of what is on the left.
-    type = ArrayTypeOf(TypeOf(*left) == type_oid::kUnknown ? Oid{type_oid::kText} : TypeOf(*left));
+    const Oid other = BaseType(TypeOf(*left), names);
+    type = ArrayTypeOf(other == type_oid::kUnknown ? Oid{type_oid::kText} : other);
     if (type != 0) {
       COT_ASSIGN(array, Coerce(std::move(array), type, -1, CastContext::kImplicit));
     }
@@ -194,7 +202,7 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
   if (element == 0) {
     return Refuse("42809", "op ANY/ALL (array) requires array on right side", location);
   }
-  auto call = ResolveOperator(sign, TypeOf(*left), element);
+  auto call = ResolveOperator(sign, TypeOf(*left), element, names);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (call->result != type_oid::kBool) {
     return Refuse("42809", "op ANY/ALL (array) requires operator to yield boolean", location);
@@ -208,7 +216,7 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
   ExprPtr out = Expr::Make(any ? Kind::kAny : Kind::kAll, type_oid::kBool,
                            {std::move(left), std::move(array)});
   out->location = location;
-  SetOperator(sign, *call, out.get());
+  SetOperator(sign, *call, *context_->names, out.get());
   return out;
 }
 
@@ -216,7 +224,7 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
   COT_ASSIGN(ExprPtr left, Bind(e.lexpr));
   COT_ASSIGN(Exprs list, BindAll(ItemsOf(e.rexpr)));
   Exprs together;
-  const Oid type = left->kind == Kind::kRecord ? 0 : SplitInList(left, &list, &together);
+  const Oid type = TypeOf(*left) == type_oid::kRecord ? 0 : SplitInList(left, &list, &together);
   if (list.empty()) return CompareWithArray(e, std::move(left), std::move(together), type);
   return CompareWithEach(e, std::move(left), std::move(list), std::move(together), type);
 }
@@ -316,7 +324,8 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
                                        int location) {
   if (left.size() != right.size())
     return Refuse("42601", "unequal number of entries in row expressions", location);
-  if (std::ranges::find(kComparisons, sign) == kComparisons.end() || left.empty()) {
+  const bool by_bytes = sign == "~<~" || sign == "~<=~" || sign == "~>~" || sign == "~>=~";
+  if ((std::ranges::find(kComparisons, sign) == kComparisons.end() && !by_bytes) || left.empty()) {
     return Refuse("0A000", fmt::format("operator {} is not supported for rows", sign), location);
   }
   if (sign == "=" || sign == "<>") {

@@ -10,13 +10,13 @@
 namespace coterie::sql {
 
 SqlResult<SortKey> Binder::EqualityOf(int column, Oid type) const {
-  if (IsOrdered(type)) return SortKey{.column = column, .type = type};
+  if (context_->names->IsOrdered(type)) return SortKey{.column = column, .type = type};
   return Refuse("42883", fmt::format("could not identify an equality operator for type {}",
                                      FormatType(type, -1)));
 }
 
 SqlResult<SortKey> Binder::KeyOf(const PgQuery__SortBy& sort, int column, Oid type) {
-  if (!IsOrdered(type)) {
+  if (!context_->names->IsOrdered(type)) {
     return Refuse(
         "42883",
         fmt::format("could not identify an ordering operator for type {}", FormatType(type, -1)),

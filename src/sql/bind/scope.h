@@ -7,11 +7,14 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/catalog/privileges.h"
 #include "sql/logical/node.h"
 #include "sql/parse/tree.h"
 #include "sql/session.h"
 
 namespace coterie::sql {
+
+struct TableTree;
 
 /// A column that a query's expressions may name.
 struct VisibleColumn {
@@ -33,6 +36,9 @@ struct Source {
   /// The type of its whole row, if it is a view or a function of a row type or of a domain over
   /// one; 0: that of `table`, or else `record`.
   Oid row_type = 0;
+  std::shared_ptr<const TableTree> tree{};  ///< not null: the table's descendants are read too
+  Oid relation = 0;            ///< the table or view whose column privileges count; 0: none
+  RoleId role = kCurrentRole;  ///< whose those are
   bool hidden = false;     ///< a JOIN around it has a name of its own
   bool nullable = false;   ///< an outer join may find no row of it
   bool scalar = false;     ///< a function whose only column is also its whole row
@@ -46,6 +52,7 @@ struct FromItem {
   logical::NodePtr rows{};  ///< of a query or of functions
   bool shared = false;      ///< it is a query of WITH
   int key_place = -1;       ///< of a table: the column of its rows' keys, if they are wanted
+  std::vector<ExprPtr> policies{};  ///< of a table: what its rows must satisfy to be seen
   // Of a join.
   JoinKind join = JoinKind::kInner;
   std::unique_ptr<FromItem> left{};

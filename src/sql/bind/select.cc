@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/binder.h"
 #include "sql/bind/column_name.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
@@ -80,8 +80,11 @@ logical::NodePtr FilteredLazily(logical::NodePtr plan, std::vector<ExprPtr> cond
 
 std::string NameFor(const Node* node) {
   switch (node->node_case) {
-    case COT_NODE(COLUMN_REF):
-      return std::string(LastWord(COT_NODES(node->column_ref, fields)));
+    case COT_NODE(COLUMN_REF): {
+      const Nodes fields = COT_NODES(node->column_ref, fields);
+      const bool whole_row = LastWord(fields).empty() && fields.size() > 1;
+      return std::string(LastWord(fields.first(fields.size() - (whole_row ? 1 : 0))));
+    }
     case COT_NODE(FUNC_CALL):
       return std::string(LastWord(COT_NODES(node->func_call, funcname)));
     case COT_NODE(TYPE_CAST): {
@@ -155,6 +158,9 @@ SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer)
         break;
       case COT_NODE(DELETE_STMT):
         out = BindDelete(*statement->delete_stmt, outer);
+        break;
+      case COT_NODE(MERGE_STMT):
+        out = BindMerge(*statement->merge_stmt, outer);
         break;
       default:
         out = Refuse("0A000", "this kind of statement is not supported here");
@@ -264,12 +270,9 @@ SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
   for (const Node* node : list) {
     if (out.size() > kTargetsMax) break;
     const Node* const value = node->res_target->val;
-    if (value->node_case == COT_NODE(COLUMN_REF)) {
-      const Nodes fields = COT_NODES(value->column_ref, fields);
-      if (fields.back()->node_case == COT_NODE(A_STAR)) {
-        COT_TRY(ExpandStar(*value->column_ref, &out));
-        continue;
-      }
+    if (RowBinder::IsStar(*value)) {
+      COT_TRY(RowBinder(*this).ExpandStar(*value, &out));
+      continue;
     }
     COT_ASSIGN(Target target, BindTarget(*node->res_target));
     out.push_back(std::move(target));
@@ -281,6 +284,7 @@ SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
 
 SqlResult<Binder::Target> Binder::BindTarget(const PgQuery__ResTarget& target) {
   COT_ASSIGN(ExprPtr value, Bind(target.val));
+  RowBinder(*this).NoteFields(*value);
   std::string name = *target.name != '\0' ? target.name : NameFor(target.val);
   // The syntax does not tell what the column of (SELECT * FROM t) is called.
   for (const Expr* e = value.get(); name.empty(); e = e->arguments[0].get()) {

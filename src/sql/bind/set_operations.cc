@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/bind/type_binders.h"
 #include "sql/parse/fields.h"
 #include "sql/types/type.h"
 
@@ -25,11 +25,7 @@ int CountRecursiveReferences(const SharedScope* scope) {
 /// operation. The plan passes its value on unchanged, so only `query`'s description changes.
 void SettleParameters(const PgQuery__SelectStmt& branch, const std::vector<Oid>& types,
                       Query* query, std::vector<Oid>* parameters) {
-  const auto is_star = [](const Node* target) {
-    const Node* const value = target->res_target->val;
-    return value->node_case == COT_NODE(COLUMN_REF) &&
-           LastWord(COT_NODES(value->column_ref, fields)).empty();
-  };
+  const auto is_star = [](const Node* target) { return RowBinder::IsStar(*target->res_target->val); };
   const auto settle = [&](const Node* target, std::size_t column) {
     const Node* const value = target->res_target->val;
     Oid& type = query->columns[column].type;
@@ -54,17 +50,8 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
   const ScopedAssign current(level_, &level);
   std::vector<Exprs> rows;
   for (const Node* node : COT_NODES(&select, values_lists)) {
-    Exprs row;
-    for (const Node* item : COT_NODES(node->list, items)) {
-      COT_ASSIGN(ExprPtr value, Bind(item));
-      const bool star = item->node_case == COT_NODE(COLUMN_REF) &&
-                        LastWord(COT_NODES(item->column_ref, fields)).empty();
-      if (star) {
-        row.insert(row.end(), value->arguments.begin(), value->arguments.end());
-      } else {
-        row.push_back(std::move(value));
-      }
-    }
+    COT_ASSIGN(Exprs row, RowBinder(*this).BindList(COT_NODES(node->list, items)));
+    for (const ExprPtr& value : row) RowBinder(*this).NoteFields(*value);
     if (!rows.empty() && row.size() != rows[0].size()) {
       return Refuse("42601", "VALUES lists must all be the same length");
     }
@@ -143,7 +130,7 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
     return Refuse("42601", fmt::format("each {} query must have the same number of columns", word));
   }
   const auto settle_parameters = [&](const std::vector<Oid>& types) {
-    if (in_function_) return;
+    if (variables_ != nullptr) return;
     SettleParameters(*select.larg, types, left, &parameters_);
     SettleParameters(*select.rarg, types, &right, &parameters_);
   };
@@ -153,7 +140,7 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
   std::vector<Oid> types;
   for (std::size_t i = 0; i < left->columns.size(); ++i) {
     COT_ASSIGN(Oid type,
-               CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type}, word));
+               CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type}, word, context_->names.get()));
     if (type == type_oid::kUnknown) type = type_oid::kText;
     if (!select.all || !adds) COT_TRY(EqualityOf(0, type));
     types.push_back(type);

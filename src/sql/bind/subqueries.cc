@@ -29,7 +29,6 @@ SqlResult<ExprPtr> Binder::BindInnerQuery(const PgQuery__SubLink& link, Query* q
   out->captures.assign(query->captures.begin(), query->captures.end());
   out->constant = query->captures.empty() && !in_step_;
   out->is_volatile = volatiles_ != volatiles;
-  out->call_depth = call_depth_;
   for (const Column& column : query->columns) out->call.arguments.push_back(column.type);
   return out;
 }
@@ -46,13 +45,20 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     out->query = AsSubquery({.root = query.root});
     return out;
   }
+  if (left != nullptr && query.columns.size() == 1 && IsDomain(query.columns[0].type)) {
+    out->call.arguments = {BaseType(query.columns[0].type, context_->names.get())};
+    COT_ASSIGN(query, CoerceQuery(std::move(query), out->call.arguments, CastContext::kImplicit));
+    out->query = AsSubquery(query);
+  }
   // There are no arrays of arrays, so an array is compared as a row of one field.
   if (left != nullptr && left->kind != Kind::kRecord && query.columns.size() == 1 &&
       CategoryOf(query.columns[0].type) == 'A') {
     left = Expr::Make(Kind::kRecord, type_oid::kRecord, {left});
   }
-  if (left != nullptr && left->kind == Kind::kRecord)
-    return CompareWithRows(link, std::move(left), std::move(out), std::move(query));
+  const bool of_fields = left != nullptr && left->kind == Kind::kRecord &&
+                         (left->names == nullptr || query.columns.size() != 1 ||
+                          !IsComposite(query.columns[0].type));
+  if (of_fields) return CompareWithRows(link, std::move(left), std::move(out), std::move(query));
   if (query.columns.size() != 1)
     return Refuse("42601", "subquery must return only one column", link.location);
   Oid type = query.columns[0].type;
@@ -63,7 +69,8 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     out->name = query.columns[0].name;
     return out;
   }
-  const Oid whole = ArrayTypeOf(type);
+  out->joined = CategoryOf(type) == 'A' && ArrayTypeOf(type) == 0;
+  const Oid whole = out->joined ? type : ArrayTypeOf(type);
   if (whole == 0) {
     return Refuse("0A000", fmt::format("there are no arrays of type {}", FormatType(type, -1)),
                   link.location);
@@ -112,6 +119,8 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
     // The operator decides in which types a pair is compared: int4 = float4 in float8.
     COT_ASSIGN(const ExprPtr equal,
                Operate("=", field, Expr::Slot(0, query.columns[i].type), link.location));
+    if (equal->kind != Kind::kCompare && equal->kind != Kind::kCall)
+      return Refuse("0A000", "a user's = is not supported for rows of a subquery", link.location);
     COT_ASSIGN(Oid type, Common(equal->arguments, "IN"));
     if (type == type_oid::kName) type = type_oid::kText;  // a name would cut a long text
     COT_ASSIGN(field, Coerce(equal->arguments[0], type, -1, CastContext::kImplicit));

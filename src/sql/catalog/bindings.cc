@@ -15,6 +15,16 @@ bool IsWritten(const BoundName& name, std::string_view kind,
   return name.kind() == kind && std::ranges::equal(name.words(), words);
 }
 
+/// Null: the text does not name the relation in that way.
+const BoundName* FindBoundColumns(const catalog::Bindings& bound, std::string_view kind,
+                                  const Table& table) {
+  for (const BoundName& name : bound.names()) {
+    if (name.oid() == table.oid() && name.kind() == kind && (kind == "r" || name.columns_size() > 0))
+      return &name;
+  }
+  return nullptr;
+}
+
 std::vector<std::string> QualifiedName(std::string_view schema, std::string_view name) {
   if (schema.empty()) return {std::string(name)};
   return {std::string(schema), std::string(name)};
@@ -83,19 +93,46 @@ void CatalogNames::NoteColumn(const Table& table, int column) const {
   if (recorded_ == nullptr) return;
   const auto number = static_cast<std::uint32_t>(column) + 1;
   for (BoundName& name : *recorded_->mutable_names()) {
-    if (name.oid() == table.oid() && std::ranges::count(name.used(), number) == 0)
+    if (name.oid() == table.oid() && name.kind() == "r" &&
+        std::ranges::count(name.used(), number) == 0)
       name.add_used(number);
   }
 }
 
 std::string_view CatalogNames::ColumnName(const Table& table, int column) const {
   if (bound_ != nullptr) {
-    const auto name = std::ranges::find(bound_->names(), table.oid(), &BoundName::oid);
-    if (name != bound_->names().end())
+    if (const BoundName* const name = FindBoundColumns(*bound_, "r", table))
       return column < name->columns_size() ? std::string_view(name->columns(column)) : "";
   }
   const catalog::Column& stored = table.stored.columns(column);
   return stored.dropped() ? "" : std::string_view(stored.name());
+}
+
+std::vector<CatalogNames::VisibleField> CatalogNames::FieldsOf(const Table& relation) const {
+  const BoundName* const then =
+      bound_ == nullptr ? nullptr : FindBoundColumns(*bound_, "a", relation);
+  std::vector<VisibleField> out;
+  out.reserve(relation.shape->fields().size());
+  for (int i = 0; i < relation.stored.columns_size(); ++i) {
+    const catalog::Column& column = relation.stored.columns(i);
+    if (then != nullptr && i >= then->columns_size()) break;
+    if (column.dropped()) continue;
+    out.push_back({.name = then != nullptr ? then->columns(i) : column.name(),
+                   .position = static_cast<int>(out.size()),
+                   .column = i});
+  }
+  return out;
+}
+
+void CatalogNames::NoteField(const Table& relation, int column) const {
+  BoundName* const name = recorded_ == nullptr ? nullptr : Record("a", {}, relation.oid());
+  if (name == nullptr) return;
+  if (name->columns().empty()) {
+    for (const catalog::Column& one : relation.stored.columns())
+      name->add_columns(one.dropped() ? "" : one.name());
+  }
+  const auto number = static_cast<std::uint32_t>(column) + 1;
+  if (std::ranges::count(name->used(), number) == 0) name->add_used(number);
 }
 
 Oid CatalogNames::FindType(const std::vector<std::string>& name) const {
@@ -107,14 +144,14 @@ Oid CatalogNames::FindType(const std::vector<std::string>& name) const {
 
 bool CatalogNames::MayMean(const std::vector<std::string>& name,
                            const catalog::Function& function) const {
-  if (function.name() != name.back()) return false;
   if (bound_ != nullptr) {
     return std::ranges::any_of(bound_->names(), [&](const BoundName& one) {
       return one.oid() == function.oid() && IsWritten(one, "f", name);
     });
   }
+  if (function.name() != name.back()) return false;
   if (name.size() > 1) return catalog_->SchemaOf(name[name.size() - 2]) == function.schema();
-  return std::ranges::count(path_, function.schema()) > 0;
+  return function.schema() != kTemporary && std::ranges::count(path_, function.schema()) > 0;
 }
 
 void CatalogNames::NoteFunction(const std::vector<std::string>& name, Oid function) const {

@@ -90,8 +90,8 @@ class BindingInference {
       AddSequence(call.args[0]);
     if (words.size() == 1 && !FunctionsNamed(last).empty()) return;
     const Oid function = Resolve(words, [this](const Name& one) -> Oid {
-      for (const auto& [oid, candidate] : catalog_.functions()) {
-        if (names_.MayMean(one, *candidate)) return oid;
+      for (const FunctionPtr& candidate : catalog_.FunctionsNamed(one.back())) {
+        if (names_.MayMean(one, *candidate)) return candidate->oid();
       }
       return 0;
     });

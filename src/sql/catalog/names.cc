@@ -8,7 +8,11 @@
 #include <utility>
 
 #include "base/status.h"
+#include "sql/catalog/routines.h"
+#include "sql/catalog/type_nesting.h"
 #include "sql/types/enums.h"
+#include "sql/types/names.h"
+#include "sql/types/reals.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -72,26 +76,68 @@ bool CatalogNames::IsVisible(Oid relation) const {
   return false;
 }
 
+Oid CatalogNames::TypeIn(Oid schema, std::string_view name) const {
+  if (const EnumPtr type = catalog_->FindEnum(schema, name)) return type->oid();
+  if (const DomainPtr type = catalog_->FindDomain(schema, name)) return type->oid();
+  const TablePtr table = catalog_->Find(schema, name);
+  return table == nullptr ? 0 : table->stored.row_type();
+}
+
+CatalogNames::Name CatalogNames::OfType(Oid type) const {
+  if (const EnumPtr own = catalog_->FindEnum(type)) return {own->schema(), own->name()};
+  if (const DomainPtr own = catalog_->FindDomain(type)) return {own->schema(), own->name()};
+  const TablePtr table = IsRowType(type) ? catalog_->FindRowType(type) : nullptr;
+  return table == nullptr ? Name{} : Name{table->stored.schema(), table->name()};
+}
+
 Oid CatalogNames::LookUpType(const std::vector<std::string>& name) const {
   std::vector<Oid> schemas = path_;
   if (name.size() > 1) schemas = {catalog_->SchemaOf(name[name.size() - 2])};
   std::string_view word = name.back();
-  bool array = word.ends_with("[]");
-  if (array) word.remove_suffix(2);
+  const bool array = word.ends_with("[]");
+  while (word.ends_with("[]")) word.remove_suffix(2);
   for (const Oid schema : schemas) {
-    EnumPtr found = catalog_->FindEnum(schema, word);
-    if (found == nullptr && word.starts_with('_')) {  // what pg_type calls an array
-      found = catalog_->FindEnum(schema, word.substr(1));
-      array = true;
-    }
-    if (found != nullptr) return array ? PartnerOf(found->oid()) : found->oid();
+    if (schema == 0) continue;
+    if (const Oid type = TypeIn(schema, word)) return array ? PartnerOf(type) : type;
+    // pg_type calls an array so.
+    if (const Oid element = word.starts_with('_') ? TypeIn(schema, word.substr(1)) : 0)
+      return PartnerOf(element);
   }
   return 0;
 }
 
 bool CatalogNames::IsTypeVisible(Oid type) const {
-  const EnumPtr own = catalog_->FindEnum(IsEnumArray(type) ? PartnerOf(type) : type);
-  return own == nullptr || LookUpType({own->name()}) == own->oid();
+  const Name name = OfType(DefiningType(type));
+  if (name.schema == 0) return true;
+  return sql::FindType(name.name) == nullptr && LookUpType({name.name}) == DefiningType(type);
+}
+
+TypeRef CatalogNames::BaseOfDomain(Oid domain) const {
+  TypeRef out{.type = domain};
+  while (IsDomain(out.type)) {
+    const DomainPtr found = catalog_->FindDomain(out.type);
+    // A temporary table of another session outlives the types of its columns.
+    if (found == nullptr) return {.type = RepresentationOfDomain(out.type)};
+    out = {.type = found->base(), .modifier = found->modifier()};
+  }
+  return out;
+}
+
+RowShapePtr CatalogNames::ShapeOf(Oid type) const {
+  type = BaseType(type, this);
+  const TablePtr table = IsRowType(type) ? catalog_->FindRowType(type) : nullptr;
+  return table == nullptr ? nullptr : table->shape;
+}
+
+bool CatalogNames::IsOrdered(Oid type) const {
+  if (!IsOfCatalog(type) || IsEnum(type)) return sql::IsOrdered(type);
+  return std::ranges::all_of(TypesWithin(*catalog_, type), sql::IsOrdered);
+}
+
+std::string CatalogNames::TypeName(Oid type, std::int32_t modifier) const {
+  if (!IsOfCatalog(type)) return FormatType(type, modifier);
+  const std::string name = NameOf(type_oid::kRegtype, type);
+  return name.empty() ? "???" : name;
 }
 
 std::string CatalogNames::WithNames(std::string text) const {
@@ -124,13 +170,31 @@ std::string FunctionName(Oid reg_type, const catalog::Function& function, const 
 SqlResult<Oid> FindUserFunction(const std::vector<std::string>& name, const Catalog& catalog,
                                 const CatalogNames& names) {
   Oid found = 0;
-  for (const auto& [oid, function] : catalog.functions()) {
-    if (!names.MayMean(name, *function)) continue;
-    if (std::exchange(found, oid) != 0)
+  for (const FunctionPtr& function : catalog.FunctionsNamed(name.back())) {
+    if (!IsRoutine(*function) || !names.MayMean(name, *function)) continue;
+    if (std::exchange(found, function->oid()) != 0)
       return Refuse("42725", fmt::format("more than one function named \"{}\"", Joined(name)));
   }
   if (found != 0) return found;
   return Refuse("42883", fmt::format("function \"{}\" does not exist", Joined(name)));
+}
+
+/// The types in "integer, numeric(10,2)".
+SqlResult<std::vector<Oid>> ReadTypeList(std::string_view text, const CatalogNames& names) {
+  std::vector<Oid> types;
+  bool quoted = false;
+  int depth = 0;
+  for (std::size_t begin = 0, i = 0; i <= text.size() && !Trimmed(text).empty(); ++i) {
+    const char c = i < text.size() ? text[i] : ',';
+    if (c == '"') quoted = !quoted;
+    if (!quoted && (c == '(' || c == ')')) depth += c == '(' ? 1 : -1;
+    if (i < text.size() && (quoted || depth > 0 || c != ',')) continue;
+    COT_ASSIGN(const Datum type,
+               RegFromText(type_oid::kRegtype, text.substr(begin, i - begin), {.names = &names}));
+    types.push_back(static_cast<Oid>(type.integer()));
+    begin = i + 1;
+  }
+  return types;
 }
 
 SqlResult<Oid> FindValue(const catalog::Enum& type, std::string_view label) {
@@ -150,25 +214,19 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
     return HeldEnum(value.place(), value.label());
   }
   if (reg_type == kRegnamespace) return Quoted(catalog_->SchemaName(object));
+  if (reg_type == kRegrole && roles != nullptr) return roles->NameOfRole(object);
   if (reg_type == kRegrole) return object == kPostgresRole ? "postgres" : "";
   if (reg_type == type_oid::kRegtype) {
-    if (IsEnumArray(object)) {
-      const std::string element = NameOf(reg_type, PartnerOf(object));
-      return element.empty() ? element : element + "[]";
-    }
-    if (const EnumPtr type = catalog_->FindEnum(object)) {
-      const std::string schema(IsTypeVisible(object) ? "" : catalog_->SchemaName(type->schema()));
-      return schema.empty() ? Quoted(type->name()) : Quoted(schema) + "." + Quoted(type->name());
-    }
-    for (const auto& [oid, table] : catalog_->tables()) {
-      if (table->stored.row_type() == object) return NameOf(type_oid::kRegclass, oid);
-    }
-    return {};
+    const Name name = OfType(DefiningType(object));
+    if (name.schema == 0) return {};
+    const std::string schema =
+        IsTypeVisible(object) ? "" : Quoted(catalog_->SchemaName(name.schema)) + ".";
+    return schema + Quoted(name.name) + (IsCatalogArray(object) ? "[]" : "");
   }
   if (reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure) {
-    const auto function = catalog_->functions().find(object);
-    if (function == catalog_->functions().end()) return {};
-    return FunctionName(reg_type, *function->second, *catalog_, *this);
+    const FunctionPtr function = catalog_->FindFunction(object);
+    if (function == nullptr || !IsRoutine(*function)) return {};
+    return FunctionName(reg_type, *function, *catalog_, *this);
   }
   if (reg_type != type_oid::kRegclass) return {};
   const Name name = Of(object);
@@ -189,6 +247,34 @@ Oid CatalogNames::FindRelation(const std::vector<std::string>& name) const {
   return 0;
 }
 
+SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
+  const std::size_t open = text.find('(');
+  if (open == std::string_view::npos) return Refuse("22P02", "expected a left parenthesis");
+  if (!text.ends_with(')')) return Refuse("22P02", "expected a right parenthesis");
+  COT_ASSIGN(const std::vector<std::string> name, SplitName(text.substr(0, open)));
+  COT_ASSIGN(const std::vector<Oid> types,
+             ReadTypeList(text.substr(open + 1, text.size() - open - 2), *this));
+  if (name.size() == 1 || name[name.size() - 2] == "pg_catalog") {
+    for (const Function& function : FunctionsNamed(name.back())) {
+      if (std::ranges::equal(function.arguments, types)) return function.oid;
+    }
+    for (const Aggregate& aggregate : AggregatesNamed(name.back())) {
+      if (std::ranges::equal(aggregate.arguments, types)) return aggregate.oid;
+    }
+  }
+  FunctionPtr first;
+  const auto rank = [this](const FunctionPtr& one) { return std::ranges::find(path_, one->schema()); };
+  for (const FunctionPtr& function : catalog_->FunctionsNamed(name.back())) {
+    if (IsRoutine(*function) && MayMean(name, *function) &&
+        std::ranges::equal(function->arguments(), types, {}, &catalog::Argument::type) &&
+        (first == nullptr || rank(function) < rank(first))) {
+      first = function;
+    }
+  }
+  if (first != nullptr) return first->oid();
+  return Refuse("42883", fmt::format("function \"{}\" does not exist", text));
+}
+
 SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   if (IsEnum(reg_type)) {
     const EnumPtr type = catalog_->FindEnum(reg_type);
@@ -198,12 +284,14 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   Oid number = 0;
   const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
   if (read.ec == std::errc() && read.ptr == text.data() + text.size()) return number;
+  if (reg_type == type_oid::kRegprocedure) return LookUpProcedure(text);
   COT_ASSIGN(const std::vector<std::string> name, SplitName(text));
   if (reg_type == kRegnamespace) {
     if (const Oid schema = catalog_->SchemaOf(name.back())) return schema;
     return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name.back()));
   }
   if (reg_type == kRegrole) {
+    if (roles != nullptr) return roles->OidOfRole(name.back());
     if (name.back() == "postgres") return kPostgresRole;
     return Refuse("42704", fmt::format("role \"{}\" does not exist", name.back()));
   }

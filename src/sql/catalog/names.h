@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/privileges.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -30,6 +31,8 @@ class CatalogNames final : public ObjectNames {
   /// In which names mean what they did when `bound` was recorded. It outlives this.
   static std::shared_ptr<CatalogNames> Replaying(CatalogPtr catalog,
                                                  const catalog::Bindings& bound);
+  /// For regrole. It outlives this; null: only `postgres` is known.
+  const RoleNames* roles = nullptr;
   /// Null: it does not replay.
   const catalog::Bindings* bound() const { return bound_; }
 
@@ -48,9 +51,7 @@ class CatalogNames final : public ObjectNames {
   Oid FindType(const std::vector<std::string>& name) const;
   bool IsTypeVisible(Oid type) const;
   /// As format_type tells it, also of types that only the catalog has.
-  std::string TypeName(Oid type, std::int32_t modifier = -1) const {
-    return WithNames(FormatType(type, modifier));
-  }
+  std::string TypeName(Oid type, std::int32_t modifier = -1) const;
   /// A text in which FormatType had to say such a type by its number.
   std::string WithNames(std::string text) const;
 
@@ -64,6 +65,15 @@ class CatalogNames final : public ObjectNames {
   void NoteColumn(const Table& table, int column) const;
   /// What the text calls a column; "": it cannot see it.
   std::string_view ColumnName(const Table& table, int column) const;
+  /// The fields of a row type that the text can see, as it calls them.
+  struct VisibleField {
+    std::string_view name;
+    int position;  ///< in a value
+    int column;    ///< of the relation, from 0
+  };
+  std::vector<VisibleField> FieldsOf(const Table& relation) const;
+  /// The text selects a field, by its column, from a value of the relation's row type.
+  void NoteField(const Table& relation, int column) const;
   /// Whether a call by that name may be of the function, given fitting arguments.
   bool MayMean(const std::vector<std::string>& name, const catalog::Function& function) const;
   void NoteFunction(const std::vector<std::string>& name, Oid function) const;
@@ -77,6 +87,11 @@ class CatalogNames final : public ObjectNames {
   /// Find and FindType along the path, whatever is recorded or replayed.
   SqlResult<Oid> LookUp(Oid reg_type, std::string_view text) const;
   Oid LookUpType(const std::vector<std::string>& name) const;
+  /// An enum, a domain or a row type; 0: the schema has none of that name.
+  Oid TypeIn(Oid schema, std::string_view name) const;
+  /// Of such a type; its schema is 0 if there is none.
+  Name OfType(Oid type) const;
+  SqlResult<Oid> LookUpProcedure(std::string_view text) const;
   /// 0: nothing. `kind`: as catalog::Bindings::Name has it.
   Oid BoundTo(std::string_view kind, const std::vector<std::string>& words) const;
   /// Null: it does not record, or the object is built in.

@@ -18,8 +18,10 @@ struct TypeChecks {
     std::vector<ExprPtr> holds;  ///< one condition, over a row whose only value is VALUE
   };
 
-  std::string type_name{};  ///< as messages show it
+  // Of a domain.
   std::string schema{};
+  std::string name{};
+  std::string shown_name{};  ///< as messages have it
   bool not_null = false;
   std::vector<Constraint> constraints{};  ///< those of the base domains first, then by name
   std::shared_ptr<const TypeChecks> elements{};

@@ -6,6 +6,7 @@
 
 #include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
+#include "sql/plan/type_checks.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -37,6 +38,7 @@ bool IsImmutableConversion(Oid from, Oid to, CastContext context) {
       return IsImmutableConversion(ElementOf(from), ElementOf(to), context);
     case Pathway::Kind::kText:
       return HasOneTextForm(from) && HasOneTextForm(to);
+    case Pathway::Kind::kFields:
     case Pathway::Kind::kNone:
       break;
   }
@@ -56,6 +58,8 @@ Dependence DependenceOfNode(const Expr& e, Dependence of_columns, bool in_let) {
       return in_let ? Dependence::kNothing : Dependence::kRows;
     case Expr::Kind::kSession:
       return IsVolatile(e) ? Dependence::kRows : Dependence::kSession;
+    case Expr::Kind::kCheck:
+      return e.checks->waits ? Dependence::kRows : Dependence::kSession;
     case Expr::Kind::kCast:
       return IsImmutableConversion(e.compared, e.type, e.context) ? Dependence::kNothing
                                                                   : Dependence::kSession;
