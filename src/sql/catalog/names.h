@@ -33,6 +33,7 @@ class CatalogNames final : public ObjectNames {
                                                  const catalog::Bindings& bound);
   /// For regrole. It outlives this; null: only `postgres` is known.
   const RoleNames* roles = nullptr;
+  const Catalog& objects() const { return *catalog_; }
   /// Null: it does not replay.
   const catalog::Bindings* bound() const { return bound_; }
 

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "sql/catalog/inheritance.h"
+#include "sql/catalog/names.h"
 #include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/keywords.h"
@@ -14,7 +16,7 @@ namespace coterie::sql {
 namespace {
 
 /// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
-constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
+constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425, kPartitionTree = 3423,
               kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208, kJsonbEachText = 3932,
               kAvailableExtensions = 3082, kExpandArray = 13'900;
 
@@ -80,8 +82,21 @@ COT_SQL(ExpandArray, "_pg_expandarray") {
   return RecordSet(ElementOf(types[0]), std::move(rows));
 }
 
-// Only a partition has ancestors, and no table is one.
-COT_SQL(PartitionAncestors, "pg_partition_ancestors") { return ArrayOf(type_oid::kRegclass, {}); }
+const Catalog& CatalogOfCall(const CallContext& context) {
+  return static_cast<const CatalogNames*>(context.style.names)->objects();
+}
+
+COT_SQL(ListPartitionAncestors, "pg_partition_ancestors") {
+  Row path;
+  for (const Oid relation : PartitionPathOf(CatalogOfCall(context), static_cast<Oid>(a[0].integer())))
+    path.push_back(Integer(relation));
+  return ArrayOf(type_oid::kRegclass, std::move(path));
+}
+
+COT_SQL(ListPartitionTree, "pg_partition_tree") {
+  return RecordSet(kPartitionTree,
+                   PartitionTreeRows(CatalogOfCall(context), static_cast<Oid>(a[0].integer())));
+}
 
 template <Oid... kTypes>
 constexpr std::array<Oid, sizeof...(kTypes)> kSignature = {kTypes...};
@@ -109,7 +124,9 @@ constexpr Function kSetFunctions[] = {
     SetFunction(kExpandArray, "_pg_expandarray", kSignature<type_oid::kAnyarray>, type_oid::kRecord,
                 ExpandArray),
     SetFunction(kPartitionAncestors, "pg_partition_ancestors", kSignature<type_oid::kRegclass>,
-                type_oid::kRegclass, PartitionAncestors),
+                type_oid::kRegclass, ListPartitionAncestors),
+    SetFunction(kPartitionTree, "pg_partition_tree", kSignature<type_oid::kRegclass>,
+                type_oid::kRecord, ListPartitionTree),
 };
 
 }  // namespace
@@ -138,7 +155,7 @@ std::int32_t RecordModifierOf(const FunctionCall& call) {
   const Oid oid = call.function->oid;
   if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
   constexpr Oid kKnown[] = {kGetKeywords, kOptionsToTable, kJsonEach,           kJsonEachText,
-                            kJsonbEach,   kJsonbEachText,  kAvailableExtensions};
+                            kJsonbEach,   kJsonbEachText,  kAvailableExtensions, kPartitionTree};
   return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
 }
 
@@ -154,6 +171,8 @@ std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
               {"baredesc", kText}};
     case kAvailableExtensions:
       return {{"name", kName}, {"default_version", kText}, {"comment", kText}};
+    case kPartitionTree:
+      return {{"relid", kRegclass}, {"parentrelid", kRegclass}, {"isleaf", kBool}, {"level", kInt4}};
     case kOptionsToTable:
       return {{"option_name", kText}, {"option_value", kText}};
     case kJsonEach:

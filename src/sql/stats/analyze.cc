@@ -80,7 +80,7 @@ class TableAnalyzer {
       const catalog::Column& column = table_.stored.columns(i);
       const bool wanted = request_.columns.empty() || std::ranges::count(request_.columns, i) > 0;
       if (wanted && !column.dropped())
-        subjects_.push_back({.statistics = {.column = i, .type = column.type()}});
+        subjects_.push_back({.statistics = {.column = i, .type = PlainType(column.type())}});
     }
     if (!request_.columns.empty()) return;
     for (const catalog::Index& index : table_.stored.indexes()) {

@@ -102,8 +102,9 @@ std::optional<Estimator::Subject> Estimator::SubjectOfColumn(const Source& sourc
   const catalog::Column& stored = table.stored.columns(number);
   const TableStatistics* const all =
       HasStoredRows(table) ? EstimateOf(table).statistics.get() : nullptr;
-  Distribution distribution = DistributionOf(
-      table, stored.type(), all == nullptr ? nullptr : all->OfColumn(number, stored.type()));
+  const Oid type = table.types[static_cast<std::size_t>(number)];
+  Distribution distribution =
+      DistributionOf(table, type, all == nullptr ? nullptr : all->OfColumn(number, type));
   distribution.not_null = stored.not_null();
   distribution.unique =
       (table.is_system() && stored.name() == "oid") ||

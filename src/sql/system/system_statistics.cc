@@ -69,9 +69,9 @@ void FillStats(const Catalog& catalog, Execution& x, Rows& rows) {
     const std::string_view schema = catalog.SchemaName(table->stored.schema());
     for (int i = 0; i < table->stored.columns_size(); ++i) {
       const catalog::Column& column = table->stored.columns(i);
-      if (column.dropped()) continue;
+      if (column.dropped() || !MayShowColumn(x.session, *table, i)) continue;
       AddStatisticsRow({.schema = schema, .relation = table->name(), .attribute = column.name()},
-                       all->OfColumn(i, column.type()), x.call.style, rows);
+                       all->OfColumn(i, PlainType(column.type())), x.call.style, rows);
     }
     for (const catalog::Index& index : table->stored.indexes()) {
       int expressions = 0;

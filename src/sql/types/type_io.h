@@ -17,7 +17,7 @@ struct TypeIo {
   Oid receive = 0;
   Oid send = 0;
 };
-/// Of a built-in type, an enum or an array of one.
+/// Of any type.
 TypeIo TypeIoOf(Oid type);
 
 struct IoFunction {
