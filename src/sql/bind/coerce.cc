@@ -251,7 +251,7 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     std::vector<std::string> words;
     for (const Node* node : names) words.emplace_back(WordOf(node));
     type = context_->names->FindType(words);
-    if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlUserTypes))
+    if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlDomains))
       return Refuse("0A000", "row types are not supported before all nodes are upgraded");
   }
   if (type == 0) {

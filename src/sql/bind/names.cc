@@ -190,6 +190,11 @@ SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, std::string_view table,
 
 /// Notes which columns of a table its rows are read for.
 void Binder::Use(QueryLevel& level, const Expr& column) {
+  for (Source& source : level.sources) {
+    for (std::size_t i = 0; source.is_computed && i < source.columns.size(); ++i) {
+      if (source.columns[i].value.get() == &column) source.used.insert(static_cast<int>(i));
+    }
+  }
   ForEachPlace(column, [&](Place place) {
     if (place.depth != 0) return;
     for (Source& source : level.sources) {

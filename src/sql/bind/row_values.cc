@@ -162,7 +162,7 @@ ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) 
       source.row_type != 0 || source.table == nullptr ? source.row_type : source.table->stored.row_type();
   // Nodes of version 10 do not know row types as the types of columns.
   const bool named =
-      declared != 0 && binder_.session_.database.host.has_feature(Feature::kSqlUserTypes);
+      declared != 0 && binder_.session_.database.host.has_feature(Feature::kSqlDomains);
   const RowShapePtr shape = named ? binder_.context_->names->ShapeOf(declared) : nullptr;
   const auto has_type = [](const ExprPtr& value, const Field& field) {
     return PlainType(value->type) == PlainType(field.type);

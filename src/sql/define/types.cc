@@ -108,7 +108,7 @@ SqlStatus Definer::RefuseTakenType(Oid schema, std::string_view name) const {
 }
 
 SqlStatus TypeDefiner::CheckUpgraded(std::string_view what) const {
-  if (session_.database.host.has_feature(Feature::kSqlUserTypes)) return {};
+  if (session_.database.host.has_feature(Feature::kSqlDomains)) return {};
   return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
 }
 

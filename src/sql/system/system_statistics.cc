@@ -63,7 +63,6 @@ void AddStatisticsRow(const StatisticsName& name, const ColumnStatistics* column
 void FillStats(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     if (!table->is_table() || table->is_system()) continue;
-    if (!table->is_temporary() && !HasAnyPrivilege(x.session, *table, privilege::kSelect)) continue;
     const StatisticsPtr all = x.session.statistics.Peek(*table).statistics;
     if (all == nullptr) continue;
     const std::string_view schema = catalog.SchemaName(table->stored.schema());
@@ -72,6 +71,10 @@ void FillStats(const Catalog& catalog, Execution& x, Rows& rows) {
       if (column.dropped() || !MayShowColumn(x.session, *table, i)) continue;
       AddStatisticsRow({.schema = schema, .relation = table->name(), .attribute = column.name()},
                        all->OfColumn(i, PlainType(column.type())), x.call.style, rows);
+    }
+    if ((!table->is_temporary() && !HasAnyPrivilege(x.session, *table, privilege::kSelect)) ||
+        IsRowSecurityActive(x.session, *table)) {
+      continue;
     }
     for (const catalog::Index& index : table->stored.indexes()) {
       int expressions = 0;
