@@ -14,7 +14,7 @@
 
 namespace coterie::sql {
 
-struct TableTree;
+class TableTree;
 
 /// A column that a query's expressions may name.
 struct VisibleColumn {

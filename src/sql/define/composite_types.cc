@@ -134,14 +134,17 @@ SqlStatus TypeDefiner::AlterAttribute(const PgQuery__AlterTableCmd& c, catalog::
 // Definer::Run calls FollowRowType afterwards.
 TypeDefiner::Done TypeDefiner::AlterComposite(const PgQuery__AlterTableStmt* s) {
   definer_.SetTag("ALTER TYPE");
-  std::vector<const Node*> commands(s->cmds, s->cmds + s->n_cmds);
-  std::ranges::stable_sort(commands, {}, PassOfAttributeCommand);
+  const Nodes commands = COT_NODES(s, cmds);
   const bool cascade = std::ranges::any_of(commands, [](const Node* node) {
     return node->alter_table_cmd->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   });
   COT_CO_ASSIGN(const TablePtr old, FindComposite(*s->relation, cascade));
   catalog::Relation type = old->stored;
-  for (const Node* const node : commands) COT_CO_TRY(AlterAttribute(*node->alter_table_cmd, &type));
+  for (const int pass : {0, 1, 2}) {
+    for (const Node* const node : commands) {
+      if (PassOfAttributeCommand(node) == pass) COT_CO_TRY(AlterAttribute(*node->alter_table_cmd, &type));
+    }
+  }
   COT_CO_TRY(definer_.Save(std::move(type)));
   co_return co_await definer_.DropDependents(cascade);
 }
