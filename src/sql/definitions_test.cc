@@ -328,11 +328,9 @@ TEST(OldDefinitions, HaveWholeCharacterDefaults) {
 TEST(Commands, AreRefusedInsteadOfIgnored) {
   Bed db;
   db.Ask("CREATE TABLE t (a int[]); INSERT INTO t VALUES ('{}')");
-  db.Ask("CREATE FUNCTION f() RETURNS int[] LANGUAGE sql AS 'UPDATE t SET a = NULL RETURNING a'");
   for (const std::string_view text :
        {"BEGIN; SET TRANSACTION SNAPSHOT '1-1'", "BEGIN; DECLARE c BINARY CURSOR FOR TABLE t",
-        "ALTER TABLE t ADD CHECK (a[1:2] IS NULL)", "ALTER TYPE t ADD ATTRIBUTE b int",
-        "UPDATE t SET a = f()", "SET LOCAL search_path = pg_temp, public; CREATE TABLE u ()"}) {
+        "SET LOCAL search_path = pg_temp, public; CREATE TABLE u ()"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
     db.Ask("ROLLBACK");
   }

@@ -28,7 +28,8 @@ TEST(UserTypes, DomainOidsTellTheirRepresentation) {
     EXPECT_EQ(RepresentationOf(DomainOid(domain, 1)), type.oid) << type.name;
     EXPECT_EQ(FormOf(domain), FormOf(type.oid)) << type.name;
   }
-  for (const Oid row : {kFirstRowType, kLastRowType, kFirstTemporaryRowType, kLastTemporaryRowType}) {
+  for (const Oid row :
+       {kFirstRowType, kLastRowType, kFirstTemporaryRowType, kLastTemporaryRowType}) {
     EXPECT_TRUE(IsCatalogArray(PartnerOf(row)));
     EXPECT_EQ(DefiningType(PartnerOf(row)), row);
   }
@@ -80,7 +81,8 @@ TEST(UserTypes, NestingHasALimit) {
   EXPECT_EQ(db.Ask("ALTER TYPE t1 ADD ATTRIBUTE g int[]").state, "54000");
 }
 
-// Claim: a transaction that wrote under the old definition of a type cannot commit after the change.
+// Claim: a transaction that wrote under the old definition of a type cannot commit after the
+// change.
 TEST(UserTypes, WritersNoticeAChangedType) {
   for (const char* const change :
        {"ALTER DOMAIN d ADD CHECK (VALUE > 0)", "ALTER TYPE c ADD ATTRIBUTE b int",

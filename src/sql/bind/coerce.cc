@@ -27,8 +27,7 @@ constexpr Function kOutputFunction = InternalFunction("output", 's', true, CallO
 
 /// The column that `relation.column%TYPE` names. Errors: 42601, 42P01, 42703.
 SqlResult<TypeRef> FindColumnType(Nodes names, const SessionState& session) {
-  if (names.size() < 2)
-    return Refuse("42601", "improper %TYPE reference (too few dotted names)");
+  if (names.size() < 2) return Refuse("42601", "improper %TYPE reference (too few dotted names)");
   const std::string_view relation = WordOf(names[names.size() - 2]);
   const TablePtr table =
       session.FindTable(names.size() > 2 ? WordOf(names[names.size() - 3]) : "", relation);

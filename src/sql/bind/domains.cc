@@ -80,7 +80,8 @@ SqlResult<TypeChecksPtr> DomainBinder::ChecksOf(Oid type) {
 SqlResult<TypeChecksPtr> DomainBinder::BindDomainChecks(Oid type) {
   SessionState& session = binder_.session_;
   const DomainPtr domain = session.catalog->FindDomain(type);
-  if (domain == nullptr) return Refuse("42704", fmt::format("type with OID {} does not exist", type));
+  if (domain == nullptr)
+    return Refuse("42704", fmt::format("type with OID {} does not exist", type));
   COT_ASSIGN(const TypeChecksPtr base, ChecksOf(domain->base()));
   if (base == nullptr && !domain->not_null() && domain->checks().empty()) return TypeChecksPtr();
   auto out = base == nullptr ? std::make_shared<TypeChecks>() : std::make_shared<TypeChecks>(*base);

@@ -39,7 +39,8 @@ constexpr Function kShapedRecords =
 bool IsJsonRecordCall(const Expr& expression) {
   if (expression.kind != Expr::Kind::kCall) return false;
   const std::string_view name = expression.call.function->name;
-  return name.starts_with("json") && (name.contains("_populate_record") || name.contains("_to_record"));
+  return name.starts_with("json") &&
+         (name.contains("_populate_record") || name.contains("_to_record"));
 }
 
 SqlResult<ExprPtr> WithRecordShape(ExprPtr call, const RowShapePtr& shape) {

@@ -23,11 +23,12 @@ SqlResult<const Source*> FindTableSource(const QueryLevel& level, std::string_vi
   return found;
 }
 
-/// Unless descendants are read too, tableoid is a constant, except where an outer join found no row. A
-/// NOT NULL column shows that. Error: 0A000, the table has none.
+/// Unless descendants are read too, tableoid is a constant, except where an outer join found no
+/// row. A NOT NULL column shows that. Error: 0A000, the table has none.
 SqlResult<ExprPtr> TableOidOf(const Source& source) {
   if (source.tree != nullptr)
-    return Expr::Slot(source.places.first + source.places.count + 1, type_oid::kOid, -1, "tableoid");
+    return Expr::Slot(source.places.first + source.places.count + 1, type_oid::kOid, -1,
+                      "tableoid");
   ExprPtr oid = Expr::Constant(type_oid::kOid, Datum(std::int64_t{source.table->oid()}));
   if (!source.nullable) return oid;
   for (const VisibleColumn& column : source.columns) {

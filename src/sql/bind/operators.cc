@@ -31,7 +31,8 @@ Oid ComparedAs(Oid left, Oid right, const CatalogNames& names) {
 }
 
 /// What an operator turned out to be, put into an expression that applies it.
-void SetOperator(std::string_view sign, const FunctionCall& call, const CatalogNames& names, Expr* out) {
+void SetOperator(std::string_view sign, const FunctionCall& call, const CatalogNames& names,
+                 Expr* out) {
   const auto comparison = std::ranges::find(kComparisons, sign);
   const Oid compared = comparison == kComparisons.end() || call.arguments.size() != 2
                            ? 0

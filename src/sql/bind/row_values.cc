@@ -30,10 +30,10 @@ std::string NameOfRecordField(const Expr& record, std::size_t position) {
 }
 
 SqlError CannotCastRow(Oid from, Oid to, std::string detail = {}) {
-  return {.state = "42846",
-          .message =
-              fmt::format("cannot cast type {} to {}", FormatType(from, -1), FormatType(to, -1)),
-          .detail = std::move(detail)};
+  return {
+      .state = "42846",
+      .message = fmt::format("cannot cast type {} to {}", FormatType(from, -1), FormatType(to, -1)),
+      .detail = std::move(detail)};
 }
 
 }  // namespace
@@ -46,8 +46,8 @@ RowShapePtr Binder::FieldsOf(Oid type, std::int32_t modifier) const {
 SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, int location) {
   const Oid type = TypeOf(*record);
   const ExprPtr base = DomainBinder(*this).ToBase(record);
-  if (const TablePtr relation = IsRowType(base->type) ? session_.catalog->FindRowType(base->type)
-                                                      : nullptr) {
+  if (const TablePtr relation =
+          IsRowType(base->type) ? session_.catalog->FindRowType(base->type) : nullptr) {
     for (const CatalogNames::VisibleField& field : context_->names->FieldsOf(*relation)) {
       if (field.name != name) continue;
       context_->names->NoteField(*relation, field.column);
@@ -64,13 +64,14 @@ SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, in
   COT_ASSIGN(ExprPtr call, BindFieldCall(std::move(record), name, location));
   if (call != nullptr) return call;
   if (type == type_oid::kRecord) {
-    return Refuse("42703", fmt::format("could not identify column \"{}\" in record data type", name),
+    return Refuse("42703",
+                  fmt::format("could not identify column \"{}\" in record data type", name),
                   location);
   }
   if (IsComposite(type)) {
-    return Refuse("42703",
-                  fmt::format("column \"{}\" not found in data type {}", name, FormatType(type, -1)),
-                  location);
+    return Refuse(
+        "42703", fmt::format("column \"{}\" not found in data type {}", name, FormatType(type, -1)),
+        location);
   }
   return Refuse("42809",
                 fmt::format("column notation .{} applied to type {}, which is not a composite type",
@@ -158,8 +159,9 @@ void RowBinder::NoteFields(Expr& value) {
 ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) {
   ExprPtr out = Expr::Make(Expr::Kind::kRecord, type_oid::kRecord, std::move(columns));
   out->joined = source.nullable;
-  const Oid declared =
-      source.row_type != 0 || source.table == nullptr ? source.row_type : source.table->stored.row_type();
+  const Oid declared = source.row_type != 0 || source.table == nullptr
+                           ? source.row_type
+                           : source.table->stored.row_type();
   // Nodes of version 10 do not know row types as the types of columns.
   const bool named =
       declared != 0 && binder_.session_.database.host.has_feature(Feature::kSqlDomains);
@@ -264,8 +266,8 @@ SqlResult<ExprPtr> RowBinder::ToAncestor(ExprPtr row, Oid ancestor) {
   }
   if (whole) return out;
   ExprPtr present = Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool, {row});
-  return std::move(let).In(Expr::Make(Expr::Kind::kCase, ancestor,
-                                      {present, out, Expr::Constant(ancestor, Datum())}));
+  return std::move(let).In(
+      Expr::Make(Expr::Kind::kCase, ancestor, {present, out, Expr::Constant(ancestor, Datum())}));
 }
 
 }  // namespace coterie::sql

@@ -39,11 +39,11 @@ struct Source {
   std::shared_ptr<const TableTree> tree{};  ///< not null: the table's descendants are read too
   Oid relation = 0;            ///< the table or view whose column privileges count; 0: none
   RoleId role = kCurrentRole;  ///< whose those are
-  bool is_computed = false;  ///< a view that is written through: its columns are expressions
-  bool hidden = false;     ///< a JOIN around it has a name of its own
-  bool nullable = false;   ///< an outer join may find no row of it
-  bool scalar = false;     ///< a function whose only column is also its whole row
-  bool recursive = false;  ///< the working table of a recursive query
+  bool is_computed = false;    ///< a view that is written through: its columns are expressions
+  bool hidden = false;         ///< a JOIN around it has a name of its own
+  bool nullable = false;       ///< an outer join may find no row of it
+  bool scalar = false;         ///< a function whose only column is also its whole row
+  bool recursive = false;      ///< the working table of a recursive query
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.

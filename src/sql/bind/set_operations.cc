@@ -25,7 +25,9 @@ int CountRecursiveReferences(const SharedScope* scope) {
 /// operation. The plan passes its value on unchanged, so only `query`'s description changes.
 void SettleParameters(const PgQuery__SelectStmt& branch, const std::vector<Oid>& types,
                       Query* query, std::vector<Oid>* parameters) {
-  const auto is_star = [](const Node* target) { return RowBinder::IsStar(*target->res_target->val); };
+  const auto is_star = [](const Node* target) {
+    return RowBinder::IsStar(*target->res_target->val);
+  };
   const auto settle = [&](const Node* target, std::size_t column) {
     const Node* const value = target->res_target->val;
     Oid& type = query->columns[column].type;
@@ -139,8 +141,8 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
   const bool adds = operation == SetOperation::Kind::kUnion;
   std::vector<Oid> types;
   for (std::size_t i = 0; i < left->columns.size(); ++i) {
-    COT_ASSIGN(Oid type,
-               CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type}, word, context_->names.get()));
+    COT_ASSIGN(Oid type, CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type},
+                                    word, context_->names.get()));
     if (type == type_oid::kUnknown) type = type_oid::kText;
     if (!select.all || !adds) COT_TRY(EqualityOf(0, type));
     types.push_back(type);

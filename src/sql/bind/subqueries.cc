@@ -55,9 +55,9 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
       CategoryOf(query.columns[0].type) == 'A') {
     left = Expr::Make(Kind::kRecord, type_oid::kRecord, {left});
   }
-  const bool of_fields = left != nullptr && left->kind == Kind::kRecord &&
-                         (left->names == nullptr || query.columns.size() != 1 ||
-                          !IsComposite(query.columns[0].type));
+  const bool of_fields =
+      left != nullptr && left->kind == Kind::kRecord &&
+      (left->names == nullptr || query.columns.size() != 1 || !IsComposite(query.columns[0].type));
   if (of_fields) return CompareWithRows(link, std::move(left), std::move(out), std::move(query));
   if (query.columns.size() != 1)
     return Refuse("42601", "subquery must return only one column", link.location);

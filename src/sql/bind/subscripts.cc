@@ -37,9 +37,10 @@ ExprPtr CallOfPartFunction(const Function& function, Oid result, std::vector<Exp
 }
 
 SqlError CannotSubscript(Oid type) {
-  return {.state = "42804",
-          .message = fmt::format("cannot subscript type {} because it does not support subscripting",
-                                 FormatType(type, -1))};
+  return {
+      .state = "42804",
+      .message = fmt::format("cannot subscript type {} because it does not support subscripting",
+                             FormatType(type, -1))};
 }
 
 constexpr std::string_view kMisplacedStar = "row expansion via \"*\" is not supported here";
@@ -74,8 +75,9 @@ SqlResult<ExprPtr> SubscriptBinder::BindSubscripts(ExprPtr value, Nodes subscrip
   COT_TRY(BindBounds(subscripts, &arguments));
   if (byte_of_name) return CallOfPartFunction(kByteOfName, type_oid::kChar, std::move(arguments));
   const Oid element = ElementOf(type.type);
-  ExprPtr out = slice ? CallOfPartFunction(kSliceOfArray, ArrayTypeOf(element), std::move(arguments))
-                      : Expr::Make(Expr::Kind::kSubscript, element, std::move(arguments));
+  ExprPtr out = slice
+                    ? CallOfPartFunction(kSliceOfArray, ArrayTypeOf(element), std::move(arguments))
+                    : Expr::Make(Expr::Kind::kSubscript, element, std::move(arguments));
   out->modifier = type.modifier;
   return out;
 }
@@ -201,9 +203,9 @@ SqlResult<ExprPtr> SubscriptBinder::Assign(ExprPtr whole, std::string_view name,
   }
   const auto [type, modifier] = path.type;
   if (!loose && !RowBinder(binder_).MayCoerce(part.value, type, CastContext::kAssignment)) {
-    const std::string what = path.subscripted
-                                 ? fmt::format("subscripted assignment to \"{}\" requires", path.name)
-                                 : fmt::format("subfield \"{}\" is of", path.name);
+    const std::string what =
+        path.subscripted ? fmt::format("subscripted assignment to \"{}\" requires", path.name)
+                         : fmt::format("subfield \"{}\" is of", path.name);
     SqlError error{.state = "42804", .hint = "You will need to rewrite or cast the expression."};
     error.message = fmt::format("{} type {} but expression is of type {}", what,
                                 FormatType(type, -1), FormatType(binder_.TypeOf(*part.value), -1));

@@ -8,7 +8,8 @@
 #include "sql/bind/binder.h"
 #include "sql/plan/type_checks.h"
 
-// The parts of a Binder that know domains, composite values and subscripts. Each lives for one call.
+// The parts of a Binder that know domains, composite values and subscripts. Each lives for one
+// call.
 
 namespace coterie::sql {
 

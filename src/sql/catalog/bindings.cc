@@ -19,7 +19,8 @@ bool IsWritten(const BoundName& name, std::string_view kind,
 const BoundName* FindBoundColumns(const catalog::Bindings& bound, std::string_view kind,
                                   const Table& table) {
   for (const BoundName& name : bound.names()) {
-    if (name.oid() == table.oid() && name.kind() == kind && (kind == "r" || name.columns_size() > 0))
+    if (name.oid() == table.oid() && name.kind() == kind &&
+        (kind == "r" || name.columns_size() > 0))
       return &name;
   }
   return nullptr;

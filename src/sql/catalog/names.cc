@@ -263,7 +263,9 @@ SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
     }
   }
   FunctionPtr first;
-  const auto rank = [this](const FunctionPtr& one) { return std::ranges::find(path_, one->schema()); };
+  const auto rank = [this](const FunctionPtr& one) {
+    return std::ranges::find(path_, one->schema());
+  };
   for (const FunctionPtr& function : catalog_->FunctionsNamed(name.back())) {
     if (IsRoutine(*function) && MayMean(name, *function) &&
         std::ranges::equal(function->arguments(), types, {}, &catalog::Argument::type) &&

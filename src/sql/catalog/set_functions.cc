@@ -16,9 +16,9 @@ namespace coterie::sql {
 namespace {
 
 /// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
-constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425, kPartitionTree = 3423,
-              kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208, kJsonbEachText = 3932,
-              kAvailableExtensions = 3082, kExpandArray = 13'900;
+constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
+              kPartitionTree = 3423, kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208,
+              kJsonbEachText = 3932, kAvailableExtensions = 3082, kExpandArray = 13'900;
 
 /// The records that a function returns, as one array.
 Datum RecordSet(Oid modifier, std::vector<Row> rows) {
@@ -88,7 +88,8 @@ const Catalog& CatalogOfCall(const CallContext& context) {
 
 COT_SQL(ListPartitionAncestors, "pg_partition_ancestors") {
   Row path;
-  for (const Oid relation : PartitionPathOf(CatalogOfCall(context), static_cast<Oid>(a[0].integer())))
+  for (const Oid relation :
+       PartitionPathOf(CatalogOfCall(context), static_cast<Oid>(a[0].integer())))
     path.push_back(Integer(relation));
   return ArrayOf(type_oid::kRegclass, std::move(path));
 }
@@ -154,8 +155,9 @@ std::int32_t RecordModifierOf(const FunctionCall& call) {
   if (call.function == nullptr || call.result != type_oid::kRecord) return -1;
   const Oid oid = call.function->oid;
   if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
-  constexpr Oid kKnown[] = {kGetKeywords, kOptionsToTable, kJsonEach,           kJsonEachText,
-                            kJsonbEach,   kJsonbEachText,  kAvailableExtensions, kPartitionTree};
+  constexpr Oid kKnown[] = {kGetKeywords,         kOptionsToTable, kJsonEach,
+                            kJsonEachText,        kJsonbEach,      kJsonbEachText,
+                            kAvailableExtensions, kPartitionTree};
   return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
 }
 
@@ -172,7 +174,8 @@ std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
     case kAvailableExtensions:
       return {{"name", kName}, {"default_version", kText}, {"comment", kText}};
     case kPartitionTree:
-      return {{"relid", kRegclass}, {"parentrelid", kRegclass}, {"isleaf", kBool}, {"level", kInt4}};
+      return {
+          {"relid", kRegclass}, {"parentrelid", kRegclass}, {"isleaf", kBool}, {"level", kInt4}};
     case kOptionsToTable:
       return {{"option_name", kText}, {"option_value", kText}};
     case kJsonEach:

@@ -13,9 +13,9 @@ namespace coterie::sql {
 namespace {
 
 SqlError MissingAttribute(std::string_view name, const catalog::Relation& type) {
-  return {.state = "42703",
-          .message =
-              fmt::format("column \"{}\" of relation \"{}\" does not exist", name, type.name())};
+  return {
+      .state = "42703",
+      .message = fmt::format("column \"{}\" of relation \"{}\" does not exist", name, type.name())};
 }
 
 std::unexpected<SqlError> RefuseTakenAttribute(std::string_view name,
@@ -142,7 +142,8 @@ TypeDefiner::Done TypeDefiner::AlterComposite(const PgQuery__AlterTableStmt* s) 
   catalog::Relation type = old->stored;
   for (const int pass : {0, 1, 2}) {
     for (const Node* const node : commands) {
-      if (PassOfAttributeCommand(node) == pass) COT_CO_TRY(AlterAttribute(*node->alter_table_cmd, &type));
+      if (PassOfAttributeCommand(node) == pass)
+        COT_CO_TRY(AlterAttribute(*node->alter_table_cmd, &type));
     }
   }
   COT_CO_TRY(definer_.Save(std::move(type)));

@@ -55,7 +55,8 @@ std::unexpected<SqlError> RefuseDomainConstraint(PgQuery__ConstrType type) {
                                 : type == PG_QUERY__CONSTR_TYPE__CONSTR_EXCLUSION ? "exclusion"
                                 : type == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN   ? "foreign key"
                                                                                   : "";
-  if (kind.empty()) return Refuse("0A000", "DEFERRABLE and GENERATED are not supported for domains");
+  if (kind.empty())
+    return Refuse("0A000", "DEFERRABLE and GENERATED are not supported for domains");
   return Refuse("42601", fmt::format("{} constraints not possible for domains", kind));
 }
 
@@ -100,9 +101,11 @@ SqlStatus TypeDefiner::CreateDomain(const PgQuery__CreateDomainStmt& s) {
   COT_ASSIGN(const TypeRef base, definer_.NewBinder().FindTypeOf(*s.type_name));
   if (const Type* const known = FindType(base.type);
       known != nullptr && (known->category == 'P' || known->category == 'X')) {
-    return Refuse("42804", fmt::format("\"{}\" is not a valid base type for a domain", known->name));
+    return Refuse("42804",
+                  fmt::format("\"{}\" is not a valid base type for a domain", known->name));
   }
-  if (s.coll_clause != nullptr) COT_TRY(CheckCollation(COT_NODES(s.coll_clause, collname), base.type));
+  if (s.coll_clause != nullptr)
+    COT_TRY(CheckCollation(COT_NODES(s.coll_clause, collname), base.type));
   if (DomainOid(base.type, 0) == 0) {
     return Refuse("0A000",
                   fmt::format("a domain over {} is not supported", definer_.NameOf(base.type)));
@@ -131,7 +134,8 @@ SqlStatus TypeDefiner::ReadDomainConstraints(Nodes constraints, catalog::Domain*
     const PgQuery__Constraint& constraint = *node->constraint;
     switch (constraint.contype) {
       case PG_QUERY__CONSTR_TYPE__CONSTR_DEFAULT:
-        if (std::exchange(has_default, true)) return Refuse("42601", "multiple default expressions");
+        if (std::exchange(has_default, true))
+          return Refuse("42601", "multiple default expressions");
         COT_TRY(SetDomainDefault(constraint.raw_expr, domain));
         break;
       case PG_QUERY__CONSTR_TYPE__CONSTR_NOTNULL:
@@ -144,7 +148,8 @@ SqlStatus TypeDefiner::ReadDomainConstraints(Nodes constraints, catalog::Domain*
         COT_TRY(AddDomainCheck(constraint, domain));
     }
   }
-  if (nullable && domain->not_null()) return Refuse("42601", "conflicting NULL/NOT NULL constraints");
+  if (nullable && domain->not_null())
+    return Refuse("42601", "conflicting NULL/NOT NULL constraints");
   return {};
 }
 
@@ -259,9 +264,9 @@ TypeDefiner::Done TypeDefiner::ValidateDomain(Oid domain, const catalog::Check* 
   if (const std::vector<Holder> nested = HoldersOf(containers); !nested.empty())
     co_return RefuseHeld(domain, nested[0]);
   const std::string violated =
-      check == nullptr
-          ? "value IS NOT DISTINCT FROM NULL"
-          : fmt::format("NOT ({})", ShownText(check->expression(), check->bindings(), catalog, names));
+      check == nullptr ? "value IS NOT DISTINCT FROM NULL"
+                       : fmt::format("NOT ({})", ShownText(check->expression(), check->bindings(),
+                                                           catalog, names));
   for (const Holder& holder : HoldersOf(derived)) {
     const Table& table = *holder.table;
     if (table.stored.unpopulated()) continue;
@@ -269,15 +274,16 @@ TypeDefiner::Done TypeDefiner::ValidateDomain(Oid domain, const catalog::Check* 
     for (const int at : holder.columns) {
       const std::string& column = table.stored.columns(at).name();
       SqlError error{.state = check == nullptr ? "23502" : "23514"};
-      error.message = fmt::format("column \"{}\" of table \"{}\" contains {}", column, table.name(),
-                                  check == nullptr ? "null values"
-                                                   : "values that violate the new constraint");
+      error.message =
+          fmt::format("column \"{}\" of table \"{}\" contains {}", column, table.name(),
+                      check == nullptr ? "null values" : "values that violate the new constraint");
       error.table = table.name();
       error.column = column;
       todo.checks.push_back(
-          {.query = fmt::format("SELECT 1 FROM (SELECT {}::{} AS value FROM ONLY {}) v WHERE {} LIMIT 1",
-                                Quoted(column), CastTargetName(base, names),
-                                definer_.NameOf(table.stored), violated),
+          {.query =
+               fmt::format("SELECT 1 FROM (SELECT {}::{} AS value FROM ONLY {}) v WHERE {} LIMIT 1",
+                           Quoted(column), CastTargetName(base, names),
+                           definer_.NameOf(table.stored), violated),
            .error = std::move(error)});
     }
     catalog::Relation changed = table.stored;

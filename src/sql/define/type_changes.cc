@@ -139,7 +139,8 @@ bool HasLabelElsewhere(const Catalog& catalog, Oid entry, const std::string& lit
                               &catalog::IndexPart::expression));
 }
 
-SqlStatus BindStoredDefault(Binder& binder, const std::string& text, const catalog::Column& column) {
+SqlStatus BindStoredDefault(Binder& binder, const std::string& text,
+                            const catalog::Column& column) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
   COT_TRY(binder.BindDefault(parsed.statement, column));
   return {};
@@ -180,11 +181,11 @@ std::vector<TypeDefiner::Holder> TypeDefiner::HoldersOf(const std::set<Oid>& typ
 std::unexpected<SqlError> TypeDefiner::RefuseHeld(Oid type, const Holder& holder) const {
   const TablePtr relation = definer_.current().FindRowType(type);
   const bool of_table = relation != nullptr && relation->kind() != 'c';
-  return Refuse("0A000", fmt::format("cannot alter {} \"{}\" because column \"{}.{}\" uses {}",
-                                     of_table ? "table" : "type", definer_.NameOf(type),
-                                     holder.table->name(),
-                                     holder.table->stored.columns(holder.columns[0]).name(),
-                                     of_table ? "its row type" : "it"));
+  return Refuse(
+      "0A000", fmt::format("cannot alter {} \"{}\" because column \"{}.{}\" uses {}",
+                           of_table ? "table" : "type", definer_.NameOf(type), holder.table->name(),
+                           holder.table->stored.columns(holder.columns[0]).name(),
+                           of_table ? "its row type" : "it"));
 }
 
 TypeDefiner::Done TypeDefiner::RewriteValues(Oid type, std::set<Oid> types, Conversion conversion) {
@@ -250,10 +251,11 @@ TypeDefiner::Done TypeDefiner::FollowRowType(TablePtr was) {
                    std::ranges::any_of(DependenciesOfEntry(catalog, entry), may_shift))) {
       continue;
     }
-    co_return Refuse("0A000", fmt::format("changing the fields of type {} is not supported while {} "
-                                          "lists them",
-                                          definer_.NameOf(type),
-                                          DescribeObject(entry, catalog, definer_.names())));
+    co_return Refuse(
+        "0A000",
+        fmt::format("changing the fields of type {} is not supported while {} "
+                    "lists them",
+                    definer_.NameOf(type), DescribeObject(entry, catalog, definer_.names())));
   }
   Conversion conversion{
       .function = &kMoveFields,
@@ -302,7 +304,8 @@ std::vector<TypeDefiner::StoredText> TypeDefiner::TextsOf(const TablePtr& table,
       return {};
     };
   };
-  std::vector<StoredText> out = {{copy->mutable_query(), MutableBindingsOf(*copy), BindStoredQuery}};
+  std::vector<StoredText> out = {
+      {copy->mutable_query(), MutableBindingsOf(*copy), BindStoredQuery}};
   for (catalog::Column& column : *copy->mutable_columns()) {
     if (column.dropped() || column.sequence() != 0) continue;
     StoredText& stored =

@@ -100,7 +100,8 @@ std::span<const DefinitionStatement> TypeStatements() {
 
 SqlStatus Definer::RefuseTakenType(Oid schema, std::string_view name) const {
   const TablePtr table = catalog_->Find(schema, name);
-  if (catalog_->FindEnum(schema, name) == nullptr && catalog_->FindDomain(schema, name) == nullptr &&
+  if (catalog_->FindEnum(schema, name) == nullptr &&
+      catalog_->FindDomain(schema, name) == nullptr &&
       (table == nullptr || table->stored.row_type() == 0)) {
     return {};
   }
@@ -129,7 +130,8 @@ SqlResult<Oid> TypeDefiner::FindAltered(Nodes name, PgQuery__ObjectType as) cons
   const std::string shown = definer_.NameOf(type);
   if (as == kDomainObject && !IsDomain(type))
     return Refuse("42809", fmt::format("{} is not a domain", shown));
-  if (IsCatalogArray(type)) return Refuse("42809", fmt::format("cannot alter array type {}", shown));
+  if (IsCatalogArray(type))
+    return Refuse("42809", fmt::format("cannot alter array type {}", shown));
   if (!IsRowType(type) || definer_.current().FindRowType(type)->kind() == 'c') return type;
   return std::unexpected(SqlError{.state = "42809",
                                   .message = fmt::format("{} is a table's row type", shown),
@@ -309,12 +311,15 @@ SqlStatus TypeDefiner::Drop(const PgQuery__DropStmt& s) {
   for (const Node* const object : COT_NODES(&s, objects)) {
     const Nodes name = COT_NODES(object->type_name, names);
     const SqlResult<Oid> found = Find(name);
-    if (!found && s.missing_ok && (found.error().state == "42704" || found.error().state == "3F000")) {
-      session_.Notice("NOTICE", {.state = "00000", .message = found.error().message + ", skipping"});
+    if (!found && s.missing_ok &&
+        (found.error().state == "42704" || found.error().state == "3F000")) {
+      session_.Notice("NOTICE",
+                      {.state = "00000", .message = found.error().message + ", skipping"});
       continue;
     }
     if (!found) return std::unexpected(found.error());
-    const Oid type = object->type_name->n_array_bounds > 0 ? PartnerOf(DefiningType(*found)) : *found;
+    const Oid type =
+        object->type_name->n_array_bounds > 0 ? PartnerOf(DefiningType(*found)) : *found;
     if (s.remove_type == kDomainObject && !IsDomain(type))
       return Refuse("42809", fmt::format("\"{}\" is not a domain", LastWord(name)));
     const TablePtr relation = definer_.current().FindRowType(type);

@@ -143,6 +143,7 @@ bool IsLeakproof(const Expr& e, const ColumnSet& columns) {
     case kSubquery:
     case kArray:
     case kLet:
+    case kCheck:
       return false;
     case kCast:
       if (!IsInfallibleCast(e)) return false;

@@ -93,6 +93,8 @@ class TableAnalyzer {
         Subject subject{.statistics = {.index = index.oid(), .part = part}};
         if (entry) subject.expression.push_back(entry->parts[static_cast<std::size_t>(part)]);
         if (entry) subject.statistics.type = subject.expression.front()->type;
+        // An analysis has no transaction in which a user's function could run.
+        if (entry && HasRoutineCall(*subject.expression.front())) subject.expression.clear();
         subjects_.push_back(std::move(subject));
       }
     }

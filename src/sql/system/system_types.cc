@@ -53,11 +53,11 @@ std::string NameOfArrayType(const Catalog& catalog, Oid schema, std::string name
 
 /// Its array type, and then the type itself.
 template <class Entry>
-void AddUserType(const Catalog& catalog, const Entry& entry, Oid type, char kind, const Execution& x,
-                 Rows& rows) {
+void AddUserType(const Catalog& catalog, const Entry& entry, Oid type, char kind,
+                 const Execution& x, Rows& rows) {
   const Datum owner = OwnerOid(entry.security(), x);
-  AddTypeRow(PartnerOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()), entry.schema(),
-             owner, 'b', rows);
+  AddTypeRow(PartnerOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()),
+             entry.schema(), owner, 'b', rows);
   rows.Set({{"typelem", Number(type)}});
   AddTypeRow(type, entry.name(), entry.schema(), owner, kind, rows);
   rows.Set({{"typarray", Number(PartnerOf(type))}});
@@ -125,8 +125,9 @@ void FillDomainConstraints(const Catalog& catalog, Execution& x, Rows& rows) {
 }  // namespace
 
 std::span<const SystemRowSource> TypeRowSources() {
-  static constexpr SystemRowSource kSources[] = {
-      {"pg_type", FillTypes}, {"pg_enum", FillEnumValues}, {"pg_constraint", FillDomainConstraints}};
+  static constexpr SystemRowSource kSources[] = {{"pg_type", FillTypes},
+                                                 {"pg_enum", FillEnumValues},
+                                                 {"pg_constraint", FillDomainConstraints}};
   return kSources;
 }
 

@@ -131,9 +131,10 @@ SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
     if (!in.good || size < -1 || size > std::ssize(in.rest)) return BadBinary("a record");
     // The OIDs of users' types differ between databases.
     if (type != field.type && !IsOfCatalog(type) && !IsOfCatalog(field.type)) {
-      return Refuse(state::kMismatch,
-                    fmt::format("binary data has type {} instead of expected {} in record column {}",
-                                type, field.type, values.size() + 1));
+      return Refuse(
+          state::kMismatch,
+          fmt::format("binary data has type {} instead of expected {} in record column {}", type,
+                      field.type, values.size() + 1));
     }
     values.emplace_back();
     if (size == -1) continue;

@@ -33,7 +33,8 @@ std::uint64_t BiasOf(Oid integer_type) {
 
 void PutRecord(const Array& record, std::string& out) {
   PutKeyUnsigned(record.fields.size(), 2, out);
-  // Equal records must have equal keys, even if a field of one has a domain and the other's its base.
+  // Equal records must have equal keys, even if a field of one has a domain and the other's its
+  // base.
   for (const Oid field : record.fields) PutKeyUnsigned(GenericTypeOf(field), 4, out);
   for (std::size_t i = 0; i < record.elements.size(); ++i) {
     AppendKey(record.fields[i], record.elements[i], false, out);

@@ -65,7 +65,8 @@ SqlResult<Oid> ElementGiven(Oid given, Oid declared, const ObjectNames* names) {
   return ElementOf(BaseType(given, names));
 }
 
-SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> declared, const ObjectNames* names) {
+SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> declared,
+                          const ObjectNames* names) {
   Settled settled;
   std::vector<Oid> compatible;
   bool any_compatible = false;
@@ -112,7 +113,8 @@ bool IsPolymorphic(Oid type) {
          IsCompatible(type) || IsRangeOfAny(type);
 }
 
-bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared, const ObjectNames* names) {
+bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared,
+                const ObjectNames* names) {
   bool polymorphic = false;
   for (std::size_t i = 0; i < given.size(); ++i) {
     if (IsPolymorphic(declared[i])) {
@@ -124,7 +126,8 @@ bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared, const
   return !polymorphic || Settle(given, declared, names).has_value();
 }
 
-SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result, const ObjectNames* names) {
+SqlResult<Oid> SettleTypes(std::span<const Oid> given, std::vector<Oid>& declared, Oid result,
+                           const ObjectNames* names) {
   const auto settled = Settle(given, declared, names);
   if (!settled) return std::unexpected(settled.error());
   for (std::size_t i = 0; i < declared.size(); ++i) {

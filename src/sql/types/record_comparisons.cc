@@ -75,9 +75,7 @@ COT_SQL(EqualRecords, "record_eq") {
 COT_SQL(UnequalRecords, "record_ne") {
   return TestRecords(a, FieldOrder::kEquality, std::not_equal_to<>());
 }
-COT_SQL(LessRecords, "record_lt") {
-  return TestRecords(a, FieldOrder::kOrder, std::less<>());
-}
+COT_SQL(LessRecords, "record_lt") { return TestRecords(a, FieldOrder::kOrder, std::less<>()); }
 COT_SQL(LessOrEqualRecords, "record_le") {
   return TestRecords(a, FieldOrder::kOrder, std::less_equal<>());
 }
@@ -93,9 +91,7 @@ COT_SQL(EqualImages, "record_image_eq") {
 COT_SQL(UnequalImages, "record_image_ne") {
   return TestRecords(a, FieldOrder::kImage, std::not_equal_to<>());
 }
-COT_SQL(LessImages, "record_image_lt") {
-  return TestRecords(a, FieldOrder::kImage, std::less<>());
-}
+COT_SQL(LessImages, "record_image_lt") { return TestRecords(a, FieldOrder::kImage, std::less<>()); }
 COT_SQL(LessOrEqualImages, "record_image_le") {
   return TestRecords(a, FieldOrder::kImage, std::less_equal<>());
 }

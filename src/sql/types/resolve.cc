@@ -14,8 +14,8 @@ struct Candidate {
   const Aggregate* aggregate = nullptr;
   std::vector<Oid> types{};
   Oid result = 0;
-  bool gathers = false;   ///< the last arguments go into one array
-  bool variadic = false;  ///< in whichever way
+  bool gathers = false;      ///< the last arguments go into one array
+  bool variadic = false;     ///< in whichever way
   std::size_t position = 0;  ///< see BestCandidates
 };
 using Candidates = std::vector<Candidate>;
@@ -118,7 +118,8 @@ void Select(Candidates& candidates, std::span<const Oid> given, const ObjectName
   if (candidates.size() > 1) KeepByKnownType(candidates, given, names);
 }
 
-SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given, const ObjectNames* names) {
+SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given,
+                                 const ObjectNames* names) {
   FunctionCall call{.function = candidate.function, .aggregate = candidate.aggregate};
   const auto result = SettleTypes(given, candidate.types, candidate.result, names);
   if (!result) return std::unexpected(result.error());
@@ -245,7 +246,8 @@ SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const O
   return error;
 }
 
-SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right, const ObjectNames* names) {
+SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right,
+                                        const ObjectNames* names) {
   const bool prefix = left == 0;
   std::vector<Oid> given = prefix ? std::vector{right} : std::vector{left, right};
   const auto candidate_of = [prefix](const Operator& row) -> Candidate {

@@ -45,7 +45,8 @@ void ForEachOffset(const Array& array, const SubscriptRanges& ranges, Visit visi
   if (level == ranges.size()) return visit(static_cast<std::size_t>(offset));
   const Array::Dimension& dimension = array.dimensions[level];
   for (std::int64_t i = ranges[level].lower; i <= ranges[level].upper; ++i)
-    ForEachOffset(array, ranges, visit, level + 1, (offset * dimension.length) + i - dimension.lower);
+    ForEachOffset(array, ranges, visit, level + 1,
+                  (offset * dimension.length) + i - dimension.lower);
 }
 
 /// The number of elements of an array with these dimensions. Error: 54000.

@@ -15,12 +15,12 @@ namespace {
 constexpr auto kDomainBases = [] {
   using namespace type_oid;
   return std::to_array<Oid>(
-      {kRecord,  kFirstEnum, kBool,      kBytea,       kChar,         kName,         kInt8,
-       kInt2,    kInt2vector, kInt4,     kRegproc,     kText,         kOid,          kXid,
-       kCid,     kOidvector, kJson,      kNodeTree,    kFloat4,       kFloat8,       kAclitem,
-       kBpchar,  kVarchar,   kDate,      kTime,        kTimestamp,    kTimestamptz,  kInterval,
-       kTimetz,  kNumeric,   kRefcursor, kRegprocedure, kRegoper,     kRegoperator,  kRegclass,
-       kRegtype, kUuid,      kJsonb,     kRegnamespace, kRegrole,     kXid8});
+      {kRecord,  kFirstEnum,  kBool,      kBytea,        kChar,      kName,        kInt8,
+       kInt2,    kInt2vector, kInt4,      kRegproc,      kText,      kOid,         kXid,
+       kCid,     kOidvector,  kJson,      kNodeTree,     kFloat4,    kFloat8,      kAclitem,
+       kBpchar,  kVarchar,    kDate,      kTime,         kTimestamp, kTimestamptz, kInterval,
+       kTimetz,  kNumeric,    kRefcursor, kRegprocedure, kRegoper,   kRegoperator, kRegclass,
+       kRegtype, kUuid,       kJsonb,     kRegnamespace, kRegrole,   kXid8});
 }();
 constexpr unsigned kDomainCodeShift = 21;
 constexpr std::uint32_t kDomainSerials = 1U << (kDomainCodeShift - 1);

@@ -16,8 +16,8 @@
 // | 16384 to 0x0fff'ffff | row types: of tables, views and composite types | + 0x1000'0000 |
 // | 0x2000'0000 to 0x3fff'ffff | domains: representation << 21, serial << 1 | + 1 |
 // | 0x4000'0000 to 0x5fff'ffff | enums (enums.h) | + 1 |
-// | 0x6000'0000 to 0x6fff'ffff | free for another class; from 0x6800'0000 on, modifiers of `record` | |
-// | 0x7000'0000 to 0x77ff'ffff | row types of temporary relations | + 0x0800'0000 |
+// | 0x6000'0000 to 0x6fff'ffff | free for another class; from 0x6800'0000 on, modifiers of `record`
+// | | | 0x7000'0000 to 0x77ff'ffff | row types of temporary relations | + 0x0800'0000 |
 
 namespace coterie::sql {
 

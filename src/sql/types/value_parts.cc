@@ -50,7 +50,8 @@ struct PartAssignment {
     for (const Datum& one : subscripts.first(number))
       at.push_back(static_cast<std::int32_t>(one.integer()));
     const Datum* const old = whole.is_null() ? nullptr : ElementAt(whole.array(), at);
-    COT_ASSIGN(Datum element, Into(old != nullptr ? *old : Datum(), rest, subscripts.subspan(number)));
+    COT_ASSIGN(Datum element,
+               Into(old != nullptr ? *old : Datum(), rest, subscripts.subspan(number)));
     COT_TRY(SetElement(&whole, ElementOf(container), at, std::move(element), context));
     return whole;
   }
@@ -103,8 +104,10 @@ Datum EncodeSteps(std::span<const PartStep> steps) {
   return ArrayOf(type_oid::kInt8, std::move(numbers));
 }
 
-constinit const Function kByteOfName = InternalFunction("name_subscript", 'i', true, CallByteOfName);
-constinit const Function kSliceOfArray = InternalFunction("array_slice", 'i', true, CallSliceOfArray);
+constinit const Function kByteOfName =
+    InternalFunction("name_subscript", 'i', true, CallByteOfName);
+constinit const Function kSliceOfArray =
+    InternalFunction("array_slice", 'i', true, CallSliceOfArray);
 constinit const Function kAssignPart = InternalFunction("assign_part", 's', false, CallAssignPart);
 
 }  // namespace coterie::sql

@@ -134,8 +134,9 @@ Taken Take(Oid type, std::string_view& bytes, int depth) {
       const auto bits = GetFixed64(bytes);
       if (!bits) return std::nullopt;
       const auto real = std::bit_cast<double>(*bits);
-      return Datum(RepresentationOf(type) == type_oid::kFloat4 ? static_cast<double>(static_cast<float>(real))
-                                             : real);
+      return Datum(RepresentationOf(type) == type_oid::kFloat4
+                       ? static_cast<double>(static_cast<float>(real))
+                       : real);
     }
     case Form::kInterval:
       return TakeInterval(bytes);
