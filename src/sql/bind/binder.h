@@ -142,6 +142,7 @@ class Binder {
   friend class RoutineBinder;
   friend class RoutineInliner;
   friend class RowBinder;
+  friend class SearchCycleBinder;
   friend class SubscriptBinder;
   friend class TriggerBinder;
   friend class WriteBinder;
@@ -435,6 +436,9 @@ class Binder {
   /// Null: there is no WITH. `inner` is bound where its queries can be seen.
   SqlResult<Query> BindWith(const PgQuery__WithClause* with, QueryLevel* outer,
                             const std::function<SqlResult<Query>()>& inner);
+  /// Binds the queries of a WITH into `scope`, which is the current one, and adds them to `plan`.
+  SqlStatus BindWithQueries(const PgQuery__WithClause& with, QueryLevel* outer, SharedScope* scope,
+                            logical::Node* plan, std::set<Place>* captures);
   SqlResult<SharedName> BindShared(const PgQuery__CommonTableExpr& query, QueryLevel* outer,
                                    std::set<Place>* captures);
   SqlResult<SharedName> BindRecursive(const PgQuery__CommonTableExpr& query, QueryLevel* outer,
