@@ -223,6 +223,7 @@ void Binder::Capture(int depth, const Expr& column) {
 SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Target>* out) {
   const Nodes fields = COT_NODES(&reference, fields);
   const auto add = [&](const VisibleColumn& column) {
+    if (column.skipped_by_star) return;
     Use(*level_, *column.value);
     out->push_back({.name = column.name, .value = std::make_shared<Expr>(*column.value)});
   };
@@ -236,6 +237,7 @@ SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Ta
   const std::string_view table = WordOf(fields[fields.size() - 2]);
   if (const auto [level, source, depth] = FindSourceNamed(level_, table); source != nullptr) {
     for (const VisibleColumn& column : source->columns) {
+      if (column.skipped_by_star) continue;
       Use(*level, *column.value);
       Capture(depth, *column.value);
       out->push_back({column.name, std::make_shared<Expr>(*Deepened(column.value, depth))});

@@ -20,7 +20,8 @@ class TableTree;
 struct VisibleColumn {
   std::string name;
   ExprPtr value;
-  int source = -1;  ///< of QueryLevel::sources; -1: JOIN USING made one of two
+  int source = -1;               ///< of QueryLevel::sources; -1: JOIN USING made one of two
+  bool skipped_by_star = false;  ///< SEARCH or CYCLE has added it
 };
 
 /// What FROM has under one name.
@@ -135,6 +136,7 @@ struct SharedName {
   std::size_t height = 0;             ///< of its plan
   int sublinks = 0;                   ///< subqueries in expressions that its WITH is inside of
   mutable int references = 0;
+  std::size_t added_columns = 0;  ///< the last ones, of SEARCH and CYCLE
 };
 struct SharedScope {
   const SharedScope* outer = nullptr;

@@ -62,11 +62,6 @@ std::vector<ExprPtr> TakeVolatile(const QueryLevel& level, const ColumnSet& own,
   return taken;
 }
 
-/// Reads all rows first, so that a scan does not meet what a function writes for its earlier rows.
-logical::NodePtr ReadAhead(logical::NodePtr plan) {
-  return logical::Make({.kind = logical::Kind::kSort, .inputs = {std::move(plan)}});
-}
-
 /// So `WHERE pg_try_advisory_lock(id) LIMIT 1` takes one lock, not one for each row of a batch.
 logical::NodePtr FilteredLazily(logical::NodePtr plan, std::vector<ExprPtr> conditions) {
   if (conditions.empty()) return plan;
@@ -206,7 +201,6 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   QueryLevel level{.outer = outer, .shared = shared_};
   const ScopedAssign current(level_, &level);
   COT_ASSIGN(FromItemPtr from, BindFrom(COT_NODES(&select, from_clause)));
-  const bool wrote = std::exchange(writes_, false);
   Exprs conditions;
   if (select.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr condition, BindBool(select.where_clause, "WHERE"));
@@ -236,11 +230,6 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   NodePtr plan = RowsOf(from.get());
   Exprs volatiles = TakeVolatile(level, plan->outputs, &conditions);
   plan = MakeFilter(std::move(plan), conditions);
-  const auto is_read_too = [&](const auto& use) {
-    return (use.second & privilege::kChanges) != 0 && reads_[use.first] > 1;
-  };
-  if (writes_ && std::ranges::any_of(uses_, is_read_too)) plan = ReadAhead(std::move(plan));
-  writes_ = writes_ || wrote;
   plan = FilteredLazily(std::move(plan), std::move(volatiles));
   if (lock) {
     // Rows are locked in the order in which they are wanted, and locking may drop some.
