@@ -210,10 +210,6 @@ class Definer {
   Binder NewBinder() { return Binder(session_, text_, {}); }
 
  private:
-  friend class TableAlteration;
-  friend class TableHierarchy;
-  friend class TableLike;
-
   SessionState& session_;
   Work& work_;
   const std::string_view text_;
