@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include "base/status.h"
+#include "sql/catalog/acl.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/names.h"
 #include "sql/run/extensions.h"
@@ -17,8 +19,9 @@ namespace {
 
 /// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
 constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
-              kPartitionTree = 3423, kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208,
-              kJsonbEachText = 3932, kAvailableExtensions = 3082, kExpandArray = 13'900;
+              kPartitionTree = 3423, kAclExplode = 1689, kJsonEach = 3958, kJsonEachText = 3959,
+              kJsonbEach = 3208, kJsonbEachText = 3932, kAvailableExtensions = 3082,
+              kExpandArray = 13'900;
 
 /// The records that a function returns, as one array.
 Datum RecordSet(Oid modifier, std::vector<Row> rows) {
@@ -99,6 +102,11 @@ COT_SQL(ListPartitionTree, "pg_partition_tree") {
                    PartitionTreeRows(CatalogOfCall(context), static_cast<Oid>(a[0].integer())));
 }
 
+COT_SQL(ListAclEntries, "aclexplode") {
+  COT_ASSIGN(std::vector<Row> rows, ExplodeAcl(a[0].array(), *context.style.names));
+  return RecordSet(kAclExplode, std::move(rows));
+}
+
 template <Oid... kTypes>
 constexpr std::array<Oid, sizeof...(kTypes)> kSignature = {kTypes...};
 
@@ -126,6 +134,8 @@ constexpr Function kSetFunctions[] = {
                 ExpandArray),
     SetFunction(kPartitionAncestors, "pg_partition_ancestors", kSignature<type_oid::kRegclass>,
                 type_oid::kRegclass, ListPartitionAncestors),
+    SetFunction(kAclExplode, "aclexplode", kSignature<type_oid::kTextArray>, type_oid::kRecord,
+                ListAclEntries),
     SetFunction(kPartitionTree, "pg_partition_tree", kSignature<type_oid::kRegclass>,
                 type_oid::kRecord, ListPartitionTree),
 };
@@ -157,7 +167,7 @@ std::int32_t RecordModifierOf(const FunctionCall& call) {
   if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
   constexpr Oid kKnown[] = {kGetKeywords,         kOptionsToTable, kJsonEach,
                             kJsonEachText,        kJsonbEach,      kJsonbEachText,
-                            kAvailableExtensions, kPartitionTree};
+                            kAvailableExtensions, kPartitionTree,  kAclExplode};
   return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
 }
 
@@ -173,6 +183,9 @@ std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
               {"baredesc", kText}};
     case kAvailableExtensions:
       return {{"name", kName}, {"default_version", kText}, {"comment", kText}};
+    case kAclExplode:
+      return {
+          {"grantor", kOid}, {"grantee", kOid}, {"privilege_type", kText}, {"is_grantable", kBool}};
     case kPartitionTree:
       return {
           {"relid", kRegclass}, {"parentrelid", kRegclass}, {"isleaf", kBool}, {"level", kInt4}};
