@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
-#include "sql/catalog/function_definitions.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
@@ -13,7 +12,6 @@
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/view_definitions.h"
-#include "sql/types/arrays.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -41,7 +39,7 @@ SqlResult<Datum> IsTypeVisible(Arguments arguments, Execution& x) {
       static_cast<const CatalogNames*>(x.call.style.names)->IsTypeVisible(OidOf(arguments[0])));
 }
 SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
-/// What is not kept, or not known: there are no triggers, and nobody counts bytes by table.
+/// What is not kept, or not known: there are no rules, and nobody counts bytes by table.
 SqlResult<Datum> Nothing(Arguments, Execution&) { return Datum(); }
 
 /// Whether the text ends with the parenthesis that closes its first character.
@@ -129,75 +127,9 @@ SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
   return Datum(ViewDefinition(*view, x.session));
 }
 
-FunctionPtr OwnFunction(const Datum& oid, const Execution& x) {
-  const auto found = x.session.catalog->functions().find(OidOf(oid));
-  return found == x.session.catalog->functions().end() ? nullptr : found->second;
-}
-
-/// Of a built-in function only the types are known.
-template <bool kWithDefaults>
-SqlResult<Datum> FunctionArguments(Arguments arguments, Execution& x) {
-  if (const FunctionPtr own = OwnFunction(arguments[0], x)) {
-    return Datum(
-        FunctionArgumentsText(*own, kWithDefaults, *x.session.catalog, *x.context()->names));
-  }
-  for (const Function& function : AllFunctions()) {
-    if (function.oid != OidOf(arguments[0])) continue;
-    std::string out;
-    for (const Oid type : function.arguments)
-      out += (out.empty() ? "" : ", ") + FormatType(type, -1);
-    return Datum(std::move(out));
-  }
-  return Datum();
-}
-
-SqlResult<Datum> FunctionText(Arguments arguments, Execution& x) {
-  const FunctionPtr own = OwnFunction(arguments[0], x);
-  if (own == nullptr) return Datum();
-  return Datum(FunctionDefinitionText(*own, *x.session.catalog, *x.context()->names));
-}
-
 SqlResult<Datum> IsFunctionVisible(Arguments arguments, Execution& x) {
-  const FunctionPtr own = OwnFunction(arguments[0], x);
+  const FunctionPtr own = x.session.catalog->FindFunction(OidOf(arguments[0]));
   return Datum(own == nullptr || x.context()->names->MayMean({own->name()}, *own));
-}
-
-SqlResult<Datum> FunctionResult(Arguments arguments, Execution& x) {
-  if (const FunctionPtr own = OwnFunction(arguments[0], x))
-    return Datum(FunctionResultText(*own, *x.context()->names));
-  for (const Function& function : AllFunctions()) {
-    if (function.oid == OidOf(arguments[0]))
-      return Datum((function.set ? "SETOF " : "") + FormatType(function.result, -1));
-  }
-  return Datum();
-}
-
-SqlResult<Datum> UserName(Arguments arguments, Execution&) {
-  const Oid role = OidOf(arguments[0]);
-  return Datum::Text(role == kPostgresRole ? "postgres" : fmt::format("unknown (OID={})", role));
-}
-
-/// The privileges that an object of a kind has until somebody changes them [PG15 §5.7].
-SqlResult<Datum> DefaultAcl(Arguments arguments, Execution& x) {
-  struct Privileges {
-    char kind;
-    std::string_view of_owner;
-    std::string_view of_public{};
-  };
-  constexpr Privileges kDefaults[] = {
-      {'c', ""},       {'r', "arwdDxt"}, {'s', "rwU"},   {'d', "CTc", "Tc"}, {'f', "X", "X"},
-      {'l', "U", "U"}, {'L', "rw"},      {'n', "UC"},    {'p', "sA"},        {'t', "C"},
-      {'F', "U"},      {'S', "U"},       {'T', "U", "U"}};
-  const auto kind = static_cast<char>(arguments[0].integer());
-  const auto* const found = std::ranges::find(kDefaults, kind, &Privileges::kind);
-  if (found == std::end(kDefaults)) return Refuse("22023", "unrecognized object type abbreviation");
-  COT_ASSIGN(const Datum name, UserName(arguments.subspan(1), x));
-  const std::string& owner = name.text();
-  Row items;
-  if (!found->of_public.empty()) items.emplace_back(fmt::format("={}/{}", found->of_public, owner));
-  if (!found->of_owner.empty())
-    items.emplace_back(fmt::format("{0}={1}/{0}", owner, found->of_owner));
-  return ArrayOf(type_oid::kText, std::move(items));
 }
 
 SqlResult<Datum> TemporarySchema(Arguments, Execution& x) {
@@ -283,7 +215,6 @@ std::vector<SessionFunction> Definitions() {
        .defaults = 1,
        .call = ViewText},
       {.name = "pg_get_viewdef", .arguments = {kOid, kInt4}, .result = kText, .call = ViewText},
-      {.name = "pg_get_userbyid", .arguments = {kOid}, .result = kName, .call = UserName},
       {.name = "pg_get_serial_sequence",
        .arguments = {kText, kText},
        .result = kText,
@@ -291,26 +222,12 @@ std::vector<SessionFunction> Definitions() {
   };
 }
 
-std::vector<SessionFunction> FunctionDefinitions() {
-  const auto text_of = [](std::string_view name, decltype(SessionFunction::call) call) {
-    return SessionFunction{.name = name, .arguments = {kOid}, .result = kText, .call = call};
-  };
+std::vector<SessionFunction> Particulars() {
   return {
-      text_of("pg_get_function_arguments", FunctionArguments<true>),
-      text_of("pg_get_function_identity_arguments", FunctionArguments<false>),
-      text_of("pg_get_function_result", FunctionResult),
-      text_of("pg_get_functiondef", FunctionText),
-      text_of("pg_get_function_sqlbody", Nothing),  // every body is kept as text, in prosrc
       {.name = "pg_function_is_visible",
        .arguments = {kOid},
        .result = kBool,
        .call = IsFunctionVisible},
-  };
-}
-
-std::vector<SessionFunction> Particulars() {
-  return {
-      {.name = "acldefault", .arguments = {kChar, kOid}, .result = kTextArray, .call = DefaultAcl},
       {.name = "pg_my_temp_schema", .arguments = {}, .result = kOid, .call = TemporarySchema},
       {.name = "pg_is_other_temp_schema",
        .arguments = {kOid},
@@ -320,16 +237,9 @@ std::vector<SessionFunction> Particulars() {
        .arguments = {kOid},
        .result = kText,
        .call = TablespaceLocation},
-      {.name = "pg_partition_root", .arguments = {kRegclass}, .result = kRegclass, .call = Nothing},
-      {.name = "pg_get_partkeydef", .arguments = {kOid}, .result = kText, .call = Nothing},
       {.name = "pg_get_statisticsobjdef_columns",
        .arguments = {kOid},
        .result = kText,
-       .call = Nothing},
-      {.name = "pg_get_triggerdef",
-       .arguments = {kOid, kBool},
-       .result = kText,
-       .defaults = 1,
        .call = Nothing},
       {.name = "pg_get_ruledef",
        .arguments = {kOid, kBool},
@@ -371,7 +281,6 @@ std::vector<SessionFunction> Particulars() {
 std::span<const SessionFunction> CatalogFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
     std::vector<SessionFunction> all = Definitions();
-    std::ranges::move(FunctionDefinitions(), std::back_inserter(all));
     std::ranges::move(Particulars(), std::back_inserter(all));
     // Users cannot create objects of these kinds, and pg_catalog is always searched.
     for (const char* const name :
@@ -383,9 +292,6 @@ std::span<const SessionFunction> CatalogFunctions() {
     }
     for (const auto list : {PrivilegeCatalogFunctions, RoutineCatalogFunctions,
                             TableCatalogFunctions, TriggerCatalogFunctions, TypeCatalogFunctions}) {
-      std::erase_if(all, [list](const SessionFunction& own) {
-        return std::ranges::count(list(), own.name, &SessionFunction::name) > 0;
-      });
       std::ranges::copy(list(), std::back_inserter(all));
     }
     return all;

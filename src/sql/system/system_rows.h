@@ -77,7 +77,7 @@ std::span<const SystemRowSource> TableRowSources();
 std::span<const SystemRowSource> TriggerRowSources();
 std::span<const SystemRowSource> TypeRowSources();
 
-// CatalogFunctions includes these. One replaces all of its own that have the same name.
+// CatalogFunctions includes these.
 std::span<const SessionFunction> PrivilegeCatalogFunctions();
 std::span<const SessionFunction> RoutineCatalogFunctions();
 std::span<const SessionFunction> TableCatalogFunctions();
@@ -102,21 +102,14 @@ void FillDescription(const Catalog& catalog, Execution& execution, Rows& rows);
 /// What obj_description returns: the comment of a whole object, or NULL.
 Datum DescriptionOf(const Catalog& catalog, Oid object);
 
-// system_functions.cc
-void FillProc(const Catalog& catalog, Execution& execution, Rows& rows);
-
 // system_statistics.cc
 void FillStats(const Catalog& catalog, Execution& execution, Rows& rows);
 /// pg_class.reltuples: the rows at the last analysis; -1: there has been none.
 double ShownRowCount(const Table& table, const Execution& execution);
 
 // system_roles.cc
-/// "": no role has that OID.
-std::string NameOfRole(Oid role, const Execution& execution);
 /// `own`: the session's database.
 Oid OidOfDatabase(std::string_view name, std::string_view own);
-void FillRoles(const Catalog& catalog, Execution& execution, Rows& rows);
-void FillMembers(const Catalog& catalog, Execution& execution, Rows& rows);
 /// Who has which rights to a table, in PostgreSQL's letters; NULL: nobody but who has all.
 Datum AclOf(const Table& table, const Execution& execution);
 
