@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
+#include <optional>
 #include <utility>
 
 #include "sql/bind/binder.h"
@@ -119,9 +121,14 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
                                       const catalog::PolicyExpression& expression, ColumnId first) {
   COT_TRY(CheckStack());
   COT_ASSIGN(const Parsed parsed, ParseExpression(expression.text()));
-  // A new expression has no bindings yet, and the caller's scope records them.
+  // A new expression has no bindings yet, which the caller's scope records, and no statement has
+  // taken the ids of its table's columns.
   std::optional<BindingScope> scope;
-  if (expression.has_bindings()) scope.emplace(session_, &expression.bindings());
+  if (expression.has_bindings()) {
+    scope.emplace(session_, &expression.bindings());
+  } else {
+    ids_->Take(table->stored.columns_size());
+  }
   Binder inner(session_, expression.text(), {});
   inner.ids_ = ids_;
   inner.depth_ = depth_ + 1;

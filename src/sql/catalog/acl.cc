@@ -7,6 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/names.h"
+#include "sql/types/texts.h"
+
 namespace coterie::sql {
 
 namespace {
@@ -193,6 +196,24 @@ void ReplaceAclRole(RoleId from, RoleId to, catalog::Acl* acl) {
   *acl = std::move(out);
 }
 
+void ReplayAclChange(const catalog::Acl& before, const catalog::Acl& after, catalog::Acl* acl) {
+  const auto beyond = [](const catalog::AclItem& item, const catalog::Acl& other) {
+    HeldPrivileges out = {item.privileges(), item.grantable()};
+    for (const catalog::AclItem& one : other.items()) {
+      if (one.grantee() != item.grantee() || one.grantor() != item.grantor()) continue;
+      out = {out.privileges & ~one.privileges(), out.grantable & ~one.grantable()};
+    }
+    return out;
+  };
+  for (const catalog::AclItem& item : before.items())
+    TakeFromAclItem(item.grantee(), item.grantor(), beyond(item, after), acl);
+  for (const catalog::AclItem& item : after.items()) {
+    HeldPrivileges added = beyond(item, before);
+    added.privileges |= added.grantable;
+    MergeAclItem(MakeAclItem(item.grantee(), item.grantor(), added), acl);
+  }
+}
+
 bool IsSameAcl(const catalog::Acl& a, const catalog::Acl& b) {
   return std::ranges::is_permutation(
       a.items(), b.items(), [](const catalog::AclItem& one, const catalog::AclItem& other) {
@@ -230,6 +251,27 @@ SqlResult<ParsedAclItem> ParseAclItem(std::string_view text) {
   if (!text.empty()) text.remove_prefix(1);
   out.grantor = TakeAclRole(&text);
   if (out.grantor.empty()) return Refuse("22P02", "a name must follow the \"/\" sign");
+  return out;
+}
+
+SqlResult<std::vector<Row>> ExplodeAcl(const Array& items, const ObjectNames& names) {
+  constexpr Oid kRegroleType = 4096;
+  const auto oid_of = [&names](const std::string& role) -> SqlResult<Oid> {
+    return role.empty() ? SqlResult<Oid>(kPublicRoleId) : names.Find(kRegroleType, Quoted(role));
+  };
+  std::vector<Row> out;
+  for (const Datum& text : items.elements) {
+    if (text.is_null()) return Refuse("22004", "ACL arrays must not contain null values");
+    COT_ASSIGN(const ParsedAclItem item, ParseAclItem(text.text()));
+    COT_ASSIGN(const Oid grantor, oid_of(item.grantor));
+    COT_ASSIGN(const Oid grantee, oid_of(item.grantee));
+    for (std::size_t bit = 0; bit < privilege::kWords.size(); ++bit) {
+      if ((item.held.privileges & (1U << bit)) == 0) continue;
+      out.push_back({Datum(std::int64_t{grantor}), Datum(std::int64_t{grantee}),
+                     Datum::Text(ToUpper(privilege::kWords[bit])),
+                     Datum((item.held.grantable & (1U << bit)) != 0)});
+    }
+  }
   return out;
 }
 

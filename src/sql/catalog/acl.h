@@ -3,9 +3,11 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "coterie/sql.pb.h"
 #include "sql/catalog/privileges.h"
+#include "sql/types/type.h"
 
 // Access control lists [PG15 §5.7], as pure functions.
 
@@ -69,6 +71,8 @@ SqlStatus EditAcl(const AclEdit& edit, RoleId owner, const RoleSetOf& roles_of, 
 void MergeAclItem(const catalog::AclItem& item, catalog::Acl* acl);
 /// As grantee and as grantor.
 void ReplaceAclRole(RoleId from, RoleId to, catalog::Acl* acl);
+/// Does to `acl`, which others may have changed too, what has made `after` of `before`.
+void ReplayAclChange(const catalog::Acl& before, const catalog::Acl& after, catalog::Acl* acl);
 /// Whatever the order of their items.
 bool IsSameAcl(const catalog::Acl& a, const catalog::Acl& b);
 
@@ -81,5 +85,8 @@ struct ParsedAclItem {
 };
 /// The inverse. Error: 22P02.
 SqlResult<ParsedAclItem> ParseAclItem(std::string_view text);
+/// The rows of aclexplode: grantor, grantee, privilege_type and is_grantable. `names` finds roles.
+/// Errors: 22P02, 22004, 42704.
+SqlResult<std::vector<Row>> ExplodeAcl(const Array& items, const ObjectNames& names);
 
 }  // namespace coterie::sql

@@ -19,21 +19,14 @@ SqlStatus StoreWithSecurity(Definer& definer, Object object, catalog::Security s
   return definer.Store(std::move(object));
 }
 
+void StoreDatabaseSecurity(const std::string& database, const catalog::DatabaseSecurity& security,
+                           access::Users* users) {
+  users->databases[database] = security.SerializeAsString();
+}
+
 bool IsGuest(const SessionState& session, RoleId role) {
   const std::vector<access::Grant>* const grants = GrantsOfHolder(VisibleUsers(session), role);
   return grants != nullptr && std::ranges::count(*grants, GuestGrant(session.start.database)) > 0;
-}
-
-void ChangeGuest(SessionState& session, RoleId role, bool admits) {
-  const HolderEdit edit = [grant = GuestGrant(session.start.database), admits](
-                              access::Users& users, const access::Holder& holder) {
-    if (admits) return AddGrant(users, holder, grant);
-    RemoveGrant(users, holder, grant);
-    return access::Refusal::kNone;
-  };
-  AddRoleChange(session, {.what = "", .make = [role, edit](access::Users& users) {
-                            return EditHolder(users, role, edit);
-                          }});
 }
 
 }  // namespace
@@ -90,6 +83,17 @@ const std::vector<access::Grant>* GrantsOfHolder(const access::Users& users, Rol
   return principal ? &principal->grants() : nullptr;
 }
 
+void EditGrantOnKeys(SessionState& session, RoleId role, const access::Grant& grant, bool is_grant) {
+  const HolderEdit edit = [grant, is_grant](access::Users& users, const access::Holder& holder) {
+    if (is_grant) return AddGrant(users, holder, grant);
+    RemoveGrant(users, holder, grant);
+    return access::Refusal::kNone;
+  };
+  AddRoleChange(session, {.what = "", .make = [role, edit](access::Users& users) {
+                            return EditHolder(users, role, edit);
+                          }});
+}
+
 void AdmitGuest(SessionState& session, RoleId role) {
   const access::Users& users = VisibleUsers(session);
   if (!HasOwnership(session) || IsGuest(session, role)) return;
@@ -98,7 +102,7 @@ void AdmitGuest(SessionState& session, RoleId role) {
   const HeldPrivileges of_public = HeldBy(
       {kPublicRoleId}, DatabaseSecurityIn(users, session.start.database).security(), AclKind::kDatabase);
   if ((of_public.privileges & privilege::kConnect) != 0 || CurrentActor(session)->administers)
-    ChangeGuest(session, role, /*admits=*/true);
+    EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/true);
 }
 
 void DismissGuests(SessionState& session, const Catalog& catalog, RoleSet roles) {
@@ -110,7 +114,7 @@ void DismissGuests(SessionState& session, const Catalog& catalog, RoleSet roles)
                         (catalog.Find(reference.object) != nullptr && reference.word != "type");
     if (counts && reference.type != RoleReference::Type::kPolicy) roles.erase(reference.role);
   });
-  for (const RoleId role : roles) ChangeGuest(session, role, /*admits=*/false);
+  for (const RoleId role : roles) EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/false);
 }
 
 void NoteRevocation(SessionState& session) {
@@ -149,14 +153,17 @@ RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& d
           .make = make};
 }
 
-void StoreDatabaseSecurity(const std::string& database, const catalog::DatabaseSecurity& security,
-                           access::Users* users) {
-  std::string record = security.SerializeAsString();
-  if (record.empty()) {
-    users->databases.erase(database);
-  } else {
-    users->databases[database] = std::move(record);
-  }
+void ChangeDatabaseAcl(SessionState& session, const std::string& database,
+                       const catalog::Acl& before, const catalog::Acl& after) {
+  if (IsSameAcl(before, after)) return;
+  const auto make = [database, before, after](access::Users& users) {
+    catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
+    *record.mutable_security() = Explicit(record.security(), AclKind::kDatabase);
+    ReplayAclChange(before, after, record.mutable_security()->mutable_acl());
+    StoreDatabaseSecurity(database, record, &users);
+    return access::Refusal::kNone;
+  };
+  AddRoleChange(session, {.what = "", .make = make});
 }
 
 }  // namespace coterie::sql

@@ -24,6 +24,8 @@ SqlStatus CheckMayBecomeOwner(const SessionState& session, RoleId role);
 /// kPublicRoleId: those of PUBLIC.
 using HolderEdit = std::function<access::Refusal(access::Users&, const access::Holder&)>;
 access::Refusal EditHolder(access::Users& users, RoleId role, const HolderEdit& edit);
+/// Adds or removes one grant when the transaction commits.
+void EditGrantOnKeys(SessionState& session, RoleId role, const access::Grant& grant, bool is_grant);
 /// Null: it has none.
 const std::vector<access::Grant>* GrantsOfHolder(const access::Users& users, RoleId role);
 
@@ -38,7 +40,8 @@ void AuditAtCommit(SessionState& session, std::string_view text, std::string_vie
 
 /// Makes the role the owner of a database, and gives it ALL on that.
 RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database, RoleId to);
-void StoreDatabaseSecurity(const std::string& database, const catalog::DatabaseSecurity& security,
-                           access::Users* users);
+/// Does to the ACL of a database what has made `after` of `before`.
+void ChangeDatabaseAcl(SessionState& session, const std::string& database,
+                       const catalog::Acl& before, const catalog::Acl& after);
 
 }  // namespace coterie::sql

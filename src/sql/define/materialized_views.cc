@@ -11,6 +11,7 @@
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 
@@ -93,7 +94,6 @@ Task<SqlStatus> Definer::Refresh(const PgQuery__RefreshMatViewStmt* s) {
   if (s->concurrent) COT_CO_TRY(CheckConcurrentRefresh(*s, *old));
   Relation view = old->stored;
   view.set_unpopulated(s->skip_data != 0);
-  COT_CO_TRY(Touch());  // checks the user's rights
   COT_CO_TRY(co_await PlaceAnew(&view));
   COT_CO_TRY(Save(std::move(view)));
   if (!s->skip_data) COT_CO_TRY(co_await Populate(old->oid()));
@@ -103,8 +103,11 @@ Task<SqlStatus> Definer::Refresh(const PgQuery__RefreshMatViewStmt* s) {
 Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Show();
   const TablePtr view = catalog_->Find(oid);
+  // Its query calls the functions that its owner chose, so it must not run as whoever refreshes it.
+  const UserSwitch owner(session_, view->stored.security(), /*restricted=*/true);
   Binder binder = NewBinder();
   COT_CO_ASSIGN(const Query query, binder.BindView(*view));
+  COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_TRY(CheckPopulated(*catalog_, binder.uses()));
   COT_CO_ASSIGN(PlanPtr rows, PlanQuery(query, binder.column_ids(), session_));
   co_return co_await InsertAll(std::move(rows), oid);

@@ -197,9 +197,10 @@ SqlStatus RemoveFromEntry(Definer& definer, const RoleSet& roles, SecuredEntry e
 /// Their privileges on the database itself, and those that are grants on keys.
 void RemoveClusterPrivileges(SessionState& session, const RoleSet& roles) {
   const std::string& database = session.start.database;
-  catalog::Security left = DatabaseSecurityIn(VisibleUsers(session), database).security();
-  const bool in_acl = !roles.contains(OwnerOf(left)) && left.has_acl() &&
-                      RemoveFromAcl(session, roles, OwnerOf(left), left.mutable_acl());
+  const catalog::Security security = DatabaseSecurityIn(VisibleUsers(session), database).security();
+  catalog::Acl left = security.acl();
+  if (!roles.contains(OwnerOf(security)) && RemoveFromAcl(session, roles, OwnerOf(security), &left))
+    ChangeDatabaseAcl(session, database, security.acl(), left);
   const HolderEdit edit = [database, all = ClusterActor(session)->administers](
                               access::Users& users, const access::Holder& holder) {
     std::erase_if(holder.role ? users.roles[holder.name].grants : users.users[holder.name].grants,
@@ -211,10 +212,6 @@ void RemoveClusterPrivileges(SessionState& session, const RoleSet& roles) {
   };
   const auto make = [=](access::Users& users) {
     for (const RoleId role : roles) EditHolder(users, role, edit);
-    if (!in_acl) return access::Refusal::kNone;
-    catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
-    *record.mutable_security() = left;
-    StoreDatabaseSecurity(database, record, &users);
     return access::Refusal::kNone;
   };
   AddRoleChange(session, {.what = "", .make = make});

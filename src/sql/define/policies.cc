@@ -58,8 +58,6 @@ SqlResult<catalog::PolicyExpression> DefinePolicyExpression(Definer& definer, co
   const int width = table->stored.columns_size();
   ExprPtr bound;
   const auto bind = [&](Binder& binder) -> SqlStatus {
-    // That takes the ids from 0 on for the table's columns.
-    COT_TRY(binder.BindReading(table, {}));
     SqlResult<ExprPtr> result;
     const auto names = definer.session().scoped_names;
     const SqlStatus contained = Contain([&] { result = binder.BindPolicy(table, out, 0); });

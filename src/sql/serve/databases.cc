@@ -8,6 +8,11 @@
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
+#include "sql/define/access_changes.h"
+#include "sql/define/grant_clause.h"
+#include "sql/serve/grant_checks.h"
+#include "sql/state/key_grants.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/texts.h"
 
@@ -58,17 +63,98 @@ SqlResult<std::string> ReadDatabaseOptions(Nodes options) {
   return owner;
 }
 
-/// `keyspace`: on which the user needs the right to administer.
-SqlStatus CheckMayAdminister(SqlSession& session, std::string_view tag, std::string_view keyspace) {
+SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
   if (session.transaction() != Session::Transaction::kIdle)
     return Refuse("25001", fmt::format("{} cannot run inside a transaction block", tag));
   const SessionState& state = session.state();
   if (!state.database.host.create_database)
     return Refuse("0A000", fmt::format("{} is not supported without a cluster", tag));
-  COT_TRY(CheckMayChange(state));
-  const access::Rights* const rights = CurrentRights(state);
-  if (rights == nullptr || rights->AllowsAll(access::kAdmin, keyspace)) return {};
-  return Refuse("42501", fmt::format("permission denied: {} needs the admin permission", tag));
+  return CheckMayChange(state);
+}
+
+/// The keyspaces of other protocols are created when they are first used, and their creator would own
+/// what those protocols store.
+bool IsReservedKeyspace(std::string_view name) {
+  return name == "main" || name == "streams" || name == "eventstore" || name.starts_with("redis") ||
+         name.starts_with("coterie");
+}
+
+SqlStatus CheckMayCreateDatabase(const SessionState& session, std::string_view name, RoleId owner) {
+  const ActorPtr actor = ClusterActor(session);
+  if (actor->administers) return {};
+  if (!actor->Has(access::SqlRole::kCreateDatabase) || IsReservedKeyspace(name))
+    return Refuse("42501", "permission denied to create database");
+  return CheckMemberOf(session, *actor, owner);
+}
+
+SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& name) {
+  const ActorPtr actor = ClusterActor(session);
+  const access::Rights* const rights = RightsOf(session, *actor);
+  if (rights == nullptr || rights->AllowsAll(access::kAdmin, name) ||
+      actor->roles.contains(OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security()))) {
+    return {};
+  }
+  return DenyOwnership("database", name);
+}
+
+SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name) {
+  if (name == session.start.database || std::ranges::count(session.database.host.databases(), name) > 0)
+    return {};
+  return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+}
+
+bool ListsConnect(const catalog::Acl& acl, RoleId role) {
+  return (HeldBy({role}, acl, kBootstrapRole).privileges & privilege::kConnect) != 0;
+}
+
+/// CONNECT and ALL are grants on keys, which the front ends and other protocols know too.
+SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause, const std::string& name) {
+  const ActorPtr actor = ClusterActor(session);
+  if (!actor->administers) COT_TRY(CheckDatabaseExists(session, name));
+  const catalog::Security before =
+      Explicit(DatabaseSecurityIn(VisibleUsers(session), name).security(), AclKind::kDatabase);
+  const bool as_owner = actor->administers || actor->roles.contains(before.owner());
+  const bool whole =
+      clause.all && as_owner && (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name));
+  const bool takes = !clause.is_grant && !clause.grant_option;
+  GrantClause listed = clause;
+  for (const RoleId grantee : clause.grantees) {
+    if (!whole || (clause.is_grant ? grantee == kPublicRoleId : !takes)) continue;
+    EditGrantOnKeys(session, grantee, DatabaseGrant(name), clause.is_grant);
+    if (clause.is_grant && !clause.grant_option) std::erase(listed.grantees, grantee);
+  }
+  catalog::Acl after = before.acl();
+  const Privileges privileges = clause.On(AclKind::kDatabase);
+  COT_TRY(ApplyGrantClause(
+      session, *actor, as_owner, listed, privileges,
+      {.kind = AclKind::kDatabase, .owner = before.owner(), .word = "database", .name = name}, &after));
+  ChangeDatabaseAcl(session, name, before.acl(), after);
+  const Privileges options = HeldBy(actor->roles, before.acl(), before.owner()).grantable;
+  if ((privileges & (as_owner ? privileges : options) & privilege::kConnect) == 0) return {};
+  RoleSet concerned(listed.grantees.begin(), listed.grantees.end());
+  if (!as_owner && !clause.is_grant) concerned.clear();
+  for (const catalog::AclItem& item : before.acl().items()) {
+    if (!clause.is_grant && ListsConnect(before.acl(), item.grantee())) concerned.insert(item.grantee());
+  }
+  for (const RoleId role : concerned) {
+    if (ListsConnect(after, role) == clause.is_grant)
+      EditGrantOnKeys(session, role, ConnectGrant(name), clause.is_grant);
+  }
+  return {};
+}
+
+/// Its tables may have policies that were meant for the grantee.
+void WarnOfRowSecurity(SessionState& session, const std::string& name) {
+  if (name != session.start.database) return;
+  for (const auto& [oid, table] : session.catalog->tables()) {
+    if (!table->stored.row_security() || table->stored.force_row_security()) continue;
+    SqlError warning{.state = "01000"};
+    warning.message = fmt::format(
+        "ALL on a database exempts a role from row-level security, such as that of \"{}\"",
+        table->name());
+    warning.hint = "Grant CONNECT, CREATE and TEMPORARY instead.";
+    return session.Notice("WARNING", std::move(warning));
+  }
 }
 
 void AuditDatabase(const SessionState& session, std::string_view tag, std::string_view name,
@@ -84,41 +170,28 @@ void AuditDatabase(const SessionState& session, std::string_view tag, std::strin
        .refused = !done && done.error().state == "42501"});
 }
 
-/// The owner gets ALL on the database. "postgres" need not be a user.
-SqlResult<std::optional<RoleChange>> GrantToOwner(const SessionState& session,
-                                                  const std::string& owner, std::string database) {
-  const node::AccessControl* const access = session.database.host.access;
-  const bool user = access != nullptr && access->users().Find(owner) != nullptr;
-  if (!user && (access == nullptr || !access->users().roles.contains(owner))) {
-    if (owner.empty() || owner == "postgres" || owner == session.start.user) return std::nullopt;
-    return Refuse("42704", fmt::format("role \"{}\" does not exist", owner));
-  }
-  std::string what = fmt::format("GRANT ALL ON DATABASE {} TO {}", database, owner);
-  return RoleChange{.what = std::move(what),
-                    .make = [holder = access::Holder{.role = !user, .name = owner},
-                             grant = DatabaseGrant(std::move(database))](access::Users& users) {
-                      return AddGrant(users, holder, grant);
-                    }};
-}
-
 }  // namespace
 
 Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt* s) {
-  const SessionState& state = session->state();
-  COT_CO_ASSIGN(std::string owner, ReadDatabaseOptions(COT_NODES(s, options)));
-  const access::Rights* const rights = CurrentRights(state);
-  if (owner.empty() && rights != nullptr && !rights->root()) owner = state.CurrentUser();
-  COT_CO_ASSIGN(std::optional<RoleChange> grant, GrantToOwner(state, owner, s->dbname));
-  SqlStatus done = CheckMayAdminister(*session, "CREATE DATABASE", access::kEveryKeyspace);
+  SessionState& state = session->state();
+  COT_CO_ASSIGN(const std::string named, ReadDatabaseOptions(COT_NODES(s, options)));
+  const ActorPtr actor = CurrentActor(state);
+  RoleId owner = actor->unrestricted ? kBootstrapRole : actor->id;
+  if (!named.empty()) {
+    COT_CO_ASSIGN(owner, RoleIdOf(state, named));
+  }
+  SqlStatus done = CheckDatabaseStatement(*session, "CREATE DATABASE");
+  if (done) done = CheckMayCreateDatabase(state, s->dbname, owner);
   if (done) done = co_await state.database.host.create_database(s->dbname);
   AuditDatabase(state, "CREATE DATABASE", s->dbname, done);
-  if (done && grant) session->role_changes.push_back(std::move(*grant));
+  if (done && owner != kPublicRoleId) AddRoleChange(state, DatabaseOwnerChange(state, s->dbname, owner));
   co_return done;
 }
 
 Task<SqlStatus> DropDatabase(SqlSession* session, const PgQuery__DropdbStmt* s) {
   SessionState& state = session->state();
-  SqlStatus done = CheckMayAdminister(*session, "DROP DATABASE", s->dbname);
+  SqlStatus done = CheckDatabaseStatement(*session, "DROP DATABASE");
+  if (done) done = CheckMayDropDatabase(state, s->dbname);
   if (done && state.start.database == s->dbname)
     done = Refuse("55006", "cannot drop the currently open database");
   const bool force = s->n_options > 0;  // the grammar has no other option
@@ -127,6 +200,56 @@ Task<SqlStatus> DropDatabase(SqlSession* session, const PgQuery__DropdbStmt* s) 
   if (done || !s->missing_ok || done.error().state != "3D000") co_return done;
   state.Notice("NOTICE", {.state = "00000", .message = done.error().message + ", skipping"});
   co_return SqlStatus();
+}
+
+SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerStmt& s) {
+  const std::string name(WordOf(s.object));
+  COT_TRY(CheckDatabaseExists(session, name));
+  COT_ASSIGN(const RoleId to, RoleIdOf(session, *s.newowner));
+  COT_TRY(CheckMayChange(session));
+  const ActorPtr actor = ClusterActor(session);
+  const access::Users& users = VisibleUsers(session);
+  const RoleId from = OwnerOf(DatabaseSecurityIn(users, name).security());
+  const bool may_give = actor->roles.contains(from) && actor->Has(access::SqlRole::kCreateDatabase) &&
+                        IsMemberOf(session, *actor, to);
+  if (!actor->administers && !may_give) {
+    // Between roles that have ALL on it, earlier releases accepted this and recorded nothing.
+    const access::Rights* const theirs = RightsOf(session, *ActorOf(session, to));
+    const bool has_all = HasAllOfDatabase(*RightsOf(session, *actor), name) &&
+                         (theirs == nullptr || HasAllOfDatabase(*theirs, name));
+    if (!has_all) return DenyOwnership("database", name);
+    if (from != to) {
+      session.Notice("WARNING", {.state = "01007",
+                                 .message = fmt::format("the owner of database \"{}\" stays, since "
+                                                        "changing it needs the admin permission",
+                                                        name)});
+    }
+    return {};
+  }
+  for (const auto& [other, user] : users.users) {
+    const access::Rights rights(users, user);
+    if (other == RoleNameOf(session, to) || rights.root() || !HasAllOfDatabase(rights, name)) continue;
+    session.Notice("WARNING",
+                   {.state = "01006",
+                    .message = fmt::format("\"{}\" keeps ALL on database \"{}\" until it is revoked",
+                                           other, name)});
+  }
+  AddRoleChange(session, DatabaseOwnerChange(session, name, to));
+  return {};
+}
+
+SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& s) {
+  COT_ASSIGN(const GrantClause clause,
+             ReadGrantClause(s, session, AllPrivilegesOf(AclKind::kDatabase), "database"));
+  const bool to_roles = std::ranges::any_of(clause.grantees, [](RoleId role) {
+    return role >= kFirstUserOid;
+  });
+  for (const Node* node : COT_NODES(&s, objects)) {
+    const std::string name(WordOf(node));
+    COT_TRY(GrantOnDatabase(session, clause, name));
+    if (clause.is_grant && clause.all && to_roles) WarnOfRowSecurity(session, name);
+  }
+  return clause.is_grant || clause.grant_option ? SqlStatus() : CheckDatabaseRevoke(s, session);
 }
 
 }  // namespace coterie::sql

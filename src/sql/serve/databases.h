@@ -11,4 +11,9 @@ runtime::Task<SqlStatus> CreateDatabase(SqlSession* session,
                                         const PgQuery__CreatedbStmt* statement);
 runtime::Task<SqlStatus> DropDatabase(SqlSession* session, const PgQuery__DropdbStmt* statement);
 
+/// ALTER DATABASE ... OWNER TO. Errors: 3D000, 42704, 42501.
+SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerStmt& statement);
+/// GRANT and REVOKE ON DATABASE, from format version 11 on. Errors: 42501, 42704, 0LP01, 0A000.
+SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& statement);
+
 }  // namespace coterie::sql

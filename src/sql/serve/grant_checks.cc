@@ -9,8 +9,8 @@
 
 #include "access/public_role.h"
 #include "access/rights.h"
-#include "sql/serve/roles.h"
-#include "sql/state/rights.h"
+#include "sql/define/access_changes.h"
+#include "sql/state/key_grants.h"
 
 namespace coterie::sql {
 
@@ -28,6 +28,11 @@ constexpr std::pair<PgQuery__ObjectType, std::string_view> kObjectPrivileges[] =
     {PG_QUERY__OBJECT_TYPE__OBJECT_LANGUAGE, ",usage,"},
 };
 
+struct GrantTarget {
+  TablePtr relation;
+  Privileges privileges;
+};
+
 struct Grantee {
   std::string name;
   bool is_public = false;
@@ -40,15 +45,21 @@ std::unexpected<SqlError> RefuseGrant(std::string message, std::string hint) {
   return std::unexpected(std::move(error));
 }
 
+/// `name`: in lower case. ALL lists none.
+bool NamesPrivilege(const PgQuery__GrantStmt& statement, std::string_view name) {
+  return std::ranges::any_of(COT_NODES(&statement, privileges), [name](const Node* node) {
+    return node->access_priv->priv_name == name;
+  });
+}
+
 SqlResult<Privileges> PrivilegesNamed(const PgQuery__GrantStmt& s, bool sequence) {
-  constexpr Privileges kOfSequence = privilege::kSelect | privilege::kUpdate | privilege::kUsage;
-  if (s.n_privileges == 0) return sequence ? kOfSequence : privilege::kAll;
+  if (s.n_privileges == 0) return sequence ? privilege::kOfSequence : privilege::kAll;
   Privileges out = 0;
   for (const Node* node : COT_NODES(&s, privileges)) {
     if (node->access_priv->n_cols > 0)
-      return Refuse("0A000", "privileges on columns are not supported");
+      return Refuse("0A000", "before all nodes are upgraded, column privileges are not supported");
     const std::string_view name = node->access_priv->priv_name;
-    const Privileges of_table = privilege::Named(name);
+    const Privileges of_table = privilege::Named(name) & privilege::kAll;
     if (sequence && name == "usage") {
       out |= privilege::kUsage;
     } else if (of_table != 0 && (!sequence || name == "select" || name == "update")) {
@@ -71,9 +82,9 @@ SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const Session
       const Oid schema = session.catalog->SchemaOf(WordOf(node));
       if (schema == 0)
         return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(node)));
-      for (const auto& [oid, relation] : session.catalog->tables()) {
-        if (relation->stored.schema() == schema && (relation->stored.kind() != "S") == table)
-          out.push_back(oid);
+      for (const Oid oid : session.catalog->MembersOf(schema)) {
+        const TablePtr relation = session.catalog->Find(oid);
+        if (relation != nullptr && (relation->kind() != 'S') == table) out.push_back(oid);
       }
       continue;
     }
@@ -84,6 +95,30 @@ SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const Session
     if (found->is_temporary())
       return Refuse("0A000", "grants on temporary tables are not supported");
     out.push_back(found->oid());
+  }
+  return out;
+}
+
+SqlResult<std::vector<GrantTarget>> GrantTargetsOf(const PgQuery__GrantStmt& statement,
+                                                   const SessionState& session) {
+  COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(statement, session));
+  std::vector<GrantTarget> out;
+  for (const Oid oid : objects) {
+    TablePtr relation = session.catalog->Find(oid);
+    const bool sequence = relation->kind() == 'S';
+    if (!sequence && statement.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE)
+      return Refuse("42809", fmt::format("\"{}\" is not a sequence", relation->name()));
+    COT_ASSIGN(Privileges named, PrivilegesNamed(statement, sequence));
+    if (!session.database.host.knows_bindings()) {
+      // Older nodes know only SELECT, and the three changes together.
+      named &= privilege::kSelect | privilege::kChanges | privilege::kUsage;
+      const Privileges changes = named & ~privilege::kSelect;
+      if (sequence && changes != 0) named |= privilege::kUsage | privilege::kUpdate;
+      if (named == 0 || (!sequence && changes != 0 && changes != privilege::kChanges))
+        return Refuse("0A000",
+                      "before all nodes are upgraded, single privileges are not supported");
+    }
+    out.push_back({.relation = std::move(relation), .privileges = named});
   }
   return out;
 }
@@ -115,7 +150,8 @@ SqlStatus CheckRevokedOnRelations(const PgQuery__GrantStmt& s, const std::vector
   COT_ASSIGN(const std::vector<GrantTarget> targets, GrantTargetsOf(s, session));
   for (const Grantee& grantee : grantees) {
     for (const GrantTarget& target : targets) {
-      if (!HasAnyPrivilege(session, &grantee.own, *target.relation, target.privileges)) continue;
+      const Privileges kept = PrivilegesByKeys(grantee.own, session.start.database, *target.relation);
+      if ((kept & target.privileges) == 0) continue;
       return RefuseGrant(
           fmt::format(
               "REVOKE on \"{}\" is not supported while {} has a grant on the whole database",
@@ -141,10 +177,6 @@ SqlStatus CheckRevokedOnDatabase(const PgQuery__GrantStmt& s, const std::string&
                                  const Grantee& grantee, const access::Users& users) {
   const bool all = s.n_privileges == 0;
   const bool connect = NamesPrivilege(s, "connect");
-  if (!connect && (NamesPrivilege(s, "temp") || NamesPrivilege(s, "temporary"))) {
-    return RefuseGrant("REVOKE TEMPORARY is not supported",
-                       "Every user who may connect may create temporary tables.");
-  }
   std::string keeps;
   if (HasAllOfDatabase(grantee.own, database) || (connect && grantee.own.AllowsSome(database))) {
     keeps = grantee.name;
@@ -165,8 +197,9 @@ SqlStatus CheckMayCreate(const PgQuery__GrantStmt& s, const std::string& databas
   const bool named = NamesPrivilege(s, "create");
   if (!named && (s.n_privileges > 0 || s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA))
     return {};
-  const std::optional<access::Rights> rights = RightsNamed(users, grantee.name);
-  if (!grantee.is_public && rights && HasAllOfDatabase(*rights, database)) return {};
+  const std::optional<access::Principal> principal = FindPrincipal(users, grantee.name);
+  if (!grantee.is_public && principal && HasAllOfDatabase(RightsOf(users, *principal), database))
+    return {};
   const std::string message =
       fmt::format("GRANT CREATE is not supported: {} needs ALL on the database", grantee.name);
   if (named) return Refuse("0A000", message);
@@ -219,66 +252,105 @@ SqlStatus CheckPrivilegeNames(const PgQuery__GrantStmt& s) {
   return {};
 }
 
-/// NOCREATEDB and NOCREATEROLE cannot take anything from the admin permission.
-SqlStatus CheckAlteredRole(const PgQuery__AlterRoleStmt& s, const access::Users& users,
-                           const SessionState& session) {
-  COT_ASSIGN(const std::string name, RoleNameOf(*s.role, session));
-  const std::optional<access::Rights> rights = RightsNamed(users, name);
-  if (!rights || rights->root() || !rights->administers()) return {};
-  for (const Node* node : COT_NODES(&s, options)) {
-    const std::string_view option = node->def_elem->defname;
-    if (option != "createdb" && option != "createrole") continue;
-    return RefuseGrant(
-        "NOCREATEDB and NOCREATEROLE are not supported for a user with the admin permission",
-        "Use coterie user revoke.");
-  }
-  return {};
-}
-
-}  // namespace
-
-bool NamesPrivilege(const PgQuery__GrantStmt& statement, std::string_view name) {
-  return std::ranges::any_of(COT_NODES(&statement, privileges), [name](const Node* node) {
-    return node->access_priv->priv_name == name;
-  });
-}
-
-SqlResult<std::vector<GrantTarget>> GrantTargetsOf(const PgQuery__GrantStmt& statement,
-                                                   const SessionState& session) {
-  COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(statement, session));
-  std::vector<GrantTarget> out;
-  for (const Oid oid : objects) {
-    TablePtr relation = session.catalog->Find(oid);
-    const bool sequence = relation->kind() == 'S';
-    if (!sequence && statement.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE)
-      return Refuse("42809", fmt::format("\"{}\" is not a sequence", relation->name()));
-    COT_ASSIGN(Privileges named, PrivilegesNamed(statement, sequence));
-    if (!session.database.host.knows_bindings()) {
-      // Older nodes know only SELECT, and the three changes together.
-      named &= privilege::kSelect | privilege::kChanges;
-      const Privileges changes = named & privilege::kChanges;
-      if (sequence && changes != 0) named |= privilege::kUsage | privilege::kUpdate;
-      if (named == 0 || (!sequence && changes != 0 && changes != privilege::kChanges))
-        return Refuse("0A000",
-                      "before all nodes are upgraded, single privileges are not supported");
+HolderEdit EditOfRelations(std::vector<GrantTarget> targets, std::string keyspace, bool is_grant) {
+  return [targets = std::move(targets), keyspace = std::move(keyspace), is_grant](
+             access::Users& users, const access::Holder& holder) {
+    for (const auto& [relation, named] : targets) {
+      const access::Refusal refusal =
+          EditKeyGrants(users, holder, keyspace, *relation, named, is_grant);
+      if (refusal != access::Refusal::kNone) return refusal;
     }
-    out.push_back({.relation = std::move(relation), .privileges = named});
+    return access::Refusal::kNone;
+  };
+}
+
+/// Only those on a database are recorded; CheckOtherObjects decides about the others.
+HolderEdit EditOfOthers(const PgQuery__GrantStmt& s) {
+  std::vector<access::Grant> grants;
+  const bool all = s.n_privileges == 0;
+  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE &&
+      (all || NamesPrivilege(s, "connect"))) {
+    for (const Node* node : COT_NODES(&s, objects)) {
+      const std::string name(WordOf(node));
+      if (!all || !s.is_grant) grants.push_back(ConnectGrant(name));
+      if (all) grants.push_back(DatabaseGrant(name));
+    }
+  }
+  return [grants, is_grant = s.is_grant != 0](access::Users& users, const access::Holder& holder) {
+    for (const access::Grant& grant : grants) {
+      const access::Refusal refusal =
+          is_grant ? AddGrant(users, holder, grant) : RemoveGrant(users, holder, grant);
+      if (refusal != access::Refusal::kNone && refusal != access::Refusal::kNotGranted)
+        return refusal;
+    }
+    return access::Refusal::kNone;
+  };
+}
+
+SqlResult<std::vector<RoleId>> GranteeIdsOf(const PgQuery__GrantStmt& s,
+                                            const SessionState& session) {
+  if (s.grant_option) COT_TRY(CheckHasOwnership(session, "WITH GRANT OPTION"));
+  if (s.grantor != nullptr) {
+    COT_ASSIGN(const std::string grantor, RoleNameOf(*s.grantor, session));
+    if (grantor != session.CurrentUser()) return Refuse("0A000", "grantor must be current user");
+  }
+  std::vector<RoleId> out;
+  for (const Node* node : COT_NODES(&s, grantees)) {
+    if (node->role_spec->roletype != PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) {
+      COT_ASSIGN(const std::string name, RoleNameOf(*node->role_spec, session));
+      const auto principal = FindPrincipal(VisibleUsers(session), name);
+      if (!principal) return Refuse("42704", fmt::format("role \"{}\" does not exist", name));
+      out.push_back(principal->id());
+      continue;
+    }
+    // Here ALL on a database is the right to all tables; in PostgreSQL it is much less.
+    const bool everything = s.is_grant && s.n_privileges == 0 &&
+                            s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
+    if (everything || !session.database.host.knows_bindings())
+      COT_TRY(CheckHasOwnership(session, "this grant to PUBLIC"));
+    out.push_back(kPublicRoleId);
   }
   return out;
 }
 
-SqlStatus CheckGrantEffect(const Node& statement, const access::Users& after,
-                           SessionState* session) {
-  if (statement.node_case == COT_NODE(ALTER_ROLE_STMT))
-    return CheckAlteredRole(*statement.alter_role_stmt, after, *session);
-  if (statement.node_case != COT_NODE(GRANT_STMT)) return {};
-  const PgQuery__GrantStmt& s = *statement.grant_stmt;
-  COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(s, after, *session));
-  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
-      s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE) {
-    return s.is_grant ? SqlStatus() : CheckRevokedOnRelations(s, grantees, *session);
+}  // namespace
+
+SqlStatus CheckDatabaseRevoke(const PgQuery__GrantStmt& statement, const SessionState& session) {
+  const access::Users& users = VisibleUsers(session);
+  COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(statement, users, session));
+  for (const Grantee& grantee : grantees) {
+    for (const Node* node : COT_NODES(&statement, objects))
+      COT_TRY(CheckRevokedOnDatabase(statement, std::string(WordOf(node)), grantee, users));
   }
+  return {};
+}
+
+SqlStatus GrantByKeys(const PgQuery__GrantStmt& statement, SessionState* session) {
+  const PgQuery__GrantStmt& s = statement;
+  COT_ASSIGN(const std::vector<RoleId> ids, GranteeIdsOf(s, *session));
+  const bool relations = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
+                         s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE;
+  HolderEdit edit = EditOfOthers(s);
+  if (relations) {
+    COT_ASSIGN(std::vector<GrantTarget> targets, GrantTargetsOf(s, *session));
+    edit = EditOfRelations(std::move(targets), session->start.database, s.is_grant != 0);
+  }
+  const auto make = [ids, edit](access::Users& users) {
+    for (const RoleId id : ids) {
+      const access::Refusal refusal = EditHolder(users, id, edit);
+      if (refusal != access::Refusal::kNone) return refusal;
+    }
+    return access::Refusal::kNone;
+  };
+  AddRoleChange(*session, {.what = "", .make = make});
+  const access::Users& after = VisibleUsers(*session);
+  COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(s, after, *session));
+  if (relations) return s.is_grant ? SqlStatus() : CheckRevokedOnRelations(s, grantees, *session);
   COT_TRY(CheckPrivilegeNames(s));
+  if (!s.is_grant && !NamesPrivilege(s, "connect") &&
+      (NamesPrivilege(s, "temp") || NamesPrivilege(s, "temporary"))) {
+    return CheckHasOwnership(*session, "REVOKE TEMPORARY");
+  }
   for (const Grantee& grantee : grantees) COT_TRY(CheckOtherObjects(s, grantee, after, session));
   return {};
 }

@@ -7,7 +7,10 @@
 #include <vector>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
+#include "sql/state/catalog_reader.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -18,6 +21,17 @@ namespace {
 
 constexpr int kMarkAttempts = 10;
 constexpr Duration kMarkTimeout = 30s;
+
+/// Any user can create a view of any table, so the privilege on the view alone must not lock that.
+SqlStatus CheckMayLockBelowView(const SessionState& session, const Table& table, const TableUse& use,
+                                Privileges sufficient) {
+  if (use.own.privileges != 0) COT_TRY(CheckAnyPrivilege(session, table, sufficient));
+  for (const RelationNeeds& needs : use.of_owners) {
+    const HeldPrivileges held = HeldOn(session, *ActorOf(session, needs.role), table);
+    if ((held.privileges & sufficient) == 0) COT_TRY(CheckAnyPrivilege(session, table, sufficient));
+  }
+  return {};
+}
 
 /// The tables that the statement names, and those that its views read.
 SqlResult<std::vector<TablePtr>> TablesToLock(SessionState& session, const Statement& statement) {
@@ -32,12 +46,18 @@ SqlResult<std::vector<TablePtr>> TablesToLock(SessionState& session, const State
     COT_ASSIGN(const TablePtr named, binder.FindTable(*node->range_var));
     if (named->kind() != 'r' && named->kind() != 'v')
       return Refuse("42809", fmt::format("cannot lock relation \"{}\"", named->name()));
-    if (named->oid() < kFirstUserOid || !HasAnyPrivilege(session, *named, sufficient))
-      return Refuse("42501", fmt::format("permission denied for table {}", named->name()));
+    if (named->oid() < kFirstUserOid) return DenyPrivilege("table", named->name());
+    COT_TRY(CheckAnyPrivilege(session, *named, sufficient));
     if (named->kind() == 'v') COT_TRY(binder.BindView(*named));
-    for (const auto& [oid, needed] : binder.uses()) {
-      TablePtr table = session.catalog->Find(oid);
-      if (table->is_table() && !table->is_temporary()) out.push_back(std::move(table));
+    for (const auto& [oid, use] : binder.uses()) {
+      const TablePtr table = session.catalog->Find(oid);
+      if (oid != named->oid()) COT_TRY(CheckMayLockBelowView(session, *table, use, sufficient));
+      if (!table->is_table() || table->is_temporary()) continue;
+      if (table == named && !node->range_var->inh) {
+        out.push_back(table);
+      } else {
+        std::ranges::move(TableAndDescendants(*session.catalog, table), std::back_inserter(out));
+      }
     }
   }
   return out;
@@ -56,7 +76,8 @@ Task<SqlResult<bool>> TryMarkLockable(Database* database, Oid oid) {
   const auto after = std::make_shared<Catalog>(*before);
   after->NextVersion();
   COT_CO_TRY(work.Put(EntryKey(oid), after->Put(std::move(marked))));
-  COT_CO_TRY(work.Put(VersionKey(), after->VersionRecord()));
+  after->NoteChange(oid);
+  COT_CO_TRY(WriteCatalogVersion(*database, *after, work));
   std::vector<std::string> version(1, VersionKey());
   COT_CO_TRY(co_await work.Lock(std::move(version), txn::LockMode::kExclusive, txn::IfLocked::kWait,
                                 database->world().Now() + kMarkTimeout));
@@ -101,7 +122,7 @@ Task<SqlStatus> LockAlteredTable(SqlSession* session, const Node* statement) {
   const TablePtr table = state.FindTable(name->schemaname, name->relname);
   std::swap(state.catalog, latest);
   if (table == nullptr || !table->stored.lockable()) co_return SqlStatus();
-  COT_CO_TRY(CheckMayDefine(state));
+  COT_CO_TRY(CheckOwner(state, *table));
   co_return co_await session->table_locks().Take(table->oid(), TableLockMode::kAccessExclusive);
 }
 

@@ -31,8 +31,10 @@ class BindingScope {
   ~BindingScope() { session_.scoped_names = std::move(outer_); }
 
  private:
-  BindingScope(SessionState& session, std::shared_ptr<CatalogNames> names)
-      : session_(session), outer_(std::exchange(session.scoped_names, std::move(names))) {}
+  BindingScope(SessionState& session, const std::shared_ptr<CatalogNames>& names)
+      : session_(session), outer_(std::exchange(session.scoped_names, names)) {
+    if (names != nullptr) names->roles = &session.roles;
+  }
 
   SessionState& session_;
   std::shared_ptr<const CatalogNames> outer_;

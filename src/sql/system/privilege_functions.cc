@@ -1,18 +1,18 @@
+// pg_has_role, the has_..._privilege functions, and those of ACLs [PG15 §9.26].
 #include "sql/system/privilege_functions.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <initializer_list>
 #include <ranges>
 #include <string>
 #include <utility>
 
-#include "access/rights.h"
-#include "node/access/access_control.h"
 #include "sql/run/execution.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
-#include "sql/system/system_rows.h"
+#include "sql/system/system_security.h"
+#include "sql/types/arrays.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
 
@@ -20,48 +20,58 @@ namespace coterie::sql {
 
 namespace {
 
+constexpr Oid kRegprocedureType = 2202;
+
 /// A call ([user,] object..., privileges), in which users and objects are names or OIDs.
 struct Inquiry {
   Execution& x;
-  std::string user;
-  RightsPtr rights;  ///< null: a superuser's
+  ActorPtr actor;
   std::span<const Datum> objects;
   std::string_view privileges;
+
+  const Catalog& catalog() const { return *x.session.catalog; }
 };
 
-struct NamedPrivilege {
-  std::string_view word;
-  Privileges bits;
-};
-
-/// The bits of the privileges in the list. One WITH GRANT OPTION counts only for a user who may
-/// grant. Error: 22023.
-SqlResult<Privileges> WantedBy(const Inquiry& in, std::initializer_list<NamedPrivilege> known) {
-  Privileges wanted = 0;
-  for (const auto part : std::views::split(in.privileges, ',')) {
+/// Calls `take` with each word of the list in lower case, and whether it has WITH GRANT OPTION or WITH
+/// ADMIN OPTION. Error: 22023, `take` does not know one.
+template <class Take>
+SqlStatus ReadPrivilegeList(std::string_view list, bool of_role, Take take) {
+  if (list.empty()) return Refuse("22023", "unrecognized privilege type: \"\"");
+  for (const auto part : std::views::split(list, ',')) {
     const std::string_view given = Trimmed(std::string_view(part));
     std::string word = ToLower(given);
-    const bool of_role = known.begin()->word == "member";
     const bool option =
         word.ends_with(" with grant option") || (of_role && word.ends_with(" with admin option"));
     if (option) word.resize(word.rfind(" with "));
-    const auto* const found = std::ranges::find(known, word, &NamedPrivilege::word);
-    if (found == known.end())
+    if (!take(word, option))
       return Refuse("22023", fmt::format("unrecognized privilege type: \"{}\"", given));
-    if (!option || in.rights == nullptr || in.rights->administers()) wanted |= found->bits;
   }
-  if (in.privileges.empty()) return Refuse("22023", "unrecognized privilege type: \"\"");
+  return {};
+}
+
+SqlResult<HeldPrivileges> WantedBy(const Inquiry& in, AclKind kind) {
+  HeldPrivileges wanted;
+  COT_TRY(ReadPrivilegeList(in.privileges, false, [&](std::string_view word, bool option) {
+    const Privileges named = privilege::Named(word) & AllPrivilegesOf(kind);
+    (option ? wanted.grantable : wanted.privileges) |= named;
+    return named != 0 || (kind == AclKind::kTable && word == "rule");
+  }));
   return wanted;
 }
 
+Datum HasAnyOf(HeldPrivileges held, HeldPrivileges wanted) {
+  return Datum((held.privileges & wanted.privileges) != 0 || (held.grantable & wanted.grantable) != 0);
+}
+
+SqlResult<Oid> OidNamedBy(const Execution& x, Oid reg_type, const Datum& named) {
+  if (named.is_text()) return x.call.style.names->Find(reg_type, named.text());
+  return static_cast<Oid>(named.integer());
+}
+
 /// Null: there is none with that OID. Error: 42P01.
-SqlResult<TablePtr> RelationOf(const Inquiry& in) {
-  const Datum& named = in.objects[0];
-  Oid oid = named.is_integer() ? static_cast<Oid>(named.integer()) : 0;
-  if (named.is_text()) {
-    COT_ASSIGN(oid, in.x.call.style.names->Find(type_oid::kRegclass, named.text()));
-  }
-  const Catalog& catalog = *in.x.session.catalog;
+SqlResult<TablePtr> RelationNamedBy(const Execution& x, const Datum& named) {
+  COT_ASSIGN(const Oid oid, OidNamedBy(x, type_oid::kRegclass, named));
+  const Catalog& catalog = *x.session.catalog;
   if (TablePtr table = catalog.Find(oid)) return table;
   for (const auto& [name, view] : InformationViews()) {
     if (view->oid() == oid) return view;
@@ -69,73 +79,93 @@ SqlResult<TablePtr> RelationOf(const Inquiry& in) {
   return catalog.FindIndex(oid).table;
 }
 
-Datum HasOnRelation(const Inquiry& in, const TablePtr& relation, Privileges wanted) {
-  if (relation == nullptr) return {};
-  return Datum(HasAnyPrivilege(in.x.session, in.rights.get(), *relation, wanted));
-}
-
 SqlResult<Datum> HasTablePrivilege(const Inquiry& in) {
-  COT_ASSIGN(const TablePtr table, RelationOf(in));
-  const auto of = [](std::string_view word) {
-    return NamedPrivilege{word, privilege::Named(word)};
-  };
-  COT_ASSIGN(const Privileges wanted,
-             WantedBy(in, {of("select"), of("insert"), of("update"), of("delete"), of("truncate"),
-                           of("references"), of("trigger")}));
-  return HasOnRelation(in, table, wanted);
-}
-
-/// There are no grants on columns, so those on the table decide.
-SqlResult<Datum> HasColumnPrivilege(const Inquiry& in) {
-  COT_ASSIGN(TablePtr table, RelationOf(in));
-  // The columns of information_schema's views are known only once they are bound.
-  if (table != nullptr && in.objects.size() > 1 && table->stored.schema() != kInformationSchema) {
-    const Datum& column = in.objects[1];
-    if (column.is_text() && table->ColumnOf(column.text()) < 0) {
-      return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist",
-                                         column.text(), table->name()));
-    }
-    if (column.is_integer() &&
-        (column.integer() < 1 || column.integer() > table->stored.columns_size() ||
-         table->stored.columns(static_cast<int>(column.integer()) - 1).dropped())) {
-      table = nullptr;
-    }
-  }
-  const auto of = [](std::string_view word) {
-    return NamedPrivilege{word, privilege::Named(word)};
-  };
-  COT_ASSIGN(const Privileges wanted,
-             WantedBy(in, {of("select"), of("insert"), of("update"), of("references")}));
-  return HasOnRelation(in, table, wanted);
+  COT_ASSIGN(const TablePtr table, RelationNamedBy(in.x, in.objects[0]));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kTable));
+  return table == nullptr ? Datum() : HasAnyOf(HeldOn(in.x.session, *in.actor, *table), wanted);
 }
 
 SqlResult<Datum> HasSequencePrivilege(const Inquiry& in) {
-  COT_ASSIGN(const Privileges wanted, WantedBy(in, {{"select", privilege::kSelect},
-                                                    {"usage", privilege::kUsage},
-                                                    {"update", privilege::kUpdate}}));
-  COT_ASSIGN(const TablePtr sequence, RelationOf(in));
-  if (sequence != nullptr && sequence->kind() != 'S')
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kSequence));
+  COT_ASSIGN(const TablePtr sequence, RelationNamedBy(in.x, in.objects[0]));
+  if (sequence == nullptr) return Datum();
+  if (sequence->kind() != 'S')
     return Refuse("42809", fmt::format("\"{}\" is not a sequence", sequence->name()));
-  return HasOnRelation(in, sequence, wanted);
+  return HasAnyOf(HeldOn(in.x.session, *in.actor, *sequence), wanted);
 }
 
-constexpr Privileges kMayUse = 1, kMayCreate = 2;
+/// From 0; -1: it is dropped, or there is none of that number. Error: 42703.
+SqlResult<int> ColumnNamedBy(const Table& table, const Datum& named) {
+  if (named.is_integer()) {
+    const bool exists = named.integer() >= 1 && named.integer() <= table.stored.columns_size();
+    const int column = exists ? static_cast<int>(named.integer()) - 1 : -1;
+    return exists && !table.stored.columns(column).dropped() ? column : -1;
+  }
+  const int column = table.ColumnOf(named.text());
+  if (column >= 0 || std::string_view(named.text()).starts_with("........pg.dropped.")) return column;
+  return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", named.text(),
+                                     table.name()));
+}
 
-bool MayCreateIn(const Inquiry& in, const std::string& database) {
-  return in.rights == nullptr || HasAllOfDatabase(*in.rights, database);
+/// Of one column, or of any if the call names none.
+SqlResult<Datum> HasColumnPrivilege(const Inquiry& in) {
+  COT_ASSIGN(const TablePtr table, RelationNamedBy(in.x, in.objects[0]));
+  // The columns of information_schema's views are known only once they are bound.
+  const bool of_one =
+      table != nullptr && in.objects.size() > 1 && table->stored.schema() != kInformationSchema;
+  COT_ASSIGN(const int column, of_one ? ColumnNamedBy(*table, in.objects[1]) : SqlResult<int>(0));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kColumn));
+  if (table == nullptr || column < 0) return Datum();
+  HeldPrivileges held = HeldOn(in.x.session, *in.actor, *table);
+  for (int i = column; i < (of_one ? column + 1 : table->stored.columns_size()); ++i)
+    held |= HeldOnColumn(*in.actor, *table, i);
+  return HasAnyOf(held, wanted);
 }
 
 SqlResult<Datum> HasSchemaPrivilege(const Inquiry& in) {
-  const SessionState& session = in.x.session;
   const Datum& named = in.objects[0];
-  const Oid schema =
-      named.is_text() ? session.catalog->SchemaOf(named.text()) : static_cast<Oid>(named.integer());
-  if (named.is_text() && schema == 0)
+  const Oid oid =
+      named.is_text() ? in.catalog().SchemaOf(named.text()) : static_cast<Oid>(named.integer());
+  if (named.is_text() && oid == 0)
     return Refuse("3F000", fmt::format("schema \"{}\" does not exist", named.text()));
-  COT_ASSIGN(const Privileges wanted, WantedBy(in, {{"usage", kMayUse}, {"create", kMayCreate}}));
-  if (session.catalog->SchemaName(schema).empty()) return Datum();
-  return Datum((wanted & kMayUse) != 0 ||
-               (wanted != 0 && (schema == kTemporary || MayCreateIn(in, session.start.database))));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kSchema));
+  const auto schema = in.catalog().schemas().find(oid);
+  if (schema != in.catalog().schemas().end())
+    return HasAnyOf(HeldOnSchema(*in.actor, schema->second), wanted);
+  return in.catalog().SchemaName(oid).empty() ? Datum() : Datum(true);
+}
+
+SqlResult<Datum> HasFunctionPrivilege(const Inquiry& in) {
+  COT_ASSIGN(const Oid oid, OidNamedBy(in.x, kRegprocedureType, in.objects[0]));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kRoutine));
+  const FunctionPtr routine = in.catalog().FindFunction(oid);
+  if (routine == nullptr && (oid == 0 || oid >= kFirstUserOid)) return Datum();
+  const catalog::Security security = routine != nullptr ? routine->security() : catalog::Security();
+  return HasAnyOf(HeldOn(*in.actor, security, AclKind::kRoutine), wanted);
+}
+
+SqlResult<Datum> HasTypePrivilege(const Inquiry& in) {
+  COT_ASSIGN(const Oid oid, OidNamedBy(in.x, type_oid::kRegtype, in.objects[0]));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kType));
+  const std::optional<SecuredEntry> type = FindSecuredType(in.catalog(), oid);
+  const bool exists = IsOfCatalog(oid) ? type || in.catalog().FindRowType(DefiningType(oid)) != nullptr
+                                       : FindType(oid) != nullptr;
+  if (!exists) return Datum();
+  return HasAnyOf(HeldOn(*in.actor, type ? type->security : catalog::Security(), AclKind::kType), wanted);
+}
+
+SqlResult<Datum> HasLanguagePrivilege(const Inquiry& in) {
+  constexpr std::pair<Oid, std::string_view> kLanguages[] = {
+      {12, "internal"}, {13, "c"}, {14, "sql"}, {13563, "plpgsql"}};
+  const Datum& named = in.objects[0];
+  const auto* const language = std::ranges::find_if(kLanguages, [&](const auto& one) {
+    return named.is_text() ? one.second == named.text() : one.first == named.integer();
+  });
+  if (named.is_text() && language == std::end(kLanguages))
+    return Refuse("42704", fmt::format("language \"{}\" does not exist", named.text()));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kLanguage));
+  if (language == std::end(kLanguages)) return Datum();
+  return HasAnyOf(HeldOnLanguage(*in.actor, in.catalog(), language->second), wanted);
 }
 
 SqlResult<Datum> HasDatabasePrivilege(const Inquiry& in) {
@@ -148,30 +178,36 @@ SqlResult<Datum> HasDatabasePrivilege(const Inquiry& in) {
   });
   if (named.is_text() && name == names.end())
     return Refuse("3D000", fmt::format("database \"{}\" does not exist", named.text()));
-  COT_ASSIGN(const Privileges wanted, WantedBy(in, {{"connect", kMayUse},
-                                                    {"temp", kMayUse},
-                                                    {"temporary", kMayUse},
-                                                    {"create", kMayCreate}}));
+  COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kDatabase));
   if (name == names.end()) return Datum();
-  return Datum((wanted != 0 && MayCreateIn(in, *name)) ||
-               ((wanted & kMayUse) != 0 && in.rights->AllowsSome(*name)));
+  return HasAnyOf(HeldOnDatabase(in.x.session, *in.actor, *name), wanted);
 }
 
-std::string RoleNamedBy(const Datum& role, const Execution& x) {
-  return role.is_text() ? role.text() : NameOfRole(static_cast<Oid>(role.integer()), x);
+SqlResult<RoleId> RoleNamedBy(const Execution& x, const Datum& role) {
+  if (role.is_text()) return RoleIdOf(x.session, role.text());
+  return RoleOfShownOid(x.session, static_cast<Oid>(role.integer()));
 }
 
-/// Every role is inherited, so MEMBER and USAGE mean the same.
 SqlResult<Datum> HasRole(const Inquiry& in) {
-  const std::string role = RoleNamedBy(in.objects[0], in.x);
-  if (role == "public") return Refuse("42704", "role \"public\" does not exist");
-  if (in.objects[0].is_text()) COT_TRY(RightsOf(in.x.session, role));
-  COT_ASSIGN(const Privileges wanted, WantedBy(in, {{"member", kMayUse}, {"usage", kMayUse}}));
-  if (wanted == 0) return Datum(false);
-  if (in.rights == nullptr || in.rights->root() || role == in.user) return Datum(true);
-  const node::AccessControl* const access = in.x.session.database.host.access;
-  const access::User* const user = access == nullptr ? nullptr : access->users().Find(in.user);
-  return Datum(user != nullptr && user->roles.contains(role));
+  const SessionState& session = in.x.session;
+  COT_ASSIGN(const RoleId role, RoleNamedBy(in.x, in.objects[0]));
+  bool has = false;
+  COT_TRY(ReadPrivilegeList(in.privileges, true, [&](std::string_view word, bool option) {
+    has = has || in.actor->unrestricted ||
+          (role != kPublicRoleId && (option            ? IsAdminOf(session, *in.actor, role)
+                                     : word == "usage" ? in.actor->roles.contains(role)
+                                                       : IsMemberOf(session, *in.actor, role)));
+    return word == "member" || word == "usage";
+  }));
+  return Datum(has);
+}
+
+/// An OID that no role has may do what PUBLIC may.
+SqlResult<ActorPtr> ActorNamedBy(const Execution& x, const Datum& role) {
+  if (role.is_text() && role.text() == "public") return ActorOf(x.session, kPublicRoleId);
+  COT_ASSIGN(const RoleId id, RoleNamedBy(x, role));
+  ActorPtr current = CurrentActor(x.session);
+  return current->id == id && id != kPublicRoleId ? current : ActorOf(x.session, id);
 }
 
 template <SqlResult<Datum> (*kAnswer)(const Inquiry&), std::size_t kObjects>
@@ -179,14 +215,12 @@ SqlResult<Datum> Inquire(std::span<const Datum> arguments, Execution& x) {
   if (!std::ranges::all_of(arguments, [](const Datum& a) { return a.is_text() || a.is_integer(); }))
     return Refuse("42883", "privileges can be tested only for names and OIDs");
   Inquiry in{.x = x,
-             .user = x.session.CurrentUser(),
-             .rights = nullptr,
+             .actor = CurrentActor(x.session),
              .objects = arguments.last(kObjects + 1).first(kObjects),
              .privileges = arguments.back().text()};
-  if (arguments.size() > kObjects + 1) in.user = RoleNamedBy(arguments[0], x);
-  // An OID that no role has may do what PUBLIC may.
-  if (in.user.empty() && arguments[0].is_integer()) in.user = "public";
-  COT_ASSIGN(in.rights, RightsOf(x.session, in.user));
+  if (arguments.size() > kObjects + 1) {
+    COT_ASSIGN(in.actor, ActorNamedBy(x, arguments[0]));
+  }
   return kAnswer(in);
 }
 
@@ -202,6 +236,49 @@ void AddInquiry(std::string_view name, std::vector<SessionFunction>* all) {
   }
 }
 
+SqlResult<Datum> RowSecurityActive(std::span<const Datum> arguments, Execution& x) {
+  if (!arguments[0].is_text() && !arguments[0].is_integer())
+    return Refuse("42883", "row_security_active takes a table's name or OID");
+  COT_ASSIGN(const TablePtr table, RelationNamedBy(x, arguments[0]));
+  return Datum(table != nullptr && IsRowSecurityActive(x.session, *table));
+}
+
+std::string NameOfRoleOid(const Datum& oid, const Execution& x) {
+  const std::string name = RoleNameOf(x.session, static_cast<Oid>(oid.integer()));
+  return name.empty() ? fmt::format("unknown (OID={})", oid.integer()) : name;
+}
+
+SqlResult<Datum> UserById(std::span<const Datum> arguments, Execution& x) {
+  return Text(NameOfRoleOid(arguments[0], x));
+}
+
+SqlResult<Datum> MakeAclItemText(std::span<const Datum> arguments, Execution& x) {
+  const Privileges named = privilege::Named(ToLower(arguments[2].text()));
+  if (named == 0)
+    return Refuse("22023", fmt::format("unrecognized privilege type: \"{}\"", arguments[2].text()));
+  return Text(AclItemText(arguments[0].integer() == 0 ? "" : NameOfRoleOid(arguments[0], x),
+                          {named, arguments[3].boolean() ? named : 0},
+                          NameOfRoleOid(arguments[1], x)));
+}
+
+/// The privileges that an object of a kind has until somebody changes them [PG15 §5.7].
+SqlResult<Datum> AclDefault(std::span<const Datum> arguments, Execution& x) {
+  constexpr std::string_view kOwn = "crsdflnT", kKinds = "crSdflnT";
+  // Kinds of objects that do not exist here.
+  constexpr std::pair<char, std::string_view> kOthers[] = {
+      {'L', "rw"}, {'p', "sA"}, {'t', "C"}, {'F', "U"}, {'S', "U"}};
+  const auto letter = static_cast<char>(arguments[0].integer());
+  const auto owner = static_cast<Oid>(arguments[1].integer());
+  if (const std::size_t at = kOwn.find(letter); at != std::string_view::npos)
+    return ShownAcl(DefaultAclOf(static_cast<AclKind>(kKinds[at]), owner), owner, x);
+  for (const auto& [kind, letters] : kOthers) {
+    if (kind != letter) continue;
+    return ArrayOf(type_oid::kText,
+                   {Text(fmt::format("{0}={1}/{0}", NameOfRoleOid(arguments[1], x), letters))});
+  }
+  return Refuse("22023", "unrecognized object type abbreviation");
+}
+
 }  // namespace
 
 void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
@@ -210,8 +287,27 @@ void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
   AddInquiry<HasColumnPrivilege, 2>("has_column_privilege", all);
   AddInquiry<HasSequencePrivilege>("has_sequence_privilege", all);
   AddInquiry<HasSchemaPrivilege>("has_schema_privilege", all);
+  AddInquiry<HasFunctionPrivilege>("has_function_privilege", all);
+  AddInquiry<HasTypePrivilege>("has_type_privilege", all);
+  AddInquiry<HasLanguagePrivilege>("has_language_privilege", all);
   AddInquiry<HasDatabasePrivilege>("has_database_privilege", all);
   AddInquiry<HasRole>("pg_has_role", all);
+  all->push_back({.name = "row_security_active",
+                  .arguments = {0},
+                  .result = type_oid::kBool,
+                  .call = RowSecurityActive});
+}
+
+std::span<const SessionFunction> PrivilegeCatalogFunctions() {
+  using namespace type_oid;
+  static const std::vector<SessionFunction> kFunctions = {
+      {.name = "pg_get_userbyid", .arguments = {kOid}, .result = kName, .call = UserById},
+      {.name = "acldefault", .arguments = {kChar, kOid}, .result = kTextArray, .call = AclDefault},
+      {.name = "makeaclitem",
+       .arguments = {kOid, kOid, kText, kBool},
+       .result = kText,
+       .call = MakeAclItemText}};
+  return kFunctions;
 }
 
 }  // namespace coterie::sql
