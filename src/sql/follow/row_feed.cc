@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/names.h"
 #include "sql/types/json.h"
 #include "sql/types/json_value.h"
 
@@ -40,7 +41,8 @@ bool Decode(const Table& table, std::string_view bytes, Row& row) {
   return DecodeValues(table.types, bytes, row).has_value();
 }
 
-std::string ObjectOf(const Table& table, const Row& row, const std::vector<int>& columns) {
+std::string ObjectOf(const Table& table, const Row& row, const std::vector<int>& columns,
+ const TextStyle& style) {
   std::string out;
   for (const int column : columns) {
     const catalog::Column& stored = table.stored.columns(column);
@@ -48,36 +50,38 @@ std::string ObjectOf(const Table& table, const Row& row, const std::vector<int>&
     out += out.empty() ? '{' : ',';
     AppendJsonString(stored.name(), out);
     out += ':';
-    AppendJsonValue(stored.type(), row[static_cast<std::size_t>(column)], {}, out);
+    AppendJsonValue(stored.type(), row[static_cast<std::size_t>(column)], style, out);
   }
   return out.empty() ? "{}" : out + '}';
 }
 
-std::string RowJson(const Table& table, const Row& row) {
+std::string RowJson(const Table& table, const Row& row, const TextStyle& style) {
   std::vector<int> columns;
   for (int i = 0; i < table.stored.columns_size(); ++i) columns.push_back(i);
-  return ObjectOf(table, row, columns);
+  return ObjectOf(table, row, columns, style);
 }
 
-std::string KeyJson(const Table& table, const Row& row) {
+std::string KeyJson(const Table& table, const Row& row, const TextStyle& style) {
   const catalog::Index* const primary = table.primary();
   if (primary == nullptr) return "null";
   std::vector<int> columns;
   for (const catalog::IndexPart& part : primary->parts()) {
     columns.push_back(static_cast<int>(part.column()) - 1);
   }
-  return ObjectOf(table, row, columns);
+  return ObjectOf(table, row, columns, style);
 }
 
 /// Replaces the key and the encoded rows by JSON; false: they cannot be read.
-bool ToJsonRows(const Table& table, feed::Change* change) {
+bool ToJsonRows(const Table& table, CatalogPtr types, feed::Change* change) {
+  const CatalogNames names(std::move(types), {});
+  const TextStyle style{.names = &names};
   Row before, after;
   const bool reads = (!change->has_before() || Decode(table, change->before(), before)) &&
                      (!change->has_after() || Decode(table, change->after(), after));
   if (!reads) return false;
-  change->set_key(KeyJson(table, change->has_after() ? after : before));
-  if (change->has_before()) change->set_before(RowJson(table, before));
-  if (change->has_after()) change->set_after(RowJson(table, after));
+  change->set_key(KeyJson(table, change->has_after() ? after : before, style));
+  if (change->has_before()) change->set_before(RowJson(table, before, style));
+  if (change->has_after()) change->set_after(RowJson(table, after, style));
   return true;
 }
 
@@ -157,6 +161,8 @@ Task<Status> RowFeed::LookUpTables(const feed::Change* first) {
 
 void RowFeed::Enter(const catalog::Entry& entry) {
   if (entry.has_schema()) schemas_[entry.schema().oid()] = entry.schema().name();
+  if (entry.has_domain()) types_->Put(entry.domain());
+  if (entry.has_relation()) types_->Put(entry.relation());
   if (!entry.has_relation() || entry.relation().kind() != "r") return;
   const auto table = std::make_shared<Table>(entry.relation());
   tables_[table->oid()] = table;
@@ -187,7 +193,7 @@ void RowFeed::Take(feed::Change change, feed::Page& page) {
 }
 
 bool RowFeed::AddRow(const TablePtr& table, feed::Change change, feed::Page& page) const {
-  if (!ToJsonRows(*table, &change)) return false;
+  if (!ToJsonRows(*table, types_, &change)) return false;
   change.set_table(NameOf(*table));
   *page.add_changes() = std::move(change);
   return true;
@@ -220,8 +226,8 @@ Task<Status> RowFeed::AddLargeRow(TablePtr table, feed::Change change, feed::Pag
   if (change.has_after()) COT_CO_TRY(co_await LoadChunks(change.mutable_after(), change.at()));
   change.set_table(NameOf(*table));
   const auto shared = std::make_shared<std::optional<feed::Change>>(std::move(change));
-  std::function<void()> convert = [table, shared] {
-    if (!ToJsonRows(*table, &**shared)) shared->reset();
+  std::function<void()> convert = [table, types = std::make_shared<const Catalog>(*types_), shared] {
+    if (!ToJsonRows(*table, types, &**shared)) shared->reset();
   };
   co_await world_.Offload(std::move(convert));
   if (*shared) *page->add_changes() = std::move(**shared);
@@ -249,7 +255,10 @@ void RowFeed::TakeEntry(const feed::Change& change, feed::Page& page) {
     emptied.set_position(fills_ ? position_ : change.position());
   }
   if (moved) by_storage_.erase(before->stored.storage());
-  if (!change.has_after()) tables_.erase(NumberIn(change.key()));
+  if (!change.has_after()) {
+    tables_.erase(NumberIn(change.key()));
+    types_->Remove(NumberIn(change.key()));
+  }
   Enter(entry);
   if (!anew || !fills_) return;
   // What is written there at that very moment follows as changes.

@@ -65,12 +65,18 @@ Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspac
   if (!catalog) co_return Refused(catalog.error());
   const Oid schema = (*catalog)->SchemaOf(table->schema);
   TablePtr found = schema == 0 ? nullptr : (*catalog)->Find(schema, table->name);
+  if (found != nullptr && (found->is_partitioned() || (*catalog)->HasChildren(found->oid()))) {
+    co_return Fail(ErrorCode::kUnimplemented,
+                   fmt::format("A view cannot be made from '{}', which has partitions or children.",
+                               table->name));
+  }
   co_return found != nullptr && found->is_table() ? found : nullptr;
 }
 
 /// Arrays and what users made come as JSON and text: so feeds tell them.
 Oid TypeInView(Oid type) {
-  if (ElementOf(type) != 0) return type_oid::kJsonb;
+  type = RepresentationOf(type);
+  if (ElementOf(type) != 0 || IsComposite(type)) return type_oid::kJsonb;
   return FindType(type) == nullptr ? type_oid::kText : type;
 }
 

@@ -206,6 +206,8 @@ SqlStatus TakeRows(const logical::Node* plan, ViewSelect* out) {
     COT_TRY(TakeJoin(*plan, &all, out));
   } else if (plan->kind != logical::Kind::kScan) {
     return Cannot("window functions");
+  } else if (plan->scan->tree != nullptr || plan->scan->table->is_partitioned()) {
+    return Cannot("a table with partitions or children");
   }
   out->condition = Joined(std::move(all));
   return CheckSteady(out->condition);
@@ -227,6 +229,7 @@ SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text, 
   COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
   COT_ASSIGN(const std::vector<Oid> parameters, binder.Parameters());
   if (!parameters.empty()) return Cannot("parameters");
+  if (binder.calls_routines()) return Cannot("user-defined functions");
   // The ids of its columns serve as places: those of its first table begin at 0.
   ViewSelect out{.width = binder.column_ids().size(),
                  .targets = query.outputs,
