@@ -209,7 +209,8 @@ class SqlTablePlanner {
       }
       return there->oid();
     }
-    if (target_.IsTaken(schema, type->name()) || target_.FindDomain(schema, type->name()) != nullptr)
+    if (target_.IsTaken(schema, type->name()) ||
+        target_.FindDomain(schema, type->name()) != nullptr)
       return CannotRestoreTable(
           fmt::format("The table uses the type {}, whose name is taken.", name));
     catalog::Enum created = *type;

@@ -61,7 +61,8 @@ constexpr const char* kStatementsBesideManyTables[] = {
     "BEGIN; INSERT INTO parent (n) VALUES (1); INSERT INTO child VALUES (1, 1); COMMIT",
     "SELECT * FROM parent FOR UPDATE",
     "DELETE FROM parent",
-    "SELECT a.attname, t.typname, pg_get_expr(d.adbin, d.adrelid), col_description(c.oid, a.attnum) "
+    "SELECT a.attname, t.typname, pg_get_expr(d.adbin, d.adrelid), col_description(c.oid, "
+    "a.attnum) "
     "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON "
     "a.attrelid = c.oid LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum "
     "JOIN pg_type t ON t.oid = a.atttypid WHERE c.relname IN ('parent') AND n.nspname = 'public'",
@@ -88,8 +89,8 @@ std::vector<std::uint64_t> CatalogStepsOfStatements(Bed& db, Session& elsewhere)
   return out;
 }
 
-// Steps in the catalog's maps grow only with the logarithm of its size. One walk over all tables, on
-// either node, would add 10,000.
+// Steps in the catalog's maps grow only with the logarithm of its size. One walk over all tables,
+// on either node, would add 10,000.
 TEST(LargeCatalog, AStatementTakesAsManyStepsAmongTenThousandTablesAsAmongAHundred) {
   Bed db;
   const auto elsewhere = db.ConnectElsewhere();
@@ -159,15 +160,21 @@ TEST(LargeCatalog, KeysOfSystemTablesDoNotChangeResults) {
   db.Ask(
       "CREATE TABLE a (id serial PRIMARY KEY, n int CHECK (n > 0)); COMMENT ON INDEX a_pkey IS 'x';"
       "CREATE TABLE b (id int REFERENCES a); CREATE VIEW v AS TABLE b; CREATE TYPE p AS (x int)");
-  const std::multimap<std::string, std::string> keys = {
-      {"pg_class", "oid"},          {"pg_class", "relname"},        {"pg_attribute", "attrelid"},
-      {"pg_constraint", "oid"},     {"pg_constraint", "confrelid"}, {"pg_index", "indexrelid"},
-      {"pg_description", "objoid"}, {"pg_type", "oid"},             {"pg_type", "typname"},
-      {"pg_type", "typrelid"},      {"pg_indexes", "indexname"},    {"pg_rewrite", "ev_class"}};
+  const std::multimap<std::string, std::string> keys = {{"pg_class", "oid"},
+                                                        {"pg_class", "relname"},
+                                                        {"pg_attribute", "attrelid"},
+                                                        {"pg_constraint", "oid"},
+                                                        {"pg_constraint", "confrelid"},
+                                                        {"pg_index", "indexrelid"},
+                                                        {"pg_description", "objoid"},
+                                                        {"pg_type", "oid"},
+                                                        {"pg_type", "typname"},
+                                                        {"pg_type", "typrelid"},
+                                                        {"pg_indexes", "indexname"},
+                                                        {"pg_rewrite", "ev_class"}};
   for (const auto& [table, key] : keys) {
     const auto counts = db.Ask(fmt::format(
-        "SELECT {1}, count(*) FROM {0} GROUP BY 1 ORDER BY 1 DESC LIMIT 12", table,
-        key));
+        "SELECT {1}, count(*) FROM {0} GROUP BY 1 ORDER BY 1 DESC LIMIT 12", table, key));
     ASSERT_FALSE(counts.rows.empty()) << table << counts.error;
     for (const std::vector<std::string>& row : counts.rows) {
       EXPECT_EQ(db.Line(fmt::format("SELECT count(*) FROM {} WHERE {} = '{}'", table, key, row[0])),

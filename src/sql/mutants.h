@@ -45,7 +45,7 @@ enum class Mutant {
 
   kPolicyLeaks,       ///< a query's conditions are tested on the rows that a policy hides
   kPlanOutlivesRole,  ///< a plan is used after its role's memberships changed
-  kPrunesDefault,  ///< pruning skips the default partition, though a later key part may be NULL
+  kPrunesDefault,     ///< pruning skips the default partition, though a later key part may be NULL
 
   kOuterReadsLater,         ///< a statement takes the read time of one that is nested in it
   kKnowsLaterValues,        ///< a snapshot sees what a locked key was changed to later

@@ -78,9 +78,9 @@ struct TableChanged {
   TablePtr is;
 };
 
-/// The objects of a database, as of one version. Copies share all unchanged entries, so a copy takes
-/// constant time. Lookups and changes take logarithmic time, plus that of the answer. Lists are in
-/// the order of OIDs. Only listings of the whole database should walk tables().
+/// The objects of a database, as of one version. Copies share all unchanged entries, so a copy
+/// takes constant time. Lookups and changes take logarithmic time, plus that of the answer. Lists
+/// are in the order of OIDs. Only listings of the whole database should walk tables().
 class Catalog {
  public:
   /// Of a database that nobody has used yet.
@@ -88,8 +88,8 @@ class Catalog {
   /// What is stored: the version's value, "" if there is none, and all entries. Error: XX001.
   static SqlResult<std::shared_ptr<const Catalog>> Read(std::string_view version,
                                                         const std::vector<txn::Item>& entries);
-  /// A later version, given the stored entry of each object that has changed since this one; nullopt
-  /// for a dropped one. Error: XX001.
+  /// A later version, given the stored entry of each object that has changed since this one;
+  /// nullopt for a dropped one. Error: XX001.
   SqlResult<std::shared_ptr<const Catalog>> Advance(
       std::string_view version, std::span<const Oid> changed,
       std::span<const std::optional<std::string>> entries) const;
@@ -156,8 +156,8 @@ class Catalog {
   std::vector<TablePtr> OwnedSequences(Oid table) const;
   /// The relations, types, functions and extensions of a schema.
   std::vector<Oid> MembersOf(Oid schema) const;
-  /// The entries that have a dependency on an object or on its array type (dependencies.h). A row type
-  /// is an object of its own.
+  /// The entries that have a dependency on an object or on its array type (dependencies.h). A row
+  /// type is an object of its own.
   std::vector<Oid> DependentsOf(Oid object) const;
   /// The tables that have a view's query or a default without bindings, except serial columns
   /// whose sequence has none of the names.

@@ -75,7 +75,7 @@ Catalog::Keys Catalog::KeysOf(const catalog::Relation& relation) {
     constraint(trigger.name(), trigger.constraint_oid());
   }
   for (const catalog::Policy& policy : relation.policies()) link(LinkKind::kPart, policy.oid());
-  for (const Dependency& one : DependenciesOf(relation)) 
+  for (const Dependency& one : DependenciesOf(relation))
     link(LinkKind::kDependent, DefiningType(one.object));
   if (relation.kind() == "v" && !relation.has_bindings()) name(NameKind::kUnbound, "", oid);
   for (const catalog::Column& column : relation.columns()) {

@@ -19,7 +19,7 @@ enum class PartKind : std::uint8_t {
   kWhole,
   kColumn,
   kDefault,
-  kCheck,    ///< of a table or a domain
+  kCheck,  ///< of a table or a domain
   kIndex,
   kForeignKey,
   kTrigger,

@@ -13,8 +13,8 @@
 
 namespace coterie::sql {
 
-/// How many nodes this thread has allocated or stepped over in persistent maps. Tests bound the cost
-/// of a statement with it.
+/// How many nodes this thread has allocated or stepped over in persistent maps. Tests bound the
+/// cost of a statement with it.
 inline thread_local std::uint64_t persistent_map_steps = 0;
 
 /// An ordered map whose copies share their nodes: an AVL tree with path copying. A copy takes

@@ -127,7 +127,8 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
       const TablePtr type = catalog.Find(name.oid());
       const auto field = std::ranges::find(name.columns(), words[0]);
       if (type != nullptr && field != name.columns().end())
-        return Quoted(type->stored.columns(static_cast<int>(field - name.columns().begin())).name());
+        return Quoted(
+            type->stored.columns(static_cast<int>(field - name.columns().begin())).name());
     }
     if (!std::ranges::equal(name.words(), words)) continue;
     const bool casts = token.before.ends_with("::") ||

@@ -23,7 +23,7 @@ namespace {
 runtime::Task<SqlStatus> AllowCatalogWhenFull(Work* work) {
   constexpr std::size_t kKindBytes = 2;  // the layout's version, and the kind of record
   COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await work->Lend());
-  for (const std::string& key : 
+  for (const std::string& key :
        {VersionKey(), ChangesKey(0), EntryKey(0), SequenceKey(0), GarbageKey(0)})
     transaction->AllowWhenFull(key.substr(0, kKindBytes));
   co_return SqlStatus();
@@ -232,9 +232,10 @@ SqlStatus Definer::Forget(Oid oid) {
 SqlStatus Definer::RefuseTemporaryDependencies(Oid entry) const {
   for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
     if (one.object < kFirstTemporaryOid) continue;
-    return Refuse("0A000", fmt::format("{} cannot depend on the temporary {}",
-                                       DescribePart(entry, one.kind, one.at, *catalog_, names()),
-                                       DescribeObject(DefiningType(one.object), *catalog_, names())));
+    return Refuse("0A000",
+                  fmt::format("{} cannot depend on the temporary {}",
+                              DescribePart(entry, one.kind, one.at, *catalog_, names()),
+                              DescribeObject(DefiningType(one.object), *catalog_, names())));
   }
   return {};
 }

@@ -127,8 +127,8 @@ class Definer {
   /// Something that needs an object which the statement has dropped.
   struct Dependent {
     PartKind kind = PartKind::kWhole;
-    Oid object = 0;     ///< the entry that has the part
-    int at = 0;         ///< as in Dependency
+    Oid object = 0;  ///< the entry that has the part
+    int at = 0;      ///< as in Dependency
     bool automatic = false;
     std::string name;   ///< as errors describe it
     std::string needs;  ///< the same

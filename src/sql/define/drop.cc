@@ -85,8 +85,8 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       COT_CO_TRY(co_await DropSchema(name.back(), cascade));
     } else if (table == nullptr) {
       if (s->concurrent && before_->FindIndex(oid).table->is_partitioned()) {
-        co_return Refuse("0A000", fmt::format("cannot drop partitioned index \"{}\" concurrently",
-                                              name.back()));
+        co_return Refuse(
+            "0A000", fmt::format("cannot drop partitioned index \"{}\" concurrently", name.back()));
       }
       COT_CO_TRY(DropIndex(oid));
     } else {
@@ -230,7 +230,8 @@ SqlResult<std::vector<Oid>> Definer::TruncatedTables(const PgQuery__TruncateStmt
   std::set<Oid> seen;
   const auto add = [&](const TablePtr& table, bool descends) -> SqlStatus {
     COT_TRY(CheckAnyPrivilege(session_, *table, privilege::kTruncate));
-    for (const TablePtr& one : descends ? TableAndDescendants(*catalog_, table) : std::vector{table}) {
+    for (const TablePtr& one :
+         descends ? TableAndDescendants(*catalog_, table) : std::vector{table}) {
       if (seen.insert(one->oid()).second) out.push_back(one->oid());
     }
     return {};

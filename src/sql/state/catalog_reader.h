@@ -11,8 +11,8 @@ class Database;
 class Work;
 
 /// The catalog whose version record `work` has just read. If `known` is a recent earlier version,
-/// only the changed entries are read, and the others are shared with it. The result is valid only if
-/// the transaction's read time has not moved meanwhile. Error: XX001.
+/// only the changed entries are read, and the others are shared with it. The result is valid only
+/// if the transaction's read time has not moved meanwhile. Error: XX001.
 runtime::Task<SqlResult<CatalogPtr>> ReadCatalog(Work* work, CatalogPtr known,
                                                  std::string version_record);
 

@@ -116,7 +116,9 @@ class DependencyRows {
     if (oid < kFirstUserOid) return;
     const bool relation = catalog_.Find(oid) != nullptr || catalog_.FindIndex(oid).index != nullptr;
     const FunctionPtr function = catalog_.FindFunction(oid);
-    const Oid table = relation ? kPgClass : function != nullptr ? SystemTableOf(*function) : kPgType;
+    const Oid table = relation              ? kPgClass
+                      : function != nullptr ? SystemTableOf(*function)
+                                            : kPgType;
     Add(from, {table, oid}, type);
   }
 

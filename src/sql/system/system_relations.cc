@@ -16,6 +16,7 @@
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -63,7 +64,8 @@ void AddAttribute(Oid relation, std::string_view name, Oid type, std::int32_t mo
   const Oid held = RepresentationOf(type);
   const Type* const info = FindType(held);
   const int length = info != nullptr ? info->length : IsEnum(held) ? 4 : -1;
-  const bool array = IsCatalogArray(type) || (!IsDomain(type) && info != nullptr && info->element != 0);
+  const bool array =
+      IsCatalogArray(type) || (!IsDomain(type) && info != nullptr && info->element != 0);
   const bool collates = CategoryOf(type) == 'S';
   rows.Add({{"attrelid", Number(relation)},
             {"attname", Text(name)},
@@ -224,7 +226,8 @@ void FillClass(const Catalog& catalog, Execution& x, Rows& rows) {
               {"relreplident", Letter(table->is_system() || !table->is_table() ? 'n' : identity)},
               {"relispartition", Datum(table->is_partition())},
               {"relacl", AclOf(*table, x)}});
-    if (table->is_partition()) rows.Set({{"relpartbound", Text(PartitionBoundText(catalog, *table, x.call.style))}});
+    if (table->is_partition())
+      rows.Set({{"relpartbound", Text(PartitionBoundText(catalog, *table, x.call.style))}});
     for (const catalog::Index& index : r.indexes())
       AddClassOfIndex(catalog, *table, index, x, rows);
   }

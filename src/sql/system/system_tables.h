@@ -19,8 +19,8 @@ namespace coterie::sql {
 Batch SystemRows(const Table& table, Execution& execution,
                  std::optional<std::vector<TablePtr>> wanted = std::nullopt);
 
-/// The rows of system tables that one statement has computed. A correlated subquery or a nested loop
-/// scans its table for each outer row.
+/// The rows of system tables that one statement has computed. A correlated subquery or a nested
+/// loop scans its table for each outer row.
 class SystemRowCache {
  public:
   /// Valid as long as the cache.
