@@ -36,7 +36,10 @@ def process_ids():
 
 
 def peak_mib(pid):
-    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    try:
+        lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    except (FileNotFoundError, ProcessLookupError):  # the node has ended, which its clients report
+        return 0
     return next((int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM")), 0)
 
 
@@ -89,7 +92,8 @@ def unless_timed_out(call, *arguments):
     try:
         return call(*arguments)
     except Exception as error:
-        if not TIMEOUT.search(reason(error)):
+        # A socket's own timeout means that the node never replied.
+        if isinstance(error, TimeoutError) or not TIMEOUT.search(reason(error)):
             raise
         return False
 

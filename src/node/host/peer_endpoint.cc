@@ -7,6 +7,7 @@
 #include "coterie/peer.pb.h"
 #include "node/host/bulk_connection.h"
 #include "node/host/shard_locator.h"
+#include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
 #include "runtime/waits.h"
 
@@ -20,6 +21,8 @@ constexpr std::chrono::milliseconds kCallTimeoutMax = std::chrono::hours(1);
 constexpr std::size_t kForwardedBytesUnchecked = std::size_t{64} << 20;
 // A request is held as it arrived, and as its handler has parsed it.
 constexpr std::size_t kServedCopies = 2;
+// A reply that has not fitted into the send queue for this long is replaced by an error.
+constexpr Duration kReplyQueuePatience = 5s;
 
 /// Whether its body is a client's request, so that a client can be told to try again.
 bool CarriesClientRequest(Method method) {
@@ -36,6 +39,14 @@ std::string EncodeCall(std::uint64_t id, Method method, ShardId shard, std::stri
   call.set_shard(shard.value);
   call.set_body(std::move(body));
   return call.SerializeAsString();
+}
+
+std::string EncodeReply(std::uint64_t id, Result<std::string> answer) {
+  if (!answer) return ErrorReply(id, answer.error());
+  peer::Reply reply;
+  reply.set_id(id);
+  reply.set_body(std::move(*answer));
+  return reply.SerializeAsString();
 }
 }  // namespace
 
@@ -245,14 +256,25 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler)
   const TransitMemory::Held held(forwarded ? forwarded_memory_ : transit_memory_,
                                  kServedCopies * call.body.size());
   auto answer = co_await (*handler)(call.from, std::move(call.body), call.deadline);
-  if (!answer) {
-    Post(call.from, FrameType::kReply, ErrorReply(call.id, answer.error()), 0);
+  std::string reply = EncodeReply(call.id, std::move(answer));
+  if (call.from == self_) {
+    Post(call.from, FrameType::kReply, std::move(reply), 0);
     co_return;
   }
-  peer::Reply reply;
-  reply.set_id(call.id);
-  reply.set_body(std::move(*answer));
-  Post(call.from, FrameType::kReply, reply.SerializeAsString(), 0);
+  if (Enqueue(call.from, FrameType::kReply, reply, 0)) co_return;
+  // The send queue is full. Nothing repeats a reply, and its caller may wait for minutes.
+  TransitMemory::Held waiting(transit_memory_, reply.size());
+  const Instant give_up = world_.Now() + kReplyQueuePatience;
+  resilience::Backoff backoff(resilience::kConflictRetry);
+  for (bool replaced = false; connected(call.from) && world_.Now() < call.deadline;) {
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
+    if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
+      reply = ErrorReply(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
+                                   "the other node could not send its reply"});
+      waiting.Resize(0);
+    }
+    if (Enqueue(call.from, FrameType::kReply, reply, 0)) co_return;
+  }
 }
 
 void PeerEndpoint::OnReplyFrame(NodeId from, std::string_view body) {

@@ -281,6 +281,23 @@ TEST_F(TransportTest, CallsAreBounded) {
   EXPECT_EQ(third.error().outcome, Outcome::kNotApplied);
 }
 
+TEST_F(TransportTest, RepliesWaitForAFullQueue) {
+  machines_[2].limits.queue_bytes_max = 100'000;
+  StartBoth();
+  std::vector<Answer> answers;
+  for (int i = 0; i < 20; ++i) answers.push_back(Call(kEcho, std::string(60'000, 'x'), 30s));
+  for (const Answer& answer : answers) EXPECT_EQ(Await(answer).value_or("").size(), 60'005U);
+}
+
+TEST_F(TransportTest, ReplyThatNeverFitsBecomesAnError) {
+  machines_[2].limits.queue_bytes_max = 100'000;
+  StartBoth();
+  const auto answer = Await(Call(kEcho, std::string(200'000, 'x'), 30s));
+  ASSERT_FALSE(answer.has_value());
+  EXPECT_EQ(answer.error().code, ErrorCode::kOverloaded);
+  EXPECT_EQ(answer.error().outcome, Outcome::kUnknown);
+}
+
 // What waits for a slow link is bounded: messages over it are dropped, later ones come through.
 TEST_F(TransportTest, QueueIsBounded) {
   machines_[1].limits.queue_bytes_max = 100'000;
