@@ -78,6 +78,7 @@ std::string_view MaskedJson::Spelling(double placeholder) const {
 }
 
 std::string MaskedJson::Restore(std::string_view part) const {
+  if (spellings_.empty()) return std::string(part);
   return ReplaceNumbers(part, [this](std::string_view token) {
     if (!token.contains('.')) return token;
     double placeholder = 0;

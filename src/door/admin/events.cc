@@ -19,6 +19,7 @@
 #include "model/events/store.h"
 #include "net/grpc_wire.h"
 #include "node/kind/events.h"
+#include "runtime/byte_pacer.h"
 
 namespace coterie::door::admin {
 
@@ -304,7 +305,12 @@ AsyncResponse ReadEvents(Call* call) {
     out.Add("snapshot", snapshot);
   }
   const std::uint64_t next = reply.next() == kEnd ? 0 : std::max(reply.next(), read.from());
-  co_return JsonReply(out.Add({{"events", json::ArrayOf(reply.found(), EventJson)},
+  json::Array list;
+  for (runtime::BytePacer pacer(call->node.world()); const events::Found& found : reply.found()) {
+    list.Add(EventJson(found));
+    if (pacer.IsDue(found.event().data().size())) co_await pacer.Yield();
+  }
+  co_return JsonReply(out.Add({{"events", list},
                                {"next", read.backward() ? reply.next() : next},
                                {"more", reply.more()},
                                {"last", reply.head()}}));
@@ -331,8 +337,10 @@ AsyncResponse FollowEvents(Call* call) {
     if (!reply || reply->state().tombstone()) co_return net::HttpResponse{};
     if (call->UsersRevision() != permitted_by) co_return net::HttpResponse{};
     std::string text;
+    runtime::BytePacer pacer(call->node.world());
     for (const events::Found& found : reply->found()) {
       text += fmt::format("id: {}\ndata: {}\n\n", found.number(), EventJson(found).text());
+      if (pacer.IsDue(found.event().data().size())) co_await pacer.Yield();
     }
     // A comment shows whether anybody is there.
     if (text.empty()) text = ":\n\n";

@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
+#include "runtime/byte_pacer.h"
 
 namespace coterie::door::queues {
 
@@ -47,8 +48,9 @@ Result<std::optional<Duration>> TimeOf(const Call& call, std::string_view name,
               fmt::format("'{}' has up to {} milliseconds.", name, most_ms));
 }
 
-json::Object MessagesJson(const std::vector<Message>& messages) {
+Task<net::HttpResponse> ReplyWithMessages(runtime::World* world, std::vector<Message> messages) {
   json::Array list;
+  runtime::BytePacer pacer(*world);
   for (const Message& one : messages) {
     json::Object message{{"id", one.id},
                          {"receipt", one.receipt},
@@ -59,8 +61,9 @@ json::Object MessagesJson(const std::vector<Message>& messages) {
                          {"headers", json::ObjectOf(one.headers)}};
     if (!one.reason.empty()) message.Add("reason", one.reason);
     list.Add(message);
+    if (pacer.IsDue(one.body.size())) co_await pacer.Yield();
   }
-  return {{"messages", list}};
+  co_return JsonReply({{"messages", list}});
 }
 
 /// The body, or each of its lines.
@@ -104,10 +107,11 @@ Task<net::HttpResponse> Receive(Call* call, std::string queue) {
       .lock = *lock,
       .wait = *wait,
       .memory = &call->memory};
-  const auto messages = co_await call->messages.Receive(queue, wish, call->Deadline());
+  auto messages = co_await call->messages.Receive(queue, wish, call->Deadline());
   // The permission may have ended during the wait. The messages come again when their lock expires.
   if (const Status may = call->CheckMay(access::kRead, queue); !may) co_return Refuse(may.error());
-  co_return messages ? JsonReply(MessagesJson(*messages)) : Refuse(messages.error());
+  if (!messages) co_return Refuse(messages.error());
+  co_return co_await ReplyWithMessages(&call->world, std::move(*messages));
 }
 
 Task<net::HttpResponse> Settle(Call* call, std::string queue, Queues::Do what) {
@@ -141,12 +145,12 @@ Task<net::HttpResponse> Redrive(Call* call, std::string queue) {
 }
 
 Task<net::HttpResponse> Dead(Call* call, std::string queue) {
-  const auto dead = co_await call->messages.Dead(std::move(queue), call->Deadline());
+  auto dead = co_await call->messages.Dead(std::move(queue), call->Deadline());
   if (!dead) co_return Refuse(dead.error());
   std::size_t bytes = 0;
   for (const Message& one : *dead) bytes += one.body.size();
   if (!call->memory.TryGrow(kReplyCopies * bytes)) co_return Refuse(call->memory.Refuse().error());
-  co_return JsonReply(MessagesJson(*dead));
+  co_return co_await ReplyWithMessages(&call->world, std::move(*dead));
 }
 
 Task<net::HttpResponse> State(Call* call, std::string queue) {
