@@ -22,7 +22,7 @@ constexpr std::size_t kForwardedBytesUnchecked = std::size_t{64} << 20;
 // A request is held as it arrived, and as its handler has parsed it.
 constexpr std::size_t kServedCopies = 2;
 // A reply that has not fitted into the send queue for this long is replaced by an error.
-constexpr Duration kReplyQueuePatience = 5s;
+constexpr Duration kReplyQueuePatience = 20s;
 
 /// Whether its body is a client's request, so that a client can be told to try again.
 bool CarriesClientRequest(Method method) {
@@ -247,6 +247,13 @@ Status PeerEndpoint::AdmitForwarded(std::size_t bytes) {
   return probe.Refuse();
 }
 
+// Heartbeats and small calls are never behind more than two large replies.
+bool PeerEndpoint::TryReply(NodeId to, std::string_view reply) {
+  constexpr std::size_t kLargeReplyBytes = std::size_t{1} << 20;
+  if (reply.size() > kLargeReplyBytes && QueuedBytes(to) > kLargeReplyBytes) return false;
+  return Enqueue(to, FrameType::kReply, reply, 0);
+}
+
 runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler) {
   const bool forwarded = call.from != self_ && CarriesClientRequest(call.method);
   if (const Status admitted = forwarded ? AdmitForwarded(call.body.size()) : Ok(); !admitted) {
@@ -261,8 +268,8 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler)
     Post(call.from, FrameType::kReply, std::move(reply), 0);
     co_return;
   }
-  if (Enqueue(call.from, FrameType::kReply, reply, 0)) co_return;
-  // The send queue is full. Nothing repeats a reply, and its caller may wait for minutes.
+  if (TryReply(call.from, reply)) co_return;
+  // Nothing repeats a reply, and its caller may wait for minutes.
   TransitMemory::Held waiting(transit_memory_, reply.size());
   const Instant give_up = world_.Now() + kReplyQueuePatience;
   resilience::Backoff backoff(resilience::kConflictRetry);
@@ -273,7 +280,7 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler)
                                    "the other node could not send its reply"});
       waiting.Resize(0);
     }
-    if (Enqueue(call.from, FrameType::kReply, reply, 0)) co_return;
+    if (TryReply(call.from, reply)) co_return;
   }
 }
 

@@ -70,6 +70,8 @@ class PeerEndpoint : public Peers {
                        std::string_view rest = {}) = 0;
   /// The same for the body of a kCall frame that goes on the bulk connection.
   virtual bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) = 0;
+  /// Of the frames that wait for this reactor's connection to a peer.
+  virtual std::size_t QueuedBytes(NodeId to) const = 0;
   /// Counts a frame. False: the sender is no peer any more.
   virtual bool NoteReceived(NodeId from, std::size_t bytes) = 0;
 
@@ -118,6 +120,8 @@ class PeerEndpoint : public Peers {
   void Route(IncomingCall call, bool forwarded);
   runtime::Task<void> RouteWhenReleased(IncomingCall call);
   runtime::Task<void> Serve(IncomingCall call, CallHandler* handler);
+  /// False: the send queue has to become shorter first, or there is no connection.
+  bool TryReply(NodeId to, std::string_view reply);
   /// Whether the budget allows a large forwarded request. Error kOverloaded (not applied).
   Status AdmitForwarded(std::size_t bytes);
   void OnReplyFrame(NodeId from, std::string_view body);

@@ -83,6 +83,11 @@ bool ReactorTransport::NoteReceived(NodeId from, std::size_t bytes) {
   return true;
 }
 
+std::size_t ReactorTransport::QueuedBytes(NodeId to) const {
+  const auto found = links_.find(to);
+  return found == links_.end() ? 0 : found->second->queue.size();
+}
+
 bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
                                std::uint32_t deadline_ms, std::string_view rest) {
   const auto found = links_.find(to);

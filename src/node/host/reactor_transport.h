@@ -41,6 +41,7 @@ class ReactorTransport final : public PeerEndpoint {
   bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                std::string_view rest) override;
   bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
+  std::size_t QueuedBytes(NodeId to) const override;
   bool NoteReceived(NodeId from, std::size_t bytes) override;
 
   runtime::Task<void> Connect(NodeId to, Link* link);

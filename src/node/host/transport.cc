@@ -273,6 +273,11 @@ bool Transport::NoteReceived(NodeId from, std::size_t bytes) {
   return true;
 }
 
+std::size_t Transport::QueuedBytes(NodeId to) const {
+  const auto found = peers_.find(to);
+  return found == peers_.end() ? 0 : found->second->queue.size();
+}
+
 bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                         std::string_view rest) {
   const auto found = peers_.find(to);
