@@ -69,6 +69,20 @@ TEST(LockMutant, ForgiveLostLocksIsKilled) {
   EXPECT_TRUE(failure.starts_with("two transactions held conflicting locks")) << failure;
 }
 
+TEST(WorkloadMutant, IsKilled) {
+  using Workload = testing::SimulatedRanges::Workload;
+  for (const auto& [mutant, workload] : {std::pair(Mutant::kIgnoreGuards, Workload::kGuarded),
+                                         {Mutant::kKeepFlushedWrites, Workload::kStreaming},
+                                         {Mutant::kCommitsUndone, Workload::kStreaming}}) {
+    active_mutant = mutant;
+    std::string failure;
+    for (std::uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed)
+      failure = testing::SimulatedRanges(seed, workload).Run(1000);
+    active_mutant = Mutant::kNone;
+    EXPECT_NE(failure, "") << static_cast<int>(mutant) << " survives";
+  }
+}
+
 // The randomized test meets these two too rarely.
 
 TEST(RareMutant, UnlockOneSide) {

@@ -33,17 +33,31 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
   EXPECT_EQ(levels.size(), 3u);
 }
 
-// Claim: the same holds for transactions that flush their writes before they commit.
+// Claim: the same holds for transactions that flush their writes before they commit, and roll
+// some of them back.
 TEST(TransactionRandom, StreamingIsWhatItsLevelPromises) {
-  std::size_t streamed = 0;
+  std::size_t streamed = 0, rolled_back = 0;
   std::uint64_t seeds = 60;
   if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     testing::SimulatedRanges ranges(seed, testing::SimulatedRanges::Workload::kStreaming);
     ASSERT_EQ(ranges.Run(3000), "") << "seed " << seed;
     streamed += ranges.streamed();
+    rolled_back += ranges.rolled_back();
   }
   EXPECT_GT(streamed, 10 * seeds);
+  EXPECT_GT(rolled_back, 3 * seeds);
+}
+
+// Claim: guards on all that they have read make snapshot transactions serializable.
+TEST(TransactionRandom, GuardsExcludeWriteSkew) {
+  std::size_t committed = 0;
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    testing::SimulatedRanges ranges(seed, testing::SimulatedRanges::Workload::kGuarded);
+    ASSERT_EQ(ranges.Run(2000), "") << "seed " << seed;
+    committed += ranges.committed();
+  }
+  EXPECT_GT(committed, 500U);
 }
 
 // Claim: two transactions that held conflicting locks at the same time never both commit.

@@ -18,6 +18,7 @@ one trouble after another comes and goes; then the cluster is healed, the last s
   expiry        every kind: SET PX at any node is there until then, and gone soon after, by the judge's clock
   transactions  SQL: lists that serializable transactions append to and read: one order of them explains all that was seen
   row-locks     SQL, read committed: no two transactions that held a row FOR UPDATE at the same time both commit
+  audits        SQL, every isolation level: a trigger's audit row exists exactly when its transaction has committed
   foreign-keys  SQL, every isolation level: children are inserted while their parents are deleted; none is left an orphan
   backups       SQL: a backup taken during transfers between accounts restores, and holds each transfer whole or not at all
   deletes       crdt and lww, R=W=2: a key that is written at one node and then removed at another is never seen again
@@ -46,7 +47,7 @@ from clients import Etcd, NotApplied, Redis, Sql, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
 from overlap_workloads import CRDT, LWW, ConsulLeaders, ConsulLocks, Copies, Deletes
-from sql_workloads import Backups, ForeignKeys, RowLocks
+from sql_workloads import Audits, Backups, ForeignKeys, RowLocks
 from workload import Class, retry
 
 CART, MAIN, LOCK = 0, 1, 2
@@ -488,10 +489,10 @@ class Transactions(Class):
 CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
            "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
            "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
-           "row-locks": RowLocks, "foreign-keys": ForeignKeys, "backups": Backups,
+           "row-locks": RowLocks, "audits": Audits, "foreign-keys": ForeignKeys, "backups": Backups,
            "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders}
 NEED_GRPC = {"watches", "leases"}
-NEED_PSYCOPG = {"transactions", "row-locks", "foreign-keys", "backups"}
+NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups"}
 
 
 def serves(demo):

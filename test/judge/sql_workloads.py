@@ -1,4 +1,4 @@
-"""The judge's classes for what SQL guarantees beyond the order of transactions: row locks, foreign keys and backups."""
+"""The judge's classes for what SQL guarantees beyond the order of transactions: row locks, triggers, foreign keys and backups."""
 
 import shutil
 import time
@@ -64,6 +64,65 @@ class RowLocks(SqlClass):
     def judge(self):
         twice = self.ask("SELECT number FROM tickets WHERE counter = %s GROUP BY number HAVING count(*) > 1", self.number)
         return checkers.exclusion(self.holds) + [f"ticket {number} of counter {self.number} was given twice" for (number,) in twice]
+
+
+class Audits(SqlClass):
+    """Triggers log each entry, one at once and one at the commit. Some entries are rolled back, to a savepoint or by an exception
+    handler, and some transactions flush their writes before that. Schema changes revoke the leases on the catalog meanwhile."""
+
+    SCHEMA = """
+        CREATE TABLE IF NOT EXISTS entries (round int, who text, part text, padding text, PRIMARY KEY (round, who, part));
+        CREATE TABLE IF NOT EXISTS audit (round int, who text, part text, source text);
+        CREATE OR REPLACE FUNCTION log_entry() RETURNS trigger LANGUAGE plpgsql AS $$
+            BEGIN INSERT INTO audit VALUES (NEW.round, NEW.who, NEW.part, TG_NAME); RETURN NEW; END $$;
+        CREATE OR REPLACE FUNCTION give_up(int, text, text) RETURNS void LANGUAGE plpgsql AS $$
+            BEGIN INSERT INTO entries VALUES ($1, $2, 'handled', $3); RAISE EXCEPTION 'given up';
+            EXCEPTION WHEN raise_exception THEN NULL; END $$;
+        CREATE OR REPLACE TRIGGER at_once AFTER INSERT ON entries FOR EACH ROW EXECUTE FUNCTION log_entry();
+        DROP TRIGGER IF EXISTS at_commit ON entries;
+        CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON entries INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION log_entry();
+        SELECT 1"""
+    INSERT = "INSERT INTO entries VALUES (%s, %s, %s, %s)"
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.committed = {}  # by transaction; None: unknown
+        self.ask(self.SCHEMA)
+
+    def turn(self, sql, who, draw):
+        if draw.random() < 0.01:
+            sql.execute("COMMENT ON FUNCTION give_up IS %s", (who,))
+        self.committed[who] = False
+        padding = "x" * (70_000 if draw.random() < 0.2 else 1)
+        self.begin(sql, draw.choice(LEVELS))
+        sql.execute("SET LOCAL work_mem = '64kB'")
+        sql.execute(self.INSERT, (self.number, who, "kept", ""))
+        if draw.random() < 0.5:
+            sql.execute("SAVEPOINT s")
+            sql.execute(self.INSERT, (self.number, who, "rolled back", padding))
+            sql.execute("ROLLBACK TO s")
+        if draw.random() < 0.5:
+            sql.execute("SELECT give_up(%s, %s, %s)", (self.number, who, padding))
+        if draw.random() < 0.1:
+            sql.execute("ROLLBACK")
+            return
+        self.committed[who] = None
+        try:
+            sql.execute("COMMIT")
+        except NotApplied:
+            self.committed[who] = False
+            raise
+        self.committed[who] = True
+
+    def judge(self):
+        found = {who: [] for who in self.committed}
+        for who, part, source in self.ask("SELECT who, part, 'entry' FROM entries WHERE round = %s UNION ALL "
+                                          "SELECT who, part, source FROM audit WHERE round = %s", self.number, self.number):
+            found[who].append((part, source))
+        whole = [("kept", "at_commit"), ("kept", "at_once"), ("kept", "entry")]
+        allowed = {True: [whole], False: [[]], None: [whole, []]}
+        return [f"transaction {who} (committed: {committed}) has left {sorted(found[who])}"
+                for who, committed in self.committed.items() if sorted(found[who]) not in allowed[committed]]
 
 
 class ForeignKeys(SqlClass):

@@ -5,10 +5,12 @@ coterie_library(coterie_model_ranges
 # Coordinators against these leaders: the room of transactions cannot know them.
 set(simulation ${CMAKE_SOURCE_DIR}/src/txn/testing/simulated_ranges.cc
                ${CMAKE_SOURCE_DIR}/src/txn/testing/simulated_borders.cc
+               ${CMAKE_SOURCE_DIR}/src/txn/testing/simulated_savepoints.cc
                ${CMAKE_SOURCE_DIR}/src/txn/testing/simulated_two_steps.cc)
 coterie_test(txn_test
   SOURCES bounds_test.cc changes_test.cc cost_test.cc lookups_test.cc pending_writes_test.cc property_test.cc read_ahead_test.cc ${CMAKE_SOURCE_DIR}/src/txn/random_test.cc ${CMAKE_SOURCE_DIR}/src/txn/scenario_test.cc
           ${CMAKE_SOURCE_DIR}/src/txn/two_steps_test.cc ${simulation}
   DEPS coterie_model_ranges coterie_check)
-coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${simulation}
+coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${CMAKE_SOURCE_DIR}/src/txn/numbered_writes_test.cc
+  ${simulation}
   DEPS coterie_txn coterie_model_ranges coterie_check)

@@ -8,6 +8,7 @@
 #include <numeric>
 
 #include "check/serializable.h"
+#include "node/kind/large_transaction.h"
 #include "service/txn/testing/troubled_ranges.h"
 
 namespace coterie::node {
@@ -241,6 +242,95 @@ TEST_P(TransactionsSim, OneOrderAndNoMoneyLost) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, TransactionsSim, ::testing::Range<std::uint64_t>(1, 4));
+
+/// By the name of each transaction: whether it has committed; nullopt: that is not known.
+using Outcomes = std::map<std::string, std::optional<bool>>;
+
+/// Leaves "kept" under its name in two shards, and flushes other writes that it rolls back.
+Task<Status> StreamAndRollBack(OpenTransaction* open, std::string name) {
+  COT_CO_TRY(open->Put("a" + name, "kept"));
+  COT_CO_TRY(co_await open->large()->Flush({}));
+  COT_CO_TRY(open->Put("q" + name, "kept"));
+  const std::uint64_t pin = open->Pin(0);
+  const auto savepoint = open->Mark();
+  COT_CO_TRY(open->Remove("a" + name));
+  COT_CO_TRY(open->Put("f" + name, "rolled back"));
+  COT_CO_TRY(open->Put("q" + name, "rolled back"));
+  COT_CO_TRY(co_await open->large()->Flush({}));
+  open->SetReadView({.before = pin});
+  std::vector<std::string> keys = {"a" + name, "f" + name, "q" + name};
+  COT_CO_ASSIGN(const auto values, co_await open->GetMany(std::move(keys)));
+  EXPECT_EQ(values, (std::vector<std::optional<std::string>>{"kept", std::nullopt, "kept"}));
+  open->SetReadView({});
+  open->Unpin(pin);
+  co_return co_await open->RollBackTo(savepoint);
+}
+
+Task<void> RunRollBacks(Node* node, std::uint64_t client, std::shared_ptr<Seen> seen,
+                        std::shared_ptr<Outcomes> outcomes) {
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
+  runtime::Scope scope;
+  scope.Spawn(RunSplitter(node, &transactions, seen));
+  for (int number = 0; !seen->stop; ++number) {
+    co_await runtime::Sleep(node->world().executor(), 50ms);
+    const auto open = transactions.Begin("bank", {}, node->world().Now() + 5s);
+    if (!open) continue;
+    const std::string name = fmt::format("-{}-{}", client, number);
+    (*outcomes)[name] = false;
+    const Status prepared = co_await StreamAndRollBack(open->get(), name);
+    if (!prepared) continue;
+    (*outcomes)[name] = std::nullopt;
+    const Status done = co_await (*open)->Commit();
+    if (done || done.error().outcome != Outcome::kUnknown) (*outcomes)[name] = done.has_value();
+  }
+  for (;;) co_await runtime::Sleep(node->world().executor(), std::chrono::hours(1));
+}
+
+Task<Status> ReadEverything(RangeTransaction* transaction, std::map<std::string, std::string>* out) {
+  out->clear();
+  COT_CO_ASSIGN(const auto items, co_await transaction->Scan("a", "z", 0));
+  for (const txn::Item& item : items) (*out)[item.key()] = item.value();
+  co_return Ok();
+}
+
+class SavepointsSim : public TransactionsSim {
+ protected:
+  void StartClients(NodeId id) override {
+    cluster_.On(id, [seen = seen_, outcomes = outcomes_, client = next_client_++](Node& node) {
+      return RunRollBacks(&node, client, seen, outcomes);
+    });
+  }
+
+  std::shared_ptr<Outcomes> outcomes_ = std::make_shared<Outcomes>();
+};
+
+// Claim: under faults, splits and merges, flushed writes that were rolled back never appear, and the
+// others do exactly if their transaction has committed.
+TEST_P(SavepointsSim, RolledBackWritesNeverAppear) {
+  Random random(GetParam());
+  for (std::uint64_t id = 1; id <= kNodes; ++id) StartClients(NodeId(id));
+  for (int round = 0; round < 3; ++round) {
+    Trouble(random);
+    cluster_.sim().RunFor(1s);
+  }
+  seen_->stop = true;
+  cluster_.sim().RunFor(15s);
+  std::map<std::string, std::string> stored;
+  const auto read = [&stored](RangeTransaction& one) { return ReadEverything(&one, &stored); };
+  const auto done = Run(read);
+  ASSERT_TRUE(done.has_value()) << Describe(done.error());
+  std::map<std::string, std::string> expected;
+  for (const auto& [name, committed] : *outcomes_) {
+    if (committed.value_or(stored.contains("a" + name)))
+      expected["a" + name] = expected["q" + name] = "kept";
+  }
+  EXPECT_EQ(stored, expected);
+  EXPECT_GT(stored.size(), 40U);
+  EXPECT_GT(seen_->splits, 2U);
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, SavepointsSim, ::testing::Range<std::uint64_t>(1, 3));
 
 constexpr int kMany = 12'000;
 std::string ManyKey(int n) { return fmt::format("{:c}-many-{:06}", 'a' + n % 26, n); }

@@ -6,6 +6,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/bind/search_cycle.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/names.h"
@@ -68,7 +69,64 @@ SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& typ
   return {};
 }
 
+/// The WITH before the UNION of a query that refers to itself; null: there is none.
+const PgQuery__WithClause* WithOfRecursion(const PgQuery__CommonTableExpr& query) {
+  const Node* const body = query.ctequery;
+  if (body->node_case != COT_NODE(SELECT_STMT)) return nullptr;
+  const PgQuery__SelectStmt& select = *body->select_stmt;
+  const bool has = select.op == PG_QUERY__SET_OPERATION__SETOP_UNION &&
+                   select.with_clause != nullptr && NamesReadBy(*body).contains(query.ctename);
+  return has ? select.with_clause : nullptr;
+}
+
 }  // namespace
+
+SqlStatus Binder::BindWithQueries(const PgQuery__WithClause& with, QueryLevel* outer,
+                                  SharedScope* scope, logical::Node* plan,
+                                  std::set<Place>* captures) {
+  COT_TRY(CheckStack());
+  QueriesByName by_name;
+  std::vector<const PgQuery__CommonTableExpr*> ordered;
+  for (const Node* node : COT_NODES(&with, ctes)) {
+    const PgQuery__CommonTableExpr& query = *node->common_table_expr;
+    if (!by_name.emplace(query.ctename, &query).second) {
+      return Refuse("42712",
+                    fmt::format("WITH query name \"{}\" specified more than once", query.ctename),
+                    query.location);
+    }
+    // Under RECURSIVE the name hides a table even before its query is bound.
+    if (with.recursive) scope->names.push_back({.name = query.ctename, .query = nullptr});
+    if (!with.recursive) ordered.push_back(&query);
+  }
+  for (const SharedName& unbound : scope->names)
+    COT_TRY(AddAfterItsInputs(unbound.name, &by_name, &ordered));
+  for (const PgQuery__CommonTableExpr* const query : ordered) {
+    std::set<Place> own;
+    const std::size_t height = std::exchange(height_, 0);
+    const auto bind_recursive = [&]() -> SqlResult<SharedName> {
+      std::ranges::find(scope->names, query->ctename, &SharedName::name)->in_step = true;
+      const PgQuery__WithClause* const inner = WithOfRecursion(*query);
+      if (inner == nullptr) return BindRecursive(*query, outer, &own);
+      // Both terms read these queries, so they are run beside the recursive one.
+      SharedScope inner_scope{.outer = shared_};
+      const ScopedAssign current(shared_, &inner_scope);
+      COT_TRY(BindWithQueries(*inner, outer, &inner_scope, plan, &own));
+      return BindRecursive(*query, outer, &own);
+    };
+    COT_ASSIGN(SharedName shared,
+               with.recursive ? bind_recursive() : BindShared(*query, outer, &own));
+    shared.outer = outer;
+    shared.height = height_;
+    height_ = std::max(height_, height);
+    captures->insert(own.begin(), own.end());
+    shared.captures = std::move(own);
+    plan->shared.push_back(shared.query);
+    plan->inputs.push_back(shared.body.root);
+    plan->rows.push_back(shared.body.outputs);
+    scope->names.push_back(std::move(shared));
+  }
+  return {};
+}
 
 SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* outer,
                                   const std::function<SqlResult<Query>()>& inner) {
@@ -79,44 +137,17 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   const auto plan = std::make_unique<logical::Node>(logical::Kind::kWith);
   plan->inputs.emplace_back();
   std::set<Place> captures;
-  QueriesByName by_name;
-  std::vector<const PgQuery__CommonTableExpr*> ordered;
-  for (const Node* node : COT_NODES(with, ctes)) {
-    const PgQuery__CommonTableExpr& query = *node->common_table_expr;
-    if (!by_name.emplace(query.ctename, &query).second) {
-      return Refuse("42712",
-                    fmt::format("WITH query name \"{}\" specified more than once", query.ctename),
-                    query.location);
-    }
-    // Under RECURSIVE the name hides a table even before its query is bound.
-    if (with->recursive) scope.names.push_back({.name = query.ctename, .query = nullptr});
-    if (!with->recursive) ordered.push_back(&query);
-  }
-  for (const SharedName& unbound : scope.names)
-    COT_TRY(AddAfterItsInputs(unbound.name, &by_name, &ordered));
-  for (const PgQuery__CommonTableExpr* const query : ordered) {
-    std::set<Place> own;
-    const std::size_t height = std::exchange(height_, 0);
-    COT_ASSIGN(SharedName shared, with->recursive ? BindRecursive(*query, outer, &own)
-                                                  : BindShared(*query, outer, &own));
-    shared.outer = outer;
-    shared.height = height_;
-    height_ = std::max(height_, height);
-    captures.insert(own.begin(), own.end());
-    shared.captures = std::move(own);
-    plan->shared.push_back(shared.query);
-    plan->inputs.push_back(shared.body.root);
-    plan->rows.push_back(shared.body.outputs);
-    scope.names.push_back(std::move(shared));
-  }
+  COT_TRY(BindWithQueries(*with, outer, &scope, plan.get(), &captures));
   keeps_unknown_ = keeps_unknown;
   COT_ASSIGN(Query out, inner());
   for (const SharedName& shared : scope.names) {
-    // All parts of a statement see what was there before it [PG15 §7.8.4]; ours run one by one.
+    // All parts of a statement see what was there before it [PG15 §7.8.4]. Older nodes cannot hide
+    // the writes of a large transaction from it.
     if (shared.changes == 0 || reads_[shared.changes] <= 1) continue;
-    return Refuse("0A000",
-                  fmt::format("WITH query \"{}\" changes a table that the statement names twice",
-                              shared.name));
+    if (session_.database.host.has_feature(Feature::kWriteSequences)) break;
+    return Refuse("0A000", fmt::format("WITH query \"{}\" changes a table that the statement names "
+                                       "twice, which is not supported before all nodes are upgraded",
+                                       shared.name));
   }
   out.captures.merge(captures);
   plan->inputs[0] = std::move(out.root);
@@ -126,6 +157,9 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
 
 SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
                                               const PgQuery__RangeVar& name) {
+  // The query that is being bound is `in_step`. Any other would have been bound before it.
+  if (shared.query == nullptr && !shared.in_step)
+    return Refuse("0A000", "mutual recursion between WITH items is not implemented", name.location);
   if (shared.query == nullptr) {
     return Refuse("42P19",
                   fmt::format("recursive query \"{}\" does not have the form non-recursive-term "
@@ -160,7 +194,13 @@ SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
   Query query{{.root = Make(std::move(scan)), .outputs = std::move(outputs)}, shared.columns};
   COT_ASSIGN(FromItemPtr item, AddQuery(std::move(query), name.alias, name.relname));
   item->shared = true;
-  level_->sources.back().recursive = shared.in_step;
+  Source& source = level_->sources.back();
+  source.recursive = shared.in_step;
+  // As in PostgreSQL, * has the columns of SEARCH and CYCLE only in the query that has the WITH.
+  for (std::size_t i = 1; i <= shared.added_columns && (shared.in_step || readers.size() > 1); ++i) {
+    source.columns[source.columns.size() - i].skipped_by_star = true;
+    level_->visible[level_->visible.size() - i].skipped_by_star = true;
+  }
   return item;
 }
 
@@ -181,6 +221,10 @@ SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, 
                                          std::set<Place>* captures) {
   SharedName out{.name = query.ctename, .query = SharedOf(query)};
   const Node* const body = query.ctequery;
+  if (SearchCycleBinder::IsWanted(query))
+    return Refuse("42601", "WITH query is not recursive", query.location);
+  if (body->node_case == COT_NODE(MERGE_STMT))
+    return Refuse("0A000", "MERGE not supported in WITH query", query.location);
   Query bound;
   if (body->node_case == COT_NODE(SELECT_STMT)) {
     COT_ASSIGN(bound, BindSelect(*body->select_stmt, outer));
@@ -216,15 +260,19 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                    body->select_stmt->op == PG_QUERY__SET_OPERATION__SETOP_UNION;
   if (!can) return BindShared(query, outer, captures);
   const PgQuery__SelectStmt& select = *body->select_stmt;
-  if (select.with_clause != nullptr) {
-    if (!NamesReadBy(*body).contains(query.ctename)) return BindShared(query, outer, captures);
-    return Refuse("0A000", "WITH before the UNION of a recursive query is not supported",
-                  query.location);
+  const bool extends = SearchCycleBinder::IsWanted(query);
+  if ((select.with_clause != nullptr || extends) && !NamesReadBy(*body).contains(query.ctename))
+    return BindShared(query, outer, captures);
+  if (extends && select.larg->op != PG_QUERY__SET_OPERATION__SETOP_NONE) {
+    return Refuse("0A000",
+                  "with a SEARCH or CYCLE clause, the left side of the UNION must be a SELECT");
   }
   SharedName out{.name = query.ctename, .query = SharedOf(query)};
   COT_ASSIGN(Query base, BindSelect(*select.larg, outer));
   out.columns = std::move(base.columns);
   COT_TRY(NameColumns(query, &out.columns));
+  SearchCycleBinder clauses(*this, query);
+  if (extends) COT_TRY(clauses.ExtendBase(&base, &out));
   std::vector<Oid> types;
   for (const Column& column : out.columns) types.push_back(column.type);
 
@@ -235,7 +283,8 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   const auto bind_step = [&] {
     const ScopedAssign current(shared_, &step);
     const ScopedAssign in_step(in_step_, true);
-    return BindSelect(*select.rarg, outer, types);
+    return extends ? clauses.BindStep(*select.rarg, outer, types)
+                   : BindSelect(*select.rarg, outer, types);
   };
   COT_ASSIGN(Query next, bind_step());
   if (step.names[0].references == 0) return BindShared(query, outer, captures);  // a plain union
@@ -253,6 +302,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   }
   COT_TRY(CheckRecursiveTypes(out.name, types, next.columns));
   COT_ASSIGN(next, CoerceQuery(std::move(next), types, CastContext::kImplicit));
+  if (extends) COT_TRY(clauses.ExtendStep(&next));
   for (std::size_t i = 0; i < out.columns.size(); ++i) {
     if (out.columns[i].modifier != next.columns[i].modifier) out.columns[i].modifier = -1;
   }

@@ -1,5 +1,6 @@
 #include "sql/serve/online_index.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 
@@ -43,9 +45,16 @@ SqlResult<TableRules> RulesFor(SessionState& session, const TablePtr& table, Oid
   return out;
 }
 
+bool IndexCallsRoutines(const TableRules& rules) {
+  const auto calls = [](const ExprPtr& expression) { return HasRoutineCall(*expression); };
+  return std::ranges::any_of(rules.entries, [&calls](const TableRules::Entry& entry) {
+    return std::ranges::any_of(entry.parts, calls) || std::ranges::any_of(entry.predicate, calls);
+  });
+}
+
 /// Puts the next rows into the index. They stay as they are until that is committed.
-Task<SqlStatus> FillSome(SessionState* session, Build* build) {
-  SessionState& state = *session;
+Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
+  SessionState& state = session->state();
   Work work(state.database, txn::Isolation::kReadCommitted);
   work.ChargeTo(state.memory);
   COT_CO_ASSIGN(const CatalogPtr catalog, co_await state.database.CatalogOf(&work));
@@ -63,8 +72,11 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
     const Row none;
     Execution x({.world = state.database.world(), .work = work, .session = state}, none,
                 state.MakeContext());
+    const UserSwitch owner(state, table.stored.security(), /*restricted=*/true);
     COT_CO_ASSIGN(const TableRules rules, RulesFor(state, found.table, build->index));
     TableWriter writer(rules, x);
+    // The statements of a routine run in the session's transaction.
+    if (IndexCallsRoutines(rules)) COT_CO_TRY(co_await session->Enter());
     COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x, keys, txn::LockMode::kShared));
     Batch rows;
     for (auto& [key, value] : held) {
@@ -101,7 +113,8 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
 Task<SqlStatus> Fill(SqlSession* session, Build* build) {
   SessionState& state = session->state();
   for (resilience::Backoff backoff(resilience::kConflictRetry); !build->done;) {
-    const SqlStatus some = co_await FillSome(&state, build);
+    const SqlStatus some = co_await FillSome(session, build);
+    if (session->work() != nullptr) session->Abandon();
     if (!some && some.error().state != "40001") co_return some;
     if (some) {
       backoff.Reset();

@@ -173,8 +173,9 @@ const std::optional<std::string>* Work::KnownValue(const std::string& key,
   const auto known = known_.find(key);
   if (known == known_.end()) return nullptr;
   const std::uint64_t serial = known->second.serial;
-  const bool sees = snapshot == nullptr || serial < snapshot->serial_ ||
-                    (serial == snapshot->serial_ && !snapshot->has_later_writes());
+  const bool sees =
+      snapshot == nullptr || serial < snapshot->serial_ ||
+      (serial == snapshot->serial_ && !snapshot->has_later_writes() && !snapshot->several_writers_);
   return sees || COT_SQL_MUTANT(kKnowsLaterValues) ? &known->second.value : nullptr;
 }
 

@@ -170,6 +170,7 @@ Task<SqlStatus> Work::FixReadTime() {
 
 void Work::WatchStorage(std::uint32_t storage) {
   if (isolation_ == txn::Isolation::kSerializable || storage == 0 || HasBegun(storage)) return;
+  if (COT_SQL_MUTANT(kWritersSlipPast)) return;
   // The schema change has looked for prepared transactions, whose rows would come after it.
   if (watches_.empty()) watches_.push_back({.span = SpanOfKeyPrefix(PreparedKey("").substr(0, 2))});
   txn::Span span = SpanOfKeyPrefix(StorageKey(storage));
@@ -222,8 +223,7 @@ Task<SqlStatus> Work::PrepareSchemaChange() {
 
 void Work::GuardCommit(node::OpenTransaction& transaction) {
   for (const Watch& watch : watches_) {
-    if (watch.since != clock::HybridTime() && !COT_SQL_MUTANT(kWritersSlipPast))
-      transaction.Guard(watch.span, watch.since);
+    if (watch.since != clock::HybridTime()) transaction.Guard(watch.span, watch.since);
   }
   if (!lease_commit_) return;
   txn::Span version;

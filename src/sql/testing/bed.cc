@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/serve/sql_session.h"
+#include "sql/state/catalog_lease.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql::testing {
@@ -65,6 +66,12 @@ Task<Seen> RunAll(Session* session, std::string text) {
   co_return seen;
 }
 
+/// `holder` null: it does not answer.
+Task<std::optional<clock::HybridTime>> RevokeLeaseIn(Database* holder) {
+  if (holder == nullptr) co_return std::nullopt;
+  co_return co_await holder->lease().GiveUp();
+}
+
 Task<void> RunInto(Session* session, std::string text,
                    std::shared_ptr<std::optional<Seen>> answer) {
   *answer = co_await RunAll(session, std::move(text));
@@ -89,6 +96,17 @@ std::unique_ptr<Session> Bed::Connect() {
 std::unique_ptr<Session> Bed::ConnectElsewhere() {
   return std::make_unique<SqlSession>(*elsewhere_,
                                       SessionStart{.user = "postgres", .database = "postgres"});
+}
+
+void Bed::AllowLeases() {
+  for (Database* const database : {database_.get(), elsewhere_.get()}) {
+    database->host.node = database == database_.get() ? 1 : 2;
+    database->host.may_lease = [] { return true; };
+    database->host.revoke_leases = [this](std::uint64_t node, Instant) {
+      if (node == 1) return RevokeLeaseIn(database_.get());
+      return RevokeLeaseIn(elsewhere_answers ? elsewhere_.get() : nullptr);
+    };
+  }
 }
 
 Seen Bed::Ask(Session& session, std::string_view text) {

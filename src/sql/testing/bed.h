@@ -36,6 +36,9 @@ class Bed {
   std::unique_ptr<Session> ConnectElsewhere();
   /// That node dies, with whatever it had still to do. Requires: no session is left there.
   void KillElsewhere() { elsewhere_.reset(); }
+  /// Both nodes take leases on the catalog from now on.
+  void AllowLeases();
+  bool elsewhere_answers = true;  ///< when it is asked to give up its lease
   /// As a simple query: all statements of `text`, and what the last one gave.
   Seen Ask(Session& session, std::string_view text);
   Seen Ask(std::string_view text) { return Ask(*session_, text); }

@@ -35,11 +35,14 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
       nodes_(3),
       hands_over_locks_(seed % 2 == 0),
       all_lock_(workload == Workload::kLocking),
-      streams_(workload == Workload::kStreaming) {
+      streams_(workload == Workload::kStreaming),
+      numbers_writes_(streams_ && seed % 4 != 0),
+      guards_reads_(workload == Workload::kGuarded) {
   calm_ = random_.Chance(0.2) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
   options_.isolation = levels[random_.Below(levels.size())];
+  if (guards_reads_) options_.isolation = Isolation::kSnapshot;
   // Small ones are large ones, sometimes.
   if (random_.Chance(0.5)) {
     options_.sizes = {.final_keys = 1, .piece_keys = 1, .piece_bytes = 100, .pieces = 2};
@@ -327,6 +330,11 @@ void SimulatedRanges::DoNext(Running& running) {
 
 bool SimulatedRanges::DoLarge(Running& running) {
   if (!streams_) return false;
+  if (running.detour) {
+    GoOnWithDetour(running);
+    return true;
+  }
+  if (BeginDetour(running)) return true;
   Transaction& transaction = running.transaction;
   Span span;
   if (!calm_ && random_.Chance(0.02)) {
@@ -337,7 +345,7 @@ bool SimulatedRanges::DoLarge(Running& running) {
   }
   if (transaction.writes().empty() || random_.Chance(0.5)) return false;
   if (random_.Chance(0.3)) span.set_begin(KeyAt(random_.Below(kKeys)));
-  transaction.Flush(span, Tick(running.node));
+  transaction.Flush(span, Tick(running.node), numbers_writes_);
   return true;
 }
 
@@ -402,6 +410,7 @@ void SimulatedRanges::TakeList(Running& running, const std::string& list) {
   const std::string longer = fmt::format("{}{}{}", list, list.empty() ? "" : ",", step.element);
   Transaction& transaction = running.transaction;
   COT_ASSERT(transaction.Put(step.key, longer).has_value());
+  running.own[step.key] = longer;
   if (random_.Chance(0.8)) return;
   // Something else, which it thinks better of.
   const std::uint64_t savepoint = transaction.Mark();
@@ -424,6 +433,7 @@ void SimulatedRanges::Go(const RunningPtr& running) {
     if (DoLarge(*running)) continue;
     if (running->step == running->record.steps.size()) {
       for (HeldLock& lock : running->locks) lock.until_us = now_us_;
+      GuardReads(*running);
       GoesInSteps(*running) ? PrepareFirst(running) : transaction.Commit(Tick(running->node));
     } else {
       DoNext(*running);
@@ -562,8 +572,8 @@ std::string SimulatedRanges::Run(std::int64_t ms) {
   if (std::string shared = CheckLockExclusion(); !shared.empty()) return shared;
   const std::array levels = {check::Level::kSerializable, check::Level::kSnapshot,
                              check::Level::kReadCommitted};
-  const check::Verdict verdict = check::CheckSerializable(
-      history_, check::RealTime::kPerKey, levels[static_cast<std::size_t>(options_.isolation)]);
+  const check::Level level = levels[guards_reads_ ? 0 : static_cast<std::size_t>(options_.isolation)];
+  const check::Verdict verdict = check::CheckSerializable(history_, check::RealTime::kPerKey, level);
   if (verdict.ok()) return "";
   return fmt::format("isolation {}: {}", static_cast<int>(options_.isolation), verdict.explanation);
 }

@@ -29,7 +29,9 @@ class SimulatedRanges {
   enum class Workload : std::uint8_t {
     kMixed,
     kLocking,    ///< every step locks, and leaders and borders change, but nothing else goes wrong
-    kStreaming,  ///< as kMixed, and transactions flush their writes early and lock spans
+    kStreaming,  ///< as kMixed, and transactions flush their writes early and lock spans;
+                 ///< with most seeds they also roll flushed writes back
+    kGuarded,    ///< as kMixed at kSnapshot, where guards on all reads must make it serializable
   };
   explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
@@ -38,6 +40,7 @@ class SimulatedRanges {
   std::size_t committed() const { return committed_; }
   std::size_t prepared() const { return prepared_; }  ///< and decided later
   std::size_t streamed() const { return streamed_; }  ///< and committed
+  std::size_t rolled_back() const { return rolled_back_; }  ///< savepoints, after a flush
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
   std::size_t merges() const { return merges_; }
@@ -85,6 +88,13 @@ class SimulatedRanges {
     std::int64_t from_us;
     std::int64_t until_us = 0;
   };
+  /// A write under a savepoint, which is flushed and then rolled back.
+  struct Detour {
+    std::string key;
+    std::uint64_t pin;
+    std::uint64_t savepoint;
+    int step;
+  };
   struct Running {
     Transaction transaction;
     check::ListTransaction record;
@@ -93,6 +103,8 @@ class SimulatedRanges {
     /// What keys held when they were first shown to it.
     std::map<std::string, std::vector<std::int64_t>> shown{};
     std::vector<HeldLock> locks{};
+    std::map<std::string, std::string> own{};  ///< what it has written and not rolled back
+    std::optional<Detour> detour{};
     std::size_t client = 0;
     std::size_t node = 0;
     std::size_t step = 0;
@@ -141,6 +153,13 @@ class SimulatedRanges {
   /// Each shard that has some of the span by now.
   void AskAllOf(const Span& span, const Request& request, std::int64_t until, Answer answer);
   void AskPart(const std::shared_ptr<Asking>& asking);
+
+  // simulated_savepoints.cc
+  /// False: not this time.
+  bool BeginDetour(Running& running);
+  void GoOnWithDetour(Running& running);
+  void CheckDetourRead(Running& running);
+  void GuardReads(Running& running);
 
   // simulated_two_steps.cc
   struct Prepared;
@@ -206,6 +225,9 @@ class SimulatedRanges {
   const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
   const bool all_lock_;
   const bool streams_;
+  const bool numbers_writes_;  // a cluster before version 11 does not
+  const bool guards_reads_;
+  std::size_t rolled_back_ = 0;
   std::int64_t next_element_ = 1;
   std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0, streamed_ = 0;
   std::vector<std::weak_ptr<Running>> parts_;

@@ -42,7 +42,7 @@ SimulatedRanges::RunningPtr SimulatedRanges::NewPart(std::size_t node, Id id) {
 }
 
 bool SimulatedRanges::GoesInSteps(const Running& running) {
-  return !calm_ && options_.isolation != Isolation::kSerializable &&
+  return !calm_ && !guards_reads_ && options_.isolation != Isolation::kSerializable &&
          !running.transaction.streams() && !running.transaction.writes().empty() &&
          random_.Chance(0.2);
 }
