@@ -222,11 +222,11 @@ def time_is_up(demo):
 
 
 def a_large_transaction_is_streamed(demo):
-    """More than a coordinator buffers; a savepoint from before that cannot be rolled back to."""
+    """More than a coordinator buffers, also with a rollback to a savepoint from before that."""
     demo.psql("n1", "CREATE TABLE heap (id int, text text)")
     insert = "INSERT INTO heap SELECT g, repeat('x', 1000000) FROM generate_series(1, 70) g"
-    told = demo.psql("n2", "BEGIN", "SAVEPOINT s", insert, "ROLLBACK TO s", code=1)
-    claim("INSERT 0 70" in told and "too much was written since the savepoint" in told, "the rollback is refused", told)
+    told = demo.psql("n2", "BEGIN", "SAVEPOINT s", insert, "ROLLBACK TO s", "SELECT 'rows: ' || count(*) FROM heap", "COMMIT")
+    claim("INSERT 0 70" in told and "rows: 0" in told, "the rows are rolled back", told)
     demo.psql("n2", insert)
     told = demo.psql("n3", "SELECT 'bytes: ' || sum(length(text)) FROM heap", "DROP TABLE heap")
     claim("bytes: 70000000" in told, "only the committed rows are there", told)
