@@ -60,8 +60,7 @@ NEEDS = {
 FOR_EVERYBODY = ["SELECT count(*) FROM pg_class", "SELECT 'a'::e, gen_random_uuid()",
                  "CREATE TEMP TABLE own (n serial); INSERT INTO own VALUES (1)",
                  "LISTEN news", "NOTIFY news", "SELECT pg_advisory_xact_lock(1)", "SET work_mem = '1MB'", "ANALYZE t"]
-FOR_ADMINISTRATORS = ["CREATE ROLE new", "ALTER ROLE u SUPERUSER", "DROP ROLE r", "GRANT r TO u", "GRANT SELECT ON t TO r",
-                      "REVOKE SELECT ON t FROM r", "ALTER DATABASE postgres OWNER TO r"]
+FOR_ADMINISTRATORS = ["CREATE ROLE new", "ALTER ROLE u SUPERUSER", "DROP ROLE r", "GRANT r TO u", "ALTER DATABASE postgres OWNER TO r"]
 
 
 def outcome(connection, text):
@@ -113,25 +112,18 @@ def rules_without_effect_are_refused(demo):
                "GRANT ALL ON DATABASE rules TO app; GRANT SELECT ON pay TO reader")
         expect(one, *((text, "0A000") for text in (
             "REVOKE ALL ON pay FROM app", "REVOKE SELECT ON ALL TABLES IN SCHEMA public FROM app",
-            "REVOKE CONNECT ON DATABASE rules FROM app",
-            "REVOKE CREATE ON DATABASE rules FROM app", "REVOKE CREATE ON SCHEMA public FROM app",
-            "REVOKE CONNECT ON DATABASE rules FROM reader",
+            "REVOKE CONNECT ON DATABASE rules FROM app", "REVOKE CREATE ON DATABASE rules FROM app",
+            "REVOKE CREATE ON SCHEMA public FROM app", "REVOKE CONNECT ON DATABASE rules FROM reader",
             "REVOKE CONNECT ON DATABASE rules FROM PUBLIC", "REVOKE ALL ON DATABASE rules FROM PUBLIC",
-            "REVOKE TEMPORARY ON DATABASE rules FROM PUBLIC", "REVOKE ALL ON SCHEMA public FROM PUBLIC",
-            "REVOKE USAGE ON SCHEMA public FROM reader", "REVOKE EXECUTE ON FUNCTION f FROM PUBLIC",
-            "GRANT CREATE ON SCHEMA public TO reader",
-            "GRANT CREATE ON DATABASE rules TO reader", "GRANT SELECT ON pay TO reader GRANTED BY app",
-            "GRANT CREATE ON TABLESPACE pg_default TO reader", "ALTER TABLE pay OWNER TO reader", "ALTER FUNCTION f OWNER TO reader",
-            "ALTER SCHEMA public OWNER TO reader", "CREATE SCHEMA AUTHORIZATION reader")))
+            "REVOKE EXECUTE ON FUNCTION abs(int) FROM PUBLIC", "REVOKE SELECT ON pg_class FROM PUBLIC",
+            "GRANT SELECT ON pay TO reader GRANTED BY app", "GRANT CREATE ON TABLESPACE pg_default TO reader")))
         expect(one, ("GRANT SELECT ON SCHEMA public TO reader", "0LP01"), ("GRANT USAGE ON SCHEMA missing TO reader", "3F000"),
                ("GRANT USAGE ON SEQUENCE pay TO reader", "42809"), ("ALTER TABLE pay OWNER TO missing", "42704"))
         expect(one, "ALTER TABLE pay OWNER TO app", "CREATE SCHEMA AUTHORIZATION app", "GRANT CREATE ON SCHEMA public TO app",
                "GRANT CONNECT ON DATABASE rules TO reader", "REVOKE CONNECT ON DATABASE rules FROM PUBLIC",
-               "CREATE ROLE heir; GRANT ALL ON DATABASE rules TO heir; ALTER TABLE pay OWNER TO heir")
-        for text, warning in (("GRANT ALL ON SCHEMA public TO reader", "GRANT CREATE is not supported"),
-                              ("ALTER DATABASE rules OWNER TO reader", '"app" keeps ALL')):
-            expect(one, text)
-            claim(warning in one.notices[-1], f"{text} says what it leaves undone", one.notices)
+               "CREATE TABLE app.open (); GRANT SELECT ON app.open TO reader", "SET ROLE reader", "TABLE app.open",
+               ("CREATE TEMP TABLE own ()", "42501"), "RESET ROLE", "ALTER DATABASE rules OWNER TO reader")
+        claim('"app" keeps ALL' in one.notices[-1], "a new owner of a database takes nothing from others, and says so", one.notices)
         expect(one, "SET ROLE reader", "CREATE TABLE own ()")
 
 

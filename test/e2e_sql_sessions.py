@@ -138,7 +138,7 @@ def roles_have_single_privileges(demo):
         expect(admin, "REVOKE SELECT ON note FROM PUBLIC", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
         expect(clerk, "CREATE TEMP VIEW own AS TABLE note", ("TABLE own", "42501"))
         expect(clerk, ("TABLE note", "42501"), "BEGIN; SET LOCAL ROLE NONE; TABLE note; COMMIT", ("TABLE note", "42501"),
-               ("SET SESSION AUTHORIZATION clerk", "0A000"), ("TABLE note", "42501"),
+               "SET SESSION AUTHORIZATION clerk", ("TABLE note", "42501"),
                "RESET SESSION AUTHORIZATION; TABLE note; SET ROLE clerk", "DISCARD ALL", "TABLE note",
                "SET ROLE clerk; RESET ROLE; TABLE note")
 

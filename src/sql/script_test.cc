@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "door/common/testing/fake_access.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {
@@ -63,6 +64,8 @@ std::vector<std::string> ValuesOf(const Seen& seen, std::string_view order) {
 
 void Play(const std::filesystem::path& path) {
   Bed db;
+  door::FakeAccess users(db.database().world());
+  db.database().host.access = &users.access;
   for (const Record& record : Read(path)) {
     const std::string where =
         fmt::format("{}:{}: {}", path.filename().string(), record.line, record.text);

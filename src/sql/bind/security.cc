@@ -234,12 +234,7 @@ logical::NodePtr Binder::WithPolicies(NodePtr rows, const Exprs& policies) {
   // A filter drops NULL anyway, and an index can serve only the bare condition.
   for (const ExprPtr& one : policies)
     conditions.push_back(one->kind == Expr::Kind::kIsTrue ? one->arguments[0] : one);
-  if (COT_SQL_MUTANT(kPolicyLeaks)) {
-    return logical::Make({.kind = logical::Kind::kFilter,
-                          .inputs = {std::move(rows)},
-                          .conditions = Conjuncts(conditions),
-                          .fixed = true});
-  }
+  if (COT_SQL_MUTANT(kPolicyLeaks)) return MakeFilter(std::move(rows), conditions);
   return logical::Make(
       {.kind = logical::Kind::kBarrier, .inputs = {MakeFilter(std::move(rows), conditions)}});
 }

@@ -90,11 +90,12 @@ SqlStatus CheckMayCreateDatabase(const SessionState& session, std::string_view n
 SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& name) {
   const ActorPtr actor = ClusterActor(session);
   const access::Rights* const rights = RightsOf(session, *actor);
+  const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
   if (rights == nullptr || rights->AllowsAll(access::kAdmin, name) ||
-      actor->roles.contains(OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security()))) {
+      (actor->roles.contains(owner) && actor->Has(access::SqlRole::kCreateDatabase))) {
     return {};
   }
-  return DenyOwnership("database", name);
+  return Refuse("42501", "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
 }
 
 SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name) {

@@ -281,7 +281,10 @@ ActorPtr ClusterActor(const SessionState& session) {
   };
   const bool doubtful = session.roles.switched && users.enabled &&
                         std::ranges::any_of(AllPrincipals(users), can_forge);
-  return doubtful ? OuterActor(session) : CurrentActor(session);
+  ActorPtr current = CurrentActor(session);
+  ActorPtr outer = OuterActor(session);
+  if (!doubtful || outer->administers || outer->id == current->id) return current;
+  return current->administers ? outer : PowerlessActor(current->name);
 }
 
 const access::Rights* RightsOf(const SessionState& session, const Actor& actor) {

@@ -79,7 +79,7 @@ ActorPtr ActorOf(const SessionState& session, RoleId role);
 /// As CurrentActor if it is the current user, and LoginActor if it is that. Error: 42704.
 SqlResult<ActorPtr> ActorNamed(const SessionState& session, std::string_view name);
 /// Who counts for statements about roles and databases. Any user who can write the catalog's keys
-/// can forge a SECURITY DEFINER function, so then it is the outer user.
+/// can forge a SECURITY DEFINER function, so then the outer user must be allowed too.
 ActorPtr ClusterActor(const SessionState& session);
 
 /// Its grants in the cluster, until the next suspension; null: it may do everything.

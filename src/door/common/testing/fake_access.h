@@ -15,7 +15,8 @@ class FakeUserStore final : public node::UserStore {
   explicit FakeUserStore(runtime::Executor& executor) : changed_(executor) {}
 
   access::UsersPtr users() const override { return users_; }
-  bool stores_sql_roles() const override { return true; }
+  bool stores_sql_roles() const override { return upgraded; }
+  bool upgraded = true;  ///< set by tests
   runtime::Notification& changed() override { return changed_; }
   runtime::Task<Status> Newest(Instant) override {
     co_return cut_off ? Status(Fail(ErrorCode::kNoLeader)) : Ok();

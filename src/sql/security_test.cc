@@ -1,0 +1,179 @@
+#include <gtest/gtest.h>
+
+#include <string>
+#include <tuple>
+
+#include "base/feature.h"
+#include "door/common/testing/fake_access.h"
+#include "sql/catalog/acl.h"
+#include "sql/mutants.h"
+#include "sql/testing/bed.h"
+
+namespace coterie::sql {
+namespace {
+
+/// A database with users, and a table whose policy shows the role `north` its own rows.
+struct SecuredBed : testing::Bed {
+  SecuredBed() {
+    database().host.access = &users.access;
+    EXPECT_EQ(Ask("CREATE ROLE north; CREATE ROLE night; "
+                  "CREATE TABLE note (id int PRIMARY KEY, tenant text, n int); "
+                  "INSERT INTO note VALUES (1, 'north', 1), (2, 'south', 0), (3, 'north', 3); "
+                  "GRANT ALL ON note TO north; ALTER TABLE note ENABLE ROW LEVEL SECURITY; "
+                  "CREATE POLICY own ON note USING ((SELECT tenant = current_user LIMIT 1))")
+                  .error,
+              "");
+  }
+  SecuredBed(const SecuredBed&) = delete;
+  SecuredBed& operator=(const SecuredBed&) = delete;
+  ~SecuredBed() { database().host.access = nullptr; }
+
+  door::FakeAccess users{database().world()};
+};
+
+std::string DivideByVisibleRows() {
+  SecuredBed db;
+  db.Ask("ALTER POLICY own ON note USING (tenant IN (SELECT current_user::text))");
+  return db.Line("SET ROLE north; SELECT count(*) FROM note WHERE 3 / n > 0");
+}
+
+// A condition that can fail is not tested on a hidden row.
+TEST(RowSecurity, IsABarrier) {
+  EXPECT_EQ(DivideByVisibleRows(), "2");
+  active_mutant = Mutant::kPolicyLeaks;
+  EXPECT_NE(DivideByVisibleRows(), "2");
+  active_mutant = Mutant::kNone;
+}
+
+std::string CountAfterNewMembership() {
+  SecuredBed db;
+  db.Ask("CREATE POLICY small ON note AS RESTRICTIVE TO night USING (n < 2)");
+  const auto reader = db.Connect();
+  db.Ask(*reader, "SET ROLE north");
+  EXPECT_EQ(db.Line(*reader, "SELECT count(*) FROM note"), "2");
+  db.Ask("GRANT night TO north");
+  return db.Line(*reader, "SELECT count(*) FROM note");
+}
+
+// A cached plan is not used once its role has other policies.
+TEST(RowSecurity, FollowsMemberships) {
+  EXPECT_EQ(CountAfterNewMembership(), "1");
+  active_mutant = Mutant::kPlanOutlivesRole;
+  EXPECT_EQ(CountAfterNewMembership(), "2");
+  active_mutant = Mutant::kNone;
+}
+
+// Comparisons of the query and of the policy still bound an index.
+TEST(RowSecurity, KeepsIndexLookups) {
+  SecuredBed db;
+  db.Ask("ALTER POLICY own ON note USING (tenant = current_setting('app.tenant'))");
+  db.Ask("CREATE INDEX by_tenant ON note (tenant); SET app.tenant = north; SET ROLE north");
+  for (const char* text :
+       {"SELECT n FROM note WHERE id = 1", "UPDATE note SET n = 2 WHERE id = 1"}) {
+    const std::string plan = db.Line(std::string("EXPLAIN ") + text);
+    EXPECT_TRUE(plan.contains("note_pkey")) << plan;
+  }
+  const std::string plan = db.Line("EXPLAIN TABLE note");
+  EXPECT_TRUE(plan.contains("by_tenant")) << plan;
+}
+
+// Neither an error's detail nor EXPLAIN ANALYZE tells of a hidden row.
+TEST(RowSecurity, HidesDetails) {
+  SecuredBed db;
+  db.Ask("SET ROLE north");
+  const testing::Seen duplicate = db.Ask("INSERT INTO note VALUES (2, 'north', 1)");
+  EXPECT_EQ(duplicate.state, "23505");
+  EXPECT_EQ(duplicate.detail, "");
+  const std::string plan = db.Line("EXPLAIN ANALYZE SELECT FROM note WHERE n = 0");
+  EXPECT_TRUE(plan.contains("actual") && !plan.contains("Rows Re")) << plan;
+}
+
+// A REVOKE reaches a transaction whose snapshot has the older catalog.
+TEST(Revoke, ReachesOlderSnapshots) {
+  SecuredBed db;
+  db.Ask("GRANT SELECT ON note TO night");
+  const auto reader = db.Connect();
+  db.Ask(*reader, "SET ROLE north; BEGIN ISOLATION LEVEL REPEATABLE READ");
+  EXPECT_EQ(db.Line(*reader, "SELECT count(*) FROM note"), "2");
+  db.Ask("REVOKE SELECT ON note FROM north");
+  EXPECT_EQ(db.Ask(*reader, "SELECT count(*) FROM note").state, "42501");
+}
+
+// An inline view has all rows of its table, so it cannot be read once its owner may not see them.
+TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
+  SecuredBed db;
+  db.Ask("GRANT CREATE ON SCHEMA public TO north; SET ROLE north");
+  const std::string create = "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT count(*) FROM note";
+  EXPECT_EQ(db.Ask(create).state, "42501");
+  db.Ask("RESET ROLE; ALTER TABLE note OWNER TO north; SET ROLE north");
+  EXPECT_EQ(db.Line(create + "; TABLE v"), "3");
+  db.Ask("RESET ROLE; ALTER TABLE note OWNER TO night; GRANT SELECT ON note TO north");
+  EXPECT_EQ(db.Ask("SET ROLE north; TABLE v").state, "42501");
+}
+
+// Before format version 11, grants are on keys and nothing new is stored. Those grants count
+// afterwards too, until they are revoked.
+TEST(Ownership, WaitsForTheUpgrade) {
+  testing::Bed db;
+  door::FakeAccess users(db.database().world());
+  db.database().host.access = &users.access;
+  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
+  users.store.upgraded = false;
+  EXPECT_EQ(db.Ask("CREATE USER ann; CREATE ROLE staff ROLE ann; CREATE TABLE t (n int); "
+                   "CREATE VIEW v AS TABLE t; CREATE SCHEMA s; GRANT SELECT ON v TO staff")
+                .error,
+            "");
+  for (const char* text :
+       {"CREATE POLICY p ON t", "ALTER TABLE t ENABLE ROW LEVEL SECURITY", "DROP OWNED BY ann",
+        "GRANT SELECT (n) ON t TO ann", "GRANT SELECT ON t TO ann WITH GRANT OPTION",
+        "ALTER TABLE t OWNER TO ann", "ALTER ROLE ann BYPASSRLS", "CREATE ROLE r IN ROLE staff",
+        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann", "ALTER ROLE ann RENAME TO b",
+        "REVOKE USAGE ON SCHEMA s FROM ann"}) {
+    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
+  }
+  EXPECT_FALSE(db.database().catalog()->Find(kPublic, "t")->stored.has_security());
+  db.database().host.has_feature = [](Feature) { return true; };
+  users.store.upgraded = true;
+  constexpr std::string_view kRead = "SET LOCAL ROLE ann; SELECT count(*) FROM v";
+  EXPECT_EQ(db.Line(kRead), "0");
+  EXPECT_EQ(db.Line("SELECT relacl, has_schema_privilege('ann', 's', 'usage') FROM pg_class "
+                    "WHERE relname = 'v'"),
+            "{postgres=arwdDxt/postgres,staff=r/postgres},t");
+  db.Ask("REVOKE SELECT ON v FROM staff");
+  EXPECT_EQ(db.Ask(kRead).state, "42501");
+}
+
+// After any sequence of grants and revocations with CASCADE, exactly those roles have the privilege
+// that a chain of grant options connects with the owner.
+TEST(Acl, KeepsOnlyWhatTheOwnerHasPassedOn) {
+  constexpr RoleId kOwner = 1, kRoles = 6;
+  const RoleSetOf alone = [](RoleId role) { return RoleSet{role}; };
+  testing::Bed db;
+  auto& random = db.database().world().random();
+  catalog::Acl acl;
+  for (int step = 0; step < 3000; ++step) {
+    const auto grantor = static_cast<RoleId>(1 + (random.Next() % kRoles));
+    if ((HeldBy({grantor}, acl, kOwner).grantable & privilege::kSelect) == 0) continue;
+    catalog::Acl next = acl;
+    const AclEdit edit{.grantee = static_cast<RoleId>(2 + (random.Next() % (kRoles - 1))),
+                       .grantor = grantor,
+                       .privileges = privilege::kSelect,
+                       .is_grant = random.Next() % 3 != 0,
+                       .grant_option = random.Next() % 2 == 0,
+                       .cascade = true};
+    // Two roles could otherwise keep each other's options alive, as they can in PostgreSQL.
+    if (edit.grantee <= grantor || !EditAcl(edit, kOwner, alone, &next)) continue;
+    acl = next;
+    RoleSet grantors = {kOwner};
+    for (RoleId round = 0; round < kRoles; ++round) {
+      for (const catalog::AclItem& item : acl.items()) {
+        if (item.grantable() != 0 && grantors.contains(item.grantor())) grantors.insert(item.grantee());
+      }
+    }
+    for (const catalog::AclItem& item : acl.items()) ASSERT_TRUE(grantors.contains(item.grantor()));
+  }
+  EXPECT_FALSE(acl.items().empty());
+}
+
+}  // namespace
+}  // namespace coterie::sql
