@@ -198,8 +198,9 @@ SqlStatus AlterDetachPartition(const AlterCommand& c) {
   for (const TablePtr& above : PartitionAncestors(catalog, *partition)) {
     for (const TablePtr& other : catalog.ReferencingTables(above->oid())) {
       for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
-        if (key.table() == above->oid() && !other->is_partitioned())
-          draft.todo.checks.push_back(ViolationOfDetach(definer, key, *other, *above, *partition));
+        if (key.table() != above->oid() || other->is_partitioned()) continue;
+        COT_TRY(definer.CheckMayReadAll(other->stored));
+        draft.todo.checks.push_back(ViolationOfDetach(definer, key, *other, *above, *partition));
       }
     }
   }

@@ -148,6 +148,7 @@ std::string DisplayWithArguments(const Expr& e, const DisplayedTexts& arguments)
                          e.kind == Expr::Kind::kAny ? "ANY" : "ALL",
                          enclosed ? arguments[1] : "(" + arguments[1] + ")");
     }
+    case Expr::Kind::kCheck:
     case Expr::Kind::kCast:
       return DisplayCast(e, arguments[0]);
     case Expr::Kind::kCase:
