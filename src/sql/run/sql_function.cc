@@ -95,6 +95,8 @@ class SqlFunctionRun {
   Datum& result() { return result_; }
 
   Task<SqlStatus> Run(std::size_t at) {
+    if (TakesParameters(body_->statements[at].parsed.statement))
+      COT_CO_TRY(co_await nested_.Enter(options_.read_only));
     PreparedPtr statement = body_->prepared[at];
     if (statement == nullptr || !nested_.IsCurrent(*statement)) {
       COT_CO_ASSIGN(statement, co_await Prepare(at));
