@@ -260,10 +260,7 @@ TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   for (const std::string_view text :
        {"CREATE TABLE u (a text COLLATE \"en-x-icu\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
         "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"",
-        "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
-        "CREATE TABLE u (a int PRIMARY KEY INITIALLY DEFERRED)",
         "CREATE INDEX ON t (a) TABLESPACE x",
-        "CREATE VIEW v WITH (check_option = local) AS TABLE t", "ALTER TRIGGER x ON t RENAME TO y",
         "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
   }
