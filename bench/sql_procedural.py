@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 import psycopg2
+
 from compare import arguments, in_turns
 from sql import OneNode, Postgres, run, settle, wait_until_ready
 

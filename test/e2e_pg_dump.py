@@ -15,13 +15,18 @@ SOURCES = ["-f", HERE / "sql/dump/source.sql", "-f", HERE / "sql/dump/procedural
 PROBES = ["-f", HERE / "sql/dump/procedural_probes.sql", "-f", HERE / "sql/dump/probes.sql"]
 ROLES = "DO $$BEGIN CREATE ROLE clerk; CREATE ROLE keeper; EXCEPTION WHEN duplicate_object THEN NULL; END$$"
 # None of these prints an expression, whose text may have other casts and parentheses.
-DESCRIBE = ["\\d app.spread", "\\d app.spread_0", "\\d app.x_line", "\\d app.audit", "\\d app.reading_purchase", "\\d app.ids", "\\dP app.*",
-            "\\dt app.*", "\\di app.*", "\\dT app.*", "\\da app.*", "\\df app.record", "\\dD app.code", "\\dp app.audit", "\\ddp", "\\dn+ app",
-            "\\dx plpgsql", "\\dL plpgsql", "\\sf app.record"]
-DESCRIBE_WITH_EXPRESSIONS = {"\\d+ app.purchase": ["POLICY \"own\"", "Triggers:", "Disabled user triggers:", "NULLS NOT DISTINCT", "Referenced by:"],
-                             "\\d+ app.reading": ["Partition key: RANGE (day)", "app.a_2021 FOR VALUES FROM"],
-                             "\\d+ app.a_2020_north": ["Partition of: app.a_2020", "Partition constraint:", "ON TABLE app.reading"],
-                             "\\df+ app.*": ["definer", "plpgsql", "proc", "agg"], "\\dD+ app.*": ["a count"], "\\dp app.*": ["clerk=r/postgres"]}
+DESCRIBE = [r"\d app.spread", r"\d app.spread_0", r"\d app.x_line", r"\d app.audit", r"\d app.reading_purchase", r"\d app.ids",
+            r"\dP app.*", r"\dt app.*", r"\di app.*", r"\dT app.*", r"\da app.*", r"\df app.record", r"\dD app.code", r"\dp app.audit",
+            r"\ddp", r"\dn+ app", r"\dx plpgsql", r"\sf app.record"]
+DESCRIBE_WITH_EXPRESSIONS = {
+    r"\d+ app.purchase": ['POLICY "own"', "Triggers:", "Disabled user triggers:", "NULLS NOT DISTINCT", "Referenced by:"],
+    r"\d+ app.reading": ["Partition key: RANGE (day)", "app.a_2021 FOR VALUES FROM"],
+    r"\d+ app.a_2020_north": ["Partition of: app.a_2020", "Partition constraint:", "ON TABLE app.reading"],
+    r"\df+ app.*": ["definer", "plpgsql", "proc", "agg"],
+    r"\dD+ app.*": ["a count"],
+    r"\dp app.*": ["clerk=r/postgres"],
+    r"\dL": ["plpgsql"],
+}
 
 
 def succeed(*words, **more):

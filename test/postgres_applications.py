@@ -18,7 +18,8 @@ def new_database(demo, name, scheme="postgresql"):
     """Its URL at each node."""
     demo.psql("n1", f"CREATE DATABASE {name}")
     for node in demo.nodes:
-        wait_for(f"{node} runs PL/pgSQL in it", lambda at=demo.at(node): run("psql", "-X", *at, "-c", "DO 'BEGIN PERFORM 1; END'", name).code == 0)
+        command = ["psql", "-X", *demo.at(node), "-c", "DO 'BEGIN PERFORM 1; END'", name]
+        wait_for(f"{node} runs PL/pgSQL in it", lambda command=command: run(*command).code == 0)
     return [f"{scheme}://postgres@{node['address']}:5432/{name}" for node in demo.nodes.values()]
 
 
