@@ -23,6 +23,8 @@ namespace {
 constexpr std::size_t kMessagesInTurn = 64;
 /// For a client to take what it is told last, and to hang up.
 constexpr Duration kLastWords = 2s;
+/// How long the notices of a running statement may wait.
+constexpr Duration kNoticeDelay = 200ms;
 
 /// Told to each client when it begins, and when they change [PG15 §55.2.7], in PostgreSQL's order.
 constexpr std::string_view kReported[] = {"application_name",
@@ -119,6 +121,7 @@ void Connection::SayGoodbye(const sql::SqlError& why) {
 
 /// While something is under way it is told with its answer.
 void Connection::OnTold() {
+  if (running_ && !std::exchange(tells_notices_, true)) tasks_.Spawn(TellNoticesSoon());
   // A client within a transaction must learn at once that it has lost its advisory locks.
   if (ended_ || session_ == nullptr || (!idle_ && (running_ || !session_->has_ended()))) return;
   if (!IsWelcome()) return SayGoodbye(Unwelcome());
@@ -135,6 +138,23 @@ void Connection::OnTold() {
     TellNotifications();
     wire_.out().Release();
   }
+}
+
+// A statement that ends or is retried within that time sends only its last attempt's notices.
+Task<void> Connection::TellNoticesSoon() {
+  co_await runtime::Sleep(door_.world.executor(), kNoticeDelay);
+  tells_notices_ = false;
+  if (!running_ || ended_ || session_ == nullptr || session_->has_ended()) co_return;
+  if (wire_.out().unsent() > door_.limits.unsent_bytes_max) co_return;
+  Tell();
+  wire_.out().Release();
+}
+
+Task<bool> Connection::SendNotices() {
+  if (ended_) co_return false;
+  Tell();
+  wire_.out().Release();
+  co_return co_await GiveWay();
 }
 
 Task<void> Connection::TellOnceDrained() {
@@ -254,6 +274,7 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
   if (!session) co_return std::unexpected(std::move(session.error()));
   session_ = std::move(*session);
   session_->OnTold([this] { OnTold(); });
+  session_->OnManyNotices([this] { return SendNotices(); });
   style_.emplace(door_.style_of, *session_);
   co_return sql::SqlStatus();
 }
@@ -386,7 +407,7 @@ Task<void> Connection::Obey(Message message) {
 
 void Connection::Report(const sql::SqlError& error, std::string_view where) {
   // The statement may hold secrets, so only its client is named.
-  if (error.state == "XX000")
+  if (error.Is("XX000"))
     door_.world.log().Error("postgres", "a statement of {} failed: {}", peer_, error.message);
   Tell();
   if (ended_) return;

@@ -71,6 +71,10 @@ class Connection final : public net::StreamServer::Connection {
   runtime::Task<void> CloseOnceTold();
   /// Tells what the session has to tell: notices at once, the rest before it is ready.
   void Tell();
+  /// Sends the notices of a statement that is still running after a while.
+  runtime::Task<void> TellNoticesSoon();
+  /// See Session::OnManyNotices.
+  runtime::Task<bool> SendNotices();
   /// Calls OnTold once the client has read most of what it was sent.
   runtime::Task<void> TellOnceDrained();
   /// Counts a statement against its user's rate. Error: 53000.
@@ -141,9 +145,10 @@ class Connection final : public net::StreamServer::Connection {
   bool extended_ = false;                   // the message is part of an extended query
   bool passes_over_ = false;                // until Sync
   bool running_ = false;
-  bool idle_ = false;         // it waits for the client, and nothing is under way
-  bool unwelcome_ = false;    // at the last CheckAccess
-  bool tells_later_ = false;  // see TellOnceDrained
+  bool idle_ = false;           // it waits for the client, and nothing is under way
+  bool unwelcome_ = false;      // at the last CheckAccess
+  bool tells_later_ = false;    // see TellOnceDrained
+  bool tells_notices_ = false;  // see TellNoticesSoon
   bool draining_ = false;
   bool ended_ = false;
   runtime::Scope tasks_;  // last: they use everything above

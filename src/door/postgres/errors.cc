@@ -81,11 +81,14 @@ void AppendFields(std::string& out, char type, std::string_view severity,
   message.Byte('M').Text(error.message);  // clients rely on it
   field('D', error.detail);
   field('H', error.hint);
-  if (error.position > 0) field('P', std::to_string(error.position));
-  field('W', where);
+  if (error.position > 0) field(error.query().empty() ? 'P' : 'p', std::to_string(error.position));
+  field('q', error.query());
+  const bool both = !error.context().empty() && !where.empty();
+  field('W', fmt::format("{}{}{}", error.context(), both ? "\n" : "", where));
   field('s', error.schema);
   field('t', error.table);
   field('c', error.column);
+  field('d', error.datatype);
   field('n', error.constraint);
   // By this, and not by a code, JDBC's driver knows that it may prepare the statement anew.
   if (error.message == "cached plan must not change result type") {

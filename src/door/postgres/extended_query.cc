@@ -155,18 +155,19 @@ Task<void> Connection::Describe(std::string_view body) {
   const std::string_view name = fields.Text();
   if (!fields.problem().empty()) co_return Failed(Violation(fields.problem()));
   std::string& out = wire_.out().bytes();
+  style_->BeginStatement();  // a domain is described by the newest catalog
   if (target == Target::kPortal) {
     if (const OpenPortal* const open = statements_.FindPortal(name)) {
       if (!open->statement->selects && open->portal->columns().empty())
         co_return AppendMessage(out, 'n');
       if (const auto runs = session_->CheckRunnable(*open->statement); !runs)
         co_return Failed(runs.error());
-      co_return AppendDescription(out, open->portal->columns(), open->formats);
+      co_return AppendDescription(out, open->portal->columns(), open->formats, *style_);
     }
     // What DECLARE made is a portal, too.
     const auto cursor = co_await session_->Prepare(FetchFrom(name), {});
     if (!cursor || (*cursor)->columns.empty()) co_return Failed(NoPortal(name));
-    co_return AppendDescription(out, (*cursor)->columns, {});
+    co_return AppendDescription(out, (*cursor)->columns, {}, *style_);
   }
   if (target != Target::kStatement) {
     co_return Failed(Violation(fmt::format("invalid DESCRIBE message subtype {}", char(target))));
@@ -184,7 +185,7 @@ Task<void> Connection::Describe(std::string_view body) {
     for (const sql::Oid type : parameters) message.Int32(type);
   }
   if (!(*statement)->returns_rows()) co_return AppendMessage(out, 'n');
-  AppendDescription(out, (*statement)->columns, {});
+  AppendDescription(out, (*statement)->columns, {}, *style_);
 }
 
 void Connection::CloseNamed(std::string_view body) {

@@ -88,7 +88,7 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
   OpenPortal open{.statement = std::move(*prepared), .portal = std::move(*bound)};
   const std::vector<sql::Column>& columns = open.portal->columns();
   if ((open.statement->selects || !columns.empty()) && open.portal->copy() == nullptr) {
-    AppendDescription(wire_.out().bytes(), columns, open.formats);
+    AppendDescription(wire_.out().bytes(), columns, open.formats, *style_);
   }
   const Ran ran = co_await Send(&open, /*limit=*/0);
   if (ran == Ran::kFailed) co_return false;

@@ -73,6 +73,8 @@ Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
       Failed(fetched.error());
       co_return Ran::kFailed;
     }
+    // The statement may have been bound again since it was described.
+    if (sent == 0) style_->BeginStatement();
     if (!open->rows) open->rows.emplace(columns, open->formats);
     for (const sql::Row& row : fetched->rows) {
       open->rows->Append(wire_.out().bytes(), row, *style_);

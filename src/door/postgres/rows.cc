@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "base/assert.h"
+#include "sql/catalog/row_types.h"
 #include "sql/types/type.h"
 
 namespace coterie::door::postgres {
@@ -40,7 +41,8 @@ RowWriter::As RowWriter::WayOf(sql::Oid type, bool binary) {
 RowWriter::RowWriter(std::span<const sql::Column> columns, const Formats& formats) {
   ways_.reserve(columns.size());
   for (const sql::Column& column : columns) {
-    ways_.push_back({column.type, WayOf(column.type, IsBinary(formats, ways_.size()))});
+    ways_.push_back(
+        {column.type, WayOf(sql::PlainType(column.type), IsBinary(formats, ways_.size()))});
   }
 }
 
@@ -91,18 +93,21 @@ void RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style
 }
 
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
-                       const Formats& formats) {
+                       const Formats& formats, ClientStyle& style) {
   MessageWriter message(out, 'T');
   message.Int16(columns.size());
   for (std::size_t i = 0; i < columns.size(); ++i) {
     const sql::Column& column = columns[i];
-    const sql::Type* const type = sql::FindType(column.type);
+    const sql::TypeRef shown =
+        sql::DescribedType(column.type, column.modifier,
+                           sql::IsDomain(column.type) ? style.For(column.type).names : nullptr);
+    const sql::Type* const type = sql::FindType(shown.type);
     message.Text(column.name)
         .Int32(column.table)
         .Int16(static_cast<std::uint16_t>(column.attribute))
-        .Int32(column.type)
+        .Int32(shown.type)
         .Int16(static_cast<std::uint16_t>(type == nullptr ? -1 : type->length))
-        .Int32(column.modifier)
+        .Int32(shown.modifier)
         .Int16(IsBinary(formats, i) ? kBinaryFormat : 0);
   }
 }

@@ -46,6 +46,6 @@ class RowWriter {
 
 /// Appends a RowDescription.
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
-                       const Formats& formats);
+                       const Formats& formats, ClientStyle& style);
 
 }  // namespace coterie::door::postgres

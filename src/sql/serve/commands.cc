@@ -7,22 +7,24 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
+#include "sql/define/table_statements.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/serve/analyze.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/databases.h"
-#include "sql/serve/do_block.h"
 #include "sql/serve/explain.h"
 #include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
-#include "sql/serve/owners.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
+#include "sql/serve/routine_commands.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/rights.h"
+#include "sql/state/routine_settings.h"
 #include "sql/types/reals.h"
 #include "sql/types/type.h"
 
@@ -34,35 +36,6 @@ using Answer = Task<SqlResult<CommandAnswer>>;
 namespace {
 
 Column TextColumn(std::string name) { return {.name = std::move(name), .type = type_oid::kText}; }
-
-/// What stands behind SET, as one text: lists have commas.
-SqlResult<std::string> ValueOf(std::string_view name, Nodes arguments) {
-  const bool of_names = IsWord(name, "search_path");
-  if (arguments.size() > 1 && !of_names && !IsWord(name, "datestyle")) {
-    return Refuse("22023", fmt::format("SET {} takes only one argument", name));
-  }
-  std::string out;
-  for (const Node* node : arguments) {
-    // The grammar allows a cast only in SET TIME ZONE INTERVAL '...'.
-    if (node->node_case == COT_NODE(TYPE_CAST)) {
-      COT_ASSIGN(const std::string text, ValueOf(name, Nodes(&node->type_cast->arg, 1)));
-      const bool hours = node->type_cast->type_name->n_typmods > 0 && RealFromText(text, false);
-      return hours ? text : fmt::format("INTERVAL '{}'", text);
-    }
-    if (node->node_case != COT_NODE(A_CONST))
-      return Refuse("0A000", "only constants are supported as values of settings");
-    const PgQuery__AConst& value = *node->a_const;
-    if (!out.empty()) out += ", ";
-    if (value.val_case == PG_QUERY__A__CONST__VAL_IVAL) out += std::to_string(value.ival->ival);
-    if (value.val_case == PG_QUERY__A__CONST__VAL_FVAL) out += value.fval->fval;
-    if (value.val_case == PG_QUERY__A__CONST__VAL_BOOLVAL)
-      out += value.boolval->boolval ? "on" : "off";
-    if (value.val_case == PG_QUERY__A__CONST__VAL_SVAL) {
-      out += of_names ? Quoted(value.sval->sval) : std::string(value.sval->sval);
-    }
-  }
-  return out;
-}
 
 /// What is said of the transaction that is open.
 SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::string value) {
@@ -79,15 +52,9 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
   // An error in a later statement of the same query or pipeline takes it back.
   if (!session.is_alone()) settings.BeginTransaction();
-  if (std::string_view(s.name) == "session_authorization") {
-    // It can only be set to the user who logged in, and that ends SET ROLE.
-    COT_ASSIGN(std::string user, ValueOf(s.name, COT_NODES(&s, args)));
-    if (s.n_args > 0) COT_TRY(settings.Set(s.name, std::move(user), s.is_local));
-    return settings.Set("role", "none", s.is_local);
-  }
   switch (s.kind) {
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE: {
-      COT_ASSIGN(std::string value, ValueOf(s.name, COT_NODES(&s, args)));
+      COT_ASSIGN(std::string value, ValueOfSet(s.name, COT_NODES(&s, args)));
       if (std::string_view(s.name).starts_with("transaction_"))
         return SetOfTransaction(session, s.name, std::move(value));
       return settings.Set(s.name, std::move(value), s.is_local);
@@ -105,7 +72,7 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
       for (const Node* node : COT_NODES(&s, args)) {
         const PgQuery__DefElem& option = *node->def_elem;
         Node* const value = option.arg;
-        COT_ASSIGN(const std::string text, ValueOf(option.defname, Nodes(&value, 1)));
+        COT_ASSIGN(const std::string text, ValueOfSet(option.defname, Nodes(&value, 1)));
         COT_TRY(all ? settings.Set(fmt::format("default_{}", option.defname), text)
                     : SetOfTransaction(session, option.defname, text));
       }
@@ -139,6 +106,7 @@ Answer RunPrepare(SqlSession* session, StatementPtr statement) {
   if (session->prepared.contains(std::string_view(s.name))) {
     co_return Refuse("42P05", fmt::format("prepared statement \"{}\" already exists", s.name));
   }
+  COT_CO_TRY(CheckNotRestricted(session->state(), "execute PREPARE"));
   COT_CO_TRY(co_await session->Enter());
   auto inner = std::make_shared<Statement>();
   inner->text = statement->text;
@@ -161,7 +129,7 @@ Answer RunExecute(SqlSession* session, StatementPtr statement) {
   COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
   COT_CO_ASSIGN(Row parameters, co_await ArgumentsOfExecute(session, statement, &s, inner));
   StatementPortal portal(*session, inner, std::move(parameters));
-  co_return co_await RunWhole(&session->state(), &portal, inner.get(), ~std::size_t{0});
+  co_return co_await RunWhole(&session->state(), &portal, inner.get());
 }
 
 SqlResult<CommandAnswer> RunDeallocate(SqlSession& session, std::string_view name) {
@@ -184,15 +152,19 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
     state.cursors.clear();
     session->prepared.clear();
     state.settings.ResetAll();
+    COT_CO_TRY(state.settings.Reset("session_authorization"));
     COT_CO_TRY(state.settings.Reset("role"));
     state.listening.changes.emplace_back("", false);
     co_await state.database.locks().GiveAll(&state, false);
   }
   const bool temporary = all || what == PG_QUERY__DISCARD_MODE__DISCARD_TEMP;
-  if (temporary && !state.temporary.empty()) {
+  if (temporary) COT_CO_TRY(CheckNotRestricted(state, "execute DISCARD"));
+  if (temporary && !(state.temporary.empty() && state.temporary_functions.empty())) {
     COT_CO_TRY(co_await session->Enter());  // which gives them back if it fails
     state.ChangeTemporary({});
+    state.ChangeTemporaryFunctions({});
   }
+  if (all || what == PG_QUERY__DISCARD_MODE__DISCARD_PLANS) state.plpgsql_cache.reset();
   if (all || what == PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES) {
     state.drawn.clear();
     state.sequence_values.clear();
@@ -204,18 +176,17 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
                                      : "DISCARD SEQUENCES"};
 }
 
-std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
-  switch (kind) {
+std::unexpected<SqlError> NotThere(const Statement& statement) {
+  switch (statement.node()->node_case) {
     case COT_NODE(ALTER_ROLE_SET_STMT):
       return Refuse("0A000", "settings of roles are not supported");
-    case COT_NODE(ALTER_DEFAULT_PRIVILEGES_STMT):
-      return Refuse("0A000", "default privileges are not supported: GRANT ... ON ALL TABLES");
-    case COT_NODE(CALL_STMT):
-    case COT_NODE(CREATE_TRIG_STMT):
-      return Refuse("0A000", "procedures and triggers are not supported");
-    case COT_NODE(CREATE_DOMAIN_STMT):
-    case COT_NODE(COMPOSITE_TYPE_STMT):
-      return Refuse("0A000", "domains and composite types are not supported: there are enums");
+    case COT_NODE(RULE_STMT):
+      return Refuse("0A000", "rules are not supported");
+    case COT_NODE(CREATE_RANGE_STMT):
+      return Refuse("0A000", "range types are not supported");
+    case COT_NODE(CREATE_EVENT_TRIG_STMT):
+    case COT_NODE(ALTER_EVENT_TRIG_STMT):
+      return Refuse("0A000", "event triggers are not supported");
     default:
       return Refuse("0A000", "this statement is not supported");
   }
@@ -229,29 +200,8 @@ Answer RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt*
   }
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   COT_CO_TRY(SetConstraints(*s, &state));
-  if (!s->deferred) {
-    COT_CO_TRY(co_await CheckDeferredKeys(&state, work, /*all=*/false));
-    // What makes them hold may yet be taken back.
-    if (!session->has_savepoints() && s->n_constraints == 0) state.deferred.clear();
-  }
+  if (!s->deferred) COT_CO_TRY(co_await CheckDeferredKeys(&state, work, /*all=*/false));
   co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
-}
-
-/// Error: 55006, a foreign key of `before` has gone from its table while its check is deferred.
-SqlStatus CheckPendingKeys(const SessionState& session, const Catalog& before) {
-  const auto has_key = [](const TablePtr& table, Oid key) {
-    return std::ranges::count(table->stored.foreign_keys(), key, &catalog::ForeignKey::oid) > 0;
-  };
-  for (const SessionState::Deferred& check : session.deferred) {
-    const TablePtr was = before.Find(check.table);
-    const TablePtr is = session.catalog->Find(check.table);
-    if (was == nullptr || is == nullptr || !has_key(was, check.key) || has_key(is, check.key))
-      continue;
-    return Refuse("55006", fmt::format("cannot ALTER TABLE \"{}\" because it has pending foreign "
-                                       "key checks",
-                                       is->name()));
-  }
-  return {};
 }
 
 Answer RunDefinition(SqlSession* session, StatementPtr statement) {
@@ -260,6 +210,10 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
       session->transaction() != Session::Transaction::kIdle) {
     co_return Refuse("25001", "DROP INDEX CONCURRENTLY cannot run inside a transaction block");
   }
+  if (const std::string_view words = OutsideBlockOnly(*node);
+      !words.empty() && !session->is_alone())
+    co_return Refuse("25001", fmt::format("{} cannot run inside a transaction block", words));
+  const ScopedAssign variables(session->state().command_variables, statement->variables);
   COT_CO_TRY(co_await LockAlteredTable(session, node));
   const auto manner =
       Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
@@ -267,16 +221,19 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   Definer definer(session->state(), *work, statement->text);
   const CatalogPtr before = session->state().catalog;
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
-  COT_CO_TRY(ApplyOwners(session, node));
-  COT_CO_TRY(CheckCursorTables(session->state(), *before));
-  if (node->node_case == COT_NODE(ALTER_TABLE_STMT)) {
-    COT_CO_TRY(CheckPendingKeys(session->state(), *before));
+  COT_CO_TRY(CheckTablesInUse(session->state(), *before, *node));
+  COT_CO_TRY(CheckPendingEvents(session->state(), *before));
+  if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
     session->state().statistics.InheritAcrossRewrite(*before, *session->state().catalog);
-  }
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
-/// Statements about roles and databases, which belong to the whole cluster.
+Answer RunRoleCommand(SqlSession* session, StatementPtr statement) {
+  COT_CO_ASSIGN(std::string tag, co_await ChangeRoles(session, statement));
+  co_return CommandAnswer{.tag = std::move(tag)};
+}
+
+/// Statements about databases, which belong to the whole cluster.
 Answer RunClusterCommand(SqlSession* session, StatementPtr statement) {
   const Node* const node = statement->node();
   switch (node->node_case) {
@@ -286,16 +243,8 @@ Answer RunClusterCommand(SqlSession* session, StatementPtr statement) {
     case COT_NODE(DROPDB_STMT):
       COT_CO_TRY(co_await DropDatabase(session, node->dropdb_stmt));
       co_return CommandAnswer{.tag = "DROP DATABASE"};
-    case COT_NODE(GRANT_STMT):
-    case COT_NODE(GRANT_ROLE_STMT):
-    case COT_NODE(CREATE_ROLE_STMT):
-    case COT_NODE(ALTER_ROLE_STMT):
-    case COT_NODE(DROP_ROLE_STMT): {
-      COT_CO_ASSIGN(std::string tag, co_await ChangeRoles(session, statement));
-      co_return CommandAnswer{.tag = std::move(tag)};
-    }
     default:
-      co_return NotThere(node->node_case);
+      co_return NotThere(*statement);
   }
 }
 
@@ -343,11 +292,9 @@ bool EndsTransaction(const Node* statement) {
 SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   const Node* const node = statement->node();
   const auto kind = node->node_case;
-  statement->writes = Definer::Takes(node) || kind == COT_NODE(GRANT_STMT) ||
-                      kind == COT_NODE(GRANT_ROLE_STMT) || kind == COT_NODE(CREATE_ROLE_STMT) ||
-                      kind == COT_NODE(ALTER_ROLE_STMT) || kind == COT_NODE(DROP_ROLE_STMT) ||
-                      kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT) ||
-                      kind == COT_NODE(DO_STMT);
+  statement->writes = Definer::Takes(node) || IsRoleStatement(session.state(), *node) ||
+                      kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT);
+  statement->may_write = kind == COT_NODE(DO_STMT);
   if (kind == COT_NODE(EXECUTE_STMT)) {
     COT_ASSIGN(const StatementPtr inner, FindPrepared(session, node->execute_stmt->name));
     statement->selects = inner->selects;
@@ -355,6 +302,7 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   if (kind == COT_NODE(EXPLAIN_STMT)) return PrepareExplain(session, statement);
   if (kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
   Binder binder(session.state(), statement->text, statement->parameters);
+  binder.SetVariables(statement->variables);
   COT_TRY(binder.BindStatement(node->declare_cursor_stmt->query));
   COT_ASSIGN(statement->parameters, binder.Parameters());
   return {};
@@ -392,10 +340,12 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
   }
 }
 
-Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
+Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters, bool atomic) {
   const Node* const node = statement->node();
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);
+  if (IsRoleStatement(session->state(), *node))
+    co_return co_await RunRoleCommand(session, statement);
   if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
     case COT_NODE(TRANSACTION_STMT): {
@@ -424,7 +374,7 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
     case COT_NODE(FETCH_STMT):
       co_return co_await RunFetch(session, statement);
     case COT_NODE(CLOSE_PORTAL_STMT):
-      co_return RunClose(*session, node->close_portal_stmt->portalname);
+      co_return RunClose(session->state(), node->close_portal_stmt->portalname);
     case COT_NODE(DISCARD_STMT):
       co_return co_await RunDiscard(session, node->discard_stmt->target);
     case COT_NODE(VACUUM_STMT):
@@ -432,6 +382,7 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
     case COT_NODE(CONSTRAINTS_SET_STMT):
       co_return co_await RunSetConstraints(session, node->constraints_set_stmt);
     case COT_NODE(LISTEN_STMT):
+      COT_CO_TRY(CheckNotRestricted(session->state(), "execute LISTEN"));
       session->state().listening.changes.emplace_back(node->listen_stmt->conditionname, true);
       co_return CommandAnswer{.tag = "LISTEN"};
     case COT_NODE(UNLISTEN_STMT):
@@ -442,8 +393,9 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
           Notify(&session->state(), node->notify_stmt->conditionname, node->notify_stmt->payload));
       co_return CommandAnswer{.tag = "NOTIFY"};
     case COT_NODE(DO_STMT):
-      COT_CO_TRY(co_await RunDoBlock(session, node->do_stmt));
-      co_return CommandAnswer{.tag = "DO"};
+      co_return co_await RunDo(session, statement, atomic);
+    case COT_NODE(CALL_STMT):
+      co_return co_await RunCall(session, statement, std::move(parameters), atomic);
     case COT_NODE(LOCK_STMT):
       COT_CO_TRY(co_await LockTable(session, statement));
       co_return CommandAnswer{.tag = "LOCK TABLE"};

@@ -1,32 +1,47 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 
 #include "sql/serve/commands.h"
+#include "sql/state/nested.h"
 
 namespace coterie::sql {
 
-// Cursors that SQL declares, reads and closes by name.
+// Cursors that SQL and routines open, read and close by name.
 
 runtime::Task<SqlResult<CommandAnswer>> RunDeclare(SqlSession* session, StatementPtr statement,
                                                    Row parameters);
 /// FETCH and MOVE.
 runtime::Task<SqlResult<CommandAnswer>> RunFetch(SqlSession* session, StatementPtr statement);
 /// `name` "": all.
-SqlResult<CommandAnswer> RunClose(SqlSession& session, std::string_view name);
+SqlResult<CommandAnswer> RunClose(SessionState& session, std::string_view name);
 
-/// To be called before a statement writes: open cursors read their remaining rows, up to 64 MiB
-/// each, so that they do not see its effect.
-runtime::Task<SqlStatus> ReadCursorsAhead(SqlSession* session);
-/// Error: 55006, the session's catalog has lost or rewritten a table of `before` that an open
-/// cursor reads.
-SqlStatus CheckCursorTables(const SessionState& session, const Catalog& before);
+// See NestedStatements.
+
+runtime::Task<SqlStatus> OpenRoutineCursor(SqlSession* session, std::string name,
+                                           StatementPtr query, Row parameters,
+                                           CursorOptions options);
+runtime::Task<SqlResult<NestedResult>> MoveCursor(SessionState* session, std::string name,
+                                                  CursorMove move, bool keeps_rows);
+SqlStatus CloseCursor(SessionState& session, std::string_view name, bool unpins);
+/// Before a routine ends the transaction. Errors: 55000, a loop's query writes; those of the
+/// queries.
+runtime::Task<SqlStatus> HoldPinnedCursors(SessionState* session);
+
+/// To be called before a statement writes. Before format version 11, a snapshot cannot leave out
+/// writes that were flushed, so open cursors read their remaining rows, up to 64 MiB each.
+runtime::Task<SqlStatus> ReadCursorsAhead(SessionState* session);
+/// Error: 55006, `definition` has removed or rewritten a table of `before` that an open cursor or a
+/// running statement uses, or has altered one of the latter or one of its partitions.
+SqlStatus CheckTablesInUse(const SessionState& session, const Catalog& before,
+                           const Node& definition);
 
 /// Error: 0A000, a FETCH or an EXECUTE was prepared when its name meant rows of other types.
 SqlStatus CheckResultTypes(const Statement& statement, const std::vector<Column>& now);
-/// Up to `most` rows of a portal, and its tag once there are no more. Error: 53200.
+/// All rows of a portal, and its tag. Error: 53200.
 runtime::Task<SqlResult<CommandAnswer>> RunWhole(SessionState* session, Portal* portal,
-                                                 const Statement* statement, std::size_t most);
+                                                 const Statement* statement);
 
 }  // namespace coterie::sql

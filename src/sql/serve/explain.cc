@@ -11,6 +11,7 @@
 
 #include "runtime/waits.h"
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/define/materialized_views.h"
 #include "sql/explain/describe.h"
 #include "sql/plan/plan_variants.h"
@@ -78,7 +79,9 @@ Task<SqlResult<ExplainedQuery>> PlanExplainedQuery(SqlSession* session, Statemen
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   SessionState& state = session->state();
   Binder binder(state, statement->text, statement->parameters);
+  binder.SetVariables(statement->variables);
   COT_CO_ASSIGN(const Query query, binder.BindStatement(statement->node()->explain_stmt->query));
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));
   ExplainedQuery out{.work = work, .parameters = std::move(parameters), .uses = binder.uses()};
   PlanVariants plans(query, binder.column_ids(), statement->text.size());
@@ -100,10 +103,27 @@ Task<SqlResult<ExplainedQuery>> PlanExplainedExecute(SqlSession* session, Statem
   if (analyze && inner->writes && !statement->writes)
     co_return Refuse("0A000", "the prepared statement has changed since EXPLAIN was prepared");
   SessionState& state = session->state();
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   COT_CO_TRY(CheckRights(state, inner->uses, inner->locks));
   out.uses = inner->uses;
   COT_CO_ASSIGN(out.variant, co_await inner->plans->Choose(&state, &out.parameters));
   co_return out;
+}
+
+/// Then counts of rows that were read or removed would include hidden ones.
+bool HasPolicies(const TableUses& uses) {
+  return std::ranges::any_of(uses, [](const auto& use) { return use.second.has_policies; });
+}
+
+void HideRowsRead(ExplainedStep* plan) {
+  for (std::vector<ExplainedStep*> left = {plan}; !left.empty();) {
+    ExplainedStep& step = *left.back();
+    left.pop_back();
+    step.actual.rows_read = 0;
+    std::erase_if(step.details,
+                  [](const ExplainProperty& one) { return one.name.starts_with("Rows Removed"); });
+    for (ExplainedStep& child : step.children) left.push_back(&child);
+  }
 }
 
 /// Runs the query to its end, and returns the summary of that. Without `summary`, only its reads.
@@ -117,6 +137,8 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   Execution x({.world = world, .work = *work, .session = state}, query->parameters,
               state.MakeContext());
   x.profile = profile;
+  const SessionState::Running statement{state.running, &x.snapshot, &query->uses};
+  const ScopedAssign running(state.running, &statement);
   const Row nothing;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   const runtime::Waits before = waits == nullptr ? runtime::Waits() : *waits;
@@ -132,6 +154,7 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   }
   std::vector<ExplainProperty> out = {ExplainedCount("Rows Read", work->rows_read() - rows_read),
                                       ExplainedCount("Shard Requests", work->rounds() - rounds)};
+  if (HasPolicies(query->uses)) out.erase(out.begin());
   if (!summary) co_return out;
   out.push_back(ExplainedCount("Rows", rows));
   out.push_back(ExplainedCount("Rounds", work->rounds() - rounds));
@@ -150,17 +173,22 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
 SqlStatus PrepareExplain(SqlSession& session, Statement* statement) {
   const PgQuery__ExplainStmt& s = *statement->node()->explain_stmt;
   bool writes = false;
+  bool may_write = false;
   if (s.query->node_case == COT_NODE(EXECUTE_STMT)) {
     COT_ASSIGN(const StatementPtr inner, FindPrepared(session, s.query->execute_stmt->name));
     writes = inner->writes;
+    may_write = inner->may_write;
   } else {
     Binder binder(session.state(), statement->text, statement->parameters);
+    binder.SetVariables(statement->variables);
     COT_TRY(binder.BindStatement(s.query));
     COT_ASSIGN(statement->parameters, binder.Parameters());
     writes = binder.writes() || binder.calls_redis();
+    may_write = binder.may_write();
   }
   COT_ASSIGN(const ExplainOptions options, ReadExplainOptions(s));
   statement->writes = options.analyze && writes;
+  statement->may_write = options.analyze && may_write;
   return {};
 }
 
@@ -192,6 +220,7 @@ Task<SqlResult<CommandAnswer>> RunExplain(SqlSession* session, StatementPtr stat
   const Profile* const measured = options.analyze ? &profile : nullptr;
   COT_CO_ASSIGN(ExplainedStep plan,
                 DescribePlan(*query.variant->plan, measured, options.verbose, *context));
+  if (HasPolicies(query.uses)) HideRowsRead(&plan);
   const Explanation explanation{.plan = std::move(plan), .summary = std::move(summary)};
   CommandAnswer out{.tag = "EXPLAIN"};
   if (options.json) {

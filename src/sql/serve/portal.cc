@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "base/knob.h"
 #include "resilience/backoff.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/define/materialized_views.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
@@ -23,10 +25,23 @@ namespace {
 constexpr std::size_t kAllRows = std::size_t{1} << 40;
 constexpr Duration kRetryFor = 20s;  ///< how long a statement that stands alone is tried
 
+bool WritesOnlyTemporaryTables(const Statement& statement) {
+  return statement.has_plan() && !statement.calls_redis &&
+         std::ranges::all_of(statement.uses, [&](const auto& use) {
+           const Privileges needed = use.second;
+           return use.first >= kFirstTemporaryOid ||
+                  (!statement.locks && (needed & privilege::kChanges) == 0);
+         });
+}
+
 SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement) {
   if (!statement.writes && !statement.locks) return {};
   const bool past = !session.settings.Get("coterie.as_of").empty();
   if (!past && !session.settings.IsOn("transaction_read_only")) return {};
+  if (!past && session.settings.Get("coterie.max_staleness") == "0" &&
+      WritesOnlyTemporaryTables(statement)) {
+    return {};
+  }
   std::string_view word = std::string_view(statement.tag).substr(0, statement.tag.find(' '));
   if (!statement.writes) word = "SELECT FOR UPDATE";
   SqlError error{.state = "25006"};
@@ -61,6 +76,8 @@ std::size_t BytesOfRow(const Row& row) {
 }
 
 void StatementPortal::Reset() {
+  running_.snapshot = nullptr;
+  running_.uses = nullptr;
   cursor_.reset();
   inserter_.reset();
   execution_.reset();
@@ -72,8 +89,8 @@ void StatementPortal::Reset() {
 
 /// Whatever is run again, and commands too, have the time of one statement.
 void StatementPortal::StartClock() {
-  if (std::exchange(clock_runs_, true)) return;
   SessionState& state = session_.state();
+  if (std::exchange(clock_runs_, true) || nested_ || state.depth > 0) return;
   const std::int64_t timeout_ms = Milliseconds(state.settings.Get("statement_timeout")).value_or(0);
   state.deadline.reset();
   if (timeout_ms > 0)
@@ -99,7 +116,9 @@ Task<SqlStatus> StatementPortal::Start() {
   if (table_locks) COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   // Who copies has rows only once, and who locks them wants no others to: they wait rather than
   // begin anew, as who has already had to begin anew does.
-  const bool waits = statement_->locks || table_locks || (contended_ && statement_->writes);
+  // A volatile routine may lock too, and each of its statements must see the latest rows.
+  const bool waits = statement_->locks || table_locks || statement_->may_write ||
+                     (contended_ && statement_->writes);
   const bool at_once = session_.is_alone() && statement_->copy_plan == nullptr &&
                        (!waits || statement_->calls_redis);  // which needs it to be serializable
   // The plan decides how the catalog's version is checked, so it is chosen first if it can be.
@@ -110,14 +129,16 @@ Task<SqlStatus> StatementPortal::Start() {
       COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&state, &values_));
     }
   }
-  COT_CO_ASSIGN(Work* const work, co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce
-                                                                  : SqlSession::Manner::kAsTold,
-                                                          variant_.get()));
+  COT_CO_ASSIGN(
+      Work* const work,
+      co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce : SqlSession::Manner::kAsTold,
+                              statement_->calls_routines ? nullptr : variant_.get()));
   generation_ = session_.generation();
   if (!session_.IsCurrent(*statement_)) {
     variant_ = nullptr;
     COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
   }
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   COT_CO_TRY(CheckAllowed());
   if (statement_->plans != nullptr && variant_ == nullptr) {
     COT_CO_ASSIGN(variant_, co_await statement_->plans->Choose(&state, &values_));
@@ -127,24 +148,78 @@ Task<SqlStatus> StatementPortal::Start() {
   // Enter may have found a newer catalog.
   if (!table_locks && NeedsTableLocks(state, *statement_))
     COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
+  OpenPlan(*work, state.MakeContext());
+  co_return SqlStatus();
+}
+
+void StatementPortal::OpenPlan(Work& work, std::shared_ptr<const Context> context) {
+  SessionState& state = session_.state();
   execution_.emplace(
-      Execution::Surroundings{.world = state.database.world(), .work = *work, .session = state},
-      values_, state.MakeContext());
+      Execution::Surroundings{.world = state.database.world(), .work = work, .session = state},
+      values_, std::move(context));
+  const Snapshot* const outer = running_.outer != nullptr ? running_.outer->snapshot : nullptr;
+  if (nested_ && nested_->read_only && outer != nullptr) execution_->snapshot.Share(*outer);
+  running_.snapshot = &execution_->snapshot;
+  running_.uses = &statement_->uses;
   const Frame frame{.row = &nothing_};
   if (statement_->copy_plan != nullptr) {
     inserter_ = std::make_unique<Inserter>(*statement_->copy_plan, *execution_, frame);
   } else if (statement_->has_plan()) {
     cursor_ = (variant_ != nullptr ? variant_->plan : statement_->plan)->Open(*execution_, frame);
   }
+}
+
+SqlStatus StatementPortal::CheckReadOnly() const {
+  const Statement& statement = *statement_;
+  if (!nested_ || !nested_->read_only) return {};
+  if (statement.has_plan() && !statement.writes && !statement.locks) return {};
+  std::string_view what = std::string_view(statement.tag).substr(0, statement.tag.find(' '));
+  if (what.empty() || (statement.selects && statement.writes)) what = "this statement";
+  if (statement.selects && !statement.writes) what = "SELECT FOR UPDATE";
+  return Refuse("0A000", fmt::format("{} is not allowed in a non-volatile function", what));
+}
+
+Task<SqlStatus> StatementPortal::StartNested() {
+  SessionState& state = session_.state();
+  Work& work = *session_.work();
+  COT_CO_TRY(CheckReadOnly());
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
+  COT_CO_TRY(CheckAllowed());
+  rights_revision_ = RightsRevision(state);
+  COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
+  if (NeedsTableLocks(state, *statement_)) {
+    COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
+    // It must see what the previous holder has committed.
+    if (!nested_->read_only && work.isolation() == txn::Isolation::kReadCommitted)
+      COT_CO_TRY(work.BeginStatement());
+  }
+  variant_ = statement_->plans->Find(state, values_);
+  if (variant_ == nullptr) {
+    COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&state, &values_));
+  }
+  generation_ = session_.generation();
+  OpenPlan(work, state.depth > 0 ? state.NestedContext() : state.MakeContext());
   co_return SqlStatus();
 }
 
+Task<SqlStatus> StatementPortal::Open() {
+  if (!statement_->has_plan()) co_return SqlStatus();
+  started_ = true;
+  running_.outer = session_.state().running;
+  COT_CO_TRY(co_await StartNested());
+  // A query without tables needs no time, and some loops begin very many.
+  if (statement_->uses.empty() && !statement_->calls_routines) co_return SqlStatus();
+  co_return co_await session_.work()->FixReadTime();
+}
+
 Task<SqlStatus> StatementPortal::RunCommandOnce() {
+  COT_CO_TRY(CheckReadOnly());
   COT_CO_TRY(CheckMayWrite(session_.state(), *statement_));
+  const bool atomic = nested_ ? nested_->atomic : !session_.is_alone();
   // Who cannot build an index because others write does so while they write.
   const bool online = contended_ && statement_->node()->node_case == COT_NODE(INDEX_STMT);
   auto answered = online ? CreateIndexOnline(&session_, statement_)
-                         : RunCommand(&session_, statement_, values_);
+                         : RunCommand(&session_, statement_, values_, atomic);
   COT_CO_ASSIGN(CommandAnswer answer, co_await std::move(answered));
   ready_ = std::move(answer.rows);
   command_memory_ = std::move(answer.memory);
@@ -159,7 +234,14 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
   while (!ended_ && ready_.size() - ready_at_ < count) {
     if (count != kAllRows && execution_->EndsBatch(bytes)) break;
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
-    COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
+    SqlResult<Batch> next = co_await cursor_->Next(want);
+    if (!next) {
+      next.error().message =
+          execution_->context()->names->WithNames(std::move(next.error().message));
+      co_return std::unexpected(std::move(next.error()));
+    }
+    Batch rows = std::move(*next);
+    if (AreRightsStale(session_.state())) COT_CO_TRY(co_await RefreshRights(&session_.state()));
     COT_CO_TRY(RecheckRights());
     for (const Row& row : rows) bytes += BytesOfRow(row);
     if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
@@ -167,6 +249,7 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
     if (bytes > runtime::kSmallAccountBytes && bytes <= kStatementMemoryMax + kBatchBytes.value())
       COT_CO_TRY(co_await execution_->Reserve(bytes));
     ended_ = rows.empty();
+    if (ended_) execution_->snapshot.Release();
     if (ready_at_ == ready_.size()) {
       ready_ = std::move(rows);
       ready_at_ = 0;
@@ -185,8 +268,9 @@ Task<SqlStatus> StatementPortal::RunOnce() {
     COT_CO_TRY(co_await Start());
     // What writes has done so when its first row comes; what only reads sees one moment.
     SqlStatus done = co_await Gather(1);
-    if (done || done.error().state != Work::kOldCatalog) co_return done;
+    if (done || !done.error().Is(Work::kOldCatalog) || session_.state().depth > 0) co_return done;
     Reset();
+    session_.state().RetractNotices();
     COT_CO_TRY(co_await session_.ReadCatalog());
   }
 }
@@ -197,11 +281,15 @@ Task<SqlStatus> StatementPortal::RunAlone() {
   const Locks locks = session_.state().advisory;
   for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     SqlStatus done = co_await RunOnce();
-    if (done && statement_->writes) {
-      if (statement_->has_plan()) done = co_await Gather(kAllRows);
-      if (done) done = co_await session_.Commit();
+    if (done && (statement_->writes || statement_->may_write)) {
+      // A query that gives more than a batch is committed later, and cannot be retried.
+      if (statement_->has_plan())
+        done = co_await Gather(statement_->writes ? kAllRows : kAllRows - 1);
+      if (done && ended_) done = co_await session_.Commit();
     }
-    if (done || done.error().state != "40001" || world.Now() > until) co_return done;
+    if (done || !done.error().Is("40001") || session_.has_committed() || world.Now() > until)
+      co_return done;
+    session_.state().RetractNotices();
     Reset();
     contended_ = true;
     session_.Abandon();
@@ -211,31 +299,41 @@ Task<SqlStatus> StatementPortal::RunAlone() {
   }
 }
 
+Task<SqlStatus> StatementPortal::RunFirst() {
+  if (nested_) return statement_->has_plan() ? StartNested() : RunCommandOnce();
+  if (session_.state().depth == 0) session_.state().BeginNotices();
+  // A COPY without rows has not been started by Take.
+  if (statement_->copy_plan != nullptr) return Start();
+  return session_.is_alone() ? RunAlone() : RunOnce();
+}
+
+Task<SqlStatus> StatementPortal::FinishCopy() {
+  COT_CO_TRY(co_await inserter_->Finish());
+  COT_CO_TRY(RecheckRights());
+  if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
+  ended_ = true;
+  co_return SqlStatus();
+}
+
 Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
-  Rows out;
-  if (statement_->node() == nullptr) {
-    out.done = true;
-    co_return out;
-  }
+  Rows out{.done = statement_->node() == nullptr};
+  if (out.done) co_return out;
+  SessionState& state = session_.state();
   StartClock();
+  std::optional<NestingLevel> level;
+  if (nested_) {
+    COT_CO_TRY(level.emplace(state).Check());
+    if (state.CountSteps(SessionState::kCallSteps)) COT_CO_TRY(co_await state.Rest());
+  }
+  running_.outer = state.running;
+  const ScopedAssign running(state.running, &running_);
   if (!std::exchange(started_, true)) {
-    if (statement_->writes && !session_.state().cursors.empty())
-      COT_CO_TRY(co_await ReadCursorsAhead(&session_));
-    // A COPY without rows has not been started by Take.
-    auto run = statement_->copy_plan != nullptr ? Start()
-               : session_.is_alone()            ? RunAlone()
-                                                : RunOnce();
-    COT_CO_TRY(co_await std::move(run));
+    if (statement_->writes && !state.cursors.empty()) COT_CO_TRY(co_await ReadCursorsAhead(&state));
+    COT_CO_TRY(co_await RunFirst());
   }
-  if (!ended_ && generation_ != session_.generation()) {
+  if (!ended_ && generation_ != session_.generation())
     co_return Refuse("34000", "the portal's transaction has ended");
-  }
-  if (inserter_ != nullptr && !ended_) {
-    COT_CO_TRY(co_await inserter_->Finish());
-    COT_CO_TRY(RecheckRights());
-    if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
-    ended_ = true;
-  }
+  if (inserter_ != nullptr && !ended_) COT_CO_TRY(co_await FinishCopy());
   const std::size_t want = limit == 0 ? kBatchRows.value() : limit;
   // The caller encodes all that it gets, shared values each time, so it gets a bounded amount.
   std::size_t end = ready_at_;
@@ -259,13 +357,23 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   // The client may take its time before it wants more.
   clock_runs_ = !out.done && (limit == 0 || out.rows.size() < limit);
   if (out.done) {
-    out.tag = Tag();
     cursor_.reset();
     command_memory_ = {};
-    co_await ReturnSequenceNumbers(&session_.state());
+    if (!nested_) out.tag = Tag();
+    if (state.depth == 0) co_await ReturnSequenceNumbers(&state);
   }
   if (execution_ && !clock_runs_) execution_->ReleaseSpareMemory();
   co_return out;
+}
+
+std::uint64_t StatementPortal::Count() const {
+  if (statement_->has_plan())
+    return statement_->selects || !execution_ ? given_ : execution_->changed;
+  // CREATE TABLE AS and MOVE have theirs only in the tag.
+  std::uint64_t count = given_;
+  const char* const end = command_tag_.data() + command_tag_.size();
+  std::from_chars(command_tag_.data() + (command_tag_.rfind(' ') + 1), end, count);
+  return count;
 }
 
 std::string StatementPortal::Tag() const {
@@ -277,12 +385,15 @@ std::string StatementPortal::Tag() const {
 
 Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   StartClock();
+  const ScopedAssign running(session_.state().running, &running_);
   if (!std::exchange(started_, true)) {
-    COT_CO_TRY(co_await ReadCursorsAhead(&session_));
+    session_.state().BeginNotices();
+    COT_CO_TRY(co_await ReadCursorsAhead(&session_.state()));
     COT_CO_TRY(co_await Start());
   }
   if (generation_ != session_.generation())
     co_return Refuse("34000", "the portal's transaction has ended");
+  if (AreRightsStale(session_.state())) COT_CO_TRY(co_await RefreshRights(&session_.state()));
   COT_CO_TRY(RecheckRights());
   Batch unused;
   co_return co_await inserter_->Add(std::move(rows), &unused);

@@ -8,6 +8,7 @@
 #include "sql/run/execution.h"
 #include "sql/run/inserter.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/nested.h"
 
 namespace coterie::sql {
 
@@ -24,6 +25,21 @@ class StatementPortal final : public Portal {
         statement_(bound_),
         values_(std::move(values)),
         number_(session.NextPortal()) {}
+  /// For a statement within another one, or a cursor's query. Requires: it was bound, or found
+  /// current, after its transaction was entered.
+  StatementPortal(SqlSession& session, StatementPtr statement, Row values, NestedOptions options)
+      : session_(session),
+        bound_(std::move(statement)),
+        statement_(bound_),
+        values_(std::move(values)),
+        number_(0),
+        nested_(options) {}
+
+  const StatementPtr& statement() const { return statement_; }
+  /// Takes a query's snapshot now, and not at the first Fetch. Requires: it is nested.
+  runtime::Task<SqlStatus> Open();
+  /// The rows that it has changed, or else those that it has given so far.
+  std::uint64_t Count() const;
 
   runtime::Task<SqlResult<Rows>> Fetch(std::size_t limit) override;
   const std::vector<Column>& columns() const override { return bound_->columns; }
@@ -37,6 +53,14 @@ class StatementPortal final : public Portal {
   void StartClock();
   /// Finds its transaction and opens its plan.
   runtime::Task<SqlStatus> Start();
+  runtime::Task<SqlStatus> StartNested();
+  /// Error: 0A000, it does more than a stable function may.
+  SqlStatus CheckReadOnly() const;
+  /// Creates the execution and its cursor.
+  void OpenPlan(Work& work, std::shared_ptr<const Context> context);
+  /// What the first Fetch does.
+  runtime::Task<SqlStatus> RunFirst();
+  runtime::Task<SqlStatus> FinishCopy();
   /// Has at least `count` rows, if there are so many.
   runtime::Task<SqlStatus> Gather(std::size_t count);
   /// Runs all of it and commits it, as often as others are faster.
@@ -53,7 +77,9 @@ class StatementPortal final : public Portal {
   StatementPtr statement_;    // the same as it is planned now
   PlanVariantPtr variant_;    // of statement_, for values_
   Row values_;
-  const std::uint64_t number_;
+  const std::uint64_t number_;  // 0: it is nested, and ends with what it is in
+  const std::optional<NestedOptions> nested_{};
+  SessionState::Running running_;
   std::uint64_t rights_revision_ = 0;  // of the users, when its rights were last checked
   bool started_ = false;
   bool clock_runs_ = false;

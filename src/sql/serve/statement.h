@@ -1,12 +1,15 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/plan_variants.h"
+#include "sql/plan/routine_call.h"
 #include "sql/plan/write.h"
 #include "sql/session.h"
 
@@ -32,6 +35,12 @@ struct Statement final : Prepared {
   std::shared_ptr<const CopyOrder> copy{};
   std::shared_ptr<const Insert> copy_plan{};  ///< COPY FROM
 
+  std::uint64_t stamp = 0;                      ///< PlanStamp when it was bound
+  std::shared_ptr<const ProcedureCall> call{};  ///< of CALL; else null
+  /// Of a cursor's query: its rows have two more values for each of `row_tables` (AddRowKeys).
+  bool for_cursor = false;
+  std::vector<Oid> row_tables{};
+  const catalog::Bindings* bindings = nullptr;  ///< see NestedSource
   /// Of a nested statement. A query uses them only while it is bound, and a command as it runs.
   Variables* variables = nullptr;
 

@@ -43,14 +43,14 @@ class NestingLevel {
 /// What a nested statement is prepared from. All that it points to outlives Prepare.
 struct NestedSource {
   std::string_view text;
-  /// The parse tree of `text`, or a statement within it. Null: Prepare parses the text, and keeps
-  /// the result in the session's cache of plans if there are no `variables` and no `bindings`.
+  /// The parse tree of `text`, or a statement within it. Null: Prepare parses the text.
   const Parsed* parsed = nullptr;
   std::vector<Oid> parameters{};  ///< the types of $1, $2 and so on
   /// A statement for which TakesParameters is false keeps them until it has run. They must then
   /// give constants.
   Variables* variables = nullptr;
   const catalog::Bindings* bindings = nullptr;  ///< null: names are found along search_path
+  bool for_cursor = false;  ///< WHERE CURRENT OF may name the cursor that it is opened as
 };
 
 /// Whether it is a query, INSERT, UPDATE, DELETE, MERGE or CALL, which is bound once and kept.
@@ -62,11 +62,14 @@ struct NestedOptions {
   bool read_only = false;
   /// False: a CALL or DO may end the transaction.
   bool atomic = true;
+  /// Run computes all rows of a query, however few it keeps.
+  bool to_the_end = false;
 };
 
 struct NestedResult {
   std::vector<Row> rows{};
-  std::uint64_t count = 0;  ///< the rows that it has changed, or else those that it has given
+  std::uint64_t count = 0;        ///< the rows that it has changed, or else those that it has given
+  runtime::Reservation memory{};  ///< of a cursor's rows
 };
 
 /// As FETCH has it.
@@ -76,12 +79,11 @@ struct CursorMove {
 };
 
 struct CursorOptions {
-  /// kDefault goes backward unless the query locks rows.
+  /// kDefault goes backward over the last few MiB of rows, unless the query locks rows.
   enum class Scroll : std::uint8_t { kDefault, kScroll, kNoScroll } scroll = Scroll::kDefault;
   bool read_only = false;  ///< see NestedOptions
   /// The cursor of a loop. CLOSE is refused, and COMMIT and ROLLBACK compute its remaining rows.
   bool pinned = false;
-  bool has_row_keys = true;  ///< WHERE CURRENT OF may name it
 };
 
 /// SessionState::nested. Privileges, table locks and read-only transactions are checked as for a
@@ -93,6 +95,9 @@ class NestedStatements {
   /// The transaction that is open now. DDL, COMMIT and ROLLBACK may replace it.
   virtual Work& work() = 0;
 
+  /// To be awaited before each statement for which TakesParameters holds is prepared or checked
+  /// with IsCurrent. It chooses the read time, and may find a newer catalog.
+  virtual runtime::Task<SqlResult<Work*>> Enter(bool read_only) = 0;
   /// Binds a statement of any kind. Errors: those of the statement; 0A000 and 25001, it cannot be
   /// nested (transaction control, COPY, VACUUM and the like).
   virtual runtime::Task<SqlResult<PreparedPtr>> Prepare(NestedSource source) = 0;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <tuple>
 
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
@@ -28,13 +29,14 @@ SessionState::SessionState(Database& its_database, SessionStart how)
                  ? *start.memory
                  : runtime::MemoryAccount(database.world(), runtime::MemoryConsumer::kSql)),
       statistics(its_database.statistics()) {
-  settings.check_role = [this](std::string_view role) { return CheckMaySetRole(*this, role); };
+  std::ignore = settings.Set("session_authorization", start.user);
+  settings.Settle();
+  settings.check_change = [this](std::string_view name, std::string_view value) {
+    return CheckSettingChange(*this, name, value);
+  };
 }
 
-const std::string& SessionState::CurrentUser() const {
-  const std::string& role = settings.Get("role");
-  return role == "none" ? start.user : role;
-}
+const std::string& SessionState::CurrentUser() const { return CurrentUserOf(*this); }
 
 const SessionState::Planning& SessionState::planning() const {
   if (std::exchange(planning_revision_, settings.revision()) != settings.revision()) {
@@ -85,8 +87,8 @@ const std::shared_ptr<const Context>& SessionState::NestedContext() {
   const bool current = same_settings && nested_context_ != nullptr &&
                        nested_context_->call.style.now == transaction_time &&
                        nested_context_->call.statement_time == statement_time &&
-                       path_.catalog == catalog && path_.user == CurrentUser() &&
-                       nested_context_->names == path_.names;
+                       path_.catalog == catalog && path_.stamp == PlanStamp(*this) &&
+                       path_.user == CurrentUser() && nested_context_->names == path_.names;
   if (!current) nested_context_ = MakeContext();
   return nested_context_;
 }
@@ -152,7 +154,10 @@ CatalogPtr SessionState::WithTemporary(CatalogPtr shared) {
   if (seen_from_ != shared) {
     std::vector<TablePtr> own;
     for (const auto& [oid, one] : temporary) own.push_back(one.table);
-    seen_ = shared->With(own, temporary_functions);
+    std::vector<FunctionPtr> functions;
+    functions.reserve(temporary_functions.size());
+    for (const auto& [oid, function] : temporary_functions) functions.push_back(function);
+    seen_ = shared->With(own, functions);
     seen_from_ = std::move(shared);
   }
   return seen_;
@@ -177,8 +182,9 @@ const SessionState::Path& SessionState::PathNow() const {
   const std::string& text = settings.Get("search_path");
   const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
+  const std::uint64_t stamp = PlanStamp(*this);
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&
-      path_.user == user && path_.names != nullptr) {
+      path_.user == user && path_.stamp == stamp && path_.names != nullptr) {
     return path_;
   }
   std::vector<Oid> out;
@@ -189,16 +195,20 @@ const SessionState::Path& SessionState::PathNow() const {
     rest.remove_prefix(std::min(comma + 1, rest.size()));
     if (!word) continue;
     const std::string name = word->back() == "$user" ? user : word->back();
-    if (const Oid schema = catalog->SchemaOf(name)) out.push_back(schema);
+    const Oid schema = catalog->SchemaOf(name);
+    if (schema != 0 && MayUseSchema(*this, schema)) out.push_back(schema);
   }
   if (std::ranges::find(out, kPgCatalog) == out.end()) out.insert(out.begin(), kPgCatalog);
   if (own && std::ranges::count(out, kTemporary) == 0) out.insert(out.begin(), kTemporary);
+  auto names = std::make_shared<CatalogNames>(catalog, out);
+  names->roles = &roles;
   path_ = {.catalog = catalog,
            .text = text,
            .user = user,
+           .stamp = stamp,
            .temporary = own,
-           .schemas = out,
-           .names = std::make_shared<const CatalogNames>(catalog, std::move(out))};
+           .schemas = std::move(out),
+           .names = std::move(names)};
   return path_;
 }
 

@@ -20,6 +20,7 @@
 #include "sql/state/context.h"
 #include "sql/state/database.h"
 #include "sql/state/deferred_state.h"
+#include "sql/state/role_state.h"
 #include "sql/state/settings.h"
 #include "sql/stats/transaction_statistics.h"
 
@@ -28,6 +29,7 @@ namespace coterie::sql {
 class Fiber;
 class NestedStatements;
 class PlanVariants;
+class Snapshot;
 class Variables;
 struct TriggerData;
 namespace plpgsql {
@@ -46,20 +48,14 @@ struct SessionState {
   const runtime::MemoryAccount memory;
   Settings settings;
   TransactionStatistics statistics;
-  /// The rights of the role that SET ROLE chose, as of one revision of the users (rights.h).
-  struct RoleRights {
-    std::string role;
-    std::uint64_t revision = 0;
-    std::shared_ptr<const access::Rights> rights;
-  };
-  mutable RoleRights role_rights;
+  mutable RoleState roles{*this};
   /// That the transaction sees; outside of one: as it was last seen. With its own tables.
   CatalogPtr catalog;
   bool catalog_changed = false;  ///< by the transaction itself
   Session::Told told;
-  std::function<void()> on_told;  ///< see Session::OnTold
+  std::function<void()> on_told;                      ///< see Session::OnTold
   std::function<runtime::Task<bool>()> send_notices;  ///< see Session::OnManyNotices
-  std::size_t told_bytes = 0;     ///< of notifications that nobody has taken
+  std::size_t told_bytes = 0;                         ///< of notifications that nobody has taken
   runtime::Reservation told_memory{memory};
 
   /// What LISTEN, UNLISTEN and NOTIFY have said: it counts if the transaction is committed.
@@ -135,8 +131,13 @@ struct SessionState {
   NestedStatements* nested = nullptr;
   /// Routines and nested statements that are running now; 0 in the client's own statement.
   int depth = 0;
-  /// False while a CALL or DO runs that may end the transaction.
-  bool atomic = true;
+  /// A statement that is running now, with those around it.
+  struct Running {
+    const Running* outer = nullptr;
+    const Snapshot* snapshot = nullptr;  ///< for stable functions; null: it has none
+    const TableUses* uses = nullptr;     ///< null: none
+  };
+  const Running* running = nullptr;
   /// Of the trigger function that is the innermost routine; null: that is none. Its statements see
   /// the transition tables.
   const TriggerData* trigger = nullptr;
@@ -150,10 +151,10 @@ struct SessionState {
   clock::HybridTime wrote_at{};
 
   bool cancelled = false;
-  std::optional<Instant> deadline;    ///< statement_timeout
-  std::int64_t transaction_time = 0;  ///< as timestamptz: now()
+  std::optional<Instant> deadline;          ///< statement_timeout
+  std::int64_t transaction_time = 0;        ///< as timestamptz: now()
   mutable std::int64_t statement_time = 0;  ///< of the client's statement, as timestamptz
-  std::uint64_t row_session = 0;      ///< drawn once: rows without a key of their own have it
+  std::uint64_t row_session = 0;            ///< drawn once: rows without a key of their own have it
   std::uint64_t last_row = 0;
 
   /// What everybody sees, and its own tables: the same object as long as both are the same.
@@ -171,7 +172,7 @@ struct SessionState {
   /// It cannot go on, and its client is told so.
   void End(SqlError why);
 
-  /// The role that SET ROLE chose, or else the user who logged in.
+  /// The owner of a SECURITY DEFINER function, the role of SET ROLE, or the session's user.
   const std::string& CurrentUser() const;
 
   /// What the settings say of planning.
@@ -224,6 +225,7 @@ struct SessionState {
     CatalogPtr catalog;
     std::string text;
     std::string user;
+    std::uint64_t stamp = 0;
     bool temporary = false;
     std::vector<Oid> schemas;
     std::shared_ptr<const CatalogNames> names;

@@ -393,9 +393,6 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     const auto at_start = initial_.find(key);
     const std::string_view initial =
         at_start == initial_.end() ? info->initial : std::string_view(at_start->second);
-    if (key == "session_authorization" && at_start != initial_.end() && value != initial) {
-      return Refuse("0A000", "SET SESSION AUTHORIZATION is not supported");
-    }
     if (info->kind == Kind::kFixed) {
       const std::optional<std::string> wanted = Bool(value);
       if (value == Get(name) || (wanted && *wanted == Get(name))) return {};
@@ -409,7 +406,8 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     }
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
-    if (key == "role" && value != "none" && check_role) COT_TRY(check_role(value));
+    if ((key == "role" || key.starts_with("session_")) && check_change)
+      COT_TRY(check_change(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
     if (key == "client_encoding") value = "UTF8";
     if (key == "coterie.as_of" && !value.empty() && !IsPointInTime(value, Get("TimeZone"))) {
@@ -430,6 +428,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
   }
   values_[key] = std::move(value);
   ++revision_;
+  if (key == "session_authorization" && values_.contains("role")) return Set("role", "none", local);
   return {};
 }
 
@@ -473,7 +472,7 @@ void Settings::Restore(Saved saved) {
 
 void Settings::ResetAll() {
   for (const auto& [key, value] : Values(values_)) {
-    if (key == "role") continue;
+    if (key == "role" || key == "session_authorization") continue;
     if (!key.starts_with("transaction_") || key.contains('.')) static_cast<void>(Reset(key));
   }
 }

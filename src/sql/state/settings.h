@@ -35,7 +35,7 @@ class Settings {
   SqlStatus Set(std::string_view name, std::string value, bool local = false);
   /// To what it was when the session started.
   SqlStatus Reset(std::string_view name, bool local = false);
-  /// All but `role`.
+  /// All but `role` and `session_authorization`.
   void ResetAll();
   /// What the session starts with becomes what Reset gives.
   void Settle() { initial_ = values_; }
@@ -54,8 +54,9 @@ class Settings {
   /// Grows whenever a value may have changed.
   std::uint64_t revision() const { return revision_; }
 
-  /// Decides whether `role` may be set to a name, by whichever statement or function.
-  std::function<SqlStatus(std::string_view)> check_role;
+  /// Decides whether `role`, `session_authorization` or `session_replication_role` may be set to a
+  /// value, by whichever statement or function.
+  std::function<SqlStatus(std::string_view name, std::string_view value)> check_change;
 
   void BeginTransaction() { in_transaction_ = true; }
   void EndTransaction(bool committed);
