@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sql/bind/scoped_assign.h"
+#include "sql/types/arrays.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

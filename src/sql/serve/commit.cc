@@ -13,7 +13,8 @@
 #include "sql/serve/sql_session.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/stats/statistics_cache.h"
-#include "sql/types/type.h"
+#include "sql/types/names.h"
+#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 

@@ -69,7 +69,7 @@ void Work::BeginWrite(node::OpenTransaction& transaction) {
 // A snapshot that has not read yet goes on sharing the transaction's time. So it never reads later
 // than a statement that is nested in it.
 void Work::RenewReadTime(node::OpenTransaction& transaction) {
-  if (isolation_ != txn::Isolation::kReadCommitted) return;
+  if (isolation_ != txn::Isolation::kReadCommitted || as_of_ != clock::HybridTime()) return;
   Snapshot* const newest = newest_snapshot_;
   if (newest != nullptr && !newest->time_ && transaction.at() != clock::HybridTime() &&
       !COT_SQL_MUTANT(kOuterReadsLater)) {

@@ -84,7 +84,7 @@ void Work::NoteCatalog(CatalogPtr catalog) {
 // reaches another shard, or when other statements run while a cursor is open.
 Task<SqlStatus> Work::CheckNotRetired(std::uint32_t storage, clock::HybridTime read_at) {
   if (newest_catalog_ == nullptr || storage == 0) co_return SqlStatus();
-  const auto is_checked_at_commit = [this, storage](const auto& written) {
+  const auto is_checked_at_commit = [storage](const auto& written) {
     const TablePtr table = written.second->Find(written.first);
     return table != nullptr && table->Storages().contains(storage);
   };
