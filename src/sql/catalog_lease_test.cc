@@ -66,7 +66,8 @@ TEST_F(CatalogLeases, MigrationsDoNotWait) {
     ASSERT_EQ(db_.ranges().CountOf(VersionKey()), 2U);
     db_.elsewhere_answers = answers;
     const Instant began = db_.database().world().Now();  // of the simulation
-    for (int n = 0; n < 100; ++n) ASSERT_EQ(db_.Ask(fmt::format("COMMENT ON TABLE t IS '{}'", n)).error, "");
+    for (int n = 0; n < 100; ++n)
+      ASSERT_EQ(db_.Ask(fmt::format("COMMENT ON TABLE t IS '{}'", n)).error, "");
     EXPECT_LT(db_.database().world().Now() - began, answers ? 1s : 3s);
   }
 }

@@ -175,10 +175,11 @@ TEST(Snapshots, SubtransactionsAreLocal) {
   db.Ask("CREATE TABLE t (n int)");
   db.Ask("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t");
   const std::size_t before = db.ranges().scans + db.ranges().locks;
-  EXPECT_EQ(db.Ask("DO $$ BEGIN FOR i IN 1..900 LOOP BEGIN INSERT INTO t VALUES (i); "
-                   "PERFORM 1 / (i % 3); EXCEPTION WHEN division_by_zero THEN END; END LOOP; END $$")
-                .error,
-            "");
+  EXPECT_EQ(
+      db.Ask("DO $$ BEGIN FOR i IN 1..900 LOOP BEGIN INSERT INTO t VALUES (i); "
+             "PERFORM 1 / (i % 3); EXCEPTION WHEN division_by_zero THEN END; END LOOP; END $$")
+          .error,
+      "");
   EXPECT_EQ(db.ranges().scans + db.ranges().locks, before);
   EXPECT_EQ(db.Line("SELECT count(*) FROM t"), "600");
 }

@@ -285,8 +285,8 @@ TEST(NumberedWritesModel, ReleasedSavepointsKeepNothing) {
   EXPECT_EQ(writes.all().begin()->second.Before(outer), nullptr);
 }
 
-// Claim: a commit within the time that a guard vouches for takes one request. A later one checks the
-// span, and fails if that has changed.
+// Claim: a commit within the time that a guard vouches for takes one request. A later one checks
+// the span, and fails if that has changed.
 TEST(NumberedWritesModel, GuardsCostNothingInTime) {
   Span guarded;
   guarded.set_begin("v");

@@ -12,7 +12,8 @@
 
 namespace coterie::txn {
 
-/// Of all versions in one intent, which must fit in one entry of a log. Beyond, the oldest are lost.
+/// Of all versions in one intent, which must fit in one entry of a log. Beyond, the oldest are
+/// lost.
 inline constexpr std::size_t kOwnVersionsBytesMax = kLargePairBytesMax + (256U << 10);
 
 /// Tells the shard which numbers are pinned. If they are many, it keeps more than it needs.

@@ -27,7 +27,7 @@ Status Transaction::Put(std::string key, std::string value) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
   const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
-  return writes_.Set(std::move(key), 
+  return writes_.Set(std::move(key),
                      {.bytes = std::move(value), .since = since, .writer = writer_});
 }
 
@@ -35,7 +35,7 @@ Status Transaction::Remove(std::string key) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
   const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
-  return writes_.Set(std::move(key), 
+  return writes_.Set(std::move(key),
                      {.bytes = {}, .removed = true, .since = since, .writer = writer_});
 }
 

@@ -245,10 +245,10 @@ class Transaction {
     kLocking,
     kUnlocking,
     kRefreshing,
-    kFinal,       ///< all writes are in one shard, and were sent there
-    kPlacing,     ///< intents
-    kFlushing,    ///< intents of one that streams
-    kUndoing,     ///< some of those, back to a savepoint
+    kFinal,     ///< all writes are in one shard, and were sent there
+    kPlacing,   ///< intents
+    kFlushing,  ///< intents of one that streams
+    kUndoing,   ///< some of those, back to a savepoint
     kFindingWriter,
     kSealing,     ///< its commit time is fixed, and told to the shards
     kChecking,    ///< nobody was faster with what it has only locked

@@ -287,7 +287,8 @@ Task<void> RunRollBacks(Node* node, std::uint64_t client, std::shared_ptr<Seen> 
   for (;;) co_await runtime::Sleep(node->world().executor(), std::chrono::hours(1));
 }
 
-Task<Status> ReadEverything(RangeTransaction* transaction, std::map<std::string, std::string>* out) {
+Task<Status> ReadEverything(RangeTransaction* transaction,
+                            std::map<std::string, std::string>* out) {
   out->clear();
   COT_CO_ASSIGN(const auto items, co_await transaction->Scan("a", "z", 0));
   for (const txn::Item& item : items) (*out)[item.key()] = item.value();
@@ -305,8 +306,8 @@ class SavepointsSim : public TransactionsSim {
   std::shared_ptr<Outcomes> outcomes_ = std::make_shared<Outcomes>();
 };
 
-// Claim: under faults, splits and merges, flushed writes that were rolled back never appear, and the
-// others do exactly if their transaction has committed.
+// Claim: under faults, splits and merges, flushed writes that were rolled back never appear, and
+// the others do exactly if their transaction has committed.
 TEST_P(SavepointsSim, RolledBackWritesNeverAppear) {
   Random random(GetParam());
   for (std::uint64_t id = 1; id <= kNodes; ++id) StartClients(NodeId(id));

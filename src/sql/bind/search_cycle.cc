@@ -93,7 +93,8 @@ SqlResult<std::vector<std::size_t>> SearchCycleBinder::FindColumns(
     }
     const auto at = static_cast<std::size_t>(found - columns.begin());
     if (std::ranges::count(out, at) > 0)
-      return Refuse("42701", fmt::format("{} column \"{}\" specified more than once", clause, name));
+      return Refuse("42701",
+                    fmt::format("{} column \"{}\" specified more than once", clause, name));
     out.push_back(at);
   }
   return out;
@@ -101,9 +102,11 @@ SqlResult<std::vector<std::size_t>> SearchCycleBinder::FindColumns(
 
 SqlStatus SearchCycleBinder::AddName(std::string_view what, const char* name,
                                      const std::vector<Column>& columns) {
-  if (std::ranges::count(columns, name, &Column::name) > 0 || std::ranges::count(names_, name) > 0) {
-    return Refuse("42601", fmt::format("{} column name \"{}\" already used in WITH query column list",
-                                       what, name));
+  if (std::ranges::count(columns, name, &Column::name) > 0 ||
+      std::ranges::count(names_, name) > 0) {
+    return Refuse(
+        "42601",
+        fmt::format("{} column name \"{}\" already used in WITH query column list", what, name));
   }
   names_.emplace_back(name);
   return {};
@@ -171,10 +174,10 @@ SqlResult<Query> SearchCycleBinder::BindStep(const PgQuery__SelectStmt& step, Qu
   };
   if (alias == nullptr || (step.with_clause != nullptr &&
                            std::ranges::any_of(COT_NODES(step.with_clause, ctes), hides_query))) {
-    return Refuse("0A000",
-                  fmt::format("with a SEARCH or CYCLE clause, the recursive reference to WITH query "
-                              "\"{}\" must be at the top level of its right-hand SELECT",
-                              query_.ctename));
+    return Refuse(
+        "0A000", fmt::format("with a SEARCH or CYCLE clause, the recursive reference to WITH query "
+                             "\"{}\" must be at the top level of its right-hand SELECT",
+                             query_.ctename));
   }
   const Nodes own = COT_NODES(&step, target_list);
   std::vector<Node*> targets(own.begin(), own.end());

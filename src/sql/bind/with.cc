@@ -145,9 +145,10 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
     // the writes of a large transaction from it.
     if (shared.changes == 0 || reads_[shared.changes] <= 1) continue;
     if (session_.database.host.has_feature(Feature::kWriteSequences)) break;
-    return Refuse("0A000", fmt::format("WITH query \"{}\" changes a table that the statement names "
-                                       "twice, which is not supported before all nodes are upgraded",
-                                       shared.name));
+    return Refuse("0A000",
+                  fmt::format("WITH query \"{}\" changes a table that the statement names "
+                              "twice, which is not supported before all nodes are upgraded",
+                              shared.name));
   }
   out.captures.merge(captures);
   plan->inputs[0] = std::move(out.root);
@@ -197,7 +198,8 @@ SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
   Source& source = level_->sources.back();
   source.recursive = shared.in_step;
   // As in PostgreSQL, * has the columns of SEARCH and CYCLE only in the query that has the WITH.
-  for (std::size_t i = 1; i <= shared.added_columns && (shared.in_step || readers.size() > 1); ++i) {
+  for (std::size_t i = 1; i <= shared.added_columns && (shared.in_step || readers.size() > 1);
+       ++i) {
     source.columns[source.columns.size() - i].skipped_by_star = true;
     level_->visible[level_->visible.size() - i].skipped_by_star = true;
   }

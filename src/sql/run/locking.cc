@@ -162,7 +162,8 @@ class LockCursor final : public Cursor {
       if (now == held->end() || (target->whole && !held->contains(ReferenceKey(key)))) continue;
       if (x_.snapshot.has_later_writes()) {
         COT_CO_ASSIGN(const Work::Writer writer, co_await x_.work.WriterOf(key, &x_.snapshot));
-        // FOR UPDATE skips a row that its own transaction has changed since. A write decides itself.
+        // FOR UPDATE skips a row that its own transaction has changed since. A write decides
+        // itself.
         if (writer != Work::Writer::kNone && plan_.words.empty()) kept.push_back(std::move(row));
         if (writer != Work::Writer::kNone) continue;
       }

@@ -114,7 +114,8 @@ Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedS
                      .program = pushed->program,
                      .read_ahead = is_long});
   }
-  COT_CO_ASSIGN(std::vector<txn::ScanPage> pages, co_await x_.work.ScanMany(std::move(asked), &x_.snapshot));
+  COT_CO_ASSIGN(std::vector<txn::ScanPage> pages,
+                co_await x_.work.ScanMany(std::move(asked), &x_.snapshot));
   const std::uint64_t sent_before = rows_sent_;
   for (std::size_t n = 0; n < pages.size(); ++n) {
     Part& part = parts_[chosen[n]];

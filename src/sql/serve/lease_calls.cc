@@ -31,11 +31,11 @@ Task<std::optional<clock::HybridTime>> Server::RevokeLeases(std::string name, No
   } else if (peers_ != nullptr || siblings_ == nullptr) {
     asked = CallLeaseHolder(std::move(name), node, deadline);
   } else {
-    asked = runtime::Ask<std::string>(
-        siblings_->reactors[index_].lane, siblings_->reactors[0].lane, deadline,
-        [all = siblings_, name, node, deadline] {
-          return all->servers[0]->CallLeaseHolder(name, node, deadline);
-        });
+    asked =
+        runtime::Ask<std::string>(siblings_->reactors[index_].lane, siblings_->reactors[0].lane,
+                                  deadline, [all = siblings_, name, node, deadline] {
+                                    return all->servers[0]->CallLeaseHolder(name, node, deadline);
+                                  });
   }
   const Result<std::string> answer = co_await std::move(asked);
   if (!answer) co_return std::nullopt;

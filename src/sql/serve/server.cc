@@ -255,7 +255,9 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.has_feature = [this](Feature feature) {
     return HasFeature(directory_.map()->active_version, feature);
   };
-  database->host.catalog_of = [this](std::string other) { return LatestCatalogOf(std::move(other)); };
+  database->host.catalog_of = [this](std::string other) {
+    return LatestCatalogOf(std::move(other));
+  };
   ShareLeases(database.get(), name);
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {

@@ -22,7 +22,8 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-SqlSession::SqlSession(Database& database, SessionStart start) : state_(database, std::move(start)) {
+SqlSession::SqlSession(Database& database, SessionStart start)
+    : state_(database, std::move(start)) {
   state_.catalog = database.catalog();
   nested_ = MakeNestedStatements(*this);
   state_.nested = nested_.get();
@@ -386,8 +387,8 @@ Task<SqlResult<Work*>> SqlSession::EnterWithin(bool read_only, bool defines) {
   if (renews) COT_CO_TRY(work.BeginStatement());
   if (state_.catalog_changed) co_return &work;
   // A statement that writes rows may still be running, and needs the tables that it was bound to.
-  const bool refreshes = renews ? defines || work.written().empty()
-                                : !work.has_catalog() && (first || defines);
+  const bool refreshes =
+      renews ? defines || work.written().empty() : !work.has_catalog() && (first || defines);
   if (refreshes && !SeeLeasedCatalog(&work)) COT_CO_TRY(co_await SeeCatalog(&work));
   if (defines) COT_CO_TRY(CheckWrittenTables(work, *state_.catalog));
   co_return &work;

@@ -76,12 +76,13 @@ class SqlSession final : public Session {
   /// The transaction that a statement which begins now is part of; begins one if there is none.
   /// Outlives the call. `plan`: of a statement that IsCurrent, which may turn out to be bound in an
   /// old catalog only when it runs (Work::kOldCatalog): then ReadCatalog, and Enter again. Null:
-  /// its catalog is certain. Within another statement it is EnterNested, with the turn for kDefines.
+  /// its catalog is certain. Within another statement it is EnterNested, with the turn for
+  /// kDefines.
   runtime::Task<SqlResult<Work*>> Enter(Manner manner = Manner::kAsTold,
                                         const PlanVariant* plan = nullptr);
   /// The same for a routine's statement, before it is bound and before its Execution is made. It
-  /// never replaces the Work. Unless it is `read_only`, at read committed it gets a new read time, and
-  /// the latest catalog if the transaction has not begun to write rows.
+  /// never replaces the Work. Unless it is `read_only`, at read committed it gets a new read time,
+  /// and the latest catalog if the transaction has not begun to write rows.
   runtime::Task<SqlResult<Work*>> EnterNested(bool read_only) {
     return EnterWithin(read_only, /*defines=*/false);
   }
@@ -108,7 +109,9 @@ class SqlSession final : public Session {
   std::uint64_t NextPortal() { return ++portals_; }
   /// See Portal::is_gone.
   bool IsGone(std::uint64_t portal) const;
-  bool is_alone() const { return alone_ && transaction_ == Transaction::kIdle && state_.depth == 0; }
+  bool is_alone() const {
+    return alone_ && transaction_ == Transaction::kIdle && state_.depth == 0;
+  }
   /// BEGIN and its like; they answer a tag.
   runtime::Task<SqlResult<std::string>> Transact(const PgQuery__TransactionStmt* statement);
 
@@ -119,10 +122,13 @@ class SqlSession final : public Session {
   SqlStatus ReleaseSubtransaction();
   /// After an error the whole transaction has failed.
   runtime::Task<SqlStatus> RollBackSubtransaction();
-  bool has_subtransaction() const { return !savepoints_.empty() && savepoints_.back().name.empty(); }
+  bool has_subtransaction() const {
+    return !savepoints_.empty() && savepoints_.back().name.empty();
+  }
 
-  /// COMMIT or ROLLBACK within CALL or DO. It destroys the Work, and another one is open afterwards,
-  /// also after an error. Errors: those of Commit; 2D000, in a block or a subtransaction.
+  /// COMMIT or ROLLBACK within CALL or DO. It destroys the Work, and another one is open
+  /// afterwards, also after an error. Errors: those of Commit; 2D000, in a block or a
+  /// subtransaction.
   runtime::Task<SqlStatus> EndNestedTransaction(bool commits, bool chains);
   /// Whether that may have committed something since the last EndImplicit. Then the statement must
   /// not be run again.
@@ -217,7 +223,7 @@ class SqlSession final : public Session {
   SessionState::Temporaries temporary_before_;  // the transaction
   std::map<Oid, FunctionPtr> temporary_functions_before_;
   std::shared_ptr<const Settings> saved_settings_;  // savepoints share it while nothing is set
-  std::set<std::uint32_t> storages_;            // of its own tables, as they were committed
+  std::set<std::uint32_t> storages_;                // of its own tables, as they were committed
 
   SessionState state_;
   /// For the largest statement that was parsed since the last EndImplicit.

@@ -128,8 +128,9 @@ Task<Result<bool>> CatalogLease::TryRenew() {
       database_.ranges().Begin(database_.keyspace(), {.isolation = txn::Isolation::kReadCommitted},
                                database_.world().Now() + kTerm));
   std::vector<std::string> keys = {VersionKey(), LeaseHolderKey(database_.host.node)};
-  COT_CO_ASSIGN(const auto locked, co_await transaction->Lock(std::move(keys), txn::LockMode::kShared,
-                                                              txn::IfLocked::kFail));
+  COT_CO_ASSIGN(
+      const auto locked,
+      co_await transaction->Lock(std::move(keys), txn::LockMode::kShared, txn::IfLocked::kFail));
   catalog::Version version;
   if (locked.size() != 2 || !version.ParseFromString(locked[0].value.value_or("")))
     co_return Fail(ErrorCode::kMalformed, "the version of the catalog");

@@ -27,8 +27,8 @@ class CatalogLease {
   /// The database outlives it.
   explicit CatalogLease(Database& database);
 
-  /// The committed catalog; null: no lease is held, so the version has to be read. If this is called
-  /// often, the lease is taken or renewed in the background.
+  /// The committed catalog; null: no lease is held, so the version has to be read. If this is
+  /// called often, the lease is taken or renewed in the background.
   CatalogPtr Use();
   /// Whether `version` is certain to be the catalog's at `at`. Requires: the reactor knew that
   /// version before it chose `at`.
@@ -58,8 +58,8 @@ class CatalogLease {
     bool in_doubt_ = false;
   };
 
-  /// Ends the lease for a schema change, and returns the latest timestamp that has relied on it, or 0.
-  /// nullopt: the outcome of a commit is unknown, so the lease has to expire.
+  /// Ends the lease for a schema change, and returns the latest timestamp that has relied on it, or
+  /// 0. nullopt: the outcome of a commit is unknown, so the lease has to expire.
   runtime::Task<std::optional<clock::HybridTime>> GiveUp();
 
  private:

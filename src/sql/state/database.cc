@@ -121,8 +121,7 @@ Database::~Database() {
 void Database::AdoptCatalog(const CatalogPtr& catalog) {
   if (catalog->version() <= catalog_->version()) return;
   catalog_ = catalog;
-  catalog_charge_ =
-      world_.memory().Charge(runtime::MemoryConsumer::kCatalogs, catalog->bytes());
+  catalog_charge_ = world_.memory().Charge(runtime::MemoryConsumer::kCatalogs, catalog->bytes());
 }
 
 const std::string& Database::keyspace() const {

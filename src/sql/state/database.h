@@ -103,8 +103,8 @@ class Database {
     std::uint64_t node = 0;
     /// Whether the reactor may take a lease on the catalog now.
     std::function<bool()> may_lease = [] { return false; };
-    /// CatalogLease::GiveUp on all reactors of a node, which may be this one. Also nullopt if it has
-    /// not answered by the deadline. Empty: there are no leases.
+    /// CatalogLease::GiveUp on all reactors of a node, which may be this one. Also nullopt if it
+    /// has not answered by the deadline. Empty: there are no leases.
     std::function<runtime::Task<std::optional<clock::HybridTime>>(std::uint64_t node,
                                                                   Instant deadline)>
         revoke_leases{};

@@ -29,15 +29,15 @@ std::unexpected<SqlError> TableHasChanged();
 
 /// What a session reads and writes in one transaction.
 ///
-/// A read with a Snapshot sees what that does. One without sees all of the transaction's writes, and
-/// at read committed what others had committed at the last BeginStatement.
+/// A read with a Snapshot sees what that does. One without sees all of the transaction's writes,
+/// and at read committed what others had committed at the last BeginStatement.
 ///
 /// A storage that the transaction itself began (CREATE TABLE, TRUNCATE, CREATE INDEX) is nobody
 /// else's before the catalog says so. So the first statement that writes there *fills* it in
 /// portions, each committed at once: if the transaction ends without effect, what is left is swept.
-/// Later statements write there as anywhere else, so that snapshots and savepoints hold. There are no
-/// portions at repeatable read, to which they would be what others have written since, nor under a
-/// savepoint that is younger than the storage.
+/// Later statements write there as anywhere else, so that snapshots and savepoints hold. There are
+/// no portions at repeatable read, to which they would be what others have written since, nor under
+/// a savepoint that is younger than the storage.
 class Work {
  public:
   /// The state of an error that no client sees: what was assumed of the catalog is not so.
@@ -65,14 +65,15 @@ class Work {
   /// Some of what is in each of the parts, as RangeTransaction::ScanMany. Requires: they are in one
   /// storage.
   runtime::Task<SqlResult<std::vector<txn::ScanPage>>> ScanMany(std::vector<txn::ScanPart> parts,
- Snapshot* snapshot = nullptr);
+                                                                Snapshot* snapshot = nullptr);
   /// As RangeTransaction::BordersIn.
   SqlResult<std::vector<std::string>> BordersIn(const std::string& begin, const std::string& end);
   /// Error: 54000, there is too much for one transaction.
   SqlStatus Put(std::string key, std::string value);
   SqlStatus Remove(std::string key);
   /// What a key holds; nullopt: nothing.
-  runtime::Task<SqlResult<std::optional<std::string>>> Get(std::string key, Snapshot* snapshot = nullptr);
+  runtime::Task<SqlResult<std::optional<std::string>>> Get(std::string key,
+                                                           Snapshot* snapshot = nullptr);
   /// What each of the keys holds, asked for a thousand at a time. Requires: they are in one
   /// storage.
   runtime::Task<SqlResult<std::vector<std::optional<std::string>>>> GetMany(
@@ -331,9 +332,9 @@ class Work {
   std::vector<std::size_t> marked_storages_;  // for each savepoint, how many there were
   std::uint64_t filling_from_ = 0;            // the lowest `filled_by` that still gets portions
   bool is_filling_ = false;
-  std::set<std::uint32_t> noted_;                  // those with a committed portion
-  std::vector<std::uint32_t> rolled_back_;         // of those: a savepoint has taken them back
-  std::set<std::uint32_t> own_tables_;             // that stay noted
+  std::set<std::uint32_t> noted_;           // those with a committed portion
+  std::vector<std::uint32_t> rolled_back_;  // of those: a savepoint has taken them back
+  std::set<std::uint32_t> own_tables_;      // that stay noted
   std::vector<std::uint32_t> ended_;
   std::map<std::string, std::optional<std::string>> pending_;
   std::size_t pending_bytes_ = 0;
@@ -360,10 +361,10 @@ class Work {
   std::size_t known_bytes_ = 0;
   std::map<Oid, CatalogPtr> written_;
   std::vector<Oid> written_order_;
-  std::set<std::string> wrote_;  // at repeatable read
+  std::set<std::string> wrote_;                               // at repeatable read
   std::vector<std::set<std::string>::iterator> wrote_order_;  // since the first savepoint
-  CatalogPtr assumed_;                        // null: nothing is, or it was looked up
-  std::size_t written_before_ = 0;            // that was assumed
+  CatalogPtr assumed_;              // null: nothing is, or it was looked up
+  std::size_t written_before_ = 0;  // that was assumed
   CatalogPtr leased_;  // above read committed: the catalog, unless its version was read
   std::optional<CatalogLease::Commit> lease_commit_;
   std::uint64_t new_version_ = 0;  // of the catalog, which it has written

@@ -70,7 +70,8 @@ void Work::NoteCatalog(CatalogPtr catalog) {
     if (catalog->version() <= newest_catalog_->version()) return;
     const std::vector<TableChanged> changes = catalog->TablesChangedSince(*newest_catalog_);
     for (const auto& [was, is] : changes) {
-      if (was != nullptr && was->is_table() && !was->is_temporary()) retired_.merge(was->Storages());
+      if (was != nullptr && was->is_table() && !was->is_temporary())
+        retired_.merge(was->Storages());
     }
     for (const auto& [was, is] : changes) {
       if (is == nullptr) continue;
@@ -187,9 +188,11 @@ void Work::StartWatches(clock::HybridTime read_at) {
 
 bool Work::HasOldWatches() const {
   if (watches_.empty() || isolation_ != txn::Isolation::kReadCommitted) return false;
-  const auto now_ms = static_cast<std::uint64_t>(database_.world().WallNow().earliest_ns / 1'000'000);
+  const auto now_ms =
+      static_cast<std::uint64_t>(database_.world().WallNow().earliest_ns / 1'000'000);
   const clock::HybridTime since = watches_.front().since;
-  return since != clock::HybridTime() && clock::PhysicalMs(since) + kWatchRenewalMs.value() < now_ms;
+  return since != clock::HybridTime() &&
+         clock::PhysicalMs(since) + kWatchRenewalMs.value() < now_ms;
 }
 
 // The commit compares the spans with what they were, which shards remember for minutes only.

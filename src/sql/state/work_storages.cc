@@ -45,7 +45,8 @@ bool Work::TakesPortions(OwnStorage& own) {
   }
   const bool may_roll_back = !marked_storages_.empty() && own.ordinal < marked_storages_.back() &&
                              !COT_SQL_MUTANT(kPortionsUnderSavepoint);
-  own.buffered = may_roll_back || (newest_snapshot_ != nullptr && newest_snapshot_->several_writers_);
+  own.buffered =
+      may_roll_back || (newest_snapshot_ != nullptr && newest_snapshot_->several_writers_);
   if (own.buffered) return false;
   own.filled_by = ++snapshots_;
   is_filling_ = true;

@@ -142,7 +142,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       if (mode != txn::LockMode::kKeyShare) locked_.try_emplace(key, since);
       std::optional<std::string> value =
           versions.empty() ? std::nullopt : versions.rbegin()->second;
-      if (const auto own = writes_.find(key); own != writes_.end()) value = own->second.back().value;
+      if (const auto own = writes_.find(key); own != writes_.end())
+        value = own->second.back().value;
       out.push_back({.key = std::move(key), .value = std::move(value)});
     }
     co_return out;
@@ -186,7 +187,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   Task<Status> RollBackTo(Savepoint savepoint) override {
     marks_.resize(savepoint);
     for (auto& [key, versions] : writes_)
-      std::erase_if(versions, [&](const OwnWrite& one) { return one.number >= marks_.back().number; });
+      std::erase_if(versions,
+                    [&](const OwnWrite& one) { return one.number >= marks_.back().number; });
     std::erase_if(writes_, [](const auto& one) { return one.second.empty(); });
     std::erase_if(since_, [this](const auto& one) { return !writes_.contains(one.first); });
     if (isolation_ != txn::Isolation::kReadCommitted) co_return Ok();
@@ -338,7 +340,9 @@ Task<Result<clock::HybridTime>> MemoryRanges::Run(std::string, Body body, Instan
     Open transaction(*this, isolation);
     COT_CO_TRY(co_await body(transaction));
     const Status done = co_await transaction.Commit();
-    if (done) co_return transaction.at() == clock::HybridTime() ? clock::HybridTime(now_) : transaction.at();
+    if (done)
+      co_return transaction.at() == clock::HybridTime() ? clock::HybridTime(now_)
+                                                        : transaction.at();
     if (done.error().code != ErrorCode::kContended) co_return std::unexpected(done.error());
   }
 }

@@ -49,9 +49,9 @@ class MemoryRanges final : public node::Ranges {
   bool runs_programs = true;           ///< as nodes from version 11 on do
   std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
-  std::size_t locks = 0;   ///< requests
+  std::size_t locks = 0;             ///< requests
   std::size_t version_requests = 0;  ///< reads and locks of the catalog's version
-  std::size_t passed = 0;  ///< keys that scans came by, and that held nothing any more
+  std::size_t passed = 0;            ///< keys that scans came by, and that held nothing any more
   /// Keys that have a value now and begin so.
   std::size_t CountOf(const std::string& prefix) const;
   /// All that there ever were, in order.

@@ -572,8 +572,10 @@ std::string SimulatedRanges::Run(std::int64_t ms) {
   if (std::string shared = CheckLockExclusion(); !shared.empty()) return shared;
   const std::array levels = {check::Level::kSerializable, check::Level::kSnapshot,
                              check::Level::kReadCommitted};
-  const check::Level level = levels[guards_reads_ ? 0 : static_cast<std::size_t>(options_.isolation)];
-  const check::Verdict verdict = check::CheckSerializable(history_, check::RealTime::kPerKey, level);
+  const check::Level level =
+      levels[guards_reads_ ? 0 : static_cast<std::size_t>(options_.isolation)];
+  const check::Verdict verdict =
+      check::CheckSerializable(history_, check::RealTime::kPerKey, level);
   if (verdict.ok()) return "";
   return fmt::format("isolation {}: {}", static_cast<int>(options_.isolation), verdict.explanation);
 }

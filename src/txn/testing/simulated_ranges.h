@@ -38,8 +38,8 @@ class SimulatedRanges {
   /// "": nothing.
   std::string Run(std::int64_t ms);
   std::size_t committed() const { return committed_; }
-  std::size_t prepared() const { return prepared_; }  ///< and decided later
-  std::size_t streamed() const { return streamed_; }  ///< and committed
+  std::size_t prepared() const { return prepared_; }        ///< and decided later
+  std::size_t streamed() const { return streamed_; }        ///< and committed
   std::size_t rolled_back() const { return rolled_back_; }  ///< savepoints, after a flush
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
