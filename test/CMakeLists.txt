@@ -19,7 +19,7 @@ set(binary $<TARGET_FILE:coterie>)
 
 file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
 list(REMOVE_ITEM scripts e2e_upgrade.py)  # it needs an older binary: `make upgrade`
-list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py)  # they have other labels, below
+list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py e2e_sql_leases.py)  # they have other labels, below
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
   coterie_script_test(${name} ${script} ARGS ${binary})
@@ -60,6 +60,7 @@ set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)
 set_tests_properties(judge_long PROPERTIES TIMEOUT 1800)
 coterie_script_test(tls_rotation_long e2e_tls.py LABEL long ARGS ${binary} ENVIRONMENT ROTATION_SECONDS=180)
+coterie_script_test(sql_leases_long e2e_sql_leases.py LABEL long ARGS ${binary})
 coterie_script_test(sagas_long e2e_sagas.py LABEL long ARGS ${binary} ENVIRONMENT ORDERS=1000)
 coterie_script_test(flyway_packages redis_software/packages.py LABEL long ARGS ${CMAKE_BINARY_DIR}/flyway ${CMAKE_CURRENT_SOURCE_DIR}/flyway)
 coterie_script_test(flyway_long flyway_migrations.py LABEL long ARGS ${binary})
