@@ -139,6 +139,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
     }
     COT_CO_TRY(co_await writer.Insert(&rows));
   }
+  COT_CO_TRY(co_await writer.CheckUnique(/*may_defer=*/false));
   co_return co_await writer.KeepViews();
 }
 
