@@ -9,6 +9,7 @@
 
 #include "sql/catalog/function_definitions.h"
 #include "sql/catalog/routines.h"
+#include "sql/catalog/triggers.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_security.h"
@@ -129,6 +130,11 @@ void FillRoutines(const Catalog& catalog, Execution& x, Rows& rows) {
     AddBuiltInFunction(ListedFunction(one.oid, one.name, {&one.argument, 1}, one.result), 'f',
                        rows);
   }
+  Function suppress = ListedFunction(kSuppressRedundantUpdates,
+                                     "suppress_redundant_updates_trigger", {}, type_oid::kTrigger);
+  suppress.volatility = 'v';
+  suppress.strict = true;
+  AddBuiltInFunction(suppress, 'f', rows);
   for (const auto& [oid, function] : catalog.functions()) {
     if (IsRoutine(*function)) AddUserFunction(*function, catalog, x, rows);
   }
