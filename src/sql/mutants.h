@@ -56,6 +56,12 @@ enum class Mutant {
   kLeaseForEver,            ///< a lease is used after it has expired
   kPresumesLeaseOver,       ///< a schema change does not wait for a holder that is silent
   kLeaseForgetsCommits,     ///< a lease is given up while commits rely on it
+
+  kFiresRolledBackEvents,    ///< a deferred event outlasts a rollback to a savepoint
+  kDeferredTwins,            ///< two transactions add one value of a deferrable unique constraint
+  kTriggersMissEarlierRows,  ///< a BEFORE trigger misses the rows that its statement has inserted
+  kOverwritesTriggers,       ///< a statement writes over what its trigger has done to a row
+  kMergeKeepsItsAction,      ///< MERGE keeps the action that it chose before it waited for the row
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

@@ -7,13 +7,12 @@ COT_INFORMATION_VIEW(schemata,
 COT_INFORMATION_VIEW(tables,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, CASE WHEN c.relkind = 'v' THEN 'VIEW' WHEN c.relpersistence = 't' THEN 'LOCAL "
-  "TEMPORARY' ELSE 'BASE TABLE' END AS table_type, NULL::name AS "
-  "self_referencing_column_name, NULL::text AS reference_generation, NULL::name AS "
-  "user_defined_type_catalog, NULL::name AS user_defined_type_schema, NULL::name AS "
-  "user_defined_type_name, CASE WHEN c.relkind <> 'v' THEN 'YES' ELSE 'NO' END AS "
-  "is_insertable_into, 'NO' AS is_typed, NULL::text AS commit_action FROM "
-  "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
-  "c.relkind IN ('r', 'p', 'v')")
+  "TEMPORARY' ELSE 'BASE TABLE' END AS table_type, NULL::name AS self_referencing_column_name, "
+  "NULL::text AS reference_generation, NULL::name AS user_defined_type_catalog, NULL::name AS "
+  "user_defined_type_schema, NULL::name AS user_defined_type_name, CASE WHEN c.relkind <> 'v' OR "
+  "pg_relation_is_updatable(c.oid, false) & 8 = 8 THEN 'YES' ELSE 'NO' END AS is_insertable_into,"
+  " 'NO' AS is_typed, NULL::text AS commit_action FROM pg_catalog.pg_class c JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v')")
 COT_INFORMATION_VIEW(columns,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name, a.attnum::int AS ordinal_position, CASE WHEN "
@@ -38,18 +37,50 @@ COT_INFORMATION_VIEW(columns,
   "a.attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' END::varchar AS "
   "identity_generation, CASE WHEN a.attgenerated = 's' THEN 'ALWAYS' ELSE 'NEVER' END AS "
   "is_generated, CASE WHEN a.attgenerated = 's' THEN pg_get_expr(d.adbin, d.adrelid) END AS "
-  "generation_expression, CASE WHEN c.relkind <> 'v' THEN 'YES' ELSE 'NO' END AS is_updatable "
-  "FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = a.attrelid JOIN "
-  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_catalog.pg_type d0 ON d0.oid "
-  "= a.atttypid AND d0.typtype = 'd' LEFT JOIN pg_catalog.pg_namespace dn ON dn.oid = "
-  "d0.typnamespace JOIN pg_catalog.pg_type t ON t.oid = coalesce(d0.typbasetype, a.atttypid) JOIN"
-  " pg_catalog.pg_namespace o ON o.oid = t.typnamespace LEFT JOIN pg_catalog.pg_attrdef d ON "
-  "d.adrelid = a.attrelid AND d.adnum = a.attnum WHERE a.attnum > 0 AND NOT a.attisdropped AND "
-  "c.relkind IN ('r', 'p', 'v')")
+  "generation_expression, CASE WHEN c.relkind <> 'v' OR pg_column_is_updatable(c.oid, a.attnum, "
+  "false) THEN 'YES' ELSE 'NO' END AS is_updatable FROM pg_catalog.pg_attribute a JOIN "
+  "pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = "
+  "c.relnamespace LEFT JOIN pg_catalog.pg_type d0 ON d0.oid = a.atttypid AND d0.typtype = 'd' "
+  "LEFT JOIN pg_catalog.pg_namespace dn ON dn.oid = d0.typnamespace JOIN pg_catalog.pg_type t ON "
+  "t.oid = coalesce(d0.typbasetype, a.atttypid) JOIN pg_catalog.pg_namespace o ON o.oid = "
+  "t.typnamespace LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = "
+  "a.attnum WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')")
 COT_INFORMATION_VIEW(views,
-  "SELECT current_database() AS table_catalog, schemaname AS table_schema, viewname AS "
-  "table_name, definition AS view_definition, 'NONE' AS check_option, 'NO' AS is_updatable, "
-  "'NO' AS is_insertable_into FROM pg_catalog.pg_views")
+  "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
+  "table_name, pg_get_viewdef(c.oid) AS view_definition, CASE WHEN 'check_option=cascaded' = "
+  "ANY (c.reloptions) THEN 'CASCADED' WHEN 'check_option=local' = ANY (c.reloptions) THEN "
+  "'LOCAL' ELSE 'NONE' END::varchar AS check_option, CASE WHEN pg_relation_is_updatable(c.oid, "
+  "false) & 20 = 20 THEN 'YES' ELSE 'NO' END::varchar AS is_updatable, CASE WHEN "
+  "pg_relation_is_updatable(c.oid, false) & 8 = 8 THEN 'YES' ELSE 'NO' END::varchar AS "
+  "is_insertable_into, CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid "
+  "AND tgtype & 81 = 81) THEN 'YES' ELSE 'NO' END::varchar AS is_trigger_updatable, CASE WHEN "
+  "EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid AND tgtype & 73 = 73) THEN "
+  "'YES' ELSE 'NO' END::varchar AS is_trigger_deletable, CASE WHEN EXISTS (SELECT FROM "
+  "pg_catalog.pg_trigger WHERE tgrelid = c.oid AND tgtype & 69 = 69) THEN 'YES' ELSE 'NO' "
+  "END::varchar AS is_trigger_insertable_into FROM pg_catalog.pg_class c JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'v'")
+COT_INFORMATION_VIEW(triggers,
+  "SELECT current_database() AS trigger_catalog, n.nspname AS trigger_schema, t.tgname AS "
+  "trigger_name, e.word::varchar AS event_manipulation, current_database() AS "
+  "event_object_catalog, n.nspname AS event_object_schema, c.relname AS event_object_table, "
+  "rank() OVER (PARTITION BY c.oid, e.flag, t.tgtype & 67 ORDER BY t.tgname)::int AS "
+  "action_order, substring(pg_get_triggerdef(t.oid) FROM ' WHEN [(](.+)[)] EXECUTE FUNCTION "
+  "')::varchar AS action_condition, substring(pg_get_triggerdef(t.oid) FROM ' (EXECUTE FUNCTION "
+  ".*)')::varchar AS action_statement, CASE t.tgtype & 1 WHEN 1 THEN 'ROW' ELSE 'STATEMENT' "
+  "END::varchar AS action_orientation, CASE t.tgtype & 66 WHEN 2 THEN 'BEFORE' WHEN 64 THEN "
+  "'INSTEAD OF' ELSE 'AFTER' END::varchar AS action_timing, t.tgoldtable AS "
+  "action_reference_old_table, t.tgnewtable AS action_reference_new_table, NULL::name AS "
+  "action_reference_old_row, NULL::name AS action_reference_new_row, NULL::timestamptz AS "
+  "created FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN (VALUES (4, 'INSERT'), (8, "
+  "'DELETE'), (16, 'UPDATE')) e (flag, word) ON t.tgtype & e.flag <> 0")
+COT_INFORMATION_VIEW(triggered_update_columns,
+  "SELECT current_database() AS trigger_catalog, n.nspname AS trigger_schema, t.tgname AS "
+  "trigger_name, current_database() AS event_object_catalog, n.nspname AS event_object_schema, "
+  "c.relname AS event_object_table, a.attname AS event_object_column FROM pg_catalog.pg_trigger "
+  "t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid JOIN pg_catalog.pg_namespace n ON n.oid = "
+  "c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = ANY "
+  "(t.tgattr)")
 COT_INFORMATION_VIEW(table_constraints,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
