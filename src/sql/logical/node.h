@@ -125,7 +125,6 @@ struct Node {
   std::vector<Oid> types{};
   std::vector<std::shared_ptr<const Shared>> shared{};
   bool step = false;
-  int call_depth = 0;  ///< of a kBarrier: see Level::call_depth
   std::vector<LockRows::Target> locks{};
   std::string_view words{};
   std::shared_ptr<const InsertTarget> insert{};

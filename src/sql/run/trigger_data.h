@@ -7,7 +7,6 @@
 namespace coterie::sql {
 
 class RowStore;
-struct SessionState;
 
 /// One firing of a trigger. Rows have a value for each of the table's columns, dropped ones too.
 /// The trigger's name, timing and arguments are in `trigger`.
@@ -21,9 +20,5 @@ struct TriggerData {
   std::shared_ptr<RowStore> old_table{};
   std::shared_ptr<RowStore> new_table{};
 };
-
-/// False: the function certainly neither reads nor writes a table, nor calls currval, lastval or a
-/// user's function. Rows can then be written in batches although it runs before each of them.
-bool MayUseTables(SessionState& session, const catalog::Function& function);
 
 }  // namespace coterie::sql
