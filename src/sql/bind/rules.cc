@@ -7,7 +7,9 @@
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/bind/trigger_binder.h"
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -31,6 +33,19 @@ SqlResult<ExprPtr> BindContained(SessionState& session, Bind bind) {
   return out;
 }
 
+/// Adds the foreign keys that name `parent`, oldest first, which is the order of their actions.
+void AddReferencingKeys(const Catalog& catalog, const TablePtr& parent, TableRules* rules) {
+  for (const TablePtr& other : catalog.ReferencingTables(parent->oid())) {
+    for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
+      // The key of a partitioned table covers its partitions.
+      if (key.table() == parent->oid() && key.parent() == 0)
+        rules->children.push_back({.table = other, .key = &key, .parent = parent});
+    }
+  }
+  std::ranges::sort(rules->children, {},
+                    [](const TableRules::Child& child) { return child.key->oid(); });
+}
+
 }  // namespace
 
 SqlResult<ExprPtr> Binder::BindAlone(const Node* expression, Oid type) {
@@ -44,17 +59,23 @@ SqlResult<ExprPtr> Binder::BindAlone(const Node* expression, Oid type) {
 }
 
 SqlResult<Query> Binder::BindReading(const TablePtr& table, std::vector<int> columns) {
-  if (!table->is_table()) {
+  if (!table->is_table() || table->is_partitioned()) {
     SqlError error{.state = "42809",
                    .message = fmt::format("cannot copy from \"{}\"", table->name())};
     error.hint = "Try the COPY (SELECT ...) TO variant.";
     return std::unexpected(std::move(error));
   }
-  const int first = ids_->Take(static_cast<int>(table->types.size()));
+  const int first = ids_->Take(static_cast<int>(table->types.size()) + 2);
   Query out;
   out.root = logical::Make({.kind = logical::Kind::kScan,
                             .scan = std::make_shared<const logical::Scan>(logical::Scan{
                                 .table = table, .alias = table->name(), .first = first})});
+  UseColumns(*table, privilege::kSelect, columns);
+  COT_ASSIGN(PolicyConditions policies,
+             BindPolicies(table, first, privilege::kSelect, PolicyClause::kUsing));
+  Exprs visible;
+  for (PolicyCondition& policy : policies) visible.push_back(std::move(policy.holds));
+  out.root = WithPolicies(std::move(out.root), visible);
   for (const int column : columns)
     out.outputs.push_back(
         Expr::Slot(first + column, table->types[static_cast<std::size_t>(column)]));
@@ -83,11 +104,13 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
     value->session = &*nextval;
     return CoerceColumn(std::move(value), stored);
   }
-  if (stored.default_text().empty()) return ExprPtr();
+  if (stored.default_text().empty()) return DefaultOfType(stored.type());
   COT_ASSIGN(const Parsed parsed, ParseExpression(stored.default_text()));
   const BindingScope scope(session_, BindingsOf(stored));
   Binder inner(session_, stored.default_text(), {});
-  return inner.BindDefault(parsed.statement, stored);
+  SqlResult<ExprPtr> out = inner.BindDefault(parsed.statement, stored);
+  AddNeeds(inner);
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& text, Oid type,
@@ -104,6 +127,7 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
   COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return inner.Bind(parsed.statement); }));
   COT_TRY(RefuseParameters(inner));
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in this expression");
+  may_write_ = may_write_ || inner.may_write_;
   if (type == 0) return inner.Settle(std::move(value));
   return inner.Coerce(std::move(value), type, modifier, CastContext::kAssignment);
 }
@@ -158,10 +182,14 @@ SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
     COT_ASSIGN(TableRules::Entry entry, EntryOf(*this, table, index));
     out->entries.push_back(std::move(entry));
   }
-  for (const auto& [oid, other] : session_.catalog->tables()) {
-    for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
-      if (key.table() == table->oid()) out->children.push_back({.table = other, .key = &key});
-    }
+  out->tree = TableTree::Of(session_.catalog, table);
+  AddReferencingKeys(*session_.catalog, table, out.get());
+  if (table->is_partition()) {
+    for (const TablePtr& ancestor : PartitionAncestors(*session_.catalog, *table))
+      AddReferencingKeys(*session_.catalog, ancestor, out.get());
+  }
+  for (const catalog::Trigger& trigger : table->stored.triggers()) {
+    COT_ASSIGN(out->triggers.emplace_back(), TriggerBinder::Bind(session_, table, trigger));
   }
   for (const Oid view : table->stored.inline_views()) {
     COT_ASSIGN(TableRulesPtr rules, RulesOf(session_.catalog->Find(view)));
