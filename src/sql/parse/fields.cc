@@ -29,14 +29,17 @@ constexpr NamePair kQueryFields[] = {
     {"BoolExpr", "boolop args"},
     {"Boolean", "boolval"},
     {"BooleanTest", "arg booltesttype"},
+    {"CTECycleClause",
+     "cycle_col_list cycle_mark_column cycle_mark_value cycle_mark_default cycle_path_column"},
+    {"CTESearchClause", "search_col_list search_breadth_first search_seq_column"},
     {"CaseExpr", "arg args defresult"},
     {"CaseWhen", "expr result"},
     {"CoalesceExpr", "args"},
     {"CollateClause", "arg collname"},
     {"ColumnDef", "colname type_name is_local coll_clause"},
     {"ColumnRef", "fields"},
-    // Every WITH query is materialized; NOT MATERIALIZED is only a hint.
-    {"CommonTableExpr", "ctename aliascolnames ctematerialized ctequery"},
+    {"CommonTableExpr",
+     "ctename aliascolnames ctematerialized ctequery search_clause cycle_clause"},
     {"CurrentOfExpr", "cursor_name"},
     {"DeleteStmt", "relation using_clause where_clause returning_list with_clause"},
     {"Float", "fval"},
@@ -86,8 +89,6 @@ constexpr NamePair kQueryFields[] = {
 /// The SQL for a node type or a field, where its name in the tree would not tell a user.
 constexpr NamePair kClauseNames[] = {
     {"A_Const.bsval", "a bit string"},
-    {"CommonTableExpr.cycle_clause", "WITH ... CYCLE"},
-    {"CommonTableExpr.search_clause", "WITH ... SEARCH"},
     {"FuncCall.agg_within_group", "WITHIN GROUP"},
     {"IndexElem.collation", "COLLATE on an index column"},
     {"IndexElem.nulls_ordering", "NULLS FIRST or LAST on an index column"},

@@ -6,7 +6,7 @@ namespace coterie::sql {
 
 namespace {
 
-bool IsAsked(const ExprPtr& e) { return e != nullptr && (!IsFixed(*e) || HasSubquery(*e)); }
+bool IsAsked(const ExprPtr& e) { return e != nullptr && (!IsFixed(*e) || HasSubquery(*e) || HasRoutineCall(*e)); }
 
 bool IsByKey(const TableScan& scan) {
   return scan.unique && std::ranges::none_of(scan.bounds.values, IsAsked);
@@ -17,30 +17,35 @@ bool HasOneKey(const Bounds& bounds) {
   return bounds.boxes.size() == 1 && std::ranges::none_of(bounds.boxes[0], is_list);
 }
 
-bool HasSubqueries(const std::vector<ExprPtr>& all) {
-  return std::ranges::any_of(all, [](const ExprPtr& e) { return e != nullptr && HasSubquery(*e); });
+bool ReachesOtherRows(const ExprPtr& e) { return e != nullptr && (HasSubquery(*e) || HasRoutineCall(*e)); }
+
+bool AnyReachesOtherRows(const std::vector<ExprPtr>& all) {
+  return std::ranges::any_of(all, ReachesOtherRows);
 }
 
-/// Nobody refers to its rows, nor do they to others.
-bool StandsAlone(const TableRules& rules) {
-  return rules.children.empty() && rules.table->stored.foreign_keys().empty();
+/// Nothing refers to its rows or observes them, nor do they refer to others.
+bool StandsAlone(const WriteCommand& command) {
+  const TableRules& rules = *command.rules;
+  return !ObservesRows(command) && rules.children.empty() &&
+         rules.table->stored.foreign_keys().empty();
 }
 
 bool ChangesOneTable(const Modify& modify) {
   const auto* const found = dynamic_cast<const LockRows*>(modify.inner.get());
-  return found != nullptr && !HasSubqueries(found->condition) && BeginsByKey(*found) &&
-         StandsAlone(*modify.rules) && !HasSubqueries(modify.returning) &&
+  return found != nullptr && !AnyReachesOtherRows(found->condition) && BeginsByKey(*found) &&
+         StandsAlone(modify) && !AnyReachesOtherRows(modify.returning) &&
          std::ranges::none_of(modify.assignments,
-                              [](const Assignment& one) { return HasSubquery(*one.value); });
+                              [](const Assignment& one) { return ReachesOtherRows(one.value); });
 }
 
 bool ChangesOneTable(const Insert& insert) {
   const auto* const level = dynamic_cast<const Level*>(insert.source.get());
   const auto* const values =
       level == nullptr ? nullptr : dynamic_cast<const Values*>(level->inner.get());
-  return values != nullptr && StandsAlone(*insert.rules) &&
-         insert.conflict == Insert::Conflict::kError && !HasSubqueries(insert.returning) &&
-         std::ranges::none_of(values->rows, HasSubqueries);
+  return values != nullptr && StandsAlone(insert) &&
+         insert.conflict == Insert::Conflict::kError && !AnyReachesOtherRows(insert.returning) &&
+         !AnyReachesOtherRows(insert.defaults) &&
+         std::ranges::none_of(values->rows, AnyReachesOtherRows);
 }
 
 }  // namespace
@@ -57,7 +62,7 @@ bool BeginsByKey(const Plan& plan) {
     return BeginsByKey(*lock->inner);
   }
   const auto* const modify = dynamic_cast<const Modify*>(&plan);
-  return modify != nullptr && BeginsByKey(*modify->inner);
+  return modify != nullptr && !ObservesRows(*modify) && BeginsByKey(*modify->inner);
 }
 
 bool ChangesOneTable(const Plan& plan) {

@@ -23,6 +23,36 @@ std::vector<Assignment> AssignmentsOf(const logical::Node& node, Layout& layout)
   return out;
 }
 
+std::vector<Condition> CheckConditionsOf(const logical::Node& node, Layout& layout) {
+  std::vector<Condition> out;
+  out.reserve(node.checks.size());
+  for (const ExprPtr& check : node.checks) out.push_back({layout.Lower(check)});
+  return out;
+}
+
+/// Where the step finds a row's old values, and what it does with the row.
+void LowerModify(const logical::Node& node, Layout& layout, Modify* modify) {
+  const logical::Scan& scan = *node.scan;
+  if (scan.table->is_table()) {
+    modify->key_place = layout.PlaceOf(scan.key);
+    modify->places = PlacesBefore(modify->key_place, scan.width());
+    modify->tree = scan.tree;
+  } else {
+    modify->old_values = layout.Lower(node.rows[0]);
+    modify->places = {.first = layout.width(), .count = scan.width()};
+    for (int i = 0; i < scan.width(); ++i) layout.Add(scan.first + i);
+  }
+  for (std::size_t i = 0; i < modify->actions.size(); ++i) {
+    const logical::Exprs& row = node.rows[i];
+    modify->clauses.push_back(
+        {.condition = {layout.Lower(row[0])}, .values = layout.Lower(std::span(row).subspan(1))});
+  }
+  modify->matches = layout.LowerCondition(node.conditions);
+  modify->assignments = AssignmentsOf(node, layout);
+  modify->check_conditions = CheckConditionsOf(node, layout);
+  modify->returning = layout.Lower(node.returning);
+}
+
 }  // namespace
 
 Path Search::LockPath(const NodePtr& node, const Goal& goal) {
@@ -59,6 +89,8 @@ Path Search::InsertPath(const NodePtr& node, const Goal& goal) {
     for (const ColumnId first : {node->scan->first, node->excluded}) {
       for (int i = 0; first >= 0 && i < node->scan->width(); ++i) layout.Add(first + i);
     }
+    if (node->scan->tree != nullptr) insert->table_oid_place = layout.Add(node->scan->table_oid());
+    insert->check_conditions = CheckConditionsOf(*node, layout);
     insert->assignments = AssignmentsOf(*node, layout);
     insert->condition = layout.LowerCondition(node->conditions);
     insert->returning = layout.Lower(node->returning);
@@ -77,10 +109,7 @@ Path Search::ModifyPath(const NodePtr& node, const Goal& goal) {
     auto modify = MakeStep<Modify>(input->rows, total);
     static_cast<ModifyTarget&>(*modify) = *node->modify;
     modify->inner = input->build(layout);
-    modify->key_place = layout.PlaceOf(node->scan->key);
-    modify->places = PlacesBefore(modify->key_place, node->scan->width());
-    modify->assignments = AssignmentsOf(*node, layout);
-    modify->returning = layout.Lower(node->returning);
+    LowerModify(*node, layout, modify.get());
     return Selected(std::move(modify), node->columns, outputs);
   };
   out.build = Boxed(out, *node, goal).build;

@@ -23,7 +23,9 @@ class DeferredLog {
   explicit DeferredLog(Execution& first)
       : x_({.world = first.world, .work = first.work, .session = first.session}, no_parameters_,
            first.context()),
-        rows_(x_) {}
+        rows_(x_) {
+    x_.snapshot.Release();
+  }
 
   /// Appends behind the first `end` events; any others were rolled back. Returns its number.
   SqlResult<std::size_t> Append(std::size_t end, Row event) {

@@ -4,12 +4,16 @@
 #include <iterator>
 #include <utility>
 
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/partition_map.h"
 #include "sql/mutants.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
+#include "sql/run/triggers.h"
+#include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
@@ -41,7 +45,8 @@ std::vector<int> Offsets(const Columns& columns) {
 }
 
 std::string NameOf(const Table& table, const Catalog& catalog) {
-  return Quoted(catalog.SchemaName(table.stored.schema())) + "." + Quoted(table.name());
+  return fmt::format("{}{}.{}", table.is_partitioned() ? "" : "ONLY ",
+                     Quoted(catalog.SchemaName(table.stored.schema())), Quoted(table.name()));
 }
 
 /// "a = $1 AND b = $2", counted from `first`.
@@ -88,8 +93,7 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
   const std::string text = "DELETE " + Referring(*child, *key, *x->session.catalog);
   COT_CO_ASSIGN(const std::vector<std::string> rows,
                 co_await FindRowKeys(&look, text, std::move(types), std::move(values)));
-  co_return std::ranges::any_of(
-      rows, [&](const std::string& row) { return !x->work.HasWritten(child->prefix + row); });
+  co_return std::ranges::any_of(rows, [&](const std::string& row) { return !x->work.HasWritten(row); });
 }
 
 /// Whether a value of the type `from` has the same key as an equal one of the type `to`.
@@ -137,9 +141,8 @@ ParentKey KeyOfParent(const Table& parent, const catalog::ForeignKey& key,
 
 /// A parent's key in the types of the child's columns, so that the child's indexes serve. Nullopt:
 /// no value of those types equals it.
-std::optional<Row> AsChildKey(const Table& parent, const TableRules::Child& child, Row values,
-                              const CallContext& call) {
-  const std::vector<Oid> from = TypesOf(child.key->references(), parent);
+std::optional<Row> AsChildKey(const TableRules::Child& child, Row values, const CallContext& call) {
+  const std::vector<Oid> from = TypesOf(child.key->references(), *child.parent);
   const std::vector<Oid> to = TypesOf(child.key->columns(), *child.table);
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (from[i] == to[i]) continue;
@@ -162,26 +165,91 @@ bool AreEqual(const std::vector<Oid>& types, const Row& a, const Row& b) {
   return true;
 }
 
+SqlError KeyViolation(const SessionState& session, const Table& child,
+                      const catalog::ForeignKey& key, std::string message) {
+  SqlError error{.state = "23503", .message = std::move(message), .table = child.name()};
+  error.constraint = key.name();
+  error.schema = session.catalog->SchemaName(child.stored.schema());
+  return error;
+}
+
+SqlError MissingParent(const SessionState& session, const Table& child,
+                       const catalog::ForeignKey& key, std::string detail) {
+  SqlError error = KeyViolation(
+      session, child, key,
+      fmt::format("insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+                  child.name(), key.name()));
+  error.detail = std::move(detail);
+  return error;
+}
+
+/// Keeps a check that has failed: the child's values, their types, and the error's texts.
+Task<SqlStatus> DeferViolation(Execution* x, const Table* child, const catalog::ForeignKey* key,
+                               Row values, SqlError error) {
+  for (const Oid type : TypesOf(key->columns(), *child)) values.emplace_back(std::int64_t{type});
+  values.push_back(Datum::Text(std::move(error.message)));
+  values.push_back(Datum::Text(std::move(error.detail)));
+  return DeferCheck(x, child->oid(), key->oid(), std::move(values));
+}
+
+/// The statement that does a referential action. Its parameters are the old key, and for ON UPDATE
+/// CASCADE then the new one.
+std::string ActionText(const TableRules::Child& child, bool updates, const Catalog& catalog) {
+  const Table& table = *child.table;
+  const catalog::ForeignKey& key = *child.key;
+  const std::string& action = updates ? key.on_update() : key.on_delete();
+  if (action == "c" && !updates) return "DELETE " + Referring(table, key, catalog);
+  std::string sets;
+  if (action == "c") {
+    sets = Equations(key.columns(), table, ", ", static_cast<std::size_t>(key.columns_size()) + 1);
+  } else {
+    const bool some = !updates && !key.delete_sets().empty();
+    for (const std::uint32_t column : some ? key.delete_sets() : key.columns()) {
+      sets += fmt::format("{}{} = {}", sets.empty() ? "" : ", ",
+                          Quoted(table.stored.columns(static_cast<int>(column) - 1).name()),
+                          action == "n" ? "NULL" : "DEFAULT");
+    }
+  }
+  return fmt::format("UPDATE {} SET {} WHERE {}", NameOf(table, catalog), sets,
+                     Equations(key.columns(), table, " AND ", 1));
+}
+
 }  // namespace
 
-void TableWriter::NeedParents(const Row& row, const Row* before) {
+SqlStatus TableWriter::NeedParents(const Row& row, const Row* before) {
   for (const catalog::ForeignKey& key : table_.stored.foreign_keys()) {
+    if (!IsEnabled(key.check_enabled(), replica_)) continue;
     const std::vector<Oid> types = TypesOf(key.columns(), table_);
     Row values = ValuesOf(key.columns(), row);
-    if (IsAnyNull(values)) continue;
+    if (IsAnyNull(values)) {
+      if (!key.match_full() || std::ranges::all_of(values, &Datum::is_null)) continue;
+      return std::unexpected(
+          MissingParent(x_.session, table_, key,
+                        "MATCH FULL does not allow mixing of null and nonnull key values."));
+    }
     if (before != nullptr && AreEqual(types, values, ValuesOf(key.columns(), *before))) continue;
-    std::string id = key.name() + '\0';
+    std::string id;
+    AppendKey(type_oid::kOid, Datum(std::int64_t{key.oid()}), false, id);
     for (std::size_t i = 0; i < types.size(); ++i) AppendKey(types[i], values[i], false, id);
     needs_.try_emplace(std::move(id), Need{.key = &key, .values = std::move(values)});
   }
+  return {};
 }
 
 Task<SqlStatus> TableWriter::HoldParents() {
+  const Catalog& catalog = *x_.session.catalog;
   std::vector<std::string> keys;
   for (auto& [id, need] : needs_) {
-    const TablePtr parent = x_.session.catalog->Find(need.key->table());
-    ParentKey found =
-        KeyOfParent(*parent, *need.key, TypesOf(need.key->columns(), table_), need.values, x_.call);
+    const TablePtr parent = catalog.Find(need.key->table());
+    const std::vector<Oid> types = TypesOf(need.key->columns(), table_);
+    ParentKey found;
+    if (!parent->is_partitioned()) {
+      found = KeyOfParent(*parent, *need.key, types, need.values, x_.call);
+    } else if (const TablePtr partition =
+                   ReferencedPartition(catalog, *need.key, types, need.values, x_.call)) {
+      found = KeyOfParent(*partition, KeyOntoPartition(*need.key, *parent, *partition), types,
+                          need.values, x_.call);
+    }
     if (found.key.empty() || x_.work.IsOwn(found.key)) continue;
     keys.push_back(found.row ? ReferenceKey(found.key) : found.key);
     if (found.exact) need.parent = std::move(found.key);
@@ -200,13 +268,19 @@ Task<SqlStatus> TableWriter::Unhold(std::string row_key) {
   co_return x_.work.Remove(std::move(key));
 }
 
-void TableWriter::NoteLostKeys(const Row& before, const Row* after) {
+void TableWriter::NoteLostKeys(const Row& before, const Row* after, bool moved) {
   for (const TableRules::Child& child : rules_.children) {
-    const Columns& columns = child.key->references();
+    if (!IsEnabled(child.key->action_enabled(), replica_)) continue;
+    const bool inherited = child.parent != rules_.table;
+    Columns own_columns;
+    for (int i = 0; inherited && i < child.key->references_size(); ++i)
+      own_columns.Add(MapColumn(child.parent->stored, child.key->references(i), table_.stored));
+    const Columns& columns = inherited ? own_columns : child.key->references();
     Row values = ValuesOf(columns, before);
     if (IsAnyNull(values)) continue;
     std::optional<Row> now;
-    if (after != nullptr) {
+    // For a key onto the partition itself, a row that has moved is deleted.
+    if (after != nullptr && (inherited || !moved)) {
       now = ValuesOf(columns, *after);
       // By bytes, as in PostgreSQL: a change from 1.0 to 1.00 cascades.
       const std::vector<Oid> types = TypesOf(columns, table_);
@@ -220,12 +294,13 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
                                        std::optional<Row> now) {
   const Table& table = *child->table;
   const catalog::ForeignKey& key = *child->key;
-  const std::vector<Oid> own_types = TypesOf(key.references(), table_);
-  std::optional<Row> theirs = AsChildKey(table_, *child, values, x_.call);
+  const std::vector<Oid> own_types = TypesOf(key.references(), *child->parent);
+  std::optional<Row> theirs = AsChildKey(*child, values, x_.call);
   if (!theirs) co_return SqlStatus();
   if (x_.work.isolation() != txn::Isolation::kSerializable && !locks()) {
     // Unhold has locked a primary key; nothing has locked the entry of another unique index.
-    ParentKey entry = KeyOfParent(table_, key, own_types, values, x_.call);
+    ParentKey entry = KeyOfParent(table_, KeyOntoPartition(key, *child->parent, table_), own_types,
+                                  values, x_.call);
     if (!entry.row && !entry.key.empty() && !x_.work.IsOwn(entry.key))
       COT_CO_TRY(co_await LockKeys(&x_, {std::move(entry.key)}));
   }
@@ -240,31 +315,22 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
   }
   // The default may be the very key that goes.
   if (action == "d") doubts_.push_back({.child = child, .values = values, .may_defer = false});
-  const std::string name = NameOf(table, *x_.session.catalog);
-  const std::string which = Equations(key.columns(), table, " AND ", 1);
+  std::string text = ActionText(*child, now.has_value(), *x_.session.catalog);
   std::vector<Oid> types = TypesOf(key.columns(), table);
   Row parameters = *theirs;
-  std::string text;
-  if (action == "c" && !now) {
-    text = fmt::format("DELETE FROM {} WHERE {}", name, which);
-  } else if (action == "c") {
-    text = fmt::format("UPDATE {} SET {} WHERE {}", name,
-                       Equations(key.columns(), table, ", ", values.size() + 1), which);
+  if (action == "c" && now) {
     types.insert(types.end(), own_types.begin(), own_types.end());
     std::ranges::move(*now, std::back_inserter(parameters));
-  } else {
-    std::string sets;
-    const bool some = !now && !key.delete_sets().empty();
-    for (const std::uint32_t column : some ? key.delete_sets() : key.columns()) {
-      sets += fmt::format("{}{} = {}", sets.empty() ? "" : ", ",
-                          Quoted(table.stored.columns(static_cast<int>(column) - 1).name()),
-                          action == "n" ? "NULL" : "DEFAULT");
-    }
-    text = fmt::format("UPDATE {} SET {} WHERE {}", name, sets, which);
   }
   // It may come back to the rows that were just written.
   if (!COT_SQL_MUTANT(kViewsLast)) COT_CO_TRY(co_await KeepViews());
-  COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(parameters)));
+  {
+    // The child's BEFORE triggers run as its owner.
+    std::optional<UserSwitch> owner;
+    if (!table.stored.triggers().empty() || table.is_partitioned())
+      owner.emplace(x_.session, table.stored.security());
+    COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(parameters)));
+  }
   COT_CO_ASSIGN(const bool unseen,
                 co_await HasUnseenChildren(&x_, &table, &key, TypesOf(key.columns(), table),
                                            std::move(*theirs)));
@@ -276,7 +342,7 @@ Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row 
                                             bool may_defer) {
   const Table& table = *child->table;
   const std::vector<Oid> types = TypesOf(child->key->columns(), table);
-  std::optional<Row> theirs = AsChildKey(table_, *child, values, x_.call);
+  std::optional<Row> theirs = AsChildKey(*child, values, x_.call);
   if (!theirs) co_return SqlStatus();
   const bool defers = may_defer && IsDeferred(*child->key, x_.session);
   // Who is about to let go of the row is waited for.
@@ -289,24 +355,17 @@ Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row 
                   co_await HasUnseenChildren(&x_, &table, child->key, types, *theirs));
     if (!unseen) co_return SqlStatus();
   }
-  Row row(table_.types.size());
-  const std::vector<int> columns = Offsets(child->key->references());
-  for (std::size_t i = 0; i < columns.size(); ++i)
-    row[static_cast<std::size_t>(columns[i])] = values[i];
-  SqlError error{.state = "23503", .table = table.name(), .constraint = child->key->name()};
-  error.schema = x_.session.catalog->SchemaName(table.stored.schema());
-  error.message = fmt::format(
-      "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
-      table_.name(), child->key->name(), table.name());
+  SqlError error = KeyViolation(
+      x_.session, table, *child->key,
+      fmt::format(
+          "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+          table_.name(), child->key->name(), table.name()));
+  const std::string shown =
+      TextOfKey(x_.session, *child->parent, Offsets(child->key->references()), values);
   error.detail = fmt::format("{} is still referenced from table \"{}\".",
-                             TextOfKey(table_, columns, row), table.name());
+                             shown.empty() ? "Key" : shown, table.name());
   if (!defers) co_return std::unexpected(std::move(error));
-  x_.session.deferred.push_back({.table = table.oid(),
-                                 .key = child->key->oid(),
-                                 .types = types,
-                                 .values = std::move(*theirs),
-                                 .error = std::move(error)});
-  co_return SqlStatus();
+  co_return co_await DeferViolation(&x_, &table, child->key, std::move(*theirs), std::move(error));
 }
 
 Task<SqlResult<bool>> TableWriter::IsThere(const Table* parent, const Need* need) {
@@ -320,6 +379,7 @@ Task<SqlResult<bool>> TableWriter::IsThere(const Table* parent, const Need* need
 }
 
 Task<SqlStatus> TableWriter::Finish() {
+  if (!unchecked_.empty()) COT_CO_TRY(co_await CheckUnique(/*may_defer=*/true));
   for (LostKey& lost : lost_keys_) {
     if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
     COT_CO_TRY(co_await TellChild(lost.child, std::move(lost.values), std::move(lost.now)));
@@ -328,67 +388,80 @@ Task<SqlStatus> TableWriter::Finish() {
   if (!doubts_.empty()) COT_CO_TRY(x_.work.BeginStatement());
   for (Doubt& doubt : doubts_) {
     // Another row may have the key by now.
+    const Table& parent = *doubt.child->parent;
     const std::string text = fmt::format("SELECT 1 {} LIMIT 1",
-                                         Referred(table_, *doubt.child->key, *x_.session.catalog));
+                                         Referred(parent, *doubt.child->key, *x_.session.catalog));
     COT_CO_ASSIGN(const bool there,
-                  co_await RunInner(&x_, text, TypesOf(doubt.child->key->references(), table_),
+                  co_await RunInner(&x_, text, TypesOf(doubt.child->key->references(), parent),
                                     doubt.values));
     if (!there) COT_CO_TRY(co_await RefuseReferred(doubt.child, doubt.values, doubt.may_defer));
   }
   doubts_.clear();
-  COT_CO_TRY(co_await HoldParents());
-  for (const auto& [id, need] : needs_) {
-    const TablePtr parent = x_.session.catalog->Find(need.key->table());
-    COT_CO_ASSIGN(const bool there, co_await IsThere(parent.get(), &need));
-    if (there) continue;
-    Row row(table_.types.size());
-    const std::vector<int> columns = Offsets(need.key->columns());
-    for (std::size_t i = 0; i < columns.size(); ++i) {
-      row[static_cast<std::size_t>(columns[i])] = need.values[i];
-    }
-    SqlError error{.state = "23503", .table = table_.name(), .constraint = need.key->name()};
-    error.schema = x_.session.catalog->SchemaName(table_.stored.schema());
-    error.message =
-        fmt::format("insert or update on table \"{}\" violates foreign key constraint \"{}\"",
-                    table_.name(), need.key->name());
-    error.detail = fmt::format("{} is not present in table \"{}\".",
-                               TextOfKey(table_, columns, row), parent->name());
-    if (!IsDeferred(*need.key, x_.session)) co_return std::unexpected(std::move(error));
-    x_.session.deferred.push_back({.table = table_.oid(),
-                                   .key = need.key->oid(),
-                                   .types = TypesOf(need.key->columns(), table_),
-                                   .values = need.values,
-                                   .error = std::move(error)});
-  }
-  needs_.clear();
+  if (!needs_.empty()) COT_CO_TRY(co_await CheckParents(/*rechecks=*/false));
   if (views_ != nullptr) COT_CO_TRY(co_await KeepViews());
   co_return SqlStatus();
 }
 
-Task<SqlStatus> CheckDeferredKeys(SessionState* session, Work* work, bool all) {
-  if (session->deferred.empty()) co_return SqlStatus();
-  COT_CO_TRY(work->BeginStatement());
-  const Row none;
-  const CatalogPtr catalog = session->catalog;
-  for (const SessionState::Deferred& check : session->deferred) {
-    const TablePtr table = catalog->Find(check.table);
-    if (table == nullptr) continue;
-    const auto& keys = table->stored.foreign_keys();
-    const auto key = std::ranges::find(keys, check.key, &catalog::ForeignKey::oid);
-    if (key == keys.end() || (!all && IsDeferred(*key, *session))) continue;
-    Execution x({.world = session->database.world(), .work = *work, .session = *session}, none,
-                session->MakeContext());
-    const std::string parent =
-        fmt::format("SELECT 1 {} LIMIT 1", Referred(*catalog->Find(key->table()), *key, *catalog));
-    COT_CO_ASSIGN(const bool there, co_await RunInner(&x, parent, check.types, check.values));
+Task<SqlStatus> TableWriter::RecheckParents(const Row* row, const std::set<std::string>* missing) {
+  COT_CO_TRY(NeedParents(*row, nullptr));
+  std::erase_if(needs_, [missing](const auto& need) { return !missing->contains(need.first); });
+  co_return co_await CheckParents(/*rechecks=*/true);
+}
+
+Task<SqlStatus> TableWriter::CheckParents(bool rechecks) {
+  const CatalogPtr catalog = x_.session.catalog;
+  // A trigger may have dropped the referenced table, and the key with it.
+  std::erase_if(needs_,
+                [&](const auto& need) { return catalog->Find(need.second.key->table()) == nullptr; });
+  COT_CO_TRY(co_await HoldParents());
+  for (const auto& [id, need] : needs_) {
+    const TablePtr parent = catalog->Find(need.key->table());
+    COT_CO_ASSIGN(const bool there, co_await IsThere(parent.get(), &need));
     if (there) continue;
-    const std::string child = fmt::format("SELECT 1 {} LIMIT 1", Referring(*table, *key, *catalog));
-    COT_CO_ASSIGN(const bool refers, co_await RunInner(&x, child, check.types, check.values));
-    if (refers) co_return std::unexpected(check.error);
-    COT_CO_ASSIGN(const bool unseen,
-                  co_await HasUnseenChildren(&x, table.get(), &*key, check.types, check.values));
-    if (unseen) co_return std::unexpected(check.error);
+    if (missing_parents_ != nullptr) {
+      missing_parents_->insert(id);
+      continue;
+    }
+    // An action, another WITH query or a trigger may have changed the row again.
+    const std::string text =
+        fmt::format("SELECT 1 {} LIMIT 1", Referring(table_, *need.key, *catalog));
+    const bool defers = IsDeferred(*need.key, x_.session);
+    if (!defers && (rechecks || x_.snapshot.has_other_writers())) {
+      COT_CO_ASSIGN(const bool refers,
+                    co_await RunInner(&x_, text, TypesOf(need.key->columns(), table_), need.values));
+      if (!refers) continue;
+    }
+    const std::string shown =
+        TextOfKey(x_.session, table_, Offsets(need.key->columns()), need.values);
+    SqlError error = MissingParent(x_.session, table_, *need.key,
+                                   fmt::format("{} is not present in table \"{}\".",
+                                               shown.empty() ? "Key" : shown, parent->name()));
+    if (!defers) co_return std::unexpected(std::move(error));
+    COT_CO_TRY(co_await DeferViolation(&x_, &table_, need.key, need.values, std::move(error)));
   }
+  needs_.clear();
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
+                                  const catalog::ForeignKey* key, Row event) {
+  const CatalogPtr catalog = execution->session.catalog;
+  const TablePtr parent = catalog->Find(key->table());
+  if (parent == nullptr) co_return SqlStatus();
+  const auto count = static_cast<std::size_t>(key->columns_size());
+  std::vector<Oid> types;
+  for (std::size_t i = 0; i < count; ++i) types.push_back(static_cast<Oid>(event[count + i].integer()));
+  SqlError error = KeyViolation(execution->session, *table, *key, event[2 * count].text());
+  error.detail = event.back().text();
+  event.resize(count);
+  const std::string referred = fmt::format("SELECT 1 {} LIMIT 1", Referred(*parent, *key, *catalog));
+  COT_CO_ASSIGN(const bool there, co_await RunInner(execution, referred, types, event));
+  if (there) co_return SqlStatus();
+  const std::string child = fmt::format("SELECT 1 {} LIMIT 1", Referring(*table, *key, *catalog));
+  COT_CO_ASSIGN(const bool refers, co_await RunInner(execution, child, types, event));
+  if (refers) co_return std::unexpected(std::move(error));
+  COT_CO_ASSIGN(const bool unseen, co_await HasUnseenChildren(execution, table, key, types, event));
+  if (unseen) co_return std::unexpected(std::move(error));
   co_return SqlStatus();
 }
 

@@ -5,6 +5,7 @@
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/plan_variants.h"
+#include "sql/run/found_row.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -25,6 +26,7 @@ Task<SqlResult<PlanPtr>> PlanOf(SessionState* session, std::string text, std::ve
   if (plans == nullptr) {
     COT_CO_ASSIGN(const Parsed parsed, Parse(text));
     Binder binder(*session, text, std::move(types));
+    binder.BypassSecurity();
     COT_CO_ASSIGN(const Query query, binder.BindStatement(parsed.statement));
     plans = std::make_shared<PlanVariants>(query, binder.column_ids(), /*text_bytes=*/0);
     session->inner_plans[key] = plans;
@@ -41,6 +43,7 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
                 co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
+  x.after_events = around->after_events;
   const Row nothing;
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &nothing});
   bool any = false;
@@ -66,8 +69,7 @@ Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::st
   for (;;) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return keys;
-    for (const Row& row : rows)
-      keys.emplace_back(row[static_cast<std::size_t>(removes.key_place)].text());
+    for (const Row& row : rows) keys.push_back(WholeKeyOf(removes, row));
   }
 }
 

@@ -13,7 +13,7 @@ namespace coterie::sql {
 runtime::Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<Oid> types,
                                         Row parameters);
 
-/// The keys, behind their table's prefix, of the rows that the DELETE in `text` would remove. It
+/// The whole keys of the rows that the DELETE in `text` would remove. It
 /// changes and locks nothing.
 runtime::Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::string text,
                                                                std::vector<Oid> types,

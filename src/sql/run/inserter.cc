@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/run/locking.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -10,7 +11,15 @@ namespace coterie::sql {
 using runtime::Task;
 
 Inserter::Inserter(const Insert& plan, Execution& execution, const Frame& frame)
-    : plan_(plan), x_(execution), frame_(frame), writer_(*plan.rules, execution) {
+    : plan_(plan),
+      x_(execution),
+      frame_(frame),
+      changer_(plan,
+               {.conditions = &plan.check_conditions,
+                .frame = frame,
+                .table_oid_place = plan.table_oid_place},
+               execution),
+      must_begin_(ObservesRows(plan)) {
   for (std::size_t i = 0; i < plan.defaults.size(); ++i) {
     if (plan.defaults[i] == nullptr) continue;
     filled_.push_back(static_cast<int>(i));
@@ -18,13 +27,27 @@ Inserter::Inserter(const Insert& plan, Execution& execution, const Frame& frame)
   }
 }
 
+Task<SqlStatus> Inserter::Begin() {
+  must_begin_ = false;
+  return changer_.Begin();
+}
+
+Task<SqlStatus> Inserter::BeginAndFinish() {
+  COT_CO_TRY(co_await Begin());
+  co_return co_await changer_.Finish();
+}
+
 Task<SqlStatus> Inserter::Complete(Batch* given) {
   for (Row& row : *given) {
+    Row values;
+    if (!plan_.inputs.empty()) {
+      COT_CO_TRY(co_await x_.Compute(&plan_.inputs, Frame{.row = &row}, &values));
+      row.swap(values);
+    }
     Row whole(plan_.rules->table->types.size());
     for (std::size_t i = 0; i < plan_.columns.size(); ++i) {
       whole[static_cast<std::size_t>(plan_.columns[i])] = std::move(row[i]);
     }
-    Row values;
     if (!fillers_.empty() && !x_.TryInTurn(fillers_, frame_, &values)) {
       COT_CO_TRY(co_await x_.Compute(&fillers_, frame_, &values));
     }
@@ -37,42 +60,82 @@ Task<SqlStatus> Inserter::Complete(Batch* given) {
 }
 
 Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
-  if (x_.Count(given.size() * 2)) COT_CO_TRY(co_await x_.Rest());
-  COT_CO_TRY(co_await Complete(&given));
-  if (plan_.conflict != Insert::Conflict::kError) {
-    for (Row& row : given) COT_CO_TRY(co_await Settle(std::move(row), out));
+  if (must_begin_) COT_CO_TRY(co_await Begin());
+  if (given.size() > 1 && changer_.takes_single_rows()) {
+    for (Row& row : given) {
+      Batch one;
+      one.push_back(std::move(row));
+      COT_CO_TRY(co_await Add(std::move(one), out));
+    }
     co_return SqlStatus();
   }
-  COT_CO_TRY(co_await writer_.Insert(&given));
+  if (x_.Count(given.size() * 2)) COT_CO_TRY(co_await x_.Rest());
+  COT_CO_TRY(co_await Complete(&given));
+  if (plan_.conflict != Insert::Conflict::kError) co_return co_await SettleAll(&given, out);
+  std::vector<Oid> tables;
+  COT_CO_TRY(co_await changer_.Insert(&given, plan_.table_oid_place >= 0 ? &tables : nullptr));
   count_ += given.size();
-  if (!plan_.returning.empty()) {
-    for (const Row& row : given) COT_CO_TRY(co_await Return(&row, out));
-  }
+  for (std::size_t i = 0; !plan_.returning.empty() && i < given.size(); ++i)
+    COT_CO_TRY(co_await Return(std::move(given[i]), tables.empty() ? 0 : tables[i], out));
   co_return SqlStatus();
+}
+
+Task<SqlStatus> Inserter::SettleAll(Batch* rows, Batch* out) {
+  TableWriter& writer = changer_.root().writer;
+  // Inline views move the time that an unlocked write is compared with.
+  if (rows->size() > 1 && !ObservesRows(plan_) && plan_.rules->views.empty()) {
+    const bool updates = plan_.conflict == Insert::Conflict::kUpdate;
+    COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, updates));
+  }
+  for (Row& row : *rows) COT_CO_TRY(co_await Settle(std::move(row), out));
+  writer.ForgetPrefetched();
+  co_return SqlStatus();
+}
+
+const TableWriter::Arbiters* Inserter::ArbitersOf(const Table& table) {
+  if (&table == plan_.rules->table.get() || plan_.arbiters.empty()) return &plan_.arbiters;
+  TableWriter::Arbiters& own = partition_arbiters_[table.oid()];
+  if (!own.empty()) return &own;
+  const Catalog& catalog = plan_.rules->tree->catalog();
+  for (const catalog::Index& index : table.stored.indexes()) {
+    const catalog::Index* above = &index;
+    while (above != nullptr && std::ranges::count(plan_.arbiters, above) == 0)
+      above = catalog.FindIndex(above->parent()).index;
+    if (above != nullptr) own.push_back(&index);
+  }
+  return &own;
 }
 
 Task<SqlStatus> Inserter::Settle(Row row, Batch* out) {
-  COT_CO_ASSIGN(std::optional<std::string> key, co_await writer_.FindConflict(&row, plan_.arbiter));
-  if (key && plan_.conflict == Insert::Conflict::kNothing) co_return SqlStatus();
-  if (key) co_return co_await Change(std::move(*key), std::move(row), out);
-  Batch one;
-  one.push_back(std::move(row));
-  COT_CO_TRY(co_await writer_.Insert(&one));
-  // Found by its key if another row of the statement meets it.
-  if (plan_.conflict == Insert::Conflict::kUpdate) {
-    Row copy = one[0];
-    COT_CO_ASSIGN(std::optional<std::string> own,
-                  co_await writer_.FindConflict(&copy, plan_.arbiter));
-    if (own) COT_CO_TRY(x_.Keep({Datum::Text(*own)}));
-    if (own) changed_.insert(std::move(*own));
+  RowChanger::Member* member = &changer_.root();
+  if (ObservesRows(plan_)) {
+    COT_CO_ASSIGN(member, co_await changer_.Admit(&row));
+    if (member == nullptr) co_return SqlStatus();
   }
+  const Table& table = *member->rules->table;
+  COT_CO_ASSIGN(std::optional<std::string> key,
+                co_await member->writer.FindConflict(&row, ArbitersOf(table)));
+  if (key && plan_.conflict == Insert::Conflict::kNothing) co_return SqlStatus();
+  if (key) co_return co_await Change(member, std::move(*key), member->ToRoot(std::move(row)), out);
+  COT_CO_TRY(co_await changer_.Store(member, &row));
+  if (plan_.conflict == Insert::Conflict::kUpdate) COT_CO_TRY(NoteChanged(member->writer.last_key()));
   ++count_;
-  if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(&one[0], out));
+  if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(std::move(row), table.oid(), out));
   co_return SqlStatus();
 }
 
-Task<SqlStatus> Inserter::Change(std::string key, Row excluded, Batch* out) {
-  if (!changed_.insert(key).second) {
+SqlStatus Inserter::NoteChanged(const std::string& whole_key) {
+  changed_.insert(whole_key);
+  return x_.Keep({Datum::Text(whole_key)});
+}
+
+Task<SqlStatus> Inserter::ClaimRow(std::string whole_key) {
+  bool written = changed_.contains(whole_key);
+  if (!written && x_.snapshot.has_other_writers()) {
+    COT_CO_ASSIGN(const Work::Writer writer, co_await x_.work.WriterOf(whole_key, &x_.snapshot));
+    written = writer != Work::Writer::kNone;
+  }
+  if (written) {
     SqlError error{.state = "21000"};
     error.message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
     error.hint =
@@ -80,34 +143,62 @@ Task<SqlStatus> Inserter::Change(std::string key, Row excluded, Batch* out) {
         "duplicate constrained values.";
     co_return std::unexpected(std::move(error));
   }
-  COT_CO_TRY(x_.Keep({Datum::Text(key)}));
-  COT_CO_ASSIGN(const Row before, co_await writer_.Read(key));
+  // A trigger's statements move the time that the write of an unlocked row is compared with.
+  if (ObservesRows(plan_) && x_.work.isolation() == txn::Isolation::kReadCommitted &&
+      !x_.work.locks_writes() && x_.work.recycles_locks()) {
+    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {whole_key}));
+    if (!held[whole_key])
+      co_return Refuse("40001", "could not serialize access due to concurrent delete");
+    COT_CO_TRY(x_.work.BeginStatement());
+  }
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> Inserter::Change(RowChanger::Member* member, std::string key, Row excluded,
+                                 Batch* out) {
+  const Table& table = *member->rules->table;
+  COT_CO_TRY(co_await ClaimRow(table.prefix + key));
+  COT_CO_ASSIGN(Row before, co_await member->writer.Read(key));
+  before = member->ToRoot(std::move(before));
   // Without a lock the write must be compared with the time at which the row was read.
   if (x_.work.locks_writes()) COT_CO_TRY(x_.work.BeginStatement());
-  Row wide = before;
-  std::ranges::move(excluded, std::back_inserter(wide));
+  Row wide = Widened(before, table.oid());
+  std::ranges::move(excluded, wide.begin() + std::ssize(before));
   const Frame frame{.row = &wide, .outer = frame_.outer};
   Row values;
   if (!plan_.condition.empty()) {
     COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame, &values));
     if (values[0].is_null() || !values[0].boolean()) co_return SqlStatus();
   }
+  if (!plan_.checks.empty())
+    COT_CO_TRY(co_await changer_.Test(RowCheck::Kind::kConflictPolicy, &before, table.oid()));
   std::vector<ExprPtr> sources;
   for (const Assignment& one : plan_.assignments) sources.push_back(one.value);
   COT_CO_TRY(co_await x_.Compute(&sources, frame, &values));
+  if (plan_.calls_writers) COT_CO_TRY(co_await changer_.IsUnchanged(table.prefix + key, "updated"));
   Row after = before;
   for (std::size_t i = 0; i < values.size(); ++i) {
     after[static_cast<std::size_t>(plan_.assignments[i].column)] = std::move(values[i]);
   }
-  COT_CO_TRY(co_await writer_.Update(std::move(key), before, &after));
+  COT_CO_TRY(co_await changer_.Update(
+      {.table = table.oid(), .key = std::move(key), .row = std::move(before)}, &after,
+      /*may_move=*/false));
+  if (changer_.changed_table() == 0) co_return SqlStatus();
+  COT_CO_TRY(NoteChanged(member->writer.last_key()));
   ++count_;
-  if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(&after, out));
+  if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(std::move(after), table.oid(), out));
   co_return SqlStatus();
 }
 
-Task<SqlStatus> Inserter::Return(const Row* row, Batch* out) {
-  Row wide = *row;
-  wide.resize(frame_.row->size());
+Row Inserter::Widened(Row row, Oid table) const {
+  row.resize(frame_.row->size());
+  if (plan_.table_oid_place >= 0)
+    row[static_cast<std::size_t>(plan_.table_oid_place)] = Datum(std::int64_t{table});
+  return row;
+}
+
+Task<SqlStatus> Inserter::Return(Row row, Oid table, Batch* out) {
+  const Row wide = Widened(std::move(row), table);
   const Frame frame{.row = &wide, .outer = frame_.outer};
   Row values;
   if (!x_.TryInTurn(plan_.returning, frame, &values)) {

@@ -6,6 +6,7 @@
 
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/found_row.h"
 #include "sql/run/inserter.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
@@ -19,6 +20,11 @@ namespace coterie::sql {
 using runtime::Task;
 
 namespace {
+
+/// Whether a statement's snapshot hides its own writes even after they were sent to the shards.
+bool HidesFlushedWrites(const Execution& x) {
+  return x.session.database.host.has_feature(Feature::kWriteSequences);
+}
 
 /// Rows that RETURNING gave: a statement changes all of its rows before the first is shown.
 class Returned {
@@ -52,16 +58,16 @@ class InsertCursor final : public Cursor {
 
  private:
   Task<SqlStatus> Run() {
+    if (inserter_.must_begin()) COT_CO_TRY(co_await inserter_.Begin());
     Memory memory(x_);
     std::vector<Batch> gathered;
     SpillFile file(x_);
     SpillFile::Run spilled;  // what follows them
-    // Who changes a row that is in the way looks at what is there now: nothing else may be read
-    // then.
-    const bool gathers =
-        plan_.gather || (plan_.conflict == Insert::Conflict::kUpdate && x_.work.locks_writes());
+    const bool gathers = plan_.gather && !HidesFlushedWrites(x_);
+    // A function in the source sees the rows that were inserted before its own.
+    const std::size_t want = plan_.calls_writers ? 1 : kBatchRows.value();
     for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await source_->Next(kBatchRows.value()));
+      COT_CO_ASSIGN(Batch rows, co_await source_->Next(want));
       if (rows.empty()) break;
       if (gathers && file.IsDue(memory.bytes())) {
         for (const Row& row : rows) file.Add(row, &spilled);
@@ -104,7 +110,7 @@ bool CallsOnKeys(const ExprPtr& e) {
                           std::ranges::any_of(e->arguments, CallsOnKeys));
 }
 
-bool ReachesOut(const ExprPtr& e) { return HasSubquery(*e) || CallsOnKeys(e); }
+bool ReachesOut(const ExprPtr& e) { return HasSubquery(*e) || HasRoutineCall(*e) || CallsOnKeys(e); }
 
 class ModifyCursor final : public Cursor {
  public:
@@ -112,9 +118,9 @@ class ModifyCursor final : public Cursor {
       : plan_(plan),
         x_(x),
         outer_(frame.outer),
-        lock_(dynamic_cast<const LockRows&>(*plan.inner)),
+        lock_(dynamic_cast<const LockRows*>(plan.inner.get())),
         inner_(plan.inner->Open(x, frame)),
-        writer_(*plan.rules, x),
+        changer_(plan, ChecksOf(plan, frame), x),
         memory_(x),
         file_(x) {
     for (const Assignment& one : plan.assignments) sources_.push_back(one.value);
@@ -131,7 +137,10 @@ class ModifyCursor final : public Cursor {
   static constexpr Knob kOptimisticRowsMax{"sql.optimistic_rows", 50'000, 4};
   static constexpr std::size_t kSetEntryBytes = 80;
 
+  bool is_view() const { return !plan_.rules->table->is_table(); }
+
   Task<SqlStatus> Run() {
+    if (ObservesRows(plan_)) COT_CO_TRY(co_await changer_.Begin());
     COT_CO_TRY(co_await Find());
     // What the rows become is of the moment in which they were found; what is written with them is
     // looked up as it is now that they are locked.
@@ -147,9 +156,9 @@ class ModifyCursor final : public Cursor {
     COT_CO_TRY(co_await ChangeAll(&found_));
     found_ = {};
     memory_.GiveAll();
-    if (entries_ != nullptr) COT_CO_TRY(co_await writer_.WriteSorted(entries_.get()));
+    if (entries_ != nullptr) COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
     entries_.reset();
-    COT_CO_TRY(co_await writer_.Finish());
+    COT_CO_TRY(co_await changer_.Finish());
     if (plan_.counts) x_.changed += count_;
     co_return SqlStatus();
   }
@@ -158,12 +167,12 @@ class ModifyCursor final : public Cursor {
   bool SortsEntries() const {
     static constexpr Knob kRowsMin("sql.sorted_delete_rows", 4096);
     return plan_.remove && count_ >= kRowsMin.value() && !plan_.rules->entries.empty() &&
-           plan_.rules->views.empty() && plan_.returning.empty() && !plan_.calls_writers &&
+           plan_.rules->views.empty() && plan_.returning.empty() && !ObservesRows(plan_) &&
            !ReadsMore();
   }
 
   Task<SqlStatus> Find() {
-    const bool joins = plan_.joins;
+    const bool joins = plan_.joins && !is_view();
     Memory keys_memory(x_);
     std::set<std::string> keys;
     for (;;) {
@@ -172,19 +181,21 @@ class ModifyCursor final : public Cursor {
       if (rows.empty()) co_return SqlStatus();
       for (Row& row : rows) {
         // A row that is joined to several is changed for the first of them.
-        if (joins && !keys.insert(KeyOf(row)).second) continue;
-        if (joins) COT_CO_TRY(keys_memory.Take(KeyOf(row).size() + kSetEntryBytes));
+        if (joins) {
+          const auto [key, fresh] = keys.insert(WholeKeyOf(plan_, row));
+          if (!fresh) continue;
+          COT_CO_TRY(keys_memory.Take(key->size() + kSetEntryBytes));
+        }
         COT_CO_TRY(memory_.Take(row));
         found_.push_back(std::move(row));
         ++count_;
       }
       if (locks) locked_ = count_;
       if (count_ > kOptimisticRowsMax.value() && plan_.counts && x_.work.stands_alone() &&
-          x_.work.recycles_locks() && !ReadsMore()) {
+          x_.work.recycles_locks() && !is_view() && !plan_.calls_writers && !ReadsMore()) {
         co_return Refuse("40001", "the statement changes too many rows to run without locks");
       }
-      // A function that writes must not run before all rows are found.
-      if (plan_.calls_writers || !file_.IsDue(memory_.bytes())) continue;
+      if (!file_.IsDue(memory_.bytes())) continue;
       COT_CO_TRY(co_await AddValues());
       for (const Row& row : found_) {
         file_.Add(row, &spilled_);
@@ -195,9 +206,10 @@ class ModifyCursor final : public Cursor {
     }
   }
 
-  /// Appends the assigned values to each of the rows that were found.
+  /// Appends the assigned values to each of the rows that were found, unless a function among them
+  /// must see the rows that are changed before its own.
   Task<SqlStatus> AddValues() {
-    if (sources_.empty()) co_return SqlStatus();
+    if (sources_.empty() || plan_.calls_writers) co_return SqlStatus();
     Row values;
     for (Row& row : found_) {
       const Frame frame{.row = &row, .outer = outer_};
@@ -213,7 +225,7 @@ class ModifyCursor final : public Cursor {
   }
 
   Task<SqlStatus> ChangeAll(Batch* rows) {
-    const bool sees_conflicts = x_.work.isolation() != txn::Isolation::kReadCommitted;
+    const bool sees_conflicts = x_.work.isolation() != txn::Isolation::kReadCommitted || is_view();
     Work::Held now;
     for (std::size_t i = 0, looked_upto = 0; i < rows->size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
@@ -223,34 +235,44 @@ class ModifyCursor final : public Cursor {
         COT_CO_ASSIGN(now, co_await LookAgain(std::span(*rows).subspan(i, looked_upto - i)));
       }
       Row& row = (*rows)[i];
-      const auto first_value = row.end() - std::ssize(sources_);
+      const auto first_value = row.end() - (plan_.calls_writers ? 0 : std::ssize(sources_));
       Row values(std::make_move_iterator(first_value), std::make_move_iterator(row.end()));
       row.erase(first_value, row.end());
-      if (late) {
-        std::optional<std::string> stored = std::move(now[plan_.rules->table->prefix + KeyOf(row)]);
-        if (stored && IsLargeRow(*stored)) {
-          COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*stored));
-          if (!exists) stored.reset();
-        }
-        COT_CO_ASSIGN(const bool wanted, co_await Follow(&stored, &row, &values));
-        if (!wanted) {
-          --count_;
-          continue;
+      bool wanted = true;
+      if (MayBeOvertaken()) {
+        COT_CO_ASSIGN(wanted, co_await IsUnchanged(row));
+      }
+      if (wanted && late) {
+        COT_CO_ASSIGN(wanted, co_await Follow(std::move(now[WholeKeyOf(plan_, row)]), &row, &values));
+      }
+      if (wanted && values.size() < sources_.size()) {
+        COT_CO_TRY(co_await x_.Compute(&sources_, Frame{.row = &row, .outer = outer_}, &values));
+        if (MayBeOvertaken()) {
+          COT_CO_ASSIGN(wanted, co_await IsUnchanged(row));
         }
       }
-      COT_CO_TRY(co_await Change(&row, &values));
+      if (wanted) COT_CO_TRY(co_await Change(&row, &values));
+      if (!wanted || changer_.changed_table() == 0) --count_;
     }
     co_return SqlStatus();
+  }
+
+  /// Whether a trigger, a function or another WITH query may have changed a row that was found.
+  bool MayBeOvertaken() const { return x_.snapshot.has_other_writers() && !is_view(); }
+  Task<SqlResult<bool>> IsUnchanged(const Row& row) {
+    return changer_.IsUnchanged(WholeKeyOf(plan_, row), plan_.remove ? "deleted" : "updated");
   }
 
   /// What rows hold now that were found after the transaction had stopped locking. They are locked
   /// if that is possible; otherwise their writes fail if others write them from now on.
   Task<SqlResult<Work::Held>> LookAgain(std::span<const Row> rows) {
-    const LockRows::Target& target = lock_.targets.front();
-    const bool locks = x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix);
+    const LockRows::Target& target = lock_->targets.front();
+    // Only version 11 has trees, and then locks are always recycled.
+    const bool locks = plan_.tree != nullptr ||
+                       (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
     std::vector<std::string> keys;
     for (const Row& row : rows) {
-      keys.push_back(target.table->prefix + KeyOf(row));
+      keys.push_back(WholeKeyOf(plan_, row));
       if (locks && target.whole) keys.push_back(ReferenceKey(keys.back()));
     }
     Work::Held held;
@@ -264,65 +286,51 @@ class ModifyCursor final : public Cursor {
     co_return held;
   }
 
-  /// Brings a row and its values up to what is stored now. False: it is not to be changed any more.
-  Task<SqlResult<bool>> Follow(const std::optional<std::string>* stored, Row* row, Row* values) {
-    if (!*stored) co_return false;
-    const Table& table = *plan_.rules->table;
-    const std::span<Datum> own = std::span(*row).subspan(
-        static_cast<std::size_t>(plan_.places.first), static_cast<std::size_t>(plan_.places.count));
-    const std::string found = EncodeValues(table.types, own);
-    if (found == **stored) co_return true;
-    COT_CO_TRY(ReadRow(table, **stored, own));
-    if (found == EncodeValues(table.types, own)) co_return true;  // it is older than a column
+  /// Brings a row up to what is stored now, and clears its values if they are out of date. False:
+  /// it is not to be changed any more.
+  Task<SqlResult<bool>> Follow(std::optional<std::string> stored, Row* row, Row* values) {
+    COT_CO_ASSIGN(const LatestRow latest, co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
+    if (latest != LatestRow::kChanged) co_return latest == LatestRow::kSame;
     // A subquery would see what this statement has written by now.
-    if (ReadsMore())
+    if (ReadsMore() && !HidesFlushedWrites(x_))
       co_return Refuse("40001", "could not serialize access due to concurrent update");
     Batch one = {*row};
-    COT_CO_TRY(co_await x_.Filter(&lock_.condition, outer_, &one));
-    if (one.empty()) co_return false;
-    COT_CO_TRY(co_await x_.Compute(&sources_, Frame{.row = row, .outer = outer_}, values));
-    co_return true;
+    COT_CO_TRY(co_await x_.Filter(&lock_->condition, outer_, &one));
+    values->clear();
+    co_return !one.empty();
   }
 
-  /// Whether its expressions read or write other rows or keys.
+  /// Whether its expressions read or write other rows or keys. Requires: it is not of a view.
   bool ReadsMore() const {
     return std::ranges::any_of(sources_, ReachesOut) ||
-           std::ranges::any_of(lock_.condition, ReachesOut) ||
+           std::ranges::any_of(lock_->condition, ReachesOut) ||
            std::ranges::any_of(plan_.returning, CallsOnKeys);
-  }
-
-  const std::string& KeyOf(const Row& row) const {
-    return row[static_cast<std::size_t>(plan_.key_place)].text();
-  }
-
-  /// Writing over a newer version of the row would leave that one's index entries behind.
-  Task<SqlStatus> CheckUnchanged(std::string key, const Row* found) {
-    const SqlResult<Row> now = co_await writer_.Read(std::move(key));
-    if (!now && now.error().state != "XX002") co_return std::unexpected(now.error());
-    const std::vector<Oid>& types = plan_.rules->table->types;
-    if (now && EncodeValues(types, *now) == EncodeValues(types, *found)) co_return SqlStatus();
-    co_return Refuse(
-        "0A000",
-        "changing a row that a function of the same statement has changed is not supported");
   }
 
   Task<SqlStatus> Change(Row* wide, Row* values) {
     const Frame frame{.row = wide, .outer = outer_};
-    const auto own = wide->begin() + plan_.places.first;
-    const Row before(own, own + plan_.places.count);
-    std::string key = (*wide)[static_cast<std::size_t>(plan_.key_place)].text();
-    if (plan_.calls_writers) COT_CO_TRY(co_await CheckUnchanged(key, &before));
-    if (plan_.remove) {
-      COT_CO_TRY(co_await writer_.Remove(std::move(key), before, entries_.get()));
+    RowChanger::Found found;
+    if (is_view()) {
+      COT_CO_TRY(co_await x_.Compute(&plan_.old_values, frame, &found.row));
+      std::ranges::copy(found.row, wide->begin() + plan_.places.first);
     } else {
-      Row after = before;
+      found = FoundRowOf(plan_, *wide);
+    }
+    if (plan_.remove) {
+      COT_CO_TRY(co_await changer_.Remove(std::move(found), entries_.get()));
+    } else {
+      Row after = found.row;
       for (std::size_t i = 0; i < values->size(); ++i) {
         after[static_cast<std::size_t>(plan_.assignments[i].column)] = std::move((*values)[i]);
       }
-      COT_CO_TRY(co_await writer_.Update(std::move(key), before, &after));
-      std::ranges::move(after, own);
+      COT_CO_TRY(co_await changer_.Update(std::move(found), &after));
+      if (changer_.changed_table() != 0) std::ranges::move(after, wide->begin() + plan_.places.first);
     }
-    if (plan_.returning.empty()) co_return SqlStatus();
+    if (plan_.returning.empty() || changer_.changed_table() == 0) co_return SqlStatus();
+    if (plan_.tree != nullptr) {
+      (*wide)[static_cast<std::size_t>(plan_.key_place) + 1] =
+          Datum(std::int64_t{changer_.changed_table()});
+    }
     Row& out = returned_.rows().emplace_back();
     COT_CO_TRY(co_await x_.Compute(&plan_.returning, frame, &out));
     co_return x_.Keep(out);
@@ -331,9 +339,9 @@ class ModifyCursor final : public Cursor {
   const Modify& plan_;
   Execution& x_;
   const Frame* const outer_;
-  const LockRows& lock_;
+  const LockRows* const lock_;
   const std::unique_ptr<Cursor> inner_;
-  TableWriter writer_;
+  RowChanger changer_;
   Memory memory_;
   SpillFile file_;
   SpillFile::Run spilled_;           // the rows that were found first
@@ -353,6 +361,7 @@ std::unique_ptr<Cursor> Insert::OpenCursor(Execution& x, const Frame& frame) con
   return std::make_unique<InsertCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Modify::OpenCursor(Execution& x, const Frame& frame) const {
+  if (!actions.empty()) return OpenMerge(*this, x, frame);
   return std::make_unique<ModifyCursor>(*this, x, frame);
 }
 

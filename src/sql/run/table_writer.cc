@@ -12,6 +12,8 @@
 #include "sql/run/locking.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
+#include "sql/run/triggers.h"
+#include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
@@ -33,25 +35,40 @@ SqlStatus CheckPendingKeys(std::size_t count) {
 
 }  // namespace
 
-std::string TextOfRow(const Table& table, const Row& row) {
-  std::string out;
-  for (std::size_t i = 0; i < table.types.size(); ++i) {
-    if (table.stored.columns(static_cast<int>(i)).dropped()) continue;
-    if (!out.empty()) out += ", ";
-    out += row[i].is_null() ? "null" : ToText(table.types[i], row[i], {});
-  }
-  return "(" + out + ")";
-}
-
-std::string TextOfKey(const Table& table, std::span<const int> columns, const Row& row) {
+std::string FailingRowDetail(const SessionState& session, const Table& table, const Row& row) {
+  if (IsRowSecurityActive(session, table)) return "";
   std::string names, values;
-  for (const int column : columns) {
-    const auto at = static_cast<std::size_t>(column);
+  bool hides = false;
+  for (int i = 0; i < table.stored.columns_size(); ++i) {
+    if (table.stored.columns(i).dropped()) continue;
+    if (!MayShowColumn(session, table, i)) {
+      hides = true;
+      continue;
+    }
+    const auto at = static_cast<std::size_t>(i);
     if (!names.empty()) names += ", ", values += ", ";
-    names += table.stored.columns(column).name();
+    names += table.stored.columns(i).name();
     values += row[at].is_null() ? "null" : ToText(table.types[at], row[at], {});
   }
-  return fmt::format("Key ({})=({})", names, values);
+  if (!hides) return fmt::format("Failing row contains ({}).", values);
+  return names.empty() ? "" : fmt::format("Failing row contains ({}) = ({}).", names, values);
+}
+
+std::string TextOfKey(const SessionState& session, const Table& table, std::span<const int> columns,
+                      const Row& values) {
+  std::string names, texts;
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (!MayShowColumn(session, table, columns[i])) return "";
+    if (i > 0) names += ", ", texts += ", ";
+    names += table.stored.columns(columns[i]).name();
+    const Oid type = table.types[static_cast<std::size_t>(columns[i])];
+    texts += values[i].is_null() ? "null" : ToText(type, values[i], {});
+  }
+  return fmt::format("Key ({})=({})", names, texts);
+}
+
+bool HasSameLayout(const Table& was, const Table& is) {
+  return was.types == is.types && was.Storages() == is.Storages();
 }
 
 TableWriter::TableWriter(const TableRules& rules, Execution& execution)
@@ -59,6 +76,10 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
   x_.work.NoteWriting(table_.oid(), x_.session.catalog);
   x_.work.LimitBuffer(WorkMemory(x_.session));
   if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
+  replica_ = (!rules.children.empty() || !table_.stored.foreign_keys().empty()) &&
+             IsReplica(x_.session);
+  has_deferrable_ = std::ranges::any_of(
+      rules.entries, [](const TableRules::Entry& entry) { return entry.index->deferrable(); });
 }
 
 Task<SqlStatus> TableWriter::KeepViews() {
@@ -66,14 +87,19 @@ Task<SqlStatus> TableWriter::KeepViews() {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Check(Row* row) {
-  const Frame frame{.row = row};
+Task<SqlStatus> TableWriter::Generate(Row* row) {
   for (const auto& [column, value] : rules_.generated) {
     const std::vector<ExprPtr> one = {value};
     Row out;
-    COT_CO_TRY(co_await x_.Compute(&one, frame, &out));
+    COT_CO_TRY(co_await x_.Compute(&one, Frame{.row = row}, &out));
     (*row)[static_cast<std::size_t>(column)] = std::move(out[0]);
   }
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> TableWriter::Check(Row* row) {
+  const Frame frame{.row = row};
+  if (!rules_.generated.empty()) COT_CO_TRY(co_await Generate(row));
   for (int i = 0; i < table_.stored.columns_size(); ++i) {
     const catalog::Column& column = table_.stored.columns(i);
     if (!column.not_null() || column.dropped() || !(*row)[static_cast<std::size_t>(i)].is_null()) {
@@ -84,7 +110,7 @@ Task<SqlStatus> TableWriter::Check(Row* row) {
     error.message =
         fmt::format("null value in column \"{}\" of relation \"{}\" violates not-null constraint",
                     column.name(), table_.name());
-    error.detail = fmt::format("Failing row contains {}.", TextOfRow(table_, *row));
+    error.detail = FailingRowDetail(x_.session, table_, *row);
     co_return std::unexpected(std::move(error));
   }
   for (const TableRules::Check& check : rules_.checks) {
@@ -95,7 +121,7 @@ Task<SqlStatus> TableWriter::Check(Row* row) {
     error.schema = x_.session.catalog->SchemaName(table_.stored.schema());
     error.message = fmt::format("new row for relation \"{}\" violates check constraint \"{}\"",
                                 table_.name(), check.name);
-    error.detail = fmt::format("Failing row contains {}.", TextOfRow(table_, *row));
+    error.detail = FailingRowDetail(x_.session, table_, *row);
     co_return std::unexpected(std::move(error));
   }
   co_return SqlStatus();
@@ -131,9 +157,11 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
       AppendKey(types[i], values[i], rule.index->parts(static_cast<int>(i)).descending(),
                 entry.key);
     }
-    // NULLs equal nothing.
-    entry.unique = rule.index->unique() && (std::ranges::none_of(values, &Datum::is_null) ||
-                                            COT_SQL_MUTANT(kNullsAreEqual));
+    const bool comparable = rule.index->nulls_not_distinct() ||
+                            std::ranges::none_of(values, &Datum::is_null) ||
+                            COT_SQL_MUTANT(kNullsAreEqual);
+    entry.unique = rule.index->unique() && comparable;
+    if (rule.index->deferrable() && comparable) entry.values_size = entry.key.size();
     if (!entry.unique) entry.key += row_key;
     for (const std::uint32_t column : rule.index->include()) {
       types.push_back(table_.types[column - 1]);
@@ -145,15 +173,20 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
   co_return out;
 }
 
+SqlStatus TableWriter::Write(std::string key, std::optional<std::string> value) {
+  if (const auto known = prefetched_.find(key); known != prefetched_.end()) known->second = value;
+  return value ? x_.work.Put(std::move(key), std::move(*value)) : x_.work.Remove(std::move(key));
+}
+
 SqlStatus TableWriter::Put(const Row& row, const Record& record) {
-  COT_TRY(x_.work.Put(record.key,
-                      EncodeValues(table_.types, std::span(row).first(table_.types.size()))));
-  for (const Entry& entry : record.entries) COT_TRY(x_.work.Put(entry.key, entry.value));
+  COT_TRY(Write(record.key, EncodeValues(table_.types, std::span(row).first(table_.types.size()))));
+  for (const Entry& entry : record.entries) COT_TRY(Write(entry.key, entry.value));
   return {};
 }
 
 Task<SqlStatus> TableWriter::PutLarge(const Row* row, const Record* record) {
-  for (const Entry& entry : record->entries) COT_CO_TRY(x_.work.Put(entry.key, entry.value));
+  for (const Entry& entry : record->entries) COT_CO_TRY(Write(entry.key, entry.value));
+  prefetched_.erase(record->key);
   co_return co_await PutLargeRow(&x_, &table_, record->key, row);
 }
 
@@ -172,14 +205,16 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
     } else {
       COT_CO_TRY(Put((*rows)[i], records[i]));
     }
+    if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(&(*rows)[i], &records[i], nullptr));
   }
   const auto inserted = static_cast<std::int64_t>(rows->size());
   x_.session.statistics.NoteWrite(rules_.table, inserted, inserted);
-  for (const Row& row : *rows) NeedParents(row, nullptr);
+  for (const Row& row : *rows) COT_CO_TRY(NeedParents(row, nullptr));
   for (std::size_t i = 0; views_ != nullptr && i < records.size(); ++i) {
     RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
+  if (!records.empty()) last_key_ = std::move(records.back().key);
   if (!x_.work.IsOwn(table_.prefix)) COT_CO_TRY(CheckPendingKeys(needs_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
@@ -189,6 +224,7 @@ Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
   std::vector<Record> records;
   for (const Row& row : *rows) {
     COT_CO_ASSIGN(Record record, co_await RecordOf(&row, table_.prefix + row.back().text()));
+    if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(&row, &record, nullptr));
     records.push_back(std::move(record));
   }
   COT_CO_TRY(co_await RefuseTakenEntries(&records, rows));
@@ -211,7 +247,7 @@ Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
 Task<SqlStatus> TableWriter::WriteSorted(Sorter* entries) {
   for (;;) {
     COT_CO_ASSIGN(const Batch pairs, co_await entries->Next(kBatchRows.value()));
-    if (pairs.empty()) co_return SqlStatus();
+    if (pairs.empty()) co_return co_await CheckUnique(/*may_defer=*/false);
     for (const Row& pair : pairs) {
       COT_CO_TRY(pair[1].is_null() ? x_.work.Remove(pair[0].text())
                                    : x_.work.Put(pair[0].text(), pair[1].text()));
@@ -240,7 +276,7 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
       if (there != nullptr && there->has_value()) {
         COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(**there));
         if (other.row_key != (*rows)[i].back().text())
-          co_return std::unexpected(Duplicate(*entry.index, (*rows)[i]));
+          co_return std::unexpected(DuplicateKey(x_.session, table_, *entry.index, (*rows)[i]));
       }
       if (there != nullptr) *there = entry.value;
       COT_CO_TRY(x_.work.Put(entry.key, entry.value));
@@ -255,37 +291,18 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   const bool moves = table_.primary() != nullptr && KeyOf(*after) != old.key;
   COT_CO_ASSIGN(Record now, co_await RecordOf(after, moves ? KeyOf(*after) : old.key));
 
-  const auto had = [&old](const std::string& one) {
-    return std::ranges::find(old.entries, one, &Entry::key) != old.entries.end();
-  };
-  const Batch rows = {*after};
-  std::vector<Claim> claims;
-  if (moves) claims.push_back({.key = now.key, .index = table_.primary(), .row = after});
-  for (const Entry& entry : now.entries) {
-    if (!entry.unique || had(entry.key)) continue;
-    claims.push_back({.key = entry.key, .index = entry.index, .row = after});
-  }
-  if (locks()) {
-    for (const Entry& entry : old.entries) {
-      if (entry.unique &&
-          std::ranges::find(now.entries, entry.key, &Entry::key) == now.entries.end())
-        claims.push_back({.key = entry.key});
-    }
-    // Who counts on the row counts on what it is unique by.
-    if (!claims.empty()) claims.push_back({.key = old.key});
-    if (!claims.empty()) COT_CO_TRY(co_await Take(std::move(claims)));
-  } else {
-    for (const Claim& claim : claims)
-      COT_CO_TRY(co_await RefuseTaken(claim.index, {claim.key}, &rows));
-  }
+  const bool keeps_keys =
+      !moves && std::ranges::equal(old.entries, now.entries, {}, &Entry::key, &Entry::key);
+  if (!keeps_keys) COT_CO_TRY(co_await TakeChanged(&old, &now, after));
   if (MayBeLarge(before)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
-  if (moves) COT_CO_TRY(x_.work.Remove(old.key));
+  if (moves) COT_CO_TRY(Write(old.key, std::nullopt));
   if (moves) COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
     if (std::ranges::find(now.entries, entry.key, &Entry::key) == now.entries.end()) {
-      COT_CO_TRY(x_.work.Remove(entry.key));
+      COT_CO_TRY(Write(entry.key, std::nullopt));
     }
   }
+  if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(after, &now, &old));
   std::erase_if(now.entries, [&old](const Entry& entry) {
     return std::ranges::any_of(old.entries, [&entry](const Entry& was) {
       return was.key == entry.key && was.value == entry.value;
@@ -297,14 +314,15 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     COT_CO_TRY(Put(*after, now));
   }
   x_.session.statistics.NoteWrite(rules_.table, 1, 0);
-  NeedParents(*after, &before);
+  COT_CO_TRY(NeedParents(*after, &before));
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = before};
     RowChange came{.key = now.key.substr(table_.prefix.size()), .after = *after};
     COT_CO_TRY(co_await views_->Take(std::move(went)));
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
-  NoteLostKeys(before, after);
+  last_key_ = std::move(now.key);
+  if (notes_lost_keys_) NoteLostKeys(before, after);
   COT_CO_TRY(CheckPendingKeys(needs_.size() + lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
@@ -316,6 +334,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
     std::vector<Claim> claims;
     for (const Entry& entry : old.entries) {
       if (entry.unique) claims.push_back({.key = entry.key});
+      if (entry.values_size > 0) claims.push_back({.key = entry.key.substr(0, entry.values_size)});
     }
     if (!claims.empty()) COT_CO_TRY(co_await Take(std::move(claims)));
   }
@@ -332,7 +351,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
     COT_CO_TRY(co_await views_->Take(std::move(went)));
   }
   x_.session.statistics.NoteWrite(rules_.table, 1, -1);
-  NoteLostKeys(row, nullptr);
+  if (notes_lost_keys_) NoteLostKeys(row, nullptr);
   COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();

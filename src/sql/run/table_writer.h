@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,14 +14,21 @@
 namespace coterie::sql {
 
 class InlineViews;
+class RowStore;
 class Sorter;
 
 /// Writes a table's rows and all that goes with them, by its rules. Errors: 23502, 23505, 23514,
-/// 23503 and those of expressions. Nothing of a call is written if it fails.
+/// 23503 and those of expressions. Nothing of a call is written if it fails. It knows nothing of
+/// triggers, policies and partitions: statements write through a RowChanger.
 class TableWriter {
  public:
   /// All outlive it.
   TableWriter(const TableRules& rules, Execution& execution);
+
+  /// Fills in the row's generated columns.
+  runtime::Task<SqlStatus> Generate(Row* row);
+  /// The same, and tests NOT NULL and CHECK. Insert and Update do that too.
+  runtime::Task<SqlStatus> Check(Row* row);
 
   /// `rows`: the values of all columns. Generated ones are filled in.
   /// `key`: of the only one, behind the table's prefix; "": each has its own.
@@ -41,18 +49,41 @@ class TableWriter {
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);
 
-  /// The key of a row that `row` would be in the way of, by one index or, null, any that is unique;
-  /// empty: there is none.
+  /// The key, with its prefix, of the row that Insert or Update has written last.
+  const std::string& last_key() const { return last_key_; }
+
+  using Arbiters = std::vector<const catalog::Index*>;  ///< none: all unique indexes
+  /// The key of a row that `row` would be in the way of; empty: there is none.
   runtime::Task<SqlResult<std::optional<std::string>>> FindConflict(Row* row,
-                                                                    const catalog::Index* index);
+                                                                    const Arbiters* arbiters);
+  /// Looks up, in a few requests, what FindConflict and Insert will need for these rows, and Read
+  /// too if `reads`. Requires: only this writer changes the table until ForgetPrefetched.
+  runtime::Task<SqlStatus> Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads);
+  void ForgetPrefetched() { prefetched_.clear(); }
   /// What the row behind a key has.
   runtime::Task<SqlResult<Row>> Read(std::string key);
 
-  /// Does the actions of foreign keys, and checks that the keys hold. To be called when the
-  /// statement has changed all of its rows.
+  /// Checks deferrable unique constraints, does the actions of foreign keys, and checks that those
+  /// hold. To be called when the statement has changed all of its rows.
   runtime::Task<SqlStatus> Finish();
   /// The part of that which brings inline views up to date.
   runtime::Task<SqlStatus> KeepViews();
+  /// The part that checks deferrable unique constraints. `may_defer` false: also deferred ones.
+  runtime::Task<SqlStatus> CheckUnique(bool may_defer);
+  /// Whether Finish has more to do than KeepViews.
+  bool has_checks() const { return !needs_.empty() || !lost_keys_.empty() || !unchecked_.empty(); }
+
+  // For a table with AFTER triggers, among which foreign keys take their turn (after_events.h).
+
+  /// False: Update and Remove leave NoteLostKeys to the caller.
+  void set_notes_lost_keys(bool notes) { notes_lost_keys_ = notes; }
+  /// Notes for Finish that the row's key has changed, or (`after` null) is gone. `moved`: the row
+  /// is now in another partition.
+  void NoteLostKeys(const Row& before, const Row* after, bool moved = false);
+  /// Finish adds the references that have no parent to `missing`, instead of failing.
+  void ReportMissingParents(std::set<std::string>* missing) { missing_parents_ = missing; }
+  /// Checks those of the row's references again.
+  runtime::Task<SqlStatus> RecheckParents(const Row* row, const std::set<std::string>* missing);
 
  private:
   struct Entry {
@@ -60,15 +91,18 @@ class TableWriter {
     std::string value;
     const catalog::Index* index;
     bool unique;  // there must be no other
+    /// Of a deferrable constraint: no other key may begin with so many of its bytes; 0: any may.
+    std::size_t values_size = 0;
   };
   struct Record {
     std::string key;  // whole
     std::vector<Entry> entries;
   };
 
-  runtime::Task<SqlStatus> Check(Row* row);
   runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key);
   std::string KeyOf(const Row& row) const;
+  /// Nullopt removes the key.
+  SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlStatus Put(const Row& row, const Record& record);
   /// The same for a row that MayBeLarge.
   runtime::Task<SqlStatus> PutLarge(const Row* row, const Record* record);
@@ -93,16 +127,26 @@ class TableWriter {
                                        const Batch* rows);
   /// Which of the keys is there already, or comes twice; empty: none.
   runtime::Task<SqlResult<std::optional<std::size_t>>> FirstTaken(std::vector<std::string> keys);
-  SqlError Duplicate(const catalog::Index& index, const Row& row) const;
+  /// Takes the unique keys that an updated row gets.
+  runtime::Task<SqlStatus> TakeChanged(const Record* old, const Record* now, const Row* after);
+  runtime::Task<SqlStatus> Fetch(std::vector<std::string> keys);
+  /// The keys of the record that the arbiters decide by, with whether each is the row's own.
+  std::vector<std::pair<std::string, bool>> ArbiterKeys(const Record& record,
+                                                        const Arbiters& arbiters) const;
+
+  // deferrable_unique.cc
+  /// Notes the values of deferrable constraints that `now` has and `old`, which may be null, lacks.
+  runtime::Task<SqlStatus> NoteUnchecked(const Row* row, const Record* now, const Record* old);
 
   // foreign_keys.cc
-  void NeedParents(const Row& row, const Row* before);
+  /// Error: 23503, a key with MATCH FULL is partly NULL.
+  SqlStatus NeedParents(const Row& row, const Row* before);
+  /// `rechecks`: triggers have run since the rows were written, and may have changed them.
+  runtime::Task<SqlStatus> CheckParents(bool rechecks);
   /// Has the rows stay that are referred to, with their keys.
   runtime::Task<SqlStatus> HoldParents();
   /// Nobody refers to the row any more who has not been seen.
   runtime::Task<SqlStatus> Unhold(std::string row_key);
-  /// Notes for Finish that the row's key has changed, or (`after` null) is gone.
-  void NoteLostKeys(const Row& before, const Row* after);
   runtime::Task<SqlStatus> TellChild(const TableRules::Child* child, Row keys,
                                      std::optional<Row> now);
   /// `may_defer`: it is NO ACTION, which the transaction may put off.
@@ -112,6 +156,13 @@ class TableWriter {
   Execution& x_;
   const Table& table_;
   std::shared_ptr<InlineViews> views_;  // null: it has none
+  bool replica_ = false;                // session_replication_role, if it has foreign keys
+  bool has_deferrable_ = false;
+  bool notes_lost_keys_ = true;
+  std::set<std::string>* missing_parents_ = nullptr;
+  std::string last_key_;
+  std::map<std::string, std::optional<std::string>> prefetched_;  // locked, if locks() was true
+  std::map<const catalog::Index*, std::shared_ptr<RowStore>> unchecked_;  // for CheckUniqueValues
   /// What must be there once the statement has changed all of its rows.
   struct Need {
     const catalog::ForeignKey* key;
@@ -137,9 +188,24 @@ class TableWriter {
   std::vector<LostKey> lost_keys_;
 };
 
-/// "(1, abc, null)", as errors show a row.
-std::string TextOfRow(const Table& table, const Row& row);
-/// "Key (a, b)=(1, 2)".
-std::string TextOfKey(const Table& table, std::span<const int> columns, const Row& row);
+/// "Failing row contains (1, abc, null).", with the columns that the user may see; "": none.
+std::string FailingRowDetail(const SessionState& session, const Table& table, const Row& row);
+/// "Key (a, b)=(1, 2)"; "": the user may not see those columns. `values`: one for each.
+std::string TextOfKey(const SessionState& session, const Table& table, std::span<const int> columns,
+                      const Row& values);
+/// 23505. `row`: all columns.
+SqlError DuplicateKey(const SessionState& session, const Table& table, const catalog::Index& index,
+                      const Row& row);
+
+/// Checks a deferrable unique constraint. Each of `values` is the beginning of an index key, and
+/// then the values of the constraint's columns. Error: 23505.
+runtime::Task<SqlStatus> CheckUniqueValues(Execution* execution, const Table* table,
+                                           const catalog::Index* index, Batch values);
+/// Repeats a check that failed and was deferred. Error: 23503.
+runtime::Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
+                                           const catalog::ForeignKey* key, Row event);
+
+/// Whether rows and index entries that are written for one version of a table fit the other.
+bool HasSameLayout(const Table& was, const Table& is);
 
 }  // namespace coterie::sql

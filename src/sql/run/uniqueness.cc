@@ -15,22 +15,28 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-SqlError TableWriter::Duplicate(const catalog::Index& index, const Row& row) const {
-  SqlError error{.state = "23505", .table = table_.name(), .constraint = index.name()};
-  error.schema = x_.session.catalog->SchemaName(table_.stored.schema());
+SqlError DuplicateKey(const SessionState& session, const Table& table, const catalog::Index& index,
+                      const Row& row) {
+  SqlError error{.state = "23505", .table = table.name(), .constraint = index.name()};
+  error.schema = session.catalog->SchemaName(table.stored.schema());
   error.message =
       fmt::format("duplicate key value violates unique constraint \"{}\"", index.name());
   std::vector<int> columns;
+  Row values;
   for (const catalog::IndexPart& part : index.parts()) {
-    if (part.column() != 0) columns.push_back(static_cast<int>(part.column()) - 1);
+    if (part.column() == 0) continue;
+    columns.push_back(static_cast<int>(part.column()) - 1);
+    values.push_back(row[part.column() - 1]);
   }
-  error.detail = TextOfKey(table_, columns, row) + " already exists.";
+  error.detail = TextOfKey(session, table, columns, values);
+  if (!error.detail.empty()) error.detail += " already exists.";
   return error;
 }
 
 bool TableWriter::locks() const { return x_.work.locks_writes() && !x_.work.IsOwn(table_.prefix); }
 
 Task<SqlResult<std::optional<std::string>>> TableWriter::Look(std::string key) {
+  if (const auto known = prefetched_.find(key); known != prefetched_.end()) co_return known->second;
   if (!locks()) co_return co_await x_.work.Get(std::move(key));
   COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {key}));
   co_return std::move(held[key]);
@@ -38,17 +44,21 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::Look(std::string key) {
 
 Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims) {
   std::vector<std::string> keys;
-  for (const Claim& claim : claims) keys.push_back(claim.key);
+  for (const Claim& claim : claims) {
+    if (!prefetched_.contains(claim.key)) keys.push_back(claim.key);
+  }
   COT_CO_ASSIGN(const Work::Held held, co_await LockKeys(&x_, std::move(keys)));
   std::set<std::string_view> wanted;
   for (const Claim& claim : claims) {
     if (claim.index == nullptr) continue;
-    const auto now = held.find(claim.key);
-    const bool taken = now != held.end() && now->second.has_value();
+    const Work::Held& known = prefetched_.contains(claim.key) ? prefetched_ : held;
+    const auto now = known.find(claim.key);
+    const bool taken = now != known.end() && now->second.has_value();
     const std::size_t before = wanted.size();
     wanted.insert(wanted.end(), claim.key);  // keys often ascend
     const bool twin = wanted.size() == before && !COT_SQL_MUTANT(kTwins);
-    if (taken || twin) co_return std::unexpected(Duplicate(*claim.index, *claim.row));
+    if (taken || twin)
+      co_return std::unexpected(DuplicateKey(x_.session, table_, *claim.index, *claim.row));
   }
   co_return SqlStatus();
 }
@@ -79,6 +89,8 @@ Task<SqlResult<std::optional<std::size_t>>> TableWriter::FirstTaken(std::vector<
   }
   if (wanted.empty()) co_return std::nullopt;
   if (wanted.size() == 1) {
+    if (const auto known = prefetched_.find(wanted.begin()->first); known != prefetched_.end())
+      co_return known->second ? std::optional(std::size_t{0}) : std::nullopt;
     COT_CO_ASSIGN(const std::optional<std::string> one,
                   co_await x_.work.Get(wanted.begin()->first));
     co_return one ? std::optional(std::size_t{0}) : std::nullopt;
@@ -108,7 +120,7 @@ Task<SqlStatus> TableWriter::RefuseTaken(const catalog::Index* index, std::vecto
                                          const Batch* rows) {
   COT_CO_ASSIGN(const std::optional<std::size_t> taken, co_await FirstTaken(std::move(keys)));
   if (!taken) co_return SqlStatus();
-  co_return std::unexpected(Duplicate(*index, (*rows)[*taken]));
+  co_return std::unexpected(DuplicateKey(x_.session, table_, *index, (*rows)[*taken]));
 }
 
 Task<SqlStatus> TableWriter::RefuseTaken(const std::vector<Record>* records, const Batch* rows) {
@@ -138,24 +150,113 @@ Task<SqlStatus> TableWriter::RefuseTakenEntries(const std::vector<Record>* recor
   co_return SqlStatus();
 }
 
-Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
-                                                                      const catalog::Index* index) {
-  COT_CO_TRY(co_await Check(row));
-  const catalog::Index* const primary = table_.primary();
-  const std::string key = primary != nullptr ? KeyOf(*row) : table_.prefix;
-  if (primary != nullptr && (index == nullptr || index == primary)) {
-    COT_CO_ASSIGN(const std::optional<std::string> found, co_await Look(key));
-    if (found) co_return key.substr(table_.prefix.size());
+Task<SqlStatus> TableWriter::TakeChanged(const Record* old, const Record* now, const Row* after) {
+  const auto has = [](const Record* record, const std::string& key) {
+    return std::ranges::find(record->entries, key, &Entry::key) != record->entries.end();
+  };
+  std::vector<Claim> claims;
+  if (now->key != old->key)
+    claims.push_back({.key = now->key, .index = table_.primary(), .row = after});
+  for (const Entry& entry : now->entries) {
+    if (entry.unique && !has(old, entry.key))
+      claims.push_back({.key = entry.key, .index = entry.index, .row = after});
   }
-  COT_CO_ASSIGN(const Record record, co_await RecordOf(row, key));
+  if (!locks()) {
+    for (const Claim& claim : claims) {
+      const Batch rows = {*after};
+      COT_CO_TRY(co_await RefuseTaken(claim.index, {claim.key}, &rows));
+    }
+    co_return SqlStatus();
+  }
+  for (const Entry& entry : old->entries) {
+    if (has(now, entry.key)) continue;
+    if (entry.unique) claims.push_back({.key = entry.key});
+    if (entry.values_size > 0) claims.push_back({.key = entry.key.substr(0, entry.values_size)});
+  }
+  if (claims.empty()) co_return SqlStatus();
+  // FOR KEY SHARE relies on all unique keys of the row, so the row's lock is upgraded.
+  claims.push_back({.key = old->key});
+  co_return co_await Take(std::move(claims));
+}
+
+std::vector<std::pair<std::string, bool>> TableWriter::ArbiterKeys(const Record& record,
+                                                                   const Arbiters& arbiters) const {
+  const auto decides = [&](const catalog::Index* index) {
+    return arbiters.empty() || std::ranges::count(arbiters, index) > 0;
+  };
+  std::vector<std::pair<std::string, bool>> out;
+  if (table_.primary() != nullptr && decides(table_.primary())) out.emplace_back(record.key, true);
   for (const Entry& entry : record.entries) {
-    if (!entry.unique || (index != nullptr && entry.index != index)) continue;
-    COT_CO_ASSIGN(const std::optional<std::string> found, co_await Look(entry.key));
+    if (entry.unique && decides(entry.index)) out.emplace_back(entry.key, false);
+  }
+  return out;
+}
+
+Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
+                                                                      const Arbiters* arbiters) {
+  COT_CO_TRY(co_await Check(row));
+  COT_CO_ASSIGN(const Record record,
+                co_await RecordOf(row, table_.primary() != nullptr ? KeyOf(*row) : table_.prefix));
+  for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
+    COT_CO_ASSIGN(const std::optional<std::string> found, co_await Look(key));
     if (!found) continue;
+    if (is_row) co_return key.substr(table_.prefix.size());
     COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
     co_return std::string(other.row_key);
   }
   co_return std::nullopt;
+}
+
+Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys) {
+  std::ranges::sort(keys);
+  keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  std::erase_if(keys, [this](const std::string& key) { return prefetched_.contains(key); });
+  if (locks()) {
+    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, std::move(keys)));
+    prefetched_.merge(held);
+    co_return SqlStatus();
+  }
+  for (auto begin = keys.begin(); begin != keys.end();) {
+    const auto end = std::ranges::upper_bound(begin, keys.end(), StorageOf(*begin), {}, StorageOf);
+    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany({begin, end}));
+    for (auto value = values.begin(); begin != end; ++begin, ++value)
+      prefetched_.emplace(std::move(*begin), std::move(*value));
+  }
+  co_return SqlStatus();
+}
+
+// The arbiters' keys come first, so that no more is locked than for one row after the other.
+Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads) {
+  const bool has_primary = table_.primary() != nullptr;
+  std::vector<Record> records;
+  std::vector<std::string> keys;
+  for (Row row : *rows) {
+    // A row that fails does so again in its turn.
+    const SqlStatus checked = co_await Check(&row);
+    if (!checked) break;
+    SqlResult<Record> record = co_await RecordOf(&row, has_primary ? KeyOf(row) : table_.prefix);
+    if (!record) break;
+    for (auto& [key, is_row] : ArbiterKeys(*record, *arbiters)) keys.push_back(std::move(key));
+    records.push_back(std::move(*record));
+  }
+  COT_CO_TRY(co_await Fetch(std::exchange(keys, {})));
+  for (Record& record : records) {
+    bool conflicts = false;
+    for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
+      const auto found = prefetched_.find(key);
+      if (found == prefetched_.end() || !found->second) continue;
+      conflicts = true;
+      if (is_row || !reads) continue;
+      COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found->second));
+      keys.push_back(table_.prefix + std::string(other.row_key));
+    }
+    if (conflicts) continue;
+    if (has_primary) keys.push_back(std::move(record.key));
+    for (Entry& entry : record.entries) {
+      if (entry.unique || (has_primary && locks())) keys.push_back(std::move(entry.key));
+    }
+  }
+  co_return co_await Fetch(std::move(keys));
 }
 
 }  // namespace coterie::sql
