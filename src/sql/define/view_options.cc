@@ -6,7 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "sql/bind/write_target.h"
 #include "sql/catalog/view_options.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -38,12 +40,28 @@ void EraseViewOption(std::string_view name, catalog::Relation* view) {
   if (found != all.end()) all.erase(found);
 }
 
+SqlStatus AddCheckOption(std::string_view value, const Database& database, catalog::Relation* view) {
+  if (value != "local" && value != "cascaded") {
+    return Refuse("22023",
+                  fmt::format("invalid value for enum option \"{}\": {}", kCheckOption, value));
+  }
+  if (!database.host.has_feature(Feature::kSqlTriggers))
+    return Refuse("0A000", "WITH CHECK OPTION needs format version 11");
+  EraseViewOption(kCheckOption, view);
+  view->add_options(fmt::format("{}={}", kCheckOption, value));
+  return {};
+}
+
 }  // namespace
 
 SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
   for (const Node* node : options) {
     const std::string_view name = node->def_elem->defname;
     const std::string value = ViewOptionValue(node->def_elem->arg);
+    if (name == kCheckOption) {
+      COT_TRY(AddCheckOption(ToLower(value), database, view));
+      continue;
+    }
     const SqlResult<Datum> on = FromText(type_oid::kBool, -1, value, {});
     if (!on) {
       return Refuse("22023",
@@ -71,6 +89,28 @@ void ResetViewOptions(Nodes options, const Database& database, catalog::Relation
     EraseViewOption(name, view);
     if (name == kSecurityBarrier) NoteWhetherBarrier(database, view);
   }
+}
+
+SqlStatus SetCheckOption(PgQuery__ViewCheckOption option, SessionState& session,
+                         catalog::Relation* view) {
+  if (option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
+    const bool local = option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION;
+    COT_TRY(AddCheckOption(local ? "local" : "cascaded", session.database, view));
+  }
+  return CheckCheckOption(session, *view);
+}
+
+SqlStatus CheckCheckOption(SessionState& session, const catalog::Relation& view) {
+  if (CheckOptionOf(view).empty()) return {};
+  Binder binder(session, {}, {});
+  binder.BypassSecurity();
+  std::optional<std::string> reason =
+      WriteTarget(binder).WhyNotThrough(std::make_shared<const Table>(view));
+  if (!reason) return {};
+  return std::unexpected(
+      SqlError{.state = "0A000",
+               .message = "WITH CHECK OPTION is supported only on automatically updatable views",
+               .hint = std::move(*reason)});
 }
 
 }  // namespace coterie::sql

@@ -3,7 +3,7 @@
 #include "sql/catalog/catalog.h"
 #include "sql/error.h"
 #include "sql/parse/tree.h"
-#include "sql/state/database.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 
@@ -17,5 +17,11 @@ SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relat
 SqlStatus ReplaceViewOptions(Nodes options, const Database& database, catalog::Relation* view);
 /// ALTER VIEW ... RESET.
 void ResetViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+
+/// Adds the WITH CHECK OPTION of CREATE VIEW to its options, and calls CheckCheckOption.
+SqlStatus SetCheckOption(PgQuery__ViewCheckOption option, SessionState& session,
+                         catalog::Relation* view);
+/// Error: 0A000, the view has a CHECK OPTION and is not automatically updatable.
+SqlStatus CheckCheckOption(SessionState& session, const catalog::Relation& view);
 
 }  // namespace coterie::sql
