@@ -146,7 +146,7 @@ SqlResult<TypeRef> Interpreter::RecordTypeOf(const Value& value) {
   const TypeRef type = value.type;
   if (!IsComposite(type.type)) {
     if (value.datum.is_null()) return TypeRef{type_oid::kRecord};
-    return Refuse("42804", "cannot assign non-composite value to a record variable");
+    return Refuse("0A000", "cannot assign non-composite value to a record variable");
   }
   if (type.type != type_oid::kRecord)
     return TypeRef{BaseType(type.type, session_.NestedContext()->names.get())};

@@ -144,11 +144,11 @@ class Interpreter {
   static TypeRef WantedAt(const Location& at);
   /// Whether Put can store a value of that type.
   bool Takes(const Location& at, TypeRef type) const;
-  /// Errors: 22004, 42804, 53200. After one, nothing has changed.
+  /// Errors: 22004, 0A000, 53200. After one, nothing has changed.
   SqlStatus Put(const Location& at, Value value);
   SqlStatus PutField(const Location& at, Datum value);
   SqlStatus Charge(int variable, std::size_t bytes);
-  /// What a `record` variable becomes with that value. Errors: 42804, 54000.
+  /// What a `record` variable becomes with that value. Errors: 0A000, 54000.
   SqlResult<TypeRef> RecordTypeOf(const Value& value);
   SqlResult<TypeRef> RecordTypeOf(std::vector<Field> fields);
   /// The fields of a composite value that is not NULL.

@@ -9,6 +9,7 @@
 #include "sql/plpgsql/compiler.h"
 #include "sql/plpgsql/interpreter.h"
 #include "sql/run/trigger_data.h"
+#include "sql/state/binding_scope.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/offloader.h"
 #include "sql/types/coercion.h"
@@ -237,9 +238,10 @@ bool MayUseTables(SessionState& session, const catalog::Function& function) {
     if (std::ranges::count(kWords, token.text) > 0 || session.catalog->HasFunctionNamed(token.text))
       return true;
   }
-  const auto program =
-      Compile(session, {.kind = Signature::Kind::kTrigger, .result = type_oid::kTrigger},
-              function.body(), CompileMode::kRun);
+  const BindingScope own_names(session, nullptr);  // the caller may be binding a stored definition
+  SqlResult<Signature> signature = SignatureOf(session, function, nullptr);
+  if (!signature) return true;
+  const auto program = Compile(session, std::move(*signature), function.body(), CompileMode::kRun);
   return !program || std::ranges::any_of((*program)->code, RunsStatements);
 }
 

@@ -25,7 +25,7 @@ runtime::Task<SqlResult<Datum>> Call(Invocation invocation);
 runtime::Task<SqlResult<Datum>> CallTrigger(Execution* caller, FunctionPtr function,
                                             const TriggerData* trigger);
 
-/// False: the trigger function certainly neither reads nor writes a table, nor calls currval,
+/// False: the function certainly neither reads nor writes a table, nor calls currval,
 /// lastval or a user's function.
 bool MayUseTables(SessionState& session, const catalog::Function& function);
 

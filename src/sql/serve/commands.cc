@@ -11,6 +11,7 @@
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
 #include "sql/define/table_statements.h"
+#include "sql/define/truncate_triggers.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/serve/analyze.h"
 #include "sql/serve/cursors.h"
@@ -218,11 +219,18 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   const auto manner =
       Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
   COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
+  std::vector<Oid> truncated;
+  if (node->node_case == COT_NODE(TRUNCATE_STMT)) {
+    COT_CO_ASSIGN(truncated,
+                  co_await FireBeforeTruncate(&session->state(), work, node->truncate_stmt));
+  }
   Definer definer(session->state(), *work, statement->text);
   const CatalogPtr before = session->state().catalog;
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
   COT_CO_TRY(CheckTablesInUse(session->state(), *before, *node));
   COT_CO_TRY(CheckPendingEvents(session->state(), *before));
+  if (!truncated.empty())
+    COT_CO_TRY(co_await FireAfterTruncate(&session->state(), work, std::move(truncated)));
   if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
     session->state().statistics.InheritAcrossRewrite(*before, *session->state().catalog);
   co_return CommandAnswer{.tag = std::move(tag)};
