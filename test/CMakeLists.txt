@@ -61,6 +61,8 @@ coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --second
 set_tests_properties(judge_long PROPERTIES TIMEOUT 1800)
 coterie_script_test(tls_rotation_long e2e_tls.py LABEL long ARGS ${binary} ENVIRONMENT ROTATION_SECONDS=180)
 coterie_script_test(sql_leases_long e2e_sql_leases.py LABEL long ARGS ${binary})
+coterie_script_test(plpgsql_drawn_long e2e_plpgsql_drawn.py LABEL long ARGS ${binary} ENVIRONMENT PROGRAMS=2000 SEED=2)
+set_tests_properties(plpgsql_drawn_long PROPERTIES TIMEOUT 7200)
 coterie_script_test(sagas_long e2e_sagas.py LABEL long ARGS ${binary} ENVIRONMENT ORDERS=1000)
 coterie_script_test(flyway_packages redis_software/packages.py LABEL long ARGS ${CMAKE_BINARY_DIR}/flyway ${CMAKE_CURRENT_SOURCE_DIR}/flyway)
 coterie_script_test(flyway_long flyway_migrations.py LABEL long ARGS ${binary})
