@@ -163,6 +163,16 @@ bool IsSerial(const Catalog& catalog, const catalog::Column& column) {
   return sequence != nullptr && column.default_text() == NextOf(catalog, sequence->stored);
 }
 
+bool IsAltered(const TableChanged& change) {
+  if (change.was == nullptr || change.is == nullptr) return change.was != nullptr;
+  const auto without_privileges = [](catalog::Relation relation) {
+    relation.clear_security();
+    for (catalog::Column& column : *relation.mutable_columns()) column.clear_acl();
+    return relation.SerializeAsString();
+  };
+  return without_privileges(change.was->stored) != without_privileges(change.is->stored);
+}
+
 std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column) {
   std::vector<TablePtr> out;
   for (const TablePtr& one : catalog.OwnedSequences(table)) {

@@ -34,6 +34,8 @@ std::string AsOperand(const std::string& expression);
 std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence);
 /// Whether a column has that of the sequence that is its own.
 bool IsSerial(const Catalog& catalog, const catalog::Column& column);
+/// Whether a relation is dropped, or changed in more than its owner and privileges.
+bool IsAltered(const TableChanged& change);
 /// The sequences that go with a table, or with one of its columns, from 1.
 std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column = 0);
 

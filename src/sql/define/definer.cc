@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
@@ -155,8 +156,9 @@ SqlStatus Definer::NoteVersion() {
 Task<SqlStatus> Definer::SparePrepared() {
   COT_CO_ASSIGN(const std::vector<PreparedTransaction> all, co_await ListPrepared(&work_, nullptr));
   if (all.empty()) co_return SqlStatus();
-  for (const auto& [table, now] : catalog_->TablesChangedSince(*before_)) {
-    if (table == nullptr) continue;
+  for (const TableChanged& change : catalog_->TablesChangedSince(*before_)) {
+    if (!IsAltered(change)) continue;
+    const TablePtr& table = change.was;
     for (const PreparedTransaction& one : all) {
       const auto& indexes = table->stored.indexes();
       const bool uses = one.storages.contains(table->stored.storage()) ||

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/locking.h"
 
@@ -35,11 +36,9 @@ bool IsLockable(const Catalog& catalog, Oid oid) {
 /// The keys of ACCESS EXCLUSIVE on each table of `before` that is altered or gone in `after`.
 std::vector<std::string> KeysOfAltered(const Catalog& before, const Catalog& after) {
   std::vector<std::string> keys;
-  for (const auto& [was, is] : after.TablesChangedSince(before)) {
-    if (was == nullptr || !was->is_table()) continue;
-    const Oid oid = was->oid();
-    if (is != nullptr && is->stored.SerializeAsString() == was->stored.SerializeAsString())
-      continue;
+  for (const TableChanged& change : after.TablesChangedSince(before)) {
+    if (!IsAltered(change) || !change.was->is_table()) continue;
+    const Oid oid = change.was->oid();
     keys.push_back(TableLockKey(oid, kReadersKey));
     keys.push_back(TableLockKey(oid, kWritersKey));
   }
