@@ -123,8 +123,9 @@ Task<SqlResult<Datum>> Interpreter::Run() {
   current_ = kNone;
   if (invocation_ != nullptr) {
     const Oid result = invocation_->call->result;
-    const bool plain = SlotAt(program_.result).type.type == result && result != type_oid::kRecord;
-    if (plain) co_return std::move(At(program_.result));
+    const Oid returned = SlotAt(program_.result).type.type;
+    if (returned != 0 && returned == result && result != type_oid::kRecord)
+      co_return std::move(At(program_.result));
     SqlResult<Datum> finished = co_await Finish();
     if (!finished) finished.error().AddContext(Whereabouts());
     co_return finished;
