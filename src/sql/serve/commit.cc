@@ -24,6 +24,13 @@ namespace {
 
 constexpr Duration kVersionLockTimeout = 30s;
 
+/// Without its privileges, which each statement checks against the newest catalog.
+catalog::Relation WithoutPrivileges(catalog::Relation relation) {
+  relation.clear_security();
+  for (catalog::Column& column : *relation.mutable_columns()) column.clear_acl();
+  return relation;
+}
+
 /// The constraints of the domains within the columns' types, and the fields of composite ones.
 std::string TypeRulesOf(const Catalog& catalog, const Table& table) {
   std::string out;
@@ -39,10 +46,11 @@ std::string TypeRulesOf(const Catalog& catalog, const Table& table) {
     if (IsCatalogArray(type)) {
       types.push_back(ElementOf(type));
     } else if (const DomainPtr domain = catalog.FindDomain(type)) {
-      out += domain->SerializeAsString();
+      out += domain->not_null() ? 'n' : '-';
+      for (const catalog::Check& check : domain->checks()) out += check.SerializeAsString();
       types.push_back(domain->base());
     } else if (const TablePtr row = catalog.FindRowType(type)) {
-      for (const catalog::Column& field : row->stored.columns()) out += field.SerializeAsString();
+      out += std::to_string(row->stored.columns_size());
       add_columns(*row);
     }
   }
@@ -54,7 +62,7 @@ std::string TypeRulesOf(const Catalog& catalog, const Table& table) {
 std::string RulesIn(const Catalog& catalog, Oid oid) {
   const TablePtr table = catalog.Find(oid);
   if (table == nullptr) return "";
-  catalog::Relation stored = table->stored;
+  catalog::Relation stored = WithoutPrivileges(table->stored);
   for (catalog::Index& index : *stored.mutable_indexes()) index.set_predicate(PredicateOf(index));
   std::string out = stored.SerializeAsString() + TypeRulesOf(catalog, *table);
   for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
@@ -66,7 +74,7 @@ std::string RulesIn(const Catalog& catalog, Oid oid) {
   referenced.push_back(table);
   for (const TablePtr& one : referenced) {
     for (const TablePtr& other : catalog.ReferencingTables(one->oid()))
-      out += other->stored.SerializeAsString();
+      out += WithoutPrivileges(other->stored).SerializeAsString();
   }
   return out;
 }
