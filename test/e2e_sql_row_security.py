@@ -48,8 +48,8 @@ def prepare(demo):
 
 def other_protocols_show_nothing_hidden(demo):
     with login(demo, "north") as north:
-        expect(north, ("SELECT id, body FROM note", [(1, "hello")]), ("SELECT pay FROM note", "42501"), ("SELECT redis('GET', 'k')", "42501"),
-               ("SELECT redis('KEYS', '*')", "0A000"),
+        expect(north, ("SELECT id, body FROM note", [(1, "hello")]), ("SELECT pay FROM note", "42501"),
+               ("SELECT redis('GET', 'k')", "42501"), ("SELECT redis('KEYS', '*')", "0A000"),
                ("SELECT count(*) FROM pg_stats WHERE tablename = 'note'", [(0,)]))
     status, text = http_as(demo, "north", "POST", "/keyspaces/postgres/sql", "SELECT body FROM note")
     claim(status == 200 and "hello" in text and SECRETS[0] not in text, "SQL over HTTP has the user's policies", text)
@@ -100,7 +100,8 @@ def a_new_user_of_the_same_name_inherits_nothing(demo):
     added = coterie_as(demo, "root", "user", "add", "keeper", "--new-password-file", "-", stdin="keeper")
     claim(added.code == 0, "it is added again", added)
     with login(demo, "root") as root:
-        expect(root, "GRANT CONNECT ON DATABASE postgres TO keeper", ("SELECT tableowner FROM pg_tables WHERE tablename = 'note'", [("postgres",)]))
+        expect(root, "GRANT CONNECT ON DATABASE postgres TO keeper",
+               ("SELECT tableowner FROM pg_tables WHERE tablename = 'note'", [("postgres",)]))
     with login(demo, "keeper") as keeper, login(demo, "north") as north:
         expect(keeper, ("TABLE note", "42501"), ("DROP TABLE note", "42501"))
         expect(north, ("TABLE everything", "42501"), ("SELECT id FROM note", [(1,)]))

@@ -103,7 +103,8 @@ TEST(Revoke, ReachesOlderSnapshots) {
 TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
   SecuredBed db;
   db.Ask("GRANT CREATE ON SCHEMA public TO north; SET ROLE north");
-  const std::string create = "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT count(*) FROM note";
+  const std::string create =
+      "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT count(*) FROM note";
   EXPECT_EQ(db.Ask(create).state, "42501");
   db.Ask("RESET ROLE; ALTER TABLE note OWNER TO north; SET ROLE north");
   EXPECT_EQ(db.Line(create + "; TABLE v"), "3");
@@ -167,7 +168,8 @@ TEST(Acl, KeepsOnlyWhatTheOwnerHasPassedOn) {
     RoleSet grantors = {kOwner};
     for (RoleId round = 0; round < kRoles; ++round) {
       for (const catalog::AclItem& item : acl.items()) {
-        if (item.grantable() != 0 && grantors.contains(item.grantor())) grantors.insert(item.grantee());
+        if (item.grantable() != 0 && grantors.contains(item.grantor()))
+          grantors.insert(item.grantee());
       }
     }
     for (const catalog::AclItem& item : acl.items()) ASSERT_TRUE(grantors.contains(item.grantor()));

@@ -218,7 +218,9 @@ TEST(Rights, AreWhatPrivilegeFunctionsAnswer) {
       {"has_table_privilege(rolname, 't', 'select with grant option')", "f;f;t;t;f"},
       {"has_table_privilege(rolname, 'pg_class', 'select')", "t;t;t;t;t"}};
   for (const auto& [call, answer] : kAnswers)
-    EXPECT_EQ(db.Line(fmt::format("SELECT {} FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY rolname", call)), answer)
+    EXPECT_EQ(db.Line(fmt::format(
+                  "SELECT {} FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY rolname", call)),
+              answer)
         << call;
   db.Ask("SET ROLE ann");
   EXPECT_EQ(db.Line("SELECT pg_has_role('staff', 'member'), pg_has_role('bob', 'member'), "

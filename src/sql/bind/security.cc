@@ -77,7 +77,6 @@ SqlStatus CheckPolicyRecursion(const Authority& authority, const Table& table,
 void Binder::EnterView(const Table& view, const Binder& outer) {
   ids_ = outer.ids_;
   depth_ = outer.depth_ + 1;
-  call_depth_ = outer.call_depth_;
   // Any user can create a temporary view, so it gives no rights to the tables that it reads.
   const bool invoker = view.is_temporary() || IsViewOptionOn(view.stored, kSecurityInvoker);
   view_schema_ = invoker ? 0 : view.stored.schema();
@@ -132,7 +131,6 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
   Binder inner(session_, expression.text(), {});
   inner.ids_ = ids_;
   inner.depth_ = depth_ + 1;
-  inner.call_depth_ = call_depth_;
   inner.inlining_ = inlining_;
   inner.inlined_ = inlined_;
   inner.queries_ = std::exchange(queries_, 0);
@@ -164,9 +162,11 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
   const ActorPtr actor =
       authority_.role == kCurrentRole ? CurrentActor(session_) : ActorOf(session_, authority_.role);
   const PolicyScope scope = PolicyScopeOf(*actor, *table);
-  if (scope == PolicyScope::kNone || (scope == PolicyScope::kWrites && command == privilege::kSelect))
+  if (scope == PolicyScope::kNone ||
+      (scope == PolicyScope::kWrites && command == privilege::kSelect))
     return PolicyConditions();
-  if (!CurrentRoles(session_).row_security) return std::unexpected(RowSecurityIsOff(*table, *actor));
+  if (!CurrentRoles(session_).row_security)
+    return std::unexpected(RowSecurityIsOff(*table, *actor));
   uses_[table->oid()].has_policies = true;
   Exprs permissive;
   PolicyConditions out;
@@ -207,7 +207,8 @@ SqlStatus Binder::SecureItem(const TablePtr& relation, const PgQuery__RangeVar& 
     return {};
   }
   const bool waits = policies.error().state == "42501" || policies.error().state == "42P17";
-  if (!waits || authority_.expanding != nullptr) return std::unexpected(std::move(policies.error()));
+  if (!waits || authority_.expanding != nullptr)
+    return std::unexpected(std::move(policies.error()));
   uses_[relation->oid()].policy_error = std::make_shared<const SqlError>(policies.error());
   item->policies = {NoRowPasses()};
   return {};

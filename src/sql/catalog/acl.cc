@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/status.h"
 #include "sql/catalog/names.h"
 #include "sql/types/texts.h"
 
@@ -24,7 +25,8 @@ catalog::AclItem MakeAclItem(RoleId grantee, RoleId grantor, HeldPrivileges held
 }
 
 /// Takes privileges and grant options from one item. Returns the options that it had of those.
-Privileges TakeFromAclItem(RoleId grantee, RoleId grantor, HeldPrivileges taken, catalog::Acl* acl) {
+Privileges TakeFromAclItem(RoleId grantee, RoleId grantor, HeldPrivileges taken,
+                           catalog::Acl* acl) {
   auto& items = *acl->mutable_items();
   const auto item = std::ranges::find_if(items, [&](const catalog::AclItem& one) {
     return one.grantee() == grantee && one.grantor() == grantor;

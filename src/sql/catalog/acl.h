@@ -64,7 +64,8 @@ struct AclEdit {
   bool cascade = false;
 };
 using RoleSetOf = std::function<RoleSet(RoleId)>;
-/// Errors, after which `acl` is undefined: 0LP01; 2BP01, others hold what the grantee has passed on.
+/// Errors, after which `acl` is undefined: 0LP01; 2BP01, others hold what the grantee has passed
+/// on.
 SqlStatus EditAcl(const AclEdit& edit, RoleId owner, const RoleSetOf& roles_of, catalog::Acl* acl);
 
 /// Adds the item's privileges to those with the same grantee and grantor.

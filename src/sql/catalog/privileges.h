@@ -82,8 +82,8 @@ struct TableUse {
   RelationNeeds own{};
   std::vector<RelationNeeds> of_owners{};  ///< of the views that it is reached through
   bool has_policies = false;               ///< the plan enforces row-level security on it
-  /// Why its policies could not be bound. The statement fails only when it runs, so that a view or a
-  /// function that names the table can still be created.
+  /// Why its policies could not be bound. The statement fails only when it runs, so that a view or
+  /// a function that names the table can still be created.
   std::shared_ptr<const SqlError> policy_error{};
 
   RelationNeeds& Of(RoleId role);

@@ -171,7 +171,8 @@ std::vector<Oid> AllEntries(const Catalog& catalog) {
 }
 
 const catalog::Acl* FindLanguageAcl(const Catalog& catalog, std::string_view language) {
-  for (const catalog::LanguageAcl& one : catalog.schemas().find(kPgCatalog)->second.language_acls()) {
+  for (const catalog::LanguageAcl& one :
+       catalog.schemas().find(kPgCatalog)->second.language_acls()) {
     if (one.language() == language) return &one.acl();
   }
   return nullptr;

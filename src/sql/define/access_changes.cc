@@ -83,7 +83,8 @@ const std::vector<access::Grant>* GrantsOfHolder(const access::Users& users, Rol
   return principal ? &principal->grants() : nullptr;
 }
 
-void EditGrantOnKeys(SessionState& session, RoleId role, const access::Grant& grant, bool is_grant) {
+void EditGrantOnKeys(SessionState& session, RoleId role, const access::Grant& grant,
+                     bool is_grant) {
   const HolderEdit edit = [grant, is_grant](access::Users& users, const access::Holder& holder) {
     if (is_grant) return AddGrant(users, holder, grant);
     RemoveGrant(users, holder, grant);
@@ -99,8 +100,9 @@ void AdmitGuest(SessionState& session, RoleId role) {
   if (!HasOwnership(session) || IsGuest(session, role)) return;
   if (role != kPublicRoleId && !FindPrincipal(users, role)) return;
   // After REVOKE CONNECT FROM PUBLIC, the owner of a table no longer decides who connects.
-  const HeldPrivileges of_public = HeldBy(
-      {kPublicRoleId}, DatabaseSecurityIn(users, session.start.database).security(), AclKind::kDatabase);
+  const HeldPrivileges of_public =
+      HeldBy({kPublicRoleId}, DatabaseSecurityIn(users, session.start.database).security(),
+             AclKind::kDatabase);
   if ((of_public.privileges & privilege::kConnect) != 0 || CurrentActor(session)->administers)
     EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/true);
 }
@@ -110,21 +112,24 @@ void DismissGuests(SessionState& session, const Catalog& catalog, RoleSet roles)
   if (roles.empty()) return;
   ForEachRoleReference(catalog, [&](const RoleReference& reference) {
     // PUBLIC has some privileges on schemas, routines and types without any GRANT.
-    const bool counts = reference.role != kPublicRoleId || reference.system_table == kPgDefaultAcl ||
+    const bool counts = reference.role != kPublicRoleId ||
+                        reference.system_table == kPgDefaultAcl ||
                         (catalog.Find(reference.object) != nullptr && reference.word != "type");
     if (counts && reference.type != RoleReference::Type::kPolicy) roles.erase(reference.role);
   });
-  for (const RoleId role : roles) EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/false);
+  for (const RoleId role : roles)
+    EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/false);
 }
 
-void NoteRevocation(SessionState& session) {
+void NoteAccessChange(SessionState& session) {
   const std::string& database = session.start.database;
   if (DatabaseSecurityIn(VisibleUsers(session), database).revocations() !=
       CurrentRoles(session).revocations) {
     return;  // the transaction has noted one
   }
   AddRoleChange(session, {.what = "", .make = [database](access::Users& users) {
-                            catalog::DatabaseSecurity security = DatabaseSecurityIn(users, database);
+                            catalog::DatabaseSecurity security =
+                                DatabaseSecurityIn(users, database);
                             security.set_revocations(security.revocations() + 1);
                             StoreDatabaseSecurity(database, security, &users);
                             return access::Refusal::kNone;
@@ -136,7 +141,8 @@ void AuditAtCommit(SessionState& session, std::string_view text, std::string_vie
   AddRoleChange(session, {.what = std::string(text.size() <= kTextBytesMax ? text : tag)});
 }
 
-RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database, RoleId to) {
+RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database,
+                               RoleId to) {
   const auto make = [database, to, records = HasOwnership(session)](access::Users& users) {
     catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
     if (records && OwnerOf(record.security()) != to) {

@@ -33,8 +33,9 @@ const std::vector<access::Grant>* GrantsOfHolder(const access::Users& users, Rol
 void AdmitGuest(SessionState& session, RoleId role);
 /// Ends that for those of `roles` that have nothing in the catalog any more.
 void DismissGuests(SessionState& session, const Catalog& catalog, RoleSet roles);
-/// The transaction takes access away, which statements with older snapshots must notice.
-void NoteRevocation(SessionState& session);
+/// The transaction changes who may use a relation, which statements with older snapshots must
+/// notice.
+void NoteAccessChange(SessionState& session);
 /// Has the audit log record the statement when its transaction commits.
 void AuditAtCommit(SessionState& session, std::string_view text, std::string_view tag);
 

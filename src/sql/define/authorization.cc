@@ -27,7 +27,9 @@ NameWords WordsOfNameList(Nodes name) {
 class NameAuthorizer {
  public:
   explicit NameAuthorizer(SessionState& session)
-      : session_(session), catalog_(*session.catalog), names_(session.catalog, session.SearchPath()) {}
+      : session_(session),
+        catalog_(*session.catalog),
+        names_(session.catalog, session.SearchPath()) {}
 
   SqlResult<bool> Authorize(const Node& node) {
     switch (node.node_case) {
@@ -61,16 +63,15 @@ class NameAuthorizer {
   }
 
  private:
-  /// An index may hide a table of a later schema from some statements and not from others, so a name
-  /// can mean two relations. An index stands for its table.
+  /// An index may hide a table of a later schema from some statements and not from others, so a
+  /// name can mean two relations. An index stands for its table.
   std::vector<TablePtr> RelationsNamed(const NameWords& name) const {
     const Oid oid = names_.FindRelation(name);
     const std::string_view schema = name.size() > 1 ? name[name.size() - 2] : std::string_view();
     std::vector<TablePtr> out = {catalog_.Find(oid), catalog_.FindIndex(oid).table,
                                  session_.FindTable(schema, name.back())};
-    std::erase_if(out, [](const TablePtr& one) {
-      return one == nullptr || one->oid() < kFirstUserOid;
-    });
+    std::erase_if(out,
+                  [](const TablePtr& one) { return one == nullptr || one->oid() < kFirstUserOid; });
     return out;
   }
 

@@ -43,13 +43,15 @@ SqlStatus CheckMayReference(const SessionState& session, const Table& parent,
 /// The types and tables that `relation` uses and `old`, which may be null, does not.
 SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, const Table* old,
                              const catalog::Relation& relation) {
-  const catalog::Relation& was = old != nullptr ? old->stored : catalog::Relation::default_instance();
+  const catalog::Relation& was =
+      old != nullptr ? old->stored : catalog::Relation::default_instance();
   for (int i = 0; i < relation.columns_size(); ++i) {
     const catalog::Column& column = relation.columns(i);
     if (!column.dropped() && (i >= was.columns_size() || was.columns(i).type() != column.type()))
       COT_TRY(CheckTypeUsage(session, now, column.type()));
   }
-  if (relation.of_type() != was.of_type()) COT_TRY(CheckTypeUsage(session, now, relation.of_type()));
+  if (relation.of_type() != was.of_type())
+    COT_TRY(CheckTypeUsage(session, now, relation.of_type()));
   // A partition gets its parent's keys, which were checked there.
   const auto has_key = [](const catalog::Relation& table, const catalog::ForeignKey& key) {
     return std::ranges::count(table.foreign_keys(), key.oid(), &catalog::ForeignKey::oid) > 0;
@@ -59,9 +61,9 @@ SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, co
                              : nullptr;
   for (const catalog::ForeignKey& key : relation.foreign_keys()) {
     const TablePtr parent = key.table() == relation.oid() ? nullptr : now.Find(key.table());
-    const bool inherited = above != nullptr && std::ranges::count(above->stored.foreign_keys(),
-                                                                  key.table(),
-                                                                  &catalog::ForeignKey::table) > 0;
+    const bool inherited =
+        above != nullptr && std::ranges::count(above->stored.foreign_keys(), key.table(),
+                                               &catalog::ForeignKey::table) > 0;
     if (parent != nullptr && !inherited && !has_key(was, key))
       COT_TRY(CheckMayReference(session, *parent, key));
   }
@@ -109,15 +111,16 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
     for (const catalog::AclItem& item : local->acl().items()) MergeAclItem(item, &acl);
   }
   auto& items = *acl.mutable_items();
-  std::stable_partition(items.begin(), items.end(), [](const catalog::AclItem& item) {
-    return item.grantee() == kPublicRoleId;
-  });
+  // PostgreSQL sorts them by OID, which here does not follow the order of the roles' creation.
+  const auto of_public = std::ranges::find(items, kPublicRoleId, &catalog::AclItem::grantee);
+  if (of_public != items.end()) std::rotate(items.begin(), of_public, std::next(of_public));
   if (!IsSameAcl(acl, usual)) *out.mutable_acl() = std::move(acl);
   return out;
 }
 
 template <class Object>
-SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind kind, Object* object) {
+SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind kind,
+                                      Object* object) {
   const std::optional<SecuredEntry> old = FindSecured(now, object->oid());
   if (!old) {
     COT_TRY(schema == 0 ? SqlStatus() : CheckMayCreateIn(session_, now, schema));
@@ -125,7 +128,8 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
     object->clear_security();
     if (!HasOwnership(session_)) return {};
     const RoleId owner = new_owner_.value_or(CurrentActor(session_)->id);
-    if (owner == 0 && schema != kTemporary) return DenyPrivilege("database", session_.start.database);
+    if (owner == 0 && schema != kTemporary)
+      return DenyPrivilege("database", session_.start.database);
     *object->mutable_security() = NewSecurity(now, kind, schema, owner);
     return {};
   }
@@ -149,7 +153,8 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
                                                  : AclKind::kTable;
   COT_TRY(AdmitEntry(now, relation->schema(), kind, relation));
   const TablePtr table = now.Find(relation->sequence().owner_table());
-  if (table != nullptr && (old == nullptr || old->stored.sequence().owner_table() != table->oid())) {
+  if (table != nullptr &&
+      (old == nullptr || old->stored.sequence().owner_table() != table->oid())) {
     if (!created_.contains(table->oid())) COT_TRY(CheckOwner(session_, *table));
     if (old == nullptr && HasOwnership(session_)) {
       *relation->mutable_security() =
@@ -184,7 +189,8 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Function* function
   if (CurrentActor(session_)->owns_all() || function->extension() != 0) return {};
   const bool has_body = kind == RoutineKind::kFunction || kind == RoutineKind::kProcedure;
   const std::string& language = function->language();
-  if (has_body && (old == nullptr || old->body() != function->body() || old->language() != language))
+  if (has_body &&
+      (old == nullptr || old->body() != function->body() || old->language() != language))
     COT_TRY(CheckLanguageUsage(session_, language.empty() ? "sql" : language));
   if (old != nullptr) return {};
   if (kind == RoutineKind::kCast) COT_TRY(CheckMayCreateCast(session_, now, *function));

@@ -13,7 +13,8 @@ namespace coterie::sql {
 
 namespace {
 
-SqlResult<Privileges> ReadPrivilege(std::string_view name, Privileges valid, std::string_view word) {
+SqlResult<Privileges> ReadPrivilege(std::string_view name, Privileges valid,
+                                    std::string_view word) {
   if (name == "rule") return 0;  // it no longer exists, and PostgreSQL ignores it
   const Privileges named = privilege::Named(name);
   if (named == 0) return Refuse("42601", fmt::format("unrecognized privilege type \"{}\"", name));
@@ -21,8 +22,8 @@ SqlResult<Privileges> ReadPrivilege(std::string_view name, Privileges valid, std
   return Refuse("0LP01", fmt::format("invalid privilege type {} for {}", ToUpper(name), word));
 }
 
-/// Among the roles whose privileges the actor has, the one with the most of the wanted grant options,
-/// and those options. The actor itself is preferred.
+/// Among the roles whose privileges the actor has, the one with the most of the wanted grant
+/// options, and those options. The actor itself is preferred.
 std::pair<RoleId, Privileges> BestGrantor(const Actor& actor, Privileges wanted,
                                           const GrantedObject& object, const catalog::Acl& acl) {
   const auto options_of = [&](RoleId role) {
@@ -42,11 +43,9 @@ std::pair<RoleId, Privileges> BestGrantor(const Actor& actor, Privileges wanted,
 void WarnOfMissingOptions(SessionState& session, const GrantClause& clause, bool none,
                           std::string_view object) {
   session.Notice("WARNING", {.state = clause.is_grant ? "01007" : "01006",
-                             .message = fmt::format("{} privileges {} for \"{}\"",
-                                                    none ? "no" : "not all",
-                                                    clause.is_grant ? "were granted"
-                                                                    : "could be revoked",
-                                                    object)});
+                             .message = fmt::format(
+                                 "{} privileges {} for \"{}\"", none ? "no" : "not all",
+                                 clause.is_grant ? "were granted" : "could be revoked", object)});
 }
 
 }  // namespace
@@ -55,7 +54,8 @@ SqlResult<GrantClause> ReadGrantClause(const PgQuery__GrantStmt& s, const Sessio
                                        Privileges valid, std::string_view word) {
   if (s.grantor != nullptr) {
     COT_ASSIGN(const RoleId grantor, RoleIdOf(session, *s.grantor));
-    if (grantor != CurrentActor(session)->id) return Refuse("0A000", "grantor must be current user");
+    if (grantor != CurrentActor(session)->id)
+      return Refuse("0A000", "grantor must be current user");
   }
   GrantClause out{.is_grant = s.is_grant != 0,
                   .grant_option = s.grant_option != 0,
@@ -104,8 +104,8 @@ SqlStatus EditAclByClause(const SessionState& session, const GrantClause& clause
 SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_owner,
                            const GrantClause& clause, Privileges privileges,
                            const GrantedObject& object, catalog::Acl* acl) {
-  const auto [grantor, options] = as_owner ? std::pair(object.owner, privileges)
-                                           : BestGrantor(actor, privileges, object, *acl);
+  const auto [grantor, options] =
+      as_owner ? std::pair(object.owner, privileges) : BestGrantor(actor, privileges, object, *acl);
   if (options == 0 && !as_owner) {
     HeldPrivileges held = HeldBy(actor.roles, *acl, object.owner);
     if (object.of_table != nullptr) held |= HeldBy(actor.roles, *object.of_table, object.owner);
@@ -133,9 +133,9 @@ SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& c
       continue;
     }
     SqlError error{.state = "0A000"};
-    error.message = fmt::format(
-        "REVOKE on \"{}\" is not supported while {} has a grant on the whole database", object,
-        grantee == kPublicRoleId ? "PUBLIC" : RoleNameOf(session, grantee));
+    error.message =
+        fmt::format("REVOKE on \"{}\" is not supported while {} has a grant on the whole database",
+                    object, grantee == kPublicRoleId ? "PUBLIC" : RoleNameOf(session, grantee));
     error.hint = "REVOKE ALL ON DATABASE, and grant the privileges that the role needs.";
     return std::unexpected(std::move(error));
   }

@@ -43,8 +43,8 @@ struct GrantedObject {
   const catalog::Acl* of_table = nullptr;
   bool warns = true;  ///< if not all privileges can be granted or revoked
 };
-/// Grants or revokes those of `privileges` for which `actor` has the grant option. `as_owner`: it has
-/// all, in the owner's name. Errors: 42501, and as EditAcl.
+/// Grants or revokes those of `privileges` for which `actor` has the grant option. `as_owner`: it
+/// has all, in the owner's name. Errors: 42501, and as EditAcl.
 SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_owner,
                            const GrantClause& clause, Privileges privileges,
                            const GrantedObject& object, catalog::Acl* acl);

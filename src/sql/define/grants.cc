@@ -14,6 +14,7 @@
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 
@@ -81,10 +82,11 @@ class Granter {
         if (IsAmongAll(definer_.current(), entry, kind_)) COT_TRY(OnEntry(entry));
       }
     }
+    if (changed_) NoteAccessChange(session_);
     if (!clause_.is_grant) {
       if (!changed_) return {};
-      NoteRevocation(session_);
-      DismissGuests(session_, definer_.current(), {clause_.grantees.begin(), clause_.grantees.end()});
+      DismissGuests(session_, definer_.current(),
+                    {clause_.grantees.begin(), clause_.grantees.end()});
       return {};
     }
     const bool relations = kind_.kind == AclKind::kTable || kind_.kind == AclKind::kSequence;
@@ -159,9 +161,10 @@ class Granter {
     if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence)
       return OnRelation(definer_.current().Find(oid), entry);
     catalog::Security security = Explicit(entry.security, entry.kind);
-    COT_TRY(Apply(clause_.On(entry.kind),
-                  {.kind = entry.kind, .owner = security.owner(), .word = entry.word, .name = entry.name},
-                  security.mutable_acl()));
+    COT_TRY(Apply(
+        clause_.On(entry.kind),
+        {.kind = entry.kind, .owner = security.owner(), .word = entry.word, .name = entry.name},
+        security.mutable_acl()));
     if (entry.kind != AclKind::kSchema) return StoreSecurity(definer_, oid, std::move(security));
     catalog::Schema schema = definer_.current().schemas().find(oid)->second;
     if (!clause_.is_grant && !clause_.grant_option && ActsAsOwner(security.owner()) &&
@@ -188,11 +191,13 @@ class Granter {
     const Privileges privileges = clause_.On(entry.kind);
     if (privileges != 0) {
       *relation.mutable_security() = before;
-      COT_TRY(Apply(privileges,
-                    {.kind = entry.kind, .owner = before.owner(), .word = entry.word, .name = entry.name},
-                    relation.mutable_security()->mutable_acl()));
+      COT_TRY(Apply(
+          privileges,
+          {.kind = entry.kind, .owner = before.owner(), .word = entry.word, .name = entry.name},
+          relation.mutable_security()->mutable_acl()));
       const bool by_owner = ActsAsOwner(before.owner()) || actor_->Owns(before.owner());
-      if (!clause_.is_grant && !clause_.grant_option && by_owner) RevokeKeyGrants(table, privileges);
+      if (!clause_.is_grant && !clause_.grant_option && by_owner)
+        RevokeKeyGrants(table, privileges);
     }
     COT_TRY(OnColumns(*table, before, &relation));
     return definer_.Save(std::move(relation));
@@ -223,7 +228,8 @@ class Granter {
           !clause_.is_grant && column.has_acl() ? clause_.On(AclKind::kColumn) : 0;
       const Privileges privileges = implied | named[i];
       if (privileges == 0) continue;
-      const std::string name = fmt::format("\"{}\" of relation \"{}\"", column.name(), table.name());
+      const std::string name =
+          fmt::format("\"{}\" of relation \"{}\"", column.name(), table.name());
       COT_TRY(Apply(privileges,
                     {.kind = AclKind::kColumn,
                      .owner = of_table.owner(),
@@ -243,7 +249,8 @@ class Granter {
     for (const RoleId grantee : clause_.grantees) {
       const std::vector<access::Grant>* const grants =
           GrantsOfHolder(VisibleUsers(session_), grantee);
-      if (grants == nullptr || (PrivilegesIn(*grants, keyspace, *table) & privileges) == 0) continue;
+      if (grants == nullptr || (PrivilegesIn(*grants, keyspace, *table) & privileges) == 0)
+        continue;
       const HolderEdit edit = [=](access::Users& users, const access::Holder& holder) {
         return EditKeyGrants(users, holder, keyspace, *table, privileges, /*is_grant=*/false);
       };
@@ -281,8 +288,8 @@ class Granter {
   bool granted_ = false;  // the user could grant something, though the grantee may have had it
 };
 
-/// `schema` kPgCatalog: in the whole database, where the entry replaces the usual defaults. An entry
-/// of a schema adds to them.
+/// `schema` kPgCatalog: in the whole database, where the entry replaces the usual defaults. An
+/// entry of a schema adds to them.
 SqlStatus EditDefaultAcl(Definer& definer, Oid schema, RoleId role, AclKind kind,
                          const GrantClause& clause) {
   catalog::Schema holder = definer.current().schemas().find(schema)->second;
@@ -378,10 +385,12 @@ SqlStatus AlterDefaultPrivileges(Definer& definer, const Node& statement) {
   if (schemas.empty()) schemas.push_back(kPgCatalog);
   definer.guard().AllowAll();
   for (const RoleId role : roles) {
-    for (const Oid schema : schemas) COT_TRY(EditDefaultAcl(definer, schema, role, kind.kind, clause));
+    for (const Oid schema : schemas)
+      COT_TRY(EditDefaultAcl(definer, schema, role, kind.kind, clause));
   }
   for (const RoleId grantee : clause.grantees) {
-    // Any user may run this statement, so it lets others in only if the user has ALL on the database.
+    // Any user may run this statement, so it lets others in only if the user has ALL on the
+    // database.
     const bool admits = CurrentActor(session)->owns_all() && grantee != kPublicRoleId;
     if (clause.is_grant && admits) AdmitGuest(session, grantee);
   }

@@ -58,8 +58,7 @@ SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleI
   definer.guard().AllowAll();
   if (entry.schema == kTemporary) return true;
   AdmitGuest(session, to);
-  if (!ActorOf(session, OwnerOf(entry.security))->superuser || entry.kind == AclKind::kTable)
-    NoteRevocation(session);
+  if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence) NoteAccessChange(session);
   AuditAtCommit(session, definer.text(), "OWNER TO");
   return true;
 }
@@ -117,8 +116,8 @@ SqlResult<RoleSet> OwnersNamed(const SessionState& session, Nodes names, std::st
   return out;
 }
 
-/// Revokes all that the roles have, and all that depends on their grant options. Returns whether that
-/// changed anything.
+/// Revokes all that the roles have, and all that depends on their grant options. Returns whether
+/// that changed anything.
 bool RemoveFromAcl(const SessionState& session, const RoleSet& roles, RoleId owner,
                    catalog::Acl* acl) {
   const RoleSetOf roles_of = [&session](RoleId role) { return ActorOf(session, role)->roles; };
@@ -163,9 +162,9 @@ SqlStatus RemoveFromRelation(Definer& definer, const RoleSet& roles, catalog::Re
 
 SqlStatus RemoveFromSchema(Definer& definer, const RoleSet& roles, catalog::Schema schema) {
   const SessionState& session = definer.session();
-  bool changed = schema.security().has_acl() &&
-                 RemoveFromAcl(session, roles, OwnerOf(schema.security()),
-                               schema.mutable_security()->mutable_acl());
+  bool changed =
+      schema.security().has_acl() && RemoveFromAcl(session, roles, OwnerOf(schema.security()),
+                                                   schema.mutable_security()->mutable_acl());
   for (catalog::LanguageAcl& language : *schema.mutable_language_acls())
     changed |= RemoveFromAcl(session, roles, kBootstrapRole, language.mutable_acl());
   auto& defaults = *schema.mutable_default_acls();
@@ -273,12 +272,13 @@ SqlStatus ReassignOwned(Definer& definer, const Node& statement) {
   definer.guard().AllowAll();
   for (const Oid oid : AllEntries(definer.current())) {
     SecuredEntry entry = *FindSecured(definer.current(), oid);
-    if (from.contains(OwnerOf(entry.security))) COT_TRY(TransferEntry(definer, std::move(entry), to));
+    if (from.contains(OwnerOf(entry.security)))
+      COT_TRY(TransferEntry(definer, std::move(entry), to));
   }
   ReassignDatabases(session, from, to);
   AdmitGuest(session, to);
   DismissGuests(session, definer.current(), from);
-  NoteRevocation(session);
+  NoteAccessChange(session);
   AuditAtCommit(session, definer.text(), kTag);
   return {};
 }
@@ -302,7 +302,7 @@ runtime::Task<SqlStatus> DropOwned(Definer* definer, const Node* statement) {
   }
   const bool cascade = s.behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   COT_CO_TRY(co_await definer->DropObjects(std::move(owned), cascade));
-  NoteRevocation(session);
+  NoteAccessChange(session);
   AuditAtCommit(session, definer->text(), kTag);
   RemoveClusterPrivileges(session, roles);
   co_return SqlStatus();

@@ -87,8 +87,8 @@ SqlStatus SetPolicyRoles(SessionState& session, Nodes roles, catalog::Policy* po
       continue;
     }
     if (roles.size() > 1) {
-      session.Notice("WARNING", {.state = "22023",
-                                 .message = "ignoring specified roles other than PUBLIC"});
+      session.Notice("WARNING",
+                     {.state = "22023", .message = "ignoring specified roles other than PUBLIC"});
     }
     policy->clear_roles();
     policy->add_roles(kPublicRoleId);
@@ -151,15 +151,16 @@ SqlStatus RefuseTakenPolicy(const catalog::Relation& table, std::string_view nam
 
 void NotePolicyChange(Definer& definer, const catalog::Relation& table) {
   if (table.schema() == kTemporary) return;
-  if (table.row_security()) NoteRevocation(definer.session());
+  if (table.row_security()) NoteAccessChange(definer.session());
   AuditAtCommit(definer.session(), definer.text(), "a change of row-level security");
 }
 
 /// Sorted by name, which is the order in which restrictive ones are checked.
 SqlStatus SavePolicies(Definer& definer, catalog::Relation table, std::string tag) {
   auto& all = *table.mutable_policies();
-  std::sort(all.pointer_begin(), all.pointer_end(),
-            [](const catalog::Policy* a, const catalog::Policy* b) { return a->name() < b->name(); });
+  std::sort(
+      all.pointer_begin(), all.pointer_end(),
+      [](const catalog::Policy* a, const catalog::Policy* b) { return a->name() < b->name(); });
   definer.SetTag(std::move(tag));
   NotePolicyChange(definer, table);
   return definer.Save(std::move(table));
@@ -171,7 +172,8 @@ void WarnOfExemptRoles(SessionState& session, const catalog::Relation& table) {
   for (const access::Principal& one : AllPrincipals(VisibleUsers(session))) {
     const access::Rights own = OwnRightsOf(one);
     if (own.AllowsAll(access::kRead, session.start.database) && !one.is_root() &&
-        one.id() != table.security().owner() && !one.sql().Has(access::SqlRole::kBypassRowSecurity)) {
+        one.id() != table.security().owner() &&
+        !one.sql().Has(access::SqlRole::kBypassRowSecurity)) {
       exempt.emplace_back(one.name);
     }
   }
@@ -213,7 +215,8 @@ SqlStatus CreatePolicy(Definer& definer, const Node& statement) {
   policy.set_restrictive(s.permissive == 0);
   const Privileges command = privilege::Named(s.cmd_name);
   policy.set_command(std::string(
-      1, command == 0 ? '*' : privilege::kLetters[static_cast<std::size_t>(std::countr_zero(command))]));
+      1, command == 0 ? '*'
+                      : privilege::kLetters[static_cast<std::size_t>(std::countr_zero(command))]));
   COT_TRY(FillPolicyParts(definer, table, s, &policy));
   COT_TRY(RefuseTakenPolicy(table->stored, policy.name()));
   policy.set_oid(definer.current().NewOid());

@@ -42,7 +42,7 @@ bool Decode(const Table& table, std::string_view bytes, Row& row) {
 }
 
 std::string ObjectOf(const Table& table, const Row& row, const std::vector<int>& columns,
- const TextStyle& style) {
+                     const TextStyle& style) {
   std::string out;
   for (const int column : columns) {
     const catalog::Column& stored = table.stored.columns(column);
@@ -226,7 +226,8 @@ Task<Status> RowFeed::AddLargeRow(TablePtr table, feed::Change change, feed::Pag
   if (change.has_after()) COT_CO_TRY(co_await LoadChunks(change.mutable_after(), change.at()));
   change.set_table(NameOf(*table));
   const auto shared = std::make_shared<std::optional<feed::Change>>(std::move(change));
-  std::function<void()> convert = [table, types = std::make_shared<const Catalog>(*types_), shared] {
+  std::function<void()> convert = [table, types = std::make_shared<const Catalog>(*types_),
+                                   shared] {
     if (!ToJsonRows(*table, types, &**shared)) shared->reset();
   };
   co_await world_.Offload(std::move(convert));

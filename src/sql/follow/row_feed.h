@@ -68,9 +68,9 @@ class RowFeed final : public node::Feed {
   std::map<std::uint32_t, TablePtr> by_storage_;
   std::map<Oid, std::string> schemas_;
   const std::shared_ptr<Catalog> types_ = std::make_shared<Catalog>();  // names composites' fields
-  std::deque<feed::Change> left_;  // of a page that came last
-  feed::Page last_;                // without them
-  std::string position_;           // behind the last that was taken
+  std::deque<feed::Change> left_;                                       // of a page that came last
+  feed::Page last_;                                                     // without them
+  std::string position_;  // behind the last that was taken
   std::optional<Filling> filling_;
 };
 

@@ -72,8 +72,8 @@ SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
   return CheckMayChange(state);
 }
 
-/// The keyspaces of other protocols are created when they are first used, and their creator would own
-/// what those protocols store.
+/// The keyspaces of other protocols are created when they are first used, and their creator would
+/// own what those protocols store.
 bool IsReservedKeyspace(std::string_view name) {
   return name == "main" || name == "streams" || name == "eventstore" || name.starts_with("redis") ||
          name.starts_with("coterie");
@@ -95,11 +95,14 @@ SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& n
       (actor->roles.contains(owner) && actor->Has(access::SqlRole::kCreateDatabase))) {
     return {};
   }
-  return Refuse("42501", "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
+  return Refuse(
+      "42501",
+      "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
 }
 
 SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name) {
-  if (name == session.start.database || std::ranges::count(session.database.host.databases(), name) > 0)
+  if (name == session.start.database ||
+      std::ranges::count(session.database.host.databases(), name) > 0)
     return {};
   return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
 }
@@ -109,14 +112,15 @@ bool ListsConnect(const catalog::Acl& acl, RoleId role) {
 }
 
 /// CONNECT and ALL are grants on keys, which the front ends and other protocols know too.
-SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause, const std::string& name) {
+SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
+                          const std::string& name) {
   const ActorPtr actor = ClusterActor(session);
   if (!actor->administers) COT_TRY(CheckDatabaseExists(session, name));
   const catalog::Security before =
       Explicit(DatabaseSecurityIn(VisibleUsers(session), name).security(), AclKind::kDatabase);
   const bool as_owner = actor->administers || actor->roles.contains(before.owner());
-  const bool whole =
-      clause.all && as_owner && (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name));
+  const bool whole = clause.all && as_owner &&
+                     (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name));
   const bool takes = !clause.is_grant && !clause.grant_option;
   GrantClause listed = clause;
   for (const RoleId grantee : clause.grantees) {
@@ -128,14 +132,16 @@ SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause, cons
   const Privileges privileges = clause.On(AclKind::kDatabase);
   COT_TRY(ApplyGrantClause(
       session, *actor, as_owner, listed, privileges,
-      {.kind = AclKind::kDatabase, .owner = before.owner(), .word = "database", .name = name}, &after));
+      {.kind = AclKind::kDatabase, .owner = before.owner(), .word = "database", .name = name},
+      &after));
   ChangeDatabaseAcl(session, name, before.acl(), after);
   const Privileges options = HeldBy(actor->roles, before.acl(), before.owner()).grantable;
   if ((privileges & (as_owner ? privileges : options) & privilege::kConnect) == 0) return {};
   RoleSet concerned(listed.grantees.begin(), listed.grantees.end());
   if (!as_owner && !clause.is_grant) concerned.clear();
   for (const catalog::AclItem& item : before.acl().items()) {
-    if (!clause.is_grant && ListsConnect(before.acl(), item.grantee())) concerned.insert(item.grantee());
+    if (!clause.is_grant && ListsConnect(before.acl(), item.grantee()))
+      concerned.insert(item.grantee());
   }
   for (const RoleId role : concerned) {
     if (ListsConnect(after, role) == clause.is_grant)
@@ -185,7 +191,8 @@ Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt*
   if (done) done = CheckMayCreateDatabase(state, s->dbname, owner);
   if (done) done = co_await state.database.host.create_database(s->dbname);
   AuditDatabase(state, "CREATE DATABASE", s->dbname, done);
-  if (done && owner != kPublicRoleId) AddRoleChange(state, DatabaseOwnerChange(state, s->dbname, owner));
+  if (done && owner != kPublicRoleId)
+    AddRoleChange(state, DatabaseOwnerChange(state, s->dbname, owner));
   co_return done;
 }
 
@@ -211,7 +218,8 @@ SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerSt
   const ActorPtr actor = ClusterActor(session);
   const access::Users& users = VisibleUsers(session);
   const RoleId from = OwnerOf(DatabaseSecurityIn(users, name).security());
-  const bool may_give = actor->roles.contains(from) && actor->Has(access::SqlRole::kCreateDatabase) &&
+  const bool may_give = actor->roles.contains(from) &&
+                        actor->Has(access::SqlRole::kCreateDatabase) &&
                         IsMemberOf(session, *actor, to);
   if (!actor->administers && !may_give) {
     // Between roles that have ALL on it, earlier releases accepted this and recorded nothing.
@@ -229,11 +237,12 @@ SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerSt
   }
   for (const auto& [other, user] : users.users) {
     const access::Rights rights(users, user);
-    if (other == RoleNameOf(session, to) || rights.root() || !HasAllOfDatabase(rights, name)) continue;
+    if (other == RoleNameOf(session, to) || rights.root() || !HasAllOfDatabase(rights, name))
+      continue;
     session.Notice("WARNING",
                    {.state = "01006",
-                    .message = fmt::format("\"{}\" keeps ALL on database \"{}\" until it is revoked",
-                                           other, name)});
+                    .message = fmt::format(
+                        "\"{}\" keeps ALL on database \"{}\" until it is revoked", other, name)});
   }
   AddRoleChange(session, DatabaseOwnerChange(session, name, to));
   return {};
@@ -242,9 +251,8 @@ SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerSt
 SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& s) {
   COT_ASSIGN(const GrantClause clause,
              ReadGrantClause(s, session, AllPrivilegesOf(AclKind::kDatabase), "database"));
-  const bool to_roles = std::ranges::any_of(clause.grantees, [](RoleId role) {
-    return role >= kFirstUserOid;
-  });
+  const bool to_roles =
+      std::ranges::any_of(clause.grantees, [](RoleId role) { return role >= kFirstUserOid; });
   for (const Node* node : COT_NODES(&s, objects)) {
     const std::string name(WordOf(node));
     COT_TRY(GrantOnDatabase(session, clause, name));

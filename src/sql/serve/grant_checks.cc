@@ -150,7 +150,8 @@ SqlStatus CheckRevokedOnRelations(const PgQuery__GrantStmt& s, const std::vector
   COT_ASSIGN(const std::vector<GrantTarget> targets, GrantTargetsOf(s, session));
   for (const Grantee& grantee : grantees) {
     for (const GrantTarget& target : targets) {
-      const Privileges kept = PrivilegesByKeys(grantee.own, session.start.database, *target.relation);
+      const Privileges kept =
+          PrivilegesByKeys(grantee.own, session.start.database, *target.relation);
       if ((kept & target.privileges) == 0) continue;
       return RefuseGrant(
           fmt::format(
@@ -304,8 +305,8 @@ SqlResult<std::vector<RoleId>> GranteeIdsOf(const PgQuery__GrantStmt& s,
       continue;
     }
     // Here ALL on a database is the right to all tables; in PostgreSQL it is much less.
-    const bool everything = s.is_grant && s.n_privileges == 0 &&
-                            s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
+    const bool everything =
+        s.is_grant && s.n_privileges == 0 && s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
     if (everything || !session.database.host.knows_bindings())
       COT_TRY(CheckHasOwnership(session, "this grant to PUBLIC"));
     out.push_back(kPublicRoleId);

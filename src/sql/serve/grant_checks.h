@@ -6,8 +6,8 @@
 namespace coterie::sql {
 
 /// GRANT and REVOKE before format version 11, as grants on keys (state/key_grants.h). Those cannot
-/// express all of PostgreSQL's privileges, so it refuses a statement that would not have its effect.
-/// Errors: 0A000, 0LP01, 3F000, 42P01, 42704, 42809.
+/// express all of PostgreSQL's privileges, so it refuses a statement that would not have its
+/// effect. Errors: 0A000, 0LP01, 3F000, 42P01, 42704, 42809.
 SqlStatus GrantByKeys(const PgQuery__GrantStmt& statement, SessionState* session);
 
 /// After a REVOKE ON DATABASE. Error: 0A000, a grantee keeps the privilege through another grant.

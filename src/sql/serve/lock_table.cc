@@ -23,8 +23,8 @@ constexpr int kMarkAttempts = 10;
 constexpr Duration kMarkTimeout = 30s;
 
 /// Any user can create a view of any table, so the privilege on the view alone must not lock that.
-SqlStatus CheckMayLockBelowView(const SessionState& session, const Table& table, const TableUse& use,
-                                Privileges sufficient) {
+SqlStatus CheckMayLockBelowView(const SessionState& session, const Table& table,
+                                const TableUse& use, Privileges sufficient) {
   if (use.own.privileges != 0) COT_TRY(CheckAnyPrivilege(session, table, sufficient));
   for (const RelationNeeds& needs : use.of_owners) {
     const HeldPrivileges held = HeldOn(session, *ActorOf(session, needs.role), table);

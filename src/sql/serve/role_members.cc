@@ -13,16 +13,16 @@ using access::Refusal;
 
 namespace {
 
-/// Whether the principal can do nothing in the cluster, apart from SQL, that `rights` does not allow.
+/// Whether the principal can do nothing in the cluster, apart from SQL, that `rights` does not
+/// allow.
 bool IsCoveredBy(const access::Principal& principal, const access::Rights& rights) {
   const auto is_covered = [&](const access::Grant& grant) {
     return IsSqlOnlyGrant(grant) ||
-           std::ranges::all_of(std::array{access::kRead, access::kWrite, access::kAdmin},
-                               [&](access::Access one) {
-                                 return (grant.access & one) == 0 ||
-                                        rights.AllowsRange(one, grant.keyspace, grant.keys.begin,
-                                                           grant.keys.end);
-                               });
+           std::ranges::all_of(
+               std::array{access::kRead, access::kWrite, access::kAdmin}, [&](access::Access one) {
+                 return (grant.access & one) == 0 ||
+                        rights.AllowsRange(one, grant.keyspace, grant.keys.begin, grant.keys.end);
+               });
   };
   return !principal.is_root() && principal.name != access::kRoot &&
          !principal.sql().Has(access::SqlRole::kBypassRowSecurity) &&
@@ -86,8 +86,9 @@ SqlStatus CheckMayManageRole(const SessionState& session, RoleId role) {
   };
   if (std::ranges::all_of(reached, is_covered)) return {};
   SqlError error{.state = "42501", .message = "permission denied"};
-  error.detail = fmt::format("Role \"{}\" has permissions in the cluster that the current user lacks.",
-                             RoleNameOf(session, role));
+  error.detail =
+      fmt::format("Role \"{}\" has permissions in the cluster that the current user lacks.",
+                  RoleNameOf(session, role));
   return std::unexpected(std::move(error));
 }
 
@@ -105,9 +106,10 @@ SqlStatus ChangeMembership(SessionState& session, const MembershipChange& change
   if (!member) return Refuse("0A000", "a predefined role cannot be made a member of another");
   const std::optional<access::Principal> group = FindPrincipal(users, role);
   if (change.is_grant &&
-      (role == member_id || (group && RolesOf(users, *group, access::Follow::kAll).contains(member->id())))) {
-    return Refuse("0LP01", fmt::format("role \"{}\" is a member of role \"{}\"", change.role,
-                                       change.member));
+      (role == member_id ||
+       (group && RolesOf(users, *group, access::Follow::kAll).contains(member->id())))) {
+    return Refuse(
+        "0LP01", fmt::format("role \"{}\" is a member of role \"{}\"", change.role, change.member));
   }
   const bool is_member = DirectRolesOf(users, *member).contains(role);
   if (!change.is_grant && !is_member) {
@@ -116,10 +118,12 @@ SqlStatus ChangeMembership(SessionState& session, const MembershipChange& change
                                                       change.member, change.role)});
     return {};
   }
-  if (change.is_grant && is_member && (!change.admin_option || member->sql().admin_of.contains(role))) {
-    session.Notice("NOTICE", {.state = "00000",
-                              .message = fmt::format("role \"{}\" is already a member of role \"{}\"",
-                                                     change.member, change.role)});
+  if (change.is_grant && is_member &&
+      (!change.admin_option || member->sql().admin_of.contains(role))) {
+    session.Notice("NOTICE",
+                   {.state = "00000",
+                    .message = fmt::format("role \"{}\" is already a member of role \"{}\"",
+                                           change.member, change.role)});
     return {};
   }
   return TryRoleChange(session, [id = member->id(), role, change](access::Users& all) {

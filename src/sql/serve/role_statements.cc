@@ -75,7 +75,8 @@ SqlStatus ReadMemberships(const PgQuery__DefElem& option, const std::string& rol
   const std::string_view name = option.defname;
   for (const Node* node : COT_NODES(option.arg->list, items)) {
     COT_ASSIGN(std::string other, RoleNameOf(*node->role_spec, session));
-    MembershipChange change{.role = role, .member = std::move(other), .admin_option = name == "adminmembers"};
+    MembershipChange change{
+        .role = role, .member = std::move(other), .admin_option = name == "adminmembers"};
     if (name == "addroleto") std::swap(change.role, change.member);
     out->memberships.push_back(std::move(change));
   }
@@ -127,7 +128,8 @@ SqlStatus CheckMaySetOptions(const SessionState& session, const RoleOptions& opt
 }
 
 /// Requires: the principal exists.
-Refusal ApplyRoleOptions(access::Users& users, const std::string& name, const RoleOptions& options) {
+Refusal ApplyRoleOptions(access::Users& users, const std::string& name,
+                         const RoleOptions& options) {
   if (users.Find(name) == nullptr && options.need_user()) ConvertToUser(users, name);
   SqlRole& sql = *MutableSqlRole(users, name);
   sql.attributes = (sql.attributes | options.set) & ~options.cleared;
@@ -214,7 +216,8 @@ runtime::Task<SqlResult<OtherCatalogs>> ReadOtherCatalogs(SessionState* session)
 
 SqlStatus CheckRoleIsUnused(SessionState& session, RoleId role, const std::string& name,
                             const OtherCatalogs& others) {
-  if (name != session.start.user && (name == session.CurrentUser() || name == SessionUserOf(session)))
+  if (name != session.start.user &&
+      (name == session.CurrentUser() || name == SessionUserOf(session)))
     return Refuse("55006", "current user cannot be dropped");
   RoleDependents dependents;
   AddRoleDependents(*session.catalog, role, "", &dependents);
@@ -226,13 +229,15 @@ SqlStatus CheckRoleIsUnused(SessionState& session, RoleId role, const std::strin
   }
   if (!dependents.lines.empty()) {
     SqlError error{.state = "2BP01"};
-    error.message = fmt::format("role \"{}\" cannot be dropped because some objects depend on it", name);
+    error.message =
+        fmt::format("role \"{}\" cannot be dropped because some objects depend on it", name);
     error.detail = fmt::format("{}", fmt::join(dependents.lines, "\n"));
     return std::unexpected(std::move(error));
   }
   if (dependents.has_privileges) {
-    session.Notice("NOTICE", {.state = "00000",
-                              .message = fmt::format("dropping role \"{}\" revokes its privileges", name)});
+    session.Notice("NOTICE",
+                   {.state = "00000",
+                    .message = fmt::format("dropping role \"{}\" revokes its privileges", name)});
   }
   return {};
 }
@@ -261,7 +266,8 @@ SqlStatus CreateRole(SessionState& session, const PgQuery__CreateRoleStmt& s) {
     MutableSqlRole(users, name)->id = id;
     return ApplyRoleOptions(users, name, options);
   }));
-  for (const MembershipChange& change : options.memberships) COT_TRY(ChangeMembership(session, change));
+  for (const MembershipChange& change : options.memberships)
+    COT_TRY(ChangeMembership(session, change));
   return {};
 }
 
@@ -281,7 +287,8 @@ SqlStatus AlterRole(SessionState& session, const PgQuery__AlterRoleStmt& s) {
   if (target->administers && !target->superuser &&
       (options.cleared & (SqlRole::kCreateDatabase | SqlRole::kCreateRole)) != 0) {
     SqlError error{.state = "0A000"};
-    error.message = "NOCREATEDB and NOCREATEROLE are not supported for a user with the admin permission";
+    error.message =
+        "NOCREATEDB and NOCREATEROLE are not supported for a user with the admin permission";
     error.hint = "Use coterie user revoke.";
     return std::unexpected(std::move(error));
   }

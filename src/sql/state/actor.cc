@@ -77,9 +77,8 @@ ActorPtr MakeLoginActor(const SessionState& session) {
   if (rights != nullptr && !rights->AllowsSome(session.database.keyspace()))
     return PowerlessActor(name);
   const RoleId id = FindRoleId(session, name).value_or(kPublicRoleId);
-  Actor actor = MakeActor(session, rights != nullptr && id == kBootstrapRole && !rights->root()
-                                       ? kPublicRoleId
-                                       : id);
+  Actor actor = MakeActor(
+      session, rights != nullptr && id == kBootstrapRole && !rights->root() ? kPublicRoleId : id);
   actor.name = name;
   if (rights == nullptr) {
     actor.unrestricted = actor.administers = true;

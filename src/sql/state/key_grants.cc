@@ -60,7 +60,8 @@ std::vector<access::Grant> GrantsForBits(const std::string& keyspace, const Tabl
   const Privileges single =
       bits & ((whole & access::kWrite) != 0 ? kRarePrivileges : ~privilege::kSelect);
   for (std::size_t bit = 0; bit < kKeyPrivilegeBits; ++bit) {
-    if ((single & (1U << bit)) != 0) add(access::OneKey(PrivilegeKey(relation, bit)), access::kWrite);
+    if ((single & (1U << bit)) != 0)
+      add(access::OneKey(PrivilegeKey(relation, bit)), access::kWrite);
   }
   return out;
 }

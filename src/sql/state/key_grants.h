@@ -12,9 +12,9 @@
 // The cluster's grants on keys (src/access) that mean something to SQL.
 //
 // Before format version 11, a privilege on a relation is a grant on a key made of its catalog entry
-// and its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and DELETE
-// together. Any other privilege is the right to write a key that ends in that key and its letter.
-// Such grants stay valid beside the catalog's ACLs.
+// and its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and
+// DELETE together. Any other privilege is the right to write a key that ends in that key and its
+// letter. Such grants stay valid beside the catalog's ACLs.
 
 namespace coterie::sql {
 

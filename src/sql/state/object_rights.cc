@@ -63,7 +63,8 @@ bool IsTrustedLanguage(std::string_view language) {
 
 HeldPrivileges HeldOnLanguage(const Actor& actor, const Catalog& catalog, std::string_view name) {
   catalog::Security security;
-  if (const catalog::Acl* const acl = FindLanguageAcl(catalog, name)) *security.mutable_acl() = *acl;
+  if (const catalog::Acl* const acl = FindLanguageAcl(catalog, name))
+    *security.mutable_acl() = *acl;
   return HeldOn(actor, security, AclKind::kLanguage);
 }
 

@@ -77,7 +77,8 @@ SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, con
   const bool stale =
       settings.Get("coterie.max_staleness") != "0" && settings.IsOn("transaction_read_only");
   if (!stale && settings.Get("coterie.as_of").empty()) return {};
-  if (PolicyScopeOf(actor, then) == PolicyScope::kAll && PoliciesRecord(then) == PoliciesRecord(now))
+  if (PolicyScopeOf(actor, then) == PolicyScope::kAll &&
+      PoliciesRecord(then) == PoliciesRecord(now))
     return {};
   return Refuse("42501", fmt::format("cannot read table \"{}\" as of a time before its row-level "
                                      "security changed",
@@ -165,8 +166,9 @@ UserSwitch::UserSwitch(SessionState& session, const catalog::Security& of_object
   const ActorPtr login = LoginActor(session);
   std::string name = login->id == id ? login->name : ActorOf(session, id)->name;
   if (name.empty()) name = fmt::format("unknown (OID={})", id);
-  roles_.switched = {
-      .id = id, .name = std::move(name), .restricted = restricted || (outer_ && outer_->restricted)};
+  roles_.switched = {.id = id,
+                     .name = std::move(name),
+                     .restricted = restricted || (outer_ && outer_->restricted)};
 }
 
 SqlStatus CheckNotRestricted(const SessionState& session, std::string_view action) {

@@ -53,7 +53,7 @@ std::uint64_t PlanStamp(const SessionState& session);
 /// readers. Error: 57P03.
 SqlStatus CheckMayChange(const SessionState& session);
 
-/// Whether a privilege was revoked in a catalog that this reactor may not have seen. A statement
+/// Whether privileges have changed in a catalog that this reactor may not have seen. A statement
 /// with an older snapshot must notice that, so call RefreshRights before CheckRights if it holds.
 bool AreRightsStale(const SessionState& session);
 runtime::Task<SqlStatus> RefreshRights(SessionState* session);

@@ -22,7 +22,7 @@ struct SessionState;
 struct RoleChange {
   std::string what;  ///< for the audit log; "": it is not logged
   std::function<access::Refusal(access::Users&)> make{};  ///< empty: it is only logged
-  std::uint64_t serial = 0;  ///< AddRoleChange sets it
+  std::uint64_t serial = 0;                               ///< AddRoleChange sets it
 };
 
 /// SessionState::roles: as whom the session acts, and what it has computed about roles. Use it

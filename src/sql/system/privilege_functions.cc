@@ -32,8 +32,8 @@ struct Inquiry {
   const Catalog& catalog() const { return *x.session.catalog; }
 };
 
-/// Calls `take` with each word of the list in lower case, and whether it has WITH GRANT OPTION or WITH
-/// ADMIN OPTION. Error: 22023, `take` does not know one.
+/// Calls `take` with each word of the list in lower case, and whether it has WITH GRANT OPTION or
+/// WITH ADMIN OPTION. Error: 22023, `take` does not know one.
 template <class Take>
 SqlStatus ReadPrivilegeList(std::string_view list, bool of_role, Take take) {
   if (list.empty()) return Refuse("22023", "unrecognized privilege type: \"\"");
@@ -60,7 +60,8 @@ SqlResult<HeldPrivileges> WantedBy(const Inquiry& in, AclKind kind) {
 }
 
 Datum HasAnyOf(HeldPrivileges held, HeldPrivileges wanted) {
-  return Datum((held.privileges & wanted.privileges) != 0 || (held.grantable & wanted.grantable) != 0);
+  return Datum((held.privileges & wanted.privileges) != 0 ||
+               (held.grantable & wanted.grantable) != 0);
 }
 
 SqlResult<Oid> OidNamedBy(const Execution& x, Oid reg_type, const Datum& named) {
@@ -102,9 +103,10 @@ SqlResult<int> ColumnNamedBy(const Table& table, const Datum& named) {
     return exists && !table.stored.columns(column).dropped() ? column : -1;
   }
   const int column = table.ColumnOf(named.text());
-  if (column >= 0 || std::string_view(named.text()).starts_with("........pg.dropped.")) return column;
-  return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", named.text(),
-                                     table.name()));
+  if (column >= 0 || std::string_view(named.text()).starts_with("........pg.dropped."))
+    return column;
+  return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist",
+                                     named.text(), table.name()));
 }
 
 /// Of one column, or of any if the call names none.
@@ -148,10 +150,12 @@ SqlResult<Datum> HasTypePrivilege(const Inquiry& in) {
   COT_ASSIGN(const Oid oid, OidNamedBy(in.x, type_oid::kRegtype, in.objects[0]));
   COT_ASSIGN(const HeldPrivileges wanted, WantedBy(in, AclKind::kType));
   const std::optional<SecuredEntry> type = FindSecuredType(in.catalog(), oid);
-  const bool exists = IsOfCatalog(oid) ? type || in.catalog().FindRowType(DefiningType(oid)) != nullptr
-                                       : FindType(oid) != nullptr;
+  const bool exists = IsOfCatalog(oid)
+                          ? type || in.catalog().FindRowType(DefiningType(oid)) != nullptr
+                          : FindType(oid) != nullptr;
   if (!exists) return Datum();
-  return HasAnyOf(HeldOn(*in.actor, type ? type->security : catalog::Security(), AclKind::kType), wanted);
+  return HasAnyOf(HeldOn(*in.actor, type ? type->security : catalog::Security(), AclKind::kType),
+                  wanted);
 }
 
 SqlResult<Datum> HasLanguagePrivilege(const Inquiry& in) {

@@ -34,7 +34,8 @@ bool AddKeyGrants(const Execution& x, RoleId owner, PrivilegesOf privileges_of, 
 
 Datum OwnerOid(const catalog::Security& security, const Execution& x) {
   const RoleId owner = OwnerOf(security);
-  if (owner == kBootstrapRole || RoleNameOf(x.session, owner).empty()) return Number(kBootstrapRole);
+  if (owner == kBootstrapRole || RoleNameOf(x.session, owner).empty())
+    return Number(kBootstrapRole);
   return Number(ShownRoleOid(x.session, owner));
 }
 

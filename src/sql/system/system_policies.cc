@@ -20,7 +20,8 @@ std::size_t LengthOfColumnName(std::string_view text) {
   bool quoted = false;
   const auto end = std::ranges::find_if(text, [&quoted](unsigned char c) {
     quoted = quoted != (c == '"');
-    return !quoted && c != '"' && c != '.' && c != '_' && c != '$' && c < 0x80 && std::isalnum(c) == 0;
+    return !quoted && c != '"' && c != '.' && c != '_' && c != '$' && c < 0x80 &&
+           std::isalnum(c) == 0;
   });
   return static_cast<std::size_t>(end - text.begin());
 }
@@ -36,7 +37,8 @@ void FollowRenames(const Table& table, catalog::PolicyExpression* expression) {
     if (column == old_names.end()) continue;
     const std::string& name =
         table.stored.columns(static_cast<int>(column - old_names.begin())).name();
-    if (name == *column && (words->size() == 1 || table.name() == expression->table_name())) continue;
+    if (name == *column && (words->size() == 1 || table.name() == expression->table_name()))
+      continue;
     // The new name alone might mean a column of a subquery.
     const std::string now = Quoted(table.name()) + "." + Quoted(name);
     text.replace(offset, length, now);
@@ -84,23 +86,24 @@ void FillPolicies(const Catalog& catalog, Execution& x, Rows& rows) {
       const std::size_t command = privilege::kLetters.find(policy.command());
       const Datum condition = ShownPolicyText(*table, policy.condition(), catalog, x);
       const Datum check = ShownPolicyText(*table, policy.check(), catalog, x);
-      rows.Add({{"oid", Number(policy.oid())},
-                {"polname", Text(policy.name())},
-                {"polrelid", Number(table->oid())},
-                {"polcmd", Letter(policy.command()[0])},
-                {"polpermissive", Datum(!policy.restrictive())},
-                {"polroles", NumberArray(type_oid::kOid, oids)},
-                {"polqual", condition},
-                {"polwithcheck", check},
-                {"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
-                {"tablename", Text(table->name())},
-                {"policyname", Text(policy.name())},
-                {"permissive", Text(policy.restrictive() ? "RESTRICTIVE" : "PERMISSIVE")},
-                {"roles", ArrayOf(type_oid::kName, std::move(roles))},
-                {"cmd", Text(command == std::string_view::npos ? "ALL"
-                                                               : ToUpper(privilege::kWords[command]))},
-                {"qual", condition},
-                {"with_check", check}});
+      rows.Add(
+          {{"oid", Number(policy.oid())},
+           {"polname", Text(policy.name())},
+           {"polrelid", Number(table->oid())},
+           {"polcmd", Letter(policy.command()[0])},
+           {"polpermissive", Datum(!policy.restrictive())},
+           {"polroles", NumberArray(type_oid::kOid, oids)},
+           {"polqual", condition},
+           {"polwithcheck", check},
+           {"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
+           {"tablename", Text(table->name())},
+           {"policyname", Text(policy.name())},
+           {"permissive", Text(policy.restrictive() ? "RESTRICTIVE" : "PERMISSIVE")},
+           {"roles", ArrayOf(type_oid::kName, std::move(roles))},
+           {"cmd",
+            Text(command == std::string_view::npos ? "ALL" : ToUpper(privilege::kWords[command]))},
+           {"qual", condition},
+           {"with_check", check}});
     }
   }
 }

@@ -34,8 +34,8 @@ std::vector<ShownRole> ShownRoles(const SessionState& session) {
        .name = "postgres",
        .logs_in = true,
        .superuser = true,
-       .sql = {.attributes = SqlRole::kCreateRole | SqlRole::kCreateDatabase | SqlRole::kReplication |
-                             SqlRole::kBypassRowSecurity}}};
+       .sql = {.attributes = SqlRole::kCreateRole | SqlRole::kCreateDatabase |
+                             SqlRole::kReplication | SqlRole::kBypassRowSecurity}}};
   for (const auto& [id, name] : kPredefinedRoles) {
     if (!FindPrincipal(users, name)) out.push_back({.oid = id, .name = name});
   }
@@ -137,11 +137,11 @@ Oid OidOfDatabase(std::string_view name, std::string_view own) {
 
 std::span<const SystemRowSource> PrivilegeRowSources() {
   static constexpr SystemRowSource kSources[] = {
-      {"pg_authid", FillAllRoles},          {"pg_roles", FillAllRoles},
-      {"pg_user", FillLoginRoles},          {"pg_shadow", FillLoginRoles},
-      {"pg_group", FillGroupRoles},         {"pg_auth_members", FillRoleMembers},
-      {"pg_namespace", FillSchemas},        {"pg_default_acl", FillDefaultAcl},
-      {"pg_shdepend", FillSharedDepend},    {"pg_policy", FillPolicies},
+      {"pg_authid", FillAllRoles},       {"pg_roles", FillAllRoles},
+      {"pg_user", FillLoginRoles},       {"pg_shadow", FillLoginRoles},
+      {"pg_group", FillGroupRoles},      {"pg_auth_members", FillRoleMembers},
+      {"pg_namespace", FillSchemas},     {"pg_default_acl", FillDefaultAcl},
+      {"pg_shdepend", FillSharedDepend}, {"pg_policy", FillPolicies},
       {"pg_policies", FillPolicies}};
   return kSources;
 }

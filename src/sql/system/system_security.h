@@ -5,8 +5,8 @@
 #include "sql/catalog/privileges.h"
 #include "sql/system/system_rows.h"
 
-// Owners, ACLs and policies as pg_catalog shows them. What belongs to a role that is gone is shown as
-// the superuser's, and its privileges are left out.
+// Owners, ACLs and policies as pg_catalog shows them. What belongs to a role that is gone is shown
+// as the superuser's, and its privileges are left out.
 
 namespace coterie::sql {
 
