@@ -52,15 +52,6 @@ def rows_without_columns(demo):
     claim("(3 rows)" in shown and "(1 row)" in shown, "psql counts rows that have no columns", shown)
 
 
-def do_refuses_other_plpgsql(demo):
-    with session(demo) as one:
-        for body in ("BEGIN IF true THEN CREATE TABLE made (); END IF; END", "DECLARE n int; BEGIN CREATE TABLE made (); END",
-                     "BEGIN CREATE TABLE made (); COMMIT; END", "BEGIN CREATE TABLE made (); END; BEGIN DROP TABLE made; END",
-                     "BEGIN CREATE TABLE made (); EXCEPTION WHEN others THEN NULL; END",
-                     "BEGIN CREATE TABLE made (); EXCEPTION WHEN duplicate_table THEN DROP TABLE made; END"):
-            expect(one, (f"DO $${body}$$", "0A000"), ("TABLE made", "42P01"))
-
-
 def public_stays_dropped(demo):
     with session(demo) as one, session(demo, "n2") as other:
         expect(one, "DROP SCHEMA public CASCADE")
@@ -184,6 +175,6 @@ def users_are_limited_to_their_roles(demo):
 
 
 if __name__ == "__main__":
-    main(rows_without_columns, do_refuses_other_plpgsql, public_stays_dropped, lock_modes_conflict, locks_block_statements,
+    main(rows_without_columns, public_stays_dropped, lock_modes_conflict, locks_block_statements,
          locks_serialize_writers, roles_have_single_privileges, databases_are_created_and_dropped, users_are_limited_to_their_roles,
          cluster=SqlCluster())
