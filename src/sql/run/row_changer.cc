@@ -109,7 +109,12 @@ Task<SqlStatus> RowChanger::Begin() {
   // A trigger's effects, such as its notices, must not come twice if the catalog was out of date.
   if (x_.work.assumes()) COT_CO_TRY(co_await x_.work.LookUpCatalog());
   for (const TriggerEvent event : kRowEvents) {
-    if (!Causes(event)) continue;
+    const auto needs_group = [event](const TableRules::Trigger& one) {
+      const catalog::Trigger& stored = *one.stored;
+      return HasEvent(stored, event) &&
+             (!IsForRows(stored) || !stored.old_table().empty() || !stored.new_table().empty());
+    };
+    if (!Causes(event) || std::ranges::none_of(rules.triggers, needs_group)) continue;
     AfterEvents::Group* const group = groups_[IndexOf(event)] = events_->GroupOf(rules, event);
     if (std::exchange(group->begun, true)) continue;
     const TriggerList triggers =
@@ -131,7 +136,8 @@ SqlStatus RowChanger::CheckStillFits(const Table& table) const {
 }
 
 Task<SqlStatus> RowChanger::Finish() {
-  const bool plain = !observed_ && !root_.writer.has_checks();
+  const bool stands_alone = events_ == &own_events_ && root_.rules->children.empty();
+  const bool plain = !observed_ && (stands_alone || !root_.writer.has_checks());
   return plain ? root_.writer.Finish() : FinishObserved();
 }
 

@@ -156,7 +156,7 @@ class RowChanger {
   AfterEvents* const events_;
   Member root_;
   std::map<Oid, Member> descendants_;
-  std::array<AfterEvents::Group*, 3> groups_{};  // null: the root has no triggers
+  std::array<AfterEvents::Group*, 3> groups_{};  // null: the root's triggers need none
   CatalogPtr catalog_;                           // in which it began, if it is observed
   Pending* pending_ = nullptr;
   bool single_rows_ = false;
