@@ -66,11 +66,13 @@ TEST(Merge, ChoosesAgainAfterAWait) {
 
 // Claim: MERGE does not wait for a row that it leaves as it is.
 TEST(Merge, LocksOnlyWhatItChanges) {
-  EXPECT_EQ(PlayWrites({{0, kMergeTable},
-                        {0, "BEGIN; UPDATE t SET n = 5"},
-                        {1, "BEGIN"},
-                        {1, "MERGE INTO t USING (SELECT 1) s ON true WHEN MATCHED AND n < 9 THEN DELETE"}}),
-            "");
+  EXPECT_EQ(
+      PlayWrites(
+          {{0, kMergeTable},
+           {0, "BEGIN; UPDATE t SET n = 5"},
+           {1, "BEGIN"},
+           {1, "MERGE INTO t USING (SELECT 1) s ON true WHEN MATCHED AND n < 9 THEN DELETE"}}),
+      "");
 }
 
 // Claim: above read committed, MERGE never overwrites a concurrent change.
@@ -101,8 +103,8 @@ TEST(DeferrableUnique, HoldsAcrossTransactions) {
   EXPECT_EQ(PlayWrites(waits), "");
   EXPECT_NE(PlayWrites(waits, Mutant::kDeferredTwins), "");
   for (const std::string_view level : {"REPEATABLE READ", "SERIALIZABLE"}) {
-    const std::string begin =
-        fmt::format("BEGIN ISOLATION LEVEL {}; SELECT count(*) FROM t; INSERT INTO t VALUES (1)", level);
+    const std::string begin = fmt::format(
+        "BEGIN ISOLATION LEVEL {}; SELECT count(*) FROM t; INSERT INTO t VALUES (1)", level);
     EXPECT_EQ(PlayWrites({{0, kDeferredTable},
                           {0, begin},
                           {1, begin},
@@ -152,6 +154,21 @@ TEST(Triggers, AreNotMissedByAnOpenTransaction) {
             "");
 }
 
+// Claim: what a node of version 10 would ignore is refused until all nodes know it.
+TEST(Triggers, WaitForVersion11) {
+  Bed db;
+  db.Ask("CREATE TABLE t (id int PRIMARY KEY, boss int REFERENCES t); CREATE VIEW v AS TABLE t");
+  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
+  for (const std::string_view text :
+       {"CREATE TRIGGER f BEFORE UPDATE ON t EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+        "ALTER TABLE t DISABLE TRIGGER ALL", "ALTER VIEW v SET (check_option = local)",
+        "CREATE VIEW w AS TABLE t WITH CHECK OPTION",
+        "MERGE INTO t USING v ON true WHEN MATCHED THEN DELETE"}) {
+    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
+  }
+  EXPECT_EQ(db.Line("INSERT INTO v VALUES (1) RETURNING id"), "1");
+}
+
 /// A transaction's deferred events, kept by copying.
 struct DeferredModel {
   std::vector<int> waiting;
@@ -180,7 +197,8 @@ bool FiresAsTheModel(Bed& db, std::uint32_t seed) {
       db.Ask(fmt::format("ROLLBACK TO s{}", savepoints.size() - 1));
       model = savepoints.back();
     } else if (choice == 2) {
-      db.Ask(fmt::format("SET CONSTRAINTS c{0} IMMEDIATE; SET CONSTRAINTS c{0} DEFERRED", event % 2));
+      db.Ask(
+          fmt::format("SET CONSTRAINTS c{0} IMMEDIATE; SET CONSTRAINTS c{0} DEFERRED", event % 2));
       model.Fire(event % 2);
     } else {
       db.Ask(fmt::format("INSERT INTO t{} VALUES ({})", event % 2, event));
@@ -189,7 +207,8 @@ bool FiresAsTheModel(Bed& db, std::uint32_t seed) {
   }
   db.Ask("COMMIT");
   model.Fire(-1);
-  return db.Line("SELECT n FROM fired ORDER BY id") == fmt::format("{}", fmt::join(model.fired, ";"));
+  return db.Line("SELECT n FROM fired ORDER BY id") ==
+         fmt::format("{}", fmt::join(model.fired, ";"));
 }
 
 // Claim: deferred events follow savepoints and SET CONSTRAINTS as a naive model does.
@@ -205,10 +224,12 @@ TEST(DeferredEvents, MatchAModel) {
         table));
   }
   constexpr std::uint32_t kSeeds = 12;
-  for (std::uint32_t seed = 0; seed < kSeeds; ++seed) EXPECT_TRUE(FiresAsTheModel(db, seed)) << seed;
+  for (std::uint32_t seed = 0; seed < kSeeds; ++seed)
+    EXPECT_TRUE(FiresAsTheModel(db, seed)) << seed;
   const ScopedAssign planted(active_mutant, Mutant::kFiresRolledBackEvents);
   bool killed = false;
-  for (std::uint32_t seed = 0; seed < kSeeds && !killed; ++seed) killed = !FiresAsTheModel(db, seed);
+  for (std::uint32_t seed = 0; seed < kSeeds && !killed; ++seed)
+    killed = !FiresAsTheModel(db, seed);
   EXPECT_TRUE(killed);
 }
 

@@ -16,7 +16,8 @@ SqlResult<int> WriteBinder::FindColumn(std::string_view name, int location) cons
   const int column = relation.ColumnOf(name);
   if (column >= 0) return column;
   return binder_.Refuse(
-      "42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", name, relation.name()),
+      "42703",
+      fmt::format("column \"{}\" of relation \"{}\" does not exist", name, relation.name()),
       location);
 }
 
@@ -118,7 +119,8 @@ SqlStatus WriteBinder::BindAssignments(Nodes targets, std::vector<int>* columns,
   for (const auto& [column, list] : parts) {
     const catalog::Column& to = base.stored.columns(column);
     ExprPtr whole = Expr::Slot(row_.scan->first + column, to.type(), to.modifier(), to.name());
-    const auto at = static_cast<std::size_t>(std::ranges::find(*columns, column) - columns->begin());
+    const auto at =
+        static_cast<std::size_t>(std::ranges::find(*columns, column) - columns->begin());
     COT_ASSIGN((*values)[at], binder_.AssignParts(std::move(whole), to.name(), list));
   }
   return {};

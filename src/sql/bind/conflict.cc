@@ -84,8 +84,8 @@ SqlStatus WriteBinder::FindNamedArbiter(std::string_view name, InsertTarget* pla
       std::ranges::count(table.foreign_keys(), name, &catalog::ForeignKey::name) > 0) {
     return Refuse("42809", "constraint in ON CONFLICT clause has no associated index");
   }
-  return Refuse("42704",
-                fmt::format("constraint \"{}\" for table \"{}\" does not exist", name, table.name()));
+  return Refuse("42704", fmt::format("constraint \"{}\" for table \"{}\" does not exist", name,
+                                     table.name()));
 }
 
 SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTarget* plan) {
@@ -101,7 +101,8 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
       return Refuse("42703", fmt::format("column \"{}\" does not exist", element.name));
     COT_ASSIGN(value, binder_.Settle(WithTableNames(value, scan)));
     const bool is_column = value->kind == Expr::Kind::kSlot;
-    const auto column = is_column ? static_cast<std::uint32_t>(value->place.slot - scan.first) + 1 : 0;
+    const auto column =
+        is_column ? static_cast<std::uint32_t>(value->place.slot - scan.first) + 1 : 0;
     wanted.parts.emplace(column, is_column ? "" : TextOf(*value));
     in_ascii.parts.emplace(column, is_column ? "" : TextOf(*WithAsciiCase(value)));
   }
@@ -143,7 +144,8 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
   node_.excluded = excluded.scan->first;
   excluded.source.name = "excluded";
   // As in PostgreSQL, it has no system columns.
-  if (excluded.source.table != nullptr) excluded.source.row_type = target_.base()->stored.row_type();
+  if (excluded.source.table != nullptr)
+    excluded.source.row_type = target_.base()->stored.row_type();
   excluded.source.table = nullptr;
   excluded.source.tree = nullptr;
   // A target that is itself called so is an error only if the statement uses the name.
@@ -165,7 +167,8 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
 }
 
 SqlStatus WriteBinder::AddConflictChecks() {
-  COT_TRY(AddPolicyChecks(RowCheck::Kind::kConflictPolicy, privilege::kUpdate, PolicyClause::kUsing));
+  COT_TRY(
+      AddPolicyChecks(RowCheck::Kind::kConflictPolicy, privilege::kUpdate, PolicyClause::kUsing));
   if (reads_target_) {
     COT_TRY(
         AddPolicyChecks(RowCheck::Kind::kConflictPolicy, privilege::kSelect, PolicyClause::kUsing));

@@ -1,4 +1,5 @@
-// WHERE CURRENT OF: the keys that a cursor's query keeps, and the row that a statement finds by one.
+// WHERE CURRENT OF: the keys that a cursor's query keeps, and the row that a statement finds by
+// one.
 #include "sql/bind/current_of.h"
 
 #include <utility>
@@ -34,7 +35,8 @@ logical::NodePtr WithScanKeys(const logical::NodePtr& node) {
   return logical::Make({.kind = logical::Kind::kScan, .scan = std::move(scan)});
 }
 
-/// A scan that gives keys reads whole rows, so the key is computed from the primary key if possible.
+/// A scan that gives keys reads whole rows, so the key is computed from the primary key if
+/// possible.
 logical::NodePtr WithComputedKey(logical::NodePtr root, const logical::Scan& scan) {
   std::vector<ExprPtr> parts;
   for (const catalog::IndexPart& part : scan.table->primary()->parts()) {
@@ -93,11 +95,10 @@ SqlResult<logical::NodePtr> WriteBinder::CurrentRow(const PgQuery__CurrentOfExpr
       cursor = binder_.AdoptVariable(std::move(found.value), -1);
   }
   const logical::Scan& scan = *row_.scan;
-  const ExprPtr row =
-      Expr::Make(Expr::Kind::kSession, type_oid::kRecord,
-                 {std::move(cursor),
-                  Expr::Constant(type_oid::kOid, Datum(std::int64_t{scan.table->oid()})),
-                  Expr::Constant(type_oid::kBool, Datum(scan.tree != nullptr))});
+  const ExprPtr row = Expr::Make(
+      Expr::Kind::kSession, type_oid::kRecord,
+      {std::move(cursor), Expr::Constant(type_oid::kOid, Datum(std::int64_t{scan.table->oid()})),
+       Expr::Constant(type_oid::kBool, Datum(scan.tree != nullptr))});
   row->session = &CurrentRowFunction();
   std::vector<Oid> types = scan.table->types;
   types.insert(types.end(), {type_oid::kBytea, type_oid::kOid});
@@ -108,8 +109,8 @@ SqlResult<logical::NodePtr> WriteBinder::CurrentRow(const PgQuery__CurrentOfExpr
     values.rows[0].push_back(Expr::Make(Expr::Kind::kField, types[i], {row}));
     values.rows[0].back()->place.slot = static_cast<int>(i);
   }
-  ExprPtr found = Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool,
-                             {Expr::Slot(scan.key, type_oid::kBytea)});
+  ExprPtr found =
+      Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool, {Expr::Slot(scan.key, type_oid::kBytea)});
   return logical::MakeFilter(logical::Make(std::move(values)), {std::move(found)});
 }
 

@@ -118,7 +118,8 @@ SqlResult<WriteBinder::Exprs> WriteBinder::InsertedRow(std::span<const InsertCol
     const InsertColumn& column = columns[i];
     if (column.repeats) continue;
     const catalog::Column& to = target_.base()->stored.columns(column.base);
-    if (values[i] != nullptr && (to.generated() || (to.identity() == "a" && !as_user && !as_system))) {
+    if (values[i] != nullptr &&
+        (to.generated() || (to.identity() == "a" && !as_user && !as_system))) {
       return Refuse("428C9",
                     fmt::format("cannot insert a non-DEFAULT value into column \"{}\"", to.name()));
     }
@@ -214,7 +215,8 @@ SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
   bool has_domains = false;
   for (const int column : columns) {
     const catalog::Column& to = table->stored.columns(column);
-    const ExprPtr read = Expr::Slot(static_cast<int>(plan->inputs.size()), to.type(), to.modifier());
+    const ExprPtr read =
+        Expr::Slot(static_cast<int>(plan->inputs.size()), to.type(), to.modifier());
     COT_ASSIGN(plan->inputs.emplace_back(), binder_.CheckInput(read));
     has_domains = has_domains || plan->inputs.back() != read;
   }

@@ -61,9 +61,9 @@ SqlResult<Query> WriteBinder::BindMerge(const PgQuery__MergeStmt& merge) {
   NoteReads(level_.sources[source_]);
   COT_TRY(AddMergeChecks());
   Exprs recheck;
-  COT_ASSIGN(logical::NodePtr rows,
-             RowsToChange(logical::Make({.kind = logical::Kind::kScan, .scan = row_.scan}), 0,
-                          &recheck));
+  COT_ASSIGN(
+      logical::NodePtr rows,
+      RowsToChange(logical::Make({.kind = logical::Kind::kScan, .scan = row_.scan}), 0, &recheck));
   recheck.push_back(matches);
   node_.conditions = Conjuncts(recheck);
   const bool inserts = (plan->events & trigger_type::kInsert) != 0;

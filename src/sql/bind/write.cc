@@ -71,21 +71,23 @@ SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name, Privilege
 
 SqlResult<Query> Binder::BindUpdate(const PgQuery__UpdateStmt& update, QueryLevel* outer) {
   return BindWith(update.with_clause, outer, [&] {
-    return WriteBinder(*this, outer).BindModify({.relation = update.relation,
-                                                 .others = COT_NODES(&update, from_clause),
-                                                 .where = update.where_clause,
-                                                 .targets = COT_NODES(&update, target_list),
-                                                 .returning = COT_NODES(&update, returning_list)});
+    return WriteBinder(*this, outer)
+        .BindModify({.relation = update.relation,
+                     .others = COT_NODES(&update, from_clause),
+                     .where = update.where_clause,
+                     .targets = COT_NODES(&update, target_list),
+                     .returning = COT_NODES(&update, returning_list)});
   });
 }
 
 SqlResult<Query> Binder::BindDelete(const PgQuery__DeleteStmt& remove, QueryLevel* outer) {
   return BindWith(remove.with_clause, outer, [&] {
-    return WriteBinder(*this, outer).BindModify({.remove = true,
-                                                 .relation = remove.relation,
-                                                 .others = COT_NODES(&remove, using_clause),
-                                                 .where = remove.where_clause,
-                                                 .returning = COT_NODES(&remove, returning_list)});
+    return WriteBinder(*this, outer)
+        .BindModify({.remove = true,
+                     .relation = remove.relation,
+                     .others = COT_NODES(&remove, using_clause),
+                     .where = remove.where_clause,
+                     .returning = COT_NODES(&remove, returning_list)});
   });
 }
 
@@ -94,8 +96,8 @@ SqlStatus WriteBinder::OpenTarget(const PgQuery__RangeVar& name, TriggerEvent ev
   if (*name.schemaname == '\0' && binder_.depth_ == 0 &&
       FindTransitionTable(binder_.session_, name.relname) != nullptr) {
     return binder_.Refuse(
-        "0A000", fmt::format("relation \"{}\" cannot be the target of a modifying statement",
-                             name.relname));
+        "0A000",
+        fmt::format("relation \"{}\" cannot be the target of a modifying statement", name.relname));
   }
   COT_ASSIGN(TablePtr relation, binder_.FindWritten(name, needed));
   return UseTarget(std::move(relation), name, event, needed);
@@ -198,7 +200,8 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
   node_.modify = plan;
   plan->remove = clauses.remove;
   plan->joins = !clauses.others.empty();
-  COT_TRY(OpenTarget(*clauses.relation, plan->remove ? TriggerEvent::kDelete : TriggerEvent::kUpdate,
+  COT_TRY(OpenTarget(*clauses.relation,
+                     plan->remove ? TriggerEvent::kDelete : TriggerEvent::kUpdate,
                      plan->remove ? privilege::kDelete : privilege::kUpdate));
   const TablePtr& table = target_.base();
   const Places places{.first = row_.scan->first, .count = row_.scan->width()};

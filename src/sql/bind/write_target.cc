@@ -168,7 +168,8 @@ SqlResult<Source> WriteTarget::Project(std::size_t at, Source below, ExprPtr* co
   own.reads.assign(level.sources[0].used.begin(), level.sources[0].used.end());
   for (std::size_t i = 0; i < std::min(targets.size(), own.below.size()); ++i) {
     own.below[i] = NamedColumn(*targets[i].value, level.sources[0], numbers);
-    const std::string_view name = own.binder->context_->names->ColumnName(view, static_cast<int>(i));
+    const std::string_view name =
+        own.binder->context_->names->ColumnName(view, static_cast<int>(i));
     if (name.empty()) continue;  // the view above is older than the column
     auto value = std::make_shared<Expr>(*targets[i].value);
     value->location = -1;
@@ -195,9 +196,10 @@ SqlResult<int> WriteTarget::WriteFrom(std::size_t at, int column, Privileges com
     const int below = own.below[static_cast<std::size_t>(column)];
     if (below < 0) {
       SqlError error{.state = "0A000"};
-      error.message = fmt::format("cannot {} column \"{}\" of view \"{}\"",
-                                  command == privilege::kInsert ? "insert into" : "update",
-                                  own.relation->stored.columns(column).name(), own.relation->name());
+      error.message =
+          fmt::format("cannot {} column \"{}\" of view \"{}\"",
+                      command == privilege::kInsert ? "insert into" : "update",
+                      own.relation->stored.columns(column).name(), own.relation->name());
       error.detail = "View columns that are not columns of their base relation are not updatable.";
       return std::unexpected(std::move(error));
     }

@@ -36,7 +36,8 @@ SqlStatus CheckTriggerKind(const PgQuery__CreateTrigStmt& s, const catalog::Trig
   if (relation.is_table() && instead)
     return WrongRelationForTrigger(relation, "Tables cannot have INSTEAD OF triggers.");
   if (!relation.is_table() && !instead && IsForRows(trigger))
-    return WrongRelationForTrigger(relation, "Views cannot have row-level BEFORE or AFTER triggers.");
+    return WrongRelationForTrigger(relation,
+                                   "Views cannot have row-level BEFORE or AFTER triggers.");
   if (!relation.is_table() && truncates)
     return WrongRelationForTrigger(relation, "Views cannot have TRUNCATE triggers.");
   if (truncates && IsForRows(trigger))
@@ -115,7 +116,8 @@ SqlStatus CheckWhenColumns(const TriggerBinder::When& when, const Node& conditio
     return Refuse("0A000", "BEFORE trigger's WHEN condition cannot reference NEW system columns");
   const auto is_generated = [&](int column) { return table.stored.columns(column).generated(); };
   if (std::ranges::any_of(when.new_columns, is_generated))
-    return Refuse("42P17", "BEFORE trigger's WHEN condition cannot reference NEW generated columns");
+    return Refuse("42P17",
+                  "BEFORE trigger's WHEN condition cannot reference NEW generated columns");
   return {};
 }
 
@@ -185,7 +187,8 @@ SqlResult<catalog::Trigger> DescribeTrigger(Definer& definer, const PgQuery__Cre
     COT_TRY(CheckAnyPrivilege(definer.session(), *referenced, privilege::kTrigger));
     trigger.set_referenced_table(referenced->oid());
   }
-  if (s.when_clause != nullptr) COT_TRY(SetTriggerCondition(definer, s.when_clause, table, &trigger));
+  if (s.when_clause != nullptr)
+    COT_TRY(SetTriggerCondition(definer, s.when_clause, table, &trigger));
   COT_ASSIGN(const Oid function, FindTriggerFunction(definer, COT_NODES(&s, funcname)));
   trigger.set_function(function);
   for (const Node* argument : COT_NODES(&s, args))
@@ -223,7 +226,8 @@ SqlStatus InstallTrigger(Definer& definer, const PgQuery__CreateTrigStmt& s,
   if (!relation.has_partition_key() || !IsForRows(trigger)) return {};
   for (const Oid oid : definer.current().ChildrenOf(relation.oid())) {
     const TablePtr child = definer.current().Find(oid);
-    COT_TRY(InstallTrigger(definer, s, CopyOfTrigger(trigger, relation, child->stored), child->stored));
+    COT_TRY(
+        InstallTrigger(definer, s, CopyOfTrigger(trigger, relation, child->stored), child->stored));
   }
   return {};
 }

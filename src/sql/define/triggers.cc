@@ -19,8 +19,8 @@ namespace coterie::sql {
 namespace {
 
 std::unexpected<SqlError> NoSuchTrigger(std::string_view name, const catalog::Relation& relation) {
-  return Refuse("42704",
-                fmt::format("trigger \"{}\" for table \"{}\" does not exist", name, relation.name()));
+  return Refuse("42704", fmt::format("trigger \"{}\" for table \"{}\" does not exist", name,
+                                     relation.name()));
 }
 
 template <class Removes>
@@ -74,15 +74,17 @@ SqlStatus DropTrigger(Definer& definer, const Node& statement) {
   if (trigger == relation.triggers().end()) {
     if (s.missing_ok == 0) return NoSuchTrigger(name, relation);
     definer.session().Notice(
-        "NOTICE", {.state = "00000",
-                   .message = fmt::format("trigger \"{}\" for relation \"{}\" does not exist, skipping",
-                                          name, relation.name())});
+        "NOTICE",
+        {.state = "00000",
+         .message = fmt::format("trigger \"{}\" for relation \"{}\" does not exist, skipping", name,
+                                relation.name())});
     return {};
   }
   if (trigger->parent() != 0) {
-    return Refuse("2BP01", fmt::format("cannot drop trigger {0} on table {1} because trigger {0} on "
-                                       "its partitioned table requires it",
-                                       name, relation.name()));
+    return Refuse("2BP01",
+                  fmt::format("cannot drop trigger {0} on table {1} because trigger {0} on "
+                              "its partitioned table requires it",
+                              name, relation.name()));
   }
   return ChangeTriggerAndCopies(
       definer, *table, trigger->oid(),
@@ -100,7 +102,8 @@ SqlStatus RenameTrigger(Definer& definer, const Node& statement) {
   if (trigger->parent() != 0) {
     return std::unexpected(SqlError{
         .state = "0A000",
-        .message = fmt::format("cannot rename trigger \"{}\" on table \"{}\"", s.subname, table->name()),
+        .message =
+            fmt::format("cannot rename trigger \"{}\" on table \"{}\"", s.subname, table->name()),
         .hint = "Rename the trigger on the partitioned table instead."});
   }
   const auto rename = [&s](catalog::Trigger one, catalog::Relation* without) -> SqlStatus {
@@ -152,7 +155,8 @@ catalog::Trigger* FindTrigger(catalog::Relation* relation, std::string_view name
 }
 
 void PutTrigger(catalog::Trigger trigger, catalog::Relation* relation) {
-  EraseTriggers(relation, [&](const catalog::Trigger& one) { return one.name() == trigger.name(); });
+  EraseTriggers(relation,
+                [&](const catalog::Trigger& one) { return one.name() == trigger.name(); });
   auto& all = *relation->mutable_triggers();
   *all.Add() = std::move(trigger);
   for (int i = all.size() - 1; i > 0 && all[i].name() < all[i - 1].name(); --i)
@@ -171,7 +175,8 @@ catalog::Trigger CopyOfTrigger(catalog::Trigger trigger, const catalog::Relation
   trigger.clear_constraint_oid();
   trigger.clear_comment();
   trigger.clear_constraint_comment();
-  for (std::uint32_t& column : *trigger.mutable_columns()) column = MapColumn(parent, column, child);
+  for (std::uint32_t& column : *trigger.mutable_columns())
+    column = MapColumn(parent, column, child);
   if (!trigger.has_bindings()) return trigger;
   for (catalog::Bindings::Name& name : *trigger.mutable_bindings()->mutable_names()) {
     if (name.kind() != "a") continue;
@@ -183,13 +188,14 @@ catalog::Trigger CopyOfTrigger(catalog::Trigger trigger, const catalog::Relation
 
 SqlStatus CheckTriggersOfChild(const catalog::Relation& child) {
   for (const catalog::Trigger& trigger : child.triggers()) {
-    if (!IsForRows(trigger) || (trigger.old_table().empty() && trigger.new_table().empty())) continue;
-    return std::unexpected(
-        SqlError{.state = "0A000",
-                 .message = fmt::format("trigger \"{}\" prevents table \"{}\" from getting a parent",
-                                        trigger.name(), child.name()),
-                 .detail = "ROW triggers with transition tables are not supported on partitions and "
-                           "inheritance children."});
+    if (!IsForRows(trigger) || (trigger.old_table().empty() && trigger.new_table().empty()))
+      continue;
+    return std::unexpected(SqlError{
+        .state = "0A000",
+        .message = fmt::format("trigger \"{}\" prevents table \"{}\" from getting a parent",
+                               trigger.name(), child.name()),
+        .detail = "ROW triggers with transition tables are not supported on partitions and "
+                  "inheritance children."});
   }
   return {};
 }

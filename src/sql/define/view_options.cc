@@ -40,7 +40,8 @@ void EraseViewOption(std::string_view name, catalog::Relation* view) {
   if (found != all.end()) all.erase(found);
 }
 
-SqlStatus AddCheckOption(std::string_view value, const Database& database, catalog::Relation* view) {
+SqlStatus AddCheckOption(std::string_view value, const Database& database,
+                         catalog::Relation* view) {
   if (value != "local" && value != "cascaded") {
     return Refuse("22023",
                   fmt::format("invalid value for enum option \"{}\": {}", kCheckOption, value));

@@ -6,7 +6,9 @@ namespace coterie::sql {
 
 namespace {
 
-bool IsAsked(const ExprPtr& e) { return e != nullptr && (!IsFixed(*e) || HasSubquery(*e) || HasRoutineCall(*e)); }
+bool IsAsked(const ExprPtr& e) {
+  return e != nullptr && (!IsFixed(*e) || HasSubquery(*e) || HasRoutineCall(*e));
+}
 
 bool IsByKey(const TableScan& scan) {
   return scan.unique && std::ranges::none_of(scan.bounds.values, IsAsked);
@@ -17,7 +19,9 @@ bool HasOneKey(const Bounds& bounds) {
   return bounds.boxes.size() == 1 && std::ranges::none_of(bounds.boxes[0], is_list);
 }
 
-bool ReachesOtherRows(const ExprPtr& e) { return e != nullptr && (HasSubquery(*e) || HasRoutineCall(*e)); }
+bool ReachesOtherRows(const ExprPtr& e) {
+  return e != nullptr && (HasSubquery(*e) || HasRoutineCall(*e));
+}
 
 bool AnyReachesOtherRows(const std::vector<ExprPtr>& all) {
   return std::ranges::any_of(all, ReachesOtherRows);
@@ -42,9 +46,8 @@ bool ChangesOneTable(const Insert& insert) {
   const auto* const level = dynamic_cast<const Level*>(insert.source.get());
   const auto* const values =
       level == nullptr ? nullptr : dynamic_cast<const Values*>(level->inner.get());
-  return values != nullptr && StandsAlone(insert) &&
-         insert.conflict == Insert::Conflict::kError && !AnyReachesOtherRows(insert.returning) &&
-         !AnyReachesOtherRows(insert.defaults) &&
+  return values != nullptr && StandsAlone(insert) && insert.conflict == Insert::Conflict::kError &&
+         !AnyReachesOtherRows(insert.returning) && !AnyReachesOtherRows(insert.defaults) &&
          std::ranges::none_of(values->rows, AnyReachesOtherRows);
 }
 

@@ -153,7 +153,7 @@ struct MergeAction {
 /// over them.
 struct ModifyTarget : WriteCommand {
   bool remove = false;
-  bool joins = false;                  ///< it has FROM or USING, so a row may be found several times
+  bool joins = false;  ///< it has FROM or USING, so a row may be found several times
   std::vector<MergeAction> actions{};  ///< none: it is no MERGE
 };
 
@@ -168,8 +168,8 @@ inline std::string_view ModifyVerb(const ModifyTarget& target) {
 /// for a view.
 struct Modify final : Plan, ModifyTarget {
   PlanPtr inner;
-  Places places{};    ///< of the table's columns
-  int key_place = 0;  ///< of the row's own key, which is NULL where MERGE has found no match
+  Places places{};      ///< of the table's columns
+  int key_place = 0;    ///< of the row's own key, which is NULL where MERGE has found no match
   TableTreePtr tree{};  ///< as in LockRows::Target
   std::vector<Assignment> assignments{};
   std::vector<Condition> check_conditions{};

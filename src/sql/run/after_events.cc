@@ -18,7 +18,8 @@ namespace {
 
 /// PostgreSQL enforces foreign keys by triggers whose names begin so, and fires all by name.
 constexpr std::string_view kForeignKeyTriggerName = "RI_ConstraintTrigger";
-/// A cascade repeats a few kinds of statements, so only so many sources are compared with a new one.
+/// A cascade repeats a few kinds of statements, so only so many sources are compared with a new
+/// one.
 constexpr std::size_t kComparedSourcesMax = 64;
 /// A queued row has the source's number and Event::skipped before the values of OLD and NEW.
 constexpr std::size_t kEventHeaderValues = 2;
@@ -145,10 +146,11 @@ Task<SqlStatus> AfterEvents::Handle(std::size_t number) {
     const auto width = std::ssize(source.rules->table->types);
     const auto values = row->begin() + kEventHeaderValues;
     if (source.event != TriggerEvent::kInsert) event.old_row.emplace(values, values + width);
-    if (source.event != TriggerEvent::kDelete) event.new_row.emplace(row->end() - width, row->end());
+    if (source.event != TriggerEvent::kDelete)
+      event.new_row.emplace(row->end() - width, row->end());
   }
-  bool keys_are_due = source.for_rows && (!source.rules->children.empty() ||
-                                          !queue_->missing_parents.empty());
+  bool keys_are_due =
+      source.for_rows && (!source.rules->children.empty() || !queue_->missing_parents.empty());
   for (std::size_t i = 0; i < source.triggers.size(); ++i) {
     const TableRules::Trigger* const trigger = source.triggers[i];
     if (keys_are_due && trigger->stored->name() > kForeignKeyTriggerName) {

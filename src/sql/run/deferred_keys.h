@@ -7,7 +7,8 @@
 #include "sql/state/work.h"
 
 /// The checks of foreign keys and unique constraints, and the constraint triggers, that a
-/// transaction puts off. Their events spill to disk, and follow savepoints (state/deferred_state.h).
+/// transaction puts off. Their events spill to disk, and follow savepoints
+/// (state/deferred_state.h).
 namespace coterie::sql {
 
 /// Whether SET CONSTRAINTS may defer the key. Version 9 stored only INITIALLY DEFERRED.

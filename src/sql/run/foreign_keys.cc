@@ -93,7 +93,8 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
   const std::string text = "DELETE " + Referring(*child, *key, *x->session.catalog);
   COT_CO_ASSIGN(const std::vector<std::string> rows,
                 co_await FindRowKeys(&look, text, std::move(types), std::move(values)));
-  co_return std::ranges::any_of(rows, [&](const std::string& row) { return !x->work.HasWritten(row); });
+  co_return std::ranges::any_of(rows,
+                                [&](const std::string& row) { return !x->work.HasWritten(row); });
 }
 
 /// Whether a value of the type `from` has the same key as an equal one of the type `to`.
@@ -411,8 +412,8 @@ Task<SqlStatus> TableWriter::RecheckParents(const Row* row, const std::set<std::
 Task<SqlStatus> TableWriter::CheckParents(bool rechecks) {
   const CatalogPtr catalog = x_.session.catalog;
   // A trigger may have dropped the referenced table, and the key with it.
-  std::erase_if(needs_,
-                [&](const auto& need) { return catalog->Find(need.second.key->table()) == nullptr; });
+  std::erase_if(
+      needs_, [&](const auto& need) { return catalog->Find(need.second.key->table()) == nullptr; });
   COT_CO_TRY(co_await HoldParents());
   for (const auto& [id, need] : needs_) {
     const TablePtr parent = catalog->Find(need.key->table());
@@ -427,8 +428,9 @@ Task<SqlStatus> TableWriter::CheckParents(bool rechecks) {
         fmt::format("SELECT 1 {} LIMIT 1", Referring(table_, *need.key, *catalog));
     const bool defers = IsDeferred(*need.key, x_.session);
     if (!defers && (rechecks || x_.snapshot.has_other_writers())) {
-      COT_CO_ASSIGN(const bool refers,
-                    co_await RunInner(&x_, text, TypesOf(need.key->columns(), table_), need.values));
+      COT_CO_ASSIGN(
+          const bool refers,
+          co_await RunInner(&x_, text, TypesOf(need.key->columns(), table_), need.values));
       if (!refers) continue;
     }
     const std::string shown =
@@ -450,11 +452,13 @@ Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
   if (parent == nullptr) co_return SqlStatus();
   const auto count = static_cast<std::size_t>(key->columns_size());
   std::vector<Oid> types;
-  for (std::size_t i = 0; i < count; ++i) types.push_back(static_cast<Oid>(event[count + i].integer()));
+  for (std::size_t i = 0; i < count; ++i)
+    types.push_back(static_cast<Oid>(event[count + i].integer()));
   SqlError error = KeyViolation(execution->session, *table, *key, event[2 * count].text());
   error.detail = event.back().text();
   event.resize(count);
-  const std::string referred = fmt::format("SELECT 1 {} LIMIT 1", Referred(*parent, *key, *catalog));
+  const std::string referred =
+      fmt::format("SELECT 1 {} LIMIT 1", Referred(*parent, *key, *catalog));
   COT_CO_ASSIGN(const bool there, co_await RunInner(execution, referred, types, event));
   if (there) co_return SqlStatus();
   const std::string child = fmt::format("SELECT 1 {} LIMIT 1", Referring(*table, *key, *catalog));

@@ -118,7 +118,8 @@ Task<SqlStatus> Inserter::Settle(Row row, Batch* out) {
   if (key && plan_.conflict == Insert::Conflict::kNothing) co_return SqlStatus();
   if (key) co_return co_await Change(member, std::move(*key), member->ToRoot(std::move(row)), out);
   COT_CO_TRY(co_await changer_.Store(member, &row));
-  if (plan_.conflict == Insert::Conflict::kUpdate) COT_CO_TRY(NoteChanged(member->writer.last_key()));
+  if (plan_.conflict == Insert::Conflict::kUpdate)
+    COT_CO_TRY(NoteChanged(member->writer.last_key()));
   ++count_;
   if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(std::move(row), table.oid(), out));
   co_return SqlStatus();

@@ -1,5 +1,6 @@
-// MERGE. It reads the join at its snapshot while it writes, and locks only the rows that it is about
-// to change. If another transaction has changed one, its action is chosen again [PG15 §13.2.1].
+// MERGE. It reads the join at its snapshot while it writes, and locks only the rows that it is
+// about to change. If another transaction has changed one, its action is chosen again [PG15
+// §13.2.1].
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -98,7 +99,8 @@ class MergeCursor final : public Cursor {
       std::vector<std::string> keys;
       for (std::size_t i = 0; i < rows.size(); ++i) {
         const Choice& choice = (*choices)[i];
-        if (choice && plan_.actions[*choice].kind == kind) keys.push_back(WholeKeyOf(plan_, rows[i]));
+        if (choice && plan_.actions[*choice].kind == kind)
+          keys.push_back(WholeKeyOf(plan_, rows[i]));
       }
       if (keys.empty()) continue;
       std::ranges::sort(keys);
@@ -128,7 +130,8 @@ class MergeCursor final : public Cursor {
 
   /// The action for the row as it is now.
   Task<SqlResult<Choice>> Follow(std::optional<std::string> stored, Row* row, Choice choice) {
-    COT_CO_ASSIGN(const LatestRow latest, co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
+    COT_CO_ASSIGN(const LatestRow latest,
+                  co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
     if (latest == LatestRow::kSame || COT_SQL_MUTANT(kMergeKeepsItsAction)) co_return choice;
     if (x_.work.isolation() != txn::Isolation::kReadCommitted)
       co_return Refuse("40001", "could not serialize access due to concurrent update");
@@ -167,8 +170,9 @@ class MergeCursor final : public Cursor {
     }
     std::string key = WholeKeyOf(plan_, *wide);
     if (x_.snapshot.has_other_writers()) COT_CO_TRY(co_await RefuseSecondChange(key));
-    Task<SqlStatus> change = action.kind == Kind::kUpdate ? changer_.Update(std::move(found), &after)
-                                                          : changer_.Remove(std::move(found));
+    Task<SqlStatus> change = action.kind == Kind::kUpdate
+                                 ? changer_.Update(std::move(found), &after)
+                                 : changer_.Remove(std::move(found));
     COT_CO_TRY(co_await std::move(change));
     if (changer_.changed_table() == 0) co_return SqlStatus();
     ++count_;

@@ -110,7 +110,9 @@ bool CallsOnKeys(const ExprPtr& e) {
                           std::ranges::any_of(e->arguments, CallsOnKeys));
 }
 
-bool ReachesOut(const ExprPtr& e) { return HasSubquery(*e) || HasRoutineCall(*e) || CallsOnKeys(e); }
+bool ReachesOut(const ExprPtr& e) {
+  return HasSubquery(*e) || HasRoutineCall(*e) || CallsOnKeys(e);
+}
 
 class ModifyCursor final : public Cursor {
  public:
@@ -156,7 +158,8 @@ class ModifyCursor final : public Cursor {
     COT_CO_TRY(co_await ChangeAll(&found_));
     found_ = {};
     memory_.GiveAll();
-    if (entries_ != nullptr) COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
+    if (entries_ != nullptr)
+      COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
     entries_.reset();
     COT_CO_TRY(co_await changer_.Finish());
     if (plan_.counts) x_.changed += count_;
@@ -243,7 +246,8 @@ class ModifyCursor final : public Cursor {
         COT_CO_ASSIGN(wanted, co_await IsUnchanged(row));
       }
       if (wanted && late) {
-        COT_CO_ASSIGN(wanted, co_await Follow(std::move(now[WholeKeyOf(plan_, row)]), &row, &values));
+        COT_CO_ASSIGN(wanted,
+                      co_await Follow(std::move(now[WholeKeyOf(plan_, row)]), &row, &values));
       }
       if (wanted && values.size() < sources_.size()) {
         COT_CO_TRY(co_await x_.Compute(&sources_, Frame{.row = &row, .outer = outer_}, &values));
@@ -268,8 +272,8 @@ class ModifyCursor final : public Cursor {
   Task<SqlResult<Work::Held>> LookAgain(std::span<const Row> rows) {
     const LockRows::Target& target = lock_->targets.front();
     // Only version 11 has trees, and then locks are always recycled.
-    const bool locks = plan_.tree != nullptr ||
-                       (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
+    const bool locks =
+        plan_.tree != nullptr || (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
     std::vector<std::string> keys;
     for (const Row& row : rows) {
       keys.push_back(WholeKeyOf(plan_, row));
@@ -289,7 +293,8 @@ class ModifyCursor final : public Cursor {
   /// Brings a row up to what is stored now, and clears its values if they are out of date. False:
   /// it is not to be changed any more.
   Task<SqlResult<bool>> Follow(std::optional<std::string> stored, Row* row, Row* values) {
-    COT_CO_ASSIGN(const LatestRow latest, co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
+    COT_CO_ASSIGN(const LatestRow latest,
+                  co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
     if (latest != LatestRow::kChanged) co_return latest == LatestRow::kSame;
     // A subquery would see what this statement has written by now.
     if (ReadsMore() && !HidesFlushedWrites(x_))
@@ -324,7 +329,8 @@ class ModifyCursor final : public Cursor {
         after[static_cast<std::size_t>(plan_.assignments[i].column)] = std::move((*values)[i]);
       }
       COT_CO_TRY(co_await changer_.Update(std::move(found), &after));
-      if (changer_.changed_table() != 0) std::ranges::move(after, wide->begin() + plan_.places.first);
+      if (changer_.changed_table() != 0)
+        std::ranges::move(after, wide->begin() + plan_.places.first);
     }
     if (plan_.returning.empty() || changer_.changed_table() == 0) co_return SqlStatus();
     if (plan_.tree != nullptr) {

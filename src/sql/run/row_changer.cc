@@ -23,8 +23,9 @@ constexpr std::array kRowEvents = {TriggerEvent::kInsert, TriggerEvent::kUpdate,
 
 SqlError FailedRowCheck(const RowCheck& check) {
   if (check.kind == RowCheck::Kind::kView) {
-    return {.state = "44000",
-            .message = fmt::format("new row violates check option for view \"{}\"", check.relation)};
+    return {
+        .state = "44000",
+        .message = fmt::format("new row violates check option for view \"{}\"", check.relation)};
   }
   const bool of_new_row =
       check.kind == RowCheck::Kind::kInsertPolicy || check.kind == RowCheck::Kind::kUpdatePolicy;
@@ -70,8 +71,9 @@ void RowChanger::Arm(Member* member) {
     member->before[at] =
         TriggersFor(*member->rules, trigger_type::kRow | before, event, updated, x_.session);
     member->after[at] = TriggersFor(*member->rules, trigger_type::kRow, event, updated, x_.session);
-    member->interleaves = member->interleaves ||
-                          std::ranges::any_of(member->before[at], &TableRules::Trigger::uses_tables);
+    member->interleaves =
+        member->interleaves ||
+        std::ranges::any_of(member->before[at], &TableRules::Trigger::uses_tables);
     member->queues_rows = member->queues_rows || !member->after[at].empty();
   }
   if (COT_SQL_MUTANT(kTriggersMissEarlierRows)) member->interleaves = false;
@@ -168,7 +170,8 @@ Task<SqlStatus> RowChanger::FinishObserved() {
 Task<SqlStatus> RowChanger::FinishMember(Member* member) {
   COT_CO_TRY(CheckStillFits(*member->rules->table));
   const bool is_one_of_several = events_ != &own_events_ && &events_->execution() == &x_;
-  if (!is_one_of_several || !member->writer.has_checks()) co_return co_await member->writer.Finish();
+  if (!is_one_of_several || !member->writer.has_checks())
+    co_return co_await member->writer.Finish();
   COT_CO_TRY(co_await member->writer.KeepViews());
   events_->Postpone(std::make_unique<TableWriter>(std::move(member->writer)));
   co_return SqlStatus();
@@ -248,10 +251,10 @@ Task<SqlResult<bool>> RowChanger::FireBefore(Member* member, TriggerEvent event,
   }
   for (std::size_t i = 0; new_row != nullptr && i < rules.generated.size(); ++i)
     (*new_row)[static_cast<std::size_t>(rules.generated[i].first)] = Datum();
-  COT_CO_ASSIGN(const bool proceeds,
-                co_await FireTriggers(&x_, &member->before[IndexOf(event)],
-                                      {.table = rules.table, .event = event, .old_row = old_row},
-                                      new_row));
+  COT_CO_ASSIGN(
+      const bool proceeds,
+      co_await FireTriggers(&x_, &member->before[IndexOf(event)],
+                            {.table = rules.table, .event = event, .old_row = old_row}, new_row));
   COT_CO_TRY(CheckStillFits(*rules.table));
   co_return proceeds;
 }

@@ -82,7 +82,9 @@ Task<SqlStatus> RowChanger::CheckBounds(Member* member, Row* row, bool routed) {
   const Table& table = *member->rules->table;
   COT_CO_ASSIGN(const bool fits, co_await FitsPartition(&x_, member->rules->tree.get(), row));
   if (fits) co_return SqlStatus();
-  const auto is_inherited = [](const TableRules::Trigger* one) { return one->stored->parent() != 0; };
+  const auto is_inherited = [](const TableRules::Trigger* one) {
+    return one->stored->parent() != 0;
+  };
   if (routed && std::ranges::any_of(member->before[IndexOf(TriggerEvent::kInsert)], is_inherited)) {
     co_return Refuse("0A000",
                      "moving row to another partition during a BEFORE FOR EACH ROW trigger is not "
@@ -181,10 +183,9 @@ Task<SqlStatus> RowChanger::UpdateObserved(Found found, Row* after, bool may_mov
   if (table.is_partition()) {
     COT_CO_ASSIGN(const bool fits, co_await FitsPartition(&x_, member->rules->tree.get(), after));
     if (!fits && !may_move) {
-      co_return std::unexpected(
-          SqlError{.state = "0A000",
-                   .message = "invalid ON UPDATE specification",
-                   .detail = "The row would move to another partition."});
+      co_return std::unexpected(SqlError{.state = "0A000",
+                                         .message = "invalid ON UPDATE specification",
+                                         .detail = "The row would move to another partition."});
     }
     if (!fits && member == &root_) co_return co_await CheckBounds(member, after, /*routed=*/false);
     if (!fits) co_return co_await Move(member, std::move(found), std::move(before), after);
@@ -197,11 +198,13 @@ Task<SqlStatus> RowChanger::UpdateObserved(Found found, Row* after, bool may_mov
     }
     COT_CO_TRY(co_await member->writer.Update(std::move(found.key), before, after));
   }
-  if (member->queues_rows) COT_CO_TRY(co_await Queue(member, TriggerEvent::kUpdate, &before, after));
+  if (member->queues_rows)
+    COT_CO_TRY(co_await Queue(member, TriggerEvent::kUpdate, &before, after));
   *after = member->ToRoot(std::move(*after));
   if (Captures(TriggerEvent::kUpdate))
     COT_CO_TRY(co_await Capture(TriggerEvent::kUpdate, &found.row, after));
-  if (!command_.checks.empty()) COT_CO_TRY(co_await Test(RowCheck::Kind::kView, after, table.oid()));
+  if (!command_.checks.empty())
+    COT_CO_TRY(co_await Test(RowCheck::Kind::kView, after, table.oid()));
   changed_table_ = table.oid();
   co_return SqlStatus();
 }

@@ -76,8 +76,8 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
   x_.work.NoteWriting(table_.oid(), x_.session.catalog);
   x_.work.LimitBuffer(WorkMemory(x_.session));
   if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
-  replica_ = (!rules.children.empty() || !table_.stored.foreign_keys().empty()) &&
-             IsReplica(x_.session);
+  replica_ =
+      (!rules.children.empty() || !table_.stored.foreign_keys().empty()) && IsReplica(x_.session);
   has_deferrable_ = std::ranges::any_of(
       rules.entries, [](const TableRules::Entry& entry) { return entry.index->deferrable(); });
 }

@@ -31,8 +31,9 @@ class TransitionCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     const std::shared_ptr<RowStore> rows = rows_.lock();
     if (rows == nullptr) {
-      co_return Refuse("55000", fmt::format("transition table \"{}\" is read outside of its trigger",
-                                            plan_.table->name()));
+      co_return Refuse("55000",
+                       fmt::format("transition table \"{}\" is read outside of its trigger",
+                                   plan_.table->name()));
     }
     Batch out;
     while (out.empty() && at_ < rows->size()) {

@@ -34,7 +34,8 @@ bool UpdateWritesColumn(const TableRules& rules, std::span<const int> updated, i
 
 SqlResult<Datum> SuppressRedundantUpdate(const TriggerData& data) {
   const auto misused = [](std::string_view how) {
-    return Refuse("39P01", "suppress_redundant_updates_trigger: must be called " + std::string(how));
+    return Refuse("39P01",
+                  "suppress_redundant_updates_trigger: must be called " + std::string(how));
   };
   if (data.event != TriggerEvent::kUpdate) return misused("on update");
   if ((data.trigger->type() & trigger_type::kBefore) == 0) return misused("before update");

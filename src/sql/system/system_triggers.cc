@@ -82,7 +82,8 @@ std::string ShownTriggerEvents(const catalog::Trigger& trigger, const Table& tab
   return fmt::format("{}", fmt::join(events, " OR "));
 }
 
-/// Unless it is `pretty`, PostgreSQL puts each operator in parentheses. Here the outermost gets them.
+/// Unless it is `pretty`, PostgreSQL puts each operator in parentheses. Here the outermost gets
+/// them.
 std::string ShownTriggerCondition(const catalog::Trigger& trigger, const Catalog& catalog,
                                   const CatalogNames& names, bool pretty) {
   const std::string text = ShownText(trigger.condition(), trigger.bindings(), catalog, names);
@@ -102,7 +103,8 @@ std::string ShownTriggerCall(const catalog::Trigger& trigger, const Catalog& cat
       name = Quoted(catalog.SchemaName(function->schema())) + "." + name;
   }
   std::vector<std::string> arguments;
-  for (const std::string& argument : trigger.arguments()) arguments.push_back(QuoteLiteral(argument));
+  for (const std::string& argument : trigger.arguments())
+    arguments.push_back(QuoteLiteral(argument));
   return fmt::format("{}({})", name, fmt::join(arguments, ", "));
 }
 
@@ -118,8 +120,8 @@ SqlResult<Datum> TriggerDefinition(std::span<const Datum> arguments, Execution& 
   const CatalogNames names(x.session.catalog, x.session.SearchPath());
   const bool is_constraint = trigger.constraint_oid() != 0;
   std::string out = fmt::format(
-      "CREATE {}TRIGGER {} {} {} ON {} ", is_constraint ? "CONSTRAINT " : "", Quoted(trigger.name()),
-      TimingName(trigger), ShownTriggerEvents(trigger, *table),
+      "CREATE {}TRIGGER {} {} {} ON {} ", is_constraint ? "CONSTRAINT " : "",
+      Quoted(trigger.name()), TimingName(trigger), ShownTriggerEvents(trigger, *table),
       pretty ? names.NameOf(type_oid::kRegclass, table->oid())
              : Quoted(catalog.SchemaName(table->stored.schema())) + "." + Quoted(table->name()));
   if (trigger.referenced_table() != 0)
@@ -146,9 +148,9 @@ SqlResult<Datum> UpdatableEvents(std::span<const Datum> arguments, Execution& x)
   const TablePtr relation = x.session.catalog->Find(static_cast<Oid>(arguments[0].integer()));
   if (relation == nullptr) return Number(0);
   std::int64_t events = 0;
-  for (const auto& [event, bit] : {std::pair(TriggerEvent::kUpdate, 4),
-                                   std::pair(TriggerEvent::kInsert, 8),
-                                   std::pair(TriggerEvent::kDelete, 16)}) {
+  for (const auto& [event, bit] :
+       {std::pair(TriggerEvent::kUpdate, 4), std::pair(TriggerEvent::kInsert, 8),
+        std::pair(TriggerEvent::kDelete, 16)}) {
     const auto columns = UpdatableColumns(x.session, relation, event, arguments[1].boolean());
     if (columns && (event == TriggerEvent::kDelete || relation->is_table() ||
                     std::ranges::count(*columns, true) > 0)) {
@@ -184,7 +186,10 @@ std::span<const SessionFunction> TriggerCatalogFunctions() {
        .result = type_oid::kText,
        .defaults = 1,
        .call = TriggerDefinition},
-      {.name = "pg_trigger_depth", .arguments = {}, .result = type_oid::kInt4, .call = TriggerDepth},
+      {.name = "pg_trigger_depth",
+       .arguments = {},
+       .result = type_oid::kInt4,
+       .call = TriggerDepth},
       {.name = "pg_relation_is_updatable",
        .arguments = {type_oid::kRegclass, type_oid::kBool},
        .result = type_oid::kInt4,
