@@ -45,11 +45,14 @@ void FillPartitionedTwins(Bed& db) {
 }
 
 std::string DrawKeyCondition(std::mt19937& random, int depth) {
-  const auto one_of = [&](const std::vector<std::string>& all) { return all[random() % all.size()]; };
+  const auto one_of = [&](const std::vector<std::string>& all) {
+    return all[random() % all.size()];
+  };
   if (depth > 0 && random() % 3 != 0) {
     const std::string left = DrawKeyCondition(random, depth - 1);
     const std::string right = DrawKeyCondition(random, depth - 1);
-    return fmt::format("{}({} {} {})", one_of({"", "", "NOT "}), left, one_of({"AND", "OR"}), right);
+    return fmt::format("{}({} {} {})", one_of({"", "", "NOT "}), left, one_of({"AND", "OR"}),
+                       right);
   }
   const std::string subject = one_of({"a", "a", "b", "b + 1"});
   const std::string number = std::to_string(random() % 8);
@@ -170,10 +173,12 @@ TEST(Partitions, WaitForFormatVersion11) {
   Bed db;
   db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
   ASSERT_EQ(db.Line("CREATE UNLOGGED TABLE t (a int PRIMARY KEY) WITH (fillfactor = 50)"), "");
-  EXPECT_EQ(db.Line("SELECT relpersistence, reloptions FROM pg_class WHERE relname = 't'"), "p,NULL");
+  EXPECT_EQ(db.Line("SELECT relpersistence, reloptions FROM pg_class WHERE relname = 't'"),
+            "p,NULL");
   for (const std::string_view text :
        {"CREATE TABLE u (a int) PARTITION BY LIST (a)", "CREATE TABLE u () INHERITS (t)",
-        "CREATE TABLE u (a int UNIQUE DEFERRABLE)", "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
+        "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
+        "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
         "CREATE TABLE u (a int REFERENCES t MATCH FULL)", "ALTER TABLE t REPLICA IDENTITY FULL",
         "ALTER TABLE t INHERIT t"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;

@@ -117,7 +117,8 @@ std::vector<Row> PartitionTreeRows(const Catalog& catalog, Oid relation) {
 
 bool TreeIsReferenced(const Catalog& catalog, const TablePtr& table) {
   const auto is_referenced = [&](const TablePtr& one) { return catalog.IsReferenced(one->oid()); };
-  if (is_referenced(table) || std::ranges::any_of(PartitionAncestors(catalog, *table), is_referenced))
+  if (is_referenced(table) ||
+      std::ranges::any_of(PartitionAncestors(catalog, *table), is_referenced))
     return true;
   return catalog.HasChildren(table->oid()) &&
          std::ranges::any_of(TableAndDescendants(catalog, table), is_referenced);

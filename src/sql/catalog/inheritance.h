@@ -38,8 +38,8 @@ std::vector<TablePtr> TableAndDescendants(const Catalog& catalog, const TablePtr
 /// The partitioned tables above a partition, the nearest first; none for any other table.
 std::vector<TablePtr> PartitionAncestors(const Catalog& catalog, const Table& table);
 
-/// As pg_partition_ancestors: a table or an index and those above it, the nearest first. None: it is
-/// neither partitioned nor a partition.
+/// As pg_partition_ancestors: a table or an index and those above it, the nearest first. None: it
+/// is neither partitioned nor a partition.
 std::vector<Oid> PartitionPathOf(const Catalog& catalog, Oid relation);
 /// The rows of pg_partition_tree for a table or an index: relid, parentrelid, isleaf and level.
 std::vector<Row> PartitionTreeRows(const Catalog& catalog, Oid relation);

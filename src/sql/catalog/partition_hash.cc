@@ -10,9 +10,9 @@
 
 #include "sql/types/enums.h"
 #include "sql/types/forms.h"
+#include "sql/types/function.h"
 #include "sql/types/numeric.h"
 #include "sql/types/times.h"
-#include "sql/types/function.h"
 #include "sql/types/type.h"
 #include "sql/types/user_types.h"
 
@@ -153,7 +153,8 @@ std::uint64_t PartitionHash(std::span<const Oid> types, std::span<const Datum> v
   std::uint64_t hash = 0;
   for (std::size_t i = 0; i < types.size(); ++i) {
     if (values[i].is_null()) continue;
-    hash ^= SeededHashOfValue(types[i], values[i]) + kCombiningOffset + (hash << 54U) + (hash >> 7U);
+    hash ^=
+        SeededHashOfValue(types[i], values[i]) + kCombiningOffset + (hash << 54U) + (hash >> 7U);
   }
   return hash;
 }

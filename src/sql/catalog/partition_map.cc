@@ -41,7 +41,8 @@ PartitionMap::PartitionMap(const Catalog& catalog, const Table& table)
       continue;
     }
     const auto number = static_cast<int>(bounded.size());
-    if (strategy_ == PartitionStrategy::kHash) remainders_[bound.modulus()][bound.remainder()] = number;
+    if (strategy_ == PartitionStrategy::kHash)
+      remainders_[bound.modulus()][bound.remainder()] = number;
     for (Interval& interval : IntervalsOf(bound)) {
       interval.partition = number;
       intervals_.push_back(std::move(interval));

@@ -44,8 +44,8 @@ class PartitionMap {
   /// Requires: `bound` is no default.
   int FindOverlap(const catalog::PartitionBound& bound) const;
   /// The bytes at which a range begins or ends.
-  std::string EdgeOf(const google::protobuf::RepeatedPtrField<catalog::PartitionBound::Value>& edge)
-      const;
+  std::string EdgeOf(
+      const google::protobuf::RepeatedPtrField<catalog::PartitionBound::Value>& edge) const;
 
  private:
   struct Interval {
@@ -63,7 +63,7 @@ class PartitionMap {
   const std::vector<Oid> types_;
   std::vector<TablePtr> partitions_;
   int default_ = -1;
-  std::vector<Interval> intervals_;                                    // sorted and disjoint
+  std::vector<Interval> intervals_;                                   // sorted and disjoint
   std::map<std::uint32_t, std::map<std::uint32_t, int>> remainders_;  // by modulus
 };
 

@@ -39,7 +39,8 @@ std::string BoundLiteral(Oid type, const catalog::PartitionBound::Value& stored,
   if (value.is_null()) return "NULL";
   if (type == type_oid::kBool) return value.boolean() ? "true" : "false";
   std::string text = ToText(type, value, style);
-  const bool is_number = type == type_oid::kInt4 || (type == type_oid::kNumeric && text.contains('.'));
+  const bool is_number =
+      type == type_oid::kInt4 || (type == type_oid::kNumeric && text.contains('.'));
   if (is_number && !text.starts_with('-')) return text;
   for (std::size_t at = text.find('\''); at != std::string::npos; at = text.find('\'', at + 2))
     text.insert(at, 1, '\'');
@@ -105,7 +106,8 @@ class BoundConditions {
     if (listed.size() > 1 && ElementOf(key_.types(0)) == 0) {
       tests.push_back(fmt::format("({} = ANY (ARRAY[{}]))", parts_[0], fmt::join(listed, ", ")));
     } else {
-      for (const std::string& one : listed) tests.push_back(fmt::format("({} = {})", parts_[0], one));
+      for (const std::string& one : listed)
+        tests.push_back(fmt::format("({} = {})", parts_[0], one));
     }
     if (std::cmp_equal(listed.size(), values.size())) return {NotNull()[0], Joined(tests, " OR ")};
     tests.insert(tests.begin(), fmt::format("({} IS NULL)", parts_[0]));
@@ -124,7 +126,8 @@ class BoundConditions {
   }
 
   /// Compares the parts from `first` on with one end of a range, as rows are compared.
-  void AddEdge(const BoundValues& edge, int first, bool lower, std::vector<std::string>* out) const {
+  void AddEdge(const BoundValues& edge, int first, bool lower,
+               std::vector<std::string>* out) const {
     std::vector<std::string> arms, equal;
     for (int i = first; i < edge.size() && edge[i].infinite() == 0; ++i) {
       const bool inclusive =
@@ -165,7 +168,8 @@ class BoundConditions {
 
 }  // namespace
 
-std::string PartitionKeyText(const Catalog& catalog, const Table& table, const CatalogNames& names) {
+std::string PartitionKeyText(const Catalog& catalog, const Table& table,
+                             const CatalogNames& names) {
   const PartitionStrategy strategy = StrategyOf(table.stored.partition_key());
   return fmt::format("{} ({})",
                      strategy == PartitionStrategy::kHash   ? "HASH"

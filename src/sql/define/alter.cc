@@ -123,8 +123,8 @@ int PassOf(const AlterForm& form, const PgQuery__AlterTableCmd& c) {
   if (c.subtype == COT_ALTER(ColumnDefault) && c.def == nullptr) return kDropPass;
   if (c.subtype != COT_ALTER(AddConstraint)) return form.pass;
   const PgQuery__ConstrType type = c.def->constraint->contype;
-  const bool is_key = type == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY ||
-                      type == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
+  const bool is_key =
+      type == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || type == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
   return is_key ? kKeyPass : kAddPass;
 }
 

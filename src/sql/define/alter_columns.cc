@@ -74,8 +74,9 @@ SqlStatus PassOnColumn(TableDrafts& drafts, Oid parent, const catalog::Column& c
     if (const std::uint32_t number = Definer::NumberOf(column.name(), child.table)) {
       const catalog::Column& own = child.table.columns(static_cast<int>(number) - 1);
       if (own.type() != column.type() || own.modifier() != column.modifier()) {
-        return Refuse("42804", fmt::format("child table \"{}\" has different type for column \"{}\"",
-                                           child.table.name(), column.name()));
+        return Refuse("42804",
+                      fmt::format("child table \"{}\" has different type for column \"{}\"",
+                                  child.table.name(), column.name()));
       }
       drafts.definer().Notice(fmt::format("merging definition of column \"{}\" for child \"{}\"",
                                           column.name(), child.table.name()));
@@ -212,7 +213,8 @@ SqlStatus AlterDefault(const AlterCommand& c) {
     TableDraft& draft = c.drafts.Open(oid);
     COT_ASSIGN(const int at, FindAlteredColumn(draft.table, c.written.name));
     catalog::Column& column = *draft.table.mutable_columns(at);
-    if (!column.identity().empty() || column.generated()) return RefuseComputed(column, draft.table);
+    if (!column.identity().empty() || column.generated())
+      return RefuseComputed(column, draft.table);
     // The rows that exist get the default with which the column was added.
     for (const auto& [added, value] : draft.todo.values) {
       if (added == at && !IsFixed(*value)) draft.todo.rebuild = true;
@@ -247,7 +249,8 @@ SqlStatus AlterDropNotNull(const AlterCommand& c) {
       const catalog::Relation& parent = c.drafts.Peek(table.parents(0));
       COT_ASSIGN(const int above, FindAlteredColumn(parent, name));
       if (parent.columns(above).not_null())
-        return Refuse("42P16", fmt::format("column \"{}\" is marked NOT NULL in parent table", name));
+        return Refuse("42P16",
+                      fmt::format("column \"{}\" is marked NOT NULL in parent table", name));
     }
     table.mutable_columns(at)->set_not_null(false);
   }
@@ -258,7 +261,8 @@ SqlStatus SetNotNull(TableDrafts& drafts, Oid root, const std::string& name, boo
   for (const Oid oid : drafts.TreeOf(root, recurses || drafts.Peek(root).has_partition_key())) {
     COT_ASSIGN(const int at, FindAlteredColumn(drafts.Peek(oid), name));
     if (drafts.Peek(oid).columns(at).not_null()) continue;
-    if (oid != root && !recurses) return Refuse("42P16", "constraint must be added to child tables too");
+    if (oid != root && !recurses)
+      return Refuse("42P16", "constraint must be added to child tables too");
     TableDraft& draft = drafts.Open(oid);
     catalog::Column& column = *draft.table.mutable_columns(at);
     column.set_not_null(true);
@@ -323,7 +327,8 @@ Task<SqlStatus> AlterSetIdentity(const AlterCommand* c) {
   COT_CO_ASSIGN(const int at, FindAlteredColumn(table, c->written.name));
   catalog::Column& column = *table.mutable_columns(at);
   if (column.identity().empty())
-    co_return Refuse("55000", ColumnOfRelation(column.name(), table) + " is not an identity column");
+    co_return Refuse("55000",
+                     ColumnOfRelation(column.name(), table) + " is not an identity column");
   std::vector<Node*> options;
   bool says_when = false;
   for (Node* const node : COT_NODES(c->written.def->list, items)) {

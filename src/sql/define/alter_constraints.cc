@@ -19,7 +19,8 @@ std::string ConstraintOfRelation(std::string_view name, const catalog::Relation&
 /// Null: there is none.
 template <class All>
 auto* NamedIn(All* all, std::string_view name) {
-  const auto found = std::ranges::find_if(*all, [&](const auto& one) { return one.name() == name; });
+  const auto found =
+      std::ranges::find_if(*all, [&](const auto& one) { return one.name() == name; });
   return found == all->end() ? nullptr : &*found;
 }
 
@@ -175,10 +176,12 @@ SqlStatus AlterDropConstraint(const AlterCommand& c) {
   }
   if (check != nullptr) return DropCheckInTree(c, c.table);
   if (key != nullptr) {
-    return ForEachCopy(c.drafts, c.table, key->oid(), ForeignKeysIn, [](TableDraft& draft, Oid oid) {
-      EraseFrom(draft.table.mutable_foreign_keys(), [&](const auto& one) { return one.oid() == oid; });
-      return SqlStatus();
-    });
+    return ForEachCopy(c.drafts, c.table, key->oid(), ForeignKeysIn,
+                       [](TableDraft& draft, Oid oid) {
+                         EraseFrom(draft.table.mutable_foreign_keys(),
+                                   [&](const auto& one) { return one.oid() == oid; });
+                         return SqlStatus();
+                       });
   }
   Work& work = c.definer().work();
   return ForEachCopy(c.drafts, c.table, index->oid(), IndexesIn, [&](TableDraft& draft, Oid oid) {

@@ -33,8 +33,9 @@ SqlStatus CheckIndexStatistics(const PgQuery__AlterTableCmd& c, const catalog::I
                                        index.name()));
   }
   if (c.num <= index.parts_size() && index.parts(c.num - 1).column() == 0) return {};
-  return Refuse("0A000", fmt::format("cannot alter statistics on non-expression column of index \"{}\"",
-                                     index.name()));
+  return Refuse("0A000",
+                fmt::format("cannot alter statistics on non-expression column of index \"{}\"",
+                            index.name()));
 }
 
 SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& found,
@@ -48,7 +49,8 @@ SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& fo
     case PG_QUERY__ALTER_TABLE_TYPE__AT_AttachPartition:
       if (!found.table->is_partitioned()) break;
       if (!says_index)
-        return Refuse("42P17", fmt::format("\"{}\" is not a partitioned table", found.index->name()));
+        return Refuse("42P17",
+                      fmt::format("\"{}\" is not a partitioned table", found.index->name()));
       return AttachIndex(drafts, found, *c.def->partition_cmd->name);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
       COT_TRY(CheckStorageOptions(COT_NODES(c.def->list, items), 'i'));
@@ -63,8 +65,9 @@ SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& fo
       return CheckIndexStatistics(c, *found.index);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner:
       definer.session().Notice(
-          "WARNING", {.state = "42809",
-                      .message = fmt::format("cannot change owner of index \"{}\"", found.index->name())});
+          "WARNING",
+          {.state = "42809",
+           .message = fmt::format("cannot change owner of index \"{}\"", found.index->name())});
       return {};
     default:
       break;
@@ -91,7 +94,8 @@ Task<SqlStatus> AlterIndex(Definer* definer, const PgQuery__AlterTableStmt* s) {
 Task<SqlStatus> Reindex(Definer* definer, const Node* statement) {
   const PgQuery__ReindexStmt& s = *statement->reindex_stmt;
   definer->SetTag("REINDEX");
-  if (s.relation == nullptr) co_return Refuse("0A000", "REINDEX is supported for a table or an index");
+  if (s.relation == nullptr)
+    co_return Refuse("0A000", "REINDEX is supported for a table or an index");
   for (const Node* node : COT_NODES(&s, params)) {
     const std::string_view name = node->def_elem->defname;
     if (name == "tablespace") COT_CO_TRY(CheckPlacement(WordOf(node->def_elem->arg)));
@@ -111,7 +115,8 @@ Task<SqlStatus> Reindex(Definer* definer, const Node* statement) {
   for (const Oid oid : drafts.TreeOf(named.table->oid(), named.table->is_partitioned())) {
     TableDraft& draft = drafts.Open(oid);
     for (catalog::Index& index : *draft.table.mutable_indexes()) {
-      if (named.index != nullptr && !wanted.contains(index.oid()) && !wanted.contains(index.parent()))
+      if (named.index != nullptr && !wanted.contains(index.oid()) &&
+          !wanted.contains(index.parent()))
         continue;
       wanted.insert(index.oid());
       if (index.primary() || IsBuilding(index)) continue;

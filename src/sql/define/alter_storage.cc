@@ -50,9 +50,11 @@ SqlStatus SetColumnStorage(const AlterCommand& c, catalog::Column* column) {
   switch (c.written.subtype) {
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics: {
       const int target = given->integer->ival;
-      if (target < -1) return Refuse("22023", fmt::format("statistics target {} is too low", target));
+      if (target < -1)
+        return Refuse("22023", fmt::format("statistics target {} is too low", target));
       if (c.definer().has_new_table_forms())
-        column->set_statistics(static_cast<std::uint32_t>(std::min(target, kStatisticsTargetMax) + 1));
+        column->set_statistics(
+            static_cast<std::uint32_t>(std::min(target, kStatisticsTargetMax) + 1));
       return {};
     }
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStorage: {
@@ -89,15 +91,16 @@ SqlResult<catalog::Index*> IndexOfTable(const Catalog& catalog, std::string_view
   const auto found = std::ranges::find(*table->mutable_indexes(), name, &catalog::Index::name);
   if (found != table->mutable_indexes()->end()) return &*found;
   if (catalog.IsTaken(table->schema(), name))
-    return Refuse("42809", fmt::format("\"{}\" is not an index for table \"{}\"", name, table->name()));
+    return Refuse("42809",
+                  fmt::format("\"{}\" is not an index for table \"{}\"", name, table->name()));
   return Refuse("42704",
                 fmt::format("index \"{}\" for table \"{}\" does not exist", name, table->name()));
 }
 
 SqlStatus CheckIdentifiesRows(const catalog::Index& index, const catalog::Relation& table) {
   const auto refuse = [&](std::string_view state, std::string_view kind) {
-    return Refuse(state,
-                  fmt::format("cannot use {} index \"{}\" as replica identity", kind, index.name()));
+    return Refuse(
+        state, fmt::format("cannot use {} index \"{}\" as replica identity", kind, index.name()));
   };
   if (!IsUniqueKey(index)) return refuse("42809", "non-unique");
   if (index.deferrable()) return refuse("0A000", "non-immediate");

@@ -121,7 +121,8 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
   for (catalog::Index& index : *table->mutable_indexes()) {
     std::string texts = index.predicate();
     for (const catalog::IndexPart& part : index.parts()) texts += part.expression();
-    if (texts.empty() || index.has_bindings() || before_->FindIndex(index.oid()).index != nullptr) continue;
+    if (texts.empty() || index.has_bindings() || before_->FindIndex(index.oid()).index != nullptr)
+      continue;
     COT_TRY(keep(&index, texts, [&](Binder& binder) -> SqlStatus {
       COT_ASSIGN(const TableRules::Entry entry, EntryOf(binder, now, index));
       return CheckIndexEntry(*this, entry);

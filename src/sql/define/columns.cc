@@ -201,13 +201,13 @@ SqlStatus Definer::SetDefault(const Node* expression, int at, Relation* table) {
                        expression->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL;
   // "character" would mean char(1). An interval's fields decide how its text is read.
   const CatalogNames types = names();
-  const Oid base = BaseType(column.type(), &types);
+  const auto [base, modifier] = BaseType(column.type(), column.modifier(), &types);
   if (literal && base == type_oid::kBpchar) {
     text += "::bpchar";
   } else if (literal && ElementOf(base) == type_oid::kBpchar) {
     text += "::bpchar[]";
   } else if (literal) {
-    text += "::" + NameOf(base, base == type_oid::kInterval ? column.modifier() : -1);
+    text += "::" + NameOf(base, base == type_oid::kInterval ? modifier : -1);
   }
   COT_ASSIGN(std::optional<catalog::Bindings> bound,
              Record(*table, text, [&](Binder& binder) -> SqlStatus {

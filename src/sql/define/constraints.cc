@@ -74,10 +74,11 @@ SqlStatus CheckMayBackConstraint(const catalog::Index& index) {
     return Refuse("42809", fmt::format("index \"{}\" {}", index.name(), what));
   };
   if (index.constraint()) {
-    return Refuse("55000",
-                  fmt::format("index \"{}\" is already associated with a constraint", index.name()));
+    return Refuse(
+        "55000", fmt::format("index \"{}\" is already associated with a constraint", index.name()));
   }
-  if (IsBuilding(index)) return Refuse("55000", fmt::format("index \"{}\" is not valid", index.name()));
+  if (IsBuilding(index))
+    return Refuse("55000", fmt::format("index \"{}\" is not valid", index.name()));
   if (!index.unique()) return refuse("is not a unique index");
   if (!index.predicate().empty()) return refuse("is a partial index");
   for (const catalog::IndexPart& part : index.parts()) {
@@ -187,9 +188,9 @@ Violation Definer::ViolationOfKey(const catalog::ForeignKey& key, const Relation
 
 SqlStatus Definer::CheckOrdered(Oid type) const {
   if (names().IsOrdered(type)) return {};
-  return Refuse("42704",
-                fmt::format("data type {} has no default operator class for access method \"btree\"",
-                            NameOf(type)));
+  return Refuse(
+      "42704", fmt::format("data type {} has no default operator class for access method \"btree\"",
+                           NameOf(type)));
 }
 
 // The statement may have dropped an index of the table already, or added one.
@@ -253,10 +254,9 @@ SqlStatus Definer::AddConstraint(const PgQuery__Constraint& c, const std::string
     case PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY:
     case PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE:
       return AddUnique(c, column, table, todo);
-    case PG_QUERY__CONSTR_TYPE__CONSTR_CHECK:
-    {
-      COT_TRY(CheckFields(c.base,
-                          "contype conname raw_expr is_no_inherit skip_validation initially_valid"));
+    case PG_QUERY__CONSTR_TYPE__CONSTR_CHECK: {
+      COT_TRY(CheckFields(
+          c.base, "contype conname raw_expr is_no_inherit skip_validation initially_valid"));
       catalog::Check check;
       COT_ASSIGN(*check.mutable_expression(), StoredTextOf(c.raw_expr));
       check.set_name(c.conname);
@@ -278,7 +278,8 @@ SqlResult<Oid> Definer::AddIndex(catalog::Index index, Relation* table, Todo* to
                                        table->name()));
   }
   for (int i = 0; primary && i < index.parts_size(); ++i) {
-    catalog::Column& column = *table->mutable_columns(static_cast<int>(index.parts(i).column()) - 1);
+    catalog::Column& column =
+        *table->mutable_columns(static_cast<int>(index.parts(i).column()) - 1);
     if (!column.not_null() && table->storage() != 0)
       todo->checks.push_back(ViolationOf(column, *table, OnlyNameOf(*table)));
     column.set_not_null(true);
@@ -345,8 +346,8 @@ SqlStatus Definer::AddUniqueUsingIndex(const PgQuery__Constraint& c, Relation* t
   if (found == all.end()) {
     if (!catalog_->IsTaken(table->schema(), name))
       return Refuse("42704", fmt::format("index \"{}\" does not exist", name));
-    return Refuse("55000", fmt::format("index \"{}\" does not belong to table \"{}\"", name,
-                                       table->name()));
+    return Refuse("55000",
+                  fmt::format("index \"{}\" does not belong to table \"{}\"", name, table->name()));
   }
   COT_TRY(CheckMayBackConstraint(*found));
   catalog::Index index = *found;
@@ -355,8 +356,9 @@ SqlStatus Definer::AddUniqueUsingIndex(const PgQuery__Constraint& c, Relation* t
   MakeConstraint(c, &index);
   if (*c.conname != '\0' && c.conname != name) {
     index.set_name(c.conname);
-    Notice(fmt::format("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"{}\" to \"{}\"",
-                       name, c.conname));
+    Notice(
+        fmt::format("ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"{}\" to \"{}\"",
+                    name, c.conname));
   }
   // The entries of a primary key are the rows, and those of a deferrable one have other keys.
   const bool keeps_entries = index.unique() && !index.primary();

@@ -218,9 +218,10 @@ SqlStatus CheckSchemaElement(const Node& element, std::string_view schema) {
     return Refuse("0A000", "this GRANT is not supported within CREATE SCHEMA");
   if (name == nullptr) return {};
   if (*name->schemaname != '\0' && name->schemaname != schema) {
-    return Refuse("42P15", fmt::format("CREATE specifies a schema ({}) different from the one being "
-                                       "created ({})",
-                                       name->schemaname, schema));
+    return Refuse("42P15",
+                  fmt::format("CREATE specifies a schema ({}) different from the one being "
+                              "created ({})",
+                              name->schemaname, schema));
   }
   if (!Definer::IsTemporary(*name)) return {};
   return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
@@ -310,9 +311,9 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   COT_CO_TRY(Store(std::move(schema)));
   if (s->n_schema_elts == 0) co_return SqlStatus();
   const std::string path = session_.settings.Get("search_path");
-  COT_CO_ASSIGN(Settings::Saved saved,
-                session_.settings.Override(
-                    "search_path", Quoted(name) + (path.empty() ? "" : ", ") + path));
+  COT_CO_ASSIGN(
+      Settings::Saved saved,
+      session_.settings.Override("search_path", Quoted(name) + (path.empty() ? "" : ", ") + path));
   const RestoredSetting restored(session_.settings, std::move(saved));
   COT_CO_TRY(co_await CreateSchemaElements(std::move(name), COT_NODES(s, schema_elts)));
   tag_ = "CREATE SCHEMA";

@@ -21,13 +21,15 @@ constexpr std::uint32_t kLikeComments = 1, kLikeCompression = 2, kLikeConstraint
                         kLikeIndexes = 64, kLikeStorage = 256;
 
 SqlStatus CheckCreateClauses(const Definer& definer, const PgQuery__CreateStmt& s) {
-  const auto is_like = [](const Node* node) { return node->node_case == COT_NODE(TABLE_LIKE_CLAUSE); };
-  const std::string_view words =
-      s.partspec != nullptr || s.partbound != nullptr           ? "partitioning"
-      : s.n_inh_relations > 0                                   ? "inheritance"
-      : s.of_typename != nullptr                                ? "CREATE TABLE OF"
-      : std::ranges::any_of(COT_NODES(&s, table_elts), is_like) ? "CREATE TABLE LIKE"
-                                                                : "";
+  const auto is_like = [](const Node* node) {
+    return node->node_case == COT_NODE(TABLE_LIKE_CLAUSE);
+  };
+  const std::string_view words = s.partspec != nullptr || s.partbound != nullptr ? "partitioning"
+                                 : s.n_inh_relations > 0                         ? "inheritance"
+                                 : s.of_typename != nullptr                      ? "CREATE TABLE OF"
+                                 : std::ranges::any_of(COT_NODES(&s, table_elts), is_like)
+                                     ? "CREATE TABLE LIKE"
+                                     : "";
   if (!words.empty()) COT_TRY(definer.CheckNewTableForms(words));
   if (s.partspec != nullptr && s.partbound == nullptr && s.n_inh_relations > 0)
     return Refuse("42P17", "cannot create partitioned table as inheritance child");
@@ -109,13 +111,14 @@ class TableCreation {
     const std::uint32_t number = Definer::NumberOf(column.name(), table_);
     if (number == 0) return Append(std::move(column));
     catalog::Column& earlier = *table_.mutable_columns(static_cast<int>(number) - 1);
-    definer_.Notice(fmt::format("merging multiple inherited definitions of column \"{}\"", column.name()));
+    definer_.Notice(
+        fmt::format("merging multiple inherited definitions of column \"{}\"", column.name()));
     COT_TRY(CheckMerges(earlier, column));
     if (earlier.storage() != column.storage() || earlier.generated() != column.generated()) {
-      return Refuse("42804", fmt::format("inherited column \"{}\" has a {} conflict", column.name(),
-                                         earlier.generated() != column.generated()
-                                             ? "generation"
-                                             : "storage parameter"));
+      return Refuse("42804",
+                    fmt::format("inherited column \"{}\" has a {} conflict", column.name(),
+                                earlier.generated() != column.generated() ? "generation"
+                                                                          : "storage parameter"));
     }
     earlier.set_not_null(earlier.not_null() || column.not_null());
     if (earlier.default_text().empty()) {
@@ -165,7 +168,8 @@ class TableCreation {
       return Refuse("42701", fmt::format("column \"{}\" specified more than once", name));
     const int at = static_cast<int>(Definer::NumberOf(name, table_)) - 1;
     if (at < 0) {
-      if (column.type() == 0) return Refuse("42703", fmt::format("column \"{}\" does not exist", name));
+      if (column.type() == 0)
+        return Refuse("42703", fmt::format("column \"{}\" does not exist", name));
       COT_TRY(Append(std::move(column)));
       return define(table_.columns_size() - 1);
     }
@@ -196,7 +200,8 @@ class TableCreation {
 
   SqlStatus AddElements() {
     for (const Node* node : COT_NODES(&s_, table_elts)) {
-      if (node->node_case == COT_NODE(TABLE_LIKE_CLAUSE)) COT_TRY(AddLike(*node->table_like_clause));
+      if (node->node_case == COT_NODE(TABLE_LIKE_CLAUSE))
+        COT_TRY(AddLike(*node->table_like_clause));
       if (node->node_case == COT_NODE(CONSTRAINT))
         draft_.todo.constraints.push_back({.written = *node->constraint});
       if (node->node_case != COT_NODE(COLUMN_DEF)) continue;
@@ -213,7 +218,8 @@ class TableCreation {
   SqlStatus AddLike(const PgQuery__TableLikeClause& clause) {
     COT_ASSIGN(TablePtr source, definer_.NewBinder().FindTable(*clause.relation));
     if (source->kind() == 'S')
-      return Refuse("42809", fmt::format("relation \"{}\" is invalid in LIKE clause", source->name()));
+      return Refuse("42809",
+                    fmt::format("relation \"{}\" is invalid in LIKE clause", source->name()));
     const Like& like = likes_.emplace_back(std::move(source), clause.options);
     for (const catalog::Column& column : like.table->stored.columns()) {
       if (column.dropped()) continue;
@@ -276,7 +282,8 @@ class TableCreation {
     for (const Like& like : likes_) COT_TRY(CopyConstraints(like));
     written = std::move(keys);
     COT_TRY(definer_.AddConstraints(&table_, &draft_.todo));
-    for (const catalog::Index& index : table_.indexes()) COT_TRY(CheckCoversPartitionKey(table_, index));
+    for (const catalog::Index& index : table_.indexes())
+      COT_TRY(CheckCoversPartitionKey(table_, index));
     return {};
   }
 

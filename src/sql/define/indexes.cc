@@ -58,8 +58,9 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   COT_CO_TRY(CheckStorageOptions(COT_NODES(s, options), 'i'));
   COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rm"));
   if (s->concurrent && old->is_partitioned() && !old->is_temporary()) {
-    co_return Refuse("0A000", fmt::format("cannot create index on partitioned table \"{}\" concurrently",
-                                          old->name()));
+    co_return Refuse(
+        "0A000",
+        fmt::format("cannot create index on partitioned table \"{}\" concurrently", old->name()));
   }
   catalog::Index index;
   for (const Node* node : COT_NODES(s, index_params))
@@ -98,7 +99,8 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     building_ = oid;
     draft.todo.indexes.clear();
   }
-  COT_CO_TRY(PassOnConstraints(drafts, old->oid(), ConstraintOidsOf(old->stored), s->relation->inh != 0));
+  COT_CO_TRY(
+      PassOnConstraints(drafts, old->oid(), ConstraintOidsOf(old->stored), s->relation->inh != 0));
   co_return co_await drafts.Finish();
 }
 

@@ -23,12 +23,12 @@ SqlStatus MatchParentColumn(const catalog::Column& theirs, catalog::Relation* ch
     return Refuse("42804", fmt::format("child table \"{}\" has different type for column \"{}\"",
                                        child->name(), own.name()));
   }
-  const std::string_view fault =
-      theirs.not_null() && !own.not_null()     ? "must be marked NOT NULL"
-      : theirs.generated() && !own.generated() ? "must be a generated column"
-      : theirs.generated() && own.default_text() != theirs.default_text()
-          ? "has a conflicting generation expression"
-          : "";
+  const std::string_view fault = theirs.not_null() && !own.not_null() ? "must be marked NOT NULL"
+                                 : theirs.generated() && !own.generated()
+                                     ? "must be a generated column"
+                                 : theirs.generated() && own.default_text() != theirs.default_text()
+                                     ? "has a conflicting generation expression"
+                                     : "";
   if (!fault.empty())
     return Refuse("42804", fmt::format("column \"{}\" in child table {}", own.name(), fault));
   if (child->has_partition_bound()) own.set_only_inherited(true);
@@ -45,7 +45,8 @@ SqlStatus CheckMergesWithParent(const catalog::Check& own, const catalog::Check&
 }
 
 SqlStatus MatchParentCheck(const catalog::Check& theirs, catalog::Relation* child) {
-  const auto own = std::ranges::find(*child->mutable_checks(), theirs.name(), &catalog::Check::name);
+  const auto own =
+      std::ranges::find(*child->mutable_checks(), theirs.name(), &catalog::Check::name);
   if (own == child->mutable_checks()->end())
     return Refuse("42804", fmt::format("child table is missing constraint \"{}\"", theirs.name()));
   if (own->expression() != theirs.expression()) {
@@ -125,16 +126,17 @@ catalog::Column InheritedColumn(const Definer& definer, const catalog::Column& c
 
 SqlResult<bool> AddOrMergeCheck(Definer& definer, catalog::Check check, catalog::Relation* table) {
   if (check.no_inherit() && table->has_partition_key()) {
-    return Refuse("42P16", fmt::format("cannot add NO INHERIT constraint to partitioned table \"{}\"",
-                                       table->name()));
+    return Refuse(
+        "42P16",
+        fmt::format("cannot add NO INHERIT constraint to partitioned table \"{}\"", table->name()));
   }
   const bool is_new_table = table->storage() == 0;
   if (is_new_table) check.clear_not_valid();
   const auto own = std::ranges::find(*table->mutable_checks(), check.name(), &catalog::Check::name);
-  const bool merges =
-      own != table->mutable_checks()->end() && own->expression() == check.expression() &&
-      (check.only_inherited() ||
-       (own->only_inherited() && (is_new_table || !table->has_partition_bound())));
+  const bool merges = own != table->mutable_checks()->end() &&
+                      own->expression() == check.expression() &&
+                      (check.only_inherited() ||
+                       (own->only_inherited() && (is_new_table || !table->has_partition_bound())));
   if (!merges) {
     COT_TRY(Definer::RefuseTakenConstraint(*table, check.name()));
     check.set_oid(definer.current().NewOid());
@@ -148,7 +150,8 @@ SqlResult<bool> AddOrMergeCheck(Definer& definer, catalog::Check check, catalog:
                                        check.name(), table->name()));
   }
   if (!is_new_table || !check.only_inherited())
-    definer.Notice(fmt::format("merging constraint \"{}\" with inherited definition", check.name()));
+    definer.Notice(
+        fmt::format("merging constraint \"{}\" with inherited definition", check.name()));
   own->set_only_inherited(table->has_partition_bound() ||
                           (own->only_inherited() && check.only_inherited()));
   if (!check.comment().empty()) own->set_comment(check.comment());
@@ -162,10 +165,11 @@ SqlStatus CheckParent(const Table& parent, const catalog::Relation& child) {
                                        parent.name()));
   }
   if (parent.is_temporary() && child.schema() != kTemporary)
-    return Refuse("42809", fmt::format("cannot inherit from temporary relation \"{}\"", parent.name()));
+    return Refuse("42809",
+                  fmt::format("cannot inherit from temporary relation \"{}\"", parent.name()));
   if (std::ranges::count(child.parents(), parent.oid()) > 0) {
-    return Refuse("42P07",
-                  fmt::format("relation \"{}\" would be inherited from more than once", parent.name()));
+    return Refuse("42P07", fmt::format("relation \"{}\" would be inherited from more than once",
+                                       parent.name()));
   }
   if (parent.stored.inline_views().empty()) return {};
   return Refuse("0A000", "inheriting from a table that has an inline view is not supported");
@@ -207,7 +211,8 @@ void FollowOnCommit(TableDrafts& drafts, Oid parent, Oid child) {
 
 SqlStatus AlterInherit(const AlterCommand& c) {
   const catalog::Relation& child = c.draft().table;
-  if (child.has_partition_bound()) return Refuse("42809", "cannot change inheritance of a partition");
+  if (child.has_partition_bound())
+    return Refuse("42809", "cannot change inheritance of a partition");
   COT_ASSIGN(const TablePtr parent, c.definer().Find(*c.written.def->range_var, "r"));
   if (c.written.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_AddInherit) return AddParent(c, *parent);
   if (std::ranges::count(child.parents(), parent->oid()) == 0) {

@@ -32,7 +32,8 @@ SqlStatus CheckKeyColumn(const Table& table, const std::string& name) {
   if (at >= 0) return {};
   if (!CheckColumnName(name))
     return Refuse("42P17", fmt::format("cannot use system column \"{}\" in partition key", name));
-  if (name == table.name()) return Refuse("0A000", "a whole row in a partition key is not supported");
+  if (name == table.name())
+    return Refuse("0A000", "a whole row in a partition key is not supported");
   return Refuse("42703", fmt::format("column \"{}\" named in partition key does not exist", name));
 }
 
@@ -40,7 +41,8 @@ SqlStatus CheckKeyColumn(const Table& table, const std::string& name) {
 SqlResult<Oid> BindKeyPart(Binder& binder, const TablePtr& table, const catalog::IndexPart& part) {
   if (part.column() != 0) return table->types[part.column() - 1];
   COT_ASSIGN(const ExprPtr value, binder.BindOver(table, part.expression(), 0));
-  if (HasWholeRow(*value)) return Refuse("0A000", "a whole row in a partition key is not supported");
+  if (HasWholeRow(*value))
+    return Refuse("0A000", "a whole row in a partition key is not supported");
   if (value->type == type_oid::kRecord)
     return Refuse("42P16", "a partition key expression has pseudo-type record");
   if (!IsImmutable(*value))
@@ -50,7 +52,8 @@ SqlResult<Oid> BindKeyPart(Binder& binder, const TablePtr& table, const catalog:
   return PlainType(value->type);
 }
 
-SqlResult<catalog::IndexPart> ReadKeyPart(const PgQuery__PartitionElem& element, const Table& table) {
+SqlResult<catalog::IndexPart> ReadKeyPart(const PgQuery__PartitionElem& element,
+                                          const Table& table) {
   const Node* expression = element.expr;
   while (expression != nullptr && expression->node_case == COT_NODE(COLLATE_CLAUSE)) {
     COT_TRY(CheckCollation(COT_NODES(expression->collate_clause, collname)));
@@ -58,8 +61,8 @@ SqlResult<catalog::IndexPart> ReadKeyPart(const PgQuery__PartitionElem& element,
   }
   catalog::IndexPart part;
   if (expression == nullptr || expression->node_case == COT_NODE(COLUMN_REF)) {
-    const std::string name(expression == nullptr ? element.name
-                                                 : LastWord(COT_NODES(expression->column_ref, fields)));
+    const std::string name(
+        expression == nullptr ? element.name : LastWord(COT_NODES(expression->column_ref, fields)));
     COT_TRY(CheckKeyColumn(table, name));
     part.set_column(static_cast<std::uint32_t>(table.ColumnOf(name)) + 1);
     return part;
@@ -87,8 +90,9 @@ Task<SqlStatus> ReadBoundValues(Definer* definer, TablePtr parent, Nodes written
   for (const Node* node : written) {
     const int infinite = is_range ? InfinityOf(*node) : 0;
     if (!out->empty() && out->rbegin()->infinite() != 0 && out->rbegin()->infinite() != infinite) {
-      co_return Refuse("42804", fmt::format("every bound following {0} must also be {0}",
-                                            out->rbegin()->infinite() < 0 ? "MINVALUE" : "MAXVALUE"));
+      co_return Refuse("42804",
+                       fmt::format("every bound following {0} must also be {0}",
+                                   out->rbegin()->infinite() < 0 ? "MINVALUE" : "MAXVALUE"));
     }
     const int at = is_range ? out->size() : 0;
     if (infinite != 0) {
@@ -199,8 +203,9 @@ Task<SqlResult<catalog::PartitionBound>> ReadPartitionBound(
   } else {
     const bool has_lower = std::cmp_equal(written->n_lowerdatums, key.parts_size());
     if (!has_lower || written->n_upperdatums != written->n_lowerdatums) {
-      co_return Refuse("42P16", fmt::format("{} must specify exactly one value per partitioning column",
-                                            has_lower ? "TO" : "FROM"));
+      co_return Refuse("42P16",
+                       fmt::format("{} must specify exactly one value per partitioning column",
+                                   has_lower ? "TO" : "FROM"));
     }
     COT_CO_TRY(co_await ReadBoundValues(definer, parent, COT_NODES(written, lowerdatums),
                                         bound.mutable_lower()));
@@ -225,7 +230,8 @@ SqlStatus CheckPartitionBound(const Catalog& catalog, const Table& parent,
     const std::uint32_t modulus = other->stored.partition_bound().modulus();
     if (modulus == 0) break;
     if (modulus % bound.modulus() == 0 || bound.modulus() % modulus == 0) continue;
-    return Refuse("42P17", "every hash partition modulus must be a factor of the next larger modulus");
+    return Refuse("42P17",
+                  "every hash partition modulus must be a factor of the next larger modulus");
   }
   const int overlap = map->FindOverlap(bound);
   if (overlap < 0) return {};

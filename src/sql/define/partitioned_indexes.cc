@@ -82,8 +82,8 @@ SqlStatus CheckCoversPartitionKey(const catalog::Relation& table, const catalog:
     SqlError error{.state = "0A000"};
     error.message = "unique constraint on partitioned table must include all partitioning columns";
     error.detail = fmt::format(
-        "{} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.", kind,
-        table.name(), table.columns(static_cast<int>(part.column()) - 1).name());
+        "{} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.",
+        kind, table.name(), table.columns(static_cast<int>(part.column()) - 1).name());
     return std::unexpected(std::move(error));
   }
   return {};
@@ -123,11 +123,11 @@ SqlStatus AttachIndex(TableDrafts& drafts, const Catalog::Index& parent,
   }
   COT_TRY(CheckOwner(definer.session(), *child.table));
   const auto refuse = [&](std::string_view state, std::string detail) {
-    return std::unexpected(SqlError{
-        .state = state,
-        .message = fmt::format("cannot attach index \"{}\" as a partition of index \"{}\"",
-                               child.index->name(), parent.index->name()),
-        .detail = std::move(detail)});
+    return std::unexpected(
+        SqlError{.state = state,
+                 .message = fmt::format("cannot attach index \"{}\" as a partition of index \"{}\"",
+                                        child.index->name(), parent.index->name()),
+                 .detail = std::move(detail)});
   };
   const catalog::Relation& table = child.table->stored;
   if (child.index->parent() != parent.index->oid()) {
@@ -140,7 +140,8 @@ SqlStatus AttachIndex(TableDrafts& drafts, const Catalog::Index& parent,
       return refuse("42P17", "The index definitions do not match.");
     if (parent.index->constraint() && !child.index->constraint())
       return refuse("42P17", "Only one of them belongs to a constraint.");
-    IndexWithOid(&drafts.Open(table.oid()).table, child.index->oid())->set_parent(parent.index->oid());
+    IndexWithOid(&drafts.Open(table.oid()).table, child.index->oid())
+        ->set_parent(parent.index->oid());
   }
   ValidateUpward(drafts, parent);
   return {};

@@ -48,7 +48,8 @@ SqlStatus CheckAttachable(const TableDrafts& drafts, const Table& parent, const 
     return Refuse("42809", fmt::format("\"{}\" is already a partition", table.name()));
   if (table.stored.of_type() != 0) return refuse("a typed table");
   if (!table.stored.parents().empty()) return refuse("inheritance child");
-  if (!table.is_partitioned() && catalog.HasChildren(table.oid())) return refuse("inheritance parent");
+  if (!table.is_partitioned() && catalog.HasChildren(table.oid()))
+    return refuse("inheritance parent");
   if (std::ranges::count(PartitionPathOf(catalog, parent.oid()), table.oid()) > 0)
     return Refuse("42P07", "circular inheritance not allowed");
   if (table.is_temporary() != parent.is_temporary()) {
@@ -59,8 +60,9 @@ SqlStatus CheckAttachable(const TableDrafts& drafts, const Table& parent, const 
   }
   for (const catalog::Column& column : table.stored.columns()) {
     if (column.dropped() || parent.ColumnOf(column.name()) >= 0) continue;
-    return Refuse("42804", fmt::format("table \"{}\" contains column \"{}\" not found in parent \"{}\"",
-                                       table.name(), column.name(), parent.name()));
+    return Refuse("42804",
+                  fmt::format("table \"{}\" contains column \"{}\" not found in parent \"{}\"",
+                              table.name(), column.name(), parent.name()));
   }
   for (const catalog::ForeignKey& key : parent.stored.foreign_keys()) {
     if (key.table() != table.oid()) continue;
@@ -86,8 +88,9 @@ Violation ViolationOfDetach(const Definer& definer, const catalog::ForeignKey& k
                                      definer.OnlyNameOf(table.stored),
                                      definer.NameOf(partition.stored), fmt::join(equal, " AND ")),
                 .error = {.state = "23503", .table = table.name(), .constraint = key.name()}};
-  out.error.message = fmt::format("removing partition \"{}\" violates foreign key constraint \"{}\"",
-                                  partition.name(), key.name());
+  out.error.message =
+      fmt::format("removing partition \"{}\" violates foreign key constraint \"{}\"",
+                  partition.name(), key.name());
   return out;
 }
 
@@ -117,7 +120,8 @@ SqlStatus PassOnForeignKey(TableDrafts& drafts, Oid parent, const catalog::Forei
   TableDraft& draft = drafts.Open(partition);
   catalog::ForeignKey copy = key;
   for (auto* const numbers : {copy.mutable_columns(), copy.mutable_delete_sets()}) {
-    for (std::uint32_t& number : *numbers) number = MapColumn(drafts.Peek(parent), number, draft.table);
+    for (std::uint32_t& number : *numbers)
+      number = MapColumn(drafts.Peek(parent), number, draft.table);
   }
   for (catalog::ForeignKey& own : *draft.table.mutable_foreign_keys()) {
     if (own.parent() != 0 || !AreKeysAlike(own, copy)) continue;
@@ -131,7 +135,8 @@ SqlStatus PassOnForeignKey(TableDrafts& drafts, Oid parent, const catalog::Forei
   copy.clear_comment();
   *draft.table.add_foreign_keys() = copy;
   if (draft.old != nullptr)
-    draft.todo.checks.push_back(definer.ViolationOfKey(copy, draft.table, drafts.Peek(copy.table())));
+    draft.todo.checks.push_back(
+        definer.ViolationOfKey(copy, draft.table, drafts.Peek(copy.table())));
   for (const Oid below : drafts.ChildrenOf(partition))
     COT_TRY(PassOnForeignKey(drafts, partition, copy, below));
   return {};
@@ -183,7 +188,8 @@ SqlStatus AlterDetachPartition(const AlterCommand& c) {
                                        partition->name(), parent->name()));
   }
   if (c.written.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_DetachPartitionFinalize)
-    return Refuse("55000", fmt::format("cannot complete detaching partition \"{}\"", partition->name()));
+    return Refuse("55000",
+                  fmt::format("cannot complete detaching partition \"{}\"", partition->name()));
   TableDraft& draft = c.drafts.Open(partition->oid());
   draft.table.clear_partition_bound();
   UnlinkFromParent(c.drafts, c.table, partition->oid());
@@ -192,7 +198,8 @@ SqlStatus AlterDetachPartition(const AlterCommand& c) {
   for (catalog::ForeignKey& key : *draft.table.mutable_foreign_keys()) key.clear_parent();
   for (const Oid oid : c.drafts.TreeOf(partition->oid())) {
     catalog::Relation& table = c.drafts.Open(oid).table;
-    DisinheritTriggers(table.parents().empty() ? nullptr : &c.drafts.Peek(table.parents(0)), &table);
+    DisinheritTriggers(table.parents().empty() ? nullptr : &c.drafts.Peek(table.parents(0)),
+                       &table);
   }
   NoteNewBounds(c.drafts, partition->oid(), /*checks_rows=*/false);
   for (const TablePtr& above : PartitionAncestors(catalog, *partition)) {

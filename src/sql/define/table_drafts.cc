@@ -113,9 +113,10 @@ Task<SqlStatus> TableDrafts::VerifyBounds(Oid partition) {
       const bool was_default = drafts_.at(partition).old->stored.partition_bound().is_default();
       error.message =
           was_default
-              ? fmt::format("updated partition constraint for default partition \"{}\" would be "
-                            "violated by some row",
-                            table->name())
+              ? fmt::format(
+                    "updated partition constraint for default partition \"{}\" would be "
+                    "violated by some row",
+                    table->name())
               : fmt::format("partition constraint of relation \"{}\" is violated by some row",
                             table->name());
       co_return std::unexpected(std::move(error));

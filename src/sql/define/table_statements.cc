@@ -19,7 +19,8 @@ namespace {
 SqlStatus CheckRenamesWholeTree(const TableDrafts& drafts, const PgQuery__RenameStmt& s,
                                 const std::vector<Oid>& tree) {
   const bool column = s.rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
-  const std::string what = fmt::format("inherited {} \"{}\"", column ? "column" : "constraint", s.subname);
+  const std::string what =
+      fmt::format("inherited {} \"{}\"", column ? "column" : "constraint", s.subname);
   if (!s.relation->inh && tree.size() > 1)
     return Refuse("42P16", what + " must be renamed in child tables too");
   const std::set<Oid> inside(tree.begin(), tree.end());
@@ -45,7 +46,8 @@ SqlStatus RenameInTree(Definer& definer, const Node& statement) {
     if (table->stored.of_type() != 0) return Refuse("42809", "cannot rename column of typed table");
   } else {
     const auto& checks = table->stored.checks();
-    const auto check = std::ranges::find(checks, std::string_view(s.subname), &catalog::Check::name);
+    const auto check =
+        std::ranges::find(checks, std::string_view(s.subname), &catalog::Check::name);
     if (check == checks.end() || check->no_inherit()) return definer.Rename(s);
   }
   const TableDrafts drafts(definer);
@@ -139,13 +141,15 @@ std::span<const DefinitionStatement> TableStatements() {
 std::string_view OutsideBlockOnly(const Node& statement) {
   if (statement.node_case == COT_NODE(REINDEX_STMT)) {
     for (const Node* node : COT_NODES(statement.reindex_stmt, params)) {
-      if (std::string_view(node->def_elem->defname) == "concurrently") return "REINDEX CONCURRENTLY";
+      if (std::string_view(node->def_elem->defname) == "concurrently")
+        return "REINDEX CONCURRENTLY";
     }
   }
   if (statement.node_case != COT_NODE(ALTER_TABLE_STMT)) return "";
   const PgQuery__AlterTableCmd& first = *statement.alter_table_stmt->cmds[0]->alter_table_cmd;
   const bool detaches = first.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_DetachPartition;
-  return detaches && first.def->partition_cmd->concurrent ? "ALTER TABLE ... DETACH CONCURRENTLY" : "";
+  return detaches && first.def->partition_cmd->concurrent ? "ALTER TABLE ... DETACH CONCURRENTLY"
+                                                          : "";
 }
 
 }  // namespace coterie::sql

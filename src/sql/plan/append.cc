@@ -17,9 +17,9 @@ bool AreIndexesAlike(const catalog::Index& a, const catalog::Index& b) {
   const bool plain =
       a.predicate().empty() && std::ranges::count(a.parts(), 0U, &catalog::IndexPart::column) == 0;
   // The same text may have been bound to other functions, unless both were copied from one index.
-  const bool same_meaning = plain || (a.parent() != 0 && a.parent() == b.parent() &&
-                                      a.unicode_case() == b.unicode_case() &&
-                                      a.common_types() == b.common_types());
+  const bool same_meaning =
+      plain || (a.parent() != 0 && a.parent() == b.parent() &&
+                a.unicode_case() == b.unicode_case() && a.common_types() == b.common_types());
   return same_meaning && a.unique() == b.unique() && a.primary() == b.primary() &&
          a.predicate() == b.predicate() && std::ranges::equal(a.include(), b.include()) &&
          std::ranges::equal(a.parts(), b.parts(), same_part);

@@ -73,7 +73,8 @@ class TreePruner {
         child.member = static_cast<int>(before);
         out_.leaves.emplace_back(inherited).table = partition;
       }
-      if (!all_.conjuncts.empty()) out_.steps[number].children[static_cast<std::size_t>(at)] = child;
+      if (!all_.conjuncts.empty())
+        out_.steps[number].children[static_cast<std::size_t>(at)] = child;
       ordered = ordered && at != map->default_partition() && out_.leaves.size() <= before + 1;
     }
     if (number == 0 && ordered) out_.ordered_by = std::move(key);
@@ -138,9 +139,8 @@ class TreePruner {
     if (!varies || !helps || partitions == 0) return;
     prunes_later_ = true;
     const double one = 1 / static_cast<double>(partitions);
-    const bool one_key = std::ranges::all_of(match.boxes[0], [](const auto& use) {
-      return use.restriction->fixes_value();
-    });
+    const bool one_key = std::ranges::all_of(
+        match.boxes[0], [](const auto& use) { return use.restriction->fixes_value(); });
     const bool looks_up = one_key && match.boxes.size() == 1;
     leaf->share *= looks_up ? one : std::max(one, kOverlappedShare);
     leaf->is_looked_up = leaf->is_looked_up || looks_up;

@@ -131,8 +131,7 @@ PlanPtr Search::AsLevel(const Path& path, const Exprs& outputs, Layout* around) 
 
 Path Search::Boxed(Path path, const logical::Node& node, const Goal& goal) {
   Path out{.rows = path.rows, .cost = path.cost, .sorted = path.sorted};
-  out.build = [this, inner = std::make_shared<Path>(std::move(path)),
-               name = NameOf(node),
+  out.build = [this, inner = std::make_shared<Path>(std::move(path)), name = NameOf(node),
                needed = goal.needed.Intersection(node.outputs)](Layout& layout) {
     std::vector<ColumnId> columns;
     Exprs outputs;

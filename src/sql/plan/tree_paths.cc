@@ -144,7 +144,8 @@ class TreeScanPlanner {
     std::vector<TablePtr> patterns;
     std::vector<double> sizes;
     for (const PrunedTree::Leaf& leaf : leaves) {
-      std::size_t at = apart ? patterns.size() : std::max(patterns.size(), kComparedMax) - kComparedMax;
+      std::size_t at =
+          apart ? patterns.size() : std::max(patterns.size(), kComparedMax) - kComparedMax;
       while (at < patterns.size() && !HaveSameShape(*patterns[at], *leaf.table)) ++at;
       const double size = apart ? 0 : rewriter_.session().statistics.Peek(*leaf.table).rows;
       if (at == patterns.size()) {

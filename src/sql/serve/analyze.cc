@@ -68,7 +68,8 @@ SqlResult<std::vector<AnalysisRequest>> VacuumedTables(SessionState& state,
     for (const TablePtr& one : table->is_partitioned() ? TableAndDescendants(*state.catalog, table)
                                                        : std::vector{table}) {
       const ColumnMap map(*table, *one);
-      AnalysisRequest& request = out.emplace_back(AnalysisRequest{.table = one, .columns = columns});
+      AnalysisRequest& request =
+          out.emplace_back(AnalysisRequest{.table = one, .columns = columns});
       for (int& column : request.columns) column = map.Down(column);
     }
   }
@@ -130,9 +131,10 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
     if (!table.is_temporary() && !CheckOwner(state, table)) {
-      state.Notice("WARNING", {.state = "01000",
-                               .message = fmt::format(
-                                   "skipping \"{}\": only its owner can analyze it", table.name())});
+      state.Notice(
+          "WARNING",
+          {.state = "01000",
+           .message = fmt::format("skipping \"{}\": only its owner can analyze it", table.name())});
     } else if (analyze && table.is_table() && !table.is_system()) {
       COT_CO_TRY(co_await AnalyzeAndPublish(&state, work, std::move(request)));
     }

@@ -43,16 +43,16 @@ void FillPartitionedTable(const Catalog& catalog, Execution& /*execution*/, Rows
       if (columns.back() == 0) expressions.push_back(key.parts(i).expression());
     }
     const auto map = PartitionMap::Of(catalog, *table);
-    rows.Add({{"partrelid", Number(table->oid())},
-              {"partstrat", Letter(key.strategy()[0])},
-              {"partnatts", Number(key.parts_size())},
-              {"partdefid", Number(map->default_partition() < 0 ? 0 : map->partitions().back()->oid())},
-              {"partattrs", NumberVector(type_oid::kInt2, columns)},
-              {"partclass", NumberVector(type_oid::kOid, std::vector<Oid>(columns.size()))},
-              {"partcollation", NumberVector(type_oid::kOid, collations)},
-              {"partexprs", expressions.empty()
-                                ? Datum()
-                                : Text(fmt::format("{}", fmt::join(expressions, ", ")))}});
+    rows.Add(
+        {{"partrelid", Number(table->oid())},
+         {"partstrat", Letter(key.strategy()[0])},
+         {"partnatts", Number(key.parts_size())},
+         {"partdefid", Number(map->default_partition() < 0 ? 0 : map->partitions().back()->oid())},
+         {"partattrs", NumberVector(type_oid::kInt2, columns)},
+         {"partclass", NumberVector(type_oid::kOid, std::vector<Oid>(columns.size()))},
+         {"partcollation", NumberVector(type_oid::kOid, collations)},
+         {"partexprs",
+          expressions.empty() ? Datum() : Text(fmt::format("{}", fmt::join(expressions, ", ")))}});
   }
 }
 
@@ -88,19 +88,18 @@ std::span<const SystemRowSource> TableRowSources() {
 
 std::span<const SessionFunction> TableCatalogFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kFunctions = {
-      {.name = "pg_get_partkeydef",
-       .arguments = {kOid},
-       .result = kText,
-       .call = PartitionKeyDefinition},
-      {.name = "pg_get_partition_constraintdef",
-       .arguments = {kOid},
-       .result = kText,
-       .call = PartitionConstraintDefinition},
-      {.name = "pg_partition_root",
-       .arguments = {kRegclass},
-       .result = kRegclass,
-       .call = PartitionRoot}};
+  static const std::vector<SessionFunction> kFunctions = {{.name = "pg_get_partkeydef",
+                                                           .arguments = {kOid},
+                                                           .result = kText,
+                                                           .call = PartitionKeyDefinition},
+                                                          {.name = "pg_get_partition_constraintdef",
+                                                           .arguments = {kOid},
+                                                           .result = kText,
+                                                           .call = PartitionConstraintDefinition},
+                                                          {.name = "pg_partition_root",
+                                                           .arguments = {kRegclass},
+                                                           .result = kRegclass,
+                                                           .call = PartitionRoot}};
   return kFunctions;
 }
 
