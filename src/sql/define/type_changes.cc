@@ -188,19 +188,50 @@ std::unexpected<SqlError> TypeDefiner::RefuseHeld(Oid type, const Holder& holder
                            of_table ? "its row type" : "it"));
 }
 
-TypeDefiner::Done TypeDefiner::RewriteValues(Oid type, std::set<Oid> types, Conversion conversion) {
-  definer_.guard().AllowAll();
-  const std::vector<Holder> holders = HoldersOf(types);
-  for (const Holder& holder : holders) {
-    const catalog::Relation& stored = holder.table->stored;
-    // The rewrite of its source fills an inline view again.
-    const auto is_source = [&](const Holder& one) { return one.table->oid() == stored.source(); };
-    const auto is_changed = [&](Oid one) { return types.contains(one); };
-    if (std::ranges::any_of(stored.partition_key().types(), is_changed) ||
-        (holder.table->is_inline_view() && std::ranges::none_of(holders, is_source))) {
-      co_return RefuseHeld(type, holder);
+bool TypeDefiner::HasIndexOfType(const TablePtr& table, const std::set<Oid>& types) const {
+  for (const catalog::Index& index : table->stored.indexes()) {
+    const BindingScope scope(session_, BindingsOf(index));
+    for (const catalog::IndexPart& part : index.parts()) {
+      if (part.column() != 0) continue;
+      const SqlResult<ExprPtr> value = definer_.NewBinder().BindOver(table, part.expression(), 0);
+      if (value && types.contains((*value)->type)) return true;
     }
   }
+  return false;
+}
+
+SqlResult<std::vector<TypeDefiner::Holder>> TypeDefiner::TablesToRewrite(
+    Oid type, const std::set<Oid>& types) const {
+  const Catalog& catalog = definer_.current();
+  std::vector<Holder> holders = HoldersOf(types);
+  std::set<Oid> tables;
+  for (const Holder& holder : holders) tables.insert(holder.table->oid());
+  const auto is_changed = [&](Oid one) { return types.contains(one); };
+  for (const Oid entry : WithAllDependents(catalog, DependentsOfTypes(catalog, types))) {
+    const TablePtr table = catalog.Find(entry);
+    if (table == nullptr || !table->is_table()) continue;
+    if (std::ranges::any_of(table->stored.partition_key().types(), is_changed)) {
+      return Refuse("0A000", fmt::format("cannot alter type \"{}\" because the partition key of "
+                                         "\"{}\" uses it",
+                                         definer_.NameOf(type), table->name()));
+    }
+    if (tables.contains(entry) || !HasIndexOfType(table, types)) continue;
+    tables.insert(entry);
+    holders.push_back({.table = table, .columns = {}});
+  }
+  // The rewrite of its source fills an inline view again.
+  for (const Holder& holder : holders) {
+    const Oid source = holder.table->stored.source();
+    if (source == 0 || tables.contains(source)) continue;
+    return Refuse("0A000", fmt::format("cannot alter type \"{}\" because the view \"{}\" stores it",
+                                       definer_.NameOf(type), holder.table->name()));
+  }
+  return holders;
+}
+
+TypeDefiner::Done TypeDefiner::RewriteValues(Oid type, std::set<Oid> types, Conversion conversion) {
+  definer_.guard().AllowAll();
+  COT_CO_ASSIGN(const std::vector<Holder> holders, TablesToRewrite(type, types));
   for (const Holder& holder : holders) {
     if (holder.table->is_inline_view()) continue;
     const TablePtr table = definer_.current().Find(holder.table->oid());

@@ -99,6 +99,9 @@ class TypeDefiner {
   std::vector<Holder> HoldersOf(const std::set<Oid>& types) const;
   /// "cannot alter type ... because column ... uses it".
   std::unexpected<SqlError> RefuseHeld(Oid type, const Holder& holder) const;
+  bool HasIndexOfType(const TablePtr& table, const std::set<Oid>& types) const;
+  /// Those with values of `types` in a column or an index. Error: 0A000.
+  SqlResult<std::vector<Holder>> TablesToRewrite(Oid type, const std::set<Oid>& types) const;
   /// Applies the conversion to all columns that hold a value of `types`, which contain `type`.
   Done RewriteValues(Oid type, std::set<Oid> types, Conversion conversion);
   /// Changes the literals in stored definitions that are read as the enum, and the stored values.
