@@ -215,7 +215,8 @@ Task<SqlStatus> CheckSqlBody(Definer* definer, FunctionPtr function) {
   const auto fail = [&](SqlError error, std::string_view text) {
     return std::unexpected(InFunctionBody(std::move(error), text, *function, *definer));
   };
-  auto statements = ParseSqlFunction(*function);
+  runtime::Reservation memory(session.memory);
+  auto statements = co_await ParseSqlFunction(&session, function, &memory);
   if (!statements) co_return fail(std::move(statements.error()), function->body());
   if (HasPolymorphicInput(*function)) co_return SqlStatus();
   if (statements->empty() && function->result() != type_oid::kVoid)
@@ -250,10 +251,6 @@ SqlStatus ReduceToVersion10(Definer& definer, catalog::Function* function) {
              std::ranges::any_of(function->parameters(), is_new, &catalog::Argument::type) ||
              (result == type_oid::kRecord && function->columns().empty())) {
     what = "a function with such parameters or such a result";
-  } else {
-    COT_ASSIGN(const std::vector<SqlFunctionStatement> all, ParseSqlFunction(*function));
-    if (all.size() != 1 || !TakesParameters(all[0].parsed.statement))
-      what = "a function that is not one query";
   }
   if (what != nullptr) return CheckRoutinesUpgraded(definer, what);
   function->clear_parameters();
@@ -269,6 +266,15 @@ SqlStatus ReduceToVersion10(Definer& definer, catalog::Function* function) {
     column.set_type(field.type);
   }
   return {};
+}
+
+/// Error: 0A000, a node of format version 10 could not run its body.
+Task<SqlStatus> CheckOneQuery(Definer* definer, FunctionPtr function) {
+  runtime::Reservation memory(definer->session().memory);
+  COT_CO_ASSIGN(const std::vector<SqlFunctionStatement> all,
+                co_await ParseSqlFunction(&definer->session(), function, &memory));
+  if (all.size() == 1 && TakesParameters(all[0].parsed.statement)) co_return SqlStatus();
+  co_return CheckRoutinesUpgraded(*definer, "a function that is not one query");
 }
 
 SqlResult<catalog::Function> ReadRoutine(Definer& definer, const PgQuery__CreateFunctionStmt& s) {
@@ -302,6 +308,8 @@ Task<SqlStatus> CreateRoutine(Definer* definer, const Node* statement) {
   COT_CO_TRY(StoreRoutine(*definer, s.replace != 0, &routine));
   definer->Show();
   const FunctionPtr stored = definer->current().FindFunction(routine.oid());
+  if (!session.database.host.has_feature(Feature::kSqlRoutines))
+    COT_CO_TRY(co_await CheckOneQuery(definer, stored));
   const bool checks = session.settings.IsOn("check_function_bodies");
   if (IsPlpgsql(routine)) {
     RoutineSettings settings(session.settings);

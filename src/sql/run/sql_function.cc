@@ -14,6 +14,8 @@
 #include "sql/catalog/routines.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/nested.h"
+#include "sql/state/node_memory.h"
+#include "sql/state/offloader.h"
 
 namespace coterie::sql {
 
@@ -40,6 +42,7 @@ struct CompiledSqlFunction {
   std::vector<SqlFunctionStatement> statements;
   std::vector<PreparedPtr> prepared;  // by statement; null until it first runs
   std::shared_ptr<const ResultConversion> conversion;
+  Prepared charged;  // only for its charge, while it is cached
 };
 
 /// SessionState::sql_functions.
@@ -55,28 +58,64 @@ std::string KeyOfCompiled(const RoutineCall& call) {
   return key;
 }
 
-SqlResult<std::shared_ptr<CompiledSqlFunction>> CompiledFor(const RoutineCall& call,
-                                                            SessionState& session) {
-  static constexpr Knob kBodiesMax("sql.cached_function_bodies", 256);
-  if (const std::shared_ptr<void> known = call.compiled.lock())
-    return std::static_pointer_cast<CompiledSqlFunction>(known);
+std::string SourceOfSqlFunction(const catalog::Function& function) {
+  std::string out = function.body();
+  for (const catalog::Function::Statement& one : function.statements()) out += one.text();
+  return out;
+}
+
+SqlResult<std::vector<SqlFunctionStatement>> ParseStatementsOf(const catalog::Function& function) {
+  std::vector<SqlFunctionStatement> out;
+  for (const catalog::Function::Statement& one : function.statements())
+    out.push_back({.text = one.text(), .bindings = BindingsOf(one)});
+  if (function.standard_body().empty()) {
+    COT_ASSIGN(std::vector<std::string> texts, SplitStatements(function.body()));
+    for (std::string& text : texts) out.push_back({.text = std::move(text)});
+  }
+  for (SqlFunctionStatement& one : out) {
+    COT_ASSIGN(one.parsed, Parse(one.text));
+  }
+  std::erase_if(out,
+                [](const SqlFunctionStatement& one) { return one.parsed.statement == nullptr; });
+  return out;
+}
+
+SqlFunctionCache& SqlFunctionCacheOf(SessionState& session) {
   if (session.sql_functions == nullptr)
     session.sql_functions = std::make_shared<SqlFunctionCache>();
   auto& cache = *static_cast<SqlFunctionCache*>(session.sql_functions.get());
-  if (cache.catalog != session.catalog || cache.bodies.size() >= kBodiesMax.value()) {
+  if (cache.catalog != session.catalog) {
     cache.bodies.clear();
     cache.catalog = session.catalog;
   }
-  std::shared_ptr<CompiledSqlFunction>& body = cache.bodies[KeyOfCompiled(call)];
+  return cache;
+}
+
+/// `memory`: for a body that cannot be cached.
+Task<SqlResult<std::shared_ptr<CompiledSqlFunction>>> FindOrCompile(const RoutineCall* call,
+                                                                    SessionState* session,
+                                                                    runtime::Reservation* memory) {
+  static constexpr Knob kBodiesMax("sql.cached_function_bodies", 256);
+  const std::string key = KeyOfCompiled(*call);
+  auto& bodies = SqlFunctionCacheOf(*session).bodies;
   // A statement that began before CREATE OR REPLACE still calls the old function.
-  if (body == nullptr || body->function != call.function) {
-    auto made = std::make_shared<CompiledSqlFunction>(call);
-    COT_ASSIGN(made->statements, ParseSqlFunction(*call.function));
-    made->prepared.resize(made->statements.size());
-    body = std::move(made);
+  if (const auto known = bodies.find(key);
+      known != bodies.end() && known->second->function == call->function) {
+    call->compiled = known->second;
+    co_return known->second;
   }
-  call.compiled = body;
-  return body;
+  const auto body = std::make_shared<CompiledSqlFunction>(*call);
+  COT_CO_ASSIGN(body->statements, co_await ParseSqlFunction(session, call->function, memory));
+  body->prepared.resize(body->statements.size());
+  body->charged.text = SourceOfSqlFunction(*call->function);
+  if (TryChargeCached(session->database.world(), body->charged)) {
+    if (bodies.size() >= kBodiesMax.value()) bodies.clear();
+    bodies[key] = body;
+    memory->Resize(0);
+  }
+  body->charged.text = std::string();
+  call->compiled = body;
+  co_return body;
 }
 
 /// One call of a SQL function.
@@ -226,20 +265,14 @@ class SqlFunctionRun {
 
 }  // namespace
 
-SqlResult<std::vector<SqlFunctionStatement>> ParseSqlFunction(const catalog::Function& function) {
-  std::vector<SqlFunctionStatement> out;
-  for (const catalog::Function::Statement& one : function.statements())
-    out.push_back({.text = one.text(), .bindings = BindingsOf(one)});
-  if (function.standard_body().empty()) {
-    COT_ASSIGN(std::vector<std::string> texts, SplitStatements(function.body()));
-    for (std::string& text : texts) out.push_back({.text = std::move(text)});
-  }
-  for (SqlFunctionStatement& one : out) {
-    COT_ASSIGN(one.parsed, Parse(one.text));
-  }
-  std::erase_if(out,
-                [](const SqlFunctionStatement& one) { return one.parsed.statement == nullptr; });
-  return out;
+Task<SqlResult<std::vector<SqlFunctionStatement>>> ParseSqlFunction(SessionState* session,
+                                                                    FunctionPtr function,
+                                                                    runtime::Reservation* memory) {
+  const std::string source = SourceOfSqlFunction(*function);
+  if (source.size() < kLargeStatementBytes.value()) co_return ParseStatementsOf(*function);
+  COT_CO_TRY(co_await AwaitMemory(session, memory, EstimatePlanBytes(source)));
+  auto parse = [function] { return ParseStatementsOf(*function); };
+  co_return co_await session->database.offloader->Run(std::move(parse));
 }
 
 SqlError NoFinalQuery(Oid result) {
@@ -265,7 +298,10 @@ Task<SqlResult<Datum>> CallSqlFunction(Invocation invocation) {
     error.AddContext(fmt::format("SQL function \"{}\" {}", call.function->name(), where));
     return std::unexpected(std::move(error));
   };
-  auto body = CompiledFor(call, session);
+  runtime::Reservation memory(session.memory);
+  SqlResult<std::shared_ptr<CompiledSqlFunction>> body =
+      std::static_pointer_cast<CompiledSqlFunction>(call.compiled.lock());
+  if (*body == nullptr) body = co_await FindOrCompile(&call, &session, &memory);
   if (!body) {
     body.error().SetQuery(call.function->body());
     co_return in_function(std::move(body.error()), "during startup");

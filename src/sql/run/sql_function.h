@@ -14,8 +14,10 @@ struct SqlFunctionStatement {
   Parsed parsed{};
   const catalog::Bindings* bindings = nullptr;  ///< in the function; null: it has none
 };
-/// Errors: those of Parse.
-SqlResult<std::vector<SqlFunctionStatement>> ParseSqlFunction(const catalog::Function& function);
+/// A large body is parsed off the reactor, and `*memory` grows by its trees. Errors: 53200, 57014,
+/// those of Parse.
+runtime::Task<SqlResult<std::vector<SqlFunctionStatement>>> ParseSqlFunction(
+    SessionState* session, FunctionPtr function, runtime::Reservation* memory);
 
 /// 42P13: the last statement of a function with this result returns no rows.
 SqlError NoFinalQuery(Oid result);
