@@ -83,7 +83,8 @@ Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
 Task<SqlStatus> Inserter::SettleAll(Batch* rows, Batch* out) {
   TableWriter& writer = changer_.root().writer;
   // Inline views move the time that an unlocked write is compared with.
-  if (rows->size() > 1 && !ObservesRows(plan_) && plan_.rules->views.empty()) {
+  if (rows->size() > 1 && !ObservesRows(plan_) && plan_.rules->views.empty() &&
+      !x_.snapshot.has_other_writers()) {
     const bool updates = plan_.conflict == Insert::Conflict::kUpdate;
     COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, updates));
   }
@@ -176,7 +177,12 @@ Task<SqlStatus> Inserter::Change(RowChanger::Member* member, std::string key, Ro
   std::vector<ExprPtr> sources;
   for (const Assignment& one : plan_.assignments) sources.push_back(one.value);
   COT_CO_TRY(co_await x_.Compute(&sources, frame, &values));
-  if (plan_.calls_writers) COT_CO_TRY(co_await changer_.IsUnchanged(table.prefix + key, "updated"));
+  // A function, or another WITH query that a subquery has run, may have changed the row.
+  if (x_.snapshot.has_other_writers()) {
+    COT_CO_ASSIGN(const bool unchanged,
+                  co_await changer_.IsUnchanged(table.prefix + key, "updated"));
+    if (!unchanged) co_return SqlStatus();
+  }
   Row after = before;
   for (std::size_t i = 0; i < values.size(); ++i) {
     after[static_cast<std::size_t>(plan_.assignments[i].column)] = std::move(values[i]);
