@@ -92,11 +92,13 @@ def roles_reach_no_further(demo):
 
 def a_new_user_of_the_same_name_inherits_nothing(demo):
     with login(demo, "root") as root:
-        expect(root, "CREATE DATABASE other", ("DROP USER keeper", "2BP01"), "CREATE VIEW everything AS TABLE note",
-               "ALTER VIEW everything OWNER TO keeper; GRANT SELECT ON everything TO tenants")
+        expect(root, "CREATE DATABASE other", ("DROP USER keeper", "2BP01"),
+               "SET ROLE app; CREATE VIEW ids AS SELECT id FROM note; GRANT SELECT ON ids TO tenants; RESET ROLE",
+               "GRANT CREATE ON SCHEMA public TO hr; SET ROLE hr; CREATE VIEW stolen AS TABLE note; GRANT SELECT ON stolen TO tenants")
     with login(demo, "root", dbname="other") as root:
         expect(root, ("DROP USER keeper", "2BP01"))
-    claim(coterie_as(demo, "root", "user", "remove", "keeper").code == 0, "the command line removes an owner")
+    for name in ("keeper", "app", "hr"):
+        claim(coterie_as(demo, "root", "user", "remove", name).code == 0, "the command line removes an owner")
     added = coterie_as(demo, "root", "user", "add", "keeper", "--new-password-file", "-", stdin="keeper")
     claim(added.code == 0, "it is added again", added)
     with login(demo, "root") as root:
@@ -104,7 +106,7 @@ def a_new_user_of_the_same_name_inherits_nothing(demo):
                ("SELECT tableowner FROM pg_tables WHERE tablename = 'note'", [("postgres",)]))
     with login(demo, "keeper") as keeper, login(demo, "north") as north:
         expect(keeper, ("TABLE note", "42501"), ("DROP TABLE note", "42501"))
-        expect(north, ("TABLE everything", "42501"), ("SELECT id FROM note", [(1,)]))
+        expect(north, ("TABLE stolen", "42501"), ("SELECT count(*) FROM ids", [(2,)]), ("SELECT id FROM note", [(1,)]))
 
 
 if __name__ == "__main__":

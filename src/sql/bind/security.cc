@@ -80,7 +80,7 @@ void Binder::EnterView(const Table& view, const Binder& outer) {
   // Any user can create a temporary view, so it gives no rights to the tables that it reads.
   const bool invoker = view.is_temporary() || IsViewOptionOn(view.stored, kSecurityInvoker);
   view_schema_ = invoker ? 0 : view.stored.schema();
-  authority_ = {.role = invoker ? kCurrentRole : OwnerOf(view.stored.security()),
+  authority_ = {.role = invoker ? kCurrentRole : ActingOwnerOf(session_, view.stored.security()),
                 .expanding = outer.authority_.expanding};
 }
 

@@ -70,6 +70,13 @@ SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, co
   return {};
 }
 
+/// `old` may be null.
+bool HasNewQuery(const Table* old, const catalog::Relation& view) {
+  if (view.query().empty()) return false;
+  return old == nullptr || old->stored.query() != view.query() ||
+         old->stored.bindings().SerializeAsString() != view.bindings().SerializeAsString();
+}
+
 /// A cast changes what other users' queries do, so one of its types must be the user's own.
 SqlStatus CheckMayCreateCast(const SessionState& session, const Catalog& now,
                              const catalog::Function& cast) {
@@ -161,7 +168,12 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
           NewSecurity(now, kind, relation->schema(), OwnerOf(table->stored.security()));
     }
   }
-  if (CurrentActor(session_)->owns_all()) return {};
+  const ActorPtr actor = CurrentActor(session_);
+  if (relation->has_security() && HasNewQuery(old.get(), *relation)) {
+    relation->mutable_security()->set_outlives_owner(actor->owns_all() &&
+                                                     actor->id == relation->security().owner());
+  }
+  if (actor->owns_all()) return {};
   return CheckNewReferences(session_, now, old.get(), *relation);
 }
 

@@ -19,6 +19,7 @@ namespace {
 void TransferSecurity(RoleId to, catalog::Security* security) {
   if (security->has_acl()) ReplaceAclRole(OwnerOf(*security), to, security->mutable_acl());
   security->set_owner(to);
+  security->clear_outlives_owner();
 }
 
 void TransferRelation(RoleId to, catalog::Relation* relation) {

@@ -16,6 +16,8 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::string_view kBootstrapName = "postgres";
+/// Stands for a removed role that had ALL on the database.
+constexpr RoleId kFormerDatabaseOwner = 11;
 
 const access::Users& CommittedUsers(const SessionState& session) {
   static const access::Users kNoUsers;
@@ -61,6 +63,7 @@ Actor MakeActor(const SessionState& session, RoleId role) {
   actor.rights = std::make_shared<const access::Rights>(
       principal ? RightsOf(users, *principal) : access::Rights(users, access::User()));
   NoteRights(session, *actor.rights, &actor);
+  if (role == kFormerDatabaseOwner) actor.has_database = actor.reads_database = true;
   return actor;
 }
 
@@ -244,6 +247,11 @@ ActorPtr ActorOf(const SessionState& session, RoleId role) {
   ActorPtr actor = std::make_shared<const Actor>(MakeActor(session, role));
   roles.actors.emplace(role, actor);
   return actor;
+}
+
+RoleId ActingOwnerOf(const SessionState& session, const catalog::Security& security) {
+  const bool outlives = security.outlives_owner() && RoleNameOf(session, security.owner()).empty();
+  return outlives ? kFormerDatabaseOwner : OwnerOf(security);
 }
 
 ActorPtr LoginActor(const SessionState& session) {

@@ -87,7 +87,7 @@ SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, con
 
 /// An inline view gets all rows of its source, so its owner must still be allowed to read them.
 SqlStatus CheckInlineViewOwner(const SessionState& session, const Table& view) {
-  const ActorPtr owner = ActorOf(session, OwnerOf(view.stored.security()));
+  const ActorPtr owner = ActorOf(session, ActingOwnerOf(session, view.stored.security()));
   TablePtr source = session.catalog->Find(view.stored.source());
   if (source == nullptr) return {};
   if (TablePtr newer = NewerRelation(session, *source)) source = std::move(newer);
@@ -162,7 +162,7 @@ const std::string& SessionUserOf(const SessionState& session) {
 
 UserSwitch::UserSwitch(SessionState& session, const catalog::Security& of_object, bool restricted)
     : roles_(session.roles), outer_(roles_.switched) {
-  const RoleId id = OwnerOf(of_object);
+  const RoleId id = ActingOwnerOf(session, of_object);
   const ActorPtr login = LoginActor(session);
   std::string name = login->id == id ? login->name : ActorOf(session, id)->name;
   if (name.empty()) name = fmt::format("unknown (OID={})", id);
