@@ -252,11 +252,10 @@ TEST(Sql, UnreadClausesAreRefused) {
   Bed db;
   db.Ask("CREATE TABLE t (id int PRIMARY KEY, a int[])");
   const std::pair<std::string_view, std::string_view> kClauses[] = {
-      {"INSERT INTO t (id, a[2]) VALUES (1, '{1}')", "assigning to an element"},
       {"INSERT INTO t VALUES (1) ON CONFLICT (id text_ops) DO NOTHING", "operator class"},
       {"SELECT * FROM t JOIN t u USING (id) AS j", "USING (...) AS"},
-      {"SELECT * FROM ROWS FROM (abs(1) AS (n text))", "column definition list"},
-      {"WITH q AS (SELECT 1 n) CYCLE n SET c USING p TABLE q", "CYCLE"}};
+      {"SELECT * FROM t TABLESAMPLE SYSTEM (1)", "TABLESAMPLE"},
+      {"SELECT * INTO u FROM t", "SELECT INTO"}};
   for (const auto& [text, name] : kClauses) {
     const Seen seen = db.Ask(text);
     EXPECT_EQ(seen.state, "0A000") << text;
