@@ -250,20 +250,20 @@ const Datum* Execution::Answer(const Expr& expression, const Frame& frame) {
   return IsCached(expression) ? subqueries.Find(expression, frame) : nullptr;
 }
 
-const Datum* Execution::Repeated(const Expr& call) const {
+const Datum* Execution::Repeated(const Expr& expression) const {
   for (std::size_t i = 0; i < made_.earlier; ++i) {
     const VolatileCalls::Call& one = i == 0 ? made_.first : made_.more[i - 1];
-    if (one.first == &call) return &one.second;
+    if (one.first == &expression) return &one.second;
   }
   return nullptr;
 }
 
-void Execution::NoteVolatile(const Expr& call, const Datum& value) {
+void Execution::NoteVolatile(const Expr& expression, const Datum& value) {
   if (made_.count++ == 0) {
-    made_.first = {&call, value};
+    made_.first = {&expression, value};
     made_.more.clear();
   } else {
-    made_.more.emplace_back(&call, value);
+    made_.more.emplace_back(&expression, value);
   }
 }
 
