@@ -11,6 +11,7 @@
 #include "sql/types/enums.h"
 #include "sql/types/forms.h"
 #include "sql/types/function.h"
+#include "sql/types/names.h"
 #include "sql/types/numeric.h"
 #include "sql/types/times.h"
 #include "sql/types/type.h"

@@ -11,6 +11,7 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/catalog/shown_text.h"
+#include "sql/types/names.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {

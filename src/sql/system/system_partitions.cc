@@ -10,6 +10,7 @@
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 
