@@ -6,6 +6,8 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/state/nested.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -10,6 +10,7 @@
 #include "sql/run/locking.h"
 #include "sql/run/row_store.h"
 #include "sql/run/table_writer.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

@@ -12,6 +12,8 @@
 #include "sql/run/table_writer.h"
 #include "sql/run/triggers.h"
 #include "sql/state/rights.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

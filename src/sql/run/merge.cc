@@ -9,6 +9,7 @@
 #include "sql/mutants.h"
 #include "sql/run/found_row.h"
 #include "sql/run/locking.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

@@ -13,6 +13,7 @@
 #include "sql/run/locking.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
+#include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {

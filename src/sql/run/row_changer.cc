@@ -10,6 +10,7 @@
 #include "sql/bind/binder.h"
 #include "sql/mutants.h"
 #include "sql/run/row_store.h"
+#include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {

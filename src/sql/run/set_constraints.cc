@@ -8,6 +8,7 @@
 
 #include "sql/catalog/inheritance.h"
 #include "sql/run/deferred_keys.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 
