@@ -12,6 +12,7 @@
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/view_definitions.h"
+#include "sql/types/calls.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
