@@ -32,7 +32,7 @@
 namespace coterie::sql {
 
 using runtime::Task;
-using Answer = Task<SqlResult<CommandAnswer>>;
+using CommandTask = Task<SqlResult<CommandAnswer>>;
 
 namespace {
 
@@ -102,7 +102,7 @@ CommandAnswer RunShow(SqlSession& session, std::string_view name) {
   return out;
 }
 
-Answer RunPrepare(SqlSession* session, StatementPtr statement) {
+CommandTask RunPrepare(SqlSession* session, StatementPtr statement) {
   const PgQuery__PrepareStmt& s = *statement->node()->prepare_stmt;
   if (session->prepared.contains(std::string_view(s.name))) {
     co_return Refuse("42P05", fmt::format("prepared statement \"{}\" already exists", s.name));
@@ -124,7 +124,7 @@ Answer RunPrepare(SqlSession* session, StatementPtr statement) {
   co_return CommandAnswer{.tag = "PREPARE"};
 }
 
-Answer RunExecute(SqlSession* session, StatementPtr statement) {
+CommandTask RunExecute(SqlSession* session, StatementPtr statement) {
   const PgQuery__ExecuteStmt& s = *statement->node()->execute_stmt;
   COT_CO_ASSIGN(const StatementPtr inner, FindPrepared(*session, s.name));
   COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
@@ -143,7 +143,7 @@ SqlResult<CommandAnswer> RunDeallocate(SqlSession& session, std::string_view nam
   return CommandAnswer{.tag = "DEALLOCATE"};
 }
 
-Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
+CommandTask RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
   SessionState& state = session->state();
   const bool all = what == PG_QUERY__DISCARD_MODE__DISCARD_ALL;
   if (all) {
@@ -193,7 +193,7 @@ std::unexpected<SqlError> NotThere(const Statement& statement) {
   }
 }
 
-Answer RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt* s) {
+CommandTask RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt* s) {
   SessionState& state = session->state();
   if (session->is_alone()) {
     state.Notice("WARNING", {.state = "25P01",
@@ -205,7 +205,7 @@ Answer RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt*
   co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
 }
 
-Answer RunDefinition(SqlSession* session, StatementPtr statement) {
+CommandTask RunDefinition(SqlSession* session, StatementPtr statement) {
   const Node* const node = statement->node();
   if (node->node_case == COT_NODE(DROP_STMT) && node->drop_stmt->concurrent &&
       session->transaction() != Session::Transaction::kIdle) {
@@ -236,13 +236,13 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
-Answer RunRoleCommand(SqlSession* session, StatementPtr statement) {
+CommandTask RunRoleCommand(SqlSession* session, StatementPtr statement) {
   COT_CO_ASSIGN(std::string tag, co_await ChangeRoles(session, statement));
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
 /// Statements about databases, which belong to the whole cluster.
-Answer RunClusterCommand(SqlSession* session, StatementPtr statement) {
+CommandTask RunClusterCommand(SqlSession* session, StatementPtr statement) {
   const Node* const node = statement->node();
   switch (node->node_case) {
     case COT_NODE(CREATEDB_STMT):
@@ -348,7 +348,7 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
   }
 }
 
-Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters, bool atomic) {
+CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row parameters, bool atomic) {
   const Node* const node = statement->node();
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);

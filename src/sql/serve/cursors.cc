@@ -13,7 +13,7 @@
 namespace coterie::sql {
 
 using runtime::Task;
-using Answer = Task<SqlResult<CommandAnswer>>;
+using CommandTask = Task<SqlResult<CommandAnswer>>;
 
 namespace {
 
@@ -101,7 +101,7 @@ SqlStatus CheckNoneUsed(const TableUses& uses, const std::set<Oid>& tables,
 
 }  // namespace
 
-Answer RunWhole(SessionState* session, Portal* portal, const Statement* statement) {
+CommandTask RunWhole(SessionState* session, Portal* portal, const Statement* statement) {
   CommandAnswer out{.memory = runtime::Reservation(session->memory)};
   for (std::size_t bytes = 0;;) {
     COT_CO_ASSIGN(Portal::Rows some, co_await portal->Fetch(kBatchRows.value()));
@@ -145,7 +145,7 @@ SqlStatus CheckTablesInUse(const SessionState& session, const Catalog& before,
   return {};
 }
 
-Answer RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
+CommandTask RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
   const PgQuery__DeclareCursorStmt& s = *statement->node()->declare_cursor_stmt;
   const bool held = (s.options & kCursorHold) != 0;
   const bool scrolls = (s.options & kCursorScroll) != 0;
@@ -199,7 +199,7 @@ Task<SqlResult<NestedResult>> MoveCursor(SessionState* session, std::string name
   co_return co_await rows->Move(move, keeps_rows);
 }
 
-Answer RunFetch(SqlSession* session, StatementPtr statement) {
+CommandTask RunFetch(SqlSession* session, StatementPtr statement) {
   const PgQuery__FetchStmt& s = *statement->node()->fetch_stmt;
   SessionState& state = session->state();
   const auto found = state.cursors.find(std::string_view(s.portalname));
