@@ -152,8 +152,8 @@ SqlResult<ExprPtr> Binder::BindUserOperator(std::string_view sign, ExprPtr* left
   std::vector<FunctionPtr> users =
       VisibleOfKind(RoutineKind::kOperator, sign, *session_.catalog, names);
   if (users.empty()) return ExprPtr();
-  std::ranges::stable_sort(users, {}, [&](const FunctionPtr& one) {
-    return PathPositionOf(one->schema(), session_, names);
+  std::ranges::sort(users, {}, [&](const FunctionPtr& one) {
+    return std::pair(PathPositionOf(one->schema(), session_, names), one->oid());
   });
   Exprs operands = {*right};
   if (*left != nullptr) operands.insert(operands.begin(), *left);
