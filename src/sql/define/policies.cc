@@ -20,6 +20,9 @@ namespace coterie::sql {
 namespace {
 
 constexpr int kPoliciesMax = 1000;  ///< of one table
+/// ParseExpression parses the text behind this, and the tree's locations count it.
+constexpr auto kExpressionPrefixBytes =
+    static_cast<std::uint32_t>(std::string_view("SELECT ").size());
 
 /// Adds the places in the text at which it names the columns with ids below `width`.
 void AddColumnOffsets(const ExprPtr& root, int width, std::set<int>* out) {
@@ -52,6 +55,7 @@ SqlResult<catalog::PolicyExpression> DefinePolicyExpression(Definer& definer, co
   COT_ASSIGN(*out.mutable_text(), TextOfExpression(written));
   if (out.text().contains("tableoid"))
     return Refuse("0A000", "tableoid is not supported in a policy");
+  COT_ASSIGN(const Parsed parsed, ParseExpression(out.text()));
   out.set_table_name(table->name());
   for (const catalog::Column& column : table->stored.columns())
     out.add_column_names(column.dropped() ? "" : column.name());
@@ -74,7 +78,19 @@ SqlResult<catalog::PolicyExpression> DefinePolicyExpression(Definer& definer, co
   });
   std::set<int> offsets;
   AddColumnOffsets(bound, width, &offsets);
-  for (const int offset : offsets) out.add_offsets(static_cast<std::uint32_t>(offset));
+  // Those of an inlined function or a view are in another text.
+  const std::vector<const ProtobufCMessage*> nodes = NodesBelow(*parsed.statement);
+  std::set<int> named;
+  for (const ProtobufCMessage* node : nodes) {
+    if (node->descriptor == &pg_query__column_ref__descriptor)
+      named.insert(reinterpret_cast<const PgQuery__ColumnRef*>(node)->location);
+  }
+  std::erase_if(offsets, [&named](int offset) { return !named.contains(offset); });
+  for (const int offset : offsets)
+    out.add_offsets(static_cast<std::uint32_t>(offset) - kExpressionPrefixBytes);
+  for (catalog::Bindings::Name& name : *out.mutable_bindings()->mutable_names()) {
+    for (std::uint32_t& offset : *name.mutable_offsets()) offset -= kExpressionPrefixBytes;
+  }
   return out;
 }
 
