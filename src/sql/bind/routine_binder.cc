@@ -59,6 +59,38 @@ bool IsOfConstants(const Expr& e) {
          std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsOfConstants(*one); });
 }
 
+/// (record, a row type, the number of its fields)
+SqlResult<Datum> CheckRecordWidth(std::span<const Datum> arguments, Execution&) {
+  const std::int64_t width = std::ssize(arguments[0].array().elements);
+  if (width == arguments[2].integer()) return arguments[0];
+  return std::unexpected(
+      SqlError{.state = "42846",
+               .message = fmt::format("cannot cast type record to {}",
+                                      FormatType(static_cast<Oid>(arguments[1].integer()), -1)),
+               .detail = width < arguments[2].integer() ? "Input has too few columns."
+                                                        : "Input has too many columns."});
+}
+
+/// Coerces a column of a function's last statement. The fields of a ROW(...) in it are known only
+/// from its values.
+SqlResult<ExprPtr> CoerceResultColumn(Binder& binder, ExprPtr value, Oid type,
+                                      std::int32_t modifier) {
+  static const SessionFunction check = {
+      .name = "check_width",
+      .arguments = {type_oid::kRecord, type_oid::kOid, type_oid::kInt4},
+      .result = type_oid::kRecord,
+      .call = CheckRecordWidth};
+  const RowShapePtr shape = value->type == type_oid::kRecord ? binder.FieldsOf(type, -1) : nullptr;
+  if (shape == nullptr)
+    return binder.Coerce(std::move(value), type, modifier, CastContext::kAssignment);
+  value = Expr::Make(
+      Expr::Kind::kSession, type_oid::kRecord,
+      {std::move(value), Expr::Constant(type_oid::kOid, Datum(std::int64_t{type})),
+       Expr::Constant(type_oid::kInt4, Datum(std::int64_t{std::ssize(shape->fields())}))});
+  value->session = &check;
+  return binder.CoerceAssigned(std::move(value), type, modifier);
+}
+
 /// Whether the result is a record of the output parameters.
 bool ReturnsOutputs(const catalog::Function& function) {
   return function.result() == type_oid::kRecord && !function.columns().empty() &&
@@ -427,6 +459,7 @@ SqlResult<AggregateCall> RoutineBinder::Aggregate(Resolved resolved) {
 bool RoutineBinder::CanAssign(const Expr& value, Oid type) {
   const Oid from = binder_.TypeOf(value);
   if (from == type || from == type_oid::kUnknown ||
+      (from == type_oid::kRecord && IsComposite(type)) ||
       CanCast(from, type, CastContext::kAssignment, binder_.context_->names.get())) {
     return true;
   }
@@ -450,8 +483,7 @@ SqlResult<RoutineBinder::Result> RoutineBinder::CoerceResult(const RoutineCall& 
   if (columns.size() == 1 && KindOf(*call.function) != RoutineKind::kProcedure) {
     if (record && IsComposite(columns[0]->type)) return Result{std::move(columns), true};
     if (!record && CanAssign(*columns[0], call.result)) {
-      COT_ASSIGN(columns[0],
-                 binder_.Coerce(std::move(columns[0]), call.result, -1, CastContext::kAssignment));
+      COT_ASSIGN(columns[0], CoerceResultColumn(binder_, std::move(columns[0]), call.result, -1));
       return Result{std::move(columns), true};
     }
   }
@@ -464,8 +496,8 @@ SqlResult<RoutineBinder::Result> RoutineBinder::CoerceResult(const RoutineCall& 
                                   FormatType(columns[i]->type, -1), FormatType(wanted.type, -1),
                                   i + 1));
     }
-    COT_ASSIGN(columns[i], binder_.Coerce(std::move(columns[i]), wanted.type, wanted.modifier,
-                                          CastContext::kAssignment));
+    COT_ASSIGN(columns[i],
+               CoerceResultColumn(binder_, std::move(columns[i]), wanted.type, wanted.modifier));
   }
   if (columns.size() < call.columns.size())
     return mismatch("Final statement returns too few columns.");

@@ -94,6 +94,8 @@ class AggregateDefinition {
     for (const char* const needed : {"stype", "sfunc"}) {
       if (!Has(needed)) return Invalid(fmt::format("aggregate {} must be specified", needed));
     }
+    if (Has("serialfunc") != Has("deserialfunc"))
+      return Invalid("must specify both or neither of serialization and deserialization functions");
     for (const char* const moving : {"msfunc", "minvfunc"}) {
       if (Has("mstype") && !Has(moving))
         return Invalid(

@@ -29,6 +29,11 @@ bool HasPolymorphicInput(const catalog::Function& function) {
   return std::ranges::any_of(function.arguments(), IsPolymorphic, &catalog::Argument::type);
 }
 
+/// Whether it is a query, or changes rows.
+bool IsPlannedStatement(const Node* statement) {
+  return statement->node_case != COT_NODE(CALL_STMT) && TakesParameters(statement);
+}
+
 /// LANGUAGE and AS.
 SqlStatus ReadLanguageAndBody(const PgQuery__CreateFunctionStmt& s, catalog::Function* out) {
   std::string_view language;
@@ -130,7 +135,7 @@ SqlStatus CheckBodyStatement(Binder& binder, const Node* statement, const Functi
                binder.BindProcedureCall(*statement->call_stmt->funccall));
     if (!inner.outputs.empty()) return std::unexpected(CallWithOutputsInSql());
   }
-  if (!TakesParameters(statement))
+  if (!IsPlannedStatement(statement))
     return gives_result ? std::unexpected(NoFinalQuery(call.result)) : SqlStatus();
   COT_ASSIGN(const Query query, binder.BindStatement(statement));
   if (!gives_result) return {};
@@ -168,7 +173,7 @@ SqlResult<std::vector<std::string>> StandardStatementsOf(const Node* body) {
       out.push_back("SELECT " + text);
       continue;
     }
-    if (!TakesParameters(node))
+    if (!IsPlannedStatement(node))
       return Refuse("0A000", "a utility statement is not supported in unquoted SQL function body");
     COT_TRY(CheckQueryFields(*node));
     COT_ASSIGN(out.emplace_back(), TextOfStatement(node));
@@ -273,7 +278,7 @@ Task<SqlStatus> CheckOneQuery(Definer* definer, FunctionPtr function) {
   runtime::Reservation memory(definer->session().memory);
   COT_CO_ASSIGN(const std::vector<SqlFunctionStatement> all,
                 co_await ParseSqlFunction(&definer->session(), function, &memory));
-  if (all.size() == 1 && TakesParameters(all[0].parsed.statement)) co_return SqlStatus();
+  if (all.size() == 1 && IsPlannedStatement(all[0].parsed.statement)) co_return SqlStatus();
   co_return CheckRoutinesUpgraded(*definer, "a function that is not one query");
 }
 
