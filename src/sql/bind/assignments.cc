@@ -61,7 +61,10 @@ SqlResult<WriteBinder::Exprs> WriteBinder::BindAssignedRow(const PgQuery__MultiA
         location);
   }
   COT_ASSIGN(const ExprPtr row, binder_.BindAssignedRow(*source.sub_link, count));
-  if (count == 1) return Exprs{row};
+  if (count == 1) {  // a subquery of one column gives the value itself
+    row->type = row->call.arguments[0];
+    return Exprs{row};
+  }
   Exprs out;
   for (std::size_t i = 0; i < count; ++i) {
     out.push_back(Expr::Make(Expr::Kind::kField, row->call.arguments[i], {row}));
