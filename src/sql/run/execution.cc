@@ -297,8 +297,9 @@ Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row argume
   for (int depth = e->place.depth; depth > 0; --depth) frame = *frame.outer;
   const std::unique_ptr<Cursor> cursor = e->plan->Open(*this, frame);
   if (e->subquery == Expr::Subquery::kArray) co_return co_await Collect(e, cursor.get());
-  COT_CO_ASSIGN(Batch rows, co_await cursor->Next(2));
-  if (e->subquery == Expr::Subquery::kExists) co_return Datum(!rows.empty());
+  const bool exists = e->subquery == Expr::Subquery::kExists;
+  COT_CO_ASSIGN(Batch rows, co_await cursor->Next(exists ? 1 : 2));
+  if (exists) co_return Datum(!rows.empty());
   if (rows.size() == 1) {
     COT_CO_ASSIGN(const Batch more, co_await cursor->Next(1));
     if (more.empty()) {

@@ -22,6 +22,8 @@ namespace coterie::sql {
 namespace {
 
 constexpr Oid kLanguageInternal = 12, kLanguageC = 13, kLanguageSql = 14, kLanguagePlpgsql = 13563;
+/// No such function exists, but psql lists only the languages that have a handler.
+constexpr Oid kPlpgsqlHandler = 13560;
 
 void AddBuiltInFunction(const Function& function, char kind, Rows& rows) {
   rows.Add({{"oid", Number(function.oid)},
@@ -211,6 +213,7 @@ void FillLanguages(const Catalog&, Execution& x, Rows& rows) {
               {"lanname", Text(name)},
               {"lanowner", Number(kPostgresRole)},
               {"lanispl", Datum(oid == kLanguagePlpgsql)},
+              {"lanplcallfoid", Number(oid == kLanguagePlpgsql ? kPlpgsqlHandler : 0)},
               {"lanpltrusted", Datum(oid >= kLanguageSql)},
               {"lanacl", LanguageAcl(name, x)}});
   }
@@ -275,6 +278,17 @@ SqlResult<Datum> RoutineParameterDefault(std::span<const Datum> arguments, Execu
   return Datum(ParameterDefaultText(*own, input, *x.session.catalog, *x.context()->names));
 }
 
+/// NULL if the text names no function, or several.
+template <Oid kRegType>
+SqlResult<Datum> RoutineNamed(std::span<const Datum> arguments, Execution& x) {
+  SqlResult<Datum> found = FromText(kRegType, -1, arguments[0].text(), x.call.style);
+  if (found || (found.error().state != "42883" && found.error().state != "42725" &&
+                found.error().state != "3F000")) {
+    return found;
+  }
+  return Datum();
+}
+
 }  // namespace
 
 std::span<const SystemRowSource> RoutineRowSources() {
@@ -298,6 +312,14 @@ std::span<const SessionFunction> RoutineCatalogFunctions() {
       text_of("pg_get_function_result", RoutineResult),
       text_of("pg_get_functiondef", RoutineDefinition),
       text_of("pg_get_function_sqlbody", RoutineStandardBody),
+      {.name = "to_regproc",
+       .arguments = {kText},
+       .result = type_oid::kRegproc,
+       .call = RoutineNamed<type_oid::kRegproc>},
+      {.name = "to_regprocedure",
+       .arguments = {kText},
+       .result = type_oid::kRegprocedure,
+       .call = RoutineNamed<type_oid::kRegprocedure>},
       {.name = "pg_get_function_arg_default",
        .arguments = {kOid, type_oid::kInt4},
        .result = kText,
