@@ -84,7 +84,8 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     if (schema) {
       COT_CO_TRY(co_await DropSchema(name.back(), cascade));
     } else if (table == nullptr) {
-      if (s->concurrent && before_->FindIndex(oid).table->is_partitioned()) {
+      const TablePtr indexed = before_->FindIndex(oid).table;
+      if (s->concurrent && indexed->is_partitioned() && !indexed->is_temporary()) {
         co_return Refuse(
             "0A000", fmt::format("cannot drop partitioned index \"{}\" concurrently", name.back()));
       }

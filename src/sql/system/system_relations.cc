@@ -40,6 +40,13 @@ Datum PersistenceOf(const Table& table) {
   return Letter(table.is_temporary() ? 't' : table.stored.unlogged() ? 'u' : 'p');
 }
 
+bool HasAttachedIndex(const Catalog& catalog, const Table& table, Oid index) {
+  return std::ranges::any_of(catalog.ChildrenOf(table.oid()), [&](Oid partition) {
+    const auto& indexes = catalog.Find(partition)->stored.indexes();
+    return std::ranges::count(indexes, index, &catalog::Index::parent) > 0;
+  });
+}
+
 void AddClassOfIndex(const Catalog& catalog, const Table& table, const catalog::Index& index,
                      Execution& x, Rows& rows) {
   const bool partitioned = table.is_partitioned();
@@ -53,7 +60,7 @@ void AddClassOfIndex(const Catalog& catalog, const Table& table, const catalog::
             {"relkind", Letter(partitioned ? 'I' : 'i')},
             {"reloptions", OptionsArray(index.options())},
             {"relnatts", Number(index.parts_size() + index.include_size())},
-            {"relhassubclass", Datum(partitioned && catalog.HasChildren(table.oid()))},
+            {"relhassubclass", Datum(partitioned && HasAttachedIndex(catalog, table, index.oid()))},
             {"relispartition", Datum(index.parent() != 0)},
             {"relispopulated", Datum(true)},
             {"relreplident", Letter('n')}});
