@@ -210,7 +210,10 @@ SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
     COT_ASSIGN(out, BindOverloadedCall(call, in_from, std::move(captures)));
   }
   if (!ReturnsSet(*out) || in_from) return out;
-  return AddSetCall(std::move(out));
+  const bool reads_json = IsJsonRecordCall(*out);
+  COT_ASSIGN(out, AddSetCall(std::move(out)));
+  if (reads_json) return CheckInput(std::move(out));
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/type_binders.h"
 #include "sql/catalog/routines.h"
 #include "sql/guard.h"
 #include "sql/types/names.h"
@@ -328,7 +329,7 @@ SqlStatus Binder::BindRange(const PgQuery__WindowDef& definition, const QueryLev
                   definition.location);
   }
   const SortKey& order = set.order[0];
-  const ExprPtr& key = set.keys[static_cast<std::size_t>(order.column)];
+  const ExprPtr key = DomainBinder(*this).ToBase(set.keys[static_cast<std::size_t>(order.column)]);
   const auto subtracts = [&](WindowFrame::Bound bound) {
     return (bound == WindowFrame::Bound::kPreceding) != order.descending;
   };

@@ -319,18 +319,20 @@ Datum LookUpSpilled(const Expr& e, const Datum& value, const Frame& frame, Execu
   return Datum(*found == (e.kind == Kind::kAny));
 }
 
-/// (a, b) = (c, d), or <>: NULL where that rests on one.
+/// (a, b) = (c, d) and the other comparisons: NULL where the result rests on one.
 Datum CompareFields(Comparison comparison, const Array& a, const Array& b) {
+  const bool orders = comparison != Comparison::kEqual && comparison != Comparison::kNotEqual;
   bool unknown = false;
   for (std::size_t i = 0; i < a.elements.size(); ++i) {
     const Datum &left = a.elements[i], &right = b.elements[i];
     if (left.is_null() || right.is_null()) {
+      if (orders) return {};
       unknown = true;
-    } else if (Compare(b.fields[i], left, right) != 0) {
-      return Datum(comparison != Comparison::kEqual);
+    } else if (const int order = Compare(b.fields[i], left, right); order != 0) {
+      return Datum(Holds(comparison, order));
     }
   }
-  return unknown ? Datum() : Datum(comparison == Comparison::kEqual);
+  return unknown ? Datum() : Datum(Holds(comparison, 0));
 }
 
 /// x LIKE ANY (array) may read a long x for each of many elements, so it yields between them. It
