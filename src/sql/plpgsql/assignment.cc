@@ -136,6 +136,25 @@ SqlStatus Interpreter::PutField(const Location& at, Datum value) {
   return {};
 }
 
+bool Interpreter::AppendsInPlace(const Binding& binding, const Location& at) {
+  if (binding.array != at.variable || at.field != kNone || binding.type.type != at.type.type)
+    return false;
+  // A copy, and an array that was never charged, are left to Put.
+  const Datum& array = At(at.variable);
+  return array.sharers() == 1 && SlotAt(at.variable).bytes > 0 &&
+         array.array().dimensions.size() == 1;
+}
+
+SqlStatus Interpreter::Append(int variable, Datum element) {
+  Datum& array = At(variable);
+  const Array::Dimension size = array.array().dimensions[0];
+  const std::int64_t next = std::int64_t{size.lower} + size.length;
+  if (!std::in_range<std::int32_t>(next)) return Refuse("22003", "integer out of range");
+  COT_TRY(Charge(variable, SlotAt(variable).bytes + sizeof(Datum) + BytesOf(element)));
+  const auto subscript = static_cast<std::int32_t>(next);
+  return SetElement(&array, array.array().element, {&subscript, 1}, std::move(element), x_->call);
+}
+
 SqlResult<TypeRef> Interpreter::RecordTypeOf(std::vector<Field> fields) {
   const std::int32_t modifier = session_.record_types.ModifierOf(std::move(fields));
   if (modifier == -1) return Refuse("54000", "the session has used too many kinds of records");
@@ -331,15 +350,18 @@ bool Interpreter::Try(const op::Assign& assign) {
     return false;
   const std::optional<Location> at = Located(assign.target);
   if (!at || binding->wanted != WantedAt(*at) || !Takes(*at, binding->type)) return false;
+  const bool appends = AppendsInPlace(*binding, *at);
+  const std::vector<ExprPtr>& expression = appends ? binding->element->value : binding->value;
   Value value{.type = binding->type};
-  if (!EvaluateDirectly(*binding->value[0], values_, &value.datum)) {
-    const bool computed = x_->TryInTurn(binding->value, Frame{.row = &no_row_}, &computed_);
+  if (!EvaluateDirectly(*expression[0], values_, &value.datum)) {
+    const bool computed = x_->TryInTurn(expression, Frame{.row = &no_row_}, &computed_);
     // What it has learned of an array holds only until a variable changes.
     if (!x_->lists.empty() || x_->system_rows != nullptr) x_->Reset();
     if (!computed) return false;
     value.datum = std::exchange(computed_[0], {});
     if (settings_revision_ != session_.settings.revision()) Refresh();
   }
+  if (appends) return Append(at->variable, std::move(value.datum)).has_value();
   return Put(*at, std::move(value)).has_value();
 }
 
@@ -356,6 +378,10 @@ Task<SqlStatus> Interpreter::Perform(const op::Assign* assign) {
     expression.binding = binding = std::move(*bound);
   }
   const bool simple = binding != nullptr && !binding->value.empty();
+  if (simple && AppendsInPlace(*binding, at)) {
+    COT_CO_ASSIGN(Value element, co_await Compute(binding->element));
+    co_return Append(at.variable, std::move(element.datum));
+  }
   Task<SqlResult<Value>> evaluation = simple ? Compute(binding) : EvaluateQuery(&expression);
   COT_CO_ASSIGN(Value value, co_await std::move(evaluation));
   if (at.field == kNone && Takes(at, value.type)) co_return Put(at, std::move(value));

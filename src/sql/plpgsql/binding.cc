@@ -48,6 +48,14 @@ BindingPtr SimpleBinding(Binding binding, ExprPtr value, EnvironmentPtr environm
   binding.environment = std::move(environment);
   binding.type = {.type = value->type, .modifier = value->modifier};
   binding.waits = HasRoutineCall(*value);
+  constexpr Oid kArrayAppend = 378;
+  if (value->kind == Expr::Kind::kCall && value->call.function->oid == kArrayAppend &&
+      value->arguments[0]->kind == Expr::Kind::kParameter) {
+    binding.array = value->arguments[0]->place.slot;
+    const ExprPtr& element = value->arguments[1];
+    binding.element = std::make_shared<const Binding>(
+        Binding{.value = {element}, .waits = HasRoutineCall(*element)});
+  }
   binding.value.push_back(std::move(value));
   return std::make_shared<const Binding>(std::move(binding));
 }
@@ -70,6 +78,11 @@ SqlResult<std::pair<int, TypeRef>> FindField(SessionState& session, const Variab
   }
   const int position = shape->Find(field);
   if (position < 0) {
+    constexpr std::string_view kSystem[] = {"tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"};
+    if (std::ranges::count(kSystem, field) > 0) {
+      return Refuse("0A000",
+                    fmt::format("the system column \"{}\" of a record is not supported", field));
+    }
     return Refuse("42703", fmt::format("record \"{}\" has no field \"{}\"", variable.name, field));
   }
   const Field& found = shape->fields()[static_cast<std::size_t>(position)];

@@ -48,13 +48,16 @@ struct Binding {
   std::vector<ExprPtr> value{};  ///< one; none: it is `statement`
   TypeRef type{};
   bool waits = false;  ///< it calls a routine
+  /// If it appends an element to an array variable: that variable, and the element's expression.
+  int array = kNone;
+  std::shared_ptr<const Binding> element{};
 
   PreparedPtr statement{};
   std::vector<Reference> parameters{};
 };
 using BindingPtr = std::shared_ptr<const Binding>;
 
-/// A field's position and type. Errors: 55000, the record is not assigned; 42703.
+/// A field's position and type. Errors: 55000, the record is not assigned; 42703; 0A000.
 SqlResult<std::pair<int, TypeRef>> FindField(SessionState& session, const Variable& variable,
                                              TypeRef type, std::string_view field);
 /// The fields of a composite type; null: they are not known.

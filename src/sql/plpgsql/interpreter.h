@@ -147,6 +147,10 @@ class Interpreter {
   /// Errors: 22004, 0A000, 53200. After one, nothing has changed.
   SqlStatus Put(const Location& at, Value value);
   SqlStatus PutField(const Location& at, Datum value);
+  /// Whether the assignment is `a := a || element`, and the array can grow in place.
+  bool AppendsInPlace(const Binding& binding, const Location& at);
+  /// Errors: 53200, 54000.
+  SqlStatus Append(int variable, Datum element);
   SqlStatus Charge(int variable, std::size_t bytes);
   /// What a `record` variable becomes with that value. Errors: 0A000, 54000.
   SqlResult<TypeRef> RecordTypeOf(const Value& value);

@@ -165,9 +165,8 @@ Task<SqlResult<Datum>> RunTriggerBody(SessionState* session, FunctionPtr functio
     COT_CO_TRY(interpreter.Initialize(variable, TriggerValue(*session, *trigger, which)));
   COT_CO_ASSIGN(Datum result, co_await interpreter.Run());
   const std::uint32_t early = trigger_type::kBefore | trigger_type::kInstead;
-  if ((trigger->trigger->type() & early) == 0) co_return Datum();
-  if (IsForRows(*trigger->trigger) || result.is_null()) co_return result;
-  co_return Refuse("39P01", "BEFORE STATEMENT trigger cannot return a value");
+  if ((trigger->trigger->type() & early) == 0 || !IsForRows(*trigger->trigger)) co_return Datum();
+  co_return result;
 }
 
 bool RunsStatements(const Instruction& instruction) {

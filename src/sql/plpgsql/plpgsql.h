@@ -21,7 +21,7 @@ runtime::Task<SqlResult<Datum>> Call(Invocation invocation);
 
 /// The body of a trigger function. Returns NULL, or a record with one value for each column of the
 /// table that is not dropped. The result of an AFTER or statement trigger is not checked, and is
-/// NULL. `caller` and `trigger` outlive the call. Errors: 39P01, 42804, 2F005, those of the body.
+/// NULL. `caller` and `trigger` outlive the call. Errors: 42804, 2F005, those of the body.
 runtime::Task<SqlResult<Datum>> CallTrigger(Execution* caller, FunctionPtr function,
                                             const TriggerData* trigger);
 

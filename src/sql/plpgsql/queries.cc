@@ -36,10 +36,6 @@ bool ChangesRows(const Node& statement) {
          kind == COT_NODE(DELETE_STMT) || kind == COT_NODE(MERGE_STMT);
 }
 
-bool IsSelectInto(const Node& statement) {
-  return statement.node_case == COT_NODE(SELECT_STMT) && !TakesParameters(&statement);
-}
-
 Row ParametersFor(const Binding& binding, const Row& values) {
   Row out;
   out.reserve(binding.parameters.size());
@@ -154,8 +150,6 @@ Task<SqlResult<Interpreter::Ready>> Interpreter::PrepareQuery(const QuerySource*
     COT_CO_ASSIGN(out, co_await PrepareDynamic(std::move(text), source, for_cursor));
   }
   if (out.statement == nullptr) co_return Refuse("42601", "empty query does not return tuples");
-  if (IsSelectInto(*out.parsed.statement))
-    co_return Refuse("42601", "SELECT INTO query does not return tuples");
   co_return out;
 }
 
@@ -212,12 +206,6 @@ Task<SqlStatus> Interpreter::ExecuteDynamic(const op::Execute* execute) {
   for (std::string& text : *texts) {
     COT_CO_ASSIGN(ready, co_await PrepareDynamic(std::move(text), &execute->query));
     if (ready.statement == nullptr) continue;
-    if (IsSelectInto(*ready.parsed.statement)) {
-      co_return std::unexpected(
-          SqlError{.state = "0A000",
-                   .message = "EXECUTE of SELECT ... INTO is not implemented",
-                   .hint = "Use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead."});
-    }
     const std::size_t keep = execute->into.empty() ? 0 : execute->strict ? 2 : 1;
     COT_CO_ASSIGN(result, co_await RunReady(&ready, keep, {.to_the_end = true}));
   }
