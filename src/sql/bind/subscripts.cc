@@ -66,7 +66,11 @@ SqlResult<ExprPtr> SubscriptBinder::BindSubscripts(ExprPtr value, Nodes subscrip
   const TypeRef type =
       BaseType(binder_.TypeOf(*value), value->modifier, binder_.context_->names.get());
   value = DomainBinder(binder_).ToBase(std::move(value));
-  if (type.type == type_oid::kJsonb) return BindJsonbSubscripts(std::move(value), subscripts);
+  if (type.type == type_oid::kJsonb) {
+    std::vector<ExprPtr> arguments = {value};
+    COT_TRY(BindJsonbPath(subscripts, &arguments));
+    return binder_.BindFunction("jsonb_extract_path", std::move(arguments), value->location);
+  }
   const bool slice = HasSlice(subscripts);
   const bool byte_of_name = type.type == type_oid::kName && subscripts.size() == 1 && !slice;
   if (CategoryOf(type.type) != 'A' && !byte_of_name)
@@ -82,24 +86,23 @@ SqlResult<ExprPtr> SubscriptBinder::BindSubscripts(ExprPtr value, Nodes subscrip
   return out;
 }
 
-SqlResult<ExprPtr> SubscriptBinder::BindJsonbSubscripts(ExprPtr value, Nodes subscripts) {
-  const int location = value->location;
-  if (HasSlice(subscripts))
-    return binder_.Refuse("42804", "jsonb subscript does not support slices", location);
-  std::vector<ExprPtr> arguments = {std::move(value)};
+SqlResult<bool> SubscriptBinder::BindJsonbPath(Nodes subscripts, std::vector<ExprPtr>* out) {
+  if (HasSlice(subscripts)) return Refuse("42804", "jsonb subscript does not support slices");
+  bool begins_with_index = false;
   for (const Node* const subscript : subscripts) {
     COT_ASSIGN(ExprPtr key, binder_.Bind(subscript->a_indices->uidx));
     const Oid type = binder_.TypeOf(*key);
-    if (!CanCast(type, type_oid::kInt4, CastContext::kImplicit) &&
-        !CanCast(type, type_oid::kText, CastContext::kImplicit)) {
+    const bool is_text = CanCast(type, type_oid::kText, CastContext::kImplicit);
+    if (!is_text && !CanCast(type, type_oid::kInt4, CastContext::kImplicit)) {
       return binder_.Refuse("42804",
                             fmt::format("subscript type {} is not supported", FormatType(type, -1)),
                             key->location);
     }
-    COT_ASSIGN(arguments.emplace_back(),
+    if (subscript == subscripts.front()) begins_with_index = !is_text;
+    COT_ASSIGN(out->emplace_back(),
                binder_.Coerce(std::move(key), type_oid::kText, -1, CastContext::kExplicit));
   }
-  return binder_.BindFunction("jsonb_extract_path", std::move(arguments), location);
+  return begins_with_index;
 }
 
 SqlResult<ExprPtr> SubscriptBinder::BindIndex(const Node* index) {
@@ -168,8 +171,15 @@ SqlStatus SubscriptBinder::AddField(const Node& step, int location, Path* path) 
 
 SqlStatus SubscriptBinder::AddSubscripts(Nodes subscripts, int location, Path* path) {
   const Oid type = path->type.type;
-  if (type == type_oid::kJsonb)
-    return binder_.Refuse("0A000", "assignment to a jsonb subscript is not supported", location);
+  path->subscripted = true;
+  if (type == type_oid::kJsonb) {
+    COT_ASSIGN(const bool by_index, BindJsonbPath(subscripts, &path->subscripts));
+    path->steps.push_back(
+        {.kind = by_index ? PartStep::Kind::kJsonbIndex : PartStep::Kind::kJsonbKey,
+         .number = static_cast<int>(subscripts.size()),
+         .container = type});
+    return {};
+  }
   if (CategoryOf(type) != 'A') return std::unexpected(binder_.At(CannotSubscript(type), location));
   if (ArrayTypeOf(type) != 0) {
     return binder_.Refuse(
@@ -182,7 +192,6 @@ SqlStatus SubscriptBinder::AddSubscripts(Nodes subscripts, int location, Path* p
                          .number = static_cast<int>(subscripts.size()),
                          .container = type});
   if (!slice) path->type.type = ElementOf(type);
-  path->subscripted = true;
   return {};
 }
 
@@ -245,7 +254,7 @@ Oid Binder::TypeOfPart(Oid type, Nodes indirection) const {
   while (!indirection.empty()) {
     type = BaseType(type, context_->names.get());
     if (IsSubscript(indirection.front())) {
-      if (ElementOf(type) == 0) return type_oid::kText;
+      if (ElementOf(type) == 0) return type == type_oid::kJsonb ? type : type_oid::kText;
       if (!HasSlice(TakeSubscripts(&indirection))) type = ElementOf(type);
       continue;
     }

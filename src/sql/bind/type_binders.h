@@ -79,7 +79,8 @@ class SubscriptBinder {
   struct Path;
 
   SqlResult<ExprPtr> BindSubscripts(ExprPtr value, Nodes subscripts);
-  SqlResult<ExprPtr> BindJsonbSubscripts(ExprPtr value, Nodes subscripts);
+  /// Adds the subscripts as texts, and returns whether the first is an integer.
+  SqlResult<bool> BindJsonbPath(Nodes subscripts, std::vector<ExprPtr>* out);
   /// One value for each subscript, or two if any of them is a slice.
   SqlStatus BindBounds(Nodes subscripts, std::vector<ExprPtr>* out);
   SqlResult<ExprPtr> BindIndex(const Node* index);

@@ -1,4 +1,6 @@
 // pg_type, pg_enum, and the rows of pg_constraint for domains.
+#include <iterator>
+#include <map>
 #include <string>
 
 #include "sql/catalog/definitions.h"
@@ -95,12 +97,39 @@ void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
   }
 }
 
+/// The numbers that PostgreSQL would have given the values, in the order in which they were added:
+/// one in the middle of its neighbours, and 1, 2, 3 ... for all if a float has no such number.
+std::map<int, float> SortOrdersOf(const catalog::Enum& type) {
+  std::map<Oid, int> by_age;
+  for (int i = 0; i < type.values_size(); ++i) by_age[type.values(i).oid()] = i;
+  std::map<int, float> orders;
+  for (const auto& [oid, position] : by_age) {
+    const auto after = orders.upper_bound(position);
+    if (after == orders.end()) {
+      orders[position] = orders.empty() ? 1 : std::prev(after)->second + 1;
+      continue;
+    }
+    if (after == orders.begin()) {
+      orders[position] = after->second - 1;
+      continue;
+    }
+    const auto before = std::prev(after);
+    const auto middle = [&] { return (before->second + after->second) / 2; };
+    if (middle() == before->second || middle() == after->second) {
+      float next = 0;
+      for (auto& one : orders) one.second = ++next;
+    }
+    orders[position] = middle();
+  }
+  return orders;
+}
+
 void FillEnumValues(const Catalog& catalog, Execution& /*x*/, Rows& rows) {
   for (const auto& [oid, type] : catalog.enums()) {
-    for (int i = 0; i < type->values_size(); ++i) {
+    for (const auto& [i, order] : SortOrdersOf(*type)) {
       rows.Add({{"oid", Number(type->values(i).oid())},
                 {"enumtypid", Number(oid)},
-                {"enumsortorder", Datum(i + 1.0)},
+                {"enumsortorder", Datum(static_cast<double>(order))},
                 {"enumlabel", Text(type->values(i).label())}});
     }
   }

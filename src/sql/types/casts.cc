@@ -44,6 +44,7 @@ SqlResult<Datum> CastElements(const Array& from, Oid to, std::int32_t modifier, 
                               const CallContext& call) {
   const Oid element = ElementOf(to);
   Array array{.element = element, .dimensions = from.dimensions};
+  if (from.elements.empty() && ArrayTypeOf(to) == 0) array.dimensions.clear();  // of an oidvector
   array.elements.reserve(from.elements.size());
   for (const Datum& value : from.elements) {
     auto turned = Cast(value, from.element, element, modifier, context, call);

@@ -30,4 +30,9 @@ SqlStatus SetElement(Datum* array, Oid element_type, std::span<const std::int32_
 SqlStatus SetSlice(Datum* array, Oid element_type, std::span<const SliceBounds> bounds,
                    const Array& source, const CallContext& context);
 
+/// The jsonb `document` with `value` at the path of keys and indexes, whose missing parts are
+/// created. Errors: 22023, 22P02, 54000, 54001.
+SqlResult<Datum> SetAtJsonbPath(std::string_view document, std::span<const Datum> path,
+                                const Datum& value, const CallContext& context);
+
 }  // namespace coterie::sql

@@ -40,6 +40,10 @@ struct PartAssignment {
     const Arguments rest = steps.subspan(kNumbersOfStep);
     if (kind == PartStep::Kind::kField)
       return IntoField(std::move(whole), container, number, rest, subscripts);
+    if (container == type_oid::kJsonb) {
+      const std::string_view empty = kind == PartStep::Kind::kJsonbIndex ? "[]" : "{}";
+      return SetAtJsonbPath(whole.is_null() ? empty : whole.text(), subscripts, value, context);
+    }
     if (kind == PartStep::Kind::kSlice) {
       if (value.is_null()) return whole.is_null() ? ArrayOf(ElementOf(container), {}) : whole;
       COT_TRY(SetSlice(&whole, ElementOf(container), ReadSliceBounds(subscripts), value.array(),
