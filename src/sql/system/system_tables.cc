@@ -253,6 +253,7 @@ std::span<const SystemRowSource> CommonRowSources() {
       {"pg_sequences", FillSequence},
       {"pg_settings", FillSettings},
       {"pg_statio_all_tables", FillTableNames},
+      {"pg_stats", FillStats},
       {"pg_tables", FillTables},
       {"pg_tablespace", FillTablespaces},
       {"pg_views", FillViews},
