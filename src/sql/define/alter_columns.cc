@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/dependencies.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
 #include "sql/guard.h"
@@ -174,6 +175,19 @@ SqlStatus AlterDropColumn(const AlterCommand& c) {
 SqlStatus Definer::RemoveColumn(int at, bool cascade, Relation* table, Todo* todo) {
   const auto number = static_cast<std::uint32_t>(at) + 1;
   const std::string name = table->columns(at).name();
+  // Triggers are bound with the table's rules, which is before DropDependents would find them.
+  const std::vector<Dependency> all = DependenciesOf(*table);
+  for (int i = table->triggers_size(); i-- > 0;) {
+    const Dependency use{
+        .kind = PartKind::kTrigger, .at = i, .object = table->oid(), .column = number};
+    if (!std::ranges::binary_search(all, use)) continue;
+    const std::string trigger =
+        fmt::format("trigger {} on table {}", table->triggers(i).name(), table->name());
+    if (!cascade)
+      return Depended(fmt::format("column {} of table {}", name, table->name()), trigger);
+    session_.Notice("NOTICE", {.state = "00000", .message = "drop cascades to " + trigger});
+    table->mutable_triggers()->DeleteSubrange(i, 1);
+  }
   table->mutable_columns(at)->set_generated(false);
   for (int i = 0; i < table->columns_size(); ++i) {
     const catalog::Column& other = table->columns(i);

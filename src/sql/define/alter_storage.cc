@@ -38,9 +38,7 @@ std::string StoredOptionValue(const Node* value) {
 }
 
 SqlStatus CheckVariableLength(const Definer& definer, const catalog::Column& column) {
-  const Oid type = RepresentationOf(column.type());
-  const Type* const info = FindType(type);
-  if (!IsEnum(type) && (info == nullptr || info->length == -1)) return {};
+  if (HasVariableLength(column.type())) return {};
   return Refuse("0A000", fmt::format("column data type {} can only have storage PLAIN",
                                      definer.NameOf(column.type())));
 }
@@ -138,6 +136,12 @@ SqlStatus CheckPersistenceOfKeys(const AlterCommand& c, bool unlogged) {
 }
 
 }  // namespace
+
+bool HasVariableLength(Oid type) {
+  const Oid stored = RepresentationOf(type);
+  const Type* const info = FindType(stored);
+  return !IsEnum(stored) && (info == nullptr || info->length == -1);
+}
 
 void ResetStoredOptions(Nodes options, google::protobuf::RepeatedPtrField<std::string>* stored) {
   for (const Node* node : options) {

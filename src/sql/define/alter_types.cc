@@ -86,9 +86,16 @@ SqlStatus ChangeTypeIn(const AlterCommand& c, Binder::TypeRef type, const std::s
   column.clear_missing();
   column.clear_storage();
   column.clear_compression();
-  COT_ASSIGN(ExprPtr value,
-             definer.NewBinder().BindOver(draft->old, source, type.type, type.modifier));
-  draft->todo.values.emplace_back(at, std::move(value));
+  SqlResult<ExprPtr> value =
+      definer.NewBinder().BindOver(draft->old, source, type.type, type.modifier);
+  if (!value && value.error().state == "42846" &&
+      definer.NewBinder().BindOver(draft->old, source, 0)) {
+    return Refuse("42804", fmt::format("result of USING clause for column \"{}\" cannot be cast "
+                                       "automatically to type {}",
+                                       column.name(), definer.NameOf(type.type)));
+  }
+  COT_TRY(value);
+  draft->todo.values.emplace_back(at, std::move(*value));
   draft->todo.rebuild = true;
   return FollowNewType(c.drafts, at, draft);
 }

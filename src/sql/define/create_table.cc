@@ -40,6 +40,12 @@ SqlStatus CheckCreateClauses(const Definer& definer, const PgQuery__CreateStmt& 
   return CheckStorageOptions(COT_NODES(&s, options), s.partspec != nullptr ? 'p' : 'r');
 }
 
+/// As pg_attribute.attstorage.
+char StorageModeOf(const catalog::Column& column) {
+  if (!column.storage().empty()) return column.storage()[0];
+  return HasVariableLength(column.type()) ? 'x' : 'p';
+}
+
 class TableCreation {
  public:
   TableCreation(Definer& definer, const PgQuery__CreateStmt& statement, catalog::Relation table)
@@ -114,7 +120,8 @@ class TableCreation {
     definer_.Notice(
         fmt::format("merging multiple inherited definitions of column \"{}\"", column.name()));
     COT_TRY(CheckMerges(earlier, column));
-    if (earlier.storage() != column.storage() || earlier.generated() != column.generated()) {
+    if (StorageModeOf(earlier) != StorageModeOf(column) ||
+        earlier.generated() != column.generated()) {
       return Refuse("42804",
                     fmt::format("inherited column \"{}\" has a {} conflict", column.name(),
                                 earlier.generated() != column.generated() ? "generation"
@@ -235,8 +242,12 @@ class TableCreation {
       CopyDefault(definer_, from, &column);
     if (like.Has(kLikeComments)) column.set_comment(from.comment());
     if (like.Has(kLikeCompression)) column.set_compression(from.compression());
-    if (like.Has(kLikeStorage) && !from.storage().empty()) {
-      if (!column.storage().empty() && column.storage() != from.storage()) {
+    if (like.Has(kLikeStorage)) {
+      const auto has_column = [&](Oid parent) {
+        return definer_.current().Find(parent)->ColumnOf(from.name()) >= 0;
+      };
+      if (std::ranges::any_of(table_.parents(), has_column) &&
+          StorageModeOf(column) != StorageModeOf(from)) {
         return Refuse("42804",
                       fmt::format("column \"{}\" has a storage parameter conflict", from.name()));
       }

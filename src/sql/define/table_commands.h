@@ -45,6 +45,7 @@ inline bool IsUniqueKey(const catalog::Index& index) {
 bool IsImmutable(const Expr& expression);
 /// Such a value changes with ADD COLUMN, so no stored key may depend on it.
 bool HasWholeRow(const Expr& expression);
+bool HasVariableLength(Oid type);
 
 // alter_columns.cc
 /// From 0. Errors: 42703; 0A000, it is a system column.
