@@ -73,6 +73,22 @@ bool UsesOwnRow(const Expr& expression) {
   return uses;
 }
 
+/// (a, b) = (SELECT ...)
+bool ComparesRowWithQuery(const PgQuery__AExpr& e) {
+  return e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP && e.lexpr != nullptr &&
+         e.lexpr->node_case == COT_NODE(ROW_EXPR) && e.rexpr->node_case == COT_NODE(SUB_LINK) &&
+         e.rexpr->sub_link->sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK;
+}
+
+std::vector<ExprPtr> FieldsOfRow(const ExprPtr& row, std::span<const Oid> types) {
+  std::vector<ExprPtr> fields;
+  for (const Oid type : types) {
+    fields.push_back(Expr::Make(Kind::kField, type, {row}));
+    fields.back()->place.slot = static_cast<int>(fields.size()) - 1;
+  }
+  return fields;
+}
+
 Nodes ItemsOf(const Node* node) {
   return node->node_case == COT_NODE(LIST) ? COT_NODES(node->list, items) : Nodes();
 }
@@ -116,6 +132,15 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
   ExprPtr left;
   if (e.lexpr != nullptr) {
     COT_ASSIGN(left, Bind(e.lexpr));
+  }
+  if (ComparesRowWithQuery(e) && left->arguments.size() > 1) {
+    COT_ASSIGN(const ExprPtr row, BindAssignedRow(*e.rexpr->sub_link, left->arguments.size()));
+    // With all operands shared here, CompareRows needs no Let of its own.
+    Let let;
+    Exprs fields = FieldsOfRow(let.Share(row), row->call.arguments);
+    for (ExprPtr& one : left->arguments) one = let.Share(std::move(one));
+    COT_ASSIGN(ExprPtr test, CompareRows(sign, left->arguments, std::move(fields), e.location));
+    return std::move(let).In(std::move(test));
   }
   COT_ASSIGN(ExprPtr right, Bind(e.rexpr));
   switch (e.kind) {

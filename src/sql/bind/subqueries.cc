@@ -109,7 +109,9 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
                               row->arguments.size() < query.columns.size() ? "many" : "few"),
                   link.location);
   }
-  if (!sign.empty() && sign != "=" && sign != "<>") {
+  constexpr std::string_view kSigns[] = {"=", "<>", "<", "<=", ">", ">="};  // as Comparison
+  const auto* const comparison = std::ranges::find(kSigns, sign.empty() ? "=" : sign);
+  if (comparison == std::end(kSigns)) {
     return Refuse("0A000", fmt::format("operator {} is not supported for rows of a subquery", sign),
                   link.location);
   }
@@ -133,7 +135,7 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
   subquery->type = subquery->compared = type_oid::kRecord;
   ExprPtr out = Expr::Make(any ? Kind::kAny : Kind::kAll, type_oid::kBool,
                            {std::move(row), std::move(subquery)});
-  out->comparison = sign == "<>" ? Comparison::kNotEqual : Comparison::kEqual;
+  out->comparison = static_cast<Comparison>(comparison - std::begin(kSigns));
   out->compared = type_oid::kRecord;
   out->location = link.location;
   return out;
