@@ -29,6 +29,7 @@ namespace coterie::sql {
 class Fiber;
 class NestedStatements;
 class PlanVariants;
+class PostponedKeys;
 class Snapshot;
 class Variables;
 struct TriggerData;
@@ -141,7 +142,8 @@ struct SessionState {
   /// Of the trigger function that is the innermost routine; null: that is none. Its statements see
   /// the transition tables.
   const TriggerData* trigger = nullptr;
-  int trigger_depth = 0;  ///< pg_trigger_depth()
+  int trigger_depth = 0;                    ///< pg_trigger_depth()
+  PostponedKeys* postponed_keys = nullptr;  ///< takes the unique checks of single rows; null: none
   /// While a nested CREATE TABLE AS runs: the variables of its query, which are constants.
   Variables* command_variables = nullptr;
   std::shared_ptr<void> sql_functions;  ///< compiled bodies of SQL functions
