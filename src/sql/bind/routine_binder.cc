@@ -414,39 +414,52 @@ SqlResult<ExprPtr> RoutineBinder::CallWithArray(Written written) {
   return out;
 }
 
+SqlStatus RoutineBinder::BindAggregateSteps(const Resolved& resolved,
+                                            const catalog::Function::Aggregate& steps,
+                                            UserAggregate* out) {
+  const std::vector<Oid>& types = resolved.call.types;
+  std::vector<Oid> declared;
+  for (const catalog::Argument& input : resolved.call.function->arguments())
+    declared.push_back(input.type());
+  COT_ASSIGN(const Oid state,
+             SettleTypes(types, declared, steps.state_type(), binder_.context_->names.get()));
+  if (steps.has_initial()) {
+    COT_ASSIGN(out->initial, FromText(state, -1, steps.initial(), binder_.context_->call.style));
+  }
+  Exprs row = {Expr::Slot(0, state)};
+  for (const Oid type : types) row.push_back(Expr::Slot(static_cast<int>(row.size()), type));
+  COT_ASSIGN(out->transition.emplace_back(),
+             CallFunction(steps.transition_function(), row, resolved.location));
+  const FunctionPtr own = binder_.session_.catalog->FindFunction(steps.transition_function());
+  out->strict = own != nullptr ? own->strict() : FindFunction(steps.transition_function())->strict;
+  if (steps.inverse_function() != 0) {
+    COT_ASSIGN(out->inverse.emplace_back(),
+               CallFunction(steps.inverse_function(), row, resolved.location));
+  }
+  if (steps.final_function() == 0) return {};
+  row.resize(1);
+  for (std::size_t i = 0; steps.final_extra() && i < types.size(); ++i)
+    row.push_back(Expr::Constant(types[i], Datum()));
+  COT_ASSIGN(out->result.emplace_back(),
+             CallFunction(steps.final_function(), std::move(row), resolved.location));
+  return {};
+}
+
 SqlResult<AggregateCall> RoutineBinder::Aggregate(Resolved resolved) {
   const catalog::Function& function = *resolved.call.function;
-  const catalog::Function::Aggregate& steps = function.aggregate();
   const std::vector<Oid>& types = resolved.call.types;
-  std::vector<Oid> given = types;
-  std::vector<Oid> declared;
-  for (const catalog::Argument& input : function.arguments()) declared.push_back(input.type());
-  COT_ASSIGN(const Oid state,
-             SettleTypes(given, declared, steps.state_type(), binder_.context_->names.get()));
-
   const auto user = std::make_shared<UserAggregate>();
-  const Catalog& all = *binder_.session_.catalog;
-  user->name = fmt::format("{}.{}", all.SchemaName(function.schema()), function.name());
+  user->name = fmt::format("{}.{}", binder_.session_.catalog->SchemaName(function.schema()),
+                           function.name());
   user->listed = {.oid = function.oid(),
                   .name = user->name,
                   .arguments = {},
                   .result = resolved.call.result,
                   .begin = nullptr};
-  if (steps.has_initial()) {
-    COT_ASSIGN(user->initial, FromText(state, -1, steps.initial(), binder_.context_->call.style));
-  }
-  Exprs row = {Expr::Slot(0, state)};
-  for (const Oid type : types) row.push_back(Expr::Slot(static_cast<int>(row.size()), type));
-  COT_ASSIGN(user->transition.emplace_back(),
-             CallFunction(steps.transition_function(), std::move(row), resolved.location));
-  const FunctionPtr own = all.FindFunction(steps.transition_function());
-  user->strict = own != nullptr ? own->strict() : FindFunction(steps.transition_function())->strict;
-  if (steps.final_function() != 0) {
-    row = {Expr::Slot(0, state)};
-    for (std::size_t i = 0; steps.final_extra() && i < types.size(); ++i)
-      row.push_back(Expr::Constant(types[i], Datum()));
-    COT_ASSIGN(user->result.emplace_back(),
-               CallFunction(steps.final_function(), std::move(row), resolved.location));
+  COT_TRY(BindAggregateSteps(resolved, function.aggregate(), user.get()));
+  if (function.has_moving_aggregate() && function.moving_aggregate().final_modify() != "w") {
+    user->moving = std::make_unique<UserAggregate>();
+    COT_TRY(BindAggregateSteps(resolved, function.moving_aggregate(), user->moving.get()));
   }
   AggregateCall out{
       .call = {.aggregate = &user->listed, .arguments = types, .result = resolved.call.result},

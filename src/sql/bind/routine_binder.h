@@ -66,6 +66,8 @@ class RoutineBinder {
  private:
   SqlResult<Resolved> Arrange(const Overload& overload, Exprs values, int location);
   SqlStatus ArrangeBuiltIn(const Overload& overload, Written* written);
+  SqlStatus BindAggregateSteps(const Resolved& resolved, const catalog::Function::Aggregate& steps,
+                               UserAggregate* out);
   SqlResult<ExprPtr> DefaultOf(const catalog::Argument& input);
   SqlResult<ExprPtr> CoerceArgument(ExprPtr value, Oid type);
   /// `outputs`: the actual types of the function's output parameters.

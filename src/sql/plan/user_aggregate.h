@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,11 @@ struct UserAggregate {
   bool strict = false;
   /// The result, over a row of the state. Empty: the state is the result.
   std::vector<ExprPtr> result{};
+
+  /// For window frames whose beginning moves [PG15 §38.12.1]. Null: it has no such form.
+  std::unique_ptr<UserAggregate> moving{};
+  /// Of that form: like `transition`, but it takes a row out again. NULL: it cannot.
+  std::vector<ExprPtr> inverse{};
 };
 
 }  // namespace coterie::sql

@@ -18,6 +18,7 @@ void UserAggregateState::Queue(std::span<const Datum> arguments) {
 Task<SqlStatus> UserAggregateState::Apply(Execution* x) {
   Batch rows = std::exchange(queued_, {});
   Row next;
+  count_ += rows.size();
   for (Row& row : rows) {
     if (aggregate_.strict && std::exchange(unset_, false) && row.size() > 1) {
       state_ = std::move(row[1]);
@@ -28,10 +29,27 @@ Task<SqlStatus> UserAggregateState::Apply(Execution* x) {
     if (!x->TryInTurn(aggregate_.transition, frame, &next))
       COT_CO_TRY(co_await x->Compute(&aggregate_.transition, frame, &next));
     state_ = std::move(next[0]);
+    if (state_.is_null() && !aggregate_.inverse.empty())
+      co_return Refuse("22004", "moving-aggregate transition function must not return null");
     row.clear();  // every earlier state would stay in memory
   }
   bytes_ = BytesOf(state_);
   co_return SqlStatus();
+}
+
+Task<SqlResult<bool>> UserAggregateState::Remove(Execution* x, Row arguments) {
+  if (aggregate_.strict && std::ranges::any_of(arguments, &Datum::is_null)) co_return true;
+  if (count_ == 0) co_return false;  // a FILTER has changed its mind
+  if (--count_ == 0) {
+    state_ = aggregate_.initial;
+    unset_ = state_.is_null();
+    co_return true;
+  }
+  arguments.insert(arguments.begin(), std::move(state_));
+  Row out;
+  COT_CO_TRY(co_await x->Compute(&aggregate_.inverse, Frame{.row = &arguments}, &out));
+  state_ = std::move(out[0]);
+  co_return !state_.is_null();
 }
 
 Task<SqlResult<Datum>> UserAggregateState::Finish(Execution* x) const {

@@ -76,6 +76,15 @@ struct WindowState {
   }
 };
 
+/// Whether a user's aggregate runs in its moving form. As in PostgreSQL, it does not if the
+/// arguments may differ when they are computed again.
+bool TakesRowsOut(const WindowCall& call) {
+  const auto varies = [](const ExprPtr& e) { return IsVolatile(*e) || HasSubquery(*e); };
+  return call.user->moving != nullptr &&
+         call.frame.begin != WindowFrame::Bound::kUnboundedPreceding &&
+         std::ranges::none_of(call.arguments, varies) && std::ranges::none_of(call.filter, varies);
+}
+
 /// Stores a partition's rows with the arguments of all calls, and computes the results as rows are
 /// taken.
 class WindowCursor final : public Cursor {
@@ -102,8 +111,9 @@ class WindowCursor final : public Cursor {
       current_ = *stored;
       for (WindowState& one : states_) {
         COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(&one, at_));
-        auto value = one.call->call.aggregate != nullptr ? Aggregate(&one, extent)
-                                                         : ValueOf(&one, at_, extent);
+        auto value = one.call->user != nullptr             ? AggregateOfUser(&one, extent)
+                     : one.call->call.aggregate != nullptr ? Aggregate(&one, extent)
+                                                           : ValueOf(&one, at_, extent);
         COT_CO_ASSIGN(current_[static_cast<std::size_t>(one.call->place)],
                       co_await std::move(value));
       }
@@ -295,13 +305,8 @@ class WindowCursor final : public Cursor {
   Task<SqlResult<Datum>> Aggregate(WindowState* one, Extent extent) {
     const WindowCall& call = *one->call;
     Extent& done = one->done;
-    const bool begun = one->state != nullptr || one->user_state != nullptr;
-    if (!begun || extent.begin != done.begin || extent.end < done.end) {
-      if (call.user != nullptr) {
-        one->user_state = std::make_unique<UserAggregateState>(*call.user);
-      } else {
-        one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
-      }
+    if (one->state == nullptr || extent.begin != done.begin || extent.end < done.end) {
+      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
       done = {extent.begin, extent.begin};
     } else if (extent.end == done.end) {
       co_return one->last;
@@ -318,23 +323,54 @@ class WindowCursor final : public Cursor {
         if (holds[0].is_null() || !holds[0].boolean()) continue;
       }
       const std::span<const Datum> arguments = one->ArgumentsIn(*row);
-      if (call.user != nullptr) {
-        one->user_state->Queue(arguments);
-        COT_CO_TRY(co_await one->user_state->Apply(&x_));
-        if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
-        continue;
-      }
       COT_CO_TRY(one->state->Add(arguments));
       if (arguments.empty() || arguments[0].sharers() == 0) continue;
       x_.Spend(BytesOf(arguments[0]));
       if (one->state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
       if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
     }
-    if (call.user != nullptr) {
-      COT_CO_ASSIGN(one->last, co_await one->user_state->Finish(&x_));
-    } else {
-      COT_CO_ASSIGN(one->last, one->state->Finish());
+    COT_CO_ASSIGN(one->last, one->state->Finish());
+    x_.Spend(BytesOf(one->last));
+    co_return one->last;
+  }
+
+  /// The call's arguments in a row of the partition. Nullopt: its FILTER rejects the row.
+  Task<SqlResult<std::optional<Row>>> CountedArguments(const WindowState* one, std::size_t at) {
+    if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
+    COT_CO_ASSIGN(const Row* const row, co_await rows_.Load(at));
+    Row holds;
+    COT_CO_TRY(co_await x_.Compute(&one->call->filter, Frame{.row = row, .outer = outer_}, &holds));
+    if (!holds.empty() && (holds[0].is_null() || !holds[0].boolean())) co_return std::nullopt;
+    const std::span<const Datum> arguments = one->ArgumentsIn(*row);
+    co_return Row(arguments.begin(), arguments.end());
+  }
+
+  /// The same as Aggregate, but one with an inverse function takes out the rows that have left.
+  Task<SqlResult<Datum>> AggregateOfUser(WindowState* one, Extent extent) {
+    const bool moves = TakesRowsOut(*one->call);
+    Extent& done = one->done;
+    bool keeps = one->user_state != nullptr && extent.end >= done.end;
+    if (keeps && extent.begin == done.begin && extent.end == done.end) co_return one->last;
+    keeps = keeps && (extent.begin == done.begin ||
+                      (moves && extent.begin > done.begin && extent.begin < done.end));
+    for (; keeps && done.begin < extent.begin; ++done.begin) {
+      COT_CO_ASSIGN(std::optional<Row> arguments, co_await CountedArguments(one, done.begin));
+      if (!arguments) continue;
+      COT_CO_ASSIGN(keeps, co_await one->user_state->Remove(&x_, std::move(*arguments)));
     }
+    if (!keeps) {
+      const UserAggregate& aggregate = *one->call->user;
+      one->user_state = std::make_unique<UserAggregateState>(moves ? *aggregate.moving : aggregate);
+      done = {extent.begin, extent.begin};
+    }
+    for (; done.end < extent.end; ++done.end) {
+      COT_CO_ASSIGN(const std::optional<Row> arguments, co_await CountedArguments(one, done.end));
+      if (!arguments) continue;
+      one->user_state->Queue(*arguments);
+      COT_CO_TRY(co_await one->user_state->Apply(&x_));
+      if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
+    }
+    COT_CO_ASSIGN(one->last, co_await one->user_state->Finish(&x_));
     x_.Spend(BytesOf(one->last));
     co_return one->last;
   }
