@@ -1,7 +1,7 @@
 """Draws PL/pgSQL functions, procedures and triggers, and statements that use them.
 
 Every loop is bounded, and a routine calls only earlier ones. Expressions have a variable in each operation that can fail,
-since PostgreSQL computes constant ones while it plans."""
+since PostgreSQL computes constant ones while it plans. What can fail is a first operand, since Coterie skips those after a NULL."""
 
 import random
 
@@ -42,7 +42,7 @@ class RoutineDraw:
         inner = depth - 1
         return self.one(
             self.variable,
-            lambda: f"({self.variable()} {self.one('+', '-', '*', '+', '-')} {self.integer(inner)})",
+            lambda: f"({self.integer(inner)} {self.one('+', '-', '*', '+', '-')} {self.variable()})",
             lambda: f"(coalesce({self.variable()}, 3) {self.one('/', '%')} coalesce({self.variable()}, 2))",
             lambda: f"coalesce({self.variable()}, {self.small()})",
             lambda: f"(CASE WHEN {self.variable()} > {self.small()} THEN {self.variable()} ELSE {self.small()} END)",

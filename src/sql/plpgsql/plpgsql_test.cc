@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/feature.h"
 #include "runtime/memory_budget.h"
 #include "sql/testing/bed.h"
 
@@ -31,7 +32,6 @@ class Plpgsql : public ::testing::Test {
 // Claim: the client gets the notices of a retried statement once. If it has got some before the
 // conflict, the next attempt leaves out as many.
 TEST_F(Plpgsql, RetriesRepeatNoNotices) {
-  db_.Ask("CREATE SEQUENCE attempt");
   db_.ranges().contended = 2;
   EXPECT_EQ(StateOf("BEGIN RAISE NOTICE 'a'; INSERT INTO t VALUES (1); RAISE NOTICE 'b'; END"), "");
   EXPECT_EQ(db_.ranges().contended, 0);
@@ -168,6 +168,26 @@ TEST_F(Plpgsql, LargeBodies) {
   EXPECT_EQ(db_.Line("TABLE t"), "4498500");
   EXPECT_EQ(StateOf(body + "n := ; END"), "42601");
   EXPECT_EQ(reserved(), 0U);
+}
+
+// Claim: DO stores nothing, so it works before format version 11. A loop then reads its rows ahead
+// of its own writes, and a bad value fails it only when it gets that far.
+TEST_F(Plpgsql, BlocksNeedNoNewFormat) {
+  db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
+  const std::string creates =
+      "BEGIN CREATE TYPE mood AS ENUM ('ok'); EXCEPTION WHEN duplicate_object THEN NULL; END";
+  EXPECT_EQ(StateOf(creates), "");
+  EXPECT_EQ(StateOf(creates), "");
+  db_.Ask("INSERT INTO t SELECT generate_series(1, 300)");
+  EXPECT_EQ(StateOf("DECLARE g int; BEGIN FOR g IN TABLE t LOOP INSERT INTO t VALUES (g + 300); "
+                    "END LOOP; END"),
+            "");
+  EXPECT_EQ(db_.Line("SELECT count(*) FROM t"), "600");
+  const std::string divides =
+      "DECLARE g int; BEGIN FOR g IN SELECT 1 / (900 - s) FROM generate_series(1, 900) s LOOP "
+      "DELETE FROM t WHERE n = 1; ";
+  EXPECT_EQ(StateOf(divides + "EXIT; END LOOP; END"), "");
+  EXPECT_EQ(StateOf(divides + "END LOOP; END"), "22012");
 }
 
 // Claim: a cached function follows another node's changes of itself and of its tables.
