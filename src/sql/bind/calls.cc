@@ -37,6 +37,14 @@ constexpr std::array<std::string_view, 11> kWindowFunctions = {
     "row_number", "rank", "dense_rank",  "percent_rank", "cume_dist", "ntile",
     "lag",        "lead", "first_value", "last_value",   "nth_value"};
 
+bool IsLargeObjectFunction(std::string_view name) {
+  static constexpr std::string_view kNames[] = {
+      "lo_close",  "lo_creat",    "lo_create",     "lo_export", "lo_from_bytea", "lo_get",
+      "lo_import", "lo_lseek",    "lo_lseek64",    "lo_open",   "lo_put",        "lo_tell",
+      "lo_tell64", "lo_truncate", "lo_truncate64", "lo_unlink", "loread",        "lowrite"};
+  return std::ranges::find(kNames, name) != std::end(kNames);
+}
+
 /// Error: 42809, the call has a clause that only an aggregate can have.
 SqlStatus CheckNoAggregateClauses(const PgQuery__FuncCall& call) {
   if (!call.agg_star && !call.agg_distinct && call.agg_filter == nullptr && call.n_agg_order == 0)
@@ -159,6 +167,8 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
     COT_ASSIGN(ExprPtr other, BindFieldOrCast(call, only));
     if (other != nullptr) out = std::move(other);
   }
+  if (!out && out.error().state == "42883" && IsLargeObjectFunction(name))
+    return Refuse("0A000", "large objects are not supported", call.location);
   if (const SqlStatus plain = CheckNoAggregateClauses(call); out && !plain)
     return std::unexpected(At(plain.error(), call.location));
   return out;

@@ -68,11 +68,22 @@ Datum ApplyOrAsk(const Expr& e, std::span<const Datum> arguments, const Frame& f
   return {};
 }
 
+/// The result of a strict operation whose argument `at` is NULL. The later arguments still have
+/// their effects, unless the NULL is a constant, for which PostgreSQL drops the whole call.
+Datum NullAfterEffects(const Expr& e, std::size_t at, const Frame& frame, Execution& x) {
+  if (e.arguments[at]->kind == Kind::kConstant) return {};
+  for (const ExprPtr& later : std::span(e.arguments).subspan(at + 1)) {
+    if (!x.stopped() && (IsVolatile(*later) || HasRoutineCall(*later))) Evaluate(*later, frame, x);
+  }
+  return {};
+}
+
 /// A sum, difference or product of numerics. Short ones are neither copied nor checked for cost.
 Datum EvaluateArithmetic(const Expr& e, Arithmetic arithmetic, const Frame& frame, Execution& x) {
   Datum left_scratch, right_scratch;
   const Datum& left = Look(*e.arguments[0], frame, x, left_scratch);
-  if (x.stopped() || left.is_null()) return {};
+  if (x.stopped()) return {};
+  if (left.is_null()) return NullAfterEffects(e, 0, frame, x);
   const Datum& right = Look(*e.arguments[1], frame, x, right_scratch);
   if (x.stopped() || right.is_null()) return {};
   const auto a = SmallNumericAt(left.text()), b = SmallNumericAt(right.text());
@@ -96,7 +107,7 @@ Datum EvaluateCall(const Expr& e, const Frame& frame, Execution& x) {
     values[i] = Evaluate(*e.arguments[i], frame, x);
     if (x.stopped()) return {};
     const bool gathered = e.call.gather_last && i + 1 >= e.call.function->arguments.size();
-    if (strict && values[i].is_null() && !gathered) return {};
+    if (strict && values[i].is_null() && !gathered) return NullAfterEffects(e, i, frame, x);
   }
   if (e.session == nullptr) return ApplyOrAsk(e, values, frame, x);
   if (e.session->call != nullptr) return Take(e.session->call(values, x), x);
