@@ -14,8 +14,6 @@ HERE = Path(__file__).resolve().parent
 SOURCES = ["-f", HERE / "sql/dump/source.sql", "-f", HERE / "sql/dump/procedural.sql"]
 PROBES = ["-f", HERE / "sql/dump/procedural_probes.sql", "-f", HERE / "sql/dump/probes.sql"]
 ROLES = "DO $$BEGIN CREATE ROLE clerk; CREATE ROLE keeper; EXCEPTION WHEN duplicate_object THEN NULL; END$$"
-# pg_restore --clean cannot drop the primary keys of partitions, on PostgreSQL either.
-CLEAN = ["--clean", "--exclude-schema=app"]
 # None of these prints an expression, whose text may have other casts and parentheses.
 DESCRIBE = [r"\d app.spread", r"\d app.spread_0", r"\d app.x_line", r"\d app.audit", r"\d app.reading_purchase", r"\d app.ids",
             r"\dP app.*", r"\dt app.*", r"\di app.*", r"\dT app.*", r"\da app.*", r"\df app.record", r"\dD app.code", r"\dp app.audit",
@@ -69,6 +67,12 @@ def copy_custom(demo, source, target, *options):
     succeed("pg_restore", "--exit-on-error", *options, "-d", target, archive)
 
 
+def copy_over(demo, source, target):
+    # pg_restore --clean cannot drop the primary keys of partitions, on PostgreSQL either.
+    psql(target, "-c", "DROP TABLE app.reading")
+    copy_custom(demo, source, target, "--clean", "--if-exists")
+
+
 def claim_like_reference(name, *copies):
     wanted = psql(loaded(new_postgres(name)), *PROBES).splitlines()
     claim(len(wanted) > 150, "the probes describe the reference", *wanted)
@@ -83,7 +87,7 @@ def a_dump_of_coterie_restores_into_postgresql(demo):
     copy_plain(source, plain)
     # A parallel restore has only the dump's dependencies to order its work by.
     copy_custom(demo, source, custom, "--jobs=3")
-    copy_custom(demo, source, custom, *CLEAN)
+    copy_over(demo, source, custom)
     copy_plain(source, again)
     claim_like_reference("first", plain, custom, again)
 
@@ -93,7 +97,7 @@ def a_dump_of_postgresql_restores_into_coterie(demo):
     plain, custom, back = new_coterie(demo, "plain"), new_coterie(demo, "custom"), new_postgres("back")
     copy_plain(source, plain)
     copy_custom(demo, source, custom, "--single-transaction")
-    copy_custom(demo, source, plain, *CLEAN, "--if-exists")
+    copy_over(demo, source, plain)
     copy_plain(custom, back)
     claim_like_reference("second", plain, custom, back)
 

@@ -24,6 +24,7 @@ Oid OidOf(const Datum& value) { return static_cast<Oid>(value.integer()); }
 SqlResult<Datum> FormatTypeOf(Arguments arguments, Execution& x) {
   if (arguments[0].is_null()) return Datum();
   const Oid type = OidOf(arguments[0]);
+  if (type == 0) return Datum::Text("-");
   const std::int32_t modifier =
       arguments[1].is_null() ? -1 : static_cast<std::int32_t>(arguments[1].integer());
   if (FindType(type) != nullptr) return Datum::Text(FormatType(type, modifier));
