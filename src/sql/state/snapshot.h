@@ -29,6 +29,9 @@ class Snapshot {
   void Share(const Snapshot& other);
   /// The statement has ended, so the versions that only it could see may go.
   void Release();
+  /// Its last reads see what others have committed by now, but still none of the later own writes.
+  /// Requires: only reads follow until it is released or taken again.
+  void ForgetTime() { time_.reset(); }
 
   /// Whether the transaction has written since it was taken.
   bool has_later_writes() const { return before_ != 0; }

@@ -188,6 +188,8 @@ class Work {
   /// was flushed.
   runtime::Task<SqlStatus> RollBackTo(Savepoint savepoint);
   void Release(Savepoint savepoint);
+  /// How many savepoints exist.
+  std::size_t savepoint_depth() const { return marked_storages_.size(); }
 
   /// To be awaited now and then by who writes much, while IsFull.
   bool IsFull() const;
