@@ -143,6 +143,23 @@ TEST(Triggers, InterleaveWithTheirStatement) {
   EXPECT_NE(PlayWrites(story, Mutant::kOverwritesTriggers), "");
 }
 
+// Claim: the keys that triggers insert for many rows are checked against other transactions too.
+TEST(Triggers, WaitForTheKeysThatTheyInsert) {
+  for (const auto& [ending, result] : {std::pair("COMMIT", "23505"), std::pair("ROLLBACK", "")}) {
+    EXPECT_EQ(
+        PlayWrites({{0,
+                     "CREATE TABLE t (id int); CREATE TABLE audit (id int PRIMARY KEY); CREATE "
+                     "FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit "
+                     "VALUES (NEW.id); RETURN NULL; END'; CREATE TRIGGER f AFTER INSERT ON t FOR "
+                     "EACH ROW EXECUTE FUNCTION f()"},
+                    {0, "BEGIN; INSERT INTO audit VALUES (5)"},
+                    {1, "BEGIN; INSERT INTO t SELECT generate_series(1, 9); COMMIT", "..."},
+                    {0, ending},
+                    {1, "", result}}),
+        "");
+  }
+}
+
 // Claim: a transaction that wrote without a trigger cannot commit after the trigger is created.
 TEST(Triggers, AreNotMissedByAnOpenTransaction) {
   EXPECT_EQ(PlayWrites({{0, "CREATE TABLE t (id int PRIMARY KEY)"},
@@ -242,6 +259,11 @@ TEST(WriteBatches, NeedFewRequests) {
         "CREATE TABLE stamped (id int PRIMARY KEY, n int); CREATE FUNCTION f() RETURNS trigger "
         "LANGUAGE plpgsql AS 'BEGIN NEW.n := NEW.id * 2; RETURN NEW; END'; CREATE TRIGGER f BEFORE "
         "INSERT ON stamped FOR EACH ROW EXECUTE FUNCTION f()");
+    db.Ask(
+        "CREATE TABLE audit (id int PRIMARY KEY, n int UNIQUE); CREATE FUNCTION g() RETURNS "
+        "trigger "
+        "LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (NEW.id, NEW.n); RETURN NULL; END'; "
+        "CREATE TRIGGER g AFTER INSERT ON stamped FOR EACH ROW EXECUTE FUNCTION g()");
     db.Ask("INSERT INTO t SELECT g, g, 0 FROM generate_series(1, 200, 2) g");
     db.Ask(begin);
     for (const std::string_view text :

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sql/run/deferred_keys.h"
+#include "sql/run/postponed_keys.h"
 #include "sql/run/row_store.h"
 #include "sql/run/table_writer.h"
 
@@ -21,6 +22,8 @@ constexpr std::string_view kForeignKeyTriggerName = "RI_ConstraintTrigger";
 /// A cascade repeats a few kinds of statements, so only so many sources are compared with a new
 /// one.
 constexpr std::size_t kComparedSourcesMax = 64;
+/// For fewer events, checking the keys that their triggers insert together saves no request.
+constexpr std::size_t kPostponingEventsMin = 4;
 /// A queued row has the source's number and Event::skipped before the values of OLD and NEW.
 constexpr std::size_t kEventHeaderValues = 2;
 
@@ -124,13 +127,30 @@ Task<SqlStatus> AfterEvents::Fire() {
     Collect();
     for (const std::unique_ptr<TableWriter>& writer : std::exchange(queue_->postponed, {}))
       COT_CO_TRY(co_await writer->Finish());
-    for (std::size_t next = 0; next < queue_->events.size(); ++next) {
-      if (x_.Count(2)) COT_CO_TRY(co_await x_.Rest());
-      COT_CO_TRY(co_await Handle(next));
-    }
+    COT_CO_TRY(co_await HandleAll());
     queue_.reset();
   }
   if (x_.after_events == this) x_.after_events = nullptr;
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> AfterEvents::HandleAll() {
+  std::optional<PostponedKeys> keys;
+  if (queue_->events.size() >= kPostponingEventsMin) keys.emplace(x_);
+  for (std::size_t next = 0; next < queue_->events.size(); ++next) {
+    if (x_.Count(2)) COT_CO_TRY(co_await x_.Rest());
+    const SqlStatus handled = co_await Handle(next);
+    // An earlier duplicate comes before a trigger's error, which it may have caused. A statement
+    // that is cancelled or is to be retried waits for no more locks.
+    const bool is_interrupted =
+        !handled && (handled.error().Is("57014") || handled.error().Is("40001"));
+    if (keys && !is_interrupted && (!handled || keys->is_due())) {
+      const SqlStatus verified = co_await keys->Verify();
+      if (!verified && (handled || verified.error().Is("23505"))) co_return verified;
+    }
+    COT_CO_TRY(handled);
+  }
+  if (keys) COT_CO_TRY(co_await keys->Verify());
   co_return SqlStatus();
 }
 

@@ -68,6 +68,7 @@ class AfterEvents {
   struct Queue;
   struct Event;
   Queue& queue();
+  runtime::Task<SqlStatus> HandleAll();
   runtime::Task<SqlStatus> Handle(std::size_t number);
   runtime::Task<SqlStatus> HandleKeys(const Event* event);
   runtime::Task<SqlStatus> FireOne(const Event* event, const TableRules::Trigger* trigger);

@@ -198,7 +198,12 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
                   co_await RecordOf(&row, key.empty() ? KeyOf(row) : table_.prefix + key));
     records.push_back(std::move(record));
   }
-  COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
+  bool postponed = false;
+  if (x_.session.postponed_keys != nullptr && records.size() == 1 && key.empty()) {
+    COT_CO_ASSIGN(postponed, co_await Postpone(&records.front(), &rows->front()));
+  }
+  if (!postponed)
+    COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
   for (std::size_t i = 0; i < records.size(); ++i) {
     if (MayBeLarge((*rows)[i])) {
       COT_CO_TRY(co_await PutLarge(&(*rows)[i], &records[i]));

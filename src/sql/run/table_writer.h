@@ -116,6 +116,8 @@ class TableWriter {
   /// Locks the keys, and then decides who has them. Error: 23505.
   runtime::Task<SqlStatus> Take(std::vector<Claim> claims);
   runtime::Task<SqlStatus> TakeAll(const std::vector<Record>* records, const Batch* rows);
+  /// Leaves the row's keys to the session's PostponedKeys. False: they are still to be checked.
+  runtime::Task<SqlResult<bool>> Postpone(const Record* record, const Row* row);
   /// What a key holds; where it is locked first, nobody changes that any more.
   runtime::Task<SqlResult<std::optional<std::string>>> Look(std::string key);
   /// Whether keys are locked before they are written.

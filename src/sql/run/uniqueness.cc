@@ -7,6 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/locking.h"
+#include "sql/run/postponed_keys.h"
 #include "sql/run/table_writer.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -79,6 +80,18 @@ Task<SqlStatus> TableWriter::TakeAll(const std::vector<Record>* records, const B
     }
   }
   return Take(std::move(claims));
+}
+
+Task<SqlResult<bool>> TableWriter::Postpone(const Record* record, const Row* row) {
+  const catalog::Index* const primary = table_.primary();
+  std::vector<PostponedKeys::Key> keys;
+  if (primary != nullptr) keys.push_back({.key = record->key, .index = primary});
+  for (const Entry& entry : record->entries) {
+    if (entry.unique) keys.push_back({.key = entry.key, .index = entry.index});
+    if (!entry.unique && primary != nullptr) keys.push_back({.key = entry.key});
+  }
+  if (keys.empty()) co_return true;
+  co_return co_await x_.session.postponed_keys->Take(&rules_.table, row, std::move(keys));
 }
 
 Task<SqlResult<std::optional<std::size_t>>> TableWriter::FirstTaken(std::vector<std::string> keys) {

@@ -1,0 +1,77 @@
+#include "sql/run/postponed_keys.h"
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "sql/catalog/layout.h"
+#include "sql/run/locking.h"
+#include "sql/run/table_writer.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+PostponedKeys::PostponedKeys(Execution& execution)
+    : x_(execution),
+      outer_(std::exchange(execution.session.postponed_keys, this)),
+      savepoint_depth_(execution.work.savepoint_depth()),
+      before_(execution.work) {}
+
+PostponedKeys::~PostponedKeys() { x_.session.postponed_keys = outer_; }
+
+Task<SqlResult<bool>> PostponedKeys::Take(const TablePtr* table, const Row* row,
+                                          std::vector<Key> keys) {
+  if (is_due() || x_.work.savepoint_depth() != savepoint_depth_ || x_.work.IsOwn((*table)->prefix))
+    co_return false;
+  for (const Key& one : keys) {
+    if (one.index == nullptr) continue;
+    // The snapshot does not tell what a key holds that was written since.
+    COT_CO_ASSIGN(const Work::Writer writer, co_await x_.work.WriterOf(one.key, &before_));
+    if (writer != Work::Writer::kNone) co_return false;
+  }
+  for (const Datum& value : *row) bytes_ += BytesOf(value);
+  rows_.push_back({.table = *table, .row = *row, .keys = std::move(keys)});
+  co_return true;
+}
+
+Task<SqlStatus> PostponedKeys::Verify() {
+  const std::vector<PostponedRow> rows = std::exchange(rows_, {});
+  bytes_ = 0;
+  SqlStatus verified;
+  if (!rows.empty()) verified = co_await VerifyRows(&rows);
+  before_.Take(x_.work);
+  co_return verified;
+}
+
+Task<SqlStatus> PostponedKeys::VerifyRows(const std::vector<PostponedRow>* rows) {
+  std::vector<std::string> locked;
+  std::map<std::uint32_t, std::vector<std::string>> unique;  // by storage
+  for (const PostponedRow& row : *rows) {
+    for (const Key& one : row.keys) {
+      if (x_.work.locks_writes()) locked.push_back(one.key);
+      if (one.index != nullptr) unique[StorageOf(one.key)].push_back(one.key);
+    }
+  }
+  if (!locked.empty()) COT_CO_TRY(co_await LockKeys(&x_, std::move(locked)));
+  COT_CO_TRY(x_.work.BeginStatement());
+  before_.ForgetTime();
+  std::set<std::string> taken;
+  for (const auto& [storage, keys] : unique) {
+    COT_CO_ASSIGN(const auto values, co_await x_.work.GetMany(keys, &before_));
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      if (values[i]) taken.insert(keys[i]);
+    }
+  }
+  for (const PostponedRow& row : *rows) {
+    for (const Key& one : row.keys) {
+      if (taken.contains(one.key))
+        co_return std::unexpected(DuplicateKey(x_.session, *row.table, *one.index, row.row));
+    }
+  }
+  co_return SqlStatus();
+}
+
+}  // namespace coterie::sql
