@@ -13,8 +13,10 @@ namespace coterie::sql {
 
 SqlResult<int> WriteBinder::FindColumn(std::string_view name, int location) const {
   const Table& relation = *target_.named();
-  const int column = relation.ColumnOf(name);
-  if (column >= 0) return column;
+  // A stored function body calls columns as they were called when it was created.
+  for (int column = 0; column < relation.stored.columns_size(); ++column) {
+    if (binder_.context_->names->ColumnName(relation, column) == name) return column;
+  }
   return binder_.Refuse(
       "42703",
       fmt::format("column \"{}\" of relation \"{}\" does not exist", name, relation.name()),

@@ -67,7 +67,8 @@ SqlResult<std::vector<WriteBinder::InsertColumn>> WriteBinder::InsertColumns(Nod
   std::vector<InsertColumn> out;
   out.reserve(names.empty() ? static_cast<std::size_t>(relation.columns_size()) : names.size());
   for (int i = 0; names.empty() && i < relation.columns_size(); ++i) {
-    if (!relation.columns(i).dropped()) out.push_back({.column = i});
+    if (!binder_.context_->names->ColumnName(*target_.named(), i).empty())
+      out.push_back({.column = i});
   }
   for (const Node* node : names) {
     const PgQuery__ResTarget& target = *node->res_target;

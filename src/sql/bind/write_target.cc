@@ -188,6 +188,11 @@ int WriteTarget::ColumnOfBase(int column) const {
   return column;
 }
 
+SqlResult<int> WriteTarget::Write(int column, Privileges command) {
+  binder_.context_->names->NoteColumn(*named(), column);
+  return WriteFrom(0, column, command);
+}
+
 SqlResult<int> WriteTarget::WriteFrom(std::size_t at, int column, Privileges command) {
   for (;; ++at) {
     const Layer& own = layer(at);

@@ -44,7 +44,7 @@ class WriteTarget {
   /// The base's column for one of the named relation; -1: it is not updatable.
   int ColumnOfBase(int column) const;
   /// The same for a column that is written. `command`: kInsert or kUpdate. Error: 0A000.
-  SqlResult<int> Write(int column, Privileges command) { return WriteFrom(0, column, command); }
+  SqlResult<int> Write(int column, Privileges command);
   /// The statement reads these columns of the named relation.
   void Read(std::span<const int> columns);
   /// Notes another privilege on the named relation. Requires: it is a table.
