@@ -83,7 +83,8 @@ std::string RowKeyOf(const std::string& key) { return '\1' + key; }
 SqlResult<std::unique_ptr<ViewQuery>> OpenInlineView(const Database& database,
                                                      const Catalog& catalog, const Table& view) {
   auto query = ViewQuery::Open(database, catalog, view.stored);
-  if (query && std::ranges::equal((*query)->select().columns, view.types, {}, &Column::type)) {
+  if (query && std::ranges::equal((*query)->select().columns, view.shape->fields(), {},
+                                  &Column::type, &Field::type)) {
     return query;
   }
   SqlError error{.state = "2BP01"};
