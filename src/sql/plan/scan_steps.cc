@@ -56,6 +56,7 @@ void AddScanPlaces(const ScanColumns& columns, const Drafts& drafts, Layout& lay
   for (const auto& draft : drafts) {
     tested.Add(ColumnsOf(draft->entry_condition));
     tested.Add(ColumnsOf(draft->condition));
+    tested.Add(ColumnsOf(draft->recheck));
   }
   std::vector<int> places;
   std::vector<bool> outputs;
@@ -86,6 +87,7 @@ void FinishScan(const ScanColumns& columns, Layout& layout, TableScan* scan) {
   for (ExprPtr& value : scan->bounds.values) value = layout.Lower(value);
   scan->entry_condition = layout.LowerCondition(scan->entry_condition);
   scan->condition = layout.LowerCondition(scan->condition);
+  scan->recheck = layout.LowerCondition(scan->recheck);
 }
 
 }  // namespace
@@ -106,6 +108,11 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request, ScanChoice choi
   scan->limited = std::isfinite(request.goal.wanted);
   scan->entry_condition = std::move(choice.entry_conditions);
   scan->condition = std::move(choice.conditions);
+  if (!scan->is_secondary() || scan->covered) return scan;
+  for (const ExprPtr& one : request.conditions) {
+    if (!IsVolatile(*one) && !HasSubquery(*one) && std::ranges::count(scan->condition, one) == 0)
+      scan->recheck.push_back(one);
+  }
   return scan;
 }
 

@@ -31,6 +31,14 @@ SqlStatus TakeStoredInto(StoredValues& stored, std::size_t i, Oid type, int plac
 
 }  // namespace
 
+RowFetcher::RowFetcher(const TableScan& plan, Execution& execution, const Frame* outer, Join join)
+    : plan_(plan),
+      x_(execution),
+      outer_(outer),
+      join_(join),
+      time_moves_(execution.work.time_moves()),
+      memory_(execution) {}
+
 void RowFetcher::Add(std::vector<FoundRecord> records) {
   entries_.clear();
   records_.clear();
@@ -61,6 +69,10 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
     if (!plan_.condition.empty()) {
       if (!TryTest(plan_.condition))
         COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame(), &holds_));
+      if (!passed()) continue;
+    }
+    if (!plan_.recheck.empty() && x_.work.time_moves() != time_moves_) {
+      COT_CO_TRY(co_await x_.Compute(&plan_.recheck, frame(), &holds_));
       if (!passed()) continue;
     }
     ++out->scanned;

@@ -28,8 +28,7 @@ class RowFetcher {
   };
 
   /// All outlive it. `outer`: of the queries around.
-  RowFetcher(const TableScan& plan, Execution& execution, const Frame* outer, Join join)
-      : plan_(plan), x_(execution), outer_(outer), join_(join), memory_(execution) {}
+  RowFetcher(const TableScan& plan, Execution& execution, const Frame* outer, Join join);
 
   /// Requires: done().
   void Add(std::vector<FoundRecord> records);
@@ -58,6 +57,7 @@ class RowFetcher {
   Execution& x_;
   const Frame* const outer_;
   const Join join_;
+  const std::size_t time_moves_;      // of the Work, before any entry was read
   BufferMemory memory_;               // of the rows that it has fetched
   std::vector<FoundRecord> entries_;  // whose rows are to be fetched
   std::size_t next_entry_ = 0;

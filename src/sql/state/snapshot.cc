@@ -88,15 +88,21 @@ Work::Reading::Reading(Work& work, node::OpenTransaction* from, Snapshot* snapsh
   from->SetReadView(
       {.before = snapshot == nullptr ? 0 : snapshot->before_, .is_private = own != nullptr});
   // The portions of a storage may have been committed after the snapshot's time.
-  if (snapshot == nullptr || !snapshot->time_ || (own != nullptr && own->filled_by != 0)) return;
-  time_ = &*snapshot->time_;
-  from->SwapReadTime(*time_);
+  if (snapshot != nullptr && snapshot->time_ && (own == nullptr || own->filled_by == 0)) {
+    time_ = &*snapshot->time_;
+    from->SwapReadTime(*time_);
+  }
+  began_at_ = from->at();
 }
 
 clock::HybridTime Work::Reading::End() {
   if (!std::exchange(is_main_, false) || work_.transaction_ == nullptr) return {};
   node::OpenTransaction& transaction = *work_.transaction_;
   const clock::HybridTime at = transaction.at();
+  if (work_.isolation_ == txn::Isolation::kReadCommitted && began_at_ != clock::HybridTime() &&
+      at != began_at_) {
+    ++work_.time_moves_;
+  }
   transaction.SetReadView({});
   if (time_ != nullptr) transaction.SwapReadTime(*time_);
   return at;

@@ -219,6 +219,9 @@ class Work {
   }
   /// How often it has asked the keyspace for something, and waited for the answer.
   std::size_t rounds() const { return rounds_; }
+  /// How often a read at read committed had to move its statement's time on. What the statement had
+  /// read before may have changed by then.
+  std::size_t time_moves() const { return time_moves_; }
   /// How many table rows and index entries shards have read for it, also those that they filtered
   /// out or aggregated. A row that a statement reads and then locks counts once.
   std::uint64_t rows_read() const { return rows_read_; }
@@ -265,6 +268,7 @@ class Work {
     Work& work_;
     bool is_main_;
     txn::ReadTime* time_ = nullptr;
+    clock::HybridTime began_at_;
   };
 
   SqlStatus Write(std::string key, std::optional<std::string> value);
@@ -348,6 +352,7 @@ class Work {
   bool streams_ = false;
   std::size_t locks_ = 0;
   std::size_t rounds_ = 0;
+  std::size_t time_moves_ = 0;
   std::uint64_t rows_read_ = 0;
   std::uint64_t rows_sent_ = 0;
   Counter* read_metric_ = nullptr;  // both null until the first row
