@@ -36,6 +36,8 @@ BEGIN
 END $$;
 CREATE TRIGGER audited AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION record_item()"""
 TABLE = "CREATE TABLE {} (id integer PRIMARY KEY, name text NOT NULL, amount integer CHECK (amount > 0))"
+# Without an index, for which PostgreSQL would sync a file.
+FILLER = "CREATE TABLE {} (id integer NOT NULL, day date, amount integer CHECK (amount > 0))"
 CLIENTS, TRANSACTIONS = 8, 2000  # of single INSERTs, for each client
 SMALL_CATALOG, TIMED_TABLES, TABLES_AT_ONCE = 100, 100, 100
 REPEATS = 5
@@ -86,7 +88,7 @@ def measure_catalog(system: System, cursor: psycopg2.extensions.cursor, tables: 
     timed = [f"timed_{n}" for n in range(TIMED_TABLES)]
     for size in (SMALL_CATALOG, tables):
         for first in range(existing, size, TABLES_AT_ONCE):
-            cursor.execute(";".join(TABLE.format(f"table_{n}") for n in range(first, min(size, first + TABLES_AT_ONCE))))
+            cursor.execute(";".join(FILLER.format(f"table_{n}") for n in range(first, min(size, first + TABLES_AT_ONCE))))
         existing, samples = size, []
         # One pass is too short for the 10 ms steps in which /proc counts CPU time.
         for _ in range(REPEATS):

@@ -8,6 +8,7 @@
 
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/statements.h"
 
 namespace coterie::sql {
 
@@ -105,7 +106,7 @@ SqlStatus Definer::CommentOnIndex(const std::vector<std::string>& name, const ch
 SqlStatus Definer::CommentOnRelation(const PgQuery__CommentStmt& s) {
   const auto* const what = std::ranges::find(kCommentable, s.objtype, &Commentable::type);
   if (what == std::end(kCommentable))
-    return Refuse("0A000", "comments on this kind of object are not supported");
+    return RefuseObjectType("COMMENT ON", s.objtype);
   const bool column = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
   const bool constraint = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABCONSTRAINT;
   std::vector<std::string> name = CommentedName(s);

@@ -10,6 +10,7 @@
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/statements.h"
 #include "sql/guard.h"
 #include "sql/state/rights.h"
 
@@ -99,7 +100,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
 
 SqlStatus Definer::DropExtensions(const PgQuery__DropStmt& s) {
   if (s.remove_type != PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION)
-    return Refuse("0A000", "dropping this kind of object is not supported");
+    return RefuseObjectType("DROP", s.remove_type);
   tag_ = "DROP EXTENSION";
   for (const Node* node : COT_NODES(&s, objects))
     COT_TRY(DropExtension(WordOf(node), s.missing_ok));

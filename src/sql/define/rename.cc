@@ -7,6 +7,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/statements.h"
 #include "sql/parse/columns.h"
 
 namespace coterie::sql {
@@ -143,7 +144,7 @@ SqlStatus Definer::Rename(const PgQuery__RenameStmt& s) {
   const auto* const what =
       std::ranges::find(kRenamable, column ? s.relation_type : s.rename_type, &Renamable::type);
   if (what == std::end(kRenamable))
-    return Refuse("0A000", "renaming this kind of object is not supported");
+    return RefuseObjectType("RENAME of", column ? s.relation_type : s.rename_type);
   tag_ = what->tag;
   const Catalog::Index index = FindIndex(*s.relation);
   if (index.index != nullptr && !column && what->kinds == "rvSm") {

@@ -1,5 +1,11 @@
 #include "sql/define/statements.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
 namespace coterie::sql {
 
 namespace {
@@ -28,6 +34,29 @@ PgQuery__ObjectType DefinedObjectType(const Node& statement) {
 }
 
 }  // namespace
+
+std::unexpected<SqlError> RefuseObjectType(std::string_view command, PgQuery__ObjectType type) {
+  constexpr std::pair<std::string_view, std::string_view> kAbbreviated[] = {
+      {"FDW", "FOREIGN DATA WRAPPER"},
+      {"FOREIGN_SERVER", "SERVER"},
+      {"LARGEOBJECT", "LARGE OBJECT"},
+      {"OPCLASS", "OPERATOR CLASS"},
+      {"OPFAMILY", "OPERATOR FAMILY"},
+      {"STATISTIC_EXT", "STATISTICS"},
+      {"TSCONFIGURATION", "TEXT SEARCH CONFIGURATION"},
+      {"TSDICTIONARY", "TEXT SEARCH DICTIONARY"},
+      {"TSPARSER", "TEXT SEARCH PARSER"},
+      {"TSTEMPLATE", "TEXT SEARCH TEMPLATE"}};
+  const ProtobufCEnumValue* const value =
+      protobuf_c_enum_descriptor_get_value(&pg_query__object_type__descriptor, type);
+  std::string kind = value == nullptr ? "OBJECT" : value->name;
+  if (kind.starts_with("OBJECT_")) kind.erase(0, kind.find('_') + 1);
+  for (const auto& [abbreviation, words] : kAbbreviated) {
+    if (kind == abbreviation) kind = words;
+  }
+  std::ranges::replace(kind, '_', ' ');
+  return Refuse("0A000", fmt::format("{} {} is not supported", command, kind));
+}
 
 const DefinitionStatement* FindDefinitionStatement(const Node& statement) {
   for (const auto list : {PrivilegeStatements, RoutineStatements, TableStatements,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string_view>
 
 #include "runtime/task.h"
 #include "sql/error.h"
@@ -28,6 +29,9 @@ std::span<const DefinitionStatement> RoutineStatements();
 std::span<const DefinitionStatement> TableStatements();
 std::span<const DefinitionStatement> TriggerStatements();
 std::span<const DefinitionStatement> TypeStatements();
+
+/// 0A000 for a kind of object that a command does not support: "DROP RULE is not supported".
+std::unexpected<SqlError> RefuseObjectType(std::string_view command, PgQuery__ObjectType type);
 
 /// Null: none of the lists has the statement.
 const DefinitionStatement* FindDefinitionStatement(const Node& statement);
