@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
-"""Schema changes beside busy nodes, which hold leases on the catalog's version, and beside writers."""
+"""Schema changes beside busy nodes, which hold leases on the catalog's version, and beside writers.
+Also workers that share a queue."""
 
 import contextlib
+import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,7 +15,8 @@ from e2e_sql_sessions import expect, refusal, session
 
 def holders(demo):
     """How many nodes are registered as holders of leases. The version's own key has the same prefix."""
-    return len(demo.coterie("get", "\x01v", "--prefix", "--keyspace", "postgres", "--json").json()["items"]) - 1
+    listed = does(demo, "kv", "scan", "postgres", "--from", "\x01v", "--to", "\x01w", "--output", "json")
+    return len(json.loads(listed)["results"][0]["items"]) - 1
 
 
 @contextlib.contextmanager
@@ -71,5 +74,27 @@ def a_dead_holder_is_waited_for_once(demo):
             wait_for("it takes a lease again", lambda: holders(demo) == 3)
 
 
+def workers_take_each_job_once(demo):
+    """The index and the rows are in different shards, which a statement may read at different times."""
+    take = ("WITH next AS (SELECT id FROM job WHERE NOT taken ORDER BY rank, id LIMIT 1 FOR UPDATE SKIP LOCKED) "
+            "UPDATE job SET taken = true FROM next WHERE job.id = next.id RETURNING job.id")
+
+    def work(node):
+        taken = []
+        with session(demo, node) as one:
+            while rows := ask(one, take):
+                claim(isinstance(rows, list), "a worker takes a job", rows)
+                taken += rows
+        return taken
+
+    wait_for("SQL is served", lambda: not refusal(demo))
+    with session(demo) as admin:
+        expect(admin, "CREATE TABLE job (id int PRIMARY KEY, rank int DEFAULT 0, taken bool DEFAULT false)",
+               "CREATE INDEX ON job (rank, id) WHERE NOT taken", "INSERT INTO job (id) SELECT generate_series(1, 150)")
+    with ThreadPoolExecutor(6) as pool:
+        taken = sorted(row for rows in pool.map(work, ("n1", "n2", "n3") * 2) for row in rows)
+    claim(taken == [(job,) for job in range(1, 151)], "each job is taken once", taken)
+
+
 if __name__ == "__main__":
-    main(busy_nodes_see_each_schema_change, a_dead_holder_is_waited_for_once, cluster=SqlCluster())
+    main(workers_take_each_job_once, busy_nodes_see_each_schema_change, a_dead_holder_is_waited_for_once, cluster=SqlCluster())

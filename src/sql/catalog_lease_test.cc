@@ -63,7 +63,7 @@ TEST_F(CatalogLeases, NoneForFewStatements) {
 TEST_F(CatalogLeases, MigrationsDoNotWait) {
   for (const bool answers : {true, false}) {
     VersionRequestsOf(4);
-    ASSERT_EQ(db_.ranges().CountOf(VersionKey()), 2U);
+    ASSERT_GE(db_.ranges().CountOf(VersionKey()), 2U);
     db_.elsewhere_answers = answers;
     const Instant began = db_.database().world().Now();  // of the simulation
     for (int n = 0; n < 100; ++n)

@@ -36,15 +36,6 @@ std::string Play(const Story& story) {
   return "";
 }
 
-const Story kPlanned = {{0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
-                        {0, "INSERT INTO t VALUES (1, 10)", ""},
-                        {0, "BEGIN", ""},
-                        {0, "DECLARE c CURSOR FOR SELECT n FROM t WHERE id = 1", ""},
-                        {0, "SELECT 1", "1"},
-                        {1, "DROP TABLE t", ""},
-                        {1, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
-                        {1, "INSERT INTO t VALUES (1, 20)", ""},
-                        {0, "FETCH c", "20"}};
 const Story kIndexed = {
     {0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
     {0, "BEGIN", ""},
@@ -161,8 +152,7 @@ TEST_P(SqlMutant, IsKilled) {
 
 INSTANTIATE_TEST_SUITE_P(
     All, SqlMutant,
-    ::testing::Values(Case{"OldCatalog", Mutant::kOldCatalog, &kPlanned},
-                      Case{"TablesChange", Mutant::kTablesChange, &kIndexed},
+    ::testing::Values(Case{"TablesChange", Mutant::kTablesChange, &kIndexed},
                       Case{"NoTurns", Mutant::kNoTurns, &kMigrations},
                       Case{"NoSecondLook", Mutant::kNoSecondLook, &kWaited},
                       Case{"NoRowLocks", Mutant::kNoRowLocks, &kWaited},

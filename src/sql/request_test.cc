@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "base/status.h"
+#include "sql/mutants.h"
 #include "sql/testing/bed.h"
 #include "sql/types/type.h"
 
@@ -73,6 +74,19 @@ class Requests : public ::testing::Test {
 };
 
 Datum Int(std::int64_t value) { return Datum(value); }
+
+// Claim: a prepared statement reads the table that has replaced its own. A mutant does not.
+TEST_F(Requests, NoticeAnOldCatalog) {
+  const auto read = Prepare("SELECT balance FROM account WHERE id = 1");
+  EXPECT_EQ(Do(read).text, "10");
+  db_.Ask(*other_,
+          "DROP TABLE account; CREATE TABLE account (id int PRIMARY KEY, balance int); "
+          "INSERT INTO account VALUES (1, 30)");
+  active_mutant = Mutant::kOldCatalog;
+  EXPECT_NE(Do(read).text, "30");
+  active_mutant = Mutant::kNone;
+  EXPECT_EQ(Do(read).text, "30");
+}
 
 // Claim: a row is read by its key with one look at it and one at the catalog, also after tables
 // have changed; what was planned before is planned anew.

@@ -289,9 +289,11 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                    : BindSelect(*select.rarg, outer, types);
   };
   COT_ASSIGN(Query next, bind_step());
-  if (step.names[0].references == 0) return BindShared(query, outer, captures);  // a plain union
-  if (select.n_sort_clause > 0 || select.limit_count != nullptr || select.limit_offset != nullptr ||
-      select.n_locking_clause > 0) {
+  const bool has_clauses = select.n_sort_clause > 0 || select.limit_count != nullptr ||
+                           select.limit_offset != nullptr || select.n_locking_clause > 0;
+  if (step.names[0].references == 0 && !(has_clauses && NamesReadBy(*body).contains(out.name)))
+    return BindShared(query, outer, captures);  // a plain union
+  if (has_clauses) {
     return Refuse("0A000",
                   "ORDER BY, LIMIT and FOR UPDATE in a recursive query are not implemented",
                   query.location);

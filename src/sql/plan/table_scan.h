@@ -80,7 +80,8 @@ struct TableScan final : Plan {
   std::vector<EntryValue> entry_values{};
   std::vector<EntryValue> row_key_values{};
   Condition condition{};
-  /// What the index entry vouches for. Tested on a row that was read at a later time than its entry.
+  /// What the index entry vouches for. Tested on a row that was read at a later time than its
+  /// entry.
   Condition recheck{};
   std::string alias{};
 
