@@ -88,6 +88,7 @@ TEST_F(Plpgsql, CancelEndsEveryHandler) {
 // Claim: recursion through expressions, statements and triggers works at a depth that PostgreSQL
 // allows, fails with 54001 beyond the limit, and leaves nothing reserved.
 TEST_F(Plpgsql, RecursionHasALimit) {
+  db_.ranges().mutations_max = 10'000;
   db_.Ask(
       "CREATE FUNCTION down(n int) RETURNS int LANGUAGE plpgsql AS "
       "'BEGIN IF n = 0 THEN RETURN 0; END IF; RETURN down(n - 1) + 1; END';"
@@ -112,11 +113,12 @@ TEST_F(Plpgsql, VariablesAreCharged) {
   others.Resize(32U << 20);
   db_.Ask(
       "CREATE FUNCTION hoard(n int) RETURNS int LANGUAGE plpgsql AS "
-      "$$DECLARE v text := repeat('x', 300000 + n); "
+      "$$DECLARE v text := repeat(repeat('x', 500), 600 + n); "
       "BEGIN IF n = 0 THEN RETURN 0; END IF; RETURN hoard(n - 1); END$$");
   EXPECT_EQ(db_.Line("SELECT hoard(10)"), "0");
   EXPECT_EQ(db_.Ask("SELECT hoard(1000)").state, "53200");
-  EXPECT_EQ(StateOf("DECLARE a text[]; BEGIN FOR i IN 1..10000 LOOP a[i] := repeat('x', 100000); "
+  EXPECT_EQ(StateOf("DECLARE a text[]; BEGIN FOR i IN 1..10000 LOOP a[i] := "
+                    "repeat(repeat('x', 500), 200); "
                     "END LOOP; END"),
             "53200");
   EXPECT_EQ(reserved(), 0U);
@@ -151,7 +153,7 @@ TEST_F(Plpgsql, LoopsCrossBatches) {
 // Claim: a cursor without SCROLL goes back over recent rows only, and says so.
 TEST_F(Plpgsql, PlainCursorsForgetOldRows) {
   const std::string open =
-      "DECLARE c refcursor; n int; BEGIN OPEN c FOR SELECT g, repeat(g::text, 5000) "
+      "DECLARE c refcursor; n int; BEGIN OPEN c FOR SELECT g, repeat(repeat(g::text, 50), 100) "
       "FROM generate_series(1000, 1999) g; MOVE ALL IN c; ";
   EXPECT_EQ(StateOf(open + "FETCH PRIOR FROM c INTO n; ASSERT n = 1999; END"), "");
   EXPECT_EQ(StateOf(open + "FETCH FIRST FROM c INTO n; END"), "55000");
