@@ -39,6 +39,7 @@ struct Prepared {
   std::vector<Column> columns;
   bool selects = false;           ///< it returns rows even if it has no columns: SELECT FROM t
   bool ends_transaction = false;  ///< COMMIT, ROLLBACK and the like
+  bool runs_routine = false;      ///< CALL or DO
   std::vector<int> outputs{};     ///< of CALL: see ProcedureCall::outputs
   mutable runtime::MemoryCharge charge;  ///< once it is kept: see state/node_memory.h
 

@@ -131,7 +131,9 @@ Task<void> Connection::Execute(std::string_view body) {
   if (Deallocated(open->statement->text)) co_return AppendTag("DEALLOCATE");
   // A statement that Sync follows at once is all of its transaction.
   const bool first = !std::exchange(executed_, true);
-  if (first && was_idle && open == bound_last_ && limit <= 0 && wire_.IsNext('S')) {
+  // Drivers send a row limit with a CALL too, which may have to commit and has at most one row.
+  const bool whole = limit <= 0 || open->statement->runs_routine;
+  if (first && was_idle && open == bound_last_ && whole && wire_.IsNext('S')) {
     session_->Alone();
   }
   const Ran ran = co_await Send(open, limit > 0 ? static_cast<std::size_t>(limit) : 0);

@@ -65,6 +65,8 @@ SqlStatus BindStatement(SqlSession& session, Statement* statement, std::vector<O
   statement->stamp = PlanStamp(state);
   if (node == nullptr) return {};
   statement->ends_transaction = EndsTransaction(node);
+  statement->runs_routine =
+      node->node_case == COT_NODE(CALL_STMT) || node->node_case == COT_NODE(DO_STMT);
   if (node->node_case == COT_NODE(COPY_STMT)) return PrepareCopy(session, statement);
   statement->tag = TagOfPlanned(*node);
   if (statement->tag.empty() && node->node_case != COT_NODE(CALL_STMT)) {
