@@ -110,7 +110,7 @@ Task<SqlResult<ExplainedQuery>> PlanExplainedExecute(SqlSession* session, Statem
   co_return out;
 }
 
-/// Then counts of rows that were read or removed would include hidden ones.
+/// Then the counts of requests, and of rows that were read or removed, would reveal hidden rows.
 bool HasPolicies(const TableUses& uses) {
   return std::ranges::any_of(uses, [](const auto& use) { return use.second.has_policies; });
 }
@@ -120,6 +120,7 @@ void HideRowsRead(ExplainedStep* plan) {
     ExplainedStep& step = *left.back();
     left.pop_back();
     step.actual.rows_read = 0;
+    step.actual.requests = 0;
     std::erase_if(step.details,
                   [](const ExplainProperty& one) { return one.name.starts_with("Rows Removed"); });
     for (ExplainedStep& child : step.children) left.push_back(&child);
@@ -154,10 +155,10 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   }
   std::vector<ExplainProperty> out = {ExplainedCount("Rows Read", work->rows_read() - rows_read),
                                       ExplainedCount("Shard Requests", work->rounds() - rounds)};
-  if (HasPolicies(query->uses)) out.erase(out.begin());
+  if (HasPolicies(query->uses)) out.clear();
   if (!summary) co_return out;
   out.push_back(ExplainedCount("Rows", rows));
-  out.push_back(ExplainedCount("Rounds", work->rounds() - rounds));
+  if (!HasPolicies(query->uses)) out.push_back(ExplainedCount("Rounds", work->rounds() - rounds));
   for (std::size_t i = 1; waits != nullptr && i < runtime::Waits::kKinds; ++i) {
     const auto what = static_cast<runtime::Waits::For>(i);
     const Duration spent = waits->SpentOn(what) - before.SpentOn(what);
