@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "sql/bind/routine_binder.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
@@ -320,6 +321,8 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
                   fmt::format("could not find array type for data type {}", FormatType(type, -1)),
                   array.location);
   }
+  if (whole == type_oid::kRecordArray)
+    COT_TRY(RoutineBinder(*this).CheckStorable("an array of rows"));
   ExprPtr out = Expr::Make(Kind::kArray, whole, std::move(elements));
   out->joined = nests;
   if (element == 0) out->modifier = CommonModifier(out->arguments);

@@ -5,9 +5,10 @@
 #include <iterator>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "sql/bind/routine_binder.h"
 #include "sql/guard.h"
 #include "sql/types/arrays.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -102,6 +103,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
   auto call = ResolveOperator(sign, left_type, TypeOf(*right), context_->names.get());
   if (!call) return std::unexpected(At(std::move(call.error()), location));
+  if (IsFunctionOfVersion11(call->function->oid)) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));
   arguments.push_back(std::move(right));
@@ -134,6 +136,7 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     COT_ASSIGN(left, Bind(e.lexpr));
   }
   if (ComparesRowWithQuery(e) && left->arguments.size() > 1) {
+    COT_TRY(RoutineBinder(*this).CheckStorable("comparing a row with a subquery"));
     COT_ASSIGN(const ExprPtr row, BindAssignedRow(*e.rexpr->sub_link, left->arguments.size()));
     // With all operands shared here, CompareRows needs no Let of its own.
     Let let;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "sql/bind/routine_binder.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/types/names.h"
@@ -58,6 +59,9 @@ SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, in
       if (NameOfRecordField(*base, i) == name) return base->arguments[i];
     }
   } else if (const RowShapePtr shape = FieldsOf(base->type, base->modifier)) {
+    // The modifiers of built-in functions' records are lower.
+    if (base->modifier > static_cast<std::int32_t>(kLastEnum))
+      COT_TRY(RoutineBinder(*this).CheckStorable("a field of a subquery's record"));
     if (const int position = shape->Find(name); position >= 0)
       return FieldAt(base, *shape, position);
   }
@@ -113,6 +117,7 @@ bool RowBinder::IsStar(const Node& node) {
 SqlStatus RowBinder::ExpandStar(const Node& node, std::vector<Binder::Target>* out) {
   if (node.node_case == COT_NODE(COLUMN_REF))
     return binder_.ExpandStarOrVariable(*node.column_ref, out);
+  COT_TRY(RoutineBinder(binder_).CheckStorable("(value).*"));
   const Nodes steps = COT_NODES(node.a_indirection, indirection);
   COT_ASSIGN(ExprPtr value, binder_.Bind(node.a_indirection->arg));
   COT_ASSIGN(value,

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/binder.h"
+#include "sql/bind/routine_binder.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -75,6 +75,8 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     return Refuse("0A000", fmt::format("there are no arrays of type {}", FormatType(type, -1)),
                   link.location);
   }
+  if (out->joined || whole == type_oid::kRecordArray)
+    COT_TRY(RoutineBinder(*this).CheckStorable("a subquery of arrays or rows"));
   out->subquery = Expr::Subquery::kArray;
   out->type = whole;
   out->compared = type;
@@ -115,6 +117,8 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
     return Refuse("0A000", fmt::format("operator {} is not supported for rows of a subquery", sign),
                   link.location);
   }
+  if (comparison > &kSigns[1])
+    COT_TRY(RoutineBinder(*this).CheckStorable("ordering a row against a subquery"));
   std::vector<Oid> types;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     ExprPtr& field = row->arguments[i];
