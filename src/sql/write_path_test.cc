@@ -254,6 +254,7 @@ TEST(DeferredEvents, MatchAModel) {
 TEST(WriteBatches, NeedFewRequests) {
   for (const std::string_view begin : {"", "BEGIN"}) {
     Bed db;
+    db.ranges().mutations_max = 10'000;
     db.Ask(
         "CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, n int); CREATE INDEX ON t (n); "
         "CREATE TABLE stamped (id int PRIMARY KEY, n int); CREATE FUNCTION f() RETURNS trigger "
