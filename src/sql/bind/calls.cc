@@ -10,6 +10,7 @@
 #include "sql/catalog/set_functions.h"
 #include "sql/run/session_functions.h"
 #include "sql/types/coercion.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -103,6 +104,8 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
 }
 
 SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
+  if (call.function != nullptr && IsFunctionOfVersion11(call.function->oid))
+    COT_TRY(RoutineBinder(*this).CheckStorable(call.function->name));
   if (call.function != nullptr && call.function->volatility == 'v') ++volatiles_;
   for (std::size_t i = 0; i < arguments.size() && i < call.arguments.size(); ++i) {
     COT_ASSIGN(arguments[i],
