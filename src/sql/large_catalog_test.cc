@@ -19,6 +19,7 @@ using testing::Bed;
 /// Adds copies of a table with a primary key and a check. Statements would take ten times as long.
 void AddManyTables(Bed& db, int count) {
   db.Ask("CREATE TABLE IF NOT EXISTS model (id int PRIMARY KEY, amount int CHECK (amount > 0))");
+  db.ranges().mutations_max = 20'000;
   Work work(db.database());
   const auto catalog =
       std::make_shared<Catalog>(**db.sim().BlockOn(db.database().CatalogOf(&work)));

@@ -105,8 +105,7 @@ SqlStatus Definer::CommentOnIndex(const std::vector<std::string>& name, const ch
 
 SqlStatus Definer::CommentOnRelation(const PgQuery__CommentStmt& s) {
   const auto* const what = std::ranges::find(kCommentable, s.objtype, &Commentable::type);
-  if (what == std::end(kCommentable))
-    return RefuseObjectType("COMMENT ON", s.objtype);
+  if (what == std::end(kCommentable)) return RefuseObjectType("COMMENT ON", s.objtype);
   const bool column = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
   const bool constraint = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABCONSTRAINT;
   std::vector<std::string> name = CommentedName(s);
