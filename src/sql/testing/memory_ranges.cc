@@ -25,7 +25,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     ++all_.scans;
     if (at_ == 0) at_ = all_.now_;
     if (begin <= VersionKey() && VersionKey() < end) ++all_.version_requests;
-    if (limit != 1 && all_.next_scan_delay != Duration()) {
+    const bool reads_entry = begin.starts_with(EntryKey(0).substr(0, 2));
+    if ((limit != 1 || reads_entry) && all_.next_scan_delay != Duration()) {
       co_await runtime::Sleep(*all_.executor, std::exchange(all_.next_scan_delay, {}));
       if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
       at_ = all_.now_;
