@@ -14,7 +14,8 @@ FILL = f"SELECT g, repeat('x', 200) FROM generate_series(1, {ROWS}) g"
 def await_version(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
     with session(demo) as db:
-        probe = "CREATE TEMP VIEW probe AS SELECT 1; CREATE TRIGGER t AFTER UPDATE ON probe EXECUTE FUNCTION suppress_redundant_updates_trigger()"
+        probe = """CREATE TEMP VIEW probe AS SELECT 1;
+                   CREATE TRIGGER t AFTER UPDATE ON probe EXECUTE FUNCTION suppress_redundant_updates_trigger()"""
         wait_for("triggers are allowed", lambda: isinstance(ask(db, probe), list))
 
 
