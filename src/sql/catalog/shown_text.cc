@@ -12,7 +12,9 @@
 #include "sql/catalog/building.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inferred_bindings.h"
+#include "sql/catalog/routines.h"
 #include "sql/types/enums.h"
+#include "sql/types/names.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -24,9 +26,11 @@ bool IsInWord(char c) {
   return std::isalnum(byte) != 0 || c == '_' || c == '$' || byte >= 0x80;
 }
 
-/// Behind the string literal, the qualified name or the single character at `at`.
+/// Behind the string literal, the qualified name, the operator or the single character at `at`.
 std::size_t EndOfToken(std::string_view text, std::size_t at) {
   const bool literal = text[at] == '\'';
+  constexpr std::string_view kSigns = "+-*/<>=~!@#%^&|`?";
+  if (kSigns.contains(text[at])) return std::min(text.find_first_not_of(kSigns, at), text.size());
   if (text[at] == '.') return at + 1;
   std::size_t end = at;
   while (end < text.size()) {
@@ -113,6 +117,15 @@ std::string ShownLiteral(const TextToken& token, const catalog::Bindings& bound,
   return ShownTime(token, bound);
 }
 
+/// Whether the token is a user's operator that the search path does not find. A sign that built-in
+/// operators have too may mean one of those elsewhere in the text.
+bool IsHiddenOperator(const TextToken& token, const catalog::Function& function,
+                      const CatalogNames& names) {
+  return KindOf(function) == RoutineKind::kOperator && token.text == function.name() &&
+         !token.before.ends_with('.') && OperatorsNamed(function.name()).empty() &&
+         !names.MayMean({function.name()}, function);
+}
+
 std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
                        const Catalog& catalog, const CatalogNames& names) {
   if (token.text.starts_with('\'')) return ShownLiteral(token, bound, names);
@@ -130,12 +143,16 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
         return Quoted(
             type->stored.columns(static_cast<int>(field - name.columns().begin())).name());
     }
+    const FunctionPtr function = name.kind() == "f" ? catalog.FindFunction(name.oid()) : nullptr;
+    if (function != nullptr && IsHiddenOperator(token, *function, names)) {
+      return fmt::format("OPERATOR({}.{})", Quoted(catalog.SchemaName(function->schema())),
+                         function->name());
+    }
     if (!std::ranges::equal(name.words(), words)) continue;
     const bool casts = token.before.ends_with("::") ||
                        (token.before.ends_with(" AS ") && token.before.contains("CAST("));
     if (name.kind() == "t" && casts && names.FindType(words) != name.oid())
       return names.TypeName(name.oid());
-    const FunctionPtr function = name.kind() == "f" ? catalog.FindFunction(name.oid()) : nullptr;
     if (function == nullptr || !token.after.starts_with('(') || names.MayMean(words, *function))
       continue;
     if (names.MayMean({function->name()}, *function)) return Quoted(function->name());

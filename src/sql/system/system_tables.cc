@@ -280,9 +280,9 @@ Batch SystemRows(const Table& table, Execution& x, std::optional<std::vector<Tab
 }
 
 const Batch& SystemRowCache::All(const Table& table, Execution& x) {
-  std::optional<Batch>& all = tables_[table.oid()].all;
-  if (!all) all = SystemRows(table, x);
-  return *all;
+  std::optional<IndexedRows>& all = tables_[table.oid()].all;
+  if (!all) all = IndexedRows{.rows = SystemRows(table, x)};
+  return all->rows;
 }
 
 Batch SystemRowCache::WithKey(const Table& table, SystemKey key, std::span<const Datum> values,
@@ -290,15 +290,25 @@ Batch SystemRowCache::WithKey(const Table& table, SystemKey key, std::span<const
   Computed& computed = tables_[table.oid()];
   const Catalog& catalog = *x.session.catalog;
   // Once single keys have cost about as much as the whole table, it is computed and indexed.
-  if (!computed.all && computed.keyed_rows <= catalog.tables().size()) {
-    Batch rows = SystemRows(table, x, RelationsWithKey(catalog, key.kind, values));
+  if (computed.all || computed.keyed_rows > catalog.tables().size()) {
+    All(table, x);
+    return computed.all->Find(key.column, values);
+  }
+  std::vector<TablePtr> wanted = RelationsWithKey(catalog, key.kind, values);
+  if (!wanted.empty()) {
+    Batch rows = SystemRows(table, x, std::move(wanted));
     computed.keyed_rows += rows.size() + 1;
     return rows;
   }
-  const Batch& all = All(table, x);
-  const auto [index, is_new] = computed.indexes.try_emplace(key.column);
-  for (std::size_t at = 0; is_new && at < all.size(); ++at) {
-    const Datum& value = all[at][static_cast<std::size_t>(key.column)];
+  if (!computed.of_no_relation)
+    computed.of_no_relation = IndexedRows{.rows = SystemRows(table, x, std::move(wanted))};
+  return computed.of_no_relation->Find(key.column, values);
+}
+
+Batch SystemRowCache::IndexedRows::Find(int column, std::span<const Datum> values) {
+  const auto [index, is_new] = indexes.try_emplace(column);
+  for (std::size_t at = 0; is_new && at < rows.size(); ++at) {
+    const Datum& value = rows[at][static_cast<std::size_t>(column)];
     if (!value.is_null()) index->second.emplace(SystemKeyText(value), at);
   }
   std::set<std::size_t> positions;
@@ -308,7 +318,7 @@ Batch SystemRowCache::WithKey(const Table& table, SystemKey key, std::span<const
     for (auto at = begin; at != end; ++at) positions.insert(at->second);
   }
   Batch out;
-  for (const std::size_t at : positions) out.push_back(all[at]);
+  for (const std::size_t at : positions) out.push_back(rows[at]);
   return out;
 }
 

@@ -30,12 +30,17 @@ class SystemRowCache {
                 Execution& execution);
 
  private:
-  /// Positions of rows, by a key's value as text.
-  using KeyIndex = std::multimap<std::string, std::size_t>;
+  struct IndexedRows {
+    Batch Find(int column, std::span<const Datum> values);
+
+    Batch rows;
+    /// By column, the positions of the rows that have each value, as text.
+    std::map<int, std::multimap<std::string, std::size_t>> indexes{};
+  };
   struct Computed {
-    std::optional<Batch> all;
-    std::map<int, KeyIndex> indexes;  // by column
-    std::size_t keyed_rows = 0;       // that were computed for single keys
+    std::optional<IndexedRows> all;
+    std::optional<IndexedRows> of_no_relation;  // such as those of the built-in types
+    std::size_t keyed_rows = 0;                 // that were computed for single keys
   };
   std::map<Oid, Computed> tables_;
 };

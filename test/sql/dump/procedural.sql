@@ -63,6 +63,8 @@ CREATE AGGREGATE app.product(integer) (SFUNC = app.z_times, STYPE = bigint, INIT
 CREATE FUNCTION app.first_of(anyarray) RETURNS anyelement LANGUAGE sql AS 'SELECT $1[1]';
 CREATE FUNCTION app.a_total() RETURNS bigint LANGUAGE sql
     BEGIN ATOMIC SELECT sum(amount) FROM app.purchase; END;
+CREATE OPERATOR public.*** (LEFTARG = bigint, RIGHTARG = integer, FUNCTION = app.z_times);
+CREATE VIEW app.a_operated AS SELECT id::bigint *** 3 AS tripled FROM app.purchase;
 
 CREATE TABLE app.reading (id integer, day date, region text, purchase integer REFERENCES app.purchase,
     CHECK (id > 0), PRIMARY KEY (id, day, region)) PARTITION BY RANGE (day);

@@ -18,6 +18,7 @@ SELECT obj_description(oid, 'pg_policy') FROM pg_policy ORDER BY polname;
 SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclobjtype, defaclacl FROM pg_default_acl;
 
 SELECT * FROM app.purchase ORDER BY id;
+SELECT * FROM app.a_operated ORDER BY 1;
 SELECT tableoid::regclass, * FROM app.reading ORDER BY id;
 SELECT tableoid::regclass, id FROM app.spread ORDER BY id;
 SELECT app.product(amount), app.a_total(), app.first_of(ARRAY['x']) FROM app.purchase;
