@@ -7,9 +7,9 @@
 namespace coterie::node {
 namespace {
 
-class Borders : public ::testing::Test {
+class ShardBorders : public ::testing::Test {
  protected:
-  Borders() {
+  ShardBorders() {
     control::Command command;
     for (std::uint64_t n = 1; n <= 3; ++n) {
       control::Node& node = *command.mutable_bootstrap()->add_nodes();
@@ -54,7 +54,7 @@ class Borders : public ::testing::Test {
 };
 
 // A shard that is new is in the map at once; one that goes, until it is taken in.
-TEST_F(Borders, ComeAndGo) {
+TEST_F(ShardBorders, ComeAndGo) {
   EXPECT_EQ(Begins(), "'' 'm'");
   const ShardId last = data_.map.Find("bank")->shards.back().id;
   EXPECT_EQ(data_.founders.at(data_.map.Find("bank")->shards.front().id).end, "m");
@@ -74,7 +74,7 @@ TEST_F(Borders, ComeAndGo) {
   EXPECT_FALSE(data_.borders.contains(made.id));
 }
 
-TEST_F(Borders, AreRefused) {
+TEST_F(ShardBorders, AreRefused) {
   EXPECT_EQ(Change("t", false, "other"), Of(ErrorCode::kNoKeyspace));
   EXPECT_EQ(Change("t", false, "main"), Of(ErrorCode::kUnimplemented));
   EXPECT_EQ(Change("", false), Of(ErrorCode::kInvalidArgument));
@@ -88,7 +88,7 @@ TEST_F(Borders, AreRefused) {
 }
 
 // While a shard is split or merged its replicas stay where they are, unless a machine is gone.
-TEST_F(Borders, HoldReplicas) {
+TEST_F(ShardBorders, HoldReplicas) {
   ASSERT_EQ(Change("t", false), "");
   const placement::Shard shard = data_.map.Find("bank")->shards.back();
   control::Command command;
