@@ -56,7 +56,7 @@ def public_stays_dropped(demo):
     with session(demo) as one, session(demo, "n2") as other:
         expect(one, "DROP SCHEMA public CASCADE")
         expect(other, ("CREATE TABLE homeless ()", "3F000"), "CREATE SCHEMA public", "GRANT ALL ON SCHEMA public TO PUBLIC")
-        expect(one, "CREATE TABLE homeless ()")
+        expect(one, "CREATE TABLE homeless ()", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 
 
 def lock_modes_conflict(demo):
