@@ -28,8 +28,8 @@ namespace coterie::cli {
 namespace {
 
 constexpr std::size_t kListedTransactionsMax = 1000;
-/// Far above the OIDs in use, for a catalog whose counter is lost.
-constexpr std::uint32_t kUnusedOid = 1u << 30;
+/// For a catalog whose counter is lost: far above the OIDs in use, and half of sql::kLastRowType.
+constexpr std::uint32_t kUnusedOid = 1U << 27U;
 
 using KeySpan = std::pair<std::string, std::string>;
 
