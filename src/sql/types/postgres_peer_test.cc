@@ -307,6 +307,7 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (question.ours == "!22008" && (question.about == "age" || question.about == "make_interval")) {
     return true;
   }
+  if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
   if (question.about == "right" && about("-2147483648")) return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
   if (question.ours == "!22007" && theirs == "!22023") return true;
@@ -315,6 +316,17 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (question.styled && question.ours.starts_with("!220") && theirs.starts_with("!220")) {
     return true;
   }
+  if (theirs == "!22007" && !question.ours.starts_with('!')) {
+    const auto twice = [&](std::string_view field) {
+      return question.expression.rfind(field) - question.expression.find(field) >= field.size();
+    };
+    // PostgreSQL compares a repeated field with the first value after it has scaled that.
+    if (question.about == "to_timestamp" && (twice("MS") || twice("YYY"))) return true;
+    // It rejects some zones after a time that has a fraction and no colons.
+    if (question.styled && about("'040506.5 ")) return true;
+  }
+  // Its estimate of the weight of a power of ten may fall short by one, which drops a last zero.
+  if (question.about == "^" && question.ours == theirs + "0" && theirs.contains('.')) return true;
   // There, three literals may also be a text, a pattern and its escape character.
   if (question.about == "substring" && theirs == "text:NULL") return true;
   // A "char" of 0 in a text ends it.

@@ -58,7 +58,9 @@ COT_SQL(AddToAverage, "int2_avg_accum int4_avg_accum") {
   COT_ASSIGN(const auto totals, TransitionState(a[0], 2, "int8"));
   COT_ASSIGN(Datum count, CheckedInt8Sum(totals[0].integer(), 1));
   COT_ASSIGN(Datum sum, CheckedInt8Sum(totals[1].integer(), a[1].integer()));
-  return ArrayOf(type_oid::kInt8, {std::move(count), std::move(sum)});
+  Array next = a[0].array();  // PostgreSQL changes the state in place, so it keeps its bounds
+  next.elements = {std::move(count), std::move(sum)};
+  return Datum(std::move(next));
 }
 COT_SQL(FinishAverage, "int8_avg") {
   COT_ASSIGN(const auto totals, TransitionState(a[0], 2, "int8"));
