@@ -158,6 +158,7 @@ SqlResult<logical::Query> WriteBinder::BindSource(const PgQuery__InsertStmt& ins
                      select.limit_offset == nullptr && select.n_locking_clause == 0;
   if (plain) return BindRows(insert, std::move(columns), plan);
   std::vector<Oid> types;
+  types.reserve(columns.size());
   for (const InsertColumn& column : columns) {
     const Oid type = target_.named()->stored.columns(column.column).type();
     types.push_back(column.indirection.empty() ? type
@@ -166,6 +167,7 @@ SqlResult<logical::Query> WriteBinder::BindSource(const PgQuery__InsertStmt& ins
   COT_ASSIGN(Query query, binder_.BindSelect(select, outer_, types));
   COT_ASSIGN(plan->columns, FitColumns(&columns, insert.n_cols > 0, query.columns.size()));
   Exprs values;
+  values.reserve(query.columns.size());
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& from = query.columns[i];
     values.push_back(Expr::Slot(query.outputs[i]->place.slot, from.type, from.modifier, from.name));
@@ -200,10 +202,10 @@ SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
                  .message = fmt::format("cannot copy to view \"{}\"", table->name()),
                  .hint = "To enable copying to a view, provide an INSTEAD OF INSERT trigger."});
   }
-  static const PgQuery__RangeVar kName = PG_QUERY__RANGE_VAR__INIT;
+  static const PgQuery__RangeVar no_name = PG_QUERY__RANGE_VAR__INIT;
   auto plan = std::make_shared<Insert>();
   command_ = plan.get();
-  COT_TRY(UseTarget(table, kName, TriggerEvent::kInsert, privilege::kInsert));
+  COT_TRY(UseTarget(table, no_name, TriggerEvent::kInsert, privilege::kInsert));
   binder_.writes_ = true;
   binder_.UseColumns(*table, privilege::kInsert, columns);
   COT_ASSIGN(const PolicyConditions policies,

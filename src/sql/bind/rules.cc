@@ -74,6 +74,7 @@ SqlResult<Query> Binder::BindReading(const TablePtr& table, std::vector<int> col
   COT_ASSIGN(PolicyConditions policies,
              BindPolicies(table, first, privilege::kSelect, PolicyClause::kUsing));
   Exprs visible;
+  visible.reserve(policies.size());
   for (PolicyCondition& policy : policies) visible.push_back(std::move(policy.holds));
   out.root = WithPolicies(std::move(out.root), visible);
   for (const int column : columns)

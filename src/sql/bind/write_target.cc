@@ -146,6 +146,7 @@ SqlResult<Source> WriteTarget::Project(std::size_t at, Source below, ExprPtr* co
   const ScopedAssign current(inner.level_, &level);
   // A view has no dropped columns, but those of a table have no place among the visible ones.
   std::vector<int> numbers;
+  numbers.reserve(below.columns.size());
   for (const VisibleColumn& column : below.columns) {
     numbers.push_back(below.is_computed ? static_cast<int>(numbers.size())
                                         : column.value->place.slot - below.places.first);
@@ -316,9 +317,9 @@ std::optional<std::vector<bool>> UpdatableColumns(SessionState& session, const T
 }
 
 std::optional<std::string> WriteTarget::WhyNotThrough(TablePtr view) {
-  static const PgQuery__RangeVar kName = PG_QUERY__RANGE_VAR__INIT;
+  static const PgQuery__RangeVar no_name = PG_QUERY__RANGE_VAR__INIT;
   event_ = TriggerEvent::kInsert;
-  named_ = {.relation = std::move(view), .name = &kName, .binder = &binder_};
+  named_ = {.relation = std::move(view), .name = &no_name, .binder = &binder_};
   if (const SqlStatus found = Descend(0); !found) return found.error().detail;
   if (const SqlResult<Instance> row = Instantiate(); !row) return row.error().detail;
   return std::nullopt;

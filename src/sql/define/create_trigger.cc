@@ -146,6 +146,7 @@ SqlStatus SetTriggerCondition(Definer& definer, const Node* written, const Table
 
 SqlResult<Oid> FindTriggerFunction(const Definer& definer, Nodes written) {
   std::vector<std::string> name;
+  name.reserve(written.size());
   for (const Node* word : written) name.emplace_back(WordOf(word));
   if (name.back() == "suppress_redundant_updates_trigger" &&
       (name.size() == 1 || name[name.size() - 2] == "pg_catalog")) {

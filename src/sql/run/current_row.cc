@@ -50,21 +50,21 @@ Task<SqlResult<Datum>> ReadCurrentRow(Row arguments, Execution* x) {
 }  // namespace
 
 const SessionFunction& RowKeyFunction() {
-  static const SessionFunction kFunction{.name = "row_key",
-                                         .arguments = {type_oid::kRecord},
-                                         .result = type_oid::kBytea,
-                                         .call = KeyOfPrimaryValues};
-  return kFunction;
+  static const SessionFunction function{.name = "row_key",
+                                        .arguments = {type_oid::kRecord},
+                                        .result = type_oid::kBytea,
+                                        .call = KeyOfPrimaryValues};
+  return function;
 }
 
 const SessionFunction& CurrentRowFunction() {
-  static const SessionFunction kFunction{
+  static const SessionFunction function{
       .name = "current_of",
       .arguments = {type_oid::kText, type_oid::kOid, type_oid::kBool},
       .result = type_oid::kRecord,
       .strict = false,
       .ask = ReadCurrentRow};
-  return kFunction;
+  return function;
 }
 
 }  // namespace coterie::sql

@@ -452,6 +452,7 @@ Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
   if (parent == nullptr) co_return SqlStatus();
   const auto count = static_cast<std::size_t>(key->columns_size());
   std::vector<Oid> types;
+  types.reserve(count);
   for (std::size_t i = 0; i < count; ++i)
     types.push_back(static_cast<Oid>(event[count + i].integer()));
   SqlError error = KeyViolation(execution->session, *table, *key, event[2 * count].text());

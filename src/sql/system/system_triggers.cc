@@ -180,7 +180,7 @@ std::span<const SystemRowSource> TriggerRowSources() {
 }
 
 std::span<const SessionFunction> TriggerCatalogFunctions() {
-  static const std::vector<SessionFunction> kFunctions = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_get_triggerdef",
        .arguments = {type_oid::kOid, type_oid::kBool},
        .result = type_oid::kText,
@@ -199,7 +199,7 @@ std::span<const SessionFunction> TriggerCatalogFunctions() {
        .result = type_oid::kBool,
        .call = IsColumnUpdatable},
   };
-  return kFunctions;
+  return functions;
 }
 
 }  // namespace coterie::sql
