@@ -69,7 +69,7 @@ std::string SettingValueText(const catalog::Function::Setting& setting) {
 std::string ParameterDefaultText(const catalog::Function& function, const catalog::Argument& input,
                                  const Catalog& catalog, const CatalogNames& names) {
   const std::string& text = input.default_text();
-  const std::string shown =
+  std::string shown =
       ShownText(text,
                 input.has_bindings() ? input.bindings()
                                      : InferBindings(text, function.schema(), catalog, names),

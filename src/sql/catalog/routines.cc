@@ -71,7 +71,7 @@ std::string DescribeRoutine(const catalog::Function& function, const CatalogName
     return fmt::format("operator {}({}{})", function.name(), types.size() == 1 ? "NONE," : "",
                        fmt::join(types, ","));
   }
-  const std::string shown = names.NameOf(type_oid::kRegprocedure, function.oid());
+  std::string shown = names.NameOf(type_oid::kRegprocedure, function.oid());
   if (!shown.empty()) return "function " + shown;
   return fmt::format("function {}({})", Quoted(function.name()), fmt::join(types, ","));
 }
