@@ -64,6 +64,7 @@ std::vector<std::string> ValuesOf(const Seen& seen, std::string_view order) {
 
 void Play(const std::filesystem::path& path) {
   Bed db;
+  db.ranges().mutations_max = 100'000;  // a bed does not stream large transactions
   door::FakeAccess users(db.database().world());
   db.database().host.access = &users.access;
   for (const Record& record : Read(path)) {
