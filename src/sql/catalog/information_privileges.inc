@@ -1,6 +1,8 @@
 // The views of information_schema about roles and privileges [PG15 ch. 37].
-#define COT_ROLE_NAME(oid) "CASE " oid " WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(" oid ") END::name"
-#define COT_GRANT_ROLES COT_ROLE_NAME("g.grantor") " AS grantor, " COT_ROLE_NAME("g.grantee") " AS grantee, "
+#define COT_ROLE_NAME(oid) \
+  "CASE " oid " WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(" oid ") END::name"
+#define COT_GRANT_ROLES \
+  COT_ROLE_NAME("g.grantor") " AS grantor, " COT_ROLE_NAME("g.grantee") " AS grantee, "
 #define COT_GRANT_KIND(owner) \
   "g.privilege_type::varchar AS privilege_type, CASE WHEN g.is_grantable OR (g.grantee <> 0 AND " \
   "pg_has_role(g.grantee, " owner ", 'USAGE')) THEN 'YES' ELSE 'NO' END::varchar AS is_grantable "
