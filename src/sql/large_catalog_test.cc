@@ -81,6 +81,7 @@ std::vector<std::uint64_t> CatalogStepsOfStatements(Bed& db, Session& elsewhere)
   const char* const read = "SELECT count(*) FROM model";
   EXPECT_EQ(db.Line(elsewhere, read), "0");
   std::vector<std::uint64_t> out;
+  out.reserve(std::size(kStatementsBesideManyTables));
   for (const char* const statement : kStatementsBesideManyTables) {
     const std::uint64_t before = persistent_map_steps;
     EXPECT_EQ(db.Ask(statement).error, "") << statement;

@@ -127,6 +127,7 @@ std::vector<TablePtr> RelationsWithKey(const Catalog& catalog, SystemKey::Kind k
     }
   }
   std::vector<TablePtr> out;
+  out.reserve(found.size());
   for (auto& [oid, table] : found) out.push_back(std::move(table));
   return out;
 }

@@ -69,6 +69,7 @@ Task<SqlResult<CatalogPtr>> ReadCatalog(Work* work, CatalogPtr known, std::strin
     co_return Catalog::Read(version_record, entries);
   }
   std::vector<std::string> keys;
+  keys.reserve(changed->size());
   for (const Oid oid : *changed) keys.push_back(EntryKey(oid));
   COT_CO_ASSIGN(const auto entries, co_await work->GetMany(std::move(keys)));
   co_return known->Advance(version_record, *changed, entries);

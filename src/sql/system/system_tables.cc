@@ -318,6 +318,7 @@ Batch SystemRowCache::IndexedRows::Find(int column, std::span<const Datum> value
     for (auto at = begin; at != end; ++at) positions.insert(at->second);
   }
   Batch out;
+  out.reserve(positions.size());
   for (const std::size_t at : positions) out.push_back(rows[at]);
   return out;
 }
