@@ -83,10 +83,12 @@ std::vector<std::uint64_t> CatalogStepsOfStatements(Bed& db, Session& elsewhere)
   std::vector<std::uint64_t> out;
   out.reserve(std::size(kStatementsBesideManyTables));
   for (const char* const statement : kStatementsBesideManyTables) {
-    const std::uint64_t before = persistent_map_steps;
+    PersistentMapSteps steps;
+    runtime::reactor_local<PersistentMapSteps> = &steps;
     EXPECT_EQ(db.Ask(statement).error, "") << statement;
     EXPECT_EQ(db.Line(elsewhere, read), "0");
-    out.push_back(persistent_map_steps - before);
+    runtime::reactor_local<PersistentMapSteps> = nullptr;
+    out.push_back(steps.count);
   }
   return out;
 }
@@ -102,6 +104,7 @@ TEST(LargeCatalog, AStatementTakesAsManyStepsAmongTenThousandTablesAsAmongAHundr
   const std::vector<std::uint64_t> large = CatalogStepsOfStatements(db, *elsewhere);
   for (std::size_t i = 0; i < small.size(); ++i)
     EXPECT_LE(large[i], (2 * small[i]) + 100) << kStatementsBesideManyTables[i];
+  EXPECT_GT(small[0], 0U);
   EXPECT_LE(large[0], 2 * small[0]);
 }
 

@@ -1,7 +1,7 @@
 #include "sql/catalog/catalog.h"
 
 #include <algorithm>
-#include <mutex>
+#include <atomic>
 #include <utility>
 
 #include "base/knob.h"
@@ -227,8 +227,10 @@ FunctionPtr Catalog::FindFunction(Oid oid) const {
   return found == nullptr ? nullptr : *found;
 }
 
+/// Reactors share it. The first that has built the map stores it, and none waits for another.
 struct Catalog::PartitionCache {
-  std::mutex mutex;
+  std::atomic<bool> claimed = false;
+  std::atomic<bool> stored = false;
   std::shared_ptr<const PartitionMap> map;
 };
 
@@ -237,11 +239,12 @@ std::shared_ptr<const PartitionMap> Catalog::CachedPartitions(
   const auto* const found = partitions_.Get(table);
   if (found == nullptr) return build();
   PartitionCache& cache = **found;
-  if (const std::scoped_lock lock(cache.mutex); cache.map != nullptr) return cache.map;
-  // Two reactors may both build it, but neither waits for the other.
+  if (cache.stored) return cache.map;
   std::shared_ptr<const PartitionMap> built = build();
-  const std::scoped_lock lock(cache.mutex);
-  if (cache.map == nullptr) cache.map = built;
+  if (built != nullptr && !cache.claimed.exchange(true)) {
+    cache.map = built;
+    cache.stored = true;
+  }
   return built;
 }
 

@@ -10,12 +10,20 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "runtime/reactor_local.h"
 
 namespace coterie::sql {
 
-/// How many nodes this thread has allocated or stepped over in persistent maps. Tests bound the
-/// cost of a statement with it.
-inline thread_local std::uint64_t persistent_map_steps = 0;
+/// The nodes that persistent maps have allocated or stepped over. Tests bound the cost of a
+/// statement by making one the reactor's (runtime::reactor_local).
+struct PersistentMapSteps {
+  std::uint64_t count = 0;
+
+  static void Add() {
+    if (PersistentMapSteps* const steps = runtime::reactor_local<PersistentMapSteps>)
+      ++steps->count;
+  }
+};
 
 /// An ordered map whose copies share their nodes: an AVL tree with path copying. A copy takes
 /// constant time, and a change logarithmic time. Different threads may use different copies.
@@ -43,7 +51,7 @@ class PersistentMap {
     reference operator*() const { return node_->item; }
     pointer operator->() const { return &node_->item; }
     Iterator& operator++() {
-      ++persistent_map_steps;
+      PersistentMapSteps::Add();
       node_ = node_->right != nullptr ? Leftmost(node_->right.get())
                                       : Above(root_.get(), node_->item.first);
       return *this;
@@ -137,7 +145,7 @@ class PersistentMap {
     const value_type& item() const { return parents_.back()->item; }
     void Skip() { subtree_ = nullptr; }
     void Descend() {
-      ++persistent_map_steps;
+      PersistentMapSteps::Add();
       parents_.push_back(subtree_);
       subtree_ = subtree_->left.get();
     }
@@ -194,7 +202,7 @@ class PersistentMap {
     // thread that has just dropped its reference.
     const bool shared = NodePtr(node).use_count() > 2;
     if (shared) {
-      ++persistent_map_steps;
+      PersistentMapSteps::Add();
       node = std::make_shared<Node>(*node);
     }
     return *node;
@@ -226,7 +234,7 @@ class PersistentMap {
   /// Whether the key is new.
   static bool Insert(NodePtr& root, value_type&& item) {
     if (root == nullptr) {
-      ++persistent_map_steps;
+      PersistentMapSteps::Add();
       root = std::make_shared<Node>(Node{.item = std::move(item)});
       return true;
     }

@@ -61,12 +61,15 @@ TEST(PersistentMap, CopiesAgreeWithIndependentModels) {
 TEST(PersistentMap, AChangeAndItsDifferenceTakeLogarithmicSteps) {
   PersistentMap<unsigned, unsigned> before;
   for (unsigned key = 0; key < 20'000; ++key) before.Set(key, key);
-  const std::uint64_t steps = persistent_map_steps;
+  PersistentMapSteps steps;
+  runtime::reactor_local<PersistentMapSteps> = &steps;
   PersistentMap<unsigned, unsigned> after = before;
   after.Set(20'000, 0);
   after.Erase(8191);
   EXPECT_EQ(after.DifferingKeys(before), (std::vector<unsigned>{8191, 20'000}));
-  EXPECT_LT(persistent_map_steps - steps, 300U);
+  runtime::reactor_local<PersistentMapSteps> = nullptr;
+  EXPECT_GT(steps.count, 0U);
+  EXPECT_LT(steps.count, 300U);
 }
 
 // A loop sees the map as it was when it began.
