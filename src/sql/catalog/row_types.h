@@ -34,9 +34,9 @@ class RecordTypes {
  private:
   struct ByFields {
     using is_transparent = void;  // NOLINT(readability-identifier-naming)
-    static const std::vector<Field>& Of(const RowShapePtr& shape) { return shape->fields(); }
-    static const std::vector<Field>& Of(const std::vector<Field>& fields) { return fields; }
-    bool operator()(const auto& a, const auto& b) const { return Of(a) < Of(b); }
+    static const std::vector<Field>* Of(const RowShapePtr& shape) { return &shape->fields(); }
+    static const std::vector<Field>* Of(const std::vector<Field>& fields) { return &fields; }
+    bool operator()(const auto& a, const auto& b) const { return *Of(a) < *Of(b); }
   };
 
   std::vector<RowShapePtr> shapes_;
