@@ -16,18 +16,20 @@ namespace coterie::sql {
 namespace {
 
 ExprPtr Checked(ExprPtr value, Oid type, TypeChecksPtr checks) {
-  ExprPtr out = Expr::Make(Expr::Kind::kCheck, type, {value});
+  ExprPtr out = Expr::Make(Expr::Kind::kCheck, type);
   out->modifier = IsDomain(type) ? -1 : value->modifier;
   out->compared = type;
   out->checks = std::move(checks);
   out->location = value->location;
+  out->arguments.push_back(std::move(value));
   return out;
 }
 
 ExprPtr Relabeled(ExprPtr value, Oid type) {
-  ExprPtr out = Expr::Make(Expr::Kind::kCast, type, {value});
+  ExprPtr out = Expr::Make(Expr::Kind::kCast, type);
   out->compared = value->type;
   out->location = value->location;
+  out->arguments.push_back(std::move(value));
   return out;
 }
 

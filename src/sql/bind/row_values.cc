@@ -183,6 +183,7 @@ ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) 
     return domain;
   }
   std::vector<std::string> names;
+  names.reserve(out->arguments.size());
   for (const VisibleColumn& column : source.columns) names.push_back(column.name);
   // A view's definition may not see the last columns of its table.
   for (std::size_t i = names.size(); i < out->arguments.size(); ++i)
