@@ -402,7 +402,7 @@ Task<SqlStatus> Interpreter::Perform(const op::ReturnNext* next) {
     if (value.datum.is_null() && value.type == TypeRef{type_oid::kRecord} && !call.columns.empty())
       co_return Refuse("55000", "record is not assigned yet");
     if (value.type.type != call.result || call.result == type_oid::kRecord) {
-      COT_CO_ASSIGN(value.datum, co_await ConvertResult(std::move(value)));
+      COT_CO_ASSIGN(value.datum, co_await ConvertResult(std::exchange(value, {})));
     }
     if (call.columns.empty()) {
       row.push_back(std::move(value.datum));
