@@ -19,8 +19,8 @@ using testing::Bed;
 void FillPartitionedTwins(Bed& db) {
   for (const std::string_view text : {
            "CREATE TABLE plain (a int, b int)",
-           "INSERT INTO plain SELECT nullif(a, 8), nullif(b, 8) "
-           "FROM generate_series(0, 8) a, generate_series(0, 8) b",
+           ("INSERT INTO plain SELECT nullif(a, 8), nullif(b, 8) "
+            "FROM generate_series(0, 8) a, generate_series(0, 8) b"),
            "CREATE TABLE ranges (a int, b int) PARTITION BY RANGE (a, b)",
            "CREATE TABLE r1 PARTITION OF ranges FOR VALUES FROM (MINVALUE, MINVALUE) TO (2, 3)",
            "CREATE TABLE r2 PARTITION OF ranges FOR VALUES FROM (2, 3) TO (4, MAXVALUE)",

@@ -79,7 +79,7 @@ class BoundConditions {
 
  private:
   std::string Typed(int part, const catalog::PartitionBound::Value& value) const {
-    const std::string literal = BoundLiteral(key_.types(part), value, style_);
+    std::string literal = BoundLiteral(key_.types(part), value, style_);
     if (!literal.starts_with('\'')) return literal;
     const Oid type = key_.types(part);
     return literal + "::" + (type == type_oid::kBpchar ? "bpchar" : names_.TypeName(type));
@@ -191,6 +191,7 @@ std::string PartitionBoundText(const Catalog& catalog, const Table& partition,
   const auto& types = parent->stored.partition_key().types();
   const auto listed = [&](const BoundValues& values) {
     std::vector<std::string> texts;
+    texts.reserve(static_cast<std::size_t>(values.size()));
     for (int i = 0; i < values.size(); ++i)
       texts.push_back(BoundLiteral(types[std::min(i, types.size() - 1)], values[i], style));
     return fmt::format("({})", fmt::join(texts, ", "));
