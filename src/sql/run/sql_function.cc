@@ -166,6 +166,7 @@ class SqlFunctionRun {
     const bool has_plan = TakesParameters(source.parsed.statement);
     if (!has_plan && !constants_) {
       std::vector<ExprPtr> values;
+      values.reserve(call_.types.size());
       for (std::size_t i = 0; i < call_.types.size(); ++i)
         values.push_back(Expr::Constant(call_.types[i], invocation_.arguments[i]));
       constants_.emplace(*call_.function, std::move(values));
