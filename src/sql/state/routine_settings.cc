@@ -5,6 +5,7 @@
 #include <ranges>
 #include <utility>
 
+#include "base/status.h"
 #include "sql/catalog/names.h"
 #include "sql/types/reals.h"
 
