@@ -44,7 +44,8 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
 /// "_name", with more underscores if a type has that name.
 std::string NameOfArrayType(const Catalog& catalog, Oid schema, std::string name) {
   for (std::size_t tries = 0; tries < kNameMax; ++tries) {
-    name = std::string(Clipped("_" + name, kNameMax));
+    name.insert(0, 1, '_');
+    name.resize(Clipped(name, kNameMax).size());
     if (catalog.FindEnum(schema, name) == nullptr && catalog.FindDomain(schema, name) == nullptr &&
         catalog.Find(schema, name) == nullptr) {
       break;

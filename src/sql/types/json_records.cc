@@ -126,6 +126,7 @@ std::string_view JsonPrefixOf(Oid type) { return type == type_oid::kJsonb ? "jso
 RowShapePtr ShapeOfValue(const Array& record, const TextStyle& style) {
   const auto names = FieldNamesOf(type_oid::kRecord, record, style);
   std::vector<Field> fields;
+  fields.reserve(record.fields.size());
   for (std::size_t i = 0; i < record.fields.size(); ++i) {
     fields.push_back({.name = names != nullptr ? (*names)[i] : fmt::format("f{}", i + 1),
                       .type = record.fields[i]});
