@@ -20,9 +20,9 @@ constexpr std::string_view kBootstrapName = "postgres";
 constexpr RoleId kFormerDatabaseOwner = 11;
 
 const access::Users& CommittedUsers(const SessionState& session) {
-  static const access::Users kNoUsers;
+  static const access::Users no_users;
   const node::AccessControl* const access = session.database.host.access;
-  return access == nullptr ? kNoUsers : access->users();
+  return access == nullptr ? no_users : access->users();
 }
 
 bool HasPendingChanges(const RoleState& roles) {

@@ -304,14 +304,14 @@ void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
 
 std::span<const SessionFunction> PrivilegeCatalogFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kFunctions = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_get_userbyid", .arguments = {kOid}, .result = kName, .call = UserById},
       {.name = "acldefault", .arguments = {kChar, kOid}, .result = kTextArray, .call = AclDefault},
       {.name = "makeaclitem",
        .arguments = {kOid, kOid, kText, kBool},
        .result = kText,
        .call = MakeAclItemText}};
-  return kFunctions;
+  return functions;
 }
 
 }  // namespace coterie::sql
