@@ -60,7 +60,7 @@ std::string PlaySnapshotStory(const SnapshotStory& story) {
 const std::vector<SnapshotStory>& SnapshotStories() {
   constexpr std::string_view kTable =
       "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10), (2, 20)";
-  static const std::vector<SnapshotStory> kAll = {
+  static const std::vector<SnapshotStory> all = {
       {"a cursor keeps its read time",
        Mutant::kOuterReadsLater,
        {{0, kTable},
@@ -145,7 +145,7 @@ const std::vector<SnapshotStory>& SnapshotStories() {
         {0, "CREATE INDEX ON t (n)"},
         {1, "lease"},
         {1, "COMMIT", "40001"}}}};
-  return kAll;
+  return all;
 }
 
 // Claim: each story ends as it is told, and otherwise with its mutant.
