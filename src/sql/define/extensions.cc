@@ -101,8 +101,13 @@ SqlStatus Definer::DropExtension(std::string_view name, bool missing_ok) {
     return {};
   }
   COT_TRY(found);
-  if (found->oid() == kPlpgsqlExtension)
-    return Refuse("0A000", "DROP EXTENSION plpgsql is not supported");
+  if (found->oid() == kPlpgsqlExtension) {
+    if (!missing_ok) return Refuse("0A000", "DROP EXTENSION plpgsql is not supported");
+    // Old dumps with --clean begin with this, and it succeeded while there was no such extension.
+    session_.Notice("NOTICE",
+                    {.state = "00000", .message = "extension \"plpgsql\" is built in, skipping"});
+    return {};
+  }
   for (const auto& [oid, function] : catalog_->functions()) {
     if (function->extension() == found->oid()) COT_TRY(Forget(oid));
   }
