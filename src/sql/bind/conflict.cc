@@ -143,11 +143,7 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
   COT_ASSIGN(WriteTarget::Instance excluded, target_.Instantiate());
   node_.excluded = excluded.scan->first;
   excluded.source.name = "excluded";
-  // As in PostgreSQL, it has no system columns.
-  if (excluded.source.table != nullptr)
-    excluded.source.row_type = target_.base()->stored.row_type();
-  excluded.source.table = nullptr;
-  excluded.source.tree = nullptr;
+  excluded.source.tree = nullptr;  // its tableoid is that of the table that the statement names
   // A target that is itself called so is an error only if the statement uses the name.
   if (level_.sources[0].name == "excluded") {
     if (NamesExcluded(clause)) return Refuse("42P09", "table reference \"excluded\" is ambiguous");
