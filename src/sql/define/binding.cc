@@ -9,6 +9,7 @@
 #include "sql/parse/columns.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
+#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 
@@ -33,11 +34,15 @@ bool HasWholeRow(const Expr& e) {
 
 namespace {
 
-SqlStatus CheckIndexEntry(const Definer& definer, const TableRules::Entry& entry) {
+SqlStatus CheckIndexEntry(const Definer& definer, const Table& table,
+                          const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
     if (!IsImmutable(*part))
       return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
-    if (HasWholeRow(*part)) return Refuse("0A000", "a whole row in an index is not supported");
+    // Earlier releases accept a value computed from the row of a plain table, such as t::text.
+    if (HasWholeRow(*part) &&
+        (IsRowType(part->type) || table.is_partitioned() || table.is_partition()))
+      return Refuse("0A000", "a whole row in an index is not supported");
     if (part->type == type_oid::kRecord)
       return Refuse("42P16", "an index expression has pseudo-type record");
     COT_TRY(definer.CheckOrdered(part->type));
@@ -125,7 +130,7 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
       continue;
     COT_TRY(keep(&index, texts, [&](Binder& binder) -> SqlStatus {
       COT_ASSIGN(const TableRules::Entry entry, EntryOf(binder, now, index));
-      return CheckIndexEntry(*this, entry);
+      return CheckIndexEntry(*this, *now, entry);
     }));
   }
   return {};

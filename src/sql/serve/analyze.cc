@@ -130,11 +130,13 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   COT_CO_ASSIGN(std::vector<AnalysisRequest> requests, VacuumedTables(state, *statement, analyze));
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
-    if (!table.is_temporary() && !CheckOwner(state, table)) {
-      state.Notice(
-          "WARNING",
-          {.state = "01000",
-           .message = fmt::format("skipping \"{}\": only its owner can analyze it", table.name())});
+    // PostgreSQL allows only the owner. Earlier releases allowed readers, and that stays.
+    if (!table.is_temporary() && !CheckOwner(state, table) &&
+        !HasAnyPrivilege(state, table, privilege::kSelect)) {
+      state.Notice("WARNING", {.state = "01000",
+                               .message = fmt::format(
+                                   "skipping \"{}\": only its owner and its readers can analyze it",
+                                   table.name())});
     } else if (analyze && table.is_table() && !table.is_system()) {
       COT_CO_TRY(co_await AnalyzeAndPublish(&state, work, std::move(request)));
     }

@@ -89,19 +89,19 @@ std::span<const SystemRowSource> TableRowSources() {
 
 std::span<const SessionFunction> TableCatalogFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kFunctions = {{.name = "pg_get_partkeydef",
-                                                           .arguments = {kOid},
-                                                           .result = kText,
-                                                           .call = PartitionKeyDefinition},
-                                                          {.name = "pg_get_partition_constraintdef",
-                                                           .arguments = {kOid},
-                                                           .result = kText,
-                                                           .call = PartitionConstraintDefinition},
-                                                          {.name = "pg_partition_root",
-                                                           .arguments = {kRegclass},
-                                                           .result = kRegclass,
-                                                           .call = PartitionRoot}};
-  return kFunctions;
+  static const std::vector<SessionFunction> functions = {{.name = "pg_get_partkeydef",
+                                                          .arguments = {kOid},
+                                                          .result = kText,
+                                                          .call = PartitionKeyDefinition},
+                                                         {.name = "pg_get_partition_constraintdef",
+                                                          .arguments = {kOid},
+                                                          .result = kText,
+                                                          .call = PartitionConstraintDefinition},
+                                                         {.name = "pg_partition_root",
+                                                          .arguments = {kRegclass},
+                                                          .result = kRegclass,
+                                                          .call = PartitionRoot}};
+  return functions;
 }
 
 }  // namespace coterie::sql
