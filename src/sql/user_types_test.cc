@@ -62,6 +62,21 @@ TEST(UserTypes, CompositeValuesRoundTrip) {
 }
 
 // Claim: the deepest type that can be created can be stored in a key and read again.
+// Releases without row types accepted these, unlike PostgreSQL.
+TEST(UserTypes, RowsOfDifferentTablesMix) {
+  testing::Bed db;
+  ASSERT_EQ(db.Ask("CREATE TABLE a (x int); CREATE TABLE b (y text); INSERT INTO a VALUES (1); "
+                   "INSERT INTO b VALUES ('z')")
+                .error,
+            "");
+  EXPECT_EQ(db.Line("SELECT to_json(r)::text FROM (SELECT a AS r FROM a UNION ALL SELECT b FROM b) "
+                    "s ORDER BY 1"),
+            R"({"x":1};{"y":"z"})");
+  EXPECT_EQ(db.Line("SELECT coalesce(a, b) FROM a, b"), "(1)");
+  EXPECT_EQ(db.Line("SELECT CASE WHEN x = 0 THEN a ELSE ROW(2) END FROM a"), "(2)");
+  EXPECT_EQ(db.Line("SELECT ARRAY[a, b] FROM a, b"), "{(1),(z)}");
+}
+
 TEST(UserTypes, NestingHasALimit) {
   testing::Bed db;
   ASSERT_EQ(db.Ask("CREATE TYPE t1 AS (f int)").state, "");

@@ -38,6 +38,24 @@ bool IsVector(Oid type) {
   return type == type_oid::kInt2vector || type == type_oid::kOidvector || type == type_oid::kName;
 }
 
+/// `record` for rows of different types, `record[]` for arrays of them, else 0. PostgreSQL refuses
+/// to mix them, but releases without row types accepted it: there, every row was a `record`.
+Oid CommonTypeOfMixedRows(std::span<const Oid> types) {
+  const auto is_row = [](Oid type) { return type == type_oid::kRecord || IsRowType(type); };
+  Oid first = 0;
+  bool mixed = false, rows = true, arrays = true;
+  for (const Oid type : types) {
+    if (type == type_oid::kUnknown) continue;
+    rows = rows && is_row(type);
+    arrays = arrays && !IsDomain(type) && is_row(ElementOf(type));
+    if (!rows && !arrays) return 0;
+    if (first == 0) first = type;
+    mixed = mixed || type != first;
+  }
+  if (!mixed) return 0;
+  return rows ? type_oid::kRecord : type_oid::kRecordArray;
+}
+
 }  // namespace
 
 Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* names) {
@@ -95,6 +113,7 @@ std::optional<Oid> FindCommonType(std::span<const Oid> types, const ObjectNames*
 
 SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct,
                           const ObjectNames* names) {
+  if (const Oid rows = CommonTypeOfMixedRows(types)) return rows;
   if (const auto common = FindCommonType(types, names)) {
     for (const Oid type : types) {
       if (CanCast(type, *common, CastContext::kImplicit, names)) continue;
