@@ -60,9 +60,10 @@ TEST_F(Routines, RecursionIsBounded) {
 TEST_F(Routines, InliningIsBounded) {
   Do("SET check_function_bodies = off; CREATE FUNCTION f0(int) RETURNS int RETURN $1");
   for (int i = 1; i <= 26; ++i) {
-    Do(fmt::format("CREATE FUNCTION f{0}(int) RETURNS int LANGUAGE sql AS "
-                   "'SELECT CASE WHEN $1 > 0 THEN f{1}($1) + 1 ELSE f{1}(-$1) END'",
-                   i, i - 1));
+    Do(
+        fmt::format("CREATE FUNCTION f{0}(int) RETURNS int LANGUAGE sql AS "
+                    "'SELECT CASE WHEN $1 > 0 THEN f{1}($1) + 1 ELSE f{1}(-$1) END'",
+                    i, i - 1));
   }
   EXPECT_EQ(db_.Line("SELECT f26(2)"), "28");
 }
@@ -84,6 +85,18 @@ TEST_F(Routines, SpillLikeBuiltInOnes) {
                        "FROM words(1500) GROUP BY k) groups"),
               "401,t");
   }
+}
+
+// Claim: what earlier releases accepted still works, although PostgreSQL refuses it.
+TEST_F(Routines, KeepWhatWasAllowed) {
+  Do("CREATE TABLE t (n int); CREATE TEMP TABLE own AS SELECT 1 AS a, 2 AS b;"
+     "CREATE FUNCTION put(n int = (SELECT 7)) RETURNS int STABLE ROWS 1 LANGUAGE sql "
+     "AS 'INSERT INTO t VALUES (n) RETURNING n';"
+     "CREATE FUNCTION own_rows() RETURNS SETOF own LANGUAGE sql AS 'TABLE own';"
+     "DROP FUNCTION IF EXISTS gen_random_uuid()");
+  EXPECT_EQ(db_.Line("SELECT put(), put(1) FROM generate_series(1, 2)"), "7,1;7,1");
+  EXPECT_EQ(db_.Line("SELECT sum(n) FROM t"), "16");
+  EXPECT_EQ(db_.Line("SELECT b FROM own_rows()"), "2");
 }
 
 // Claim: before format version 11, only what older nodes can read and run is stored.

@@ -108,6 +108,8 @@ SqlResult<ProcedureCall> Binder::BindProcedureCall(const PgQuery__FuncCall& call
     written.signature.procedure = true;
     COT_ASSIGN(std::optional<RoutineBinder::Resolved> resolved, routines.Resolve(&written));
     COT_ASSERT(resolved.has_value());
+    if (std::ranges::any_of(resolved->arguments, [](const ExprPtr& e) { return HasSubquery(*e); }))
+      return Refuse("0A000", "cannot use subquery in DEFAULT expression", call.location);
     return ProcedureCall{.routine = std::make_shared<const RoutineCall>(std::move(resolved->call)),
                          .arguments = std::move(resolved->arguments),
                          .outputs = std::move(resolved->outputs)};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "sql/bind/body_effects.h"
 #include "sql/bind/routine_inliner.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/catalog/routines.h"
@@ -223,7 +224,6 @@ SqlResult<ExprPtr> RoutineBinder::BindParameterDefault(const Node* expression, O
   const ScopedAssign current(binder_.level_, &level);
   COT_ASSIGN(ExprPtr value, binder_.Bind(expression));
   if (!binder_.parameters_.empty()) return Refuse("42P02", "there is no parameter $1");
-  if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in DEFAULT expression");
   const bool fits = IsPolymorphic(type)
                         ? MayBeGiven({&value->type, 1}, {&type, 1}, binder_.context_->names.get())
                         : CanAssign(*value, type);
@@ -354,7 +354,16 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
                RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));
     if (body != nullptr) return body;
   }
-  const bool is_volatile = function->volatility() == "v";
+  // Unlike in PostgreSQL, a function of one statement may write whatever it is declared as: earlier
+  // releases allowed that.
+  const BodyEffects effects = EffectsOfOnlyStatement(*function);
+  binder_.calls_redis_ = binder_.calls_redis_ || effects.calls_redis;
+  const bool is_volatile = function->volatility() == "v" || effects.writes;
+  if (is_volatile && function->volatility() != "v") {
+    const auto writer = std::make_shared<catalog::Function>(*function);
+    writer->set_volatility("v");
+    resolved.call.function = writer;
+  }
   binder_.may_write_ = binder_.may_write_ || is_volatile;
   binder_.volatiles_ += is_volatile ? 1 : 0;
   const bool once = !is_volatile && !function->set() && level != nullptr &&

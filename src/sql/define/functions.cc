@@ -101,6 +101,26 @@ SqlStatus ReadResultType(Definer& definer, const PgQuery__CreateFunctionStmt& s,
   return {};
 }
 
+/// A permanent function cannot depend on a temporary table. As in earlier releases, one in SQL that
+/// returns its rows gets a copy of its columns.
+void CopyTemporaryResult(Definer& definer, catalog::Function* out) {
+  if (!IsRowType(out->result()) || out->result() < kFirstTemporaryRowType ||
+      out->schema() == kTemporary || IsPlpgsql(*out) || !out->columns().empty()) {
+    return;
+  }
+  const RowShapePtr shape = definer.names().ShapeOf(out->result());
+  if (shape == nullptr || shape->fields().empty()) return;
+  for (const Field& field : shape->fields()) {
+    catalog::Argument& column = *out->add_columns();
+    column.set_name(field.name);
+    column.set_type(field.type);
+    catalog::Argument& parameter = *out->add_parameters();
+    parameter = column;
+    parameter.set_mode("o");
+  }
+  out->set_result(out->columns_size() == 1 ? out->columns(0).type() : Oid{type_oid::kRecord});
+}
+
 SqlStatus CheckRoutineTypes(const catalog::Function& function) {
   COT_TRY(CheckDetermined(function.result(), function, "result"));
   for (const catalog::Argument& output : function.columns())
@@ -293,6 +313,7 @@ SqlResult<catalog::Function> ReadRoutine(Definer& definer, const PgQuery__Create
   COT_TRY(ReadLanguageAndBody(s, &out));
   COT_TRY(ReadParameters(definer, COT_NODES(&s, parameters), &out));
   COT_TRY(ReadResultType(definer, s, &out));
+  CopyTemporaryResult(definer, &out);
   COT_TRY(ReadRoutineOptions(definer, COT_NODES(&s, options), &out));
   COT_TRY(CheckRoutineTypes(out));
   if (s.sql_body != nullptr) COT_TRY(SetStandardBody(definer, s.sql_body, &out));

@@ -167,9 +167,7 @@ SqlStatus ReadRoutineOption(Definer& definer, const PgQuery__DefElem& option,
     routine->set_cost(cost);
   } else if (name == "rows") {
     COT_ASSIGN(const float rows, PositiveNumberOf(option, "ROWS"));
-    if (!routine->set())
-      return Refuse("22023", "ROWS is not applicable when function does not return a set");
-    routine->set_rows(rows);
+    if (routine->set()) routine->set_rows(rows);
   } else if (name == "parallel") {
     return SetParallel(WordOf(option.arg), routine);
   } else {

@@ -94,7 +94,9 @@ SqlStatus DropRoutines(Definer& definer, const Node& statement) {
   for (const Node* object : COT_NODES(&s, objects)) {
     const SqlResult<FunctionPtr> found = FindRoutine(definer, *object, s.remove_type);
     const std::string_view state = found ? "" : found.error().state;
-    if (s.missing_ok && (state == "42883" || state == "42704" || state == "3F000")) {
+    // A built-in function of that name (0A000) is none that could be dropped.
+    if (s.missing_ok &&
+        (state == "42883" || state == "42704" || state == "3F000" || state == "0A000")) {
       definer.session().Notice("NOTICE",
                                {.state = "00000", .message = found.error().message + ", skipping"});
       continue;

@@ -1,0 +1,52 @@
+#include "sql/bind/body_effects.h"
+
+#include <algorithm>
+#include <cctype>
+#include <string>
+#include <string_view>
+
+#include "sql/catalog/routines.h"
+#include "sql/parse/fields.h"
+#include "sql/parse/parser.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// This is found while a call is bound, on the reactor.
+constexpr std::size_t kInspectedBodyBytesMax = 256U << 10U;
+
+bool MentionsWord(std::string_view text, std::string_view lower) {
+  const auto same = [](unsigned char a, unsigned char b) { return std::tolower(a) == b; };
+  return !std::ranges::search(text, lower, same).empty();
+}
+
+}  // namespace
+
+BodyEffects EffectsOfOnlyStatement(const catalog::Function& function) {
+  const std::string& text =
+      function.statements_size() == 1 ? function.statements(0).text() : function.body();
+  if (IsPlpgsql(function) || text.size() > kInspectedBodyBytesMax) return {};
+  const auto mentions = [&](std::string_view word) { return MentionsWord(text, word); };
+  constexpr std::string_view kWords[] = {"insert", "update", "delete", "share"};
+  if (!mentions("redis") &&
+      (function.volatility() == "v" || std::ranges::none_of(kWords, mentions)))
+    return {};
+  const SqlResult<Parsed> parsed = Parse(text);
+  if (!parsed || parsed->statement == nullptr) return {};
+  BodyEffects out;
+  for (const ProtobufCMessage* const node : NodesBelow(*parsed->statement)) {
+    const ProtobufCMessageDescriptor* const kind = node->descriptor;
+    if (kind == &pg_query__func_call__descriptor) {
+      const auto* const call = reinterpret_cast<const PgQuery__FuncCall*>(node);
+      out.calls_redis = out.calls_redis || LastWord(COT_NODES(call, funcname)) == "redis";
+    }
+    out.writes = out.writes || out.calls_redis || kind == &pg_query__insert_stmt__descriptor ||
+                 kind == &pg_query__update_stmt__descriptor ||
+                 kind == &pg_query__delete_stmt__descriptor ||
+                 kind == &pg_query__locking_clause__descriptor;
+  }
+  return out;
+}
+
+}  // namespace coterie::sql
