@@ -112,6 +112,25 @@ TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
   EXPECT_EQ(db.Ask("SET ROLE north; TABLE v").state, "42501");
 }
 
+// What a role has created with ALL on the database keeps working without that role.
+TEST(Ownership, OutlivesRolesWithTheWholeDatabase) {
+  SecuredBed db;
+  EXPECT_EQ(db.Ask("CREATE ROLE maker; GRANT ALL ON DATABASE postgres TO maker").error, "");
+  EXPECT_EQ(db.Ask("SET ROLE maker; CREATE TABLE made (id serial); CREATE VIEW ids AS SELECT id "
+                   "FROM note; RESET ROLE; GRANT SELECT ON ids TO night")
+                .error,
+            "");
+  EXPECT_EQ(db.Ask("REVOKE ALL ON DATABASE postgres FROM maker").error, "");
+  db.Ask("SET ROLE night");
+  EXPECT_EQ(db.Line("SELECT count(*) FROM ids"), "3");
+  db.Ask("SET ROLE maker");
+  EXPECT_EQ(db.Ask("SELECT count(*) FROM ids").state, "42501");
+  db.Ask("RESET ROLE");
+  EXPECT_EQ(db.Ask("DROP ROLE maker").error, "");
+  db.Ask("SET ROLE night");
+  EXPECT_EQ(db.Line("SELECT count(*) FROM ids"), "3");
+}
+
 // Before format version 11, grants are on keys and nothing new is stored. Those grants count
 // afterwards too, until they are revoked.
 TEST(Ownership, WaitsForTheUpgrade) {

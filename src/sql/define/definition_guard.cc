@@ -89,6 +89,14 @@ SqlStatus CheckMayCreateCast(const SessionState& session, const Catalog& now,
   return Refuse("42501", "must be owner of the source type or of the target type");
 }
 
+/// Whether `owner` gets an object with ALL on the database, as every creator did before format
+/// version 11. Such an object does not keep its owner from being dropped.
+bool OutlivesNewOwner(const SessionState& session, RoleId owner) {
+  if (owner == kBootstrapRole || owner == 0) return false;
+  const ActorPtr actor = CurrentActor(session);
+  return actor->id == owner ? actor->owns_all() : ActorOf(session, owner)->has_database;
+}
+
 }  // namespace
 
 SqlStatus DefinitionGuard::Authorize(const Node& statement) {
@@ -109,6 +117,7 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
                                                RoleId owner) const {
   catalog::Security out;
   out.set_owner(owner);
+  out.set_outlives_owner(OutlivesNewOwner(session_, owner));
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
   if (global == nullptr && local == nullptr) return out;
@@ -170,8 +179,9 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
   }
   const ActorPtr actor = CurrentActor(session_);
   if (relation->has_security() && HasNewQuery(old.get(), *relation)) {
-    relation->mutable_security()->set_outlives_owner(actor->owns_all() &&
-                                                     actor->id == relation->security().owner());
+    catalog::Security& security = *relation->mutable_security();
+    security.set_outlives_owner((security.outlives_owner() && actor->owns_all()) ||
+                                OutlivesNewOwner(session_, security.owner()));
   }
   if (actor->owns_all()) return {};
   return CheckNewReferences(session_, now, old.get(), *relation);

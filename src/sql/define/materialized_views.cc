@@ -104,7 +104,9 @@ Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Show();
   const TablePtr view = catalog_->Find(oid);
   // Its query calls the functions that its owner chose, so it must not run as whoever refreshes it.
-  const UserSwitch owner(session_, view->stored.security(), /*restricted=*/true);
+  catalog::Security acting;
+  acting.set_owner(ActingOwnerOf(session_, view->stored.security()));
+  const UserSwitch owner(session_, acting, /*restricted=*/true);
   Binder binder = NewBinder();
   COT_CO_ASSIGN(const Query query, binder.BindView(*view));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));

@@ -16,26 +16,26 @@ namespace coterie::sql {
 
 namespace {
 
-void TransferSecurity(RoleId to, catalog::Security* security) {
+void TransferSecurity(const SessionState& session, RoleId to, catalog::Security* security) {
   if (security->has_acl()) ReplaceAclRole(OwnerOf(*security), to, security->mutable_acl());
   security->set_owner(to);
-  security->clear_outlives_owner();
+  security->set_outlives_owner(to != kBootstrapRole && ActorOf(session, to)->has_database);
 }
 
-void TransferRelation(RoleId to, catalog::Relation* relation) {
+void TransferRelation(const SessionState& session, RoleId to, catalog::Relation* relation) {
   for (catalog::Column& column : *relation->mutable_columns()) {
     if (column.has_acl()) ReplaceAclRole(OwnerOf(relation->security()), to, column.mutable_acl());
   }
-  TransferSecurity(to, relation->mutable_security());
+  TransferSecurity(session, to, relation->mutable_security());
 }
 
 SqlStatus TransferEntry(Definer& definer, SecuredEntry entry, RoleId to) {
   if (const TablePtr table = definer.current().Find(entry.oid)) {
     catalog::Relation relation = table->stored;
-    TransferRelation(to, &relation);
+    TransferRelation(definer.session(), to, &relation);
     return definer.Save(std::move(relation));
   }
-  TransferSecurity(to, &entry.security);
+  TransferSecurity(definer.session(), to, &entry.security);
   return StoreSecurity(definer, entry.oid, std::move(entry.security));
 }
 
@@ -246,7 +246,7 @@ SqlStatus ChangeRelationOwner(Definer& definer, const PgQuery__RoleSpec& owner,
   }
   COT_ASSIGN(const bool changes, BeginTransfer(definer, entry, to));
   if (!changes) return {};
-  TransferRelation(to, relation);
+  TransferRelation(definer.session(), to, relation);
   for (const TablePtr& sequence : definer.current().OwnedSequences(relation->oid()))
     COT_TRY(TransferEntry(definer, *FindSecured(definer.current(), sequence->oid()), to));
   return {};

@@ -16,7 +16,7 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::string_view kBootstrapName = "postgres";
-/// Stands for a removed role that had ALL on the database.
+/// Stands for a role that had ALL on the database, and has lost it or was removed.
 constexpr RoleId kFormerDatabaseOwner = 11;
 
 const access::Users& CommittedUsers(const SessionState& session) {
@@ -250,8 +250,10 @@ ActorPtr ActorOf(const SessionState& session, RoleId role) {
 }
 
 RoleId ActingOwnerOf(const SessionState& session, const catalog::Security& security) {
-  const bool outlives = security.outlives_owner() && RoleNameOf(session, security.owner()).empty();
-  return outlives ? kFormerDatabaseOwner : OwnerOf(security);
+  const RoleId owner = OwnerOf(security);
+  if (!security.outlives_owner() || ActorOf(session, owner)->has_database) return owner;
+  // The view's other readers keep what its owner has lost, but the owner itself does not.
+  return CurrentActor(session)->roles.contains(owner) ? owner : kFormerDatabaseOwner;
 }
 
 ActorPtr LoginActor(const SessionState& session) {

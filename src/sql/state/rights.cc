@@ -162,7 +162,7 @@ const std::string& SessionUserOf(const SessionState& session) {
 
 UserSwitch::UserSwitch(SessionState& session, const catalog::Security& of_object, bool restricted)
     : roles_(session.roles), outer_(roles_.switched) {
-  const RoleId id = ActingOwnerOf(session, of_object);
+  const RoleId id = OwnerOf(of_object);
   const ActorPtr login = LoginActor(session);
   std::string name = login->id == id ? login->name : ActorOf(session, id)->name;
   if (name.empty()) name = fmt::format("unknown (OID={})", id);
