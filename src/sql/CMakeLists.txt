@@ -17,11 +17,11 @@ coterie_library(coterie_sql
           plan/planner.cc plan/pruning.cc plan/restrictions.cc plan/row_paths.cc plan/scan_choice.cc plan/scan_costs.cc plan/scan_steps.cc plan/scan_text.cc
           plan/search.cc plan/source_paths.cc plan/startup_cost.cc plan/tree_paths.cc plan/write_paths.cc
           explain/columns.cc explain/describe.cc explain/explanation.cc explain/expression_text.cc explain/identity.cc explain/steps.cc
-          bind/aggregates.cc bind/argument_variables.cc bind/assignments.cc bind/calls.cc bind/coerce.cc bind/columns.cc bind/conflict.cc bind/current_of.cc
-          bind/domains.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/insert.cc bind/json_records.cc bind/locking.cc
-          bind/merge.cc bind/names.cc bind/operators.cc bind/order.cc bind/overloads.cc bind/routine_binder.cc bind/routine_inliner.cc bind/row_values.cc bind/rules.cc
-          bind/search_cycle.cc bind/security.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/subscripts.cc bind/table_tree.cc bind/trigger_binder.cc
-          bind/variables.cc bind/windows.cc bind/with.cc bind/write.cc bind/write_target.cc
+          bind/aggregates.cc bind/argument_variables.cc bind/assignments.cc bind/body_effects.cc bind/calls.cc bind/coerce.cc bind/columns.cc bind/conflict.cc
+          bind/current_of.cc bind/domains.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/insert.cc bind/json_records.cc
+          bind/locking.cc bind/merge.cc bind/names.cc bind/operators.cc bind/order.cc bind/overloads.cc bind/routine_binder.cc bind/routine_inliner.cc bind/row_values.cc
+          bind/rules.cc bind/search_cycle.cc bind/security.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/subscripts.cc bind/table_tree.cc
+          bind/trigger_binder.cc bind/variables.cc bind/windows.cc bind/with.cc bind/write.cc bind/write_target.cc
           state/actor.cc state/advisory_locks.cc state/catalog_lease.cc state/catalog_reader.cc state/channels.cc state/database.cc state/fiber.cc state/key_grants.cc
           state/nested.cc state/node_memory.cc state/object_rights.cc state/offloader.cc state/prepared.cc state/rights.cc state/routine_settings.cc state/sequences.cc
           state/session_state.cc state/settings.cc state/snapshot.cc state/sweeper.cc state/work.cc state/work_catalog.cc state/work_storages.cc
