@@ -42,6 +42,12 @@ def constant(source: str, name: str) -> float:
     definitions = re.findall(rf'\w {name}(?: =\s+|\("[^"]+",\s+)([^;,]+)[;,]', (ROOT / "src" / source).read_text())
     if len(definitions) != 1:
         raise ValueError(f"src/{source} has {len(definitions)} definitions of {name}")
+    # A sum may begin with a constant of a header that the source includes.
+    if summed := re.fullmatch(r"(k\w+) \+ \((.*)\)", definitions[0]):
+        headers = re.findall(r'#include "(.*)"', (ROOT / "src" / source).read_text())
+        paths = [ROOT / "src" / header for header in headers]
+        home = next(str(path) for path in paths if path.exists() and f" {summed[1]} =" in path.read_text())
+        return constant(home, summed[1]) + evaluate(summed[2])
     return evaluate(definitions[0])
 
 
