@@ -15,6 +15,6 @@ coterie_test(node_redis_test
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc scripts_peer_test.cc ${memory_ranges}
-  DEPS coterie_node_redis coterie_net coterie_placement coterie_sql_fold coterie_storage)
+  DEPS coterie_node_redis coterie_net coterie_placement coterie_sql coterie_storage)
 coterie_test(node_redis_range_commands_test SOURCES expiry_test.cc field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
-  DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql_fold coterie_storage)
+  DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql coterie_storage)
