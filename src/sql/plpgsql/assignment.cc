@@ -348,6 +348,14 @@ bool Interpreter::Try(const op::Assign& assign) {
   const Binding* const binding = assign.value->binding.get();
   if (binding == nullptr || binding->value.empty() || binding->waits || !Holds(*binding))
     return false;
+  // An integer or a Boolean needs no conversion and no memory, so it goes straight to its variable.
+  const Variable& variable = program_.variable(assign.target.variable);
+  const Oid type = variable.type.type;
+  if ((type == type_oid::kBool || type == type_oid::kInt4 || type == type_oid::kInt8) &&
+      binding->type.type == type && !variable.not_null &&
+      EvaluateDirectly(*binding->value[0], values_, &At(assign.target.variable))) {
+    return true;
+  }
   const std::optional<Location> at = Located(assign.target);
   if (!at || binding->wanted != WantedAt(*at) || !Takes(*at, binding->type)) return false;
   const bool appends = AppendsInPlace(*binding, *at);

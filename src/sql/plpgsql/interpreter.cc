@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -81,10 +83,19 @@ bool Interpreter::RunPlainly() {
       return false;
     }
   };
-  while (next_ < std::ssize(program_.code)) {
+  // std::visit makes an indirect call, so the instructions of a tight loop are tested first.
+  const auto run = [&](const Operation& operation) {
+    if (const auto* const assign = std::get_if<op::Assign>(&operation)) return Try(*assign);
+    if (const auto* const branch = std::get_if<op::Branch>(&operation)) return Try(*branch);
+    if (const auto* const jump = std::get_if<op::Jump>(&operation)) return Try(*jump);
+    if (const auto* const next = std::get_if<op::NextCount>(&operation)) return Try(*next);
+    return std::visit(attempt, operation);
+  };
+  const std::span<const Instruction> code = program_.code;
+  while (next_ < std::ssize(code)) {
     if (session_.CountSteps(1)) return true;
     const int at = next_++;
-    if (std::visit(attempt, program_.code[static_cast<std::size_t>(at)].operation)) continue;
+    if (run(code[static_cast<std::size_t>(at)].operation)) continue;
     next_ = at;
     break;
   }
@@ -257,7 +268,8 @@ bool Interpreter::Try(const op::NextCount& next) {
     next_ = next.exit;
     return true;
   }
-  At(next.variable) = Datum(loop.next);
+  // It holds an integer or NULL, so there is nothing to destroy.
+  std::construct_at(&At(next.variable), loop.next);
   loop.next += loop.step;
   loop.found = true;
   return true;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 namespace coterie::sql::plpgsql {
@@ -72,6 +73,14 @@ bool Satisfies(Comparison comparison, int order) {
   return order >= 0;
 }
 
+/// Assigning a Datum visits both variants, which costs more than the arithmetic. A number or a
+/// Boolean has nothing to destroy.
+template <class Scalar>
+void Overwrite(Datum* target, Scalar value) {
+  if (!target->is_integer() && !target->is_boolean() && !target->is_null()) std::destroy_at(target);
+  std::construct_at(target, value);
+}
+
 class DirectEvaluator {
  public:
   explicit DirectEvaluator(const Row& variables) : variables_(variables) {}
@@ -85,15 +94,12 @@ class DirectEvaluator {
     return part && depth < kDirectDepthMax ? FindPart(e, depth + 1) : nullptr;
   }
 
-  bool Integer(const Expr& e, int depth, std::int64_t* out) const {
-    if (const Datum* const value = Find(e, depth)) {
-      if (value->is_integer()) *out = value->integer();
-      return value->is_integer();
-    }
-    if (depth >= kDirectDepthMax || !IsIntegerType(e.type)) return false;
-    if (e.kind == Expr::Kind::kCall) return Arithmetic(e, depth + 1, out);
-    return e.kind == Expr::Kind::kCast && IsIntegerType(e.compared) &&
-           Integer(*e.arguments[0], depth + 1, out) && FitsIntegerType(e.type, *out);
+  /// Most operands are variables and constants, which are read without a call.
+  [[gnu::always_inline]] bool Integer(const Expr& e, int depth, std::int64_t* out) const {
+    if (e.kind == Expr::Kind::kParameter)
+      return ReadInteger(variables_[static_cast<std::size_t>(e.place.slot)], out);
+    if (e.kind == Expr::Kind::kConstant) return ReadInteger(e.value, out);
+    return depth < kDirectDepthMax && ComputeInteger(e, depth + 1, out);
   }
 
   bool Boolean(const Expr& e, int depth, bool* out) const {
@@ -129,6 +135,22 @@ class DirectEvaluator {
   }
 
  private:
+  static bool ReadInteger(const Datum& value, std::int64_t* out) {
+    if (!value.is_integer()) return false;
+    *out = value.integer();
+    return true;
+  }
+
+  bool ComputeInteger(const Expr& e, int depth, std::int64_t* out) const {
+    if (e.kind == Expr::Kind::kCall) return Arithmetic(e, depth, out);
+    if (e.kind == Expr::Kind::kCast) {
+      return IsIntegerType(e.type) && IsIntegerType(e.compared) &&
+             Integer(*e.arguments[0], depth, out) && FitsIntegerType(e.type, *out);
+    }
+    const Datum* const value = Find(e, depth);
+    return value != nullptr && ReadInteger(*value, out);
+  }
+
   const Datum* FindPart(const Expr& e, int depth) const {
     const Datum* const whole = Find(*e.arguments[0], depth);
     if (whole == nullptr || !whole->is_array()) return nullptr;
@@ -192,20 +214,19 @@ class DirectEvaluator {
 
 bool EvaluateDirectly(const Expr& expression, const Row& variables, Datum* out) {
   const DirectEvaluator evaluator(variables);
-  if (const Datum* const value = evaluator.Find(expression, 0)) {
-    *out = *value;
-    return true;
-  }
-  if (expression.type == type_oid::kBool) {
-    bool holds = false;
-    if (!evaluator.Boolean(expression, 0, &holds)) return false;
-    *out = Datum(holds);
-    return true;
-  }
+  bool holds = false;
   std::int64_t number = 0;
-  if (!evaluator.Integer(expression, 0, &number)) return false;
-  *out = Datum(number);
-  return true;
+  if (expression.type == type_oid::kBool && evaluator.Boolean(expression, 0, &holds)) {
+    Overwrite(out, holds);
+    return true;
+  }
+  if (IsIntegerType(expression.type) && evaluator.Integer(expression, 0, &number)) {
+    Overwrite(out, number);
+    return true;
+  }
+  const Datum* const value = evaluator.Find(expression, 0);
+  if (value != nullptr) *out = *value;
+  return value != nullptr;
 }
 
 }  // namespace coterie::sql::plpgsql
