@@ -1,5 +1,6 @@
 #include "sql/run/postponed_keys.h"
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
@@ -13,6 +14,35 @@
 namespace coterie::sql {
 
 using runtime::Task;
+
+namespace {
+
+/// Adds to `existing` those of the keys, which are in one storage, that the snapshot sees.
+Task<SqlStatus> FindExistingKeys(Work* work, Snapshot* snapshot, std::vector<std::string> keys,
+                                 std::set<std::string>* existing) {
+  std::ranges::sort(keys);
+  // The keys are often neighbours, and one scan costs far less than a lookup of each. A transaction
+  // block at serializable would conflict with the writers of all keys between them.
+  if (work->isolation() != txn::Isolation::kSerializable || work->stands_alone()) {
+    std::vector<txn::ScanPart> span = {{.begin = keys.front(),
+                                        .end = keys.back() + '\0',
+                                        .limit = static_cast<std::uint32_t>(keys.size())}};
+    COT_CO_ASSIGN(const std::vector<txn::ScanPage> pages,
+                  co_await work->ScanMany(std::move(span), snapshot));
+    for (const txn::Item& item : pages[0].items) {
+      if (std::ranges::binary_search(keys, item.key())) existing->insert(item.key());
+    }
+    if (pages[0].next.empty()) co_return SqlStatus();
+    keys.erase(keys.begin(), std::ranges::lower_bound(keys, pages[0].next));
+  }
+  COT_CO_ASSIGN(const auto values, co_await work->GetMany(keys, snapshot));
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (values[i]) existing->insert(keys[i]);
+  }
+  co_return SqlStatus();
+}
+
+}  // namespace
 
 PostponedKeys::PostponedKeys(Execution& execution)
     : x_(execution),
@@ -59,12 +89,8 @@ Task<SqlStatus> PostponedKeys::VerifyRows(const std::vector<PostponedRow>* rows)
   COT_CO_TRY(x_.work.BeginStatement());
   before_.ForgetTime();
   std::set<std::string> taken;
-  for (const auto& [storage, keys] : unique) {
-    COT_CO_ASSIGN(const auto values, co_await x_.work.GetMany(keys, &before_));
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (values[i]) taken.insert(keys[i]);
-    }
-  }
+  for (auto& [storage, keys] : unique)
+    COT_CO_TRY(co_await FindExistingKeys(&x_.work, &before_, std::move(keys), &taken));
   for (const PostponedRow& row : *rows) {
     for (const Key& one : row.keys) {
       if (taken.contains(one.key))
