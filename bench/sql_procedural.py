@@ -13,7 +13,7 @@ import statistics
 import time
 from pathlib import Path
 
-import psycopg2
+import psycopg2  # type: ignore[import-untyped]
 
 from compare import arguments, in_turns
 from sql import OneNode, Postgres, run, settle, wait_until_ready
@@ -103,7 +103,8 @@ def measure(system: System, options: argparse.Namespace, directory: Path) -> Fig
     wait_until_ready(system)
     connection = psycopg2.connect(host=system.host, user="postgres", dbname="postgres")
     connection.autocommit = True
-    cursor, figures = connection.cursor(), {}
+    cursor = connection.cursor()
+    figures: Figures = {}
     try:
         settle(system)  # by then, a new cluster has the newest format version
         if options.only in (None, "loop"):

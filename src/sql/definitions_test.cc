@@ -259,8 +259,7 @@ TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   db.Ask("CREATE TABLE t (a text)");
   for (const std::string_view text :
        {"CREATE TABLE u (a text COLLATE \"en-x-icu\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
-        "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"",
-        "CREATE INDEX ON t (a) TABLESPACE x",
+        "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"", "CREATE INDEX ON t (a) TABLESPACE x",
         "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
   }
