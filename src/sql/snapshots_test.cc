@@ -148,7 +148,7 @@ const std::vector<SnapshotStory>& SnapshotStories() {
   return all;
 }
 
-// Claim: each story ends as it is told, and otherwise with its mutant.
+// Each scenario gives its expected result, and a different one when its mutant is enabled.
 TEST(Snapshots, StoriesHoldAndKillTheirMutants) {
   for (const SnapshotStory& story : SnapshotStories()) {
     EXPECT_EQ(PlaySnapshotStory(story), "") << story.name;

@@ -119,7 +119,7 @@ SqlStatus TypeDefiner::AlterAttribute(const PgQuery__AlterTableCmd& c, catalog::
     type->mutable_columns(at)->clear_comment();
     return {};
   }
-  // The checks of domains are bound anew. Other definitions rely on the attribute's type.
+  // Domain checks are bound again. Other definitions depend on the attribute's type.
   const Catalog& catalog = definer_.current();
   const auto selects_it = [&](const Dependency& one) {
     return one.object == type->oid() && one.column == number;

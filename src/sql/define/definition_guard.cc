@@ -153,7 +153,7 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
   if (!authorized_ && !fresh && old->schema != kTemporary && !IsOwner(session_, old->security))
     return DenyOwnership(old->word, old->name);
   if (old->schema != schema && schema != 0) COT_TRY(CheckMayCreateIn(session_, now, schema));
-  // CREATE OR REPLACE builds the entry anew, and CREATE may store its own copy again.
+  // CREATE OR REPLACE builds a new entry, and CREATE may store its entry more than once.
   const bool keeps = kind != AclKind::kSchema && (!object->has_security() || (fresh && !grants_));
   if (keeps && old->security.owner() != 0) *object->mutable_security() = old->security;
   return {};

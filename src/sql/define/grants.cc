@@ -283,7 +283,7 @@ class Granter {
   const ActorPtr actor_;
   const GrantableKind kind_;
   const GrantClause clause_;
-  bool temporary_ = false;  // the object is the session's own, so it concerns nobody else
+  bool temporary_ = false;  // a temporary object, which no other session can see
   bool changed_ = false;
   bool granted_ = false;  // the user could grant something, though the grantee may have had it
 };

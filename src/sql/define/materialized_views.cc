@@ -103,7 +103,7 @@ Task<SqlStatus> Definer::Refresh(const PgQuery__RefreshMatViewStmt* s) {
 Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Show();
   const TablePtr view = catalog_->Find(oid);
-  // Its query calls the functions that its owner chose, so it must not run as whoever refreshes it.
+  // The owner chose the functions that the query calls, so it runs with the owner's privileges.
   catalog::Security acting;
   acting.set_owner(ActingOwnerOf(session_, view->stored.security()));
   const UserSwitch owner(session_, acting, /*restricted=*/true);

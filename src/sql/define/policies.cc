@@ -182,7 +182,7 @@ SqlStatus SavePolicies(Definer& definer, catalog::Relation table, std::string ta
   return definer.Save(std::move(table));
 }
 
-/// In PostgreSQL, ALL on a database has no such effect, so nobody expects it.
+/// In PostgreSQL, ALL on a database does not exempt a role from policies, so users are warned.
 void WarnOfExemptRoles(SessionState& session, const catalog::Relation& table) {
   std::vector<std::string> exempt;
   for (const access::Principal& one : AllPrincipals(VisibleUsers(session))) {

@@ -83,7 +83,7 @@ std::string RulesIn(const Catalog& catalog, Oid oid) {
 
 SqlStatus SqlSession::CheckWrittenTables(const Work& work, const Catalog& now) {
   for (const auto& [table, then] : work.written()) {
-    // Nobody else changes a temporary table.
+    // No other session can change a temporary table.
     if (table >= kFirstTemporaryOid || then->version() == now.version()) continue;
     if (RulesIn(*then, table) != RulesIn(now, table) && !COT_SQL_MUTANT(kTablesChange))
       return TableHasChanged();
@@ -98,7 +98,7 @@ Task<SqlStatus> SqlSession::CheckTables(Work* work, bool may_lease) {
     co_return co_await work->KeepCatalogUntilCommit();
   if (const CatalogPtr leased = may_lease ? work->CommitUnderLease() : nullptr)
     co_return CheckWrittenTables(*work, *leased);
-  // Whoever changes the catalog stands in line for it with those who only write.
+  // Schema changes and transactions that only write rows wait in the same lock queue.
   const Instant until = state_.database.world().Now() + kVersionLockTimeout;
   COT_CO_ASSIGN(const Work::Held held, co_await work->Lock({VersionKey()}, txn::LockMode::kShared,
                                                            txn::IfLocked::kWait, until));
