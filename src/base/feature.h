@@ -94,6 +94,13 @@ enum class Feature : std::uint8_t {
   kSqlDomains,             ///< domains and composite types
   kSqlOwnership,           ///< owners, privileges beyond tables, nested roles, and row security
   kSqlPartitions,          ///< partitioned tables, and further options of tables and indexes
+  kSqlMoreBuiltins,        ///< the SQL types and functions that version 10 lacks
+  kSqlRangeTypes,          ///< users' range types, and exclusion constraints
+  kSqlIndexMethods,        ///< inverted indexes, and the other access methods
+  kSqlTextSearch,          ///< text search configurations and dictionaries
+  kSqlExtensions,          ///< extensions that bring types and operators
+  kSqlCollations,          ///< ICU collations
+  kSqlActivity,            ///< the RPCs that list and stop SQL sessions and statements
   kCount,                  ///< not a feature
 };
 
@@ -189,6 +196,13 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kSqlDomains, 11},
     {Feature::kSqlOwnership, 11},
     {Feature::kSqlPartitions, 11},
+    {Feature::kSqlMoreBuiltins, 11},
+    {Feature::kSqlRangeTypes, 11},
+    {Feature::kSqlIndexMethods, 11},
+    {Feature::kSqlTextSearch, 11},
+    {Feature::kSqlExtensions, 11},
+    {Feature::kSqlCollations, 11},
+    {Feature::kSqlActivity, 11},
 };
 
 static_assert(

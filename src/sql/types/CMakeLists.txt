@@ -11,7 +11,7 @@ set(sql_types_sources
     time_making.cc time_parts.cc time_scan.cc time_template.cc time_truncation.cc type_names.cc type_table.cc values.cc zones.cc
     json_records.cc json_subscripts.cc record_comparisons.cc record_text.cc subscripts.cc transitions.cc user_types.cc value_parts.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
-  DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 xxhash OpenSSL::Crypto)
+  DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 stemmer crypt xxhash OpenSSL::Crypto)
 coterie_library(coterie_sql_fold SOURCES bloom_filter.cc key_index.cc row_fold.cc row_scan.cc scan_compile.cc scan_expression.cc scan_functions.cc scan_page.cc scan_value.cc
   DEPS coterie_sql_types coterie_proto_coterie)
 
