@@ -3,14 +3,15 @@
 Also workers that share a queue."""
 
 import contextlib
+import functools
 import json
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import claim, does, main, wait_for
 from e2e_sql import SqlCluster
 from e2e_sql_integrity import ask
 from e2e_sql_sessions import expect, refusal, session
+from e2e_sql_sizes import repeated
 
 
 def holders(demo):
@@ -22,21 +23,10 @@ def holders(demo):
 @contextlib.contextmanager
 def repeating(demo, statement, nodes):
     """Runs the statement at each of the nodes until the block ends."""
-    stop = threading.Event()
-
-    def repeat(node):
-        with session(demo, node) as one:
-            while not stop.wait(0.005) and ask(one, statement) != "closed":
-                pass
-
-    with ThreadPoolExecutor() as pool:
-        running = [pool.submit(repeat, node) for node in nodes]
-        try:
+    with contextlib.ExitStack() as stack:
+        sessions = [stack.enter_context(session(demo, node)) for node in nodes]
+        with repeated(*(functools.partial(ask, one, statement) for one in sessions)):
             yield
-        finally:
-            stop.set()
-        for one in running:
-            one.result()
 
 
 def busy_nodes_see_each_schema_change(demo):

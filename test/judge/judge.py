@@ -43,11 +43,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 import checkers
 import demo_cluster
 from checkers import INFINITY, Op
-from clients import Etcd, NotApplied, Redis, Sql, Unknown, grpc, psycopg2
+from clients import Etcd, NotApplied, Redis, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
 from overlap_workloads import CRDT, LWW, ConsulLeaders, ConsulLocks, Copies, Deletes
-from sql_workloads import Audits, Backups, ForeignKeys, RowLocks
+from sql_workloads import Audits, Backups, ForeignKeys, RowLocks, Transactions
 from workload import Class, retry
 
 CART, MAIN, LOCK = 0, 1, 2
@@ -440,50 +440,6 @@ class Expiry(Class):
 
     def judge(self):
         return self.wrong
-
-
-class Transactions(Class):
-    """Lists in a table, each a text that only grows."""
-
-    ADD = "INSERT INTO judged VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET list = judged.list || ' ' || excluded.list"
-    READ = "SELECT list FROM judged WHERE key = %s"
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.history = []
-        self.ask("CREATE TABLE IF NOT EXISTS judged (key text PRIMARY KEY, list text)")
-
-    def ask(self, text, *values):
-        sql = Sql(next(iter(self.demo.nodes.values()))["address"])
-        (rows,) = retry(lambda: sql.transact((text, values)))
-        sql.close()
-        return rows
-
-    def work(self, name, host, draw):
-        sql, number = Sql(host), 0
-        while not self.stopping.is_set():
-            number += 1
-            wanted = [(self.key("t", draw.randrange(3)), f"{name}.{number}.{i}" if draw.random() < 0.5 else None)
-                      for i in range(draw.randrange(1, 5))]
-            start, outcome, answers = time.monotonic(), "ok", [None] * len(wanted)
-            try:
-                answers = sql.transact(*((self.ADD, (key, added)) if added else (self.READ, (key,)) for key, added in wanted))
-            except NotApplied:
-                outcome = "failed"
-            except Unknown:
-                outcome = "unknown"
-            steps = [checkers.Step(key, added, None if rows is None else [element for (text,) in rows for element in text.split()])
-                     for (key, added), rows in zip(wanted, answers)]
-            with self.lock:
-                self.operations += outcome == "ok"
-                self.history.append(checkers.Transaction(start, time.monotonic(), name, steps, outcome))
-            if outcome != "ok":
-                time.sleep(0.02)
-        sql.close()
-
-    def judge(self):
-        final = self.ask("SELECT key, list FROM judged WHERE key LIKE %s", f"j/t/{self.number}/%")
-        return checkers.transactions(self.history, {key: text.split() for key, text in final})
 
 
 CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
