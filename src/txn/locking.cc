@@ -226,7 +226,10 @@ void Transaction::BreakCircle(Job job, std::size_t last) {
     if (IsOlder(youngest->id(), search.found[n].id())) youngest = &search.found[n];
     if (n == 0) break;
   }
-  if (youngest == &owner_) return End(Fate::kRestart);
+  if (youngest == &owner_) {
+    deadlocked_ = true;
+    return End(Fate::kRestart);
+  }
   Job tell{.coordinator = youngest->coordinator()};
   *tell.request.mutable_waits()->mutable_owner() = *youngest;
   tell.request.mutable_waits()->set_end(true);
@@ -245,6 +248,17 @@ std::vector<Owner> Transaction::WaitsFor() const {
   return owners;
 }
 
+std::vector<Blocker> Transaction::Blockers() const {
+  std::vector<Blocker> blockers;
+  for (const auto& [number, job] : jobs_) {
+    for (const Job* one = &job; one != nullptr; one = one->then.get()) {
+      if (one->blocker)
+        blockers.push_back({.transaction = one->blocker->id().number(), .key = one->blocked_at});
+    }
+  }
+  return blockers;
+}
+
 Reply Transaction::OnWaits(const Waits& ask) {
   Reply reply;
   if (fate_ != Fate::kOpen) {
@@ -254,6 +268,7 @@ Reply Transaction::OnWaits(const Waits& ask) {
   for (Owner& owner : WaitsFor()) *reply.add_waits() = std::move(owner);
   if (!ask.end() || reply.waits().empty()) return reply;
   doomed_ = true;
+  deadlocked_ = true;
   Abandon();
   return reply;
 }

@@ -44,6 +44,12 @@ enum class IfLocked : std::uint8_t {
   kSkip,  ///< it takes the other keys (SKIP LOCKED)
 };
 
+/// Another transaction whose lock or intent a transaction waits for.
+struct Blocker {
+  std::uint64_t transaction = 0;  ///< its Id::number
+  std::string key{};
+};
+
 struct LockedKey {
   std::string key;
   std::optional<std::string> value;

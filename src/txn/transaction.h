@@ -210,6 +210,10 @@ class Transaction {
   void Lost(std::uint64_t call, Outcome outcome);
   /// The answer to Waits about it.
   Reply OnWaits(const Waits& ask);
+  /// The transactions that shards have reported to be in its way, and that it still waits for.
+  std::vector<Blocker> Blockers() const;
+  /// Whether it was aborted to break a deadlock.
+  bool deadlocked() const { return deadlocked_; }
 
   /// A read, a lock or the commit is under way.
   bool busy() const { return stage_ != Stage::kOpen && stage_ != Stage::kOver; }
@@ -286,6 +290,7 @@ class Transaction {
     std::unique_ptr<Job> then{};
     std::vector<std::string> keys{};
     std::optional<Owner> blocker{};  ///< whom it waits for, as far as is known
+    std::string blocked_at{};        ///< the key of that wait
     std::unique_ptr<Search> search{};
     std::unique_ptr<Doubt> doubt{};
     std::size_t part = 0;  // of what is read together
@@ -470,6 +475,7 @@ class Transaction {
   bool checked_all_ = false;
   bool doomed_ = false;  // it is the youngest of a circle
   bool passes_ = true;   // over what is prepared
+  bool deadlocked_ = false;
 
   Owner owner_;  // of its intents
   bool placed_ = false;

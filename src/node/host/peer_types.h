@@ -55,6 +55,7 @@ enum class Method : std::uint32_t {
   kNotify = 56,             ///< SQL's NOTIFY
   kStatistics = 57,         ///< an SQL table has new statistics; since version 11
   kCatalogLease = 58,       ///< revokes the leases on an SQL catalog; since version 11
+  kSqlActivity = 59,        ///< an activity::Request about a node's SQL sessions; since version 11
   kQuotaUse = 60,           ///< what a node's replicas hold of a keyspace
   kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
@@ -98,6 +99,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kNotify:
     case Method::kStatistics:
     case Method::kCatalogLease:
+    case Method::kSqlActivity:
     case Method::kQuotaUse:
     case Method::kTables:
     case Method::kChunks:

@@ -165,6 +165,14 @@ class OpenTransaction : public RangeTransaction {
   /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
   virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
 
+  /// What other transactions' Blockers call it; 0: it has no such name.
+  virtual std::uint64_t number() const { return 0; }
+  /// Whom it waits for. A shard reports a blocker after a wait of up to 200 ms. Unlike the other
+  /// methods, it may be called while an operation is under way.
+  virtual std::vector<txn::Blocker> Blockers() const { return {}; }
+  /// Whether it was aborted to break a deadlock.
+  virtual bool deadlocked() const { return false; }
+
   /// Its operations for work on whole tables; null: it has none.
   virtual LargeTransaction* large() { return nullptr; }
 };
@@ -221,6 +229,14 @@ class Ranges {
   /// kUnimplemented (not partitioned by range, or a node is older); kTimedOut may be unknown.
   virtual runtime::Task<Status> DeleteRange(std::string /*keyspace*/, std::string /*begin*/,
                                             std::string /*end*/, Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// About how many bytes one replica stores for the keys in [begin, end), old versions included.
+  /// It costs one request for each shard, however much they hold. `end` "": all from `begin` on.
+  /// Errors: kNoKeyspace, kTimedOut, kUnimplemented (before version 11).
+  virtual runtime::Task<Result<std::uint64_t>> SizeOf(std::string /*keyspace*/,
+                                                      std::string /*begin*/, std::string /*end*/,
+                                                      Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
   /// Prepared transactions; null: there are none.

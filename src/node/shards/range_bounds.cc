@@ -39,6 +39,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
     auto middle = co_await Halve(deadline);
     co_return middle;
   }
+  if (request.has_measure()) co_return co_await Measure(request.measure().span());
   if (request.has_page()) {
     COT_CO_ASSIGN(auto page, store_.PageBehind(request.page().after()));
     if (!page) co_return Fail(ErrorCode::kStaleEpoch, "the shard still serves");

@@ -147,7 +147,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request re
   }
   load_.NoteOrigin(from);
   const bool governs = request.has_split() || request.has_freeze() || request.has_page() ||
-                       request.has_lead() || request.has_halve();
+                       request.has_lead() || request.has_halve() || request.has_measure();
   auto answered = governs              ? Govern(std::move(request), status.term, deadline)
                   : request.has_many() ? LeadMany(std::move(request), status.term, deadline)
                                        : Lead(std::move(request), status.term, deadline);

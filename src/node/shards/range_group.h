@@ -142,6 +142,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// The key in the middle of what it holds, as `next`; "": it is not known yet, or there is none.
   runtime::Task<txn::Reply> Halve(Instant deadline);
   runtime::Task<void> Survey();
+  /// The answer to a Measure.
+  runtime::Task<Result<txn::Reply>> Measure(txn::Span span);
   void OnMoved(const txn::Request& command);
   /// The log of the right side's group begins behind that state.
   static void CompleteRightSide(const txn::Split& split, storage::Batch& batch);

@@ -1,19 +1,50 @@
-// Finds the key at which a range shard that has grown too large is split.
+// Measures a range shard: the size of a span, and the key at which the shard is split.
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "model/ranges/layout.h"
 #include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
+#include "txn/routes.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kSurveyAwaited = 200ms;
 constexpr Duration kSurveyValidFor = 10s;
+
+/// The engine estimates in whole blocks, so the records of a small span are counted instead.
+Result<std::uint64_t> StoredBytesOf(const storage::Engine& engine, const txn::Span& span) {
+  constexpr std::uint64_t kCountedBytesMax = 64U << 10U;
+  const std::string begin = kv::layout::KeyPrefix(span.begin());
+  const std::string end = ranges::layout::VersionsEnd(span.end());
+  const auto record = engine.Iterate(begin, end);
+  std::uint64_t bytes = 0;
+  for (record->SeekToFirst(); record->Valid(); record->Next()) {
+    bytes += record->key().size() + record->value().size();
+    if (bytes > kCountedBytesMax) return std::max(bytes, engine.ApproximateBytes(begin, end));
+  }
+  COT_TRY(record->status());
+  return bytes;
+}
 }  // namespace
+
+runtime::Task<Result<txn::Reply>> RangeGroup::Measure(txn::Span span) {
+  COT_CO_ASSIGN(const std::uint64_t bytes, co_await storage::ReadWithoutBlocking([&] {
+                  return StoredBytesOf(store_.engine(), span);
+                }));
+  txn::Reply reply;
+  reply.set_bytes(bytes);
+  if (store_.frozen() || !store_.Has(span.begin()) ||
+      txn::FirstEnd(span.end(), store_.end()) != span.end()) {
+    reply.set_result(txn::Reply::MOVED);
+    reply.set_map(store_.map());
+  }
+  co_return reply;
+}
 
 // Under load a survey takes longer than a request waits, so a later request takes its result.
 runtime::Task<txn::Reply> RangeGroup::Halve(Instant deadline) {

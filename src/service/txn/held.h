@@ -78,6 +78,9 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) override {
     session_->Guard(std::move(span), upto);
   }
+  std::uint64_t number() const override { return session_->id().number(); }
+  std::vector<txn::Blocker> Blockers() const override { return session_->Blockers(); }
+  bool deadlocked() const override { return session_->deadlocked(); }
   LargeTransaction* large() override { return this; }
 
   // LargeTransaction

@@ -77,6 +77,8 @@ class Session final : public RangeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) {
     if (Usable()) core_.Guard(std::move(span), upto);
   }
+  std::vector<txn::Blocker> Blockers() const { return core_.Blockers(); }
+  bool deadlocked() const { return core_.deadlocked(); }
 
   // large.cc: as LargeTransaction has them.
   bool IsFull(std::size_t bytes_max) const;

@@ -4,9 +4,11 @@
 #include <chrono>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "coterie/control.pb.h"
 #include "placement/range_steps.h"
+#include "resilience/backoff.h"
 #include "runtime/at_once.h"
 #include "service/txn/transactions.h"
 
@@ -18,6 +20,7 @@ constexpr Duration kTellWithin = 2s;
 /// What was split by hand is not merged by itself for a day.
 constexpr std::uint64_t kKeptAfterHandMs = 24ull * 60 * 60 * 1000;
 constexpr std::size_t kHandedOverAtOnce = 16;
+constexpr std::size_t kMeasuredAtOnce = 16;
 constexpr Duration kLookAgain = 200ms;
 /// What is left for leaders when replicas are not waited for any more.
 constexpr Duration kForLeaders = 2s;
@@ -115,6 +118,38 @@ runtime::Task<Status> Transactions::Scatter(std::string name, Instant deadline) 
     }
     co_await runtime::SleepUntil(host_.world.executor(), now + kLookAgain);
   }
+}
+
+runtime::Task<Result<std::uint64_t>> Transactions::SizeOf(std::string keyspace, std::string begin,
+                                                          std::string end, Instant deadline) {
+  if (!HasFeature(host_.control.map()->active_version, Feature::kSqlActivity)) {
+    co_return Fail(ErrorCode::kUnimplemented, "sizes of spans, before all nodes are upgraded");
+  }
+  for (resilience::Backoff backoff(resilience::kRoutingRetry); host_.world.Now() < deadline;) {
+    COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
+    std::vector<txn::Request> requests;
+    std::string from = begin;
+    do {
+      txn::Span& span = *requests.emplace_back().mutable_measure()->mutable_span();
+      span.set_begin(from);
+      span.set_end(std::string(txn::FirstEnd(end, routes->EndOf(from))));
+      from = span.end();
+    } while (from != end);
+    std::uint64_t bytes = 0;
+    bool complete = true;
+    const auto measure = [&](std::size_t n) -> runtime::Task<void> {
+      const ShardId shard = routes->ShardOf(requests[n].measure().span().begin());
+      const Instant until = std::min(deadline, host_.world.Now() + kTellWithin);
+      const auto reply = co_await AskLeader(shard, requests[n], until);
+      complete = complete && reply && reply->result() == txn::Reply::DONE;
+      if (reply) bytes += reply->bytes();
+    };
+    co_await runtime::ForEachAtOnce(&host_.world.executor(), requests.size(), kMeasuredAtOnce,
+                                    &measure);
+    if (complete) co_return bytes;
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
+  }
+  co_return Fail(ErrorCode::kTimedOut, "a shard has not reported its size");
 }
 
 }  // namespace coterie::node

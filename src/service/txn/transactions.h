@@ -59,6 +59,8 @@ class Transactions final : public Ranges, public TwoSteps {
                                   Instant deadline) override;
   runtime::Task<Result<Heat>> HeatOf(std::string keyspace, Instant deadline) override;
   runtime::Task<Status> Scatter(std::string keyspace, Instant deadline) override;
+  runtime::Task<Result<std::uint64_t>> SizeOf(std::string keyspace, std::string begin,
+                                              std::string end, Instant deadline) override;
   // deleting.cc
   runtime::Task<Status> DeleteRange(std::string keyspace, std::string begin, std::string end,
                                     Instant deadline) override;
