@@ -36,8 +36,9 @@ enum class JobKind : std::uint8_t {
   kStatistics,        ///< counts, measures and samples stored data
   kBackup,            ///< reads for a backup, or writes for a restore
   kMove,              ///< copies data to another node, reactor or shard
+  kStatement,         ///< a client's long SQL statement, which reports progress but is never paced
 };
-inline constexpr std::size_t kJobKinds = 10;
+inline constexpr std::size_t kJobKinds = 11;
 std::string_view NameOf(JobKind kind);
 /// "bytes" for kBackup and kMove, and "records" for the others.
 std::string_view UnitOf(JobKind kind);
