@@ -8,6 +8,7 @@
 #include "sql/types/numeric_binary.h"
 #include "sql/types/texts.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 namespace {
@@ -199,6 +200,15 @@ SqlResult<Datum> RealFromBinary(Oid type, std::string_view bytes) {
   return Datum(static_cast<double>(std::bit_cast<float>(static_cast<std::uint32_t>(bits))));
 }
 
+SqlResult<Datum> CustomFromBinary(Oid type, std::int32_t modifier, std::string_view bytes,
+                                  const TextStyle& style) {
+  const TypeMethods& methods = *MethodsOf(type);
+  if (methods.from_binary == nullptr) return FromText(type, modifier, bytes, style);
+  return Then(methods.from_binary(type, bytes, style), [&](std::string value) {
+    return FitCustomValue(type, std::move(value), modifier, false);
+  });
+}
+
 SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes,
                          const TextStyle& style, int depth) {
   if (depth > kDepthMax) return BadBinary("a value");
@@ -237,6 +247,8 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
       return Then(RequireShape(type, style), [&](const RowShapePtr& shape) {
         return RecordFromBinary(*shape, bytes, style, depth);
       });
+    case Form::kCustom:
+      return CustomFromBinary(type, modifier, bytes, style);
     case Form::kText:
     case Form::kPaddedText:
     case Form::kUnordered:
@@ -298,6 +310,10 @@ std::string ToBinary(Oid type, const Datum& value) {
       Put(value.array().elements.size(), 4, out);
       PutElements(value.array(), out);
       return out;
+    case Form::kCustom: {
+      const auto to_binary = MethodsOf(type)->to_binary;
+      return to_binary != nullptr ? to_binary(type, value.text()) : ToText(type, value, {});
+    }
     case Form::kText:
     case Form::kPaddedText:
     case Form::kUnordered:

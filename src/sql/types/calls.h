@@ -11,9 +11,9 @@
 #include "sql/types/states.h"
 
 /// Defines a function of the tables. `of`: what PostgreSQL's catalog calls its implementation
-/// (prosrc), or numbers of pg_proc where that is no name, with blanks between; facts.py makes a row
-/// of functions.inc of each. In it `a` are the arguments, none NULL if the function is strict, and
-/// `types` what they are.
+/// (prosrc), or else numbers of pg_proc or signatures such as "lower(text)", with blanks between;
+/// facts.py makes a row of functions.inc of each. In it `a` are the arguments, none NULL if the
+/// function is strict, and `types` what they are.
 #define COT_SQL(name, of)                                                           \
   SqlResult<Datum> name([[maybe_unused]] Arguments a, [[maybe_unused]] Types types, \
                         [[maybe_unused]] const CallContext& context)

@@ -8,6 +8,7 @@
 #include "sql/types/numeric.h"
 #include "sql/types/texts.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 namespace {
@@ -36,7 +37,8 @@ SqlResult<Datum> Fit(Oid type, Datum value, std::int32_t modifier, bool on_reque
       return Then(ApplyIntervalModifier(value.interval(), modifier),
                   [](const Interval& fitted) { return Datum(fitted); });
     default:
-      return value;
+      if (MethodsOf(type) == nullptr) return value;
+      return FitCustomValue(type, value.text(), modifier, on_request);
   }
 }
 
@@ -86,6 +88,16 @@ Datum Held(Oid type, const Datum& value) {
   return type == type_oid::kDate ? value : Integer(static_cast<std::uint32_t>(value.integer()));
 }
 
+/// A function of two arguments also takes the modifier.
+SqlResult<Datum> CallCast(const Function& function, const Datum& value, Oid from,
+                          std::int32_t modifier, const CallContext& call) {
+  if (function.arguments.size() == 1)
+    return function.call(std::span(&value, 1), std::span(&from, 1), call);
+  const Datum arguments[] = {value, Integer(modifier)};
+  const Oid types[] = {from, type_oid::kInt4};
+  return function.call(arguments, types, call);
+}
+
 std::unexpected<SqlError> NoCast(Oid from, Oid to) {
   return Refuse(state::kCannotCast,
                 fmt::format("cannot cast type {} to {}", FormatType(from, -1), FormatType(to, -1)));
@@ -119,9 +131,9 @@ SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifie
       }
       return fit(Held(to, value));
     case Pathway::Kind::kFunction:
-      return Then(
-          way.function->call(std::span(&value, 1), std::span(&from, 1), call),
-          [&](const Datum& turned) { return turned.is_null() ? turned : fit(Held(to, turned)); });
+      return Then(CallCast(*way.function, value, from, modifier, call), [&](const Datum& turned) {
+        return turned.is_null() ? turned : fit(Held(to, turned));
+      });
     case Pathway::Kind::kElements:
       return CastElements(value.array(), to, modifier, context, call);
     case Pathway::Kind::kFields:

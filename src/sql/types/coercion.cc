@@ -2,18 +2,12 @@
 
 #include <algorithm>
 
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
 namespace {
 
-struct CastRow {
-  Oid source;
-  Oid target;
-  char context;  ///< 'i'mplicit, 'a'ssignment, 'e'xplicit
-  Oid function;  ///< 0: they are held alike
-  bool by_text;
-};
 constexpr CastRow kCasts[] = {
 #define COT_CAST(source, target, context, function, by_text) \
   {source, target, context, function, by_text},
@@ -26,12 +20,18 @@ bool Allows(char declared, CastContext context) {
          (declared == 'a' && context == CastContext::kAssignment);
 }
 
-const CastRow* FindCast(Oid source, Oid target) {
+std::optional<CastRow> FindCast(Oid source, Oid target) {
+  if (IsExtensionMember(source) || IsExtensionMember(target)) {
+    const ExtensionCast* const cast = FindExtensionCast(source, target);
+    if (cast == nullptr) return std::nullopt;
+    return CastRow{source, target, cast->context, cast->function, false};
+  }
   const auto row = std::ranges::lower_bound(
       kCasts, std::pair(source, target), {},
       [](const CastRow& cast) { return std::pair(cast.source, cast.target); });
-  return row != std::end(kCasts) && row->source == source && row->target == target ? &*row
-                                                                                   : nullptr;
+  if (row == std::end(kCasts) || row->source != source || row->target != target)
+    return std::nullopt;
+  return *row;
 }
 
 bool IsVector(Oid type) {
@@ -58,6 +58,8 @@ Oid CommonTypeOfMixedRows(std::span<const Oid> types) {
 
 }  // namespace
 
+std::span<const CastRow> AllCasts() { return kCasts; }
+
 Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* names) {
   using Kind = Pathway::Kind;
   if (from == to) return {Kind::kSame};
@@ -65,7 +67,7 @@ Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* na
   to = BaseType(to, names);
   if (from == to || (IsRowType(from) && to == type_oid::kRecord)) return {Kind::kSame};
   if (from == type_oid::kRecord && IsRowType(to)) return {Kind::kFields};
-  if (const CastRow* const cast = FindCast(from, to)) {
+  if (const std::optional<CastRow> cast = FindCast(from, to)) {
     if (!Allows(cast->context, context)) return {};
     if (cast->by_text) return {Kind::kText};
     return cast->function == 0 ? Pathway{Kind::kSame}

@@ -8,6 +8,17 @@
 
 namespace coterie::sql {
 
+/// A row of pg_cast.
+struct CastRow {
+  Oid source;
+  Oid target;
+  char context;  ///< 'i'mplicit, 'a'ssignment, 'e'xplicit
+  Oid function;  ///< 0: they are held alike
+  bool by_text;
+};
+/// Those between built-in types.
+std::span<const CastRow> AllCasts();
+
 /// How a value gets from one type to another.
 struct Pathway {
   enum class Kind : std::uint8_t {

@@ -10,8 +10,17 @@
 #include "sql/types/numeric.h"
 #include "sql/types/reals.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
+
+bool IsRegType(Oid type) {
+  using namespace type_oid;
+  constexpr Oid kRegTypes[] = {kRegproc,      kRegprocedure, kRegoper,       kRegoperator,
+                               kRegclass,     kRegtype,      kRegrole,       kRegnamespace,
+                               kRegcollation, kRegconfig,    kRegdictionary};
+  return std::ranges::contains(kRegTypes, type);
+}
 
 Form FormOf(Oid type) {
   switch (type) {
@@ -29,6 +38,10 @@ Form FormOf(Oid type) {
     case type_oid::kRegoperator:
     case type_oid::kRegnamespace:
     case type_oid::kRegrole:
+    case type_oid::kRegcollation:
+    case type_oid::kRegconfig:
+    case type_oid::kRegdictionary:
+    case type_oid::kMoney:
     case type_oid::kXid:
     case type_oid::kCid:
     case type_oid::kXid8:
@@ -69,6 +82,7 @@ Form FormOf(Oid type) {
     default: {
       if (IsDomain(type)) return FormOf(RepresentationOfDomain(type));
       if (IsRowType(type)) return Form::kRecord;
+      if (MethodsOf(type) != nullptr) return Form::kCustom;
       const Type* const known = FindType(type);
       if (known == nullptr) return IsCatalogArray(type) ? Form::kArray : Form::kText;
       return known->element != 0 ? Form::kArray : Form::kUnordered;
@@ -81,6 +95,7 @@ int WidthOf(Oid integer_type) {
     case type_oid::kInt2:
       return 2;
     case type_oid::kInt8:
+    case type_oid::kMoney:
     case type_oid::kXid8:
     case type_oid::kTime:
     case type_oid::kTimestamp:
@@ -95,6 +110,7 @@ bool IsOrdered(Oid type) {
   type = RepresentationOf(type);
   const Form form = FormOf(type);
   if (form == Form::kArray) return IsOrdered(ElementOf(type));
+  if (form == Form::kCustom) return MethodsOf(type)->ordered;
   return form != Form::kUnordered && type != type_oid::kXid && type != type_oid::kCid;
 }
 
@@ -119,13 +135,24 @@ int CompareNullable(Oid type, const Datum& a, const Datum& b) {
   return Compare(type, a, b);
 }
 
+/// Values of two types can be compared if this is the same for both.
+std::pair<Form, Oid> LayoutOf(Oid type) {
+  const Form form = FormOf(type);
+  if (form == Form::kArray) {
+    const Oid element = ElementOf(type);
+    return {form, FormOf(element) == Form::kCustom ? RepresentationOf(element) : 0};
+  }
+  return {form, form == Form::kCustom ? RepresentationOf(type) : 0};
+}
+
 int CompareArrays(const Array& a, const Array& b) {
   const std::size_t both = std::min(a.elements.size(), b.elements.size());
   for (std::size_t i = 0; i < both; ++i) {
     const Oid type = a.fields.empty() ? a.element : a.fields[i];
     // Anonymous records of different types can meet in a sort.
-    if (i < b.fields.size() && type != b.fields[i] && FormOf(type) != FormOf(b.fields[i]))
-      return Order(FormOf(type), FormOf(b.fields[i]));
+    if (i < b.fields.size() && type != b.fields[i]) {
+      if (const int order = Order(LayoutOf(type), LayoutOf(b.fields[i]))) return order;
+    }
     if (const int order = CompareNullable(type, a.elements[i], b.elements[i])) return order;
   }
   if (const int order = Order(a.elements.size(), b.elements.size())) return order;
@@ -178,6 +205,8 @@ int Compare(Oid type, const Datum& a, const Datum& b) {
       return CompareTimetz(a.text(), b.text());
     case Form::kJsonb:
       return CompareJsonb(a.text(), b.text());
+    case Form::kCustom:
+      return CompareCustomValues(type, a.text(), b.text());
     case Form::kArray:
     case Form::kRecord:
       return CompareArrays(a.array(), b.array());
@@ -211,6 +240,8 @@ std::uint64_t Hash(Oid type, const Datum& value) {
       AppendKey(type, value, false, key);
       return HashBytes(key);
     }
+    case Form::kCustom:
+      return IsExactInKey(type) ? HashBytes(value.text()) : HashBytes(SortKeyOf(type, value.text()));
     case Form::kArray:
     case Form::kRecord:
       return HashArray(value.array());

@@ -38,6 +38,8 @@ struct Interval {
 /// | numeric | string, as types/numeric.h lays it out |
 /// | jsonb | string: its canonical text |
 /// | timetz | string, as types/times.h lays it out |
+/// | money | int64: cents |
+/// | inet, bit, ranges and all others of type_methods.h | string, in a layout of their own |
 /// | interval | Interval |
 /// | arrays, oidvector, int2vector | Array |
 /// | domains | as their base type |

@@ -21,9 +21,13 @@ enum class Form : std::uint8_t {
   kArray,
   kRecord,
   kUnordered,  ///< held as text
+  kCustom,     ///< held as a string that only its TypeMethods understand
 };
 /// An enum is kText, and a domain has the form of its base type.
 Form FormOf(Oid type);
+
+/// regclass, regtype, regconfig ...
+bool IsRegType(Oid type);
 
 /// Bytes of an integer's binary form.
 int WidthOf(Oid integer_type);

@@ -29,6 +29,8 @@ class PatternCache {
   std::unique_ptr<Patterns> patterns_;
 };
 
+struct SearchSettings;
+
 /// What a function may look at beside its arguments.
 struct CallContext {
   TextStyle style{};
@@ -37,6 +39,7 @@ struct CallContext {
   std::function<std::uint64_t()> random{};   ///< 64 random bits
   std::size_t result_bytes_max = 64u << 20;  ///< repeat() and the like: 54000 beyond
   PatternCache* patterns = nullptr;          ///< null: each call compiles its own
+  std::shared_ptr<const SearchSettings> search{};  ///< search/settings.h; null: the defaults
 };
 
 /// A row of pg_proc whose result depends on its arguments and the context alone. What looks into

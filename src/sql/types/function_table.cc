@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <array>
 
+#include "sql/types/extensions/extension.h"
+#include "sql/types/function_parameters.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -16,7 +18,6 @@ namespace functions {
 #define COT_FUNCTION(oid, name, result, traits, call, ...) \
   SqlResult<Datum> call(Arguments, Types, const CallContext&);
 #include "sql/types/functions.inc"
-#include "sql/types/functions_more.inc"
 #undef COT_FUNCTION
 #define COT_AGGREGATE(oid, name, result, begin, ...) \
   std::unique_ptr<Accumulator> begin(Types, const CallContext&);
@@ -48,7 +49,6 @@ constexpr Function kFunctions[] = {
 #define COT_FUNCTION(oid, name, result, traits, call, ...) \
   RowOf(oid, name, kList<__VA_ARGS__>, result, traits, functions::call),
 #include "sql/types/functions.inc"
-#include "sql/types/functions_more.inc"
 #undef COT_FUNCTION
 };
 
@@ -69,6 +69,12 @@ constexpr Operator kOperators[] = {
 /// Rows of kFunctions in the order of their numbers.
 constexpr std::uint16_t kByOid[] = {
 #include "sql/types/function_order.inc"
+};
+
+constexpr BuiltInParameter kParameters[] = {
+#define COT_PARAMETER(...) {__VA_ARGS__},
+#include "sql/types/function_parameters.inc"
+#undef COT_PARAMETER
 };
 
 template <class Row>
@@ -93,7 +99,14 @@ std::span<const Operator> OperatorsNamed(std::string_view name) {
   return Named(AllOperators(), name);
 }
 
+std::span<const BuiltInParameter> BuiltInParametersOf(Oid function) {
+  const auto found =
+      std::ranges::equal_range(kParameters, function, {}, &BuiltInParameter::function);
+  return {found.begin(), found.end()};
+}
+
 const Function* FindFunction(Oid oid) {
+  if (IsExtensionMember(oid)) return FindExtensionFunction(oid);
   const auto oid_of = [](std::uint16_t row) { return kFunctions[row].oid; };
   const auto at = std::ranges::lower_bound(kByOid, oid, {}, oid_of);
   return at != std::end(kByOid) && oid_of(*at) == oid ? &kFunctions[*at] : nullptr;

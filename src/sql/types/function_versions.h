@@ -1,19 +1,21 @@
 #pragma once
 
-#include <algorithm>
+#include <cstddef>
+#include <string_view>
 
 #include "sql/types/datum.h"
 
+// Nodes of format version 10 lack everything that version10.inc does not list. Before the upgrade,
+// no stored definition may call such a function, and no statement may have a value of such a type.
+// An operator or a cast is as new as its function and its types.
+
 namespace coterie::sql {
 
-/// Whether nodes of format version 10 lack the built-in function, so that no stored definition may
-/// call it before the upgrade.
-constexpr bool IsFunctionOfVersion11(Oid function) {
-  constexpr Oid kAdded[] = {208,  222,  458,  459,  515,  516,  768,  769,  770,  771,  1138,
-                            1139, 1219, 1236, 1237, 1830, 1840, 1841, 1842, 1962, 1963, 1964,
-                            2515, 2516, 2804, 3154, 3156, 3181, 3182, 3183, 3184, 3185, 3186,
-                            3204, 3205, 3209, 3218, 3475, 3490, 3491, 3546, 3547, 3960, 3961};
-  return std::ranges::binary_search(kAdded, function);
-}
+/// Of a function or an aggregate of the tables, or of an extension.
+bool IsFunctionOfVersion11(Oid function);
+/// Of a function that reads the session or the catalog, called with that many arguments.
+bool IsSessionFunctionOfVersion11(std::string_view name, std::size_t arguments);
+/// False for the types of the catalog, which have features of their own.
+bool IsTypeOfVersion11(Oid type);
 
 }  // namespace coterie::sql

@@ -7,6 +7,7 @@
 #include "sql/types/json_value.h"
 #include "sql/types/names.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 #include "sql/types/value_size.h"
 
 // Values as JSON. Jsonb is made of the same text, and then put into its own form.
@@ -97,6 +98,10 @@ void Append(Oid type, const Datum& value, const CallContext& context, std::strin
     }
     default:
       break;
+  }
+  if (const TypeMethods* const methods = MethodsOf(type); methods && methods->to_json) {
+    out += methods->to_json(type, value.text());
+    return;
   }
   if (!value.is_array() || CategoryOf(type) != 'A') {
     AppendJsonString(ToText(type, value, context.style), out);

@@ -7,6 +7,7 @@
 #include "sql/types/json.h"
 #include "sql/types/names.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 namespace {
@@ -97,6 +98,9 @@ void PutValue(Oid type, const Datum& value, std::string& out) {
       return;
     case Form::kRecord:
       PutRecord(value.array(), out);
+      return;
+    case Form::kCustom:
+      PutKeyText(SortKeyOf(type, value.text()), out);
       return;
     case Form::kText:
     case Form::kUnordered:
@@ -189,6 +193,12 @@ Datum ReadReal(Oid type, KeyReader& key) {
   return Datum(real);
 }
 
+Datum ReadCustom(Oid type, KeyReader& key) {
+  std::optional<std::string> value = CustomValueOfSortKey(type, key.Text());
+  if (!value) key.Fail();
+  return value ? Datum(std::move(*value)) : Datum();
+}
+
 Datum ReadValue(Oid type, KeyReader& key, int depth) {
   if (depth > kDepthMax) key.Fail();
   if (!key.good()) return {};
@@ -213,6 +223,8 @@ Datum ReadValue(Oid type, KeyReader& key, int depth) {
       return ReadArray(ElementOf(type), key, depth);
     case Form::kRecord:
       return ReadRecord(key, depth);
+    case Form::kCustom:
+      return ReadCustom(type, key);
     case Form::kPaddedText:
     case Form::kText:
     case Form::kUnordered:
@@ -236,6 +248,10 @@ bool IsExactInKey(Oid type) {
       return !IsDomain(type) && IsExactInKey(ElementOf(type));
     case Form::kRecord:
       return false;
+    case Form::kCustom: {
+      const auto is_exact = MethodsOf(RepresentationOf(type))->is_exact_in_key;
+      return is_exact == nullptr || is_exact(RepresentationOf(type));
+    }
     default:
       return true;
   }

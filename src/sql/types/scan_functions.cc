@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/types/coercion.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 #include "sql/types/times.h"
@@ -68,7 +69,7 @@ bool IsCalledInScans(const Function& function) {
                                           "_array_element", "_array_element_text",
                                           "jsonb_exists",   "jsonb_contains"};
   if (function.volatility != 'i' || function.set || function.variadic || !function.strict ||
-      function.arguments.size() > kScanArgumentsMax) {
+      function.arguments.size() > kScanArgumentsMax || IsExtensionMember(function.oid)) {
     return false;
   }
   const auto is_named = [&](std::string_view end) { return function.name.ends_with(end); };

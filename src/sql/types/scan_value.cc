@@ -5,6 +5,7 @@
 
 #include "sql/types/numeric.h"
 #include "sql/types/reals.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 
@@ -12,7 +13,7 @@ namespace {
 
 bool IsHeldAsItsText(Form form) {
   return form == Form::kText || form == Form::kPaddedText || form == Form::kJsonb ||
-         form == Form::kUnordered;
+         form == Form::kUnordered || form == Form::kCustom;
 }
 
 /// Arithmetic on long numerics is too slow for a shard's reactor.
@@ -58,6 +59,7 @@ std::optional<Datum> DatumOfScanValue(Oid type, ScanValue value) {
   if (form == Form::kInteger) return Datum(value.integer());
   if (form == Form::kReal) return Datum(value.real());
   if (form == Form::kNumeric) return Datum(PackedNumericOf(value));
+  if (form == Form::kCustom && !IsValidCustomValue(type, value.bytes())) return std::nullopt;
   if (IsHeldAsItsText(form)) return Datum::Text(value.bytes());
   std::string_view stored = value.bytes();
   SqlResult<Datum> taken = TakeValue(type, stored);

@@ -5,11 +5,13 @@
 #include "sql/types/enums.h"
 #include "sql/types/forms.h"
 #include "sql/types/json.h"
+#include "sql/types/money.h"
 #include "sql/types/names.h"
 #include "sql/types/numeric.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
 #include "sql/types/times.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 
@@ -124,15 +126,8 @@ SqlResult<Datum> NumericDatum(std::int32_t modifier, std::string_view text) {
 SqlResult<Datum> OtherFromText(Oid type, std::int32_t modifier, std::string_view text,
                                const TextStyle& style) {
   switch (type) {
-    case type_oid::kRegproc:
-    case type_oid::kRegprocedure:
-    case type_oid::kRegoper:
-    case type_oid::kRegoperator:
-    case type_oid::kRegclass:
-    case type_oid::kRegtype:
-    case type_oid::kRegrole:
-    case type_oid::kRegnamespace:
-      return RegFromText(type, text, style);
+    case type_oid::kMoney:
+      return Then(MoneyFromText(text), Integer);
     case type_oid::kInt2vector:
       return VectorFromText(type_oid::kInt2, text);
     case type_oid::kOidvector:
@@ -141,6 +136,13 @@ SqlResult<Datum> OtherFromText(Oid type, std::int32_t modifier, std::string_view
       return Datum(std::string());
     default:
       break;
+  }
+  if (IsRegType(type)) return RegFromText(type, text, style);
+  if (const TypeMethods* const methods = MethodsOf(type)) {
+    if (auto checked = CheckText(text); !checked) return std::unexpected(std::move(checked.error()));
+    return Then(methods->from_text(type, text, style), [&](std::string value) {
+      return FitCustomValue(type, std::move(value), modifier, false);
+    });
   }
   if (IsDomain(type)) {
     const TypeRef base = BaseType(type, modifier, style.names);
@@ -221,6 +223,10 @@ SqlResult<Datum> FromText(Oid type, std::int32_t modifier, std::string_view text
 
 std::string ToText(Oid type, const Datum& value, const TextStyle& style) {
   switch (type) {
+    case type_oid::kInt2:
+    case type_oid::kInt4:
+    case type_oid::kInt8:
+      return fmt::format_int(value.integer()).str();
     case type_oid::kBool:
       return value.boolean() ? "t" : "f";
     case type_oid::kChar:
@@ -246,15 +252,8 @@ std::string ToText(Oid type, const Datum& value, const TextStyle& style) {
       return TimestampToText(value.integer(), true, style);
     case type_oid::kInterval:
       return IntervalToText(value.interval(), style);
-    case type_oid::kRegproc:
-    case type_oid::kRegprocedure:
-    case type_oid::kRegoper:
-    case type_oid::kRegoperator:
-    case type_oid::kRegclass:
-    case type_oid::kRegtype:
-    case type_oid::kRegrole:
-    case type_oid::kRegnamespace:
-      return RegToText(type, value.integer(), style);
+    case type_oid::kMoney:
+      return MoneyToText(value.integer());
     case type_oid::kInt2vector:
     case type_oid::kOidvector:
       return VectorToText(value.array());
@@ -265,7 +264,13 @@ std::string ToText(Oid type, const Datum& value, const TextStyle& style) {
   }
   if (IsDomain(type)) return ToText(RepresentationOfDomain(type), value, style);
   if (IsRowType(type)) return RecordToText(value.array(), style);
-  if (FormOf(type) == Form::kInteger) return fmt::format_int(value.integer()).str();
+  const Form form = FormOf(type);
+  if (form == Form::kInteger) {
+    return IsRegType(type) ? RegToText(type, value.integer(), style)
+                           : fmt::format_int(value.integer()).str();
+  }
+  if (form == Form::kCustom && MethodsOf(type)->to_text != nullptr)
+    return MethodsOf(type)->to_text(type, value.text(), style);
   if (IsEnum(type)) return std::string(EnumLabel(value.text()));
   return value.is_array() ? ArrayToText(value.array(), style) : value.text();
 }

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +33,10 @@ inline constexpr Oid kAny = 2276, kAnyarray = 2277, kAnyelement = 2283, kAnynona
                      kAnycompatiblenonarray = 5079, kAnyrange = 3831, kAnymultirange = 4537,
                      kAnycompatiblerange = 5080, kAnycompatiblemultirange = 4538;
 inline constexpr Oid kRefcursor = 1790, kTrigger = 2279, kInternal = 2281, kEventTrigger = 3838;
+inline constexpr Oid kTid = 27, kCidr = 650, kMacaddr8 = 774, kMoney = 790, kMacaddr = 829,
+                     kInet = 869, kBit = 1560, kVarbit = 1562, kPgLsn = 3220, kTsvector = 3614,
+                     kTsquery = 3615, kRegconfig = 3734, kRegdictionary = 3769, kJsonpath = 4072,
+                     kRegcollation = 4191;
 }  // namespace type_oid
 
 /// A row of pg_type, of those that every database has. Enums and tables' rows are the catalog's.
@@ -44,6 +49,10 @@ struct Type {
   bool preferred;             ///< what others of its category turn into
   Oid element;                ///< of an array; else 0
   Oid array;                  ///< the array of it; 0: none
+  char kind = 'b';            ///< 'b'ase, 'p'seudo, 'r'ange or 'm'ultirange
+  char alignment = 'i';
+  char storage = 'x';
+  Oid collation = 0;
 };
 
 /// Null: no such type.
@@ -58,6 +67,9 @@ std::string FormatType(Oid type, std::int32_t modifier);
 /// interval first the fields' mask, as the grammar has it. Errors: 22023, 42601.
 SqlResult<std::int32_t> TypeModifier(Oid type, std::span<const std::int32_t> written);
 
+struct SearchConfiguration;
+struct SearchDictionary;
+
 /// What only the catalog knows: the names of tables, schemas, roles, and of types and functions
 /// that users made.
 class ObjectNames {
@@ -71,6 +83,11 @@ class ObjectNames {
   virtual TypeRef BaseOfDomain(Oid domain) const = 0;
   /// Of a row type or a domain over one; null: there is no such type.
   virtual RowShapePtr ShapeOf(Oid type) const = 0;
+  /// Those that users defined (search/configuration.h); null: there is none.
+  virtual std::shared_ptr<const SearchConfiguration> SearchConfigurationOf(Oid) const {
+    return nullptr;
+  }
+  virtual std::shared_ptr<const SearchDictionary> SearchDictionaryOf(Oid) const { return nullptr; }
 };
 
 /// The base type of a domain; any other type itself. Without `names` it is RepresentationOf.

@@ -5,6 +5,7 @@
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 namespace {
@@ -154,6 +155,9 @@ std::string FormatType(Oid type, std::int32_t modifier) {
       return fmt::format("timestamp({}) without time zone", modifier);
     case type_oid::kTimestamptz:
       return fmt::format("timestamp({}) with time zone", modifier);
+    case type_oid::kBit:
+    case type_oid::kVarbit:
+      return fmt::format("{}({})", known->sql_name, modifier);
     default:
       return std::string(known->sql_name);
   }
@@ -187,6 +191,8 @@ SqlResult<std::int32_t> TypeModifier(Oid type, std::span<const std::int32_t> wri
     default:
       break;
   }
+  if (const TypeMethods* const methods = MethodsOf(type); methods && methods->read_modifier)
+    return methods->read_modifier(type, written);
   return Refuse(state::kSyntax,
                 fmt::format("type modifier is not allowed for type \"{}\"", FormatType(type, -1)));
 }
@@ -206,6 +212,7 @@ SqlResult<std::optional<TypeWritten>> ReadTypeName(std::string_view text) {
     if (numbers->empty()) numbers->push_back(1);
   }
   if (type == nullptr) return std::nullopt;
+  if (!quoted && name == "bit" && numbers->empty()) numbers->push_back(1);
   const auto modifier = TypeModifier(type->oid, *numbers);
   if (!modifier) return std::unexpected(modifier.error());
   const Oid oid = array ? type->array : type->oid;

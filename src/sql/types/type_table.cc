@@ -2,14 +2,14 @@
 #include <array>
 
 #include "sql/types/enums.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
 namespace {
 
 constexpr Type kTypes[] = {
-#define COT_TYPE(oid, name, sql_name, length, category, preferred, element, array) \
-  {oid, name, sql_name, length, category, preferred, element, array},
+#define COT_TYPE(...) {__VA_ARGS__},
 #include "sql/types/types.inc"
 #undef COT_TYPE
 };
@@ -32,6 +32,7 @@ struct Alias {
 };
 constexpr Alias kAliases[] = {
     {"bigint", type_oid::kInt8},
+    {"bit varying", type_oid::kVarbit},
     {"boolean", type_oid::kBool},
     {"character", type_oid::kBpchar},
     {"character varying", type_oid::kVarchar},
@@ -52,6 +53,7 @@ constexpr Alias kAliases[] = {
 }  // namespace
 
 const Type* FindType(Oid oid) {
+  if (IsExtensionMember(oid)) return FindExtensionType(oid);
   const auto at = std::ranges::lower_bound(kTypes, oid, {}, &Type::oid);
   return at != std::end(kTypes) && at->oid == oid ? &*at : nullptr;
 }

@@ -3,6 +3,7 @@
 #include "base/coding.h"
 #include "sql/types/forms.h"
 #include "sql/types/numeric.h"
+#include "sql/types/type_methods.h"
 
 // What a row keeps beside its key. A value begins with a number: 0 is NULL, and else it tells how
 // many bytes follow, or what kind of thing.
@@ -110,12 +111,13 @@ Taken TakeInterval(std::string_view& bytes) {
                         static_cast<std::int32_t>(Unzigzag(*months))});
 }
 
-Taken TakeText(Form form, std::size_t size, std::string_view& bytes) {
+Taken TakeText(Oid type, Form form, std::size_t size, std::string_view& bytes) {
   if (size > bytes.size()) return std::nullopt;
   const std::string_view text = bytes.substr(0, size);
   bytes.remove_prefix(size);
   if (form == Form::kNumeric && !IsPackedNumeric(text)) return std::nullopt;
   if (form == Form::kTimetz && size != 12) return std::nullopt;
+  if (form == Form::kCustom && !IsValidCustomValue(type, text)) return std::nullopt;
   return Datum(std::string(text));
 }
 
@@ -144,7 +146,7 @@ Taken Take(Oid type, std::string_view& bytes, int depth) {
     case Form::kRecord:
       return TakeArray(type, *head, bytes, depth);
     default:
-      return TakeText(form, static_cast<std::size_t>(*head - 1), bytes);
+      return TakeText(type, form, static_cast<std::size_t>(*head - 1), bytes);
   }
 }
 

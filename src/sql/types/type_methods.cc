@@ -1,0 +1,117 @@
+#include "sql/types/type_methods.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/assert.h"
+#include "sql/types/extensions/extension.h"
+
+namespace coterie::sql {
+
+namespace functions {
+#define COT_TYPE_METHODS(oid, methods) extern const TypeMethods methods;
+#include "sql/types/type_methods.inc"
+#undef COT_TYPE_METHODS
+}  // namespace functions
+
+namespace {
+
+struct TypeWithMethods {
+  Oid type;
+  const TypeMethods* methods;
+};
+constexpr TypeWithMethods kTypesWithMethods[] = {
+    {0, nullptr},
+#define COT_TYPE_METHODS(oid, methods) {oid, &functions::methods},
+#include "sql/types/type_methods.inc"
+#undef COT_TYPE_METHODS
+};
+
+const TypeMethods& RequireMethods(Oid type) {
+  const TypeMethods* const methods = MethodsOf(type);
+  COT_ASSERT(methods != nullptr);
+  return *methods;
+}
+
+}  // namespace
+
+const TypeMethods* MethodsOf(Oid type) {
+  if (IsOfCatalog(type)) return MethodsOfCatalogType(type);
+  if (IsExtensionMember(type)) return MethodsOfExtensionType(type);
+  const auto* const row =
+      std::ranges::lower_bound(kTypesWithMethods, type, {}, &TypeWithMethods::type);
+  return row != std::end(kTypesWithMethods) && row->type == type ? row->methods : nullptr;
+}
+
+SqlResult<Datum> FitCustomValue(Oid type, std::string value, std::int32_t modifier,
+                                bool on_request) {
+  type = RepresentationOf(type);
+  const TypeMethods& methods = RequireMethods(type);
+  if (modifier < 0 || methods.fit == nullptr) return Datum(std::move(value));
+  return Then(methods.fit(type, value, modifier, on_request),
+              [](std::string fitted) { return Datum(std::move(fitted)); });
+}
+
+bool IsValidCustomValue(Oid type, std::string_view value) {
+  type = RepresentationOf(type);
+  const TypeMethods& methods = RequireMethods(type);
+  return methods.is_valid == nullptr || methods.is_valid(type, value);
+}
+
+std::string SortKeyOf(Oid type, std::string_view value) {
+  type = RepresentationOf(type);
+  const TypeMethods& methods = RequireMethods(type);
+  return methods.sort_key == nullptr ? std::string(value) : methods.sort_key(type, value);
+}
+
+std::optional<std::string> CustomValueOfSortKey(Oid type, std::string_view key) {
+  type = RepresentationOf(type);
+  const TypeMethods& methods = RequireMethods(type);
+  std::optional<std::string> value =
+      methods.from_sort_key == nullptr ? std::string(key) : methods.from_sort_key(type, key);
+  return value && IsValidCustomValue(type, *value) ? value : std::nullopt;
+}
+
+int CompareCustomValues(Oid type, std::string_view a, std::string_view b) {
+  type = RepresentationOf(type);
+  const TypeMethods& methods = RequireMethods(type);
+  if (methods.compare != nullptr) return methods.compare(type, a, b);
+  if (methods.sort_key == nullptr) return a.compare(b);
+  return methods.sort_key(type, a).compare(methods.sort_key(type, b));
+}
+
+std::uint64_t WireReader::Unsigned(std::size_t bytes) {
+  std::uint64_t value = 0;
+  for (const char byte : Bytes(bytes)) value = (value << 8U) | static_cast<std::uint8_t>(byte);
+  return value;
+}
+
+std::string_view WireReader::Bytes(std::size_t count) {
+  if (count > rest_.size()) {
+    good_ = false;
+    rest_ = {};
+    return {};
+  }
+  const std::string_view bytes = rest_.substr(0, count);
+  rest_.remove_prefix(count);
+  return bytes;
+}
+
+std::string_view WireReader::String() {
+  const std::string_view text = Bytes(rest_.find('\0'));
+  Bytes(1);
+  return text;
+}
+
+SqlStatus WireReader::Finish() const {
+  if (!good_) return Refuse(state::kProtocol, "insufficient data left in message");
+  if (!rest_.empty()) return Refuse(state::kBadBinary, "incorrect binary data format");
+  return {};
+}
+
+void AppendBigEndian(std::uint64_t value, int bytes, std::string& out) {
+  for (int i = bytes - 1; i >= 0; --i)
+    out += static_cast<char>(value >> static_cast<unsigned>(8 * i));
+}
+
+}  // namespace coterie::sql
