@@ -178,13 +178,15 @@ COT_SQL_AGGREGATE(BeginIntervalMean, "avg(interval)") {
 COT_SQL_AGGREGATE(BeginGreatest,
                   "max(int2) max(int4) max(int8) max(oid) max(float4) max(float8) max(date) "
                   "max(time) max(timetz) max(timestamp) max(timestamptz) max(interval) max(text) "
-                  "max(numeric) max(bpchar) max(anyarray) max(anyenum) max(xid8)") {
+                  "max(numeric) max(bpchar) max(anyarray) max(anyenum) max(xid8) max(inet) "
+                  "max(money) max(pg_lsn) max(tid)") {
   return std::make_unique<Accumulated<Extreme>>(types[0], 1);
 }
 COT_SQL_AGGREGATE(BeginLeast,
                   "min(int2) min(int4) min(int8) min(oid) min(float4) min(float8) min(date) "
                   "min(time) min(timetz) min(timestamp) min(timestamptz) min(interval) min(text) "
-                  "min(numeric) min(bpchar) min(anyarray) min(anyenum) min(xid8)") {
+                  "min(numeric) min(bpchar) min(anyarray) min(anyenum) min(xid8) min(inet) "
+                  "min(money) min(pg_lsn) min(tid)") {
   return std::make_unique<Accumulated<Extreme>>(types[0], -1);
 }
 

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "sql/types/forms.h"
 #include "sql/types/reals.h"
 
@@ -30,32 +32,32 @@ SqlResult<Datum> Answer(SqlResult<int> order, bool (*holds)(int)) {
 
 COT_SQL(EqualIntegers,
         "int2eq int4eq int8eq int24eq int42eq int48eq int84eq int28eq int82eq oideq chareq "
-        "xideq cideq xid8eq date_eq time_eq timestamp_eq") {
+        "xideq cideq xid8eq date_eq time_eq timestamp_eq cash_eq") {
   return Datum(a[0].integer() == a[1].integer());
 }
 COT_SQL(UnequalIntegers,
         "int2ne int4ne int8ne int24ne int42ne int48ne int84ne int28ne int82ne oidne charne "
-        "xidneq xid8ne date_ne time_ne timestamp_ne") {
+        "xidneq xid8ne date_ne time_ne timestamp_ne cash_ne") {
   return Datum(a[0].integer() != a[1].integer());
 }
 COT_SQL(LessIntegers,
         "int2lt int4lt int8lt int24lt int42lt int48lt int84lt int28lt int82lt oidlt xid8lt "
-        "date_lt time_lt timestamp_lt") {
+        "date_lt time_lt timestamp_lt cash_lt") {
   return Datum(a[0].integer() < a[1].integer());
 }
 COT_SQL(LessOrEqualIntegers,
         "int2le int4le int8le int24le int42le int48le int84le int28le int82le oidle xid8le "
-        "date_le time_le timestamp_le") {
+        "date_le time_le timestamp_le cash_le") {
   return Datum(a[0].integer() <= a[1].integer());
 }
 COT_SQL(GreaterIntegers,
         "int2gt int4gt int8gt int24gt int42gt int48gt int84gt int28gt int82gt oidgt xid8gt "
-        "date_gt time_gt timestamp_gt") {
+        "date_gt time_gt timestamp_gt cash_gt") {
   return Datum(a[0].integer() > a[1].integer());
 }
 COT_SQL(GreaterOrEqualIntegers,
         "int2ge int4ge int8ge int24ge int42ge int48ge int84ge int28ge int82ge oidge xid8ge "
-        "date_ge time_ge timestamp_ge") {
+        "date_ge time_ge timestamp_ge cash_ge") {
   return Datum(a[0].integer() >= a[1].integer());
 }
 
@@ -100,25 +102,47 @@ COT_SQL(GreaterOrEqualReals, "float4ge float8ge float48ge float84ge") {
   return Datum(CompareReals(a[0].real(), a[1].real()) >= 0);
 }
 
-COT_SQL(Equal, "booleq bpchareq numeric_eq interval_eq timetz_eq jsonb_eq oidvectoreq") {
+COT_SQL(Equal,
+        "booleq bpchareq numeric_eq interval_eq timetz_eq jsonb_eq oidvectoreq "
+        "network_eq macaddr_eq macaddr8_eq biteq pg_lsn_eq tideq tsvector_eq tsquery_eq "
+        "range_eq multirange_eq") {
   return Datum(Order(a, types) == 0);
 }
-COT_SQL(Unequal, "boolne bpcharne numeric_ne interval_ne timetz_ne jsonb_ne oidvectorne") {
+COT_SQL(Unequal,
+        "boolne bpcharne numeric_ne interval_ne timetz_ne jsonb_ne oidvectorne "
+        "network_ne macaddr_ne macaddr8_ne bitne pg_lsn_ne tidne tsvector_ne tsquery_ne "
+        "range_ne multirange_ne") {
   return Datum(Order(a, types) != 0);
 }
-COT_SQL(Less, "boollt bpcharlt numeric_lt interval_lt timetz_lt jsonb_lt oidvectorlt charlt") {
+COT_SQL(Less,
+        "boollt bpcharlt numeric_lt interval_lt timetz_lt jsonb_lt oidvectorlt charlt "
+        "network_lt macaddr_lt macaddr8_lt bitlt pg_lsn_lt tidlt tsvector_lt tsquery_lt "
+        "range_lt multirange_lt") {
   return Datum(Order(a, types) < 0);
 }
 COT_SQL(LessOrEqual,
-        "boolle bpcharle numeric_le interval_le timetz_le jsonb_le oidvectorle charle") {
+        "boolle bpcharle numeric_le interval_le timetz_le jsonb_le oidvectorle charle "
+        "network_le macaddr_le macaddr8_le bitle pg_lsn_le tidle tsvector_le tsquery_le "
+        "range_le multirange_le") {
   return Datum(Order(a, types) <= 0);
 }
-COT_SQL(Greater, "boolgt bpchargt numeric_gt interval_gt timetz_gt jsonb_gt oidvectorgt chargt") {
+COT_SQL(Greater,
+        "boolgt bpchargt numeric_gt interval_gt timetz_gt jsonb_gt oidvectorgt chargt "
+        "network_gt macaddr_gt macaddr8_gt bitgt pg_lsn_gt tidgt tsvector_gt tsquery_gt "
+        "range_gt multirange_gt") {
   return Datum(Order(a, types) > 0);
 }
 COT_SQL(GreaterOrEqual,
-        "boolge bpcharge numeric_ge interval_ge timetz_ge jsonb_ge oidvectorge charge") {
+        "boolge bpcharge numeric_ge interval_ge timetz_ge jsonb_ge oidvectorge charge "
+        "network_ge macaddr_ge macaddr8_ge bitge pg_lsn_ge tidge tsvector_ge tsquery_ge "
+        "range_ge multirange_ge") {
   return Datum(Order(a, types) >= 0);
+}
+
+COT_SQL(ThreeWayComparison,
+        "network_cmp macaddr_cmp macaddr8_cmp bitcmp pg_lsn_cmp bttidcmp cash_cmp tsvector_cmp "
+        "tsquery_cmp range_cmp multirange_cmp") {
+  return Integer(std::clamp(Order(a, types), -1, 1));
 }
 
 COT_SQL(EqualArrays, "array_eq") {

@@ -1,8 +1,5 @@
 #pragma once
 
-#include <cstddef>
-#include <string_view>
-
 #include "sql/types/datum.h"
 
 // Nodes of format version 10 lack everything that version10.inc does not list. Before the upgrade,
@@ -13,8 +10,6 @@ namespace coterie::sql {
 
 /// Of a function or an aggregate of the tables, or of an extension.
 bool IsFunctionOfVersion11(Oid function);
-/// Of a function that reads the session or the catalog, called with that many arguments.
-bool IsSessionFunctionOfVersion11(std::string_view name, std::size_t arguments);
 /// False for the types of the catalog, which have features of their own.
 bool IsTypeOfVersion11(Oid type);
 

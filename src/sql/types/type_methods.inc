@@ -1,0 +1,1 @@
+// Written by facts.py from the catalogs of PostgreSQL 15.18.
