@@ -14,13 +14,15 @@ namespace {
 /// that. Stored data depends on the positions, so new types go at the end.
 constexpr auto kDomainBases = [] {
   using namespace type_oid;
-  return std::to_array<Oid>(
-      {kRecord,  kFirstEnum,  kBool,      kBytea,        kChar,      kName,        kInt8,
-       kInt2,    kInt2vector, kInt4,      kRegproc,      kText,      kOid,         kXid,
-       kCid,     kOidvector,  kJson,      kNodeTree,     kFloat4,    kFloat8,      kAclitem,
-       kBpchar,  kVarchar,    kDate,      kTime,         kTimestamp, kTimestamptz, kInterval,
-       kTimetz,  kNumeric,    kRefcursor, kRegprocedure, kRegoper,   kRegoperator, kRegclass,
-       kRegtype, kUuid,       kJsonb,     kRegnamespace, kRegrole,   kXid8});
+  return std::to_array<Oid>({kRecord, kFirstEnum, kBool, kBytea, kChar, kName, kInt8, kInt2,
+                             kInt2vector, kInt4, kRegproc, kText, kOid, kXid, kCid, kOidvector,
+                             kJson, kNodeTree, kFloat4, kFloat8, kAclitem, kBpchar, kVarchar, kDate,
+                             kTime, kTimestamp, kTimestamptz, kInterval, kTimetz, kNumeric,
+                             kRefcursor, kRegprocedure, kRegoper, kRegoperator, kRegclass, kRegtype,
+                             kUuid, kJsonb, kRegnamespace, kRegrole, kXid8,
+                             // Users' ranges and multiranges, and the built-in ones.
+                             kFirstRange, MultirangeOf(kFirstRange), 3904, 3906, 3908, 3910, 3912,
+                             3926, 4451, 4532, 4533, 4534, 4535, 4536});
 }();
 constexpr unsigned kDomainCodeShift = 21;
 constexpr std::uint32_t kDomainSerials = 1U << (kDomainCodeShift - 1);
@@ -43,6 +45,7 @@ Oid GenericTypeOf(Oid type) {
   if (!IsOfCatalog(type)) return type;
   if (IsDomain(type)) return RepresentationOfDomain(type);
   if (IsEnum(type)) return kFirstEnum;
+  if (IsUserRangeOrMultirange(type)) return kFirstRange + (type % 4);
   if (IsRowType(type)) return type_oid::kRecord;
   const Oid element = PartnerOf(type);
   const Oid array = IsCatalogArray(element) ? 0 : ArrayTypeOf(GenericTypeOf(element));
@@ -52,7 +55,9 @@ Oid GenericTypeOf(Oid type) {
 Oid PlainType(Oid type) {
   if (!IsDomain(type)) return type;
   const std::uint32_t code = DomainCodeOf(type);
-  return code % 2 == 0 && code / 2 > 1 ? RepresentationOfDomain(type) : type;
+  if (code % 2 == 1 || code / 2 == 0) return type;
+  const Oid base = RepresentationOfDomain(type);
+  return IsOfCatalog(base) ? type : base;
 }
 
 bool IsComposite(Oid type) {
