@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "sql/catalog/names.h"
+#include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
 
@@ -58,7 +59,7 @@ Oid CatalogNames::BoundTo(std::string_view kind, const std::vector<std::string>&
 
 BoundName* CatalogNames::Record(std::string_view kind, const std::vector<std::string>& words,
                                 Oid oid) const {
-  if (recorded_ == nullptr || oid < kFirstUserOid) return nullptr;
+  if (recorded_ == nullptr || oid < kFirstExtensionMember) return nullptr;
   for (BoundName& name : *recorded_->mutable_names()) {
     if (name.oid() == oid && IsWritten(name, kind, words)) return &name;
   }
@@ -160,7 +161,9 @@ void CatalogNames::NoteFunction(const std::vector<std::string>& name, Oid functi
 }
 
 SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
-  const bool binds = reg_type == type_oid::kRegclass || reg_type == type_oid::kRegtype;
+  constexpr Oid kOfConfigurations = 3734, kOfDictionaries = 3769;
+  const bool binds = reg_type == type_oid::kRegclass || reg_type == type_oid::kRegtype ||
+                     reg_type == kOfConfigurations || reg_type == kOfDictionaries;
   const auto is_it = [&](const catalog::Bindings::Literal& literal) {
     return literal.type() == reg_type && literal.text() == text;
   };
@@ -169,7 +172,7 @@ SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
     if (literal != bound_->literals().end()) return literal->oid();
   }
   SqlResult<Oid> oid = LookUp(reg_type, text);
-  if (binds && recorded_ != nullptr && oid && *oid >= kFirstUserOid &&
+  if (binds && recorded_ != nullptr && oid && *oid >= kFirstExtensionMember &&
       std::ranges::none_of(recorded_->literals(), is_it)) {
     catalog::Bindings::Literal& literal = *recorded_->add_literals();
     literal.set_type(reg_type);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/row_types.h"
 #include "sql/types/texts.h"
@@ -124,6 +125,8 @@ bool Catalog::Load(const std::string& record) {
     Enter(std::make_shared<const catalog::Function>(std::move(*entry.mutable_function())));
   } else if (entry.has_extension()) {
     Enter(std::move(*entry.mutable_extension()));
+  } else if (entry.has_object()) {
+    Enter(std::make_shared<const catalog::Object>(std::move(*entry.mutable_object())));
   }
   return true;
 }
@@ -227,6 +230,18 @@ FunctionPtr Catalog::FindFunction(Oid oid) const {
   return found == nullptr ? nullptr : *found;
 }
 
+ObjectPtr Catalog::FindObject(Oid oid) const {
+  const ObjectPtr* const found = objects_.Get(oid);
+  return found == nullptr ? nullptr : *found;
+}
+
+const catalog::Extension* Catalog::FindExtension(std::string_view name) const {
+  for (const auto& [oid, extension] : extensions_) {
+    if (extension.name() == name) return &extension;
+  }
+  return nullptr;
+}
+
 /// Reactors share it. The first that has built the map stores it, and none waits for another.
 struct Catalog::PartitionCache {
   std::atomic<bool> claimed = false;
@@ -270,7 +285,8 @@ std::vector<Oid> Catalog::EntriesChangedSince(const Catalog& before) const {
   for (const std::vector<Oid>& more :
        {schemas_.DifferingKeys(before.schemas_, same), enums_.DifferingKeys(before.enums_),
         domains_.DifferingKeys(before.domains_), functions_.DifferingKeys(before.functions_),
-        extensions_.DifferingKeys(before.extensions_, same)}) {
+        extensions_.DifferingKeys(before.extensions_, same),
+        objects_.DifferingKeys(before.objects_)}) {
     out.insert(out.end(), more.begin(), more.end());
   }
   std::ranges::sort(out);
@@ -321,6 +337,13 @@ std::string Catalog::Put(catalog::Extension extension) {
   return entry.SerializeAsString();
 }
 
+std::string Catalog::Put(catalog::Object object) {
+  catalog::Entry entry;
+  *entry.mutable_object() = object;
+  Enter(std::make_shared<const catalog::Object>(std::move(object)));
+  return entry.SerializeAsString();
+}
+
 std::string Catalog::Put(catalog::Relation relation) {
   catalog::Entry entry;
   *entry.mutable_relation() = relation;
@@ -352,8 +375,12 @@ void Catalog::Remove(Oid oid) {
     RemoveKeys(KeysOf(*function));
     functions_.Erase(oid);
   } else if (const catalog::Extension* const extension = extensions_.Get(oid)) {
+    for (const Oid member : MemberOids(extension->name())) Remove(member);
     RemoveKeys(KeysOf(*extension));
     extensions_.Erase(oid);
+  } else if (const ObjectPtr object = FindObject(oid)) {
+    RemoveKeys(KeysOf(*object));
+    objects_.Erase(oid);
   } else if (const catalog::Schema* const schema = schemas_.Get(oid)) {
     // While a catalog is read, a later schema may have taken the name of `public`.
     if (SchemaOf(schema->name()) == oid) schema_names_.Erase(schema->name());
@@ -427,7 +454,18 @@ void Catalog::Enter(catalog::Extension extension) {
   const Oid oid = extension.oid();
   Remove(oid);
   AddKeys(KeysOf(extension));
+  MemberEntries members = MemberEntriesOf(extension);
+  for (FunctionPtr& function : members.functions) Enter(std::move(function));
+  for (ObjectPtr& object : members.objects) Enter(std::move(object));
+  for (TablePtr& view : members.views) Enter(std::move(view));
   extensions_.Set(oid, std::move(extension));
+}
+
+void Catalog::Enter(ObjectPtr object) {
+  const Oid oid = object->oid();
+  Remove(oid);
+  AddKeys(KeysOf(*object));
+  objects_.Set(oid, std::move(object));
 }
 
 }  // namespace coterie::sql

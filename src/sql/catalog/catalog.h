@@ -15,6 +15,7 @@
 
 #include "coterie/sql.pb.h"
 #include "coterie/txn.pb.h"
+#include "sql/catalog/objects.h"
 #include "sql/catalog/persistent_map.h"
 #include "sql/error.h"
 #include "sql/types/datum.h"
@@ -124,6 +125,13 @@ class Catalog {
   /// The relation that has this row type.
   TablePtr FindRowType(Oid type) const;
   FunctionPtr FindFunction(Oid oid) const;
+  ObjectPtr FindObject(Oid oid) const;
+  ObjectPtr FindObject(ObjectKind kind, Oid schema, std::string_view name) const;
+  /// In all schemas. Operator classes of different index methods may have the same name.
+  std::vector<ObjectPtr> ObjectsNamed(ObjectKind kind, std::string_view name) const;
+  const PersistentMap<Oid, ObjectPtr>& objects() const { return objects_; }
+  /// Null: it is not installed. The result is valid until the catalog changes.
+  const catalog::Extension* FindExtension(std::string_view name) const;
   const PersistentMap<Oid, DomainPtr>& domains() const { return domains_; }
   const PersistentMap<Oid, EnumPtr>& enums() const { return enums_; }
   const PersistentMap<Oid, FunctionPtr>& functions() const { return functions_; }
@@ -154,7 +162,7 @@ class Catalog {
       Oid table, const std::function<std::shared_ptr<const PartitionMap>()>& build) const;
   /// The sequences that a table's columns own.
   std::vector<TablePtr> OwnedSequences(Oid table) const;
-  /// The relations, types, functions and extensions of a schema.
+  /// The entries of a schema, without the members of its extensions.
   std::vector<Oid> MembersOf(Oid schema) const;
   /// The entries that have a dependency on an object or on its array type (dependencies.h). A row
   /// type is an object of its own.
@@ -181,7 +189,9 @@ class Catalog {
   std::string Put(catalog::Enum type);
   std::string Put(catalog::Domain type);
   std::string Put(catalog::Function function);
+  /// Also enters its members, which have no record of their own.
   std::string Put(catalog::Extension extension);
+  std::string Put(catalog::Object object);
   void Remove(Oid oid);
   Oid NewOid();
   /// From now on they are a session's own, from `next` on; null: everybody's.
@@ -195,7 +205,7 @@ class Catalog {
   std::string ChangesRecord() const;
 
  private:
-  enum class NameKind : std::uint8_t { kRelation, kType, kFunction, kConstraint, kUnbound };
+  enum class NameKind : std::uint8_t { kRelation, kType, kFunction, kConstraint, kUnbound, kObject };
   /// Kind, name, schema and object. The name is a view of the object's entry.
   using NameKey = std::tuple<NameKind, std::string_view, Oid, Oid>;
   enum class LinkKind : std::uint8_t {
@@ -223,6 +233,7 @@ class Catalog {
   static Keys KeysOf(const catalog::Domain& type);
   static Keys KeysOf(const catalog::Function& function);
   static Keys KeysOf(const catalog::Extension& extension);
+  static Keys KeysOf(const catalog::Object& object);
   static std::size_t BytesOf(const Keys& keys);
   void AddKeys(const Keys& keys);
   void RemoveKeys(const Keys& keys);
@@ -246,6 +257,7 @@ class Catalog {
   void Enter(DomainPtr type);
   void Enter(FunctionPtr function);
   void Enter(catalog::Extension extension);
+  void Enter(ObjectPtr object);
 
   catalog::Version version_;
   PersistentMap<Oid, TablePtr> tables_;
@@ -254,6 +266,7 @@ class Catalog {
   PersistentMap<Oid, DomainPtr> domains_;
   PersistentMap<Oid, FunctionPtr> functions_;
   PersistentMap<Oid, catalog::Extension> extensions_;
+  PersistentMap<Oid, ObjectPtr> objects_;
   PersistentMap<std::string, Oid> schema_names_;
   PersistentMap<NameKey, bool> names_;
   PersistentMap<LinkKey, bool> links_;

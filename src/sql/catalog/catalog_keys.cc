@@ -6,6 +6,7 @@
 
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/dependencies.h"
+#include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
 
@@ -118,6 +119,15 @@ Catalog::Keys Catalog::KeysOf(const catalog::Extension& extension) {
   return {.links = {{LinkKind::kMember, extension.schema(), extension.oid()}}};
 }
 
+Catalog::Keys Catalog::KeysOf(const catalog::Object& object) {
+  const Oid oid = object.oid();
+  Keys out{.names = {{NameKind::kObject, object.name(), object.schema(), oid}},
+           .links = {{LinkKind::kMember, object.schema(), oid}}};
+  for (const Dependency& one : DependenciesOf(object))
+    out.links.emplace_back(LinkKind::kDependent, DefiningType(one.object), oid);
+  return out;
+}
+
 std::size_t Catalog::BytesOf(const Keys& keys) {
   return kEntryBytes + keys.bytes + (kIndexKeyBytes * (keys.names.size() + keys.links.size()));
 }
@@ -186,6 +196,23 @@ std::vector<FunctionPtr> Catalog::FunctionsNamed(std::string_view name) const {
   return out;
 }
 
+ObjectPtr Catalog::FindObject(ObjectKind kind, Oid schema, std::string_view name) const {
+  if (objects_.empty() || schema == 0) return nullptr;
+  for (const Oid oid : Named(NameKind::kObject, name, schema)) {
+    if (KindOf(*objects_.at(oid)) == kind) return objects_.at(oid);
+  }
+  return nullptr;
+}
+
+std::vector<ObjectPtr> Catalog::ObjectsNamed(ObjectKind kind, std::string_view name) const {
+  std::vector<ObjectPtr> out;
+  if (objects_.empty()) return out;
+  for (const Oid oid : Named(NameKind::kObject, name, 0)) {
+    if (KindOf(*objects_.at(oid)) == kind) out.push_back(objects_.at(oid));
+  }
+  return out;
+}
+
 bool Catalog::HasFunctionNamed(std::string_view name) const {
   const NameKey* const found = names_.Ceiling({NameKind::kFunction, name, 0, 0});
   return found != nullptr && std::get<NameKind>(*found) == NameKind::kFunction &&
@@ -222,7 +249,11 @@ std::vector<TablePtr> Catalog::OwnedSequences(Oid table) const {
   return TablesOf(Linked(LinkKind::kSequence, table));
 }
 
-std::vector<Oid> Catalog::MembersOf(Oid schema) const { return Linked(LinkKind::kMember, schema); }
+std::vector<Oid> Catalog::MembersOf(Oid schema) const {
+  std::vector<Oid> out = Linked(LinkKind::kMember, schema);
+  std::erase_if(out, IsExtensionMember);
+  return out;
+}
 
 std::vector<Oid> Catalog::DependentsOf(Oid object) const {
   return Linked(LinkKind::kDependent, object);

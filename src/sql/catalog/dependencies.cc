@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/catalog/catalog.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
 
 namespace coterie::sql {
@@ -20,8 +21,8 @@ class DependencyList {
   }
 
   DependencyList& Add(Oid object, std::uint32_t column = 0) {
-    if (object >= kFirstUserOid)
-      all_.push_back({.kind = kind_, .at = at_, .object = object, .column = column});
+    if (object >= kFirstExtensionMember)
+      all_.push_back({.kind = kind_, .at = at_, .object = EntryOfMember(object), .column = column});
     return *this;
   }
 
@@ -109,10 +110,22 @@ std::vector<Dependency> DependenciesOf(const catalog::Function& function) {
   return out.Take();
 }
 
+std::vector<Dependency> DependenciesOf(const catalog::Object& object) {
+  DependencyList out;
+  for (const Oid needed : object.needs()) out.Add(needed);
+  out.AddAutomatic(object.part_of());
+  out.Add(object.dictionary().template_oid());
+  for (const catalog::SearchConfiguration::Mapping& mapping : object.configuration().mappings()) {
+    for (const Oid dictionary : mapping.dictionaries()) out.Add(dictionary);
+  }
+  return out.Take();
+}
+
 std::vector<Dependency> DependenciesOfEntry(const Catalog& catalog, Oid entry) {
   if (const TablePtr table = catalog.Find(entry)) return DependenciesOf(table->stored);
   if (const DomainPtr domain = catalog.FindDomain(entry)) return DependenciesOf(*domain);
   if (const FunctionPtr function = catalog.FindFunction(entry)) return DependenciesOf(*function);
+  if (const ObjectPtr object = catalog.FindObject(entry)) return DependenciesOf(*object);
   return {};
 }
 

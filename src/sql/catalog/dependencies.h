@@ -29,7 +29,8 @@ enum class PartKind : std::uint8_t {
 struct Dependency {
   PartKind kind = PartKind::kWhole;
   int at = 0;  ///< the part's position in its list, from 0
-  /// A user's relation, index, function or type, which may be an array type or a row type.
+  /// A user's relation, index, function, Object or type, which may be an array type or a row type;
+  /// or a member of an extension, with the element type in place of an array type.
   Oid object = 0;
   std::uint32_t column = 0;  ///< of that relation, from 1; 0: the object as a whole
   bool automatic = false;    ///< the part is dropped with the object even without CASCADE
@@ -42,6 +43,7 @@ struct Dependency {
 std::vector<Dependency> DependenciesOf(const catalog::Relation& relation);
 std::vector<Dependency> DependenciesOf(const catalog::Domain& type);
 std::vector<Dependency> DependenciesOf(const catalog::Function& function);
+std::vector<Dependency> DependenciesOf(const catalog::Object& object);
 /// Of whichever kind the entry is; none if there is no such entry.
 std::vector<Dependency> DependenciesOfEntry(const Catalog& catalog, Oid entry);
 

@@ -4,6 +4,7 @@
 
 #include <string_view>
 
+#include "sql/catalog/object_names.h"
 #include "sql/catalog/routines.h"
 
 namespace coterie::sql {
@@ -30,7 +31,7 @@ std::string_view RelationKindName(const Table& table) {
 bool HasObject(const Catalog& catalog, Oid object) {
   return catalog.tables().contains(object) || catalog.functions().contains(object) ||
          catalog.enums().contains(object) || catalog.domains().contains(object) ||
-         catalog.FindRowType(object) != nullptr || catalog.FindIndex(object).index != nullptr;
+         catalog.objects().contains(object) || catalog.FindRowType(object) != nullptr || catalog.FindIndex(object).index != nullptr;
 }
 
 std::string DescribeObject(Oid object, const Catalog& catalog, const CatalogNames& names) {
@@ -44,6 +45,8 @@ std::string DescribeObject(Oid object, const Catalog& catalog, const CatalogName
     return "index " + names.NameOf(type_oid::kRegclass, object);
   if (const FunctionPtr function = catalog.FindFunction(object))
     return DescribeRoutine(*function, names);
+  if (const ObjectPtr other = catalog.FindObject(object))
+    return fmt::format("{} {}", WordOfObjectKind(KindOf(*other)), ShownObjectName(names, *other));
   if (const catalog::Extension* const extension = catalog.extensions().Get(object))
     return "extension " + extension->name();
   return HasObject(catalog, object) ? "type " + names.TypeName(object) : "";

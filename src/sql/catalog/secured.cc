@@ -1,5 +1,6 @@
 #include "sql/catalog/secured.h"
 
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
 
 namespace coterie::sql {
@@ -142,12 +143,17 @@ std::optional<SecuredEntry> FindSecured(const Catalog& catalog, Oid entry) {
     return SecuredEntryOf(*type, kTypeTable, AclKind::kType, "type");
   if (const DomainPtr type = catalog.FindDomain(entry))
     return SecuredEntryOf(*type, kTypeTable, AclKind::kType, "type");
+  if (const ObjectPtr object = catalog.FindObject(entry)) {
+    const ObjectKind kind = KindOf(*object);
+    return SecuredEntryOf(*object, SystemTableOf(kind), AclKind::kType, WordOfObjectKind(kind));
+  }
   const auto extension = catalog.extensions().find(entry);
   if (extension == catalog.extensions().end()) return std::nullopt;
   return SecuredEntryOf(extension->second, kExtensionTable, AclKind::kType, "extension");
 }
 
 std::optional<SecuredEntry> FindSecuredType(const Catalog& catalog, Oid type) {
+  if (IsExtensionMember(type)) return FindSecured(catalog, EntryOfMember(type));
   if (!IsOfCatalog(type)) return std::nullopt;
   const Oid defining = DefiningType(type);
   if (!IsRowType(defining)) return FindSecured(catalog, defining);
@@ -165,6 +171,7 @@ std::vector<Oid> AllEntries(const Catalog& catalog) {
   add(catalog.functions());
   add(catalog.enums());
   add(catalog.domains());
+  add(catalog.objects());
   add(catalog.extensions());
   add(catalog.schemas());
   return out;

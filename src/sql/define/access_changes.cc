@@ -46,6 +46,8 @@ SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security)
     return StoreWithSecurity(definer, *type, std::move(security));
   if (const DomainPtr type = catalog.FindDomain(entry))
     return StoreWithSecurity(definer, *type, std::move(security));
+  if (const ObjectPtr object = catalog.FindObject(entry))
+    return StoreWithSecurity(definer, *object, std::move(security));
   return StoreWithSecurity(definer, catalog.extensions().find(entry)->second, std::move(security));
 }
 

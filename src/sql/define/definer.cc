@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
@@ -59,7 +60,6 @@ bool Definer::Takes(const Node* statement) {
     case COT_NODE(CREATE_SEQ_STMT):
     case COT_NODE(ALTER_SEQ_STMT):
     case COT_NODE(COMMENT_STMT):
-    case COT_NODE(CREATE_EXTENSION_STMT):
       return true;
     default:
       return false;
@@ -131,8 +131,6 @@ SqlStatus Definer::RunWithoutRows(const Node* statement) {
     case COT_NODE(CREATE_SEQ_STMT):
       tag_ = "CREATE SEQUENCE";
       return CreateSequence(*statement->create_seq_stmt);
-    case COT_NODE(CREATE_EXTENSION_STMT):
-      return CreateExtension(*statement->create_extension_stmt);
     default:
       return Comment(*statement->comment_stmt);
   }
@@ -141,6 +139,11 @@ SqlStatus Definer::RunWithoutRows(const Node* statement) {
 SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
   if (session_.database.host.knows_bindings()) return {};
   return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", feature));
+}
+
+SqlStatus Definer::CheckUpgraded(Feature feature, std::string_view what) const {
+  if (session_.database.host.has_feature(feature)) return {};
+  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
 }
 
 SqlStatus Definer::NoteVersion() {
@@ -185,6 +188,10 @@ SqlStatus Definer::Touch() {
 }
 
 SqlStatus Definer::Save(Relation relation) {
+  if (IsExtensionMember(relation.oid())) {
+    COT_TRY(guard_.Admit(*catalog_, &relation));
+    return StoreMember(relation.oid(), relation.security(), relation.comment());
+  }
   if (catalog_->tables().size() >= kRelationsMax && !catalog_->tables().contains(relation.oid()))
     return Refuse("54000", "there are too many relations");
   if (relation.schema() != kTemporary) return Store(std::move(relation));
@@ -198,7 +205,27 @@ SqlStatus Definer::Save(Relation relation) {
   return {};
 }
 
+SqlStatus Definer::Store(catalog::Object object) {
+  if (object.schema() == kTemporary) {
+    return Refuse("0A000", fmt::format("a temporary {} is not supported",
+                                       WordOfObjectKind(KindOf(object))));
+  }
+  if (!IsExtensionMember(object.oid())) return Store<catalog::Object>(std::move(object));
+  const ObjectPtr old = catalog_->FindObject(object.oid());
+  if (object.name() != old->name() || object.schema() != old->schema() ||
+      !object.has_built_in_kind()) {
+    return Refuse("0A000", fmt::format("altering {}, a member of an extension, is not supported",
+                                       DescribeObject(object.oid(), *catalog_, names())));
+  }
+  COT_TRY(guard_.Admit(*catalog_, &object));
+  return StoreMember(object.oid(), object.security(), object.comment());
+}
+
 SqlStatus Definer::Store(catalog::Function function) {
+  if (IsExtensionMember(function.oid())) {
+    COT_TRY(guard_.Admit(*catalog_, &function));
+    return StoreMember(function.oid(), function.security(), function.comment());
+  }
   if (function.schema() != kTemporary) return Store<catalog::Function>(std::move(function));
   BeTemporary();
   COT_TRY(guard_.Admit(*catalog_, &function));
@@ -212,6 +239,13 @@ SqlStatus Definer::Store(catalog::Function function) {
 
 SqlStatus Definer::Forget(Oid oid) {
   COT_TRY(guard_.AdmitDrop(*catalog_, oid));
+  if (const catalog::Extension* const extension = InstalledExtensionOf(*catalog_, oid)) {
+    return std::unexpected(
+        SqlError{.state = "2BP01",
+                 .message = fmt::format("cannot drop {} because extension {} requires it",
+                                        DescribeObject(oid, *catalog_, names()), extension->name()),
+                 .hint = fmt::format("You can drop extension {} instead.", extension->name())});
+  }
   catalog_->Remove(oid);
   if (session_.temporary.contains(oid)) {
     SessionState::Temporaries own = session_.temporary;

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "sql/bind/binder.h"
 #include "sql/catalog/dependencies.h"
 #include "sql/catalog/layout.h"
@@ -71,7 +72,8 @@ class Definer {
   runtime::Task<SqlResult<std::uint64_t>> Populate(Oid view);
 
   // extensions.cc
-  SqlStatus CreateExtension(const PgQuery__CreateExtensionStmt& statement);
+  /// Keeps a member's owner, privileges and comment in the entry of its extension.
+  SqlStatus StoreMember(Oid member, const catalog::Security& security, const std::string& comment);
   SqlStatus DropExtension(std::string_view name, bool missing_ok);
   /// Error: 42704.
   SqlResult<catalog::Extension> FindExtension(std::string_view name) const;
@@ -105,7 +107,6 @@ class Definer {
 
   // drop.cc
   Done Drop(const PgQuery__DropStmt* statement);
-  SqlStatus DropExtensions(const PgQuery__DropStmt& statement);
   /// With its partitions, sequences and inline views.
   SqlStatus DropRelation(Oid oid, bool cascade);
   /// Error: 2BP01, a constraint or a partitioned index requires it.
@@ -170,6 +171,8 @@ class Definer {
   SqlStatus RunWithoutRows(const Node* statement);
   /// Error: 0A000, some node does not have format version 10 yet.
   SqlStatus CheckUpgraded(std::string_view feature) const;
+  /// The same for a feature of a later version.
+  SqlStatus CheckUpgraded(Feature feature, std::string_view what) const;
   SqlStatus Save(Relation relation);
   SqlStatus Forget(Oid oid);
   /// The same for what is no relation.
@@ -184,6 +187,8 @@ class Definer {
   }
   /// A function in pg_temp is stored in the session.
   SqlStatus Store(catalog::Function function);
+  /// Requires: the caller has checked that all nodes know its kind. Error: 0A000, it is in pg_temp.
+  SqlStatus Store(catalog::Object object);
   /// Error: 0A000.
   SqlStatus RefuseTemporaryDependencies(Oid entry) const;
   /// Error: 55006.

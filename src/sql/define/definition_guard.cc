@@ -235,6 +235,13 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Extension* extensi
   return {};
 }
 
+SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Object* object) {
+  COT_TRY(AdmitEntry(now, object->schema(), AclKind::kType, object));
+  if (KindOf(*object) != ObjectKind::kType && object->has_security())
+    object->mutable_security()->clear_acl();
+  return {};
+}
+
 SqlStatus DefinitionGuard::AdmitDrop(const Catalog& now, Oid entry) const {
   const std::optional<SecuredEntry> old = authorized_ ? std::nullopt : FindSecured(now, entry);
   if (!old || old->schema == kTemporary || IsOwner(session_, old->security)) return {};

@@ -19,7 +19,8 @@ class DefinitionGuard {
 
   /// Before the statement runs, and before each element of CREATE SCHEMA.
   SqlStatus Authorize(const Node& statement);
-  /// What changes from now on follows from what was allowed, whoever owns it.
+  /// Skips the ownership checks for the rest of the statement, whose further changes are consequences
+  /// of one that was authorized.
   void AllowAll() { authorized_ = true; }
 
   // Before an entry is stored in `now`.
@@ -29,6 +30,7 @@ class DefinitionGuard {
   SqlStatus Admit(const Catalog& now, catalog::Domain* type);
   SqlStatus Admit(const Catalog& now, catalog::Function* function);
   SqlStatus Admit(const Catalog& now, catalog::Extension* extension);
+  SqlStatus Admit(const Catalog& now, catalog::Object* object);
   /// Before an entry is removed from `now`.
   SqlStatus AdmitDrop(const Catalog& now, Oid entry) const;
 

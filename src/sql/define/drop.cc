@@ -51,7 +51,7 @@ std::vector<TablePtr> TablesReferencingRowsOf(const Catalog& catalog, const Tabl
 
 Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
   const std::string_view word = WordFor(s->remove_type);
-  if (word.empty()) co_return DropExtensions(*s);
+  if (word.empty()) co_return RefuseObjectType("DROP", s->remove_type);
   tag_ = "DROP ";
   for (const char c : word) tag_ += c == ' ' ? c : static_cast<char>(c - 'a' + 'A');
   const bool cascade = s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
@@ -96,15 +96,6 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     }
   }
   co_return SqlStatus();
-}
-
-SqlStatus Definer::DropExtensions(const PgQuery__DropStmt& s) {
-  if (s.remove_type != PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION)
-    return RefuseObjectType("DROP", s.remove_type);
-  tag_ = "DROP EXTENSION";
-  for (const Node* node : COT_NODES(&s, objects))
-    COT_TRY(DropExtension(WordOf(node), s.missing_ok));
-  return {};
 }
 
 SqlStatus Definer::DropIndex(Oid oid) {

@@ -24,6 +24,13 @@ struct DefinitionStatement {
 };
 
 // Definer::Run takes the first match in these lists, and otherwise its own statements.
+std::span<const DefinitionStatement> CollationStatements();
+std::span<const DefinitionStatement> IndexStatements();
+std::span<const DefinitionStatement> RangeStatements();
+std::span<const DefinitionStatement> SearchStatements();
+std::span<const DefinitionStatement> ExtensionStatements();
+std::span<const DefinitionStatement> ObjectStatements();
+std::span<const DefinitionStatement> MiscellaneousStatements();
 std::span<const DefinitionStatement> PrivilegeStatements();
 std::span<const DefinitionStatement> RoutineStatements();
 std::span<const DefinitionStatement> TableStatements();

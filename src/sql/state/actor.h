@@ -76,7 +76,8 @@ ActorPtr OuterActor(const SessionState& session);
 ActorPtr LoginActor(const SessionState& session);
 /// A role that is gone has what PUBLIC has.
 ActorPtr ActorOf(const SessionState& session, RoleId role);
-/// As whom a view or a routine acts. That is its owner, but see Security.outlives_owner.
+/// The role whose privileges a view or a routine uses: its owner, or kFormerDatabaseOwner if an
+/// owner with Security.outlives_owner has lost ALL on the database and is not the current user.
 RoleId ActingOwnerOf(const SessionState& session, const catalog::Security& security);
 /// As CurrentActor if it is the current user, and LoginActor if it is that. Error: 42704.
 SqlResult<ActorPtr> ActorNamed(const SessionState& session, std::string_view name);

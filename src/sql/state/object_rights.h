@@ -34,7 +34,7 @@ SqlStatus CheckDatabasePrivilege(const SessionState& session, Privileges privile
 SqlStatus CheckMayCreateIn(const SessionState& session, const Catalog& catalog, Oid schema);
 SqlStatus CheckTypeUsage(const SessionState& session, const Catalog& catalog, Oid type);
 SqlStatus CheckLanguageUsage(const SessionState& session, std::string_view language);
-/// `strict`: also if nobody has revoked USAGE on the schema, see MayUseSchema.
+/// With `strict`, USAGE is checked even if it has never been revoked on the schema (MayUseSchema).
 SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema, bool strict = false);
 
 /// For which commands a table's policies limit a role.

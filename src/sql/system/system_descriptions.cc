@@ -53,6 +53,8 @@ void ForEachComment(const Catalog& catalog, Oid oid, const Visit& visit) {
     visit(kPgType, oid, 0, type->comment());
   } else if (const FunctionPtr function = catalog.FindFunction(oid)) {
     visit(SystemTableOf(*function), oid, 0, function->comment());
+  } else if (const ObjectPtr object = catalog.FindObject(oid)) {
+    visit(SystemTableOf(KindOf(*object)), oid, 0, object->comment());
   } else if (const DomainPtr domain = catalog.FindDomain(oid)) {
     visit(kPgType, oid, 0, domain->comment());
     for (const catalog::Check& check : domain->checks())
@@ -77,6 +79,7 @@ void FillDescription(const Catalog& catalog, Execution&, Rows& rows) {
   add_all(catalog.extensions());
   add_all(catalog.enums());
   add_all(catalog.domains());
+  add_all(catalog.objects());
   add_all(catalog.functions());
   for (const TablePtr& table : rows.Relations(catalog)) ForEachRelationComment(*table, add);
 }

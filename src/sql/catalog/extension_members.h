@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "sql/catalog/catalog.h"
+#include "sql/types/extensions/extension.h"
+
+// The catalog's entries for the members of an installed extension. They are derived from its
+// definition whenever its own entry is read, so a later release can add members.
+
+namespace coterie::sql {
+
+struct MemberEntries {
+  std::vector<FunctionPtr> functions;  ///< also operators, aggregates and casts
+  std::vector<ObjectPtr> objects;
+  std::vector<TablePtr> views;
+};
+MemberEntries MemberEntriesOf(const catalog::Extension& extension);
+/// The OIDs of those entries.
+std::vector<Oid> MemberOids(std::string_view extension);
+
+/// The element type for the array type of an extension; any other object itself.
+Oid EntryOfMember(Oid object);
+/// The installed extension that has this member; null: there is none.
+const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid member);
+
+/// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside functions
+/// of their own such as digest(). Those keep their meaning, and can still be created and dropped.
+bool YieldsToUsers(const catalog::Function& function);
+
+}  // namespace coterie::sql
