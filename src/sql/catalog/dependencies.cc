@@ -70,8 +70,10 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
   }
   for (int i = 0; i < relation.checks_size(); ++i)
     out.Of(kCheck, i).Add(relation.checks(i).bindings());
-  for (int i = 0; i < relation.indexes_size(); ++i)
+  for (int i = 0; i < relation.indexes_size(); ++i) {
     out.Of(kIndex, i).Add(relation.indexes(i).bindings());
+    for (const catalog::IndexPart& part : relation.indexes(i).parts()) out.Add(part.operator_class());
+  }
   for (int i = 0; i < relation.foreign_keys_size(); ++i) {
     const catalog::ForeignKey& key = relation.foreign_keys(i);
     for (const std::uint32_t column : key.references())
