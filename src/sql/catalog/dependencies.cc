@@ -62,17 +62,18 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
     for (const Oid parent : relation.parents()) out.Add(parent);
   }
   for (const Oid type : relation.partition_key().types()) out.Add(type);
+  for (const catalog::IndexPart& part : relation.partition_key().parts()) out.Add(part.collation());
   for (int i = 0; i < relation.columns_size(); ++i) {
     const catalog::Column& column = relation.columns(i);
     if (column.dropped()) continue;
-    out.Of(kColumn, i).Add(column.type());
+    out.Of(kColumn, i).Add(column.type()).Add(column.collation());
     out.Of(column.generated() ? kColumn : kDefault, i).Add(column.bindings());
   }
   for (int i = 0; i < relation.checks_size(); ++i)
     out.Of(kCheck, i).Add(relation.checks(i).bindings());
   for (int i = 0; i < relation.indexes_size(); ++i) {
     out.Of(kIndex, i).Add(relation.indexes(i).bindings());
-    for (const catalog::IndexPart& part : relation.indexes(i).parts()) out.Add(part.operator_class());
+    for (const catalog::IndexPart& part : relation.indexes(i).parts()) out.Add(part.operator_class()).Add(part.collation());
   }
   for (int i = 0; i < relation.foreign_keys_size(); ++i) {
     const catalog::ForeignKey& key = relation.foreign_keys(i);
@@ -97,7 +98,7 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
 
 std::vector<Dependency> DependenciesOf(const catalog::Domain& type) {
   DependencyList out;
-  out.Add(type.base()).Add(type.bindings());
+  out.Add(type.base()).Add(type.collation()).Add(type.bindings());
   for (int i = 0; i < type.checks_size(); ++i)
     out.Of(PartKind::kCheck, i).Add(type.checks(i).bindings());
   return out.Take();
@@ -106,6 +107,10 @@ std::vector<Dependency> DependenciesOf(const catalog::Domain& type) {
 std::vector<Dependency> DependenciesOf(const catalog::Function& function) {
   const RoutineReferences references = ReferencesOf(function);
   DependencyList out;
+  if (IsConstructor(function)) {
+    out.AddAutomatic(function.result());
+    return out.Take();
+  }
   for (const Oid type : references.types) out.Add(type);
   for (const Oid other : references.functions) out.Add(other);
   for (const catalog::Bindings* const bound : references.bindings) out.Add(*bound);
@@ -116,6 +121,9 @@ std::vector<Dependency> DependenciesOf(const catalog::Object& object) {
   DependencyList out;
   for (const Oid needed : object.needs()) out.Add(needed);
   out.AddAutomatic(object.part_of());
+  const catalog::RangeType& range = object.range();
+  if (object.part_of() == 0)
+    out.Add(range.subtype()).Add(range.collation()).Add(range.difference_function());
   out.Add(object.dictionary().template_oid());
   for (const catalog::SearchConfiguration::Mapping& mapping : object.configuration().mappings()) {
     for (const Oid dictionary : mapping.dictionaries()) out.Add(dictionary);

@@ -32,6 +32,10 @@ inline bool IsRoutine(const catalog::Function& function) {
 inline bool IsPlpgsql(const catalog::Function& function) {
   return function.language() == "plpgsql";
 }
+/// It was created with its result type, a range or a multirange, and is dropped with that.
+inline bool IsConstructor(const catalog::Function& function) {
+  return function.language() == "internal";
+}
 /// The oid of pg_proc, pg_operator or pg_cast.
 Oid SystemTableOf(const catalog::Function& function);
 
