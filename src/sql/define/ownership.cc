@@ -221,6 +221,7 @@ void ReassignDatabases(SessionState& session, const RoleSet& from, RoleId to) {
   const ActorPtr actor = ClusterActor(session);
   std::vector<std::string> owned;
   for (const auto& [name, record] : VisibleUsers(session).databases) {
+    if (name.empty()) continue;
     const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
     if (from.contains(owner) && (actor->administers || actor->roles.contains(owner)))
       owned.push_back(name);

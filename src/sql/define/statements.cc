@@ -61,7 +61,7 @@ std::unexpected<SqlError> RefuseObjectType(std::string_view command, PgQuery__Ob
 const DefinitionStatement* FindDefinitionStatement(const Node& statement) {
   for (const auto list : 
        {CollationStatements, IndexStatements, RangeStatements, SearchStatements, ExtensionStatements,
-        ObjectStatements, MiscellaneousStatements, PrivilegeStatements, RoutineStatements,
+        ObjectStatements, PrivilegeStatements, RoutineStatements,
         TableStatements, TriggerStatements, TypeStatements}) {
     for (const DefinitionStatement& one : list()) {
       if (one.node != statement.node_case) continue;

@@ -30,7 +30,6 @@ std::span<const DefinitionStatement> RangeStatements();
 std::span<const DefinitionStatement> SearchStatements();
 std::span<const DefinitionStatement> ExtensionStatements();
 std::span<const DefinitionStatement> ObjectStatements();
-std::span<const DefinitionStatement> MiscellaneousStatements();
 std::span<const DefinitionStatement> PrivilegeStatements();
 std::span<const DefinitionStatement> RoutineStatements();
 std::span<const DefinitionStatement> TableStatements();
