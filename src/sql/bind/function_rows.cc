@@ -61,6 +61,8 @@ std::string OutParameterOf(const Expr& call) {
     const auto& outputs = call.routine->function->columns();
     return outputs.size() == 1 ? outputs[0].name() : "";
   }
+  if (call.kind == Expr::Kind::kSession && call.session->outputs.size() == 1)
+    return std::string(call.session->outputs[0].name);
   if (call.kind != Expr::Kind::kCall) return "";
   const std::string_view name = call.call.function->name;
   return name.contains("_array_elements")   ? "value"
@@ -171,8 +173,9 @@ class FunctionRowsBinder {
 
   SqlStatus Define(Nodes definitions, Call* call) {
     const Expr& value = *call->value;
-    const bool has_outputs =
-        value.routine != nullptr ? !value.routine->columns.empty() : SpreadFieldsOf(value) > 0;
+    const bool has_outputs = value.routine != nullptr   ? !value.routine->columns.empty()
+                             : value.session != nullptr ? !value.session->outputs.empty()
+                                                        : SpreadFieldsOf(value) > 0;
     if (value.type != type_oid::kRecord || has_outputs) {
       return binder_.Refuse(
           "42601",

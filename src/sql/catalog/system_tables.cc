@@ -1,3 +1,6 @@
+#include "sql/catalog/system_tables.h"
+
+#include <algorithm>
 #include <charconv>
 
 #include "sql/catalog/catalog.h"
@@ -15,6 +18,12 @@ struct SystemTable {
 constexpr SystemTable kTables[] = {
 #define COT_SYSTEM_TABLE(name, oid, columns) {#name, oid, columns},
 #include "sql/catalog/system_tables.inc"
+#undef COT_SYSTEM_TABLE
+};
+constexpr SystemTable kTablesOfVersion11[] = {
+#define COT_SYSTEM_TABLE(name, oid, columns) {#name, oid, columns},
+#include "sql/catalog/more_system_tables.inc"
+#include "sql/catalog/statistics_views.inc"
 #undef COT_SYSTEM_TABLE
 };
 
@@ -79,10 +88,29 @@ const std::map<std::string, TablePtr, std::less<>>& InformationViews() {
   return kAll;
 }
 
+bool IsSystemTableOfVersion11(const Table& table) {
+  if (table.stored.schema() == kInformationSchema) {
+    constexpr std::string_view kOlder[] = {"check_constraints",
+                                           "columns",
+                                           "constraint_column_usage",
+                                           "key_column_usage",
+                                           "referential_constraints",
+                                           "schemata",
+                                           "sequences",
+                                           "table_constraints",
+                                           "tables",
+                                           "views"};
+    return std::ranges::count(kOlder, table.name()) == 0;
+  }
+  return table.stored.schema() == kPgCatalog &&
+         std::ranges::count(kTablesOfVersion11, table.oid(), &SystemTable::oid) > 0;
+}
+
 const std::map<std::string, TablePtr, std::less<>>& SystemTables() {
   static const std::map<std::string, TablePtr, std::less<>> kAll = [] {
     std::map<std::string, TablePtr, std::less<>> all;
     for (const SystemTable& table : kTables) all.emplace(table.name, Make(table));
+    for (const SystemTable& table : kTablesOfVersion11) all.emplace(table.name, Make(table));
     return all;
   }();
   return kAll;

@@ -26,8 +26,9 @@ class Elements {
   /// `in_from` false: it is in a select list.
   Task<SqlStatus> Begin(Frame frame, bool in_from, Memory* memory) {
     if (call_.routine != nullptr && ReturnsSet(call_)) co_return co_await Invoke(frame, in_from);
-    const bool set = call_.kind == Expr::Kind::kCall && call_.call.function->set;
-    series_ = set && call_.call.function->name == "generate_series";
+    const bool set = ReturnsSet(call_);
+    series_ =
+        set && call_.kind == Expr::Kind::kCall && call_.call.function->name == "generate_series";
     Row values;
     if (series_) {
       COT_CO_TRY(co_await x_.Compute(&call_.arguments, frame, &values));

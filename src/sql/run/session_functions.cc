@@ -93,25 +93,6 @@ SqlResult<Datum> SetConfig(Arguments arguments, Execution& x) {
   return Datum::Text(x.session.settings.Get(arguments[0].text()));
 }
 
-SqlResult<Datum> EncodingName(Arguments arguments, Execution&) {
-  return Datum::Text(arguments[0].integer() == 6   ? "UTF8"
-                     : arguments[0].integer() == 0 ? "SQL_ASCII"
-                                                   : "");
-}
-
-SqlResult<Datum> EncodingNumber(Arguments arguments, Execution&) {
-  std::string name = ToLower(arguments[0].text());
-  std::erase_if(name, [](char c) { return c == '-' || c == '_'; });
-  return Datum(std::int64_t{name == "utf8" || name == "unicode" ? 6 : name == "sqlascii" ? 0 : -1});
-}
-
-SqlResult<Datum> DatabaseEncoding(Arguments, Execution&) { return Datum::Text("UTF8"); }
-
-SqlResult<Datum> ClientAddress(Arguments, Execution& x) {
-  return x.session.start.client_address.empty() ? Datum()
-                                                : Datum::Text(x.session.start.client_address);
-}
-
 Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
   constexpr Duration kStep = 20ms;
   const Instant until =
@@ -148,14 +129,8 @@ std::vector<SessionFunction> ListSessionFunctions() {
       {.name = "set_config",
        .arguments = {kText, kText, kBool},
        .result = kText,
+       .is_volatile = true,
        .call = SetConfig},
-      {.name = "pg_encoding_to_char", .arguments = {kInt4}, .result = kName, .call = EncodingName},
-      {.name = "pg_char_to_encoding",
-       .arguments = {kName},
-       .result = kInt4,
-       .call = EncodingNumber},
-      {.name = "getdatabaseencoding", .arguments = {}, .result = kName, .call = DatabaseEncoding},
-      {.name = "inet_client_addr", .arguments = {}, .result = kText, .call = ClientAddress},
       {.name = "pg_sleep", .arguments = {kFloat8}, .result = kVoid, .ask = Sleep},
   };
   AddPrivilegeFunctions(&all);

@@ -41,7 +41,7 @@ SqlResult<Datum> IsTypeVisible(Arguments arguments, Execution& x) {
       static_cast<const CatalogNames*>(x.call.style.names)->IsTypeVisible(OidOf(arguments[0])));
 }
 SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
-/// What is not kept, or not known: there are no rules, and nobody counts bytes by table.
+/// For the kinds of objects that do not exist here, such as rules.
 SqlResult<Datum> Nothing(Arguments, Execution&) { return Datum(); }
 
 /// Whether the text ends with the parenthesis that closes its first character.
@@ -264,17 +264,6 @@ std::vector<SessionFunction> Particulars() {
       {.name = "shobj_description", .arguments = {kOid, kName}, .result = kText, .call = Nothing},
       {.name = "to_regclass", .arguments = {kText}, .result = kRegclass, .call = ToRegclass},
       {.name = "to_regtype", .arguments = {kText}, .result = kRegtype, .call = ToRegtype},
-      {.name = "pg_table_size", .arguments = {kRegclass}, .result = kInt8, .call = Nothing},
-      {.name = "pg_total_relation_size",
-       .arguments = {kRegclass},
-       .result = kInt8,
-       .call = Nothing},
-      {.name = "pg_relation_size",
-       .arguments = {kRegclass, kText},
-       .result = kInt8,
-       .defaults = 1,
-       .call = Nothing},
-      {.name = "pg_database_size", .arguments = {0}, .result = kInt8, .call = Nothing},
   };
 }
 
@@ -285,16 +274,8 @@ std::span<const SessionFunction> CatalogFunctions() {
     std::vector<SessionFunction> all = Definitions();
     std::ranges::move(Particulars(), std::back_inserter(all));
     // Users cannot create objects of these kinds, and pg_catalog is always searched.
-    for (const char* const name :
-         {"pg_collation_is_visible", "pg_conversion_is_visible", "pg_opclass_is_visible",
-          "pg_operator_is_visible", "pg_opfamily_is_visible", "pg_statistics_obj_is_visible",
-          "pg_ts_config_is_visible", "pg_ts_dict_is_visible", "pg_ts_parser_is_visible",
-          "pg_ts_template_is_visible"}) {
+    for (const char* const name : {"pg_conversion_is_visible", "pg_statistics_obj_is_visible"}) {
       all.push_back({.name = name, .arguments = {kOid}, .result = kBool, .call = Yes});
-    }
-    for (const auto list : {PrivilegeCatalogFunctions, RoutineCatalogFunctions,
-                            TableCatalogFunctions, TriggerCatalogFunctions, TypeCatalogFunctions}) {
-      std::ranges::copy(list(), std::back_inserter(all));
     }
     return all;
   }();

@@ -11,6 +11,7 @@
 
 #include "sql/catalog/catalog.h"
 #include "sql/plan/plan.h"
+#include "sql/run/session_functions.h"
 
 namespace coterie::sql {
 
@@ -58,6 +59,8 @@ class Rows {
   /// The same, and the system tables whose rows are needed.
   std::vector<TablePtr> AllRelations(const Catalog& catalog) const;
 
+  const Table& table() const { return table_; }
+
   Batch all;
 
  private:
@@ -69,20 +72,16 @@ class Rows {
 /// Adds rows to a system table. A table's rows are those of all sources with its name.
 struct SystemRowSource {
   std::string_view table;
-  void (*fill)(const Catalog& catalog, Execution& execution, Rows& rows);
+  // One of these.
+  void (*fill)(const Catalog& catalog, Execution& execution, Rows& rows) = nullptr;
+  /// For rows that must be waited for. A statement calls it once for a table.
+  runtime::Task<SqlStatus> (*load)(Execution* execution, Rows* rows) = nullptr;
 };
-std::span<const SystemRowSource> PrivilegeRowSources();
-std::span<const SystemRowSource> RoutineRowSources();
-std::span<const SystemRowSource> TableRowSources();
-std::span<const SystemRowSource> TriggerRowSources();
-std::span<const SystemRowSource> TypeRowSources();
-
-// CatalogFunctions includes these.
-std::span<const SessionFunction> PrivilegeCatalogFunctions();
-std::span<const SessionFunction> RoutineCatalogFunctions();
-std::span<const SessionFunction> TableCatalogFunctions();
-std::span<const SessionFunction> TriggerCatalogFunctions();
-std::span<const SessionFunction> TypeCatalogFunctions();
+#define COT_ROW_SOURCES(name) std::span<const SystemRowSource> name();
+#define COT_SESSION_FUNCTIONS(name)
+#include "sql/system/subjects.inc"
+#undef COT_SESSION_FUNCTIONS
+#undef COT_ROW_SOURCES
 
 // system_relations.cc
 void FillClass(const Catalog& catalog, Execution& execution, Rows& rows);

@@ -51,6 +51,7 @@ class SystemCursor final : public Cursor {
     if (!of_sequences && table->name() != "pg_settings" && table->name() != "pg_prepared_xacts") {
       if (x_.system_rows == nullptr) x_.system_rows = std::make_shared<SystemRowCache>();
       cache_ = x_.system_rows;
+      COT_CO_TRY(co_await cache_->Load(table, &x_));
       COT_CO_ASSIGN(const bool keyed, co_await LoadByKey());
       rows_ = keyed ? &own_rows_ : &cache_->All(*table, x_);
       co_return SqlStatus();

@@ -87,34 +87,6 @@ void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
   }
 }
 
-void FillExtension(const Catalog& catalog, Execution& x, Rows& rows) {
-  for (const auto& [oid, extension] : catalog.extensions()) {
-    rows.Add({{"oid", Number(oid)},
-              {"extname", Text(extension.name())},
-              {"extowner", OwnerOid(extension.security(), x)},
-              {"extnamespace", Number(extension.schema())},
-              {"extversion", Text(extension.version())}});
-  }
-}
-
-void FillSettings(const Catalog&, Execution& x, Rows& rows) {
-  for (const SettingInfo& info : AllSettings()) {
-    const Datum value = Text(x.session.settings.Get(info.name));
-    rows.Add({{"name", Text(info.name)},
-              {"setting", value},
-              {"category", Text("Client Connection Defaults")},
-              {"short_desc", Text("")},
-              {"context", Text(info.kind == SettingInfo::Kind::kFixed ? "internal" : "user")},
-              {"vartype", Text(info.kind == SettingInfo::Kind::kBool   ? "bool"
-                               : info.kind == SettingInfo::Kind::kEnum ? "enum"
-                                                                       : "string")},
-              {"source", Text("default")},
-              {"boot_val", Text(info.initial)},
-              {"reset_val", Text(info.initial)},
-              {"pending_restart", Datum(false)}});
-  }
-}
-
 void FillSequence(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     if (table->stored.kind() != "S") continue;
@@ -151,15 +123,6 @@ void FillTables(const Catalog& catalog, Execution& x, Rows& rows) {
               {"hasrules", Datum(false)},
               {"hastriggers", Datum(ShowsTriggers(catalog, *table))},
               {"rowsecurity", Datum(table->stored.row_security())}});
-  }
-}
-
-void FillTableNames(const Catalog& catalog, Execution&, Rows& rows) {
-  for (const TablePtr& table : rows.AllRelations(catalog)) {
-    if (!table->is_table()) continue;
-    rows.Add({{"relid", Number(table->oid())},
-              {"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
-              {"relname", Text(table->name())}});
   }
 }
 
@@ -208,57 +171,26 @@ void FillCursors(const Catalog&, Execution& x, Rows& rows) {
   }
 }
 
-void FillAccessMethods(const Catalog&, Execution&, Rows& rows) {
-  rows.Add({{"oid", Number(2)}, {"amname", Text("heap")}, {"amtype", Letter('t')}});
-  rows.Add({{"oid", Number(403)}, {"amname", Text("btree")}, {"amtype", Letter('i')}});
-}
-
 void FillTablespaces(const Catalog&, Execution&, Rows& rows) {
   rows.Add({{"oid", Number(1663)},
             {"spcname", Text("pg_default")},
             {"spcowner", Number(kPostgresRole)}});
 }
 
-void FillCollations(const Catalog&, Execution&, Rows& rows) {
-  for (const auto& [oid, name] :
-       {std::pair(100, "default"), std::pair(950, "C"), std::pair(951, "POSIX")}) {
-    rows.Add({{"oid", Number(oid)},
-              {"collname", Text(name)},
-              {"collnamespace", Number(kPgCatalog)},
-              {"collowner", Number(kPostgresRole)},
-              {"collprovider", Letter(oid == 100 ? 'd' : 'c')},
-              {"collisdeterministic", Datum(true)},
-              {"collencoding", Number(-1)}});
+std::vector<const SystemRowSource*> RowSourcesOf(const Table& table) {
+  std::vector<const SystemRowSource*> out;
+  for (const auto list : {
+#define COT_ROW_SOURCES(name) name,
+#define COT_SESSION_FUNCTIONS(name)
+#include "sql/system/subjects.inc"
+#undef COT_SESSION_FUNCTIONS
+#undef COT_ROW_SOURCES
+       }) {
+    for (const SystemRowSource& source : list()) {
+      if (source.table == table.name()) out.push_back(&source);
+    }
   }
-}
-
-std::span<const SystemRowSource> CommonRowSources() {
-  static constexpr SystemRowSource kSources[] = {
-      {"pg_am", FillAccessMethods},
-      {"pg_attrdef", FillAttrdef},
-      {"pg_attribute", FillAttribute},
-      {"pg_class", FillClass},
-      {"pg_collation", FillCollations},
-      {"pg_constraint", FillConstraint},
-      {"pg_cursors", FillCursors},
-      {"pg_database", FillDatabase},
-      {"pg_depend", FillDepend},
-      {"pg_description", FillDescription},
-      {"pg_extension", FillExtension},
-      {"pg_index", FillIndex},
-      {"pg_indexes", FillIndexes},
-      {"pg_matviews", FillMaterializedViews},
-      {"pg_rewrite", FillRewrite},
-      {"pg_sequence", FillSequence},
-      {"pg_sequences", FillSequence},
-      {"pg_settings", FillSettings},
-      {"pg_statio_all_tables", FillTableNames},
-      {"pg_stats", FillStats},
-      {"pg_tables", FillTables},
-      {"pg_tablespace", FillTablespaces},
-      {"pg_views", FillViews},
-  };
-  return kSources;
+  return out;
 }
 
 std::string SystemKeyText(const Datum& value) {
@@ -267,16 +199,51 @@ std::string SystemKeyText(const Datum& value) {
 
 }  // namespace
 
+std::span<const SystemRowSource> CommonRowSources() {
+  static constexpr SystemRowSource kSources[] = {
+      {"pg_attrdef", FillAttrdef},
+      {"pg_attribute", FillAttribute},
+      {"pg_class", FillClass},
+      {"pg_constraint", FillConstraint},
+      {"pg_cursors", FillCursors},
+      {"pg_database", FillDatabase},
+      {"pg_depend", FillDepend},
+      {"pg_description", FillDescription},
+      {"pg_index", FillIndex},
+      {"pg_indexes", FillIndexes},
+      {"pg_matviews", FillMaterializedViews},
+      {"pg_rewrite", FillRewrite},
+      {"pg_sequence", FillSequence},
+      {"pg_sequences", FillSequence},
+      {"pg_stats", FillStats},
+      {"pg_tables", FillTables},
+      {"pg_tablespace", FillTablespaces},
+      {"pg_views", FillViews},
+  };
+  return kSources;
+}
+
 Batch SystemRows(const Table& table, Execution& x, std::optional<std::vector<TablePtr>> wanted) {
   Rows rows(table, std::move(wanted));
   const CatalogPtr catalog = x.session.catalog;
-  for (const auto list : {CommonRowSources, PrivilegeRowSources, RoutineRowSources, TableRowSources,
-                          TriggerRowSources, TypeRowSources}) {
-    for (const SystemRowSource& source : list()) {
-      if (source.table == table.name()) source.fill(*catalog, x, rows);
-    }
+  for (const SystemRowSource* source : RowSourcesOf(table)) {
+    if (source->fill != nullptr) source->fill(*catalog, x, rows);
   }
   return std::move(rows.all);
+}
+
+runtime::Task<SqlStatus> SystemRowCache::Load(const Table* table, Execution* x) {
+  if (tables_[table->oid()].loaded) co_return SqlStatus();
+  std::optional<Rows> rows;
+  for (const SystemRowSource* source : RowSourcesOf(*table)) {
+    if (source->load == nullptr) continue;
+    if (!rows) rows.emplace(*table).all = SystemRows(*table, *x);
+    COT_CO_TRY(co_await source->load(x, &*rows));
+  }
+  Computed& computed = tables_[table->oid()];
+  computed.loaded = true;
+  if (rows && !computed.all) computed.all = IndexedRows{.rows = std::move(rows->all)};
+  co_return SqlStatus();
 }
 
 const Batch& SystemRowCache::All(const Table& table, Execution& x) {

@@ -23,6 +23,8 @@ Batch SystemRows(const Table& table, Execution& execution,
 /// loop scans its table for each outer row.
 class SystemRowCache {
  public:
+  /// Waits for the rows of the sources that must be waited for. Call it before the others.
+  runtime::Task<SqlStatus> Load(const Table* table, Execution* execution);
   /// Valid as long as the cache.
   const Batch& All(const Table& table, Execution& execution);
   /// At least the rows that have one of the key's values. Requires: none of them is 0.
@@ -40,7 +42,8 @@ class SystemRowCache {
   struct Computed {
     std::optional<IndexedRows> all;
     std::optional<IndexedRows> of_no_relation;  // such as those of the built-in types
-    std::size_t keyed_rows = 0;                 // that were computed for single keys
+    bool loaded = false;
+    std::size_t keyed_rows = 0;  // that were computed for single keys
   };
   std::map<Oid, Computed> tables_;
 };

@@ -1,0 +1,80 @@
+#include "sql/bind/session_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/bind/routine_binder.h"
+#include "sql/run/session_functions.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// Whether a call with these types may mean the function; 0 stands for any type.
+bool SessionFunctionTakes(const SessionFunction& function, std::span<const Oid> types,
+                          const ObjectNames* names) {
+  const std::size_t most = function.arguments.size();
+  if (types.size() > most || types.size() + function.defaults < most) return false;
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    const Oid wanted = function.arguments[i];
+    if (wanted != 0 && types[i] != wanted && types[i] != type_oid::kUnknown &&
+        !CanCast(types[i], wanted, CastContext::kImplicit, names)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+ExprPtr MakeSessionCall(const SessionFunction& function, std::vector<ExprPtr> arguments,
+                        SessionState& session) {
+  ExprPtr out = Expr::Make(Expr::Kind::kSession, function.result, std::move(arguments));
+  out->session = &function;
+  if (function.result != type_oid::kRecord || function.outputs.empty()) return out;
+  std::vector<Field> fields;
+  fields.reserve(function.outputs.size());
+  for (const SessionFunction::Output& output : function.outputs)
+    fields.push_back({.name = std::string(output.name), .type = output.type});
+  out->modifier = session.record_types.ModifierOf(std::move(fields));
+  return out;
+}
+
+SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arguments,
+                                               int location) {
+  const auto named = SessionFunctionsNamed(name);
+  if (named.empty()) return ExprPtr();
+  std::vector<Oid> types;
+  for (const ExprPtr& argument : *arguments) types.push_back(TypeOf(*argument));
+  const SessionFunction* found = nullptr;
+  for (const SessionFunction* one : named) {
+    if (!SessionFunctionTakes(*one, types, context_->names.get())) continue;
+    const bool exact = std::ranges::equal(types, std::span(one->arguments).first(types.size()));
+    if (found == nullptr || exact) found = one;
+  }
+  if (found == nullptr) return ExprPtr();
+  if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name);
+      !storable && IsFunctionOfVersion11(*found)) {
+    return std::unexpected(std::move(storable.error()));
+  }
+  for (std::size_t i = 0; i < arguments->size(); ++i) {
+    ExprPtr& argument = (*arguments)[i];
+    if (found->arguments[i] == 0) {
+      COT_ASSIGN(argument, Settle(std::move(argument)));
+      if (!found->on_keys || TypeOf(*argument) == type_oid::kBytea) continue;
+      COT_ASSIGN(argument,
+                 Coerce(std::move(argument), type_oid::kText, -1, CastContext::kExplicit));
+    } else {
+      COT_ASSIGN(argument,
+                 Coerce(std::move(argument), found->arguments[i], -1, CastContext::kImplicit));
+    }
+  }
+  ExprPtr out = MakeSessionCall(*found, std::move(*arguments), session_);
+  if (found->set) out->location = location;
+  calls_redis_ = calls_redis_ || found->on_keys;
+  if (IsVolatile(*out)) ++volatiles_;
+  return out;
+}
+
+}  // namespace coterie::sql
