@@ -74,7 +74,7 @@ enum class Kind : std::uint8_t {
   kWindow,    ///< partition, keys: its order; calls. The input is sorted by both.
   kSort,      ///< keys; none: the whole input is read before a row is given
   kDistinct,  ///< the first row of those that are equal in the keys; fixed: of DISTINCT ON
-  kLimit,     ///< count, offset
+  kLimit,     ///< count, offset; keys: of WITH TIES, by which the input is sorted
   /// columns, types, operation, all; rows: the outputs of each input. UNION may have more than two.
   kSetOperation,
   /// columns, types, all; rows: the outputs of its first input, and of the step.

@@ -131,6 +131,8 @@ struct AggregateCall {
   Condition filter{};
   int place = 0;
   std::shared_ptr<const UserAggregate> user{};  ///< owns call.aggregate; null: that is built in
+  /// With `distinct`: the positions of the arguments that tell rows apart; empty: the own ones.
+  std::vector<std::size_t> distinct_by{};
 };
 
 /// A row for each group: its first one, with the keys and aggregates in places of their own.
@@ -170,6 +172,7 @@ struct WindowFrame {
   /// RANGE with offsets: what the order's only key is, as the frame's ends are told. `begin_offset`
   /// and `end_offset` are then where it begins and ends, or NULL for an invalid offset.
   ExprPtr value{};
+  enum class Exclusion : std::uint8_t { kNone, kCurrentRow, kGroup, kTies } exclusion{};
 };
 struct WindowCall {
   std::string name{};   ///< of one that is no aggregate
@@ -243,6 +246,8 @@ struct Limit final : Plan {
   PlanPtr inner;
   ExprPtr count{};   ///< null: all
   ExprPtr offset{};  ///< null: 0
+  /// WITH TIES: the rows that equal the last one in these keys are given too.
+  std::vector<SortKey> ties{};
   COT_PLAN_STEP;
 };
 
