@@ -3,10 +3,11 @@
 
     test/sql/peer $PWD/test/sql/regress.py $PWD/build/release/coterie /path/to/postgresql-15.x join with > report
 
-The source comes from `apt-get source postgresql-15`. test_setup.sql runs first unless --no-setup is given. A statement
-takes effect on both servers or on neither, so one refusal does not make later answers differ. EXPLAIN is skipped.
-Statements are equal if their rows, column names, types and SQLSTATE are. The notices of statements other than DDL are compared too.
-Exits with 1 after a crash, a hang or an internal error.
+The source comes from `apt-get source postgresql-15`. A name is that of a file in src/test/regress/sql or in
+contrib/*/sql; `btree_gin/inet` says which extension's. test_setup.sql runs first unless --no-setup is given.
+A statement takes effect on both servers or on neither, so one refusal does not make later answers differ.
+EXPLAIN is skipped. Statements are equal if their rows, column names, types and SQLSTATE are.
+The notices of statements other than DDL are compared too. Exits with 1 after a crash, a hang or an internal error.
 """
 import argparse
 import collections
@@ -54,7 +55,7 @@ DEFINITION = re.compile(r"(create|alter|drop|grant|revoke|comment|reassign|vacuu
 
 
 def statements(path):
-    """Yields (line, statement, data of COPY or None). Of psql's commands only `\\set filename` and `\\c` have an effect."""
+    """Yields (line, statement, data of COPY or None). Of psql's commands only `\\set filename`, `\\copy` and `\\c` have an effect."""
     text = path.read_text(errors="replace")
     text = re.sub(r"(?i)\b(database\s+)regression\b", r"\1postgres", text)
     at, depth, words, line, data_file, atomic = 0, 0, [], 0, None, False
@@ -65,6 +66,9 @@ def statements(path):
             continue
         if found := re.match(r"\\set filename :abs_srcdir '/(.*)'", token):
             data_file = path.parent.parent / found[1]
+        if found := re.match(r"\\copy\s+(.*?)\s+from\s+'(data/[^']*)'(.*)", token, re.I):
+            data = (path.parent.parent / found[2]).read_text()
+            yield text.count("\n", 0, at) + 1, f"COPY {found[1]} FROM STDIN{found[3].rstrip('; ')}", data
         if re.fullmatch(r"\\c(onnect)?(\s+-)*\s*", token):
             yield 0, RECONNECT, None
         if token.startswith("\\") and not token.startswith(("\\g", "\\;")) or token.startswith("\\getenv"):
@@ -189,8 +193,8 @@ def judge_result(text, got, right):
         outermost, nested = re.subn(r"\([^()]*\)", "", outermost)
     if got.rows != right.rows and re.search(r"\border\s+by\b", outermost, re.I):
         return "order"
-    # Types that users define have other numbers.
-    headers = [[(name, min(oid, 16384)) for name, oid in answer.header] for answer in (got, right)]
+    # The types of users and extensions have other numbers.
+    headers = [[(name, min(oid, 10000)) for name, oid in answer.header] for answer in (got, right)]
     return "same" if headers[0] == headers[1] else "header"
 
 
@@ -230,9 +234,11 @@ class Replay:
 
     def run(self, name):
         source = self.options.source
-        found = [folder / f"{name}.sql" for folder in (source / "src/test/regress/sql", source)]
+        found = [folder / f"{name}.sql" for folder in (source / "src/test/regress/sql", source, *source.glob("contrib/*/sql"))]
+        if "/" in name:
+            found = [source / "contrib" / Path(name).parent / "sql" / f"{Path(name).name}.sql"]
         path = next((path for path in found if path.exists()), found[0])
-        output = path.parent.parent / "expected" / f"{name}.out"
+        output = path.parent.parent / "expected" / f"{path.stem}.out"
         expected = output.read_text(errors="replace") if output.exists() else None
         counts, diverged = collections.Counter(), False
         self.connect()

@@ -83,6 +83,8 @@ class ObjectNames {
   virtual TypeRef BaseOfDomain(Oid domain) const = 0;
   /// Of a row type or a domain over one; null: there is no such type.
   virtual RowShapePtr ShapeOf(Oid type) const = 0;
+  /// The subtype of a user's range or multirange type; 0: there is no such type.
+  virtual Oid SubtypeOfRange(Oid /*type*/) const { return 0; }
   /// Those that users defined (search/configuration.h); null: there is none.
   virtual std::shared_ptr<const SearchConfiguration> SearchConfigurationOf(Oid) const {
     return nullptr;
