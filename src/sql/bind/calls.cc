@@ -8,7 +8,6 @@
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/set_functions.h"
-#include "sql/run/session_functions.h"
 #include "sql/types/coercion.h"
 #include "sql/types/function_versions.h"
 #include "sql/types/names.h"
@@ -19,20 +18,6 @@ namespace coterie::sql {
 using Kind = Expr::Kind;
 
 namespace {
-
-/// Whether a call with these types may mean the function; 0 stands for any type.
-bool Takes(const SessionFunction& function, std::span<const Oid> types, const ObjectNames* names) {
-  const std::size_t most = function.arguments.size();
-  if (types.size() > most || types.size() + function.defaults < most) return false;
-  for (std::size_t i = 0; i < types.size(); ++i) {
-    const Oid wanted = function.arguments[i];
-    if (wanted != 0 && types[i] != wanted && types[i] != type_oid::kUnknown &&
-        !CanCast(types[i], wanted, CastContext::kImplicit, names)) {
-      return false;
-    }
-  }
-  return true;
-}
 
 constexpr std::array<std::string_view, 11> kWindowFunctions = {
     "row_number", "rank", "dense_rank",  "percent_rank", "cume_dist", "ntile",
@@ -55,39 +40,6 @@ SqlStatus CheckNoAggregateClauses(const PgQuery__FuncCall& call) {
 }
 
 }  // namespace
-
-SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arguments, int) {
-  std::vector<Oid> types;
-  for (const ExprPtr& argument : *arguments) types.push_back(TypeOf(*argument));
-  const SessionFunction* found = nullptr;
-  for (const auto& all :
-       {SessionFunctions(), CatalogFunctions(), SequenceFunctions(), SharedFunctions()}) {
-    for (const SessionFunction& one : all) {
-      if (one.name != name || !Takes(one, types, context_->names.get())) continue;
-      const bool exact = std::ranges::equal(types, std::span(one.arguments).first(types.size()),
-                                            [](Oid is, Oid wanted) { return is == wanted; });
-      if (found == nullptr || exact) found = &one;
-    }
-  }
-  if (found == nullptr) return ExprPtr();
-  for (std::size_t i = 0; i < arguments->size(); ++i) {
-    ExprPtr& argument = (*arguments)[i];
-    if (found->arguments[i] == 0) {
-      COT_ASSIGN(argument, Settle(std::move(argument)));
-      if (!found->on_keys || TypeOf(*argument) == type_oid::kBytea) continue;
-      COT_ASSIGN(argument,
-                 Coerce(std::move(argument), type_oid::kText, -1, CastContext::kExplicit));
-    } else {
-      COT_ASSIGN(argument,
-                 Coerce(std::move(argument), found->arguments[i], -1, CastContext::kImplicit));
-    }
-  }
-  ExprPtr out = Expr::Make(Kind::kSession, found->result, std::move(*arguments));
-  out->session = found;
-  calls_redis_ = calls_redis_ || found->on_keys;
-  if (IsVolatile(*out)) ++volatiles_;
-  return out;
-}
 
 SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, int location) {
   COT_ASSIGN(ExprPtr session, BindSessionFunction(name, &arguments, location));

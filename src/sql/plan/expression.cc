@@ -254,7 +254,8 @@ void ForEachPlace(const Expr& e, const std::function<void(Place)>& visit) {
 bool IsFixed(const Expr& e) {
   if (e.kind == Kind::kSlot || !e.captures.empty()) return false;
   if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return false;
-  if (e.kind == Kind::kSession && (e.session->ask != nullptr || IsVolatileRoutineCall(e)))
+  if (e.kind == Kind::kSession &&
+      (e.session->ask != nullptr || e.session->is_volatile || IsVolatileRoutineCall(e)))
     return false;
   return std::ranges::all_of(e.arguments, [](const ExprPtr& a) { return IsFixed(*a); });
 }
@@ -275,6 +276,7 @@ bool IsImmutableRoutineCall(const Expr& e) {
 
 bool ReturnsSet(const Expr& e) {
   if (e.routine != nullptr) return e.routine->function->set();
+  if (e.kind == Kind::kSession) return e.session->set;
   return e.kind == Kind::kCall && e.call.function->set;
 }
 
@@ -282,8 +284,7 @@ bool IsVolatileCall(const Expr& e) {
   if (e.kind == Kind::kCall) return e.call.function->volatility == 'v';
   if (e.kind != Kind::kSession) return false;
   if (e.routine != nullptr) return IsVolatileRoutineCall(e);
-  return e.session->ask != nullptr || e.session->name == "set_config" ||
-         e.session->name == "pg_notify";
+  return e.session->ask != nullptr || e.session->is_volatile || e.session->name == "pg_notify";
 }
 
 bool IsVolatile(const Expr& e) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "runtime/task.h"
+#include "sql/run/session_function.h"
 #include "sql/types/function.h"
 
 namespace coterie::sql {
@@ -42,21 +43,6 @@ struct Place {
   int depth;
   int slot;
   friend auto operator<=>(const Place&, const Place&) = default;
-};
-
-/// What looks at the session, the catalog or the keyspace, and so is no Function of types/.
-struct SessionFunction {
-  std::string_view name;
-  std::vector<Oid> arguments;
-  Oid result;
-  bool strict = true;
-  std::size_t defaults = 0;  ///< so many of the last arguments may be left out
-  /// It does a command on keys of the database's keyspace, as a part of the transaction: it writes,
-  /// and takes its arguments as texts or bytes.
-  bool on_keys = false;
-  // One of these.
-  SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;
-  runtime::Task<SqlResult<Datum>> (*ask)(Row arguments, Execution* execution) = nullptr;
 };
 
 struct Expr;
