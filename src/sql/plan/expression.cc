@@ -138,6 +138,7 @@ ExprPtr Let::Share(ExprPtr value) {
   if (IsCheapToRepeat(*value)) return value;
   ExprPtr out = Expr::Make(Kind::kBound, value->type);
   out->modifier = value->modifier;
+  out->collation = DerivationOf(*value);
   out->location = value->location;
   out->place.slot = static_cast<int>(values_.size());
   values_.push_back(std::move(value));

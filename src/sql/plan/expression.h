@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,6 +36,45 @@ enum class Comparison : std::uint8_t {
   kLessEqual,
   kGreater,
   kGreaterEqual,
+};
+
+/// Whether the comparison holds of two values whose `order` is < 0, 0 or > 0.
+inline bool Holds(Comparison comparison, int order) {
+  switch (comparison) {
+    case Comparison::kEqual:
+      return order == 0;
+    case Comparison::kNotEqual:
+      return order != 0;
+    case Comparison::kLess:
+      return order < 0;
+    case Comparison::kLessEqual:
+      return order <= 0;
+    case Comparison::kGreater:
+      return order > 0;
+    case Comparison::kGreaterEqual:
+      return order >= 0;
+  }
+  std::unreachable();
+}
+
+/// The collation of a text, and how firmly it has that [PG15 §24.2.2].
+struct Derivation {
+  /// When operands are combined, the later one wins.
+  enum class Strength : std::uint8_t {
+    kNone,           ///< the default collation
+    kIndeterminate,  ///< a subquery's column with a conflict: any other operand decides
+    kImplicit,
+    kConflict,  ///< of two implicit collations
+    kExplicit,
+    kLocale,  ///< not a value: the constant that tells a function which ICU locale to use
+  };
+  Oid oid = 0;
+  Strength strength = Strength::kNone;
+
+  /// That of a column or a domain; 0: the default.
+  static Derivation Implicit(Oid collation) {
+    return {.oid = collation, .strength = collation == 0 ? Strength::kNone : Strength::kImplicit};
+  }
 };
 
 /// A place in the row of the query that is `depth` further out. Until its statement is planned,
@@ -90,6 +130,9 @@ struct Expr {
   Kind kind;
   Oid type = 0;
   std::int32_t modifier = -1;
+  /// Only where it does not follow from the arguments; see DerivationOf. It has no effect once the
+  /// statement is bound.
+  Derivation collation{};
   std::vector<ExprPtr> arguments{};
   Datum value{};
   Place place{};
@@ -135,6 +178,20 @@ class Let {
  private:
   std::vector<ExprPtr> values_;
 };
+
+/// Whether values of the type, or its elements, have a collation.
+bool IsCollatable(Oid type);
+/// Of its value. An explicit collation wins over an implicit one, and that over the default.
+Derivation DerivationOf(const Expr& expression);
+/// Of an operation on the values. Of two explicit collations, the first one is taken.
+Derivation DerivationOf(std::span<const ExprPtr> operands);
+/// The same for two operands.
+Derivation Combined(Derivation a, Derivation b);
+/// Whether the collations differ, and may not be mixed. Those that earlier releases accepted and
+/// ignored may: "default", "C", "POSIX" and "ucs_basic".
+bool AreInConflict(Oid a, Oid b);
+/// A slot in which `value` has been computed.
+ExprPtr SlotFor(int slot, const Expr& value);
 
 /// Text that is the same for expressions that mean the same, and that people can read.
 std::string TextOf(const Expr& expression);

@@ -55,24 +55,6 @@ bool FitsIntegerType(Oid type, std::int64_t value) {
   return type == type_oid::kInt8 || std::in_range<std::int16_t>(value);
 }
 
-bool Satisfies(Comparison comparison, int order) {
-  switch (comparison) {
-    case Comparison::kEqual:
-      return order == 0;
-    case Comparison::kNotEqual:
-      return order != 0;
-    case Comparison::kLess:
-      return order < 0;
-    case Comparison::kLessEqual:
-      return order <= 0;
-    case Comparison::kGreater:
-      return order > 0;
-    case Comparison::kGreaterEqual:
-      break;
-  }
-  return order >= 0;
-}
-
 /// Assigning a Datum visits both variants, which costs more than the arithmetic. A number or a
 /// Boolean has nothing to destroy.
 template <class Scalar>
@@ -194,7 +176,7 @@ class DirectEvaluator {
       std::int64_t b = 0;
       if (!Integer(*e.arguments[0], depth, &a) || !Integer(*e.arguments[1], depth, &b))
         return false;
-      *out = Satisfies(e.comparison, a < b ? -1 : static_cast<int>(a > b));
+      *out = Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b));
       return true;
     }
     if (e.compared != type_oid::kText) return false;
@@ -203,7 +185,7 @@ class DirectEvaluator {
     // The time for long texts has to be counted.
     if (a == nullptr || b == nullptr || !a->is_text() || !b->is_text() || a->sharers() > 0)
       return false;
-    *out = Satisfies(e.comparison, a->text().compare(b->text()));
+    *out = Holds(e.comparison, a->text().compare(b->text()));
     return true;
   }
 

@@ -22,24 +22,6 @@ namespace {
 
 using Kind = Expr::Kind;
 
-bool Holds(Comparison comparison, int order) {
-  switch (comparison) {
-    case Comparison::kEqual:
-      return order == 0;
-    case Comparison::kNotEqual:
-      return order != 0;
-    case Comparison::kLess:
-      return order < 0;
-    case Comparison::kLessEqual:
-      return order <= 0;
-    case Comparison::kGreater:
-      return order > 0;
-    case Comparison::kGreaterEqual:
-      return order >= 0;
-  }
-  std::unreachable();
-}
-
 /// The value where it is kept, or in `scratch`: comparing two texts copies neither.
 const Datum& Look(const Expr& e, const Frame& frame, Execution& x, Datum& scratch) {
   if (e.kind == Kind::kConstant) return e.value;
