@@ -137,13 +137,16 @@ class Binder {
                                            Privileges command, PolicyClause clause);
 
  private:
+  friend class CollationBinder;
   friend class DomainBinder;
   friend class FunctionRowsBinder;
+  friend class OrderedSetBinder;
   friend class RoutineBinder;
   friend class RoutineInliner;
   friend class RowBinder;
   friend class SearchCycleBinder;
   friend class SubscriptBinder;
+  friend class SystemColumnBinder;
   friend class TriggerBinder;
   friend class WriteBinder;
   friend class WriteTarget;
@@ -296,6 +299,8 @@ class Binder {
 
   // coerce.cc
   Oid TypeOf(const Expr& expression) const;
+  /// Error: 0A000, not all nodes know the type yet.
+  SqlStatus CheckTypeVersion(Oid type) const;
   SqlResult<ExprPtr> CoerceLiteral(ExprPtr value, Oid type, std::int32_t modifier,
                                    CastContext context);
   SqlResult<ExprPtr> CoerceColumn(ExprPtr value, const catalog::Column& column);
@@ -377,6 +382,8 @@ class Binder {
     bool on = false;
     ExprPtr count{};  // of LIMIT and OFFSET; null: there is none
     ExprPtr offset{};
+    bool with_ties = false;
+    std::vector<SortKey> ties{};  // the keys of WITH TIES as columns, once they are sorted by
   };
   SqlResult<Ordering> BindOrder(const PgQuery__SelectStmt& select, std::vector<Target>* targets);
   SqlResult<int> BindSortTarget(const Node* node, std::vector<Target>* targets, std::size_t shown);

@@ -5,10 +5,12 @@
 
 #include "base/feature.h"
 #include "sql/bind/type_binders.h"
+#include "sql/catalog/built_in_types.h"
 #include "sql/parse/parser.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 #include "sql/types/arrays.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 #include "sql/types/value_parts.h"
@@ -85,6 +87,13 @@ Oid Binder::TypeOf(const Expr& expression) const {
   if (expression.kind != Kind::kParameter) return expression.type;
   const Oid settled = parameters_[static_cast<std::size_t>(expression.place.slot)];
   return settled == 0 ? type_oid::kUnknown : settled;
+}
+
+SqlStatus Binder::CheckTypeVersion(Oid type) const {
+  if (!IsTypeOfVersion11(type) || session_.database.host.has_feature(Feature::kSqlMoreBuiltins))
+    return {};
+  return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
+                                     FormatType(type, -1)));
 }
 
 SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier,
@@ -243,8 +252,9 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     return found;
   }
   const std::string_view word = LastWord(names);
-  const Type* const known =
-      names.size() > 1 && WordOf(names[0]) != "pg_catalog" ? nullptr : FindType(word);
+  const Type* const known = names.size() == 1 ? FindUnqualifiedBuiltInType(word, *context_->names)
+                            : WordOf(names[0]) == "pg_catalog" ? FindType(word)
+                                                               : nullptr;
   Oid type = known == nullptr ? 0 : known->oid;
   if (known == nullptr) {
     std::vector<std::string> words;
@@ -274,6 +284,7 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
   if (out.type == 0) {
     return Refuse("42704", fmt::format("type \"{}[]\" does not exist", word), name.location);
   }
+  COT_TRY(CheckTypeVersion(out.type));
   return out;
 }
 

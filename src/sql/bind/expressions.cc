@@ -149,8 +149,13 @@ SqlResult<ExprPtr> Binder::BindConstant(const PgQuery__AConst& constant) {
     case PG_QUERY__A__CONST__VAL_SVAL:
       out->value = Datum::Text(constant.sval->sval);
       break;
-    default:
-      return Refuse("0A000", "bit strings are not supported", constant.location);
+    default: {
+      COT_TRY(CheckTypeVersion(type_oid::kBit));
+      out->type = type_oid::kBit;
+      auto bits = FromText(out->type, -1, constant.bsval->bsval, context_->call.style);
+      if (!bits) return std::unexpected(At(std::move(bits.error()), constant.location));
+      out->value = std::move(*bits);
+    }
   }
   return out;
 }

@@ -104,6 +104,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   auto call = ResolveOperator(sign, left_type, TypeOf(*right), context_->names.get());
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (IsFunctionOfVersion11(call->function->oid)) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
+  COT_TRY(CheckTypeVersion(call->result));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));
   arguments.push_back(std::move(right));

@@ -45,6 +45,9 @@ struct Source {
   bool nullable = false;       ///< an outer join may find no row of it
   bool scalar = false;         ///< a function whose only column is also its whole row
   bool recursive = false;      ///< the working table of a recursive query
+  bool gives_keys = false;     ///< a table whose scan can give its rows' keys, for ctid
+  bool reads_keys = false;     ///< the statement needs them
+  ExprPtr xmax{};              ///< only in the RETURNING of an INSERT
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.
