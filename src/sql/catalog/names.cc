@@ -8,8 +8,12 @@
 #include <utility>
 
 #include "base/status.h"
+#include "sql/catalog/built_in_types.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
+#include "sql/catalog/search_objects.h"
 #include "sql/catalog/type_nesting.h"
+#include "sql/types/arrays.h"
 #include "sql/types/enums.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
@@ -26,6 +30,9 @@ std::string Joined(const std::vector<std::string>& name) {
   for (const std::string& word : name) out += (out.empty() ? "" : ".") + word;
   return out;
 }
+
+/// As DefiningType, also for the types of extensions.
+Oid NamedTypeOf(Oid type) { return EntryOfMember(DefiningType(type)); }
 
 }  // namespace
 
@@ -79,6 +86,8 @@ bool CatalogNames::IsVisible(Oid relation) const {
 Oid CatalogNames::TypeIn(Oid schema, std::string_view name) const {
   if (const EnumPtr type = catalog_->FindEnum(schema, name)) return type->oid();
   if (const DomainPtr type = catalog_->FindDomain(schema, name)) return type->oid();
+  if (const ObjectPtr type = catalog_->FindObject(ObjectKind::kType, schema, name))
+    return type->oid();
   const TablePtr table = catalog_->Find(schema, name);
   return table == nullptr ? 0 : table->stored.row_type();
 }
@@ -86,6 +95,8 @@ Oid CatalogNames::TypeIn(Oid schema, std::string_view name) const {
 CatalogNames::Name CatalogNames::OfType(Oid type) const {
   if (const EnumPtr own = catalog_->FindEnum(type)) return {own->schema(), own->name()};
   if (const DomainPtr own = catalog_->FindDomain(type)) return {own->schema(), own->name()};
+  if (const ObjectPtr own = catalog_->FindObject(type); own && KindOf(*own) == ObjectKind::kType)
+    return {own->schema(), own->name()};
   const TablePtr table = IsRowType(type) ? catalog_->FindRowType(type) : nullptr;
   return table == nullptr ? Name{} : Name{table->stored.schema(), table->name()};
 }
@@ -98,18 +109,19 @@ Oid CatalogNames::LookUpType(const std::vector<std::string>& name) const {
   while (word.ends_with("[]")) word.remove_suffix(2);
   for (const Oid schema : schemas) {
     if (schema == 0) continue;
-    if (const Oid type = TypeIn(schema, word)) return array ? PartnerOf(type) : type;
+    if (const Oid type = TypeIn(schema, word)) return array ? ArrayTypeOf(type) : type;
     // pg_type calls an array so.
     if (const Oid element = word.starts_with('_') ? TypeIn(schema, word.substr(1)) : 0)
-      return PartnerOf(element);
+      return ArrayTypeOf(element);
   }
   return 0;
 }
 
 bool CatalogNames::IsTypeVisible(Oid type) const {
-  const Name name = OfType(DefiningType(type));
+  const Name name = OfType(NamedTypeOf(type));
   if (name.schema == 0) return true;
-  return sql::FindType(name.name) == nullptr && LookUpType({name.name}) == DefiningType(type);
+  return FindUnqualifiedBuiltInType(name.name, *this) == nullptr &&
+         LookUpType({name.name}) == NamedTypeOf(type);
 }
 
 TypeRef CatalogNames::BaseOfDomain(Oid domain) const {
@@ -129,13 +141,18 @@ RowShapePtr CatalogNames::ShapeOf(Oid type) const {
   return table == nullptr ? nullptr : table->shape;
 }
 
+Oid CatalogNames::SubtypeOfRange(Oid type) const {
+  const ObjectPtr range = catalog_->FindObject(type);
+  return range == nullptr ? 0 : range->range().subtype();
+}
+
 bool CatalogNames::IsOrdered(Oid type) const {
   if (!IsOfCatalog(type) || IsEnum(type)) return sql::IsOrdered(type);
   return std::ranges::all_of(TypesWithin(*catalog_, type), sql::IsOrdered);
 }
 
 std::string CatalogNames::TypeName(Oid type, std::int32_t modifier) const {
-  if (!IsOfCatalog(type)) return FormatType(type, modifier);
+  if (!IsOfCatalog(type) && !IsExtensionMember(type)) return FormatType(type, modifier);
   const std::string name = NameOf(type_oid::kRegtype, type);
   return name.empty() ? "???" : name;
 }
@@ -213,15 +230,16 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
     const catalog::EnumValue& value = type->values(static_cast<int>(object) - 1);
     return HeldEnum(value.place(), value.label());
   }
+  if (IsSearchRegType(reg_type)) return ShownSearchObjectName(*this, reg_type, object);
   if (reg_type == kRegnamespace) return Quoted(catalog_->SchemaName(object));
   if (reg_type == kRegrole && roles != nullptr) return roles->NameOfRole(object);
   if (reg_type == kRegrole) return object == kPostgresRole ? "postgres" : "";
   if (reg_type == type_oid::kRegtype) {
-    const Name name = OfType(DefiningType(object));
+    const Name name = OfType(NamedTypeOf(object));
     if (name.schema == 0) return {};
     const std::string schema =
         IsTypeVisible(object) ? "" : Quoted(catalog_->SchemaName(name.schema)) + ".";
-    return schema + Quoted(name.name) + (IsCatalogArray(object) ? "[]" : "");
+    return schema + Quoted(name.name) + (NamedTypeOf(object) != object ? "[]" : "");
   }
   if (reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure) {
     const FunctionPtr function = catalog_->FindFunction(object);
@@ -288,6 +306,7 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   if (read.ec == std::errc() && read.ptr == text.data() + text.size()) return number;
   if (reg_type == type_oid::kRegprocedure) return LookUpProcedure(text);
   COT_ASSIGN(const std::vector<std::string> name, SplitName(text));
+  if (IsSearchRegType(reg_type)) return FindSearchObject(*this, SearchKindOf(reg_type), name);
   if (reg_type == kRegnamespace) {
     if (const Oid schema = catalog_->SchemaOf(name.back())) return schema;
     return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name.back()));
@@ -298,8 +317,10 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
     return Refuse("42704", fmt::format("role \"{}\" does not exist", name.back()));
   }
   if (reg_type == type_oid::kRegtype) {
-    const bool builtin = name.size() == 1 || name[name.size() - 2] == "pg_catalog";
-    if (const Type* const type = builtin ? sql::FindType(name.back()) : nullptr) return type->oid;
+    const Type* const type = name.size() == 1 ? FindUnqualifiedBuiltInType(name.back(), *this)
+                             : name[name.size() - 2] == "pg_catalog" ? sql::FindType(name.back())
+                                                                     : nullptr;
+    if (type != nullptr) return type->oid;
     if (const Oid own = LookUpType(name)) return own;
     return Refuse("42704", fmt::format("type \"{}\" does not exist", text));
   }

@@ -34,6 +34,7 @@ class CatalogNames final : public ObjectNames {
   /// For regrole. It outlives this; null: only `postgres` is known.
   const RoleNames* roles = nullptr;
   const Catalog& objects() const { return *catalog_; }
+  const std::vector<Oid>& path() const { return path_; }
   /// Null: it does not replay.
   const catalog::Bindings* bound() const { return bound_; }
 
@@ -41,6 +42,9 @@ class CatalogNames final : public ObjectNames {
   SqlResult<Oid> Find(Oid reg_type, std::string_view text) const override;
   TypeRef BaseOfDomain(Oid domain) const override;
   RowShapePtr ShapeOf(Oid type) const override;
+  Oid SubtypeOfRange(Oid type) const override;
+  std::shared_ptr<const SearchConfiguration> SearchConfigurationOf(Oid oid) const override;
+  std::shared_ptr<const SearchDictionary> SearchDictionaryOf(Oid oid) const override;
   /// Whether its values can be sorted and compared. Unlike sql::IsOrdered, it looks into row types.
   bool IsOrdered(Oid type) const;
 
@@ -48,8 +52,12 @@ class CatalogNames final : public ObjectNames {
   Oid FindRelation(const std::vector<std::string>& name) const;
   /// Whether its name alone means it.
   bool IsVisible(Oid relation) const;
-  /// An enum, a domain, a row type, or the array of one; 0: there is none.
+  /// A type of a user or an extension, or the array of one; 0: there is none.
   Oid FindType(const std::vector<std::string>& name) const;
+  /// The same without recording it.
+  Oid PeekType(const std::vector<std::string>& name) const {
+    return bound_ != nullptr ? BoundTo("t", name) : LookUpType(name);
+  }
   bool IsTypeVisible(Oid type) const;
   /// As format_type tells it, also of types that only the catalog has.
   std::string TypeName(Oid type, std::int32_t modifier = -1) const;
@@ -78,6 +86,11 @@ class CatalogNames final : public ObjectNames {
   /// Whether a call by that name may be of the function, given fitting arguments.
   bool MayMean(const std::vector<std::string>& name, const catalog::Function& function) const;
   void NoteFunction(const std::vector<std::string>& name, Oid function) const;
+  /// 0: nothing. `kind`: as catalog::Bindings::Name has it.
+  Oid BoundTo(std::string_view kind, const std::vector<std::string>& words) const;
+  /// Null: it does not record, or the object is built in.
+  catalog::Bindings::Name* Record(std::string_view kind, const std::vector<std::string>& words,
+                                  Oid oid) const;
 
  private:
   struct Name {
@@ -88,16 +101,11 @@ class CatalogNames final : public ObjectNames {
   /// Find and FindType along the path, whatever is recorded or replayed.
   SqlResult<Oid> LookUp(Oid reg_type, std::string_view text) const;
   Oid LookUpType(const std::vector<std::string>& name) const;
-  /// An enum, a domain or a row type; 0: the schema has none of that name.
+  /// A type that is not an array; 0: the schema has none of that name.
   Oid TypeIn(Oid schema, std::string_view name) const;
   /// Of such a type; its schema is 0 if there is none.
   Name OfType(Oid type) const;
   SqlResult<Oid> LookUpProcedure(std::string_view text) const;
-  /// 0: nothing. `kind`: as catalog::Bindings::Name has it.
-  Oid BoundTo(std::string_view kind, const std::vector<std::string>& words) const;
-  /// Null: it does not record, or the object is built in.
-  catalog::Bindings::Name* Record(std::string_view kind, const std::vector<std::string>& words,
-                                  Oid oid) const;
 
   const CatalogPtr catalog_;
   const std::vector<Oid> path_;

@@ -3,6 +3,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
+#include "sql/types/ranges/range_types.h"
 
 // Two families of types that stand for any: all anyelements of a call are one type, and all
 // anycompatibles are turned into one [PG15 §38.2.5].
@@ -13,12 +14,11 @@ namespace {
 using namespace type_oid;
 
 bool IsCompatible(Oid type) {
-  return type == kAnycompatible || type == kAnycompatiblearray || type == kAnycompatiblenonarray;
+  return type == kAnycompatible || type == kAnycompatiblearray || type == kAnycompatiblenonarray ||
+         type == kAnycompatiblerange || type == kAnycompatiblemultirange;
 }
-/// There are no range types yet, so no argument matches these.
-bool IsRangeOfAny(Oid type) {
-  return type == kAnyrange || type == kAnymultirange || type == kAnycompatiblerange ||
-         type == kAnycompatiblemultirange;
+bool IsMultirangeOfAny(Oid type) {
+  return type == kAnymultirange || type == kAnycompatiblemultirange;
 }
 bool IsArrayOfAny(Oid type) { return type == kAnyarray || type == kAnycompatiblearray; }
 bool IsArray(Oid type) { return ElementOf(type) != 0 && CategoryOf(type) == 'A'; }
@@ -27,6 +27,9 @@ bool IsArray(Oid type) { return ElementOf(type) != 0 && CategoryOf(type) == 'A';
 struct Settled {
   Oid element = 0;     ///< 0: nothing says so
   Oid compatible = 0;  ///< the same
+  // The range types of the two families, which also decide their multirange types.
+  Oid range = 0;
+  Oid compatible_range = 0;
 };
 
 std::unexpected<SqlError> Mismatch(std::string message) {
@@ -42,12 +45,26 @@ SqlStatus SetElement(Oid element, Oid given, Settled& settled) {
   return {};
 }
 
+/// Returns the subtype; 0: only the catalog knows it, and there are no `names`. Error: 42804.
+SqlResult<Oid> SetRange(Oid given, Oid declared, const ObjectNames* names, Settled& settled) {
+  const Oid type = BaseType(given, names);
+  const bool many = IsMultirangeOfAny(declared);
+  if (many ? !IsMultirange(type) : !IsRange(type)) {
+    return Mismatch(fmt::format("argument declared {} is not a {} type but type {}",
+                                FormatType(declared, -1), many ? "multirange" : "range",
+                                FormatType(given, -1)));
+  }
+  Oid& range = IsCompatible(declared) ? settled.compatible_range : settled.range;
+  if (range != 0 && range != RangeOf(type)) {
+    return Mismatch(
+        fmt::format("arguments declared \"{}\" are not all alike", FormatType(declared, -1)));
+  }
+  range = RangeOf(type);
+  return SubtypeOf(type, names);
+}
+
 /// The type of an array's elements, or of what stands by itself. Error: 42804.
 SqlResult<Oid> ElementGiven(Oid given, Oid declared, const ObjectNames* names) {
-  if (IsRangeOfAny(declared)) {
-    return Mismatch(fmt::format("argument declared {} is not a range type but type {}",
-                                FormatType(declared, -1), FormatType(given, -1)));
-  }
   if (!IsArrayOfAny(declared)) {
     const bool not_array = declared == kAnynonarray || declared == kAnycompatiblenonarray;
     if (not_array && IsArray(given)) {
@@ -74,8 +91,11 @@ SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> decla
     if (!IsPolymorphic(declared[i])) continue;
     any_compatible |= IsCompatible(declared[i]);
     if (given[i] == kUnknown) continue;
-    const auto element = ElementGiven(given[i], declared[i], names);
+    const auto element = IsPolymorphicRange(declared[i])
+                             ? SetRange(given[i], declared[i], names, settled)
+                             : ElementGiven(given[i], declared[i], names);
     if (!element) return std::unexpected(element.error());
+    if (*element == 0) continue;
     if (IsCompatible(declared[i])) {
       compatible.push_back(*element);
     } else if (auto set = SetElement(*element, given[i], settled); !set) {
@@ -89,14 +109,29 @@ SqlResult<Settled> Settle(std::span<const Oid> given, std::span<const Oid> decla
   } else if (any_compatible) {
     settled.compatible = kText;
   }
+  // A range cannot be converted, so the other arguments must convert to its subtype.
+  if (const Oid subtype =
+          settled.compatible_range == 0 ? 0 : SubtypeOf(settled.compatible_range, names);
+      subtype != 0 && subtype != settled.compatible) {
+    return Mismatch(fmt::format("anycompatiblerange type {} does not match anycompatible type {}",
+                                FormatType(settled.compatible_range, -1),
+                                FormatType(settled.compatible, -1)));
+  }
   return settled;
 }
 
 /// Error: 42804, nothing says what it stands for; 42704, there are no arrays of that.
 SqlResult<Oid> Actual(Oid declared, const Settled& settled) {
   if (!IsPolymorphic(declared)) return declared;
+  if (IsPolymorphicRange(declared)) {
+    const Oid range = IsCompatible(declared) ? settled.compatible_range : settled.range;
+    if (range != 0) return IsMultirangeOfAny(declared) ? MultirangeOf(range) : range;
+    return Mismatch(
+        fmt::format("could not determine polymorphic type {} because input has type unknown",
+                    FormatType(declared, -1)));
+  }
   const Oid element = IsCompatible(declared) ? settled.compatible : settled.element;
-  if (element == 0 || IsRangeOfAny(declared)) {
+  if (element == 0) {
     return Mismatch("could not determine polymorphic type because input has type unknown");
   }
   if (!IsArrayOfAny(declared)) return element;
@@ -110,7 +145,7 @@ SqlResult<Oid> Actual(Oid declared, const Settled& settled) {
 
 bool IsPolymorphic(Oid type) {
   return type == kAnyelement || type == kAnyarray || type == kAnynonarray || type == kAnyenum ||
-         IsCompatible(type) || IsRangeOfAny(type);
+         IsCompatible(type) || IsPolymorphicRange(type);
 }
 
 bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared,

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "sql/types/coercion.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -129,6 +130,22 @@ SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given
   return call;
 }
 
+/// Overloads of format version 11 make some calls ambiguous that had one meaning before, such as
+/// trunc('1.5'). Those keep it. `tied`: what Select has left of `all`.
+std::optional<FunctionCall> ResolveAsVersion10(Candidates all, const Candidates& tied,
+                                               std::span<const Oid> given,
+                                               const ObjectNames* names) {
+  const auto is_new = [](const Candidate& c) {
+    return IsFunctionOfVersion11(c.function != nullptr ? c.function->oid : c.aggregate->oid);
+  };
+  if (std::ranges::none_of(tied, is_new)) return std::nullopt;
+  std::erase_if(all, is_new);
+  Select(all, given, names);
+  if (all.size() != 1) return std::nullopt;
+  SqlResult<FunctionCall> call = Complete(std::move(all[0]), given, names);
+  return call ? std::optional(std::move(*call)) : std::nullopt;
+}
+
 std::optional<Candidate> CandidateOf(const Function& function, std::size_t count, bool gathered) {
   const std::span<const Oid> declared = function.arguments;
   Candidate candidate{.function = &function,
@@ -240,6 +257,9 @@ SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const O
   }
   Select(candidates, arguments, names);
   if (candidates.size() == 1) return Complete(std::move(candidates[0]), arguments, names);
+  if (auto call = ResolveAsVersion10(CandidatesOf(name, arguments.size(), gathered), candidates,
+                                     arguments, names))
+    return std::move(*call);
   auto error = Explain(!candidates.empty(), "function", Shown(name, arguments));
   error.error().message = fmt::format("function {} {}", Shown(name, arguments),
                                       candidates.empty() ? "does not exist" : "is not unique");
@@ -263,12 +283,17 @@ SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid rig
     if (row.left == assumed_left && row.right == assumed_right)
       return Complete(candidate_of(row), given, names);
   }
-  Candidates candidates;
-  for (const Operator& row : named) {
-    if ((row.left == 0) == prefix) candidates.push_back(candidate_of(row));
-  }
+  const auto all = [&] {
+    Candidates out;
+    for (const Operator& row : named) {
+      if ((row.left == 0) == prefix) out.push_back(candidate_of(row));
+    }
+    return out;
+  };
+  Candidates candidates = all();
   Select(candidates, given, names);
   if (candidates.size() == 1) return Complete(std::move(candidates[0]), given, names);
+  if (auto call = ResolveAsVersion10(all(), candidates, given, names)) return std::move(*call);
   const std::string shown =
       prefix ? fmt::format("{} {}", name, FormatType(right, -1))
              : fmt::format("{} {} {}", FormatType(left, -1), name, FormatType(right, -1));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -14,15 +15,17 @@ namespace {
 /// that. Stored data depends on the positions, so new types go at the end.
 constexpr auto kDomainBases = [] {
   using namespace type_oid;
-  return std::to_array<Oid>({kRecord, kFirstEnum, kBool, kBytea, kChar, kName, kInt8, kInt2,
-                             kInt2vector, kInt4, kRegproc, kText, kOid, kXid, kCid, kOidvector,
-                             kJson, kNodeTree, kFloat4, kFloat8, kAclitem, kBpchar, kVarchar, kDate,
-                             kTime, kTimestamp, kTimestamptz, kInterval, kTimetz, kNumeric,
-                             kRefcursor, kRegprocedure, kRegoper, kRegoperator, kRegclass, kRegtype,
-                             kUuid, kJsonb, kRegnamespace, kRegrole, kXid8,
-                             // Users' ranges and multiranges, and the built-in ones.
-                             kFirstRange, MultirangeOf(kFirstRange), 3904, 3906, 3908, 3910, 3912,
-                             3926, 4451, 4532, 4533, 4534, 4535, 4536});
+  return std::to_array<Oid>(
+      {kRecord, kFirstEnum, kBool, kBytea, kChar, kName, kInt8, kInt2, kInt2vector, kInt4, kRegproc,
+       kText, kOid, kXid, kCid, kOidvector, kJson, kNodeTree, kFloat4, kFloat8, kAclitem, kBpchar,
+       kVarchar, kDate, kTime, kTimestamp, kTimestamptz, kInterval, kTimetz, kNumeric, kRefcursor,
+       kRegprocedure, kRegoper, kRegoperator, kRegclass, kRegtype, kUuid, kJsonb, kRegnamespace,
+       kRegrole, kXid8,
+       // Users' ranges and multiranges, and the built-in ones.
+       kFirstRange, MultirangeOf(kFirstRange), 3904, 3906, 3908, 3910, 3912, 3926, 4451, 4532, 4533,
+       4534, 4535, 4536, kInet, kCidr, kMacaddr, kMacaddr8, kBit, kVarbit, kMoney, kPgLsn, kTid,
+       kJsonpath, kTsvector, kTsquery, kRegconfig, kRegdictionary, kRegcollation, kCitext, kHstore,
+       kLtree, kLquery, kLtxtquery});
 }();
 constexpr unsigned kDomainCodeShift = 21;
 constexpr std::uint32_t kDomainSerials = 1U << (kDomainCodeShift - 1);

@@ -125,6 +125,7 @@ struct Field {
   std::string name;
   Oid type = 0;
   std::int32_t modifier = -1;
+  Oid collation = 0;  ///< 0: the default
   friend auto operator<=>(const Field&, const Field&) = default;
 };
 
