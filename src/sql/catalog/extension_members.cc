@@ -1,5 +1,7 @@
 #include "sql/catalog/extension_members.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -159,6 +161,12 @@ Oid EntryOfMember(Oid object) {
 const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid member) {
   const ExtensionDefinition* const definition = ExtensionOfMember(member);
   return definition == nullptr ? nullptr : catalog.FindExtension(definition->name);
+}
+
+std::string EqualityOperatorOf(const Catalog& catalog, Oid type) {
+  const ObjectPtr member = catalog.FindObject(RepresentationOf(type));
+  if (member == nullptr || !IsExtensionMember(member->oid())) return "=";
+  return fmt::format("OPERATOR({}.=)", Quoted(catalog.SchemaName(member->schema())));
 }
 
 bool YieldsToUsers(const catalog::Function& function) {

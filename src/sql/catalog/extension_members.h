@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -24,6 +25,10 @@ std::vector<Oid> MemberOids(std::string_view extension);
 Oid EntryOfMember(Oid object);
 /// The installed extension that has this member; null: there is none.
 const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid member);
+
+/// The operator that compares a type's values for equality, as SQL that means it along any search
+/// path: "=" or "OPERATOR(public.=)".
+std::string EqualityOperatorOf(const Catalog& catalog, Oid type);
 
 /// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside functions
 /// of their own such as digest(). Those keep their meaning, and can still be created and dropped.

@@ -86,6 +86,8 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
   }
   // A node of version 9 would change the text and keep these.
   if (!session_.database.host.knows_bindings()) return std::nullopt;
+  if (text.contains("COLLATE") && session_.database.host.has_feature(Feature::kSqlCollations))
+    out.set_collates(true);
   if (text.contains('\'')) {
     out.set_time_zone(session_.settings.Get("TimeZone"));
     out.set_date_style(session_.settings.Get("DateStyle"));
