@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sql/bind/write_binder.h"
+#include "sql/catalog/exclusion.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/ascii_case.h"
@@ -73,7 +74,7 @@ std::unexpected<SqlError> RefuseDeferrableArbiter() {
 SqlStatus WriteBinder::FindNamedArbiter(std::string_view name, InsertTarget* plan) {
   const catalog::Relation& table = target_.named()->stored;
   for (const catalog::Index& index : table.indexes()) {
-    if (index.name() != name || (!index.unique() && !index.deferrable())) continue;
+    if (index.name() != name || (!index.unique() && !index.constraint())) continue;
     plan->arbiters.push_back(&index);
     for (const catalog::IndexPart& part : index.parts()) {
       if (part.column() != 0) level_.sources[0].used.insert(static_cast<int>(part.column()) - 1);
@@ -112,7 +113,7 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
     UseAsciiCase(in_ascii.rows);
   }
   for (const catalog::Index& index : scan.table->stored.indexes()) {
-    if ((!index.unique() && !index.deferrable()) || index.invalid()) continue;
+    if ((!index.unique() && !index.deferrable()) || index.invalid() || IsExclusion(index)) continue;
     const auto form = scan.forms.find(index.oid());
     const WantedArbiter& asked = index.unicode_case() ? wanted : in_ascii;
     if (asked.Matches(index, form == scan.forms.end() ? nullptr : &form->second))
@@ -127,6 +128,8 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
   const bool updates = clause.action == PG_QUERY__ON_CONFLICT_ACTION__ONCONFLICT_UPDATE;
   if (clause.infer != nullptr) {
     COT_TRY(FindArbiters(*clause.infer, plan));
+    if (updates && IsExclusion(*plan->arbiters.front()))
+      return Refuse("42809", "ON CONFLICT DO UPDATE not supported with exclusion constraints");
     if (std::ranges::any_of(plan->arbiters, &catalog::Index::deferrable))
       return RefuseDeferrableArbiter();
   } else if (updates) {

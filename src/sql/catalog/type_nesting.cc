@@ -16,6 +16,9 @@ std::vector<Oid> MemberTypesOf(const Catalog& catalog, Oid type) {
     return {domain != nullptr ? domain->base() : RepresentationOfDomain(type)};
   }
   if (const Oid element = ElementOf(type)) return {element};
+  if (IsUserMultirange(type)) return {RangeOf(type)};
+  if (const ObjectPtr range = IsUserRange(type) ? catalog.FindObject(type) : nullptr)
+    return {range->range().subtype()};
   std::vector<Oid> out;
   if (const TablePtr table = IsRowType(type) ? catalog.FindRowType(type) : nullptr) {
     for (const Field& field : table->shape->fields()) out.push_back(field.type);
@@ -46,7 +49,9 @@ std::set<Oid> TypesContaining(const Catalog& catalog, Oid type) {
     for (const Oid entry : catalog.DependentsOf(next)) {
       const TablePtr table = catalog.Find(entry);
       const Oid user = table != nullptr ? table->stored.row_type() : entry;
-      if ((table == nullptr && !IsDomain(user)) || user == 0 || all.contains(user)) continue;
+      if ((table == nullptr && !IsDomain(user) && !IsUserRangeOrMultirange(user)) || user == 0 ||
+          all.contains(user))
+        continue;
       if (std::ranges::none_of(MemberTypesOf(catalog, user), is_next)) continue;
       all.insert({user, PartnerOf(user)});
       left.push_back(user);
@@ -62,7 +67,7 @@ int DepthOfType(const Catalog& catalog, Oid type) {
     bool nests = false;
     for (Oid one : level) {
       while (IsDomain(one)) one = MemberTypesOf(catalog, one)[0];
-      nests = nests || IsRowType(one) || ElementOf(one) != 0;
+      nests = nests || IsRowType(one) || IsUserRangeOrMultirange(one) || ElementOf(one) != 0;
       for (const Oid member : MemberTypesOf(catalog, one)) below.insert(member);
     }
     if (!nests) break;

@@ -34,12 +34,15 @@ int PassOfAttributeCommand(const Node* node) {
 }  // namespace
 
 SqlStatus TypeDefiner::CheckMember(const catalog::Relation& relation, Oid type) const {
-  if (!IsOfCatalog(type) || IsEnum(DefiningType(type))) return {};
   const Catalog& catalog = definer_.current();
-  if (TypesWithin(catalog, type).contains(relation.row_type())) {
+  const Oid row_type = relation.row_type();
+  if (!IsOfCatalog(type) || IsEnum(DefiningType(type)))
+    return row_type == 0 ? SqlStatus() : CheckRangesOver(row_type, type);
+  if (TypesWithin(catalog, type).contains(row_type)) {
     return Refuse("42P16", fmt::format("composite type {} cannot be made a member of itself",
                                        Quoted(relation.name())));
   }
+  if (row_type != 0) COT_TRY(CheckRangesOver(row_type, type));
   if (DepthOfType(catalog, type) < kTypeDepthMax) return {};
   return Refuse("54000", fmt::format("arrays and rows can be nested at most {} deep in a type",
                                      kTypeDepthMax));

@@ -5,7 +5,9 @@
 
 #include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/exclusion.h"
 #include "sql/define/clauses.h"
+#include "sql/define/exclusion.h"
 #include "sql/define/table_commands.h"
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
@@ -30,7 +32,7 @@ bool HasConstraint(const catalog::Relation& table, std::string_view name) {
 bool IsRedundant(const catalog::Index& index, const catalog::Relation& table) {
   return table.storage() == 0 &&
          std::ranges::any_of(table.indexes(), [&](const catalog::Index& other) {
-           return index.deferrable() == other.deferrable() &&
+           return !IsExclusion(other) && index.deferrable() == other.deferrable() &&
                   index.deferred() == other.deferred() &&
                   index.nulls_not_distinct() == other.nulls_not_distinct() && other.parent() == 0 &&
                   std::ranges::equal(index.include(), other.include()) &&
@@ -267,11 +269,13 @@ SqlStatus Definer::AddConstraint(const PgQuery__Constraint& c, const std::string
     case PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN:
       return AddForeignKey(c, column, table, todo);
     default:
-      return Refuse("0A000", "EXCLUDE constraints are not supported");
+      return AddExclusion(*this, c, table, todo);
   }
 }
 
 SqlResult<Oid> Definer::AddIndex(catalog::Index index, Relation* table, Todo* todo) {
+  if (IsExclusion(index) && table->has_partition_key())
+    return Refuse("0A000", "exclusion constraints are not supported on partitioned tables");
   const bool primary = IsPrimaryKey(index);
   if (primary && std::ranges::any_of(table->indexes(), IsPrimaryKey)) {
     return Refuse("42P16", fmt::format("multiple primary keys for table \"{}\" are not allowed",
@@ -287,7 +291,9 @@ SqlResult<Oid> Definer::AddIndex(catalog::Index index, Relation* table, Todo* to
   if (index.name().empty()) {
     index.set_name(primary ? FreeName(*table, "", "pkey")
                            : FreeName(*table, ColumnsInNameOf(index, *table),
-                                      index.constraint() ? "key" : "idx"));
+                                      IsExclusion(index)   ? "excl"
+                                      : index.constraint() ? "key"
+                                                           : "idx"));
   }
   COT_TRY(RefuseTakenName(*table, index.name()));
   if (index.constraint()) COT_TRY(RefuseTakenConstraint(*table, index.name()));
@@ -395,7 +401,7 @@ SqlResult<std::vector<std::uint32_t>> Definer::FindReferences(const PgQuery__Con
   }
   if (UniqueIndexOver(parent, references) != nullptr) return references;
   for (const catalog::Index& index : parent.indexes()) {
-    if (!index.deferrable() ||
+    if (!index.deferrable() || IsExclusion(index) ||
         !std::ranges::is_permutation(index.parts(), references, {}, &catalog::IndexPart::column)) {
       continue;
     }

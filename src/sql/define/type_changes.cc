@@ -204,6 +204,12 @@ SqlResult<std::vector<TypeDefiner::Holder>> TypeDefiner::TablesToRewrite(
     Oid type, const std::set<Oid>& types) const {
   const Catalog& catalog = definer_.current();
   std::vector<Holder> holders = HoldersOf(types);
+  // The conversions do not look into ranges.
+  for (const Oid range : types) {
+    if (!IsUserRange(range)) continue;
+    const std::vector<Holder> held = HoldersOf(TypesContaining(catalog, range));
+    if (!held.empty()) return RefuseHeld(type, held[0]);
+  }
   std::set<Oid> tables;
   for (const Holder& holder : holders) tables.insert(holder.table->oid());
   const auto is_changed = [&](Oid one) { return types.contains(one); };

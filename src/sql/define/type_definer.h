@@ -10,8 +10,8 @@
 
 namespace coterie::sql {
 
-/// The statements about enums, domains and composite types, and what their changes mean for stored
-/// values and definitions.
+/// The statements about enums, domains, ranges and composite types, and what their changes mean for
+/// stored values and definitions.
 class TypeDefiner {
  public:
   using Done = runtime::Task<SqlStatus>;
@@ -41,6 +41,12 @@ class TypeDefiner {
   SqlStatus RenameAttribute(const PgQuery__RenameStmt& statement);
   /// Whether the relation may have a column of the type. Errors: 42P16, 54000, 0A000.
   SqlStatus CheckMember(const catalog::Relation& relation, Oid type) const;
+
+  // range_types.cc
+  SqlStatus CreateRange(const PgQuery__CreateRangeStmt& statement);
+  /// Before `member` becomes a part of `type`, or `type` itself changes. Error: 0A000, a range
+  /// type contains `type`, and cannot contain `member`.
+  SqlStatus CheckRangesOver(Oid type, Oid member) const;
 
   // type_changes.cc
   /// Rewrites the stored values of a relation's row type after its columns have changed. Error:
@@ -94,6 +100,11 @@ class TypeDefiner {
   SqlStatus SetAttributeType(const PgQuery__ColumnDef& definition, int at, catalog::Relation* type);
   SqlStatus AddAttribute(const PgQuery__ColumnDef& definition, catalog::Relation* type);
   SqlStatus AlterAttribute(const PgQuery__AlterTableCmd& command, catalog::Relation* type);
+
+  // range_types.cc
+  /// The bounds of a range are neither checked against domains nor searched for other ranges.
+  /// Error: 0A000.
+  SqlStatus CheckMayBeInRange(Oid type) const;
 
   // type_changes.cc
   std::vector<Holder> HoldersOf(const std::set<Oid>& types) const;

@@ -5,10 +5,12 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/statements.h"
 #include "sql/define/type_definer.h"
+#include "sql/types/arrays.h"
 #include "sql/types/enums.h"
 
 namespace coterie::sql {
@@ -102,6 +104,7 @@ SqlStatus Definer::RefuseTakenType(Oid schema, std::string_view name) const {
   const TablePtr table = catalog_->Find(schema, name);
   if (catalog_->FindEnum(schema, name) == nullptr &&
       catalog_->FindDomain(schema, name) == nullptr &&
+      catalog_->FindObject(ObjectKind::kType, schema, name) == nullptr &&
       (table == nullptr || table->stored.row_type() == 0)) {
     return {};
   }
@@ -130,7 +133,7 @@ SqlResult<Oid> TypeDefiner::FindAltered(Nodes name, PgQuery__ObjectType as) cons
   const std::string shown = definer_.NameOf(type);
   if (as == kDomainObject && !IsDomain(type))
     return Refuse("42809", fmt::format("{} is not a domain", shown));
-  if (IsCatalogArray(type))
+  if (IsCatalogArray(type) || EntryOfMember(type) != type)
     return Refuse("42809", fmt::format("cannot alter array type {}", shown));
   if (!IsRowType(type) || definer_.current().FindRowType(type)->kind() == 'c') return type;
   return std::unexpected(SqlError{.state = "42809",
@@ -233,6 +236,7 @@ SqlStatus TypeDefiner::ChangeEntry(Oid type, Change change) {
     COT_TRY(change(entry));
     return definer_.Store(std::move(entry));
   };
+  if (const ObjectPtr object = catalog.FindObject(type)) return store(*object);
   return IsEnum(type) ? store(*catalog.FindEnum(type)) : store(*catalog.FindDomain(type));
 }
 
@@ -318,18 +322,26 @@ SqlStatus TypeDefiner::Drop(const PgQuery__DropStmt& s) {
       continue;
     }
     if (!found) return std::unexpected(found.error());
-    const Oid type =
-        object->type_name->n_array_bounds > 0 ? PartnerOf(DefiningType(*found)) : *found;
+    const Oid type = object->type_name->n_array_bounds > 0
+                         ? ArrayTypeOf(EntryOfMember(DefiningType(*found)))
+                         : *found;
     if (s.remove_type == kDomainObject && !IsDomain(type))
       return Refuse("42809", fmt::format("\"{}\" is not a domain", LastWord(name)));
     const TablePtr relation = definer_.current().FindRowType(type);
-    if (IsCatalogArray(type) || (relation != nullptr && relation->kind() != 'c')) {
-      const Oid owner = relation != nullptr ? relation->oid() : PartnerOf(type);
+    const Oid owner = relation != nullptr && relation->kind() != 'c'
+                          ? relation->oid()
+                          : EntryOfMember(DefiningType(type));
+    if (owner != type) {
       return Refuse("2BP01",
                     fmt::format("cannot drop type {} because {} requires it", definer_.NameOf(type),
                                 DescribeObject(owner, definer_.current(), definer_.names())));
     }
     entries.insert(relation != nullptr ? relation->oid() : type);
+  }
+  for (const Oid entry : entries) {
+    if (!IsUserMultirange(entry) || entries.contains(RangeOf(entry))) continue;
+    return Refuse("2BP01", fmt::format("cannot drop type {} because type {} requires it",
+                                       definer_.NameOf(entry), definer_.NameOf(RangeOf(entry))));
   }
   for (const Oid entry : entries) COT_TRY(definer_.Forget(entry));
   return {};

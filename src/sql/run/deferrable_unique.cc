@@ -1,12 +1,17 @@
 // Deferrable unique constraints. Their indexes take duplicates, as plain ones do. A check looks for
 // a second entry with a value, after it has locked and written the key that consists of the value
 // alone. So of two transactions that add one value, the later one waits or fails.
+// The entries of EXCLUDE constraints wait for their checks in the same way (exclusion.h).
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "sql/catalog/exclusion.h"
 #include "sql/mutants.h"
 #include "sql/run/deferred_keys.h"
+#include "sql/run/exclusion.h"
 #include "sql/run/locking.h"
 #include "sql/run/row_store.h"
 #include "sql/run/table_writer.h"
@@ -57,6 +62,8 @@ Task<SqlStatus> CheckSomeUniqueValues(Execution* x, const Table* table, const ca
 
 Task<SqlStatus> CheckUniqueValues(Execution* execution, const Table* table,
                                   const catalog::Index* index, Batch values) {
+  if (IsExclusion(*index))
+    co_return co_await CheckExclusion(execution, table, index, std::move(values));
   for (std::span<const Row> rest = values; !rest.empty();) {
     const std::size_t count = std::min(rest.size(), kUniqueValuesAtOnceMax);
     COT_CO_TRY(co_await CheckSomeUniqueValues(execution, table, index, rest.first(count)));
@@ -67,13 +74,21 @@ Task<SqlStatus> CheckUniqueValues(Execution* execution, const Table* table,
 
 Task<SqlStatus> TableWriter::NoteUnchecked(const Row* row, const Record* now, const Record* old) {
   for (const Entry& entry : now->entries) {
-    if (entry.values_size == 0) continue;
-    const std::string_view key = std::string_view(entry.key).substr(0, entry.values_size);
-    const auto has_values = [key](const Entry& was) { return was.key.starts_with(key); };
+    const bool excludes = IsExclusion(*entry.index);
+    if (entry.values_size == 0 && !excludes) continue;
+    const std::string_view key =
+        std::string_view(entry.key).substr(0, excludes ? entry.key.size() : entry.values_size);
+    const auto has_values = [&](const Entry& was) {
+      return was.key.starts_with(key) && (!excludes || was.value == entry.value);
+    };
     if (old != nullptr && std::ranges::any_of(old->entries, has_values)) continue;
     Row values = {Datum::Text(key)};
-    for (const catalog::IndexPart& part : entry.index->parts())
-      values.push_back((*row)[part.column() - 1]);
+    if (excludes) {
+      values.push_back(Datum::Text(entry.value));
+    } else {
+      for (const catalog::IndexPart& part : entry.index->parts())
+        values.push_back((*row)[part.column() - 1]);
+    }
     std::shared_ptr<RowStore>& store = unchecked_[entry.index];
     if (store == nullptr) store = std::make_shared<RowStore>(x_);
     COT_CO_TRY(store->Add(std::move(values)));
@@ -82,24 +97,43 @@ Task<SqlStatus> TableWriter::NoteUnchecked(const Row* row, const Record* now, co
   co_return SqlStatus();
 }
 
+Task<SqlStatus> TableWriter::CheckNoted(const TableRules::Entry* rule, bool defers) {
+  const auto found = unchecked_.extract(rule->index);
+  if (found.empty()) co_return SqlStatus();
+  RowStore& store = *found.mapped();
+  Batch values;
+  for (std::size_t at = 0; at < store.size(); ++at) {
+    if (x_.Count(2)) COT_CO_TRY(co_await x_.Rest());
+    COT_CO_ASSIGN(const Row* const one, co_await store.Load(at));
+    if (defers) {
+      COT_CO_TRY(co_await DeferCheck(&x_, table_.oid(), rule->index->oid(), *one));
+      continue;
+    }
+    values.push_back(*one);
+    if (values.size() >= kBatchRows.value() || at + 1 == store.size())
+      COT_CO_TRY(co_await CheckUniqueValues(&x_, &table_, rule->index, std::exchange(values, {})));
+  }
+  co_return SqlStatus();
+}
+
 Task<SqlStatus> TableWriter::CheckUnique(bool may_defer) {
   for (const TableRules::Entry& rule : rules_.entries) {
-    const auto found = unchecked_.extract(rule.index);
-    if (found.empty()) continue;
-    RowStore& store = *found.mapped();
-    const bool defers = may_defer && IsDeferred(*rule.index, x_.session);
-    Batch values;
-    for (std::size_t at = 0; at < store.size(); ++at) {
-      if (x_.Count(2)) COT_CO_TRY(co_await x_.Rest());
-      COT_CO_ASSIGN(const Row* const one, co_await store.Load(at));
-      if (defers) {
-        COT_CO_TRY(co_await DeferCheck(&x_, table_.oid(), rule.index->oid(), *one));
-        continue;
-      }
-      values.push_back(*one);
-      if (values.size() >= kBatchRows.value() || at + 1 == store.size())
-        COT_CO_TRY(co_await CheckUniqueValues(&x_, &table_, rule.index, std::exchange(values, {})));
+    SqlStatus checked =
+        co_await CheckNoted(&rule, may_defer && IsDeferred(*rule.index, x_.session));
+    // Only the validation of a table's rows may not defer.
+    if (!checked && !may_defer && checked.error().Is("23P01")) {
+      checked.error().message =
+          fmt::format("could not create exclusion constraint \"{}\"", rule.index->name());
     }
+    COT_CO_TRY(std::move(checked));
+  }
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> TableWriter::CheckExclusions() {
+  for (const TableRules::Entry& rule : rules_.entries) {
+    if (IsExclusion(*rule.index) && !rule.index->deferrable())
+      COT_CO_TRY(co_await CheckNoted(&rule, /*defers=*/false));
   }
   co_return SqlStatus();
 }

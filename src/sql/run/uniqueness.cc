@@ -4,8 +4,10 @@
 #include <set>
 #include <utility>
 
+#include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/exclusion.h"
 #include "sql/run/locking.h"
 #include "sql/run/postponed_keys.h"
 #include "sql/run/table_writer.h"
@@ -217,6 +219,15 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
     COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
     co_return std::string(other.row_key);
   }
+  for (const Entry& entry : record.entries) {
+    if (!IsExclusion(*entry.index) ||
+        (!arbiters->empty() && !std::ranges::contains(*arbiters, entry.index)))
+      continue;
+    ExclusionEntry wanted{.key = entry.key, .value = entry.value};
+    COT_CO_ASSIGN(std::optional<std::string> key,
+                  co_await FindExcludingRow(&x_, &table_, entry.index, std::move(wanted)));
+    if (key) co_return key;
+  }
   co_return std::nullopt;
 }
 
@@ -240,6 +251,8 @@ Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys) {
 
 // The arbiters' keys come first, so that no more is locked than for one row after the other.
 Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads) {
+  // An exclusion check moves the time that an unlocked write is compared with.
+  if (std::ranges::any_of(table_.stored.indexes(), IsExclusion)) co_return SqlStatus();
   const bool has_primary = table_.primary() != nullptr;
   std::vector<Record> records;
   std::vector<std::string> keys;

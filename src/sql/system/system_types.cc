@@ -7,6 +7,7 @@
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_security.h"
+#include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 #include "sql/types/type_io.h"
@@ -20,7 +21,11 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
   const Oid held = RepresentationOf(type);
   const Type* const known = FindType(held);
   const int length = known != nullptr ? known->length : IsEnum(held) ? 4 : -1;
-  const TypeIo io = TypeIoOf(type);
+  // All ranges have the same functions, and so have all multiranges.
+  const BuiltInRange& like = kBuiltInRanges[0];
+  const TypeIo io = TypeIoOf(IsUserRange(type)        ? like.range
+                             : IsUserMultirange(type) ? like.multirange
+                                                      : type);
   rows.Add({{"oid", Number(type)},
             {"typname", Text(name)},
             {"typnamespace", Number(schema)},
@@ -39,6 +44,10 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
             {"typalign", Letter(IsComposite(type) && kind != 'p' ? 'd' : 'i')},
             {"typstorage", Letter(length == -1 ? 'x' : 'p')},
             {"typcollation", Number(CategoryOf(type) == 'S' ? 100 : 0)}});
+  if (known == nullptr || IsComposite(type)) return;
+  rows.Set({{"typalign", Letter(known->alignment)},
+            {"typstorage", Letter(known->storage)},
+            {"typcollation", Number(known->collation)}});
 }
 
 /// "_name", with more underscores if a type has that name.
@@ -47,6 +56,7 @@ std::string NameOfArrayType(const Catalog& catalog, Oid schema, std::string name
     name.insert(0, 1, '_');
     name.resize(Clipped(name, kNameMax).size());
     if (catalog.FindEnum(schema, name) == nullptr && catalog.FindDomain(schema, name) == nullptr &&
+        catalog.FindObject(ObjectKind::kType, schema, name) == nullptr &&
         catalog.Find(schema, name) == nullptr) {
       break;
     }
@@ -59,23 +69,28 @@ template <class Entry>
 void AddUserType(const Catalog& catalog, const Entry& entry, Oid type, char kind,
                  const Execution& x, Rows& rows) {
   const Datum owner = OwnerOid(entry.security(), x);
-  AddTypeRow(PartnerOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()),
+  AddTypeRow(ArrayTypeOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()),
              entry.schema(), owner, 'b', rows);
   rows.Set({{"typelem", Number(type)}});
   AddTypeRow(type, entry.name(), entry.schema(), owner, kind, rows);
-  rows.Set({{"typarray", Number(PartnerOf(type))}});
+  rows.Set({{"typarray", Number(ArrayTypeOf(type))}});
 }
 
 void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const Type& type : AllTypes()) {
     AddTypeRow(type.oid, type.name, kPgCatalog, Number(kPostgresRole),
-               type.category == 'P' ? 'p' : 'b', rows);
+               type.category == 'P' ? 'p' : type.kind, rows);
     rows.Set({{"typispreferred", Datum(type.preferred)},
               {"typelem", Number(type.element)},
               {"typarray", Number(type.array)}});
   }
   for (const auto& [oid, type] : catalog.enums()) {
     AddUserType(catalog, *type, oid, 'e', x, rows);
+    rows.Set({{"typacl", AclOf(type->security(), x)}});
+  }
+  for (const auto& [oid, type] : catalog.objects()) {
+    if (KindOf(*type) != ObjectKind::kType) continue;
+    AddUserType(catalog, *type, oid, IsRange(oid) ? 'r' : IsMultirange(oid) ? 'm' : 'b', x, rows);
     rows.Set({{"typacl", AclOf(type->security(), x)}});
   }
   for (const auto& [oid, domain] : catalog.domains()) {
