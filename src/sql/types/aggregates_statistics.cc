@@ -129,6 +129,23 @@ struct RealStatistic {
   }
 };
 
+/// Counts the rows in which neither argument is NULL.
+class PairCount final : public Accumulator {
+ public:
+  SqlStatus Add(Arguments arguments) override {
+    if (!arguments[0].is_null() && !arguments[1].is_null()) ++count_;
+    return {};
+  }
+  SqlStatus Join(const Accumulator& later) override {
+    count_ += static_cast<const PairCount&>(later).count_;
+    return {};
+  }
+  SqlResult<Datum> Finish() const override { return Integer(count_); }
+
+ private:
+  std::int64_t count_ = 0;
+};
+
 std::unique_ptr<Accumulator> Real(Finisher finish) {
   return std::make_unique<Accumulated<RealStatistic>>(finish);
 }
@@ -181,6 +198,9 @@ COT_SQL_AGGREGATE(BeginRealDeviation, "stddev_pop(float4) stddev_pop(float8)") {
   return Real([](const Moments& m) -> std::optional<double> { return std::sqrt(m.xx / m.count); });
 }
 
+COT_SQL_AGGREGATE(BeginPairCount, "regr_count(float8,float8)") {
+  return std::make_unique<PairCount>();
+}
 COT_SQL_AGGREGATE(BeginCovariance, "covar_pop(float8,float8)") {
   return Real([](const Moments& m) -> std::optional<double> { return m.xy / m.count; });
 }

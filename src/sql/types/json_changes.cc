@@ -372,6 +372,22 @@ COT_SQL(SetInJsonb, "jsonb_set") {
   const bool create = a.size() < 4 || a[3].boolean();
   return Changed(a, create ? Change::kSet : Change::kReplace, context);
 }
+COT_SQL(SetInJsonbLax, "jsonb_set_lax") {
+  if (a[0].is_null() || a[1].is_null() || (a.size() > 3 && a[3].is_null())) return Datum();
+  const Change change = a.size() < 4 || a[3].boolean() ? Change::kSet : Change::kReplace;
+  const bool has_treatment = a.size() < 5 || !a[4].is_null();
+  if (has_treatment && !a[2].is_null()) return Changed(a, change, context);
+  const std::string treatment = a.size() < 5 ? "use_json_null" : has_treatment ? a[4].text() : "";
+  if (treatment == "use_json_null")
+    return Changed(Row{a[0], a[1], Datum::Text("null")}, change, context);
+  if (treatment == "delete_key") return Changed(a, Change::kDelete, context);
+  if (treatment == "return_target") return a[0];
+  if (treatment == "raise_exception")
+    return Refuse(state::kNullNotAllowed, "JSON value must not be null");
+  return Bad(
+      "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or "
+      "\"raise_exception\"");
+}
 COT_SQL(InsertIntoJsonb, "jsonb_insert") {
   const bool after = a.size() > 3 && a[3].boolean();
   return Changed(a, after ? Change::kInsertAfter : Change::kInsertBefore, context);

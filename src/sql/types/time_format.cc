@@ -253,6 +253,10 @@ COT_SQL(TimestamptzToCharacters, "timestamptz_to_char") {
     return Written(given, a[1]);
   });
 }
+COT_SQL(TimeOfDayText, "timeofday") {
+  const Row arguments = {Integer(context.clock()), Datum::Text("Dy Mon DD HH24:MI:SS.US YYYY TZ")};
+  return TimestamptzToCharacters(arguments, types, context);
+}
 COT_SQL(IntervalToCharacters, "interval_to_char") { return Written(Given(a[0].interval()), a[1]); }
 
 }  // namespace functions

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace coterie::sql {
 
@@ -18,5 +19,10 @@ std::optional<std::string> CanonicalZoneName(std::string_view zone);
 /// The zone that defines an abbreviation whose offset depends on the date: "Europe/Moscow" for
 /// "MSK". Empty for other names. ZoneOf, ToLocal and FromLocal take such abbreviations.
 std::string_view ZoneBehind(std::string_view abbreviation);
+
+/// The names that the time zone database may have; ZoneOf refuses those that the system lacks.
+std::vector<std::string> AllZoneNames();
+/// In lower case.
+std::vector<std::string> AllZoneAbbreviations();
 
 }  // namespace coterie::sql

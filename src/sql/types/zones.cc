@@ -167,6 +167,21 @@ std::optional<std::string> CanonicalZoneName(std::string_view zone) {
   return PosixZone(zone) ? ToUpper(zone) : std::string(zone);
 }
 
+std::vector<std::string> AllZoneNames() {
+  std::vector<std::string> out;
+  for (const auto& [lower, name] : KnownZoneNames()) out.push_back(name);
+  std::ranges::sort(out);
+  return out;
+}
+
+std::vector<std::string> AllZoneAbbreviations() {
+  std::vector<std::string> out;
+  for (const ZoneAbbreviation& one : kAbbreviations) out.emplace_back(one.name);
+  for (const auto& [name, zone] : kAbbreviationsByDate) out.emplace_back(name);
+  std::ranges::sort(out);
+  return out;
+}
+
 std::string SessionZone(std::string_view at_zone) {
   const ZoneAbbreviation* const known = FindZoneAbbreviation(at_zone);
   return known != nullptr ? FixedZoneName(known->east) : std::string(at_zone);
