@@ -5,7 +5,10 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
+#include "sql/bind/routine_binder.h"
+#include "sql/bind/system_columns.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/system_tables.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
@@ -35,6 +38,27 @@ SqlStatus CheckUsedColumns(const Table& view, const Catalog& catalog) {
   return {};
 }
 
+/// The names of a NATURAL JOIN whose sides have the columns from `left` and from `right` on.
+std::vector<std::string> CommonColumnNames(std::span<const VisibleColumn> visible, std::size_t left,
+                                           std::size_t right) {
+  std::vector<std::string> names;
+  for (const VisibleColumn& column : visible.subspan(left, right - left)) {
+    if (std::ranges::count(visible.subspan(right), column.name, &VisibleColumn::name) > 0)
+      names.push_back(column.name);
+  }
+  return names;
+}
+
+/// Has `*` leave out the columns that version 10 lacks, of the view that was entered last.
+void SkipLaterColumns(const Table& view, QueryLevel* level) {
+  std::vector<VisibleColumn>& columns = level->sources.back().columns;
+  const std::span visible = std::span(level->visible).last(columns.size());
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    columns[i].skipped_by_star = IsInformationColumnOfVersion11(view, columns[i].value->name);
+    visible[i].skipped_by_star = columns[i].skipped_by_star;
+  }
+}
+
 }  // namespace
 
 bool RefersTo(const FromItem& item, Places places) {
@@ -51,10 +75,11 @@ bool RefersTo(const FromItem& item, Places places) {
 
 std::shared_ptr<const logical::Scan> Binder::ScanOf(const FromItem& table) const {
   const Source& source = level_->sources[static_cast<std::size_t>(table.source)];
+  const int key = source.reads_keys ? source.places.first + source.places.count : table.key_place;
   return std::make_shared<const logical::Scan>(logical::Scan{.table = source.table,
                                                              .alias = source.name,
                                                              .first = source.places.first,
-                                                             .key = table.key_place,
+                                                             .key = key,
                                                              .forms = source.forms,
                                                              .tree = source.tree});
 }
@@ -100,8 +125,10 @@ SqlResult<FromItemPtr> Binder::BindItem(const Node* node) {
       return BindRangeQuery(*node->range_subselect);
     case COT_NODE(RANGE_FUNCTION):
       return BindRangeFunction(*node->range_function);
+    case COT_NODE(RANGE_TABLE_SAMPLE):
+      return SystemColumnBinder(*this).BindSample(*node->range_table_sample);
     default:
-      return Refuse("0A000", "TABLESAMPLE and XMLTABLE are not supported");
+      return Refuse("0A000", "XMLTABLE is not supported");
   }
 }
 
@@ -118,6 +145,8 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges 
   const bool bound = names.bound() != nullptr;
   if (TablePtr table = bound ? names.BoundTable(name.schemaname, name.relname)
                              : session_.FindTable(name.schemaname, name.relname, !in_view)) {
+    if (table->oid() < kFirstUserOid && IsSystemTableOfVersion11(*table))
+      COT_TRY(RoutineBinder(*this).CheckStorable(table->name()));
     names.NoteTable(name.schemaname, *table, name.location);
     COT_TRY(UseRelation(*table, name, needed));
     return table;
@@ -197,12 +226,18 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
     COT_ASSIGN(Query view, BindView(*table));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
     level_->sources.back().row_type = table->stored.row_type();
+    // A stored `*` is expanded at each use, and must not get the columns of a later release.
+    const bool stored = session_.scoped_names != nullptr || view_schema_ != 0;
+    if (stored && table->stored.schema() == kInformationSchema &&
+        view_schema_ != kInformationSchema)
+      SkipLaterColumns(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
     return item;
   }
   FromItemPtr item = AddTable(table->kind() == 'S' ? SequenceAsTable(*table) : table, name.relname);
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
+  source.gives_keys = !is_transition && table->is_table() && !table->is_system();
   AddForms(&source);
   IncludeDescendants(&source, name.inh && !is_transition);
   COT_TRY(Rename(&source, name.alias));
@@ -348,18 +383,17 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   }
   std::vector<std::string> names;
   for (const Node* node : COT_NODES(&join, using_clause)) names.emplace_back(WordOf(node));
-  if (join.is_natural) {
-    for (std::size_t i = begin; i < middle; ++i) {
-      const auto right = level_->visible.begin() + static_cast<std::ptrdiff_t>(middle);
-      const std::string& name = level_->visible[i].name;
-      if (std::ranges::find(right, level_->visible.end(), name, &VisibleColumn::name) !=
-          level_->visible.end()) {
-        names.push_back(name);
-      }
-    }
-  }
+  if (join.is_natural) names = CommonColumnNames(level_->visible, begin, middle);
   const bool right_join = join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT;
+  const std::size_t merged = names.size();
   if (!names.empty()) COT_TRY(BindUsing(std::move(names), begin, middle, right_join, item.get()));
+  if (join.join_using_alias != nullptr) {
+    COT_TRY(RoutineBinder(*this).CheckStorable("JOIN ... USING (...) AS"));
+    const auto columns = std::span(level_->visible).subspan(begin, merged);
+    COT_TRY(Enter(
+        {.name = join.join_using_alias->aliasname, .columns = {columns.begin(), columns.end()}}));
+    level_->visible.resize(level_->visible.size() - merged);  // they are visible already
+  }
   if (join.quals != nullptr) {
     level_->first_source = first_source;
     level_->first_visible = begin;

@@ -8,6 +8,19 @@
 
 namespace coterie::sql {
 
+namespace {
+
+/// 0 for a row that was inserted. RETURNING cannot see the excluded row, so the Inserter puts 1 in
+/// the place of its first column when it has updated a row. `excluded` -1: it never updates.
+ExprPtr XmaxOfInsert(ColumnId excluded) {
+  ExprPtr zero = Expr::Constant(type_oid::kXid, Datum(std::int64_t{0}));
+  if (excluded < 0) return zero;
+  return Expr::Make(Expr::Kind::kCoalesce, type_oid::kXid,
+                    {Expr::Slot(excluded, type_oid::kXid, -1, "xmax"), std::move(zero)});
+}
+
+}  // namespace
+
 SqlResult<std::vector<int>> Binder::ColumnsOf(Nodes names, const Table& table) {
   std::vector<int> out;
   if (names.empty()) {
@@ -54,6 +67,7 @@ SqlResult<Query> WriteBinder::BindInsert(const PgQuery__InsertStmt& insert) {
   COT_TRY(EnterTarget());
   if (insert.on_conflict_clause != nullptr)
     COT_TRY(BindConflict(*insert.on_conflict_clause, plan.get()));
+  if (insert.n_returning_list > 0) level_.sources[0].xmax = XmaxOfInsert(node_.excluded);
   COT_ASSIGN(Query out, BindReturning(COT_NODES(&insert, returning_list)));
   NoteReads(level_.sources[0]);
   COT_TRY(AddNewRowChecks(RowCheck::Kind::kInsertPolicy, privilege::kInsert));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/system_columns.h"
 #include "sql/bind/type_binders.h"
 #include "sql/types/type.h"
 
@@ -138,8 +139,12 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   }
   if (table.empty()) {
     if (ExprPtr row = FindRow(name, reference.location, true)) return row;
+    COT_ASSIGN(found, SystemColumnBinder(*this).BindColumn(reference));
+    if (found != nullptr) return found;
     return Refuse("42703", fmt::format("column \"{}\" does not exist", name), reference.location);
   }
+  COT_ASSIGN(found, SystemColumnBinder(*this).BindColumn(reference));
+  if (found != nullptr) return found;
   if (ExprPtr row = FindRow(table, reference.location, true)) {
     COT_ASSIGN(ExprPtr call, BindFieldCall(std::move(row), name, reference.location));
     if (call != nullptr) return call;

@@ -186,6 +186,9 @@ SqlResult<Query> Binder::BindSelect(const PgQuery__SelectStmt& select, QueryLeve
 
 SqlResult<Query> Binder::BindBody(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                   std::span<const Oid> wanted) {
+  if (select.into_clause != nullptr)
+    return Refuse("42601", "SELECT ... INTO is not allowed here",
+                  select.into_clause->rel->location);
   if (select.n_locking_clause > 0 &&
       (select.op != PG_QUERY__SET_OPERATION__SETOP_NONE || select.n_values_lists > 0)) {
     return Refuse("0A000", "rows are locked by a query of tables only, not by UNION or VALUES");

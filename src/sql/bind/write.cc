@@ -206,6 +206,7 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
   const TablePtr& table = target_.base();
   const Places places{.first = row_.scan->first, .count = row_.scan->width()};
   if (table->is_table()) row_.scan->key = places.first + places.count;
+  row_.source.gives_keys = !target_.is_view();
   COT_TRY(EnterTarget());
   COT_ASSIGN(const FromItemPtr others, binder_.BindFrom(clauses.others));
   if (others != nullptr && RefersTo(*others, places)) {
@@ -222,6 +223,8 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
   // RETURNING and the checks see the new row. That of a table takes the old one's place.
   WriteTarget::Instance found = {.source = {}, .scan = row_.scan, .conditions = row_.conditions};
   if (!table->is_table()) COT_TRY(EnterReturnedRow());
+  // The step knows only the old key of a row that it has moved within a tree.
+  if (!plan->remove && row_.scan->tree != nullptr) level_.sources[0].gives_keys = false;
   COT_ASSIGN(Query out, BindReturning(clauses.returning));
   NoteReads(level_.sources[0]);
   if (!plan->remove) {

@@ -106,6 +106,18 @@ bool IsSystemTableOfVersion11(const Table& table) {
          std::ranges::count(kTablesOfVersion11, table.oid(), &SystemTable::oid) > 0;
 }
 
+bool IsInformationColumnOfVersion11(const Table& view, std::string_view column) {
+  if (view.name() == "views") return column.starts_with("is_trigger_");
+  if (view.name() == "table_constraints") return column == "nulls_distinct";
+  constexpr std::string_view kAdded[] = {
+      "character_octet_length", "character_set_", "collation_catalog", "collation_schema",
+      "domain_catalog",         "domain_schema",  "dtd_identifier",    "identity_cycle",
+      "identity_increment",     "identity_m",     "identity_start",    "interval_",
+      "maximum_cardinality",    "scope_"};
+  const auto is_it = [column](std::string_view prefix) { return column.starts_with(prefix); };
+  return view.name() == "columns" && std::ranges::any_of(kAdded, is_it);
+}
+
 const std::map<std::string, TablePtr, std::less<>>& SystemTables() {
   static const std::map<std::string, TablePtr, std::less<>> kAll = [] {
     std::map<std::string, TablePtr, std::less<>> all;

@@ -20,7 +20,7 @@ using NamePair = std::pair<std::string_view, std::string_view>;
 /// What the binder consumes, by node type. A type that is missing here is refused as a whole.
 constexpr NamePair kQueryFields[] = {
     {"A_ArrayExpr", "elements"},
-    {"A_Const", "ival fval boolval sval isnull"},
+    {"A_Const", "ival fval boolval sval bsval isnull"},
     {"A_Expr", "kind name lexpr rexpr"},
     {"A_Indices", "is_slice lidx uidx"},
     {"A_Indirection", "arg indirection"},
@@ -44,7 +44,8 @@ constexpr NamePair kQueryFields[] = {
     {"DeleteStmt", "relation using_clause where_clause returning_list with_clause"},
     {"Float", "fval"},
     {"FuncCall",
-     "funcname args agg_order agg_filter over agg_star agg_distinct func_variadic funcformat"},
+     "funcname args agg_order agg_filter over agg_star agg_distinct func_variadic funcformat "
+     "agg_within_group"},
     {"GroupingFunc", "args"},
     {"GroupingSet", "kind content"},
     {"IndexElem", "name expr"},
@@ -52,7 +53,9 @@ constexpr NamePair kQueryFields[] = {
     {"InsertStmt",
      "relation cols select_stmt on_conflict_clause returning_list with_clause override"},
     {"Integer", "ival"},
-    {"JoinExpr", "jointype is_natural larg rarg using_clause quals alias"},
+    // Parse has made a CREATE TABLE AS of a valid one, and the binder refuses the others.
+    {"IntoClause", "rel on_commit"},
+    {"JoinExpr", "jointype is_natural larg rarg using_clause join_using_alias quals alias"},
     {"List", "items"},
     {"LockingClause", "locked_rels strength wait_policy"},
     {"MergeStmt", "relation source_relation join_condition merge_when_clauses with_clause"},
@@ -66,6 +69,7 @@ constexpr NamePair kQueryFields[] = {
     // A function in FROM is always lateral.
     {"RangeFunction", "lateral ordinality is_rowsfrom functions alias coldeflist"},
     {"RangeSubselect", "lateral subquery alias"},
+    {"RangeTableSample", "relation method args repeatable"},
     {"RangeVar", "catalogname schemaname relname inh relpersistence alias"},
     {"ResTarget", "name indirection val"},
     {"RowExpr", "args row_format"},
@@ -73,7 +77,7 @@ constexpr NamePair kQueryFields[] = {
     {"SelectStmt",
      "distinct_clause target_list from_clause where_clause group_clause group_distinct "
      "having_clause window_clause values_lists sort_clause limit_offset limit_count limit_option "
-     "locking_clause with_clause op all larg rarg"},
+     "locking_clause with_clause op all larg rarg into_clause"},
     {"SetToDefault", ""},
     {"SortBy", "node sortby_dir sortby_nulls use_op"},
     {"String", "sval"},
@@ -88,16 +92,11 @@ constexpr NamePair kQueryFields[] = {
 
 /// The SQL for a node type or a field, where its name in the tree would not tell a user.
 constexpr NamePair kClauseNames[] = {
-    {"A_Const.bsval", "a bit string"},
-    {"FuncCall.agg_within_group", "WITHIN GROUP"},
     {"IndexElem.collation", "COLLATE on an index column"},
     {"IndexElem.nulls_ordering", "NULLS FIRST or LAST on an index column"},
     {"IndexElem.opclass", "an operator class"},
     {"IndexElem.ordering", "ASC or DESC on an index column"},
-    {"JoinExpr.join_using_alias", "JOIN ... USING (...) AS"},
     {"RangeTableFunc", "XMLTABLE"},
-    {"RangeTableSample", "TABLESAMPLE"},
-    {"SelectStmt.into_clause", "SELECT INTO (use CREATE TABLE AS)"},
     {"TypeName.setof", "SETOF"},
     {"XmlExpr", "XML"},
     {"XmlSerialize", "XML"},

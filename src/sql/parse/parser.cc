@@ -175,6 +175,29 @@ class BareTree {
   std::deque<std::string> names_;
 };
 
+/// Makes a statement that is a SELECT INTO, or prepares one, a CREATE TABLE AS.
+void ReplaceSelectInto(Parsed* parsed) {
+  auto* node = const_cast<Node*>(parsed->statement);
+  if (node->node_case == COT_NODE(PREPARE_STMT)) node = node->prepare_stmt->query;
+  if (node->node_case == COT_NODE(EXPLAIN_STMT)) node = node->explain_stmt->query;
+  if (node->node_case != COT_NODE(SELECT_STMT)) return;
+  PgQuery__SelectStmt* first = node->select_stmt;
+  while (first->larg != nullptr) first = first->larg;
+  if (first->into_clause == nullptr) return;
+  struct AddedNodes {
+    std::shared_ptr<const PgQuery__ParseResult> tree;
+    Node query;
+    PgQuery__CreateTableAsStmt create = PG_QUERY__CREATE_TABLE_AS_STMT__INIT;
+  };
+  const auto added = std::make_shared<AddedNodes>(parsed->tree, *node);
+  added->create.query = &added->query;
+  added->create.into = std::exchange(first->into_clause, nullptr);
+  added->create.objtype = PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
+  node->node_case = COT_NODE(CREATE_TABLE_AS_STMT);
+  node->create_table_as_stmt = &added->create;
+  parsed->tree = {added, added->tree.get()};
+}
+
 bool ParsesTo(const SqlResult<std::string>& text, const std::string& packed) {
   if (!text) return false;
   const SqlResult<Parsed> parsed = Parse(*text);
@@ -191,7 +214,10 @@ SqlResult<Parsed> Parse(const std::string& text) {
   if (out.tree->n_stmts > 1) {
     return Refuse("42601", "cannot insert multiple commands into a prepared statement");
   }
-  if (out.tree->n_stmts == 1) out.statement = out.tree->stmts[0]->stmt;
+  if (out.tree->n_stmts == 1) {
+    out.statement = out.tree->stmts[0]->stmt;
+    ReplaceSelectInto(&out);
+  }
   return out;
 }
 

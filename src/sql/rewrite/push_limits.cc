@@ -13,7 +13,8 @@ namespace {
 /// How many rows a kLimit reads. Null: all, or that cannot be computed more than once.
 ExprPtr RowsReadBy(const logical::Node& limit) {
   const ExprPtr& count = limit.count;
-  if (count == nullptr || IsVolatile(*count) || HasSubquery(*count)) return nullptr;
+  if (count == nullptr || !limit.keys.empty() || IsVolatile(*count) || HasSubquery(*count))
+    return nullptr;
   if (limit.offset == nullptr) return count;
   // Small enough not to overflow; the kLimit itself refuses negative ones.
   const auto clamped = [](const ExprPtr& e) {

@@ -227,6 +227,7 @@ void Execution::Reset() {
   if (!value_sets.empty()) value_sets.clear();
   function_rows.clear();
   system_rows.reset();
+  sample_seed = 0;
   for (const auto& [expression, answer] : kept_) memory_ -= BytesOf(answer);
   kept_.clear();
 }

@@ -81,6 +81,7 @@ class Execution {
   /// Collects the AFTER events of its writes; null: each write fires its own.
   AfterEvents* after_events = nullptr;
   SubqueryCache subqueries;
+  std::uint64_t sample_seed = 0;  ///< of TABLESAMPLE without REPEATABLE; 0: not drawn yet
 
   /// Forgets what it has kept for all rows, so that it can be used with other parameters.
   void Reset();

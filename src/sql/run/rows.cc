@@ -1,5 +1,6 @@
 // Steps that take rows one by one.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "sql/plan/nodes.h"
@@ -247,14 +248,28 @@ class LimitCursor final : public Cursor {
       const std::size_t skipped = std::min(skip_, rows.size());
       skip_ -= skipped;
       rows.erase(rows.begin(), rows.begin() + static_cast<std::ptrdiff_t>(skipped));
-      if (rows.size() > left_) rows.resize(left_);
-      left_ -= rows.size();
+      const std::size_t counted = std::min(left_, rows.size());
+      left_ -= counted;
+      if (left_ == 0 && !plan_.ties.empty()) last_ = rows[counted - 1];
+      KeepTies(counted, &rows);
       if (!rows.empty()) co_return rows;
     }
-    co_return Batch();
+    if (!last_) co_return Batch();
+    // Rows that are read may be locked or have effects, so it reads little more than it gives.
+    tie_rows_ = std::min((2 * tie_rows_) + 1, want);
+    COT_CO_ASSIGN(Batch rows, co_await inner_->Next(tie_rows_));
+    KeepTies(0, &rows);
+    co_return rows;
   }
 
  private:
+  /// Of the rows from `at` on, leaves those that tie with the last one that was counted.
+  void KeepTies(std::size_t at, Batch* rows) {
+    while (last_ && at < rows->size() && CompareRows(plan_.ties, *last_, (*rows)[at]) == 0) ++at;
+    if (at < rows->size() || rows->empty()) last_.reset();
+    rows->resize(at);
+  }
+
   Task<SqlStatus> Begin() {
     begun_ = true;
     const std::vector<ExprPtr> both = {
@@ -280,6 +295,8 @@ class LimitCursor final : public Cursor {
   bool begun_ = false;
   std::size_t left_ = ~std::size_t{0};
   std::size_t skip_ = 0;
+  std::optional<Row> last_;   // of WITH TIES, while more rows may equal it
+  std::size_t tie_rows_ = 0;  // that were last asked for
 };
 
 class TrimCursor final : public Cursor {

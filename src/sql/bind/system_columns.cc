@@ -1,0 +1,145 @@
+#include "sql/bind/system_columns.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/bind/routine_binder.h"
+#include "sql/bind/scoped_assign.h"
+#include "sql/run/row_identity.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+namespace {
+
+constexpr std::string_view kRowSystemColumns[] = {"cmax", "cmin", "ctid", "xmax", "xmin"};
+
+/// A ctid that is computed from columns lets a covering index serve the scan, and follows an
+/// UPDATE.
+bool HasComputedTid(const Source& source) {
+  return source.tree == nullptr && source.table->primary() != nullptr;
+}
+
+ExprPtr CallOfRowIdentity(const SessionFunction& function, std::vector<ExprPtr> arguments) {
+  ExprPtr call = Expr::Make(Expr::Kind::kSession, function.result, std::move(arguments));
+  call->session = &function;
+  return call;
+}
+
+}  // namespace
+
+ExprPtr SystemColumnBinder::TidOf(Source* source) {
+  const Places places = source->places;
+  if (!HasComputedTid(*source)) {
+    source->reads_keys = true;
+    return CallOfRowIdentity(
+        TidOfKeyFunction(), {Expr::Slot(places.first + places.count, type_oid::kBytea, -1, "key")});
+  }
+  std::vector<ExprPtr> parts;
+  for (const catalog::IndexPart& part : source->table->primary()->parts()) {
+    const int at = static_cast<int>(part.column()) - 1;
+    const catalog::Column& column = source->table->stored.columns(at);
+    parts.push_back(Expr::Slot(places.first + at, column.type(), column.modifier(), column.name()));
+  }
+  return CallOfRowIdentity(TidOfPrimaryKeyFunction(),
+                           {Expr::Make(Expr::Kind::kRecord, type_oid::kRecord, std::move(parts))});
+}
+
+SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view name) {
+  const bool inserted = source->xmax != nullptr;
+  const bool has_tid = source->gives_keys || (inserted && HasComputedTid(*source));
+  if (name == "ctid" ? !has_tid : name != "xmax" || !inserted) {
+    SqlError error{.state = "0A000"};
+    error.message = fmt::format("system column \"{}\" is not supported{}", name,
+                                name == "ctid" || name == "xmax" ? " here" : "");
+    if (name == "xmin") error.hint = "Use a version column to detect concurrent changes.";
+    return std::unexpected(std::move(error));
+  }
+  COT_TRY(RoutineBinder(binder_).CheckStorable(name));
+  if (name == "xmax") return source->xmax;
+  // A ctid reveals the primary key, which may be another in each child. As in PostgreSQL, it needs
+  // SELECT on the whole table.
+  for (int i = 0; i < source->places.count; ++i) {
+    if (source->table->stored.columns(i).dropped()) continue;
+    source->used.insert(i);
+    if (source->relation != 0)
+      binder_.uses_[source->relation].Of(source->role).AddColumn(privilege::kSelect, i);
+  }
+  return TidOf(source);
+}
+
+SqlResult<ExprPtr> SystemColumnBinder::BindColumn(const PgQuery__ColumnRef& reference) {
+  const Nodes fields = COT_NODES(&reference, fields);
+  const std::string_view name = LastWord(fields);
+  if (std::ranges::count(kRowSystemColumns, name) == 0) return ExprPtr();
+  if (binder_.variables_ != nullptr) {
+    COT_ASSIGN(const ExprPtr variable, binder_.FindVariable(reference));
+    if (variable != nullptr) return ExprPtr();
+  }
+  const std::string_view table = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
+  int depth = 0;
+  for (QueryLevel* level = binder_.level_; level != nullptr; level = level->outer, ++depth) {
+    if (level->hidden) continue;
+    Source* found = nullptr;
+    for (Source& source : std::span(level->sources).subspan(level->first_source)) {
+      if (source.hidden || (!table.empty() && source.name != table)) continue;
+      if (source.table == nullptr || source.table->oid() == 0) {
+        if (!table.empty()) return ExprPtr();  // it hides the outer tables of its name
+      } else if (std::exchange(found, &source) != nullptr) {
+        return binder_.Refuse("42702", fmt::format("column reference \"{}\" is ambiguous", name),
+                              reference.location);
+      }
+    }
+    if (found == nullptr) continue;
+    SqlResult<ExprPtr> column = ColumnOf(found, name);
+    if (!column) return std::unexpected(binder_.At(std::move(column.error()), reference.location));
+    binder_.Capture(depth, **column);
+    return std::make_shared<Expr>(*Deepened(*column, depth));
+  }
+  return ExprPtr();
+}
+
+// Shards have no pages to skip, so SYSTEM chooses single rows as BERNOULLI does.
+SqlResult<FromItemPtr> SystemColumnBinder::BindSample(const PgQuery__RangeTableSample& sample) {
+  COT_ASSIGN(FromItemPtr item, binder_.BindTable(*sample.relation->range_var));
+  QueryLevel& level = *binder_.level_;
+  const auto at = static_cast<std::size_t>(item->source);
+  if (!level.sources[at].gives_keys) {
+    return binder_.Refuse("0A000",
+                          "TABLESAMPLE clause can only be applied to tables and materialized views",
+                          sample.relation->range_var->location);
+  }
+  const std::string_view method = LastWord(COT_NODES(&sample, method));
+  if (method != "bernoulli" && method != "system") {
+    return binder_.Refuse("42704", fmt::format("tablesample method {} does not exist", method),
+                          sample.location);
+  }
+  if (sample.n_args != 1) {
+    return binder_.Refuse(
+        "2202H",
+        fmt::format("tablesample method {} requires 1 argument, not {}", method, sample.n_args),
+        sample.location);
+  }
+  COT_TRY(RoutineBinder(binder_).CheckStorable("TABLESAMPLE"));
+  const ScopedAssign hidden(level.hidden, true);
+  const auto bind = [this](const Node* node, Oid type) -> SqlResult<ExprPtr> {
+    COT_ASSIGN(ExprPtr value, binder_.Bind(node));
+    if (IsVolatile(*value))
+      return Refuse("0A000", "volatile arguments of TABLESAMPLE are not supported");
+    return binder_.Coerce(std::move(value), type, -1, CastContext::kAssignment);
+  };
+  std::vector<ExprPtr> arguments = {TidOf(&level.sources[at])};
+  COT_ASSIGN(arguments.emplace_back(), bind(sample.args[0], type_oid::kFloat4));
+  arguments.push_back(
+      Expr::Constant(type_oid::kInt4, Datum(std::int64_t{level.sources[at].places.first})));
+  if (sample.repeatable != nullptr) {
+    COT_ASSIGN(arguments.emplace_back(), bind(sample.repeatable, type_oid::kFloat8));
+  }
+  // Like a policy, it decides which rows the rest of the query sees.
+  item->policies.push_back(CallOfRowIdentity(SampleFunction(), std::move(arguments)));
+  return item;
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,27 @@
+#pragma once
+
+#include "sql/bind/binder.h"
+
+namespace coterie::sql {
+
+/// Binds the system columns other than tableoid, and TABLESAMPLE, which chooses rows by their ctid.
+class SystemColumnBinder {
+ public:
+  /// `binder` outlives it.
+  explicit SystemColumnBinder(Binder& binder) : binder_(binder) {}
+
+  /// For a name that is nothing else. Null: it is no system column either. Errors: 42702; 0A000,
+  /// the column has no meaning here.
+  SqlResult<ExprPtr> BindColumn(const PgQuery__ColumnRef& reference);
+  /// Errors: 42704, 2202H, 0A000.
+  SqlResult<FromItemPtr> BindSample(const PgQuery__RangeTableSample& sample);
+
+ private:
+  SqlResult<ExprPtr> ColumnOf(Source* source, std::string_view name);
+  /// Requires: the source is a user's table.
+  static ExprPtr TidOf(Source* source);
+
+  Binder& binder_;
+};
+
+}  // namespace coterie::sql
