@@ -100,13 +100,6 @@ SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& n
       "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
 }
 
-SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name) {
-  if (name == session.start.database ||
-      std::ranges::count(session.database.host.databases(), name) > 0)
-    return {};
-  return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
-}
-
 bool ListsConnect(const catalog::Acl& acl, RoleId role) {
   return (HeldBy({role}, acl, kBootstrapRole).privileges & privilege::kConnect) != 0;
 }
@@ -178,6 +171,13 @@ void AuditDatabase(const SessionState& session, std::string_view tag, std::strin
 }
 
 }  // namespace
+
+SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name) {
+  if (name == session.start.database ||
+      std::ranges::count(session.database.host.databases(), name) > 0)
+    return {};
+  return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+}
 
 Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt* s) {
   SessionState& state = session->state();

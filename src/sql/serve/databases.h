@@ -4,6 +4,9 @@
 
 namespace coterie::sql {
 
+/// Error: 3D000.
+SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& name);
+
 // A database is a keyspace. Both statements take effect at once, so neither runs in a transaction
 // block (25001), and both need the right to administer (42501). Other errors: Database::Host.
 

@@ -14,6 +14,7 @@
 #include "security/scram.h"
 #include "sql/catalog/secured.h"
 #include "sql/state/rights.h"
+#include "sql/state/stored_settings.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -356,6 +357,7 @@ runtime::Task<SqlStatus> DropRoles(SessionState* session, const PgQuery__DropRol
     const auto drop = [role = *id, name](access::Users& users) {
       const std::optional<access::Principal> principal = FindPrincipal(users, role);
       if (!principal) return Refusal::kNoRole;
+      ForgetStoredSettings(role, &users);
       return principal->user != nullptr ? RemoveUser(users, name) : RemoveRole(users, name);
     };
     COT_CO_TRY(TryRoleChange(*session, drop));

@@ -10,6 +10,7 @@
 #include "sql/serve/databases.h"
 #include "sql/serve/grant_checks.h"
 #include "sql/serve/role_statements.h"
+#include "sql/serve/setting_statements.h"
 
 namespace coterie::sql {
 
@@ -36,6 +37,14 @@ SqlStatus RunClusterGrant(SessionState& session, const PgQuery__GrantStmt& s) {
   return std::unexpected(std::move(error));
 }
 
+/// Without the value, since applications keep secrets in settings.
+std::string AuditedSetting(std::string_view kind, std::string_view name,
+                           const PgQuery__VariableSetStmt& s) {
+  if (*s.name == '\0') return fmt::format("ALTER {} {} RESET ALL", kind, name);
+  const bool resets = s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET;
+  return fmt::format("ALTER {} {} {} {}", kind, name, resets ? "RESET" : "SET", s.name);
+}
+
 /// Returns the tag. `audited`: what the audit log gets in place of a text with a password.
 SqlResult<std::string> RunRoleStatement(SessionState& session, const Node& node,
                                         std::string* audited) {
@@ -58,6 +67,22 @@ SqlResult<std::string> RunRoleStatement(SessionState& session, const Node& node,
       COT_TRY(ChangeDatabaseOwner(session, *node.alter_owner_stmt));
       audited->clear();  // the change has an entry of its own
       return "ALTER DATABASE";
+    case COT_NODE(ALTER_ROLE_SET_STMT):
+      COT_TRY(AlterRoleSetting(session, *node.alter_role_set_stmt));
+      *audited = AuditedSetting("ROLE",
+                                node.alter_role_set_stmt->role == nullptr
+                                    ? "ALL"
+                                    : node.alter_role_set_stmt->role->rolename,
+                                *node.alter_role_set_stmt->setstmt);
+      return "ALTER ROLE";
+    case COT_NODE(ALTER_DATABASE_SET_STMT):
+      COT_TRY(AlterDatabaseSetting(session, *node.alter_database_set_stmt));
+      *audited = AuditedSetting("DATABASE", node.alter_database_set_stmt->dbname,
+                                *node.alter_database_set_stmt->setstmt);
+      return "ALTER DATABASE";
+    case COT_NODE(COMMENT_STMT):
+      COT_TRY(CommentOnSharedObject(session, *node.comment_stmt));
+      return "COMMENT";
     default:
       COT_TRY(RunClusterGrant(session, *node.grant_stmt));
       return node.grant_stmt->is_grant ? "GRANT" : "REVOKE";
@@ -72,7 +97,12 @@ bool IsRoleStatement(const SessionState& session, const Node& statement) {
     case COT_NODE(ALTER_ROLE_STMT):
     case COT_NODE(DROP_ROLE_STMT):
     case COT_NODE(GRANT_ROLE_STMT):
+    case COT_NODE(ALTER_ROLE_SET_STMT):
+    case COT_NODE(ALTER_DATABASE_SET_STMT):
       return true;
+    case COT_NODE(COMMENT_STMT):
+      return statement.comment_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_ROLE ||
+             statement.comment_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
     case COT_NODE(RENAME_STMT):
       return statement.rename_stmt->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_ROLE;
     case COT_NODE(ALTER_OWNER_STMT):

@@ -7,7 +7,9 @@
 #include "sql/catalog/secured.h"
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
+#include "sql/state/stored_settings.h"
 #include "sql/system/system_security.h"
+#include "sql/system/system_settings.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -24,6 +26,7 @@ struct ShownRole {
   SqlRole sql{};
   std::uint32_t connections_max = 0;
   RoleSet member_of{};
+  Datum settings{};
 };
 
 /// `postgres` is there whether or not the cluster has a user of that name.
@@ -59,6 +62,9 @@ std::vector<ShownRole> ShownRoles(const SessionState& session) {
     }
     out[0] = std::move(role);
   }
+  std::map<Oid, Datum> settings =
+      ShownSettingsByRole(DatabaseSecurityIn(users, kAllDatabases), session);
+  for (ShownRole& role : out) role.settings = settings[role.oid];
   return out;
 }
 
@@ -87,7 +93,9 @@ void AddRoleRow(const ShownRole& role, Rows& rows) {
             {"usesuper", Datum(role.superuser)},
             {"userepl", has(SqlRole::kReplication)},
             {"usebypassrls", has(SqlRole::kBypassRowSecurity)},
-            {"valuntil", until}});
+            {"valuntil", until},
+            {"rolconfig", role.settings},
+            {"useconfig", role.settings}});
 }
 
 void FillAllRoles(const Catalog&, Execution& x, Rows& rows) {

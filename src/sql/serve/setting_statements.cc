@@ -1,0 +1,150 @@
+#include "sql/serve/setting_statements.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "sql/serve/databases.h"
+#include "sql/serve/role_statements.h"
+#include "sql/state/key_grants.h"
+#include "sql/state/object_rights.h"
+#include "sql/state/rights.h"
+#include "sql/state/routine_settings.h"
+#include "sql/state/stored_settings.h"
+#include "sql/types/texts.h"
+
+namespace coterie::sql {
+
+namespace {
+
+struct SettingChange {
+  std::string name;                    ///< empty: all
+  std::optional<std::string> value{};  ///< nullopt: it is removed
+};
+
+SqlStatus CheckOwnsDatabase(const SessionState& session, const std::string& name) {
+  const ActorPtr actor = ClusterActor(session);
+  if (actor->administers) return {};
+  const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
+  const access::Rights* const rights = RightsOf(session, *actor);
+  if (actor->roles.contains(owner) || rights == nullptr || HasAllOfDatabase(*rights, name))
+    return {};
+  return DenyOwnership("database", name);
+}
+
+/// The name as pg_settings spells it.
+std::string StoredSettingName(std::string_view written) {
+  const auto all = AllSettings();
+  const auto known = std::ranges::find_if(
+      all, [written](const SettingInfo& one) { return ToLower(one.name) == ToLower(written); });
+  return known == all.end() ? ToLower(written) : std::string(known->name);
+}
+
+SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
+                                           const PgQuery__VariableSetStmt& s) {
+  SettingChange change{.name = StoredSettingName(s.name)};
+  if (s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI ||
+      (change.name.starts_with("transaction_") && !change.name.contains('.')) ||
+      change.name == "session_authorization" || change.name == "coterie.token") {
+    return Refuse("0A000",
+                  fmt::format("storing \"{}\" for a role or a database is not supported", s.name));
+  }
+  if (change.name == "session_replication_role" && !ClusterActor(session)->administers)
+    return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", change.name));
+  if (s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE) {
+    COT_ASSIGN(change.value, ValueOfSet(s.name, COT_NODES(&s, args)));
+  } else if (s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT) {
+    if (!session.settings.Has(s.name))
+      return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", s.name));
+    change.value = session.settings.Get(s.name);
+  }
+  // On settings of its own, so that nobody's rights are checked: those count at the login.
+  if (change.value) COT_TRY(Settings().Set(change.name, *change.value));
+  return change;
+}
+
+SqlStatus ChangeStoredSetting(SessionState& session, std::string database, RoleId role,
+                              const PgQuery__VariableSetStmt& s) {
+  COT_TRY(CheckHasOwnership(session, "a setting of a role or a database"));
+  COT_TRY(CheckMayChange(session));
+  COT_ASSIGN(SettingChange read, ReadSettingChange(session, s));
+  return TryRoleChange(
+      session, [role, name = std::move(database), change = std::move(read)](access::Users& users) {
+        catalog::DatabaseSecurity record = DatabaseSecurityIn(users, name);
+        auto& all = *record.mutable_settings();
+        const auto is_it = [&](const catalog::DatabaseSecurity::Setting& one) {
+          return one.role() == role && (change.name.empty() || one.name() == change.name);
+        };
+        if (change.value) {
+          const auto found = std::ranges::find_if(all, is_it);
+          catalog::DatabaseSecurity::Setting& one = found != all.end() ? *found : *all.Add();
+          one.set_role(role);
+          one.set_name(change.name);
+          one.set_value(*change.value);
+        } else {
+          all.erase(std::remove_if(all.begin(), all.end(), is_it), all.end());
+        }
+        StoreDatabaseRecord(name, record, &users);
+        return access::Refusal::kNone;
+      });
+}
+
+}  // namespace
+
+SqlStatus AlterRoleSetting(SessionState& session, const PgQuery__AlterRoleSetStmt& s) {
+  RoleId role = kAllRoles;
+  if (s.role != nullptr) {
+    COT_ASSIGN(role, RoleIdOf(session, *s.role));
+    if (role != ClusterActor(session)->id) COT_TRY(CheckMayManageRole(session, role));
+  }
+  const std::string database = s.database;
+  if (!database.empty()) COT_TRY(CheckDatabaseExists(session, database));
+  if (s.role == nullptr && !database.empty()) COT_TRY(CheckOwnsDatabase(session, database));
+  if (s.role == nullptr && database.empty() && !ClusterActor(session)->administers)
+    return Refuse("42501", "must be superuser to alter settings globally");
+  return ChangeStoredSetting(session, database, role, *s.setstmt);
+}
+
+SqlStatus AlterDatabaseSetting(SessionState& session, const PgQuery__AlterDatabaseSetStmt& s) {
+  COT_TRY(CheckDatabaseExists(session, s.dbname));
+  COT_TRY(CheckOwnsDatabase(session, s.dbname));
+  return ChangeStoredSetting(session, s.dbname, kAllRoles, *s.setstmt);
+}
+
+SqlStatus CommentOnSharedObject(SessionState& session, const PgQuery__CommentStmt& s) {
+  COT_TRY(CheckHasOwnership(session, "a comment on a role or a database"));
+  const std::string name(WordOf(s.object));
+  std::string database(kAllDatabases);
+  RoleId role = kAllRoles;
+  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_ROLE) {
+    COT_ASSIGN(role, RoleIdOf(session, name));
+    COT_TRY(CheckMayManageRole(session, role));
+  } else if (SqlStatus exists = CheckDatabaseExists(session, name); !exists) {
+    // As in PostgreSQL, so that a dump can be restored under another name.
+    session.Notice("WARNING", std::move(exists.error()));
+    return {};
+  } else {
+    COT_TRY(CheckOwnsDatabase(session, name));
+    database = name;
+  }
+  COT_TRY(CheckMayChange(session));
+  return TryRoleChange(
+      session, [database, role, text = std::string(s.comment)](access::Users& users) {
+        catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
+        auto& all = *record.mutable_comments();
+        const auto found = std::ranges::find(all, role, &catalog::DatabaseSecurity::Comment::role);
+        if (found != all.end()) all.erase(found);
+        if (!text.empty()) {
+          catalog::DatabaseSecurity::Comment& comment = *all.Add();
+          comment.set_role(role);
+          comment.set_text(text);
+        }
+        StoreDatabaseRecord(database, record, &users);
+        return access::Refusal::kNone;
+      });
+}
+
+}  // namespace coterie::sql

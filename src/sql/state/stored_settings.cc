@@ -1,0 +1,60 @@
+#include "sql/state/stored_settings.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace coterie::sql {
+
+void ApplyStoredSettings(SessionState& session) {
+  const access::Users& users = VisibleUsers(session);
+  if (users.databases.empty()) return;
+  const catalog::DatabaseSecurity records[] = {DatabaseSecurityIn(users, kAllDatabases),
+                                               DatabaseSecurityIn(users, session.start.database)};
+  const RoleId user = FindRoleId(session, session.start.user).value_or(kAllRoles);
+  Settings& settings = session.settings;
+  // The most specific one comes last [PG15 ALTER ROLE].
+  for (const RoleId role : {kAllRoles, user}) {
+    for (const catalog::DatabaseSecurity& record : records) {
+      for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
+        if (one.role() != role) continue;
+        // An administrator has stored that one, so the user needs no right to set it.
+        decltype(settings.check_change) check;
+        const bool allowed = one.name() == "session_replication_role";
+        if (allowed) check.swap(settings.check_change);
+        SqlStatus done = settings.Set(one.name(), one.value());
+        if (allowed) check.swap(settings.check_change);
+        if (!done) session.Notice("WARNING", std::move(done.error()));
+      }
+    }
+  }
+}
+
+void StoreDatabaseRecord(std::string_view database, const catalog::DatabaseSecurity& record,
+                         access::Users* users) {
+  std::string bytes = record.SerializeAsString();
+  if (bytes.empty()) {
+    users->databases.erase(std::string(database));
+  } else {
+    users->databases[std::string(database)] = std::move(bytes);
+  }
+}
+
+void ForgetStoredSettings(RoleId role, access::Users* users) {
+  std::vector<std::string> databases;
+  databases.reserve(users->databases.size());
+  for (const auto& [name, bytes] : users->databases) databases.push_back(name);
+  const auto erase = [role](auto* entries) {
+    const auto end = std::remove_if(entries->begin(), entries->end(),
+                                    [role](const auto& one) { return one.role() == role; });
+    entries->erase(end, entries->end());
+  };
+  for (const std::string& name : databases) {
+    catalog::DatabaseSecurity record = DatabaseSecurityIn(*users, name);
+    erase(record.mutable_settings());
+    erase(record.mutable_comments());
+    StoreDatabaseRecord(name, record, users);
+  }
+}
+
+}  // namespace coterie::sql
