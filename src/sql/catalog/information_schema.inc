@@ -15,38 +15,6 @@ COT_INFORMATION_VIEW(tables,
   "THEN 'YES' ELSE 'NO' END::varchar AS is_typed, NULL::text AS commit_action FROM "
   "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind"
   " IN ('r', 'p', 'v')")
-COT_INFORMATION_VIEW(columns,
-  "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
-  "table_name, a.attname AS column_name, a.attnum::int AS ordinal_position, CASE WHEN "
-  "a.attgenerated = 's' THEN NULL ELSE pg_get_expr(d.adbin, d.adrelid) END AS column_default, "
-  "CASE WHEN a.attnotnull OR d0.typnotnull THEN 'NO' ELSE 'YES' END::varchar AS is_nullable, CASE"
-  " WHEN t.typelem <> 0 AND t.typlen = -1 THEN 'ARRAY' WHEN t.typtype IN ('e', 'c', 'd') THEN "
-  "'USER-DEFINED' ELSE format_type(t.oid, NULL) END::varchar AS data_type, CASE WHEN t.oid IN "
-  "(1042, 1043) AND coalesce(d0.typtypmod, a.atttypmod) > 0 THEN coalesce(d0.typtypmod, "
-  "a.atttypmod) - 4 END AS character_maximum_length, CASE t.oid WHEN 21 THEN 16 WHEN 23 THEN 32 "
-  "WHEN 20 THEN 64 WHEN 700 THEN 24 WHEN 701 THEN 53 WHEN 1700 THEN CASE WHEN "
-  "coalesce(d0.typtypmod, a.atttypmod) > 0 THEN (coalesce(d0.typtypmod, a.atttypmod) - 4) / 65536"
-  " END END AS numeric_precision, CASE WHEN t.oid IN (21, 23, 20, 700, 701) THEN 2 WHEN t.oid = "
-  "1700 THEN 10 END AS numeric_precision_radix, CASE WHEN t.oid IN (21, 23, 20) THEN 0 WHEN t.oid"
-  " = 1700 AND coalesce(d0.typtypmod, a.atttypmod) > 0 THEN (coalesce(d0.typtypmod, a.atttypmod) "
-  "- 4) % 65536 END AS numeric_scale, CASE WHEN t.oid = 1082 THEN 0 WHEN t.oid IN (1083, 1114, "
-  "1184, 1266, 1186) THEN CASE WHEN coalesce(d0.typtypmod, a.atttypmod) < 0 THEN 6 ELSE "
-  "coalesce(d0.typtypmod, a.atttypmod) END END AS datetime_precision, NULL::name AS "
-  "collation_name, CASE WHEN d0.oid IS NOT NULL THEN current_database() END AS domain_catalog, "
-  "dn.nspname AS domain_schema, d0.typname AS domain_name, current_database() AS udt_catalog, "
-  "o.nspname AS udt_schema, t.typname AS udt_name, 'NO' AS is_self_referencing, CASE WHEN "
-  "a.attidentity IN ('a', 'd') THEN 'YES' ELSE 'NO' END::varchar AS is_identity, CASE "
-  "a.attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' END::varchar AS "
-  "identity_generation, CASE WHEN a.attgenerated = 's' THEN 'ALWAYS' ELSE 'NEVER' END AS "
-  "is_generated, CASE WHEN a.attgenerated = 's' THEN pg_get_expr(d.adbin, d.adrelid) END AS "
-  "generation_expression, CASE WHEN c.relkind <> 'v' OR pg_column_is_updatable(c.oid, a.attnum, "
-  "false) THEN 'YES' ELSE 'NO' END::varchar AS is_updatable FROM pg_catalog.pg_attribute a JOIN "
-  "pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = "
-  "c.relnamespace LEFT JOIN pg_catalog.pg_type d0 ON d0.oid = a.atttypid AND d0.typtype = 'd' "
-  "LEFT JOIN pg_catalog.pg_namespace dn ON dn.oid = d0.typnamespace JOIN pg_catalog.pg_type t ON "
-  "t.oid = coalesce(d0.typbasetype, a.atttypid) JOIN pg_catalog.pg_namespace o ON o.oid = "
-  "t.typnamespace LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = "
-  "a.attnum WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')")
 COT_INFORMATION_VIEW(views,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, pg_get_viewdef(c.oid) AS view_definition, CASE WHEN 'check_option=cascaded' = "
@@ -89,9 +57,11 @@ COT_INFORMATION_VIEW(table_constraints,
   "table_schema, c.relname AS table_name, CASE k.contype WHEN 'p' THEN 'PRIMARY KEY' WHEN "
   "'u' THEN 'UNIQUE' WHEN 'f' THEN 'FOREIGN KEY' ELSE 'CHECK' END AS constraint_type, "
   "CASE WHEN k.condeferrable THEN 'YES' ELSE 'NO' END AS is_deferrable, CASE WHEN "
-  "k.condeferred THEN 'YES' ELSE 'NO' END AS initially_deferred, 'YES' AS enforced FROM "
+  "k.condeferred THEN 'YES' ELSE 'NO' END AS initially_deferred, 'YES' AS enforced, CASE WHEN "
+  "k.contype <> 'u' THEN NULL WHEN (SELECT indnullsnotdistinct FROM pg_catalog.pg_index WHERE "
+  "indexrelid = k.conindid) THEN 'NO' ELSE 'YES' END::varchar AS nulls_distinct FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = k.conrelid JOIN "
-  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE k.contype <> 't'")
+  "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE k.contype NOT IN ('t', 'x')")
 COT_INFORMATION_VIEW(key_column_usage,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
@@ -133,62 +103,13 @@ COT_INFORMATION_VIEW(constraint_column_usage,
   "pg_catalog.pg_namespace o ON o.oid = k.connamespace JOIN pg_catalog.pg_class c ON c.oid = "
   "CASE k.contype WHEN 'f' THEN k.confrelid ELSE k.conrelid END JOIN pg_catalog.pg_namespace "
   "n ON n.oid = c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND "
-  "a.attnum = ANY (CASE k.contype WHEN 'f' THEN k.confkey ELSE k.conkey END)")
+  "a.attnum = ANY (CASE k.contype WHEN 'f' THEN k.confkey ELSE k.conkey END) WHERE "
+  "k.contype <> 'x'")
 COT_INFORMATION_VIEW(check_constraints,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, k.conname "
   "AS constraint_name, substr(pg_get_constraintdef(k.oid), 7)::varchar AS check_clause FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace n ON n.oid = k.connamespace WHERE "
   "k.contype = 'c'")
-COT_INFORMATION_VIEW(routines,
-  "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || '_'"
-  " || p.oid)::name AS specific_name, current_database() AS routine_catalog, n.nspname AS "
-  "routine_schema, p.proname AS routine_name, CASE p.prokind WHEN 'f' THEN 'FUNCTION' WHEN 'p' "
-  "THEN 'PROCEDURE' END::varchar AS routine_type, CASE WHEN p.prokind = 'p' THEN NULL WHEN "
-  "t.typelem <> 0 AND t.typlen = -1 THEN 'ARRAY' WHEN tn.nspname = 'pg_catalog' THEN "
-  "format_type(t.oid, NULL) ELSE 'USER-DEFINED' END::varchar AS data_type, NULL::int AS "
-  "character_maximum_length, NULL::int AS numeric_precision, NULL::int AS numeric_scale, CASE "
-  "WHEN tn.nspname IS NOT NULL THEN current_database() END AS type_udt_catalog, tn.nspname AS "
-  "type_udt_schema, t.typname AS type_udt_name, CASE WHEN l.lanname = 'sql' THEN 'SQL' ELSE "
-  "'EXTERNAL' END::varchar AS routine_body, p.prosrc::varchar AS routine_definition, "
-  "NULL::varchar AS external_name, upper(l.lanname)::varchar AS external_language, "
-  "'GENERAL'::varchar AS parameter_style, CASE WHEN p.provolatile = 'i' THEN 'YES' ELSE 'NO' "
-  "END::varchar AS is_deterministic, 'MODIFIES'::varchar AS sql_data_access, CASE WHEN p.prokind "
-  "= 'p' THEN NULL WHEN p.proisstrict THEN 'YES' ELSE 'NO' END::varchar AS is_null_call, "
-  "'YES'::varchar AS schema_level_routine, 0 AS max_dynamic_result_sets, CASE WHEN p.prosecdef "
-  "THEN 'DEFINER' ELSE 'INVOKER' END::varchar AS security_type FROM pg_catalog.pg_proc p JOIN "
-  "pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN pg_catalog.pg_language l ON l.oid = "
-  "p.prolang LEFT JOIN (pg_catalog.pg_type t JOIN pg_catalog.pg_namespace tn ON tn.oid = "
-  "t.typnamespace) ON t.oid = p.prorettype AND p.prokind <> 'p'")
-COT_INFORMATION_VIEW(parameters,
-  "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || '_'"
-  " || p.oid)::name AS specific_name, a.at::int AS ordinal_position, CASE p.proargmodes[a.at] "
-  "WHEN 'o' THEN 'OUT' WHEN 't' THEN 'OUT' WHEN 'b' THEN 'INOUT' ELSE 'IN' END::varchar AS "
-  "parameter_mode, 'NO'::varchar AS is_result, 'NO'::varchar AS as_locator, "
-  "NULLIF(p.proargnames[a.at], '')::name AS parameter_name, CASE WHEN t.typelem <> 0 AND t.typlen"
-  " = -1 THEN 'ARRAY' WHEN tn.nspname = 'pg_catalog' THEN format_type(t.oid, NULL) ELSE "
-  "'USER-DEFINED' END::varchar AS data_type, NULL::int AS character_maximum_length, NULL::int AS "
-  "numeric_precision, NULL::int AS numeric_scale, current_database() AS udt_catalog, tn.nspname "
-  "AS udt_schema, t.typname AS udt_name, pg_get_function_arg_default(p.oid, a.at::int)::varchar "
-  "AS parameter_default FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = "
-  "p.pronamespace CROSS JOIN unnest(COALESCE(p.proallargtypes, p.proargtypes::oid[])) WITH "
-  "ORDINALITY a(type, at) JOIN pg_catalog.pg_type t ON t.oid = a.type JOIN "
-  "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace")
-COT_INFORMATION_VIEW(domains,
-  "SELECT current_database() AS domain_catalog, n.nspname AS domain_schema, t.typname AS "
-  "domain_name, CASE WHEN b.typelem <> 0 AND b.typlen = -1 THEN 'ARRAY' WHEN o.nspname = "
-  "'pg_catalog' THEN format_type(b.oid, NULL) ELSE 'USER-DEFINED' END::varchar AS data_type, "
-  "CASE WHEN b.oid IN (1042, 1043) AND t.typtypmod > 0 THEN t.typtypmod - 4 END AS "
-  "character_maximum_length, CASE b.oid WHEN 21 THEN 16 WHEN 23 THEN 32 WHEN 20 THEN 64 WHEN "
-  "700 THEN 24 WHEN 701 THEN 53 WHEN 1700 THEN CASE WHEN t.typtypmod > 0 THEN (t.typtypmod - 4) "
-  "/ 65536 END END AS numeric_precision, CASE WHEN b.oid IN (21, 23, 20, 700, 701) THEN 2 WHEN "
-  "b.oid = 1700 THEN 10 END AS numeric_precision_radix, CASE WHEN b.oid IN (21, 23, 20) THEN 0 "
-  "WHEN b.oid = 1700 AND t.typtypmod > 0 THEN (t.typtypmod - 4) % 65536 END AS numeric_scale, "
-  "CASE WHEN b.oid = 1082 THEN 0 WHEN b.oid IN (1083, 1114, 1184, 1266, 1186) THEN CASE WHEN "
-  "t.typtypmod < 0 THEN 6 ELSE t.typtypmod % 65536 END END AS datetime_precision, NULL::name AS "
-  "collation_name, t.typdefault::varchar AS domain_default, current_database() AS udt_catalog, "
-  "o.nspname AS udt_schema, b.typname AS udt_name FROM pg_catalog.pg_type t JOIN "
-  "pg_catalog.pg_namespace n ON n.oid = t.typnamespace JOIN pg_catalog.pg_type b ON b.oid = "
-  "t.typbasetype JOIN pg_catalog.pg_namespace o ON o.oid = b.typnamespace WHERE t.typtype = 'd'")
 COT_INFORMATION_VIEW(domain_constraints,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, k.conname "
   "AS constraint_name, current_database() AS domain_catalog, n.nspname AS domain_schema, "
@@ -203,31 +124,6 @@ COT_INFORMATION_VIEW(column_domain_usage,
   "pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace o ON o.oid = "
   "c.relnamespace WHERE t.typtype = 'd' AND c.relkind IN ('r', 'v', 'p') AND a.attnum > 0 AND "
   "NOT a.attisdropped")
-COT_INFORMATION_VIEW(user_defined_types,
-  "SELECT current_database() AS user_defined_type_catalog, n.nspname AS "
-  "user_defined_type_schema, c.relname AS user_defined_type_name, 'STRUCTURED'::varchar AS "
-  "user_defined_type_category, 'YES'::varchar AS is_instantiable, NULL::varchar AS is_final, "
-  "NULL::varchar AS data_type FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON "
-  "n.oid = c.relnamespace WHERE c.relkind = 'c'")
-COT_INFORMATION_VIEW(attributes,
-  "SELECT current_database() AS udt_catalog, n.nspname AS udt_schema, c.relname AS udt_name, "
-  "a.attname AS attribute_name, a.attnum::int AS ordinal_position, NULL::varchar AS "
-  "attribute_default, CASE WHEN b.typnotnull THEN 'NO' ELSE 'YES' END::varchar AS is_nullable, "
-  "CASE WHEN b.typelem <> 0 AND b.typlen = -1 THEN 'ARRAY' WHEN o.nspname = 'pg_catalog' THEN "
-  "format_type(b.oid, NULL) ELSE 'USER-DEFINED' END::varchar AS data_type, CASE WHEN b.oid IN "
-  "(1042, 1043) AND a.atttypmod > 0 THEN a.atttypmod - 4 END AS character_maximum_length, CASE "
-  "b.oid WHEN 21 THEN 16 WHEN 23 THEN 32 WHEN 20 THEN 64 WHEN 700 THEN 24 WHEN 701 THEN 53 WHEN "
-  "1700 THEN CASE WHEN a.atttypmod > 0 THEN (a.atttypmod - 4) / 65536 END END AS "
-  "numeric_precision, CASE WHEN b.oid IN (21, 23, 20, 700, 701) THEN 2 WHEN b.oid = 1700 THEN "
-  "10 END AS numeric_precision_radix, CASE WHEN b.oid IN (21, 23, 20) THEN 0 WHEN b.oid = 1700 "
-  "AND a.atttypmod > 0 THEN (a.atttypmod - 4) % 65536 END AS numeric_scale, CASE WHEN b.oid = "
-  "1082 THEN 0 WHEN b.oid IN (1083, 1114, 1184, 1266, 1186) THEN CASE WHEN a.atttypmod < 0 THEN "
-  "6 ELSE a.atttypmod % 65536 END END AS datetime_precision, NULL::name AS collation_name, "
-  "current_database() AS attribute_udt_catalog, o.nspname AS attribute_udt_schema, b.typname AS "
-  "attribute_udt_name FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = "
-  "a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_type "
-  "b ON b.oid = a.atttypid JOIN pg_catalog.pg_namespace o ON o.oid = b.typnamespace WHERE "
-  "c.relkind = 'c' AND a.attnum > 0 AND NOT a.attisdropped")
 COT_INFORMATION_VIEW(routine_routine_usage,
   "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
@@ -264,4 +160,75 @@ COT_INFORMATION_VIEW(routine_sequence_usage,
   "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON "
   "c.oid = d.refobjid AND d.refclassid = 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = "
   "c.relnamespace WHERE c.relkind = 'S'")
+COT_INFORMATION_VIEW(information_schema_catalog_name,
+  "SELECT current_database() AS catalog_name")
+COT_INFORMATION_VIEW(character_sets,
+  "SELECT NULL::name AS character_set_catalog, NULL::name AS character_set_schema, "
+  "'UTF8'::name AS character_set_name, 'UCS'::name AS character_repertoire, 'UTF8'::name AS "
+  "form_of_use, current_database() AS default_collate_catalog, NULL::name AS "
+  "default_collate_schema, NULL::name AS default_collate_name")
+COT_INFORMATION_VIEW(collations,
+  "SELECT current_database() AS collation_catalog, n.nspname AS collation_schema, c.collname "
+  "AS collation_name, 'NO PAD'::varchar AS pad_attribute FROM pg_catalog.pg_collation c JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = c.collnamespace")
+COT_INFORMATION_VIEW(collation_character_set_applicability,
+  "SELECT current_database() AS collation_catalog, n.nspname AS collation_schema, c.collname "
+  "AS collation_name, NULL::name AS character_set_catalog, NULL::name AS "
+  "character_set_schema, 'UTF8'::name AS character_set_name FROM pg_catalog.pg_collation c "
+  "JOIN pg_catalog.pg_namespace n ON n.oid = c.collnamespace")
+COT_INFORMATION_VIEW(column_udt_usage,
+  "SELECT udt_catalog, udt_schema, udt_name, table_catalog, table_schema, table_name, "
+  "column_name FROM information_schema.columns")
+COT_INFORMATION_VIEW(domain_udt_usage,
+  "SELECT udt_catalog, udt_schema, udt_name, domain_catalog, domain_schema, domain_name FROM "
+  "information_schema.domains")
+COT_INFORMATION_VIEW(constraint_table_usage,
+  "SELECT current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
+  "table_name, current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
+  "k.conname AS constraint_name FROM pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace "
+  "n ON n.oid = k.connamespace JOIN pg_catalog.pg_class c ON c.oid = CASE k.contype WHEN 'f' "
+  "THEN k.confrelid ELSE k.conrelid END JOIN pg_catalog.pg_namespace o ON o.oid = "
+  "c.relnamespace WHERE k.contype IN ('f', 'p', 'u')")
+COT_INFORMATION_VIEW(view_table_usage,
+  "SELECT DISTINCT current_database() AS view_catalog, n.nspname AS view_schema, v.relname AS "
+  "view_name, current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
+  "table_name FROM pg_catalog.pg_class v JOIN pg_catalog.pg_namespace n ON n.oid = "
+  "v.relnamespace JOIN pg_catalog.pg_rewrite r ON r.ev_class = v.oid JOIN "
+  "pg_catalog.pg_depend d ON d.classid = 2618 AND d.objid = r.oid JOIN pg_catalog.pg_class c "
+  "ON d.refclassid = 1259 AND c.oid = d.refobjid AND c.oid <> v.oid JOIN "
+  "pg_catalog.pg_namespace o ON o.oid = c.relnamespace WHERE v.relkind = 'v' AND c.relkind IN "
+  "('r', 'v', 'p')")
+COT_INFORMATION_VIEW(view_column_usage,
+  "SELECT DISTINCT current_database() AS view_catalog, n.nspname AS view_schema, v.relname AS "
+  "view_name, current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
+  "table_name, a.attname AS column_name FROM pg_catalog.pg_class v JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = v.relnamespace JOIN pg_catalog.pg_rewrite r ON "
+  "r.ev_class = v.oid JOIN pg_catalog.pg_depend d ON d.classid = 2618 AND d.objid = r.oid "
+  "JOIN pg_catalog.pg_class c ON d.refclassid = 1259 AND c.oid = d.refobjid AND c.oid <> "
+  "v.oid JOIN pg_catalog.pg_namespace o ON o.oid = c.relnamespace JOIN "
+  "pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = d.refobjsubid WHERE "
+  "v.relkind = 'v' AND c.relkind IN ('r', 'v', 'p')")
+COT_INFORMATION_VIEW(view_routine_usage,
+  "SELECT DISTINCT current_database() AS table_catalog, n.nspname AS table_schema, v.relname "
+  "AS table_name, current_database() AS specific_catalog, o.nspname AS specific_schema, "
+  "(p.proname || '_' || p.oid)::name AS specific_name FROM pg_catalog.pg_class v JOIN "
+  "pg_catalog.pg_namespace n ON n.oid = v.relnamespace JOIN pg_catalog.pg_rewrite r ON "
+  "r.ev_class = v.oid JOIN pg_catalog.pg_depend d ON d.classid = 2618 AND d.objid = r.oid "
+  "JOIN pg_catalog.pg_proc p ON d.refclassid = 1255 AND p.oid = d.refobjid JOIN "
+  "pg_catalog.pg_namespace o ON o.oid = p.pronamespace WHERE v.relkind = 'v'")
+// There are no foreign tables.
+COT_INFORMATION_VIEW(foreign_data_wrappers,
+  "SELECT NULL::name AS foreign_data_wrapper_catalog, NULL::name AS "
+  "foreign_data_wrapper_name, NULL::name AS authorization_identifier, NULL::varchar AS "
+  "library_name, NULL::varchar AS foreign_data_wrapper_language WHERE false")
+COT_INFORMATION_VIEW(foreign_servers,
+  "SELECT NULL::name AS foreign_server_catalog, NULL::name AS foreign_server_name, NULL::name "
+  "AS foreign_data_wrapper_catalog, NULL::name AS foreign_data_wrapper_name, NULL::varchar AS "
+  "foreign_server_type, NULL::varchar AS foreign_server_version, NULL::name AS "
+  "authorization_identifier WHERE false")
+COT_INFORMATION_VIEW(foreign_tables,
+  "SELECT NULL::name AS foreign_table_catalog, NULL::name AS foreign_table_schema, NULL::name "
+  "AS foreign_table_name, NULL::name AS foreign_server_catalog, NULL::name AS "
+  "foreign_server_name WHERE false")
 #include "sql/catalog/information_privileges.inc"
+#include "sql/catalog/information_types.inc"

@@ -10,6 +10,8 @@
 #include "sql/catalog/names.h"
 #include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/extension.h"
+#include "sql/types/function_parameters.h"
 #include "sql/types/keywords.h"
 #include "sql/types/names.h"
 
@@ -19,8 +21,7 @@ namespace {
 
 /// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
 constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
-              kPartitionTree = 3423, kAclExplode = 1689, kJsonEach = 3958, kJsonEachText = 3959,
-              kJsonbEach = 3208, kJsonbEachText = 3932, kAvailableExtensions = 3082,
+              kPartitionTree = 3423, kAclExplode = 1689, kAvailableExtensions = 3082,
               kExpandArray = 13'900;
 
 /// The records that a function returns, as one array.
@@ -107,6 +108,21 @@ COT_SQL(ListAclEntries, "aclexplode") {
   return RecordSet(kAclExplode, std::move(rows));
 }
 
+/// The OUT parameters of a function of the tables or of an extension.
+std::vector<RecordField> OutputFieldsOf(Oid function) {
+  std::vector<RecordField> out;
+  for (const BuiltInParameter& one : BuiltInParametersOf(function)) {
+    if (!one.is_input()) out.push_back({.name = one.name, .type = one.type});
+  }
+  if (!IsExtensionMember(function)) return out;
+  const ExtensionDefinition* const extension = ExtensionOfMember(function);
+  if (extension == nullptr) return out;
+  const auto member = std::ranges::find(extension->functions, function, &ExtensionFunction::oid);
+  if (member == extension->functions.end()) return out;
+  for (const Field& one : member->outputs) out.push_back({.name = one.name, .type = one.type});
+  return out;
+}
+
 template <Oid... kTypes>
 constexpr std::array<Oid, sizeof...(kTypes)> kSignature = {kTypes...};
 
@@ -165,10 +181,10 @@ std::int32_t RecordModifierOf(const FunctionCall& call) {
   if (call.function == nullptr || call.result != type_oid::kRecord) return -1;
   const Oid oid = call.function->oid;
   if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
-  constexpr Oid kKnown[] = {kGetKeywords,         kOptionsToTable, kJsonEach,
-                            kJsonEachText,        kJsonbEach,      kJsonbEachText,
-                            kAvailableExtensions, kPartitionTree,  kAclExplode};
-  return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
+  constexpr Oid kOwn[] = {kGetKeywords, kOptionsToTable, kAvailableExtensions, kPartitionTree,
+                          kAclExplode};
+  const bool known = std::ranges::count(kOwn, oid) > 0 || !OutputFieldsOf(oid).empty();
+  return known ? static_cast<std::int32_t>(oid) : -1;
 }
 
 std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
@@ -191,16 +207,12 @@ std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
           {"relid", kRegclass}, {"parentrelid", kRegclass}, {"isleaf", kBool}, {"level", kInt4}};
     case kOptionsToTable:
       return {{"option_name", kText}, {"option_value", kText}};
-    case kJsonEach:
-      return {{"key", kText}, {"value", kJson}};
-    case kJsonbEach:
-      return {{"key", kText}, {"value", kJsonb}};
-    case kJsonEachText:
-    case kJsonbEachText:
-      return {{"key", kText}, {"value", kText}};
     default:
-      return {{"x", static_cast<Oid>(modifier)}, {"n", kInt4}};
+      break;
   }
+  std::vector<RecordField> outputs = OutputFieldsOf(static_cast<Oid>(modifier));
+  if (outputs.empty()) outputs = {{"x", static_cast<Oid>(modifier)}, {"n", kInt4}};
+  return outputs;
 }
 
 }  // namespace coterie::sql

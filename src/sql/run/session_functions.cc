@@ -12,7 +12,10 @@
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/system/privilege_functions.h"
+#include "sql/types/arrays.h"
+#include "sql/types/forms.h"
 #include "sql/types/texts.h"
+#include "sql/types/times.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -108,6 +111,24 @@ Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
   co_return Datum::Text("");
 }
 
+Task<SqlResult<Datum>> SleepFor(Row arguments, Execution* x) {
+  const auto span = static_cast<double>(SpanOf(arguments[0].interval()));
+  return Sleep({Datum(span / kMicrosecondsASecond)}, x);
+}
+
+Task<SqlResult<Datum>> SleepUntilTime(Row arguments, Execution* x) {
+  const double span =
+      static_cast<double>(arguments[0].integer()) - static_cast<double>(TimestampNow(x->world));
+  return Sleep({Datum(span / kMicrosecondsASecond)}, x);
+}
+
+SqlResult<Datum> ListeningChannels(Arguments, Execution& x) {
+  Row names;
+  for (const std::string& name : x.session.database.channels().Of(&x.session))
+    names.push_back(Datum::Text(name));
+  return ArrayOf(type_oid::kText, std::move(names));
+}
+
 std::vector<SessionFunction> ListSessionFunctions() {
   using namespace type_oid;
   static constexpr Oid kNames = 1003;
@@ -132,6 +153,18 @@ std::vector<SessionFunction> ListSessionFunctions() {
        .is_volatile = true,
        .call = SetConfig},
       {.name = "pg_sleep", .arguments = {kFloat8}, .result = kVoid, .ask = Sleep},
+      {.name = "pg_sleep_for", .arguments = {kInterval}, .result = kVoid, .ask = SleepFor},
+      {.name = "pg_sleep_until",
+       .arguments = {kTimestamptz},
+       .result = kVoid,
+       .ask = SleepUntilTime},
+      {.name = "pg_listening_channels",
+       .arguments = {},
+       .result = kText,
+       .set = true,
+       .call = ListeningChannels},
+      {.name = "pg_jit_available", .arguments = {}, .result = kBool, .call = No},
+      {.name = "getpgusername", .arguments = {}, .result = kName, .call = CurrentUser},
   };
   AddPrivilegeFunctions(&all);
   return all;

@@ -164,6 +164,36 @@ SqlResult<Datum> ToRegtype(Arguments arguments, Execution& x) {
   return found ? Datum(std::int64_t{*found}) : Datum();
 }
 
+/// NULL if nothing has that name.
+template <Oid kRegType>
+SqlResult<Datum> ToRegObject(Arguments arguments, Execution& x) {
+  const SqlResult<Oid> found = x.call.style.names->Find(kRegType, arguments[0].text());
+  if (found) return Number(*found);
+  if (found.error().Is("42704") || found.error().Is("3F000")) return Datum();
+  return std::unexpected(found.error());
+}
+
+/// As pg_class.relfilenode; NULL for a relation without storage.
+SqlResult<Datum> FileNodeOf(Arguments arguments, Execution& x) {
+  const Oid oid = OidOf(arguments[0]);
+  TablePtr table = x.session.catalog->Find(oid);
+  if (table == nullptr) table = x.session.catalog->FindIndex(oid).table;
+  const bool stored = table != nullptr && !table->is_partitioned() &&
+                      (table->is_table() || table->stored.has_sequence());
+  return stored ? Number(oid) : Datum();
+}
+
+SqlResult<Datum> ReplicaIdentityIndex(Arguments arguments, Execution& x) {
+  const TablePtr table = x.session.catalog->Find(OidOf(arguments[0]));
+  if (table == nullptr) return Datum();
+  const std::string& identity = table->stored.replica_identity();
+  for (const catalog::Index& index : table->stored.indexes()) {
+    if (identity.empty() || identity == "d" ? index.primary() : index.replica_identity())
+      return Number(index.oid());
+  }
+  return Datum();
+}
+
 SqlResult<Datum> SerialSequence(Arguments arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
   COT_ASSIGN(const Oid oid, x.call.style.names->Find(type_oid::kRegclass, arguments[0].text()));
@@ -261,9 +291,35 @@ std::vector<SessionFunction> Particulars() {
        .arguments = {kOid, kInt4},
        .result = kText,
        .call = ColumnComment},
-      {.name = "shobj_description", .arguments = {kOid, kName}, .result = kText, .call = Nothing},
       {.name = "to_regclass", .arguments = {kText}, .result = kRegclass, .call = ToRegclass},
       {.name = "to_regtype", .arguments = {kText}, .result = kRegtype, .call = ToRegtype},
+  };
+}
+
+std::vector<SessionFunction> ObjectLookups() {
+  return {
+      {.name = "to_regnamespace",
+       .arguments = {kText},
+       .result = type_oid::kRegnamespace,
+       .call = ToRegObject<type_oid::kRegnamespace>},
+      {.name = "to_regrole",
+       .arguments = {kText},
+       .result = type_oid::kRegrole,
+       .call = ToRegObject<type_oid::kRegrole>},
+      {.name = "to_regcollation",
+       .arguments = {kText},
+       .result = kRegcollation,
+       .call = ToRegObject<kRegcollation>},
+      {.name = "pg_relation_filenode",
+       .arguments = {kRegclass},
+       .result = kOid,
+       .call = FileNodeOf},
+      {.name = "pg_get_replica_identity_index",
+       .arguments = {kRegclass},
+       .result = kRegclass,
+       .call = ReplicaIdentityIndex},
+      {.name = "pg_get_statisticsobjdef", .arguments = {kOid}, .result = kText, .call = Nothing},
+      {.name = "pg_column_compression", .arguments = {0}, .result = kText, .call = Nothing},
   };
 }
 
@@ -273,6 +329,7 @@ std::span<const SessionFunction> CatalogFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
     std::vector<SessionFunction> all = Definitions();
     std::ranges::move(Particulars(), std::back_inserter(all));
+    std::ranges::move(ObjectLookups(), std::back_inserter(all));
     // Users cannot create objects of these kinds, and pg_catalog is always searched.
     for (const char* const name : {"pg_conversion_is_visible", "pg_statistics_obj_is_visible"}) {
       all.push_back({.name = name, .arguments = {kOid}, .result = kBool, .call = Yes});

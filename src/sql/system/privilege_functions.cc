@@ -187,6 +187,27 @@ SqlResult<Datum> HasDatabasePrivilege(const Inquiry& in) {
   return HasAnyOf(HeldOnDatabase(in.x.session, *in.actor, *name), wanted);
 }
 
+/// The only tablespace is the default one, on which nothing is granted.
+SqlResult<Datum> HasTablespacePrivilege(const Inquiry& in) {
+  constexpr Oid kDefaultTablespace = 1663;
+  const Datum& named = in.objects[0];
+  if (named.is_text() && named.text() != "pg_default")
+    return Refuse("42704", fmt::format("tablespace \"{}\" does not exist", named.text()));
+  COT_TRY(ReadPrivilegeList(in.privileges, true,
+                            [](std::string_view word, bool) { return word == "create"; }));
+  if (!named.is_text() && named.integer() != kDefaultTablespace) return Datum();
+  return Datum(in.actor->unrestricted);
+}
+
+/// There are no foreign servers and no foreign-data wrappers.
+template <bool kServer>
+SqlResult<Datum> HasForeignPrivilege(const Inquiry& in) {
+  if (!in.objects[0].is_text()) return Datum();
+  return Refuse("42704",
+                fmt::format("{} \"{}\" does not exist", kServer ? "server" : "foreign-data wrapper",
+                            in.objects[0].text()));
+}
+
 SqlResult<RoleId> RoleNamedBy(const Execution& x, const Datum& role) {
   if (role.is_text()) return RoleIdOf(x.session, role.text());
   return RoleOfShownOid(x.session, static_cast<Oid>(role.integer()));
@@ -295,6 +316,9 @@ void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
   AddInquiry<HasTypePrivilege>("has_type_privilege", all);
   AddInquiry<HasLanguagePrivilege>("has_language_privilege", all);
   AddInquiry<HasDatabasePrivilege>("has_database_privilege", all);
+  AddInquiry<HasTablespacePrivilege>("has_tablespace_privilege", all);
+  AddInquiry<HasForeignPrivilege<true>>("has_server_privilege", all);
+  AddInquiry<HasForeignPrivilege<false>>("has_foreign_data_wrapper_privilege", all);
   AddInquiry<HasRole>("pg_has_role", all);
   all->push_back({.name = "row_security_active",
                   .arguments = {0},
