@@ -62,6 +62,14 @@ enum class Mutant {
   kTriggersMissEarlierRows,  ///< a BEFORE trigger misses the rows that its statement has inserted
   kOverwritesTriggers,       ///< a statement writes over what its trigger has done to a row
   kMergeKeepsItsAction,      ///< MERGE keeps the action that it chose before it waited for the row
+
+  kTrustsLongKeys,       ///< a row that a shortened key finds is not rechecked
+  kTrustsUnreadKeys,     ///< a row is not rechecked for a key whose entries were not read that far
+  kUnreadKeysAreAbsent,  ///< a row is dropped for a key whose entries were not read that far
+  kEntriesStayBehind,    ///< a row's inverted entries keep its old primary key
+  kEntriesOfOldTime,  ///< an insert that has waited for its key conflicts on its inverted entries
+  kExclusionWithoutLocks,  ///< an exclusion check takes no locks
+  kExclusionInSnapshot,    ///< an exclusion check reads only its statement's snapshot
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

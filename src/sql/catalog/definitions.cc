@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "sql/catalog/building.h"
+#include "sql/catalog/index_classes.h"
 #include "sql/catalog/names.h"
 #include "sql/define/definer.h"
 #include "sql/parse/parser.h"
@@ -23,11 +24,10 @@ std::string NamesOf(const Table& table, const Numbers& columns) {
   return out;
 }
 
-std::string PartsOf(const Table& table, const catalog::Index& index) {
+std::string PartsOf(const CatalogNames& names, const Table& table, const catalog::Index& index) {
   std::string out;
-  for (const catalog::IndexPart& part : index.parts()) {
-    out += (out.empty() ? "" : ", ") + PartOf(table, part);
-  }
+  for (int i = 0; i < index.parts_size(); ++i)
+    out += (out.empty() ? "" : ", ") + KeyPartOf(names, table, index, i);
   return out;
 }
 
@@ -36,10 +36,10 @@ std::string IncludedBy(const Table& table, const catalog::Index& index) {
                                  : fmt::format(" INCLUDE ({})", NamesOf(table, index.include()));
 }
 
-/// " WITH (fillfactor='70')".
-std::string StorageOptionsText(const catalog::Index& index) {
+/// "fillfactor='70'".
+std::string OptionListText(const google::protobuf::RepeatedPtrField<std::string>& options) {
   std::string out;
-  for (const std::string& option : index.options()) {
+  for (const std::string& option : options) {
     const std::size_t equals = std::min(option.find('='), option.size());
     std::string value;
     for (const char c : option.substr(std::min(equals + 1, option.size())))
@@ -47,7 +47,29 @@ std::string StorageOptionsText(const catalog::Index& index) {
     if (Quoted(value) != value) value = "'" + value + "'";
     out += fmt::format("{}{}={}", out.empty() ? "" : ", ", Quoted(option.substr(0, equals)), value);
   }
-  return out.empty() ? out : " WITH (" + out + ")";
+  return out;
+}
+
+std::string StorageOptionsText(const catalog::Index& index) {
+  return index.options().empty() ? "" : " WITH (" + OptionListText(index.options()) + ")";
+}
+
+/// " public.gist_trgm_ops (siglen='32')"; "": it is the default class, without options.
+std::string OperatorClassText(const CatalogNames& names, const Table& table,
+                              const catalog::IndexPart& part) {
+  const OperatorClass* const used = FindOperatorClass(part.operator_class());
+  if (used == nullptr) return "";
+  if (part.class_options().empty() &&
+      used == DefaultOperatorClass(used->method, TypeOfIndexPart(table, part))) {
+    return "";
+  }
+  const Catalog& catalog = names.objects();
+  std::string out = " ";
+  if (!IsOperatorClassVisible(names, *used))
+    out += Quoted(catalog.SchemaName(SchemaOfOperatorClass(catalog, *used))) + ".";
+  out += used->name;
+  return part.class_options().empty() ? out
+                                      : out + " (" + OptionListText(part.class_options()) + ")";
 }
 
 std::string_view ActionOf(std::string_view letter) {
@@ -74,6 +96,25 @@ std::string InParentheses(const std::string& expression) {
   return call && !IsInfixCall(*parsed->statement) ? expression : "(" + expression + ")";
 }
 
+std::string ExclusionText(const CatalogNames& names, const Table& table,
+                          const catalog::Index& index) {
+  std::string parts;
+  for (int i = 0; i < index.parts_size(); ++i) {
+    std::string sign = index.parts(i).exclusion_operator();
+    const FunctionPtr own = names.objects().FindFunction(index.parts(i).exclusion_operator_oid());
+    if (own != nullptr && std::ranges::count(names.path(), own->schema()) == 0)
+      sign =
+          fmt::format("OPERATOR({}.{})", Quoted(names.objects().SchemaName(own->schema())), sign);
+    parts +=
+        fmt::format("{}{} WITH {}", i == 0 ? "" : ", ", KeyPartOf(names, table, index, i), sign);
+  }
+  const std::string out = fmt::format("EXCLUDE USING {} ({}){}{}", IndexMethodName(index), parts,
+                                      IncludedBy(table, index), StorageOptionsText(index));
+  return index.predicate().empty()
+             ? out
+             : fmt::format("{} WHERE ({})", out, AsOperand(index.predicate()));
+}
+
 }  // namespace
 
 std::string AsOperand(const std::string& expression) {
@@ -89,19 +130,31 @@ std::string AsOperand(const std::string& expression) {
 }
 
 std::string PartOf(const Table& table, const catalog::IndexPart& part) {
-  std::string out = part.column() == 0
-                        ? InParentheses(part.expression())
-                        : Quoted(table.stored.columns(static_cast<int>(part.column()) - 1).name());
-  return part.descending() ? out + " DESC" : out;
+  return part.column() == 0
+             ? InParentheses(part.expression())
+             : Quoted(table.stored.columns(static_cast<int>(part.column()) - 1).name());
 }
 
-std::string DefinitionOf(const Catalog& catalog, const Table& table, const catalog::Index& index,
+std::string KeyPartOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
+                      int part) {
+  const catalog::IndexPart& shown = index.parts(part);
+  std::string out = PartOf(table, shown);
+  out += OperatorClassText(names, table, shown);
+  if (shown.descending()) out += " DESC";
+  if (shown.nulls_reversed()) out += shown.descending() ? " NULLS LAST" : " NULLS FIRST";
+  return out;
+}
+
+std::string_view IndexMethodName(const catalog::Index& index) { return AccessMethodOf(index).name; }
+
+std::string DefinitionOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
                          bool pretty) {
-  const std::string schema = Quoted(catalog.SchemaName(table.stored.schema())) + ".";
-  std::string out = fmt::format(
-      "CREATE {}INDEX {} ON {}{}{} USING btree ({}){}", IsDeclaredUnique(index) ? "UNIQUE " : "",
-      Quoted(index.name()), table.is_partitioned() ? "ONLY " : "", pretty ? "" : schema,
-      Quoted(table.name()), PartsOf(table, index), IncludedBy(table, index));
+  const std::string schema = Quoted(names.objects().SchemaName(table.stored.schema())) + ".";
+  std::string out =
+      fmt::format("CREATE {}INDEX {} ON {}{}{} USING {} ({}){}",
+                  IsDeclaredUnique(index) ? "UNIQUE " : "", Quoted(index.name()),
+                  table.is_partitioned() ? "ONLY " : "", pretty ? "" : schema, Quoted(table.name()),
+                  IndexMethodName(index), PartsOf(names, table, index), IncludedBy(table, index));
   if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
   out += StorageOptionsText(index);
   const std::string predicate = PredicateOf(index);
@@ -109,10 +162,12 @@ std::string DefinitionOf(const Catalog& catalog, const Table& table, const catal
   return out;
 }
 
-std::string ConstraintOf(const Table& table, const catalog::Index& index) {
+std::string ConstraintOf(const CatalogNames& names, const Table& table,
+                         const catalog::Index& index) {
   std::string out = IsDeclaredPrimary(index) ? "PRIMARY KEY" : "UNIQUE";
   if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
-  out += fmt::format(" ({}){}", PartsOf(table, index), IncludedBy(table, index));
+  out += fmt::format(" ({}){}", PartsOf(names, table, index), IncludedBy(table, index));
+  if (IsExclusion(index)) out = ExclusionText(names, table, index);
   if (index.deferrable()) out += " DEFERRABLE";
   if (index.deferred()) out += " INITIALLY DEFERRED";
   return out;

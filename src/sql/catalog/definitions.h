@@ -4,25 +4,31 @@
 #include <string>
 #include <vector>
 
+#include "sql/catalog/exclusion.h"
 #include "sql/catalog/names.h"
 
 namespace coterie::sql {
 
 /// Statements that would make these anew, as pg_get_indexdef and its like tell them.
 /// `pretty`: as people are shown it, without its schema.
-std::string DefinitionOf(const Catalog& catalog, const Table& table, const catalog::Index& index,
+std::string DefinitionOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
                          bool pretty = false);
 /// Also of a deferrable constraint, whose index is stored as a plain one.
 inline bool IsDeclaredUnique(const catalog::Index& index) {
-  return index.unique() || index.deferrable();
+  return index.unique() || (index.deferrable() && !IsExclusion(index));
 }
 inline bool IsDeclaredPrimary(const catalog::Index& index) {
   return index.primary() || index.deferrable_primary();
 }
-/// "a DESC", "lower(b)".
+/// "a", "lower(b)".
 std::string PartOf(const Table& table, const catalog::IndexPart& part);
+/// The same with all that follows it in an index: "b gin_trgm_ops", "a DESC NULLS LAST".
+std::string KeyPartOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
+                      int part);
+std::string_view IndexMethodName(const catalog::Index& index);
 /// "PRIMARY KEY (a, b)".
-std::string ConstraintOf(const Table& table, const catalog::Index& index);
+std::string ConstraintOf(const CatalogNames& names, const Table& table,
+                         const catalog::Index& index);
 std::string ConstraintOf(const catalog::Check& check, bool pretty = false);
 std::string ConstraintOf(const Catalog& catalog, const Table& table, const catalog::ForeignKey& key,
                          const CatalogNames& names);

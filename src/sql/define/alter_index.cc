@@ -1,11 +1,11 @@
-// ALTER INDEX with a list of commands, REINDEX and CLUSTER.
+// ALTER INDEX with a list of commands, and CLUSTER.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "sql/catalog/building.h"
 #include "sql/define/clauses.h"
+#include "sql/define/index_parts.h"
 #include "sql/define/table_commands.h"
 #include "sql/state/rights.h"
 
@@ -14,17 +14,6 @@ namespace coterie::sql {
 using runtime::Task;
 
 namespace {
-
-/// Errors: 42P01, 42809, 42501.
-SqlResult<Catalog::Index> FindOwnIndex(Definer& definer, const PgQuery__RangeVar& name) {
-  Catalog::Index found = definer.FindIndex(name);
-  if (found.index == nullptr) {
-    COT_TRY(definer.NewBinder().FindTable(name));
-    return Refuse("42809", fmt::format("\"{}\" is not an index", name.relname));
-  }
-  COT_TRY(CheckOwner(definer.session(), *found.table));
-  return found;
-}
 
 SqlStatus CheckIndexStatistics(const PgQuery__AlterTableCmd& c, const catalog::Index& index) {
   if (*c.name != '\0') return Refuse("0A000", "name the column of an index by its number");
@@ -41,9 +30,9 @@ SqlStatus CheckIndexStatistics(const PgQuery__AlterTableCmd& c, const catalog::I
 SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& found,
                        bool says_index, TableDrafts& drafts) {
   Definer& definer = drafts.definer();
-  const auto options = [&] {
+  const auto draft = [&] {
     auto& all = *drafts.Open(found.table->oid()).table.mutable_indexes();
-    return std::ranges::find(all, found.index->oid(), &catalog::Index::oid)->mutable_options();
+    return &*std::ranges::find(all, found.index->oid(), &catalog::Index::oid);
   };
   switch (c.subtype) {
     case PG_QUERY__ALTER_TABLE_TYPE__AT_AttachPartition:
@@ -53,11 +42,9 @@ SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& fo
                       fmt::format("\"{}\" is not a partitioned table", found.index->name()));
       return AttachIndex(drafts, found, *c.def->partition_cmd->name);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
-      COT_TRY(CheckStorageOptions(COT_NODES(c.def->list, items), 'i'));
-      SetStoredOptions(definer, COT_NODES(c.def->list, items), options());
-      return {};
+      return SetIndexOptions(definer, COT_NODES(c.def->list, items), draft());
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
-      ResetStoredOptions(COT_NODES(c.def->list, items), options());
+      ResetStoredOptions(COT_NODES(c.def->list, items), draft()->mutable_options());
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace:
       return CheckPlacement(c.name);
@@ -87,44 +74,6 @@ Task<SqlStatus> AlterIndex(Definer* definer, const PgQuery__AlterTableStmt* s) {
   const bool says_index = s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_INDEX;
   for (const Node* node : COT_NODES(s, cmds))
     COT_CO_TRY(AlterIndexBy(*node->alter_table_cmd, *found, says_index, drafts));
-  co_return co_await drafts.Finish();
-}
-
-// A primary key is the order of the rows themselves, so it has nothing to build again.
-Task<SqlStatus> Reindex(Definer* definer, const Node* statement) {
-  const PgQuery__ReindexStmt& s = *statement->reindex_stmt;
-  definer->SetTag("REINDEX");
-  if (s.relation == nullptr)
-    co_return Refuse("0A000", "REINDEX is supported for a table or an index");
-  for (const Node* node : COT_NODES(&s, params)) {
-    const std::string_view name = node->def_elem->defname;
-    if (name == "tablespace") COT_CO_TRY(CheckPlacement(WordOf(node->def_elem->arg)));
-    if (name != "tablespace" && name != "verbose" && name != "concurrently")
-      co_return Refuse("42601", fmt::format("unrecognized REINDEX option \"{}\"", name));
-  }
-  Catalog::Index named;
-  if (s.kind == PG_QUERY__REINDEX_OBJECT_TYPE__REINDEX_OBJECT_INDEX) {
-    COT_CO_ASSIGN(named, FindOwnIndex(*definer, *s.relation));
-  } else {
-    COT_CO_ASSIGN(named.table, definer->Find(*s.relation, "rm"));
-    COT_CO_TRY(CheckOwner(definer->session(), *named.table));
-  }
-  definer->guard().AllowAll();
-  TableDrafts drafts(*definer);
-  std::set<Oid> wanted = {named.index != nullptr ? named.index->oid() : 0};
-  for (const Oid oid : drafts.TreeOf(named.table->oid(), named.table->is_partitioned())) {
-    TableDraft& draft = drafts.Open(oid);
-    for (catalog::Index& index : *draft.table.mutable_indexes()) {
-      if (named.index != nullptr && !wanted.contains(index.oid()) &&
-          !wanted.contains(index.parent()))
-        continue;
-      wanted.insert(index.oid());
-      if (index.primary() || IsBuilding(index)) continue;
-      COT_CO_TRY(definer->work().EndStorage(index.storage()));
-      index.clear_storage();
-      draft.todo.indexes.insert(index.oid());
-    }
-  }
   co_return co_await drafts.Finish();
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/index_classes.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
 #include "sql/define/view_options.h"
@@ -233,6 +234,11 @@ SqlStatus MarkClustered(const Catalog& catalog, std::string_view name, catalog::
   COT_ASSIGN(catalog::Index* const index, IndexOfTable(catalog, name, table));
   if (!index->predicate().empty())
     return Refuse("0A000", fmt::format("cannot cluster on partial index \"{}\"", name));
+  if (!AccessMethodOf(*index).can_cluster) {
+    return Refuse("0A000", fmt::format("cannot cluster on index \"{}\" because access method does "
+                                       "not support clustering",
+                                       name));
+  }
   index->set_clustered(true);
   return {};
 }

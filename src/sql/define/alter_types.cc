@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/inverted_layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
 #include "sql/parse/columns.h"
@@ -35,7 +36,8 @@ SqlStatus FollowNewType(TableDrafts& drafts, int at, TableDraft* draft) {
       return Refuse("0A000", "cannot alter type of a column used by a generated column");
   }
   for (const catalog::Index& index : table.indexes()) {
-    if (std::ranges::count(index.parts(), number, &catalog::IndexPart::column) > 0)
+    if (!IsInverted(index) &&
+        std::ranges::count(index.parts(), number, &catalog::IndexPart::column) > 0)
       COT_TRY(definer.CheckOrdered(column.type()));
   }
   if (!column.identity().empty()) {

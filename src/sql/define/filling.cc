@@ -6,6 +6,8 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/backfill.h"
 #include "sql/define/definer.h"
+#include "sql/define/exclusion.h"
+#include "sql/define/index_parts.h"
 #include "sql/define/span_lock.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
@@ -70,6 +72,8 @@ SqlStatus Definer::CheckMayReadAll(const Relation& table) const {
 
 Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(BindExpressions(old.get(), &table));
+  if (todo.rebuild) COT_CO_TRY(RenewOperatorClasses(*this, &table));
+  if (todo.rebuild) COT_CO_TRY(RenewExclusionOperators(*this, &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
   // CREATE INDEX that stands alone is built online after a conflict. One that follows writes in its

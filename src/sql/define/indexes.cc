@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
 #include "sql/define/clauses.h"
+#include "sql/define/index_parts.h"
 #include "sql/define/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
@@ -14,69 +14,50 @@
 
 namespace coterie::sql {
 
-SqlStatus Definer::AddPart(const PgQuery__IndexElem& element, const Table& table,
-                           catalog::Index* index) {
-  COT_TRY(CheckFields(element.base, "name expr collation opclass ordering nulls_ordering"));
-  catalog::IndexPart& part = *index->add_parts();
-  part.set_descending(element.ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC);
-  const bool nulls_first = element.nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST;
-  if (element.nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_DEFAULT &&
-      nulls_first != part.descending()) {
-    return Refuse("0A000", "an index has NULLs last, or, if it is descending, first");
+namespace {
+
+SqlResult<catalog::Index> ReadIndexStatement(Definer& definer, const PgQuery__IndexStmt& s,
+                                             const Table& table) {
+  std::vector<const PgQuery__IndexElem*> elements;
+  for (const Node* node : COT_NODES(&s, index_params)) elements.push_back(node->index_elem);
+  const AccessMethod* const method = FindAccessMethod(s.access_method);
+  if (method != nullptr && method->oid != method_oid::kBtree) {
+    if (s.unique) return RefuseForMethod(*method, "unique indexes");
+    if (s.n_index_including_params > 0 && !method->can_include)
+      return RefuseForMethod(*method, "included columns");
   }
-  const bool plain = element.expr == nullptr || element.expr->node_case == COT_NODE(COLUMN_REF);
-  if (!plain) {
-    COT_TRY(CheckCollation(COT_NODES(&element, collation), 0));
-    COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), 0));
-    COT_ASSIGN(std::string text, StoredTextOf(element.expr));
-    part.set_expression(std::move(text));
-    return {};
+  COT_ASSIGN(catalog::Index index, ReadIndexDefinition(definer, table.stored, s.access_method,
+                                                       elements, COT_NODES(&s, options)));
+  for (const Node* node : COT_NODES(&s, index_including_params)) {
+    COT_TRY(CheckFields(node->index_elem->base, "name"));
+    const int column = table.ColumnOf(node->index_elem->name);
+    if (column < 0)
+      return Refuse("42703", fmt::format("column \"{}\" does not exist", node->index_elem->name));
+    index.add_include(static_cast<std::uint32_t>(column) + 1);
   }
-  const std::string name = element.expr == nullptr ? element.name : NameFor(element.expr);
-  const int column = table.ColumnOf(name);
-  if (column < 0) return Refuse("42703", fmt::format("column \"{}\" does not exist", name));
-  const Oid type = table.types[static_cast<std::size_t>(column)];
-  COT_TRY(CheckCollation(COT_NODES(&element, collation), type));
-  COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), type));
-  COT_TRY(CheckOrdered(table.stored.columns(column).type()));
-  part.set_column(static_cast<std::uint32_t>(column) + 1);
-  return {};
+  if (s.where_clause != nullptr) {
+    COT_ASSIGN(*index.mutable_predicate(), StoredTextOf(s.where_clause));
+  }
+  return index;
 }
+
+}  // namespace
 
 runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   tag_ = "CREATE INDEX";
-  const std::string_view method = s->access_method;
-  if (!method.empty() && method != "btree") {
-    co_return Refuse("0A000", fmt::format("access method \"{}\" is not supported", method));
-  }
   if (s->nulls_not_distinct) COT_CO_TRY(CheckNewTableForms("NULLS NOT DISTINCT"));
   COT_CO_TRY(CheckFields(s->base,
                          "idxname relation access_method table_space index_params options "
                          "index_including_params where_clause unique concurrent if_not_exists "
                          "nulls_not_distinct"));
   COT_CO_TRY(CheckPlacement(s->table_space));
-  COT_CO_TRY(CheckStorageOptions(COT_NODES(s, options), 'i'));
   COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rm"));
   if (s->concurrent && old->is_partitioned() && !old->is_temporary()) {
     co_return Refuse(
         "0A000",
         fmt::format("cannot create index on partitioned table \"{}\" concurrently", old->name()));
   }
-  catalog::Index index;
-  for (const Node* node : COT_NODES(s, index_params))
-    COT_CO_TRY(AddPart(*node->index_elem, *old, &index));
-  for (const Node* node : COT_NODES(s, index_including_params)) {
-    COT_CO_TRY(CheckFields(node->index_elem->base, "name"));
-    const int column = old->ColumnOf(node->index_elem->name);
-    if (column < 0)
-      co_return Refuse("42703",
-                       fmt::format("column \"{}\" does not exist", node->index_elem->name));
-    index.add_include(static_cast<std::uint32_t>(column) + 1);
-  }
-  if (s->where_clause != nullptr) {
-    COT_CO_ASSIGN(std::string text, StoredTextOf(s->where_clause));
-    index.set_predicate(std::move(text));
-  }
+  COT_CO_ASSIGN(catalog::Index index, ReadIndexStatement(*this, *s, *old));
   const std::string name = s->idxname;
   if (!name.empty() && catalog_->IsTaken(old->stored.schema(), name)) {
     const std::string message = fmt::format("relation \"{}\" already exists", name);
@@ -86,7 +67,6 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   }
   index.set_name(name);
   index.set_nulls_not_distinct(s->nulls_not_distinct != 0);
-  SetStoredOptions(*this, COT_NODES(s, options), index.mutable_options());
   index.set_unique(s->unique);
   index.set_unicode_case(session_.database.host.knows_bindings());
   index.set_common_types(session_.database.host.knows_common_types());

@@ -25,10 +25,12 @@ catalog::Index WithColumnsOf(const catalog::Relation& from, catalog::Index index
 
 /// Requires: both have the column numbers of one table.
 bool HaveSameEntries(const catalog::Index& a, const catalog::Index& b) {
-  const auto same_part = [](const catalog::IndexPart& x, const catalog::IndexPart& y) {
-    return x.column() == y.column() && x.expression() == y.expression();
+  const auto same_part = [&](const catalog::IndexPart& x, const catalog::IndexPart& y) {
+    return x.column() == y.column() && x.expression() == y.expression() &&
+           (a.method() == 0 || x.operator_class() == y.operator_class());
   };
-  return a.unique() == b.unique() && a.deferrable() == b.deferrable() &&
+  if (IsExclusion(a) || IsExclusion(b)) return false;
+  return a.method() == b.method() && a.unique() == b.unique() && a.deferrable() == b.deferrable() &&
          a.nulls_not_distinct() == b.nulls_not_distinct() && a.predicate() == b.predicate() &&
          std::ranges::equal(a.include(), b.include()) &&
          std::ranges::equal(a.parts(), b.parts(), same_part);

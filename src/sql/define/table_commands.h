@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/catalog/exclusion.h"
 #include "sql/define/table_drafts.h"
 
 /// The parts of CREATE TABLE and ALTER TABLE.
@@ -37,7 +38,7 @@ inline bool IsPrimaryKey(const catalog::Index& index) {
   return index.primary() || index.deferrable_primary();
 }
 inline bool IsUniqueKey(const catalog::Index& index) {
-  return index.unique() || index.deferrable();
+  return index.unique() || (index.deferrable() && !IsExclusion(index));
 }
 
 // binding.cc
@@ -157,7 +158,6 @@ SqlStatus AttachIndex(TableDrafts& drafts, const Catalog::Index& parent,
 
 // alter_index.cc
 Definer::Done AlterIndex(Definer* definer, const PgQuery__AlterTableStmt* statement);
-Definer::Done Reindex(Definer* definer, const Node* statement);
 SqlStatus Cluster(Definer& definer, const Node& statement);
 
 }  // namespace coterie::sql

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/define/reindex.h"
 #include "sql/define/statements.h"
 #include "sql/define/table_commands.h"
 #include "sql/state/rights.h"
@@ -133,17 +134,14 @@ std::span<const DefinitionStatement> TableStatements() {
       {kSetSchema, PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW, SetRelationSchema},
       {kSetSchema, PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE, SetRelationSchema},
       {.node = COT_NODE(CLUSTER_STMT), .run = Cluster},
-      {.node = COT_NODE(REINDEX_STMT), .start = Reindex},
   };
   return kStatements;
 }
 
 std::string_view OutsideBlockOnly(const Node& statement) {
   if (statement.node_case == COT_NODE(REINDEX_STMT)) {
-    for (const Node* node : COT_NODES(statement.reindex_stmt, params)) {
-      if (std::string_view(node->def_elem->defname) == "concurrently")
-        return "REINDEX CONCURRENTLY";
-    }
+    if (IsConcurrentReindex(statement)) return "REINDEX CONCURRENTLY";
+    if (statement.reindex_stmt->relation == nullptr) return "REINDEX of a schema or a database";
   }
   if (statement.node_case != COT_NODE(ALTER_TABLE_STMT)) return "";
   const PgQuery__AlterTableCmd& first = *statement.alter_table_stmt->cmds[0]->alter_table_cmd;

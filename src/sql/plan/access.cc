@@ -127,7 +127,7 @@ class UnionPlanner {
       std::optional<ScanChoice> choice = CheapestScan(context_, shapes.subspan(i, 1), group);
       if (!choice || choice->reads_all_rows()) return std::nullopt;
       out.cost += choice->cost;
-      out.scans.push_back(DraftScan(request_, std::move(*choice)));
+      out.scans.push_back(DraftScan(request_, group.given, std::move(*choice)));
       earlier.insert(earlier.end(), arms[i].begin(), arms[i].end());
     }
     if (out.scans.size() < 2) return std::nullopt;
@@ -210,7 +210,8 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
   if (!best) return std::nullopt;
   if (auto several = indexing::CheaperUnion(context, shapes, conditions, *best)) return several;
   Path path{.rows = std::max(best->rows, 1.0), .cost = best->cost, .sorted = best->order.sorted};
-  indexing::SetBuilder(request, {indexing::DraftScan(request, std::move(*best))}, &path);
+  indexing::SetBuilder(request,
+                       {indexing::DraftScan(request, request.conditions, std::move(*best))}, &path);
   return path;
 }
 

@@ -11,8 +11,7 @@ namespace {
 
 bool AreIndexesAlike(const catalog::Index& a, const catalog::Index& b) {
   const auto same_part = [](const catalog::IndexPart& x, const catalog::IndexPart& y) {
-    return x.column() == y.column() && x.descending() == y.descending() &&
-           x.expression() == y.expression();
+    return x.SerializeAsString() == y.SerializeAsString();
   };
   const bool plain =
       a.predicate().empty() && std::ranges::count(a.parts(), 0U, &catalog::IndexPart::column) == 0;
@@ -20,8 +19,9 @@ bool AreIndexesAlike(const catalog::Index& a, const catalog::Index& b) {
   const bool same_meaning =
       plain || (a.parent() != 0 && a.parent() == b.parent() &&
                 a.unicode_case() == b.unicode_case() && a.common_types() == b.common_types());
-  return same_meaning && a.unique() == b.unique() && a.primary() == b.primary() &&
-         a.predicate() == b.predicate() && std::ranges::equal(a.include(), b.include()) &&
+  return same_meaning && a.method() == b.method() && a.unique() == b.unique() &&
+         a.primary() == b.primary() && a.predicate() == b.predicate() &&
+         std::ranges::equal(a.include(), b.include()) &&
          std::ranges::equal(a.parts(), b.parts(), same_part);
 }
 

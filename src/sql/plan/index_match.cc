@@ -241,6 +241,7 @@ IndexShape::Part ColumnPart(const catalog::IndexPart& part, const logical::Scan&
   return {.key = {.type = scan.table->types[part.column() - 1],
                   .column = column,
                   .descending = part.descending(),
+                  .nulls_reversed = part.nulls_reversed(),
                   .not_null = scan.table->stored.columns(column).not_null()},
           .column = scan.first + column};
 }
@@ -267,7 +268,9 @@ std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Sc
     }
     if (form == nullptr) return std::nullopt;
     const Expr& value = *form->parts[out.parts.size()];
-    out.parts.push_back({.key = {.type = value.type, .descending = part.descending()},
+    out.parts.push_back({.key = {.type = value.type,
+                                 .descending = part.descending(),
+                                 .nulls_reversed = part.nulls_reversed()},
                          .expression = &WithoutRelabeling(value)});
   }
   out.own_parts = out.parts.size();

@@ -34,9 +34,9 @@ class OrderMatcher {
     const KeyPart& part = index_.parts[next_].key;
     const bool reverse = key.descending != part.descending;
     if (order->keys.empty() ? reverse && !reverse_scans_ : reverse != order->reverse) return false;
-    // An index has NULLs behind the greatest value.
+    // An index has NULLs behind the greatest value, unless it reverses them.
     const auto excludes = [&](const ExprPtr& one) { return ExcludesNull(*one, value); };
-    if (key.nulls_first != key.descending && !part.not_null &&
+    if ((key.nulls_first != key.descending) != part.nulls_reversed && !part.not_null &&
         std::ranges::none_of(conditions_.conjuncts, excludes)) {
       return false;
     }

@@ -78,7 +78,7 @@ class JoinBuilder {
     const auto* const scan = dynamic_cast<const TableScan*>(join.right.get());
     const bool reads = right.Has(logical::Kind::kScan) || right.Has(logical::Kind::kSharedScan);
     return reads && !right.is_volatile && !order_.graph().is_apply() &&
-           join.left->estimated_rows >= 2 && (scan == nullptr || scan->bounds.empty());
+           join.left->estimated_rows >= 2 && (scan == nullptr || !scan->has_spans());
   }
 
   /// `read`: the columns of other steps that the right side looks at. Its own begin at `first`.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/inverted_layout.h"
 #include "sql/logical/expressions.h"
 #include "sql/plan/implication.h"
 #include "sql/plan/normal_form.h"
@@ -62,12 +63,46 @@ void UseEntries(const AccessContext& context, ScanChoice* choice) {
   }
 }
 
+/// An inverted index gives its rows in the order of the primary key, and only forward.
+IndexOrder OrderOfRowKeys(const AccessContext& context, const IndexShape& shape,
+                          const TableConditions& conditions) {
+  if (context.request.goal.order.empty()) return {};
+  IndexShape rows{.index = context.request.scan.table->primary(),
+                  .ends_with_primary_key = shape.ends_with_primary_key};
+  rows.parts.assign(shape.parts.begin() + static_cast<std::ptrdiff_t>(shape.own_parts),
+                    shape.parts.end());
+  rows.own_parts = rows.parts.size();
+  ScanRequest forward = context.request;
+  forward.reverse_scans = false;
+  return OrderOfIndex(rows, conditions, forward, context.own, /*one_row=*/false);
+}
+
+/// Whether the keys of the rows that an inverted index finds hold all that is wanted of them.
+bool AreRowKeysEnough(const AccessContext& context, const ScanChoice& choice) {
+  if (!context.options.indexonlyscan || context.request.scan.key >= 0 || !choice.conditions.empty())
+    return false;
+  ColumnSet available;
+  for (const IndexShape::Part& part :
+       std::span(choice.shape->parts).subspan(choice.shape->own_parts)) {
+    if (IsExactInKey(part.key.type)) available.Add(part.column);
+  }
+  return available.ContainsAll(context.request.goal.needed.Intersection(context.own));
+}
+
 }  // namespace
 
 std::optional<ScanChoice> ConsiderIndex(const AccessContext& context, const IndexShape& shape,
                                         const TableConditions& conditions) {
-  ScanChoice out{.shape = &shape, .match = MatchIndex(shape, conditions)};
-  out.order = OrderOfIndex(shape, conditions, context.request, context.own, out.match.one_row);
+  ScanChoice out{.shape = &shape};
+  if (shape.index != nullptr && IsInverted(*shape.index)) {
+    out.inverted = MatchInvertedIndex(shape, conditions, context.own);
+    if (!out.inverted) return std::nullopt;
+    out.match.consumed = out.inverted->consumed;
+    out.order = OrderOfRowKeys(context, shape, conditions);
+  } else {
+    out.match = MatchIndex(shape, conditions);
+    out.order = OrderOfIndex(shape, conditions, context.request, context.own, out.match.one_row);
+  }
   if (!context.request.goal.order.empty() && out.order.sorted == 0) return std::nullopt;
   if (out.is_secondary() && out.is_sequential()) return std::nullopt;
   if (shape.predicate != nullptr) {
@@ -78,7 +113,11 @@ std::optional<ScanChoice> ConsiderIndex(const AccessContext& context, const Inde
     }
   }
   out.conditions = RemainingConditions(context, conditions, out);
-  if (out.is_secondary()) UseEntries(context, &out);
+  if (out.inverted) {
+    out.inverted->needs_only_keys = AreRowKeysEnough(context, out);
+  } else if (out.is_secondary()) {
+    UseEntries(context, &out);
+  }
   return out;
 }
 

@@ -6,6 +6,7 @@
 #include "sql/plan/access.h"
 #include "sql/plan/index_match.h"
 #include "sql/plan/index_order.h"
+#include "sql/plan/inverted_match.h"
 
 namespace coterie::sql::indexing {
 
@@ -22,6 +23,7 @@ struct AccessContext {
 struct ScanChoice {
   const IndexShape* shape = nullptr;
   IndexMatch match{};
+  std::optional<InvertedMatch> inverted{};  ///< then `match` has only `consumed`
   IndexOrder order{};
   logical::Exprs predicate{};  ///< of a partial index, in normal form
   /// What is left to test, as in TableScan.
@@ -37,7 +39,9 @@ struct ScanChoice {
   double rank = 0;  ///< the cost and what else speaks against it; the lowest is chosen
 
   bool is_secondary() const { return shape->index != nullptr && !shape->index->primary(); }
-  bool reads_all_rows() const { return match.boxes.empty() && shape->predicate == nullptr; }
+  bool reads_all_rows() const {
+    return match.boxes.empty() && !inverted && shape->predicate == nullptr;
+  }
   bool is_sequential() const { return reads_all_rows() && order.keys.empty(); }
 };
 

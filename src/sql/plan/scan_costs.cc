@@ -5,6 +5,7 @@
 
 #include "sql/plan/costs.h"
 #include "sql/plan/implication.h"
+#include "sql/types/inverted/operator_classes.h"
 
 namespace coterie::sql::indexing {
 
@@ -51,6 +52,12 @@ double ShareInBox(const AccessContext& context, const ScanChoice& choice,
 
 void EstimateEntries(const AccessContext& context, double table_rows, ScanChoice* choice) {
   const std::vector<IndexMatch::Box>& boxes = choice->match.boxes;
+  if (choice->inverted) {
+    logical::Exprs tests = choice->inverted->conditions;
+    tests.insert(tests.end(), choice->predicate.begin(), choice->predicate.end());
+    choice->entries = table_rows * context.estimator.Selectivity(tests, context.own);
+    return;
+  }
   if (boxes.empty()) {
     choice->entries = table_rows * ShareInBox(context, *choice, {});
     return;
@@ -82,6 +89,33 @@ double RowsTaken(const AccessContext& context, const ScanChoice& choice) {
   for (const ExprPtr& key : choice.order.keys)
     groups *= std::max(context.estimator.DistinctValues(key).value_or(kUsualDistinctValues), 1.0);
   return std::min(rows, goal.wanted + rows / groups);
+}
+
+void SetInvertedCost(const AccessContext& context, ScanChoice* choice) {
+  // A scan of the table tests each row, and its cost counts that as a cheap comparison. Here most
+  // rows are spared an operator on a document, or even computing the document.
+  constexpr double kShareWithOperators = 0.4, kShareWithComputedDocuments = 0.1;
+  const InvertedMatch& match = *choice->inverted;
+  const bool batched = context.request.batch > 1 && match.is_one_key();
+  const double taken = RowsTaken(context, *choice);
+  const double share = taken / std::max(choice->rows, 1.0);
+  const double of_row =
+      cost::kLookup + (cost::kCondition * static_cast<double>(choice->conditions.size()));
+  // A span is sorted before its first row is given.
+  double work =
+      choice->entries * (((1 + kSentEntry) * (match.has_spans ? 1 : share)) + (of_row * share));
+  if (match.has_operators)
+    work *= match.has_expressions ? kShareWithComputedDocuments : kShareWithOperators;
+  if (batched) work = (work + cost::kSeek) * cost::kJoinLookupFactor;
+  const double sharers = batched ? std::min(context.request.batch, kRowsOfRequest) : 1;
+  choice->cost = (2 * cost::kRequest / sharers) + work;
+  const Oid method = choice->shape->index->method();
+  const bool only_bitmaps = method == method_oid::kGin || method == method_oid::kBrin;
+  if (!context.options.bitmapscan && (only_bitmaps || !context.options.indexscan))
+    choice->cost += cost::kDisabled;
+  choice->rank = choice->cost;
+  if (choice->order.sorted < context.request.goal.order.size())
+    choice->rank += taken * (cost::kRow + (cost::kComparison * std::log2(taken + 1)));
 }
 
 /// `fetched`: the entries that pass the entry conditions.
@@ -133,6 +167,10 @@ void EstimateScans(const AccessContext& context, const TableConditions& conditio
   }
   for (ScanChoice& choice : choices) {
     choice.rows = rows;
+    if (choice.inverted) {
+      SetInvertedCost(context, &choice);
+      continue;
+    }
     const double passing = choice.entry_conditions.empty()
                                ? 1
                                : estimator.Selectivity(choice.entry_conditions, context.own);

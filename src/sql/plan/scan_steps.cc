@@ -57,6 +57,9 @@ void AddScanPlaces(const ScanColumns& columns, const Drafts& drafts, Layout& lay
     tested.Add(ColumnsOf(draft->entry_condition));
     tested.Add(ColumnsOf(draft->condition));
     tested.Add(ColumnsOf(draft->recheck));
+    if (!draft->inverted) continue;
+    tested.Add(ColumnsOf(draft->inverted->shown));
+    tested.Add(ColumnsOf(draft->inverted->whole_condition));
   }
   std::vector<int> places;
   std::vector<bool> outputs;
@@ -76,7 +79,22 @@ void AddScanPlaces(const ScanColumns& columns, const Drafts& drafts, Layout& lay
   }
 }
 
+void FinishInvertedSearch(Layout& layout, TableScan* scan) {
+  InvertedSearch& search = *scan->inverted;
+  search.shown = layout.LowerCondition(search.shown);
+  search.whole_condition = layout.LowerCondition(search.whole_condition);
+  if (!search.needs_only_keys) return;
+  const auto own = static_cast<std::size_t>(scan->index->parts_size());
+  for (const KeyPart& part : std::span(scan->parts).subspan(own)) {
+    const auto at = static_cast<std::size_t>(part.column);
+    const bool is_wanted = at < scan->outputs.size() && scan->outputs[at];
+    scan->row_key_values.push_back({.type = part.type, .place = is_wanted ? scan->places[at] : -1});
+  }
+  TrimEntryValues(&scan->row_key_values);
+}
+
 void FinishScan(const ScanColumns& columns, Layout& layout, TableScan* scan) {
+  if (scan->inverted) FinishInvertedSearch(layout, scan);
   if (scan->covered) {
     ColumnSet wanted = ColumnsOf(scan->condition);
     wanted.Add(columns.needed);
@@ -92,7 +110,8 @@ void FinishScan(const ScanColumns& columns, Layout& layout, TableScan* scan) {
 
 }  // namespace
 
-std::shared_ptr<TableScan> DraftScan(const ScanRequest& request, ScanChoice choice) {
+std::shared_ptr<TableScan> DraftScan(const ScanRequest& request,
+                                     std::span<const ExprPtr> conditions, ScanChoice choice) {
   auto scan = MakeStep<TableScan>(std::max(choice.rows, 1.0), choice.cost);
   scan->table = request.scan.table;
   scan->alias = request.scan.alias;
@@ -102,6 +121,16 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request, ScanChoice choi
   }
   scan->reverse = choice.order.reverse;
   scan->bounds = BoundsOfMatch(choice.match);
+  if (choice.inverted) {
+    InvertedMatch& match = *choice.inverted;
+    const bool is_one_key = match.is_one_key();
+    scan->bounds.values = std::move(match.values);
+    scan->inverted = {.root = std::move(match.root),
+                      .shown = std::move(match.conditions),
+                      .whole_condition = {conditions.begin(), conditions.end()},
+                      .is_one_key = is_one_key,
+                      .needs_only_keys = match.needs_only_keys};
+  }
   scan->unique = choice.match.unique;
   scan->covered = choice.covered;
   scan->ordered = !choice.order.keys.empty();
@@ -109,7 +138,7 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request, ScanChoice choi
   scan->entry_condition = std::move(choice.entry_conditions);
   scan->condition = std::move(choice.conditions);
   if (!scan->is_secondary() || scan->covered) return scan;
-  for (const ExprPtr& one : request.conditions) {
+  for (const ExprPtr& one : conditions) {
     if (!IsVolatile(*one) && !HasSubquery(*one) && std::ranges::count(scan->condition, one) == 0)
       scan->recheck.push_back(one);
   }

@@ -57,6 +57,7 @@ std::string TableScan::Title() const {
 std::vector<std::string> TableScan::Details() const {
   std::vector<std::string> out;
   if (!bounds.empty()) out.push_back("Index Cond: " + TextOfBounds(*this));
+  if (inverted) out.push_back("Index Cond: " + DisplayText(*inverted->shown[0]));
   if (!entry_condition.empty()) out.push_back("Index Filter: " + DisplayText(*entry_condition[0]));
   if (!condition.empty()) out.push_back("Filter: " + DisplayText(*condition[0]));
   return out;

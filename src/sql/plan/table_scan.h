@@ -2,9 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "sql/plan/indexed_call.h"
 #include "sql/plan/nodes.h"
 
 /// The steps that read a table.
@@ -15,6 +17,7 @@ struct KeyPart {
   Oid type = 0;
   int column = -1;  ///< of the table, from 0; -1: an expression
   bool descending = false;
+  bool nulls_reversed = false;  ///< as in catalog::IndexPart
   bool not_null = false;
 };
 
@@ -50,6 +53,27 @@ struct Bounds {
   bool empty() const { return boxes.empty(); }
 };
 
+/// A tree of AND and OR over conditions that an inverted index can search by.
+struct InvertedTest {
+  enum class Kind : std::uint8_t { kAnd, kOr, kLeaf };
+  Kind kind = Kind::kAnd;
+  std::vector<InvertedTest> children{};
+  /// Of a leaf. With an operation, only its `part` and its `value` count.
+  KeyTest test{};
+  KeyOperation operation{};  ///< none: the part is a scalar
+};
+
+/// How a scan uses an inverted index (run/inverted_scan.h). The operands are in Bounds::values, and
+/// become keys when the scan is opened. Rows come in the order of their own keys.
+struct InvertedSearch {
+  InvertedTest root{};
+  Condition shown{};  ///< the conditions that `root` comes from, for EXPLAIN
+  /// All conditions of the scan, for operands that give no keys: then the table is read.
+  Condition whole_condition{};
+  bool is_one_key = false;       ///< whatever the operand is
+  bool needs_only_keys = false;  ///< apart from the recheck, only `row_key_values` are looked at
+};
+
 struct TableScan final : Plan {
   /// A value that an index entry holds.
   struct EntryValue {
@@ -69,6 +93,7 @@ struct TableScan final : Plan {
   std::vector<bool> outputs{};
   int key_place = -1;  ///< for the row's own key, if that is wanted
   Bounds bounds{};
+  std::optional<InvertedSearch> inverted{};  ///< instead of the boxes of `bounds`
   bool unique = false;   ///< the bounds name whole keys, each of one row at most
   bool covered = false;  ///< all that is looked at is in the index
   /// Whether a step above relies on the order of its rows, or may stop before their end.
@@ -81,11 +106,13 @@ struct TableScan final : Plan {
   std::vector<EntryValue> row_key_values{};
   Condition condition{};
   /// What the index entry vouches for. Tested on a row that was read at a later time than its
-  /// entry.
+  /// entry, and on one that an inverted index is not certain of.
   Condition recheck{};
   std::string alias{};
 
   bool is_secondary() const { return index != nullptr && !index->primary(); }
+  /// Whether it reads only some keys, which SpansFor can tell.
+  bool has_spans() const { return inverted ? inverted->is_one_key : !bounds.empty(); }
   COT_PLAN_STEP;
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "sql/catalog/index_key.h"
 #include "sql/mutants.h"
 #include "sql/types/times.h"
 #include "sql/types/type.h"
@@ -128,7 +129,7 @@ class IntervalBuilder {
 
   std::string Encoded(const Datum& value) const {
     std::string out;
-    AppendKey(part_.type, value, part_.descending, out);
+    AppendIndexKey(part_.type, value, part_.descending, part_.nulls_reversed, out);
     return out;
   }
 
@@ -136,15 +137,16 @@ class IntervalBuilder {
   void AddBetween(Edge first, Edge last) {
     if (part_.descending) std::swap(first, last);
     const bool avoids_nulls = !part_.not_null && !COT_SQL_MUTANT(kRangesHaveNulls);
+    const bool nulls_first = part_.descending != part_.nulls_reversed;
     KeyInterval one{.begin = {}, .end = std::string(KeyInterval::kBehindAll)};
     if (first.value != nullptr) {
       one.begin = first.inclusive ? Encoded(*first.value) : PrefixEnd(Encoded(*first.value));
-    } else if (avoids_nulls && part_.descending) {
+    } else if (avoids_nulls && nulls_first) {
       one.begin = PrefixEnd(Encoded(Datum()));
     }
     if (last.value != nullptr) {
       one.end = last.inclusive ? PrefixEnd(Encoded(*last.value)) : Encoded(*last.value);
-    } else if (avoids_nulls && !part_.descending) {
+    } else if (avoids_nulls && !nulls_first) {
       one.end = Encoded(Datum());
     }
     if (one.begin < one.end) out_.push_back(std::move(one));

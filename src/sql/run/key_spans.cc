@@ -7,7 +7,9 @@
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "sql/catalog/index_key.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/inverted_scan.h"
 #include "sql/run/key_intervals.h"
 #include "sql/run/locking.h"
 #include "sql/types/type.h"
@@ -36,7 +38,7 @@ class SpanCollector {
       const KeyPart& part = plan_.parts[tests[0].part];
       const Datum& value = values_[tests[0].value];
       if (value.is_null() || !FitsKeyPart(part, value)) return;
-      AppendKey(part.type, value, part.descending, first.key);
+      AppendIndexKey(part.type, value, part.descending, part.nulls_reversed, first.key);
     }
     if (tests.empty()) return AddPrefix(std::move(first), parts);
     std::vector<Prefix> prefixes = {std::move(first)};
@@ -135,6 +137,7 @@ class SpanCollector {
 }  // namespace
 
 std::vector<KeySpan> SpansFor(const TableScan& plan, const Row& values, std::string_view zone) {
+  if (plan.inverted) return SpansOfOneKey(plan, values);
   SpanCollector out(plan, values, zone);
   if (plan.bounds.empty()) out.AddBox({});
   for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);

@@ -122,7 +122,7 @@ class LookupJoinCursor final : public Cursor {
 std::unique_ptr<Cursor> OpenLookupJoin(const LoopJoin& plan, Execution& execution,
                                        const Frame& frame) {
   const auto* const scan = dynamic_cast<const TableScan*>(plan.right.get());
-  if (scan == nullptr || scan->bounds.empty()) return nullptr;
+  if (scan == nullptr || !scan->has_spans()) return nullptr;
   return std::make_unique<LookupJoinCursor>(plan, *scan, execution, frame);
 }
 

@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "sql/plan/table_scan.h"
+#include "sql/run/inverted_scan.h"
 #include "sql/run/row_fetcher.h"
 #include "sql/run/span_reader.h"
 #include "sql/run/stream_scan.h"
@@ -90,6 +91,7 @@ class IndexUnionCursor final : public Cursor {
 }  // namespace
 
 std::unique_ptr<Cursor> TableScan::OpenCursor(Execution& execution, const Frame& frame) const {
+  if (inverted) return OpenInvertedScan(*this, execution, frame);
   if (std::unique_ptr<Cursor> stream = OpenStreamScan(*this, execution, frame)) return stream;
   return std::make_unique<IndexScanCursor>(*this, execution, frame);
 }

@@ -6,8 +6,13 @@
 #include <set>
 #include <utility>
 
+#include "sql/catalog/exclusion.h"
+#include "sql/catalog/index_key.h"
+#include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/exclusion.h"
+#include "sql/run/inverted_writer.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/sorter.h"
@@ -78,8 +83,10 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
   if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
   replica_ =
       (!rules.children.empty() || !table_.stored.foreign_keys().empty()) && IsReplica(x_.session);
-  has_deferrable_ = std::ranges::any_of(
-      rules.entries, [](const TableRules::Entry& entry) { return entry.index->deferrable(); });
+  for (const TableRules::Entry& entry : rules.entries) {
+    has_deferrable_ = has_deferrable_ || entry.index->deferrable() || IsExclusion(*entry.index);
+    has_inverted_ = has_inverted_ || IsInverted(*entry.index);
+  }
 }
 
 Task<SqlStatus> TableWriter::KeepViews() {
@@ -142,6 +149,7 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
   const std::string row_key = out.key.substr(table_.prefix.size());
   const Frame frame{.row = row};
   for (const TableRules::Entry& rule : rules_.entries) {
+    if (IsInverted(*rule.index) && !IsExclusion(*rule.index)) continue;
     Row values;
     if (!rule.predicate.empty()) {
       COT_CO_TRY(co_await x_.Compute(&rule.predicate, frame, &values));
@@ -150,12 +158,20 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
     if (!x_.TryCompute(rule.parts, frame, &values)) {
       COT_CO_TRY(co_await x_.Compute(&rule.parts, frame, &values));
     }
+    if (IsInverted(*rule.index)) {
+      auto [own_key, value] = ExclusionEntryOf(rule, values, row_key);
+      out.entries.push_back({.key = std::move(own_key),
+                             .value = std::move(value),
+                             .index = rule.index,
+                             .unique = false});
+      continue;
+    }
     Entry entry{.key = StorageKey(rule.index->storage()), .index = rule.index};
     std::vector<Oid> types;
     for (std::size_t i = 0; i < values.size(); ++i) {
       types.push_back(rule.parts[i]->type);
-      AppendKey(types[i], values[i], rule.index->parts(static_cast<int>(i)).descending(),
-                entry.key);
+      const catalog::IndexPart& part = rule.index->parts(static_cast<int>(i));
+      AppendIndexKey(types[i], values[i], part.descending(), part.nulls_reversed(), entry.key);
     }
     const bool comparable = rule.index->nulls_not_distinct() ||
                             std::ranges::none_of(values, &Datum::is_null) ||
@@ -190,6 +206,20 @@ Task<SqlStatus> TableWriter::PutLarge(const Row* row, const Record* record) {
   co_return co_await PutLargeRow(&x_, &table_, record->key, row);
 }
 
+Task<SqlStatus> TableWriter::InsertInvertedEntries(const Batch* rows,
+                                                   const std::vector<Record>* records) {
+  // The statement may have waited for another that removed a row of the same key, with the same
+  // entries. Writes without a lock conflict with all that is newer than the read time.
+  if (locks() && table_.primary() != nullptr && !COT_SQL_MUTANT(kEntriesOfOldTime))
+    COT_CO_TRY(x_.work.BeginStatement());
+  for (std::size_t i = 0; i < rows->size(); ++i) {
+    const IndexedRow added{.row = &(*rows)[i],
+                           .key = std::string_view((*records)[i].key).substr(table_.prefix.size())};
+    COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added));
+  }
+  co_return SqlStatus();
+}
+
 Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   std::vector<Record> records;
   for (Row& row : *rows) {
@@ -212,6 +242,8 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
     }
     if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(&(*rows)[i], &records[i], nullptr));
   }
+  if (has_inverted_) COT_CO_TRY(co_await InsertInvertedEntries(rows, &records));
+  if (has_deferrable_) COT_CO_TRY(co_await CheckExclusions());
   const auto inserted = static_cast<std::int64_t>(rows->size());
   x_.session.statistics.NoteWrite(rules_.table, inserted, inserted);
   for (const Row& row : *rows) COT_CO_TRY(NeedParents(row, nullptr));
@@ -230,6 +262,8 @@ Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
   for (const Row& row : *rows) {
     COT_CO_ASSIGN(Record record, co_await RecordOf(&row, table_.prefix + row.back().text()));
     if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(&row, &record, nullptr));
+    const IndexedRow added{.row = &row, .key = row.back().text()};
+    if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added, later));
     records.push_back(std::move(record));
   }
   COT_CO_TRY(co_await RefuseTakenEntries(&records, rows));
@@ -286,6 +320,8 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
       if (there != nullptr) *there = entry.value;
       COT_CO_TRY(x_.work.Put(entry.key, entry.value));
     }
+    const IndexedRow added{.row = &(*rows)[i], .key = (*rows)[i].back().text()};
+    if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added));
   }
   co_return SqlStatus();
 }
@@ -318,6 +354,14 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   } else {
     COT_CO_TRY(Put(*after, now));
   }
+  if (has_inverted_) {
+    const IndexedRow was{.row = &before, .key = key};
+    const IndexedRow is{.row = after,
+                        .key = std::string_view(now.key).substr(table_.prefix.size())};
+    if (moves && locks()) COT_CO_TRY(x_.work.BeginStatement());  // as for an inserted row
+    COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, is));
+  }
+  if (has_deferrable_) COT_CO_TRY(co_await CheckExclusions());
   x_.session.statistics.NoteWrite(rules_.table, 1, 0);
   COT_CO_TRY(NeedParents(*after, &before));
   if (views_ != nullptr) {
@@ -350,6 +394,8 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
     const bool now = later == nullptr || entry.unique;
     COT_CO_TRY(now ? x_.work.Remove(entry.key) : later->Add({Datum::Text(entry.key), Datum()}));
   }
+  const IndexedRow was{.row = &row, .key = key};
+  if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, later));
   if (later != nullptr) COT_CO_TRY(co_await later->Write());
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = row};

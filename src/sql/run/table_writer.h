@@ -95,8 +95,8 @@ class TableWriter {
     std::size_t values_size = 0;
   };
   struct Record {
-    std::string key;  // whole
-    std::vector<Entry> entries;
+    std::string key;             // whole
+    std::vector<Entry> entries;  // without those of inverted indexes, which may be very many
   };
 
   runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key);
@@ -106,6 +106,9 @@ class TableWriter {
   SqlStatus Put(const Row& row, const Record& record);
   /// The same for a row that MayBeLarge.
   runtime::Task<SqlStatus> PutLarge(const Row* row, const Record* record);
+  /// Those of rows that were just put.
+  runtime::Task<SqlStatus> InsertInvertedEntries(const Batch* rows,
+                                                 const std::vector<Record>* records);
   // uniqueness.cc
   /// A key that is about to be written. `index`: no other row may have it yet, and `row` wants it.
   struct Claim {
@@ -139,6 +142,8 @@ class TableWriter {
   // deferrable_unique.cc
   /// Notes the values of deferrable constraints that `now` has and `old`, which may be null, lacks.
   runtime::Task<SqlStatus> NoteUnchecked(const Row* row, const Record* now, const Record* old);
+  runtime::Task<SqlStatus> CheckExclusions();
+  runtime::Task<SqlStatus> CheckNoted(const TableRules::Entry* rule, bool defers);
 
   // foreign_keys.cc
   /// Error: 23503, a key with MATCH FULL is partly NULL.
@@ -159,7 +164,8 @@ class TableWriter {
   const Table& table_;
   std::shared_ptr<InlineViews> views_;  // null: it has none
   bool replica_ = false;                // session_replication_role, if it has foreign keys
-  bool has_deferrable_ = false;
+  bool has_deferrable_ = false;         // or an exclusion constraint
+  bool has_inverted_ = false;
   bool notes_lost_keys_ = true;
   std::set<std::string>* missing_parents_ = nullptr;
   std::string last_key_;

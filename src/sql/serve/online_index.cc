@@ -29,6 +29,7 @@ constexpr Duration kPatience = 30s;
 /// An index on its way, and how far it has come.
 struct Build {
   Oid index;
+  Oid original = 0;    ///< that it is a copy of, for REINDEX
   std::string next{};  ///< the key of the row to go on at
   bool done = false;
   std::size_t step_rows = 0;  ///< of the last step
@@ -129,20 +130,38 @@ Task<SqlStatus> Fill(SqlSession* session, Build* build) {
 
 /// Ends what was begun: the index is there for readers, too, or not at all. Whatever stands in the
 /// way passes, so it is tried until that is so.
-Task<SqlStatus> End(SqlSession* session, Oid index, bool good) {
+Task<SqlStatus> End(SqlSession* session, const Build* build, bool good) {
   SessionState& state = session->state();
   const Instant until = state.database.world().Now() + kPatience;
   for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     SqlStatus done;
     auto work = co_await session->Enter(SqlSession::Manner::kDefines);
     if (!work) done = std::unexpected(work.error());
-    if (done) done = co_await Definer(state, **work, "").EndBuilding(index, good);
+    if (done) {
+      Definer definer(state, **work, "");
+      definer.guard().AllowAll();
+      if (good && build->original != 0) {
+        done = AdoptIndexCopy(definer, build->original, build->index);
+      } else {
+        done = co_await definer.EndBuilding(build->index, good);
+      }
+    }
     if (done) done = co_await session->Commit();
     if (done || done.error().state != "40001" || state.database.world().Now() > until)
       co_return done;
     session->Abandon();
     co_await runtime::Sleep(state.database.world().executor(), backoff.Next());
   }
+}
+
+Task<SqlStatus> Complete(SqlSession* session, Build* build) {
+  SqlStatus done = co_await Fill(session, build);
+  build->job.reset();
+  const SqlStatus ended = co_await End(session, build, done.has_value());
+  if (done) done = ended;
+  // It is not to be run again as if nothing of it had happened.
+  if (!done && done.error().state == "40001") done.error().state = "55000";
+  co_return done;
 }
 
 }  // namespace
@@ -158,14 +177,26 @@ Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session, StatementP
   COT_CO_TRY(co_await session->Commit());
   Build build{.index = definer.building()};
   if (build.index == 0) co_return CommandAnswer{.tag = std::move(tag)};  // IF NOT EXISTS
-  SqlStatus done = co_await Fill(session, &build);
-  build.job.reset();
-  const SqlStatus ended = co_await End(session, build.index, done.has_value());
-  if (done) done = ended;
-  if (done) co_return CommandAnswer{.tag = std::move(tag)};
-  // It is not to be run again as if nothing of it had happened.
-  if (done.error().state == "40001") done.error().state = "55000";
-  co_return std::unexpected(std::move(done.error()));
+  COT_CO_TRY(co_await Complete(session, &build));
+  co_return CommandAnswer{.tag = std::move(tag)};
+}
+
+Task<SqlResult<CommandAnswer>> ReindexOnline(SqlSession* session, StatementPtr statement) {
+  if (!session->is_alone())
+    co_return Refuse("25001", "REINDEX CONCURRENTLY cannot run inside a transaction block");
+  COT_CO_ASSIGN(Work* const first, co_await session->Enter(SqlSession::Manner::kDefines));
+  Definer checker(session->state(), *first, statement->text);
+  COT_CO_ASSIGN(const std::vector<Oid> indexes, IndexesToRebuild(checker, *statement->node()));
+  COT_CO_TRY(co_await session->Commit());
+  for (const Oid index : indexes) {
+    COT_CO_ASSIGN(Work* const work, co_await session->Enter(SqlSession::Manner::kDefines));
+    Definer definer(session->state(), *work, statement->text);
+    COT_CO_ASSIGN(const Oid copy, co_await BeginIndexCopy(&definer, index));
+    COT_CO_TRY(co_await session->Commit());
+    Build build{.index = copy, .original = index};
+    if (copy != 0) COT_CO_TRY(co_await Complete(session, &build));
+  }
+  co_return CommandAnswer{.tag = "REINDEX"};
 }
 
 }  // namespace coterie::sql

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "sql/define/reindex.h"
 #include "sql/serve/commands.h"
 
 namespace coterie::sql {
@@ -12,5 +13,9 @@ namespace coterie::sql {
 /// do in one transaction; 23505 and those of CREATE INDEX.
 runtime::Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session,
                                                           StatementPtr statement);
+
+/// REINDEX in the same way, one index after the other. Each stays in use until its new entries are
+/// complete. If the node dies, an invalid index whose name ends with "_ccnew" is left.
+runtime::Task<SqlResult<CommandAnswer>> ReindexOnline(SqlSession* session, StatementPtr statement);
 
 }  // namespace coterie::sql

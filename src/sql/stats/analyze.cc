@@ -14,13 +14,16 @@
 #include "base/prefix_end.h"
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
+#include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/execution.h"
+#include "sql/run/inverted_writer.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
+#include "sql/stats/key_statistics.h"
 #include "sql/stats/row_sample.h"
 #include "sql/stats/statistics_cache.h"
 #include "sql/types/scan_page.h"
@@ -75,6 +78,27 @@ class TableAnalyzer {
     std::vector<ExprPtr> expression{};  ///< none: it is a column, or cannot be computed
   };
 
+  /// A part of an inverted index.
+  struct KeyedSubject {
+    ColumnStatistics statistics;
+    const KeyScheme* scheme;
+    std::vector<ExprPtr> expression{};  ///< none: it cannot be computed
+    KeySample sample{};
+  };
+
+  void ChooseKeyedSubjects(const catalog::Index& index, const SqlResult<TableRules::Entry>& entry) {
+    for (int part = 0; part < index.parts_size(); ++part) {
+      const KeyScheme* const scheme = SampledKeyScheme(index, part);
+      if (scheme == nullptr) continue;
+      keyed_.push_back({.statistics = {.index = index.oid(),
+                                       .part = KeyStatisticsPart(part),
+                                       .type = type_oid::kBytea},
+                        .scheme = scheme});
+      const ExprPtr value = entry ? entry->parts[static_cast<std::size_t>(part)] : nullptr;
+      if (value != nullptr && !HasRoutineCall(*value)) keyed_.back().expression = {value};
+    }
+  }
+
   void ChooseSubjects() {
     for (int i = 0; i < table_.stored.columns_size(); ++i) {
       const catalog::Column& column = table_.stored.columns(i);
@@ -84,10 +108,13 @@ class TableAnalyzer {
     }
     if (!request_.columns.empty()) return;
     for (const catalog::Index& index : table_.stored.indexes()) {
-      if (std::ranges::count(index.parts(), 0U, &catalog::IndexPart::column) == 0) continue;
+      const bool has_expressions =
+          std::ranges::count(index.parts(), 0U, &catalog::IndexPart::column) > 0;
+      if (!has_expressions && !IsInverted(index)) continue;
       const BindingScope scope(session_, BindingsOf(index));
       Binder binder(session_, "", {});
       const SqlResult<TableRules::Entry> entry = EntryOf(binder, request_.table, index);
+      ChooseKeyedSubjects(index, entry);
       for (int part = 0; part < index.parts_size(); ++part) {
         if (index.parts(part).column() != 0) continue;
         Subject subject{.statistics = {.index = index.oid(), .part = part}};
@@ -101,12 +128,14 @@ class TableAnalyzer {
   }
 
   Task<SqlStatus> EndPage(std::uint64_t rows) {
+    std::size_t bytes = sample_->bytes();
+    for (const KeyedSubject& subject : keyed_) bytes += subject.sample.bytes();
     if (request_.job == nullptr) {
-      if (!memory_.Resize(sample_->bytes())) co_return co_await x_.Reserve(0);
+      if (!memory_.Resize(bytes)) co_return co_await x_.Reserve(0);
       co_return SqlStatus();
     }
     // A reservation would keep a statement that needs the whole budget from running meanwhile.
-    charge_ = x_.world.memory().Charge(runtime::MemoryConsumer::kBackground, sample_->bytes());
+    charge_ = x_.world.memory().Charge(runtime::MemoryConsumer::kBackground, bytes);
     const double left = session_.statistics.Peek(table_).rows - static_cast<double>(rows_);
     co_await request_.job->Pace(
         {.done = rows,
@@ -167,6 +196,9 @@ class TableAnalyzer {
     row_.resize(table_.types.size());
     COT_CO_ASSIGN(std::size_t known, DecodeValues(table_.types, stored, row_));
     for (; !large && known < row_.size(); ++known) row_[known] = table_.missing[known];
+    const double key_rate =
+        std::min(sample_->rate(), KeySample::RateAfter(static_cast<double>(rows_)));
+    if (!keyed_.empty() && !large && priority < key_rate) COT_CO_TRY(co_await TakeKeys(key_rate));
     std::string cells;
     for (Subject& subject : subjects_) {
       const ColumnStatistics& of = subject.statistics;
@@ -187,6 +219,22 @@ class TableAnalyzer {
       }
     }
     sample_->Add(priority, std::move(cells));
+    co_return SqlStatus();
+  }
+
+  Task<SqlStatus> TakeKeys(double rate) {
+    for (KeyedSubject& subject : keyed_) {
+      if (subject.expression.empty()) continue;
+      const SqlStatus computed =
+          co_await x_.Compute(&subject.expression, Frame{.row = &row_}, &computed_);
+      COT_CO_TRY(session_.CheckRunning());
+      if (!computed) continue;
+      const SqlResult<std::vector<std::string>> keys =
+          co_await KeysOfValue(&x_, subject.scheme, subject.expression[0]->type, computed_[0]);
+      if (!keys) continue;
+      subject.sample.Add(*keys, rate);
+      if (x_.Count(keys->size())) COT_CO_TRY(co_await x_.Rest());
+    }
     co_return SqlStatus();
   }
 
@@ -217,6 +265,12 @@ class TableAnalyzer {
       COT_CO_ASSIGN(out->columns.emplace_back(), std::move(column));
       COT_CO_TRY(co_await x_.Rest());
     }
+    for (const KeyedSubject& subject : keyed_) {
+      const SummaryLimits of_keys{.target = request_.target,
+                                  .bytes = kStatisticsBytesMax / (2 + keyed_.size())};
+      subject.sample.Summarize(of_keys, &out->columns.emplace_back(subject.statistics));
+      COT_CO_TRY(co_await x_.Rest());
+    }
     co_return StatisticsPtr(std::move(out));
   }
 
@@ -229,6 +283,7 @@ class TableAnalyzer {
   BufferMemory memory_{x_};       // of the sample, for a client
   runtime::MemoryCharge charge_;  // the same for a job
   std::vector<Subject> subjects_;
+  std::vector<KeyedSubject> keyed_;
   const std::shared_ptr<RowSample> sample_;  // shared with the thread that sorts it
   std::int64_t rows_ = 0;
   Row row_;

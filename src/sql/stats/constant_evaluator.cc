@@ -118,6 +118,11 @@ ConstantEvaluator::ConstantEvaluator(SessionState& session, const Row* parameter
 
 ConstantEvaluator::~ConstantEvaluator() = default;
 
+const CallContext& ConstantEvaluator::context() {
+  if (run_ == nullptr) run_ = std::make_unique<Run>(session_, parameters_);
+  return run_->x->call;
+}
+
 std::optional<Datum> ConstantEvaluator::ValueOf(const ExprPtr& expression, const Datum& column) {
   if (expression->kind == Expr::Kind::kConstant) return expression->value;
   if (parameters_ == nullptr && MentionsParameter(*expression)) return std::nullopt;

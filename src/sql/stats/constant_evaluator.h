@@ -33,6 +33,7 @@ class ConstantEvaluator {
   /// Nullopt: it fails, is costly, or needs parameters that are not known. `column`: the value of
   /// place 0. Requires: it has no other column, no subquery and nothing volatile.
   std::optional<Datum> ValueOf(const ExprPtr& expression, const Datum& column = {});
+  const CallContext& context();
 
  private:
   struct Run;

@@ -7,6 +7,7 @@
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/state/session_state.h"
+#include "sql/stats/key_statistics.h"
 #include "sql/stats/selectivity.h"
 #include "sql/types/names.h"
 
@@ -48,6 +49,19 @@ void Estimator::AddScan(const logical::Scan& scan) {
       if (form.parts[part] == nullptr) continue;
       at->expressions.push_back(
           {.value = form.parts[part], .index = index, .part = static_cast<int>(part)});
+    }
+  }
+  for (const catalog::Index& index : scan.table->stored.indexes()) {
+    const auto form = scan.forms.find(index.oid());
+    for (int part = 0; part < index.parts_size(); ++part) {
+      KeyedValue value{.scheme = SampledKeyScheme(index, part)};
+      const std::uint32_t column = index.parts(part).column();
+      if (value.scheme == nullptr || (column == 0 && form == scan.forms.end())) continue;
+      // `expressions` keeps it alive.
+      if (column == 0) value.expression = form->second.parts[static_cast<std::size_t>(part)].get();
+      value.column = scan.first + static_cast<int>(column) - 1;
+      value.type = column == 0 ? value.expression->type : scan.table->types[column - 1];
+      at->keyed.push_back({.value = value, .index = index.oid(), .part = part});
     }
   }
 }

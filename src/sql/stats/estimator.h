@@ -61,6 +61,13 @@ class Estimator {
       int part;
     };
     std::vector<IndexExpression> expressions{};
+    /// A part of an inverted index that has statistics of keys.
+    struct Keyed {
+      KeyedValue value;
+      Oid index;
+      int part;
+    };
+    std::vector<Keyed> keyed{};
   };
   /// What an expression is a value of: a table's column or an index expression.
   struct Subject {

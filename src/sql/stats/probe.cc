@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "sql/stats/key_statistics.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -118,6 +119,8 @@ double Probe::Measure(ConstantEvaluator& evaluator) const {
       return MeasureEqual(*this, value->type, *known);
     case Kind::kAnyOf:
       return MeasureAnyOf(*this, *known);
+    case Kind::kKeys:
+      return ShareOfKeyQuery(of, operation.QueryFor(*known, evaluator.context()));
     case Kind::kTruth:
       return known->is_boolean() && known->boolean() ? 1 : 0;
     default:

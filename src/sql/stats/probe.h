@@ -2,6 +2,7 @@
 
 #include <cstdint>
 
+#include "sql/plan/indexed_call.h"
 #include "sql/stats/constant_evaluator.h"
 #include "sql/stats/distribution.h"
 
@@ -17,6 +18,7 @@ struct Probe {
     /// For which the condition `value` holds, whose only column is place 0. `high` is the pattern
     /// if the condition is a LIKE of that column.
     kMatch,
+    kKeys,       ///< whose keys match what `operation` makes of `value` (key_statistics.h)
     kTruth,      ///< 1 if the condition `value` holds, else 0
     kMagnitude,  ///< the number or the length of the array `value`; infinite if not known
   };
@@ -25,6 +27,7 @@ struct Probe {
   Distribution of{};
   ExprPtr value{};
   ExprPtr high{};
+  KeyOperation operation{};
   bool low_inclusive = false;
   bool high_inclusive = false;
   double fallback = default_share::kUnknown;  ///< the result if a value cannot be computed

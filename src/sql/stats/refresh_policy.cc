@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "sql/mutants.h"
+#include "sql/stats/key_statistics.h"
 
 namespace coterie::sql {
 
@@ -24,12 +25,17 @@ std::int64_t RefreshPauseOf(std::int64_t rows) {
   return std::min(rows, kRefreshPausedRowsMax) * kRefreshPauseOfRowNs;
 }
 
-/// Whether an index expression is newer than the statistics, or a column has another type.
+/// Whether an index expression or an inverted index is newer than the statistics, or a column has
+/// another type.
 bool LacksStatistics(const TableStatistics& statistics, const Table& table) {
   for (const catalog::Index& index : table.stored.indexes()) {
     for (int part = 0; part < index.parts_size(); ++part) {
       if (index.parts(part).column() == 0 && statistics.OfExpression(index.oid(), part) == nullptr)
         return true;
+      if (SampledKeyScheme(index, part) != nullptr &&
+          statistics.OfExpression(index.oid(), KeyStatisticsPart(part)) == nullptr) {
+        return true;
+      }
     }
   }
   return std::ranges::any_of(statistics.columns, [&table](const ColumnStatistics& one) {

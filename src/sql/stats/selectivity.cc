@@ -9,6 +9,7 @@
 
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
+#include "sql/stats/key_statistics.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -291,6 +292,28 @@ double Estimator::Conditions::ShareOfCall(const ExprPtr& condition) {
   return ShareByTrying(condition, matches ? default_share::kEqual : default_share::kInequality);
 }
 
+std::optional<double> Estimator::Conditions::ShareByKeys(const ExprPtr& condition) {
+  for (const Source& source : estimator_.sources_) {
+    for (const Source::Keyed& one : source.keyed) {
+      const std::optional<IndexedCall> call = MatchIndexedCall(*condition, one.value);
+      if (!call || call->operation.indexed->function == "=") continue;
+      const TableStatistics* const all = estimator_.EstimateOf(*source.table).statistics.get();
+      const Distribution of = estimator_.DistributionOf(
+          *source.table, type_oid::kBytea,
+          all == nullptr ? nullptr : all->OfExpression(one.index, KeyStatisticsPart(one.part)));
+      const double unknown = ShareOfKeyQuery({.rows = of.rows}, KeyQuery::Key(""));
+      if (!IsKnownBeforeRows(*call->operand)) return unknown;
+      return estimator_.Measure({.kind = Probe::Kind::kKeys,
+                                 .of = of,
+                                 .value = call->operand,
+                                 .operation = call->operation,
+                                 .fallback = unknown},
+                                condition);
+    }
+  }
+  return std::nullopt;
+}
+
 double Estimator::Conditions::ShareByTrying(const ExprPtr& condition, double fallback) {
   // Trying takes too long to be repeated for each execution, unless an index may depend on it.
   const bool like = IsPlainLike(*condition) && IsKnownBeforeRows(*condition->arguments[1]);
@@ -327,6 +350,7 @@ double Estimator::Conditions::ShareOf(const ExprPtr& condition) {
     if (const std::optional<Subject> subject = OwnSubject(*condition))
       return ShareOfEqual(*subject, true_value);
   }
+  if (const std::optional<double> share = ShareByKeys(condition)) return *share;
   switch (condition->kind) {
     case Expr::Kind::kAnd:
       return ShareOfAll(condition->arguments);

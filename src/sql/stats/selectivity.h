@@ -48,6 +48,8 @@ class Estimator::Conditions {
   double ShareOfTest(const ExprPtr& condition);
   double ShareOfCase(const Expr& condition);
   double ShareOfCall(const ExprPtr& condition);
+  /// Nullopt: no inverted index has the keys that the condition asks for.
+  std::optional<double> ShareByKeys(const ExprPtr& condition);
   /// Tries the condition on the known values of its only subject, if it has one.
   double ShareByTrying(const ExprPtr& condition, double fallback);
   /// The columns of a unique index depend on each other: together they select one row.

@@ -45,12 +45,6 @@ std::vector<SampledValue> CountSampledValues(const Row& values, ColumnStatistics
   return counted;
 }
 
-/// Haas and Stokes' estimator Duj1: `seen` values, `once` of them in one row only, in `n` of
-/// `total` rows.
-double EstimateDistinct(double seen, double once, double n, double total) {
-  return std::clamp(n * seen / (n - once + (once * n / total)), seen, total);
-}
-
 /// Marks the values that are more common than chance explains, at most `target` of them.
 void MarkCommonValues(std::vector<SampledValue>* counted, double n, double distinct,
                       std::size_t target) {
@@ -100,6 +94,10 @@ std::size_t SummaryBytes(const ColumnStatistics& column) {
 }
 
 }  // namespace
+
+double EstimateDistinct(double seen, double once, double n, double total) {
+  return std::clamp(n * seen / (n - once + (once * n / total)), seen, total);
+}
 
 void Summarize(const ColumnSample& sample, double rows, SummaryLimits limits,
                ColumnStatistics* out) {

@@ -19,6 +19,10 @@ struct SummaryLimits {
   std::size_t bytes = 0;   ///< of those values together
 };
 
+/// Haas and Stokes' estimator Duj1: `seen` values, `once` of them in one row only, in `n` of
+/// `total` rows.
+double EstimateDistinct(double seen, double once, double n, double total);
+
 /// Fills in `out`, whose type is set, from a uniform sample of a table of `rows` rows.
 void Summarize(const ColumnSample& sample, double rows, SummaryLimits limits,
                ColumnStatistics* out);

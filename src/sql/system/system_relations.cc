@@ -8,7 +8,9 @@
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/index_classes.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/partition_text.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/columns.h"
@@ -23,7 +25,7 @@ namespace coterie::sql {
 
 namespace {
 
-constexpr Oid kHeapMethod = 2, kBtreeMethod = 403, kDefaultCollationOid = 100;
+constexpr Oid kHeapMethod = 2, kDefaultCollationOid = 100;
 
 /// reloptions and attoptions. Those of the TOAST table are not the table's.
 template <class Options>
@@ -47,6 +49,11 @@ bool HasAttachedIndex(const Catalog& catalog, const Table& table, Oid index) {
   });
 }
 
+/// It changes when the index is rebuilt, and is no object's OID.
+Oid FileNumberOf(const catalog::Index& index) {
+  return index.primary() ? index.oid() : index.storage() | 0x8000'0000U;
+}
+
 void AddClassOfIndex(const Catalog& catalog, const Table& table, const catalog::Index& index,
                      Execution& x, Rows& rows) {
   const bool partitioned = table.is_partitioned();
@@ -54,8 +61,8 @@ void AddClassOfIndex(const Catalog& catalog, const Table& table, const catalog::
             {"relname", Text(index.name())},
             {"relnamespace", Number(table.stored.schema())},
             {"relowner", OwnerOid(table.stored.security(), x)},
-            {"relam", Number(kBtreeMethod)},
-            {"relfilenode", Number(partitioned ? 0 : index.oid())},
+            {"relam", Number(AccessMethodOf(index).oid)},
+            {"relfilenode", Number(partitioned ? 0 : FileNumberOf(index))},
             {"relpersistence", PersistenceOf(table)},
             {"relkind", Letter(partitioned ? 'I' : 'i')},
             {"reloptions", OptionsArray(index.options())},
@@ -111,15 +118,26 @@ void AddColumnAttribute(const Catalog& catalog, const Table& table, int at, Exec
             {"attinhcount", Number(InheritedCount(catalog, table.stored, column))}});
 }
 
+/// The type of the keys that PostgreSQL would store.
+Oid ShownKeyType(const catalog::Index& index, const catalog::IndexPart& part, Oid type) {
+  if (index.method() == method_oid::kHash) return type_oid::kInt4;
+  const OperatorClass* const used = FindOperatorClass(part.operator_class());
+  if (used == nullptr || !IsInverted(index) || used->key_type == 0) return type;
+  if (used->key_type == type_oid::kAnyelement) return ElementOf(type);
+  return used->key_type == type_oid::kAnyrange ? type : used->key_type;
+}
+
 void AddIndexAttributes(const Table& table, const catalog::Index& index, Rows& rows) {
   int number = 0;
   for (const catalog::IndexPart& part : index.parts()) {
     if (part.column() == 0) {
-      AddAttribute(index.oid(), "expr", type_oid::kText, -1, ++number, rows);
+      const Oid type = part.type() != 0 ? part.type() : type_oid::kText;
+      AddAttribute(index.oid(), "expr", ShownKeyType(index, part, type), -1, ++number, rows);
       continue;
     }
     const catalog::Column& column = table.stored.columns(static_cast<int>(part.column()) - 1);
-    AddAttribute(index.oid(), column.name(), column.type(), -1, ++number, rows);
+    AddAttribute(index.oid(), column.name(), ShownKeyType(index, part, column.type()), -1, ++number,
+                 rows);
   }
   for (const std::uint32_t included : index.include()) {
     const catalog::Column& column = table.stored.columns(static_cast<int>(included) - 1);
@@ -147,6 +165,11 @@ void AddIndexConstraint(const Catalog& catalog, const Table& table, const catalo
             {"coninhcount", Number(inherited == 0 ? 0 : 1)},
             {"connoinherit", Datum(inherited == 0)},
             {"conkey", NumberArray(type_oid::kInt2, keys)}});
+  if (!IsExclusion(index)) return;
+  std::vector<Oid> operators;
+  for (const catalog::IndexPart& part : index.parts())
+    operators.push_back(part.exclusion_operator_oid());
+  rows.Set({{"contype", Letter('x')}, {"conexclop", NumberArray(type_oid::kOid, operators)}});
 }
 
 void AddCheckConstraint(const Catalog& catalog, const Table& table, const catalog::Check& check,
@@ -253,13 +276,17 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (const catalog::Index& index : table->stored.indexes()) {
       const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
-      std::vector<std::uint32_t> keys, options;
+      std::vector<std::uint32_t> keys, options, classes;
       std::string expressions;
       for (const catalog::IndexPart& part : shown.parts()) {
         if (part.column() == 0)
           expressions += (expressions.empty() ? "" : ", ") + part.expression();
         keys.push_back(part.column());
-        options.push_back(part.descending() ? 3 : 0);
+        const bool nulls_first = part.descending() != part.nulls_reversed();
+        options.push_back((part.descending() ? 1 : 0) + (nulls_first ? 2 : 0));
+        const OperatorClass* used = OperatorClassOf(*table, part);
+        if (used == nullptr) used = DefaultOperatorClass(method_oid::kBtree, type_oid::kText);
+        classes.push_back(used->oid);
       }
       const std::vector<std::uint32_t> zeros(keys.size());
       const std::string& predicate = shown.predicate();
@@ -271,6 +298,7 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
                 {"indisunique", Datum(IsDeclaredUnique(index))},
                 {"indnullsnotdistinct", Datum(index.nulls_not_distinct())},
                 {"indisprimary", Datum(IsDeclaredPrimary(index))},
+                {"indisexclusion", Datum(IsExclusion(index))},
                 {"indimmediate", Datum(!index.deferrable())},
                 {"indisclustered", Datum(index.clustered())},
                 {"indisvalid", Datum(!IsBuilding(index) && !index.invalid())},
@@ -279,7 +307,7 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
                 {"indisreplident", Datum(index.replica_identity())},
                 {"indkey", NumberVector(type_oid::kInt2, keys)},
                 {"indcollation", NumberVector(type_oid::kOid, zeros)},
-                {"indclass", NumberVector(type_oid::kOid, zeros)},
+                {"indclass", NumberVector(type_oid::kOid, classes)},
                 {"indoption", NumberVector(type_oid::kInt2, options)},
                 {"indexprs", expressions.empty() ? Datum() : Text(expressions)},
                 {"indpred", predicate.empty() ? Datum() : Text(AsOperand(predicate))}});

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,8 +17,6 @@ struct KeyOperand {
   Oid type;
   Oid indexed_type;  ///< never a domain
   const CallContext& context;
-  /// The current value of one of the session's settings.
-  std::function<std::string(std::string_view name)> setting{};
 };
 
 /// A strict function of two arguments that an inverted index can search by. `x op ANY (array)` is

@@ -1,0 +1,50 @@
+#include "sql/catalog/index_classes.h"
+
+#include "sql/catalog/object_names.h"
+
+namespace coterie::sql {
+
+const AccessMethod& AccessMethodOf(const catalog::Index& index) {
+  const AccessMethod* const method = FindAccessMethod(index.method());
+  return method != nullptr ? *method : *FindAccessMethod(method_oid::kBtree);
+}
+
+Oid TypeOfIndexPart(const Table& table, const catalog::IndexPart& part) {
+  return RepresentationOf(part.column() == 0 ? part.type() : table.types[part.column() - 1]);
+}
+
+const OperatorClass* OperatorClassOf(const Table& table, const catalog::IndexPart& part) {
+  if (part.operator_class() != 0) return FindOperatorClass(part.operator_class());
+  return DefaultOperatorClass(method_oid::kBtree, TypeOfIndexPart(table, part));
+}
+
+Oid SchemaOfOperatorClass(const Catalog& catalog, const OperatorClass& operator_class) {
+  if (!IsExtensionMember(operator_class.oid)) return kPgCatalog;
+  const ObjectPtr member = catalog.FindObject(operator_class.oid);
+  return member == nullptr ? 0 : member->schema();
+}
+
+// No two classes of one method have the same name.
+const OperatorClass* LookUpOperatorClass(const CatalogNames& names, Oid method,
+                                         const std::vector<std::string>& name) {
+  for (const OperatorClass& one : AllOperatorClasses()) {
+    if (one.method != method || one.name != name.back()) continue;
+    if (name.size() == 1) return IsOperatorClassVisible(names, one) ? &one : nullptr;
+    const Oid schema = SchemaOfOperatorClass(names.objects(), one);
+    const bool is_there = schema != 0 && schema == names.objects().SchemaOf(name[name.size() - 2]);
+    return is_there ? &one : nullptr;
+  }
+  return nullptr;
+}
+
+bool IsOperatorClassVisible(const CatalogNames& names, const OperatorClass& operator_class) {
+  if (!IsExtensionMember(operator_class.oid)) return true;
+  const ObjectPtr member = names.objects().FindObject(operator_class.oid);
+  // citext has two classes of one name, so the name need not mean this very member.
+  const ObjectPtr named = member == nullptr
+                              ? nullptr
+                              : LookUpObject(names, ObjectKind::kOperatorClass, {member->name()});
+  return named != nullptr && named->schema() == member->schema();
+}
+
+}  // namespace coterie::sql

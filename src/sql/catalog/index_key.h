@@ -1,0 +1,18 @@
+#pragma once
+
+#include <string>
+
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+/// Appends one part of a B-tree's key. `nulls_reversed`: as in catalog::IndexPart.
+inline void AppendIndexKey(Oid type, const Datum& value, bool descending, bool nulls_reversed,
+                           std::string& out) {
+  const std::size_t marker = out.size();
+  AppendKey(type, value, descending, out);
+  // The first byte tells only whether it is NULL.
+  if (nulls_reversed) out[marker] = static_cast<char>(~out[marker]);
+}
+
+}  // namespace coterie::sql

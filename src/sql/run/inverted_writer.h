@@ -1,0 +1,34 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sql/plan/write.h"
+#include "sql/run/execution.h"
+#include "sql/types/inverted/key_scheme.h"
+
+namespace coterie::sql {
+
+class Sorter;
+
+/// The keys of a value, sorted, distinct and shortened as an index stores them. A NULL has none,
+/// unless it is a scalar. It leaves the reactor for a large value. Errors: those of the scheme.
+runtime::Task<SqlResult<std::vector<std::string>>> KeysOfValue(Execution* execution,
+                                                               const KeyScheme* scheme, Oid type,
+                                                               Datum value);
+
+/// A row as it is before or after a change.
+struct IndexedRow {
+  const Row* row = nullptr;  ///< null: there is none
+  std::string_view key{};    ///< behind the table's prefix
+};
+
+/// Writes and removes those entries of a table's inverted indexes that differ between two versions
+/// of a row, and flushes the transaction as needed. It takes no locks: only the holder of a row's
+/// lock writes its entries. With `later`, they go there as in TableWriter::Index.
+runtime::Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
+                                              IndexedRow before, IndexedRow after,
+                                              Sorter* later = nullptr);
+
+}  // namespace coterie::sql
