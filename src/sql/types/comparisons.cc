@@ -145,6 +145,13 @@ COT_SQL(ThreeWayComparison,
   return Integer(std::clamp(Order(a, types), -1, 1));
 }
 
+COT_SQL(LargerInOrder, "network_larger cashlarger pg_lsn_larger tidlarger") {
+  return a[Order(a, types) > 0 ? 0 : 1];
+}
+COT_SQL(SmallerInOrder, "network_smaller cashsmaller pg_lsn_smaller tidsmaller") {
+  return a[Order(a, types) < 0 ? 0 : 1];
+}
+
 COT_SQL(EqualArrays, "array_eq") {
   return Answer(OrderArrays(a, types), [](int order) { return order == 0; });
 }

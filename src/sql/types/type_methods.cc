@@ -109,6 +109,15 @@ SqlStatus WireReader::Finish() const {
   return {};
 }
 
+SqlResult<std::string> FixedFromBinary(std::string_view bytes, std::size_t size) {
+  WireReader in(bytes);
+  in.Bytes(size);
+  if (auto read = in.Finish(); !read) return std::unexpected(std::move(read.error()));
+  return std::string(bytes);
+}
+
+std::string HeldBytes(Oid /*type*/, std::string_view value) { return std::string(value); }
+
 void AppendBigEndian(std::uint64_t value, int bytes, std::string& out) {
   for (int i = bytes - 1; i >= 0; --i)
     out += static_cast<char>(value >> static_cast<unsigned>(8 * i));

@@ -96,6 +96,10 @@ class WireReader {
   bool good_ = true;
 };
 
+/// The binary forms of a type that is held as on the wire. Errors: as of WireReader::Finish.
+SqlResult<std::string> FixedFromBinary(std::string_view bytes, std::size_t size);
+std::string HeldBytes(Oid type, std::string_view value);
+
 /// Appends the low `bytes` bytes of `value`, the most significant first.
 void AppendBigEndian(std::uint64_t value, int bytes, std::string& out);
 
