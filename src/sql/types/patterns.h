@@ -24,10 +24,12 @@ SqlResult<std::string> RegexOfSimilar(std::string_view pattern,
 
 /// What letters after a pattern ask for: "gi".
 struct RegexOptions {
-  bool all = false;      ///< 'g'
-  bool fold = false;     ///< 'i'
-  bool lines = false;    ///< 'n': ^ and $ are also at line ends, and . is no line end
-  bool literal = false;  ///< 'q'
+  bool all = false;           ///< 'g'
+  bool fold = false;          ///< 'i'
+  bool lines = false;         ///< 'n': ^ and $ are also at line ends, and . is no line end
+  bool literal = false;       ///< 'q'
+  bool line_anchors = false;  ///< the first half of `lines` alone
+  bool line_classes = false;  ///< the second half alone
 };
 /// Error: 22023.
 SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters);

@@ -83,7 +83,9 @@ class Translation {
     return {};
   }
 
-  std::string expression() const { return options_.lines ? "(?m)" + out_ : out_; }
+  std::string expression() const {
+    return options_.lines || options_.line_anchors ? "(?m)" + out_ : out_;
+  }
   const RegexOptions& options() const { return options_; }
   bool shortest() const { return parts_ && preference_.shortest(); }
   bool longest() const { return parts_ ? !preference_.shortest() : !lazy_; }
@@ -111,7 +113,8 @@ class Translation {
     if (parts_) {
       const std::string_view letters = rest_.substr(2, end - 2);
       options_.fold &= !letters.contains('c');
-      options_.lines &= !letters.contains('s');
+      if (letters.contains('s'))
+        options_.lines = options_.line_anchors = options_.line_classes = false;
       options_.literal = read->literal;
     }
     options_.fold |= read->fold;
@@ -257,7 +260,8 @@ class Translation {
   SqlStatus Bracket() {
     const bool negated = rest_.starts_with("[^");
     Copy(negated ? 2 : 1);
-    if (negated && options_.lines) out_ += "\\n-\\n";  // a range, so that a - after it is itself
+    if (negated && (options_.lines || options_.line_classes))
+      out_ += "\\n-\\n";  // a range, so that a - after it is itself
     do {
       if (rest_.empty()) return Bad("brackets [] not balanced");
       if (out_.size() > kTranslatedBytesMax) return Bad("regular expression is too complex");
@@ -368,7 +372,7 @@ class Compiled final : public Regex {
     RE2::Options how;
     how.set_log_errors(false);
     how.set_case_sensitive(!translation.options().fold);
-    how.set_dot_nl(!translation.options().lines);
+    how.set_dot_nl(!translation.options().lines && !translation.options().line_classes);
     how.set_longest_match(translation.longest());
     return how;
   }
@@ -385,8 +389,9 @@ struct PatternCache::Patterns {
   /// `for_ascii`: the same pattern compiled for no `parts`, unless that is what is asked for.
   SqlResult<std::shared_ptr<const Compiled>> Get(std::string_view pattern, RegexOptions options,
                                                  UnicodeParts parts, const Compiled* for_ascii) {
-    std::string key = fmt::format("{:d}{:d}{:d}{} {}", options.fold, options.lines, options.literal,
-                                  parts, pattern);
+    std::string key =
+        fmt::format("{:d}{:d}{:d}{:d}{:d}{} {}", options.fold, options.lines, options.literal,
+                    options.line_anchors, options.line_classes, parts, pattern);
     if (const auto at = known.find(key); at != known.end()) return at->second;
     Translation translation(pattern, options, ascii_only ? std::nullopt : std::optional(parts));
     if (auto run = translation.Run(); !run) return std::unexpected(std::move(run.error()));

@@ -2,6 +2,7 @@
 #include <array>
 #include <utility>
 
+#include "base/status.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
 #include "sql/types/time_fields.h"
@@ -342,6 +343,33 @@ SqlResult<Moment> MomentOfScanned(const Scanned& given, std::string_view text) {
 }
 
 }  // namespace
+
+SqlResult<ScannedTime> ScanTimeExactly(std::string_view text,
+                                       std::span<const TimePattern> patterns) {
+  Scanned given;
+  TextCursor in(text);
+  for (std::size_t i = 0; i < patterns.size(); ++i) {
+    const TimePattern& pattern = patterns[i];
+    if (in.done()) return Refuse(state::kBadDate, "input string is too short for datetime format");
+    if (pattern.kind != Kind::kLiteral) {
+      const bool digit_follows = i + 1 < patterns.size() && BeginsWithDigit(patterns[i + 1]);
+      COT_TRY(ScanField(in, pattern, digit_follows, false, given));
+    } else if (in.TakeBytes(pattern.text.size()) != pattern.text) {
+      return Refuse(state::kBadDate,
+                    fmt::format("unmatched format {} \"{}\"",
+                                pattern.quoted ? "character" : "separator", pattern.text));
+    }
+  }
+  in.TakeSpaces();
+  if (!in.done())
+    return Refuse(state::kBadDate,
+                  "trailing characters remain in input string after datetime format");
+  COT_ASSIGN(const Moment moment, MomentOfScanned(given, text));
+  const std::int64_t minutes = (given[Quantity::kZoneHours] * 60) + given[Quantity::kZoneMinutes];
+  return ScannedTime{.day = moment.day,
+                     .time = RoundTime(moment.time, given.precision),
+                     .east = minutes * 60 * given.zone_sign};
+}
 
 namespace functions {
 

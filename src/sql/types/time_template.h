@@ -56,6 +56,17 @@ struct TimePattern {
 };
 /// Error: 54000.
 SqlResult<std::vector<TimePattern>> ReadTimeTemplate(std::string_view text);
+/// A local time as a template read it. Fields that it lacks are those of 0001-01-01 00:00+00 BC.
+struct ScannedTime {
+  std::int64_t day = 0;   ///< since 2000-01-01
+  std::int64_t time = 0;  ///< microseconds since midnight
+  std::int64_t east = 0;  ///< seconds
+};
+/// By the rules of standard SQL: all of the template and all of the text must match. Errors: 22007,
+/// 22008, 22009, 0A000.
+SqlResult<ScannedTime> ScanTimeExactly(std::string_view text,
+                                       std::span<const TimePattern> patterns);
+
 /// Of a template for times or numbers. Error: 54000, it has more than 64 KiB.
 SqlStatus CheckTemplateSize(std::string_view text);
 
