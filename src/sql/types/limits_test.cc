@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "sql/types/arrays.h"
 #include "sql/types/json.h"
+#include "sql/types/jsonpath/jsonpath.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/names.h"
 #include "sql/types/testing/evaluate.h"
@@ -31,11 +32,16 @@ class ValueDrawer {
     using namespace type_oid;
     constexpr Oid kElements[] = {kInt4, kInt4,  kText,     kText,        kNumeric, kFloat8,
                                  kName, kJsonb, kInterval, kTimestamptz, kBytea,   kBool};
-    const Oid element = kElements[random_.Below(std::size(kElements))];
+    const bool of_ranges = std::ranges::any_of(
+        declared, [](Oid type) { return type == kAnyrange || type == kAnymultirange; });
+    const testing::RangeTypes ranges = testing::DrawRangeTypes(random_);
+    const Oid element = of_ranges ? ranges.element : kElements[random_.Below(std::size(kElements))];
     std::vector<Oid> types(declared.begin(), declared.end());
     for (Oid& type : types) {
       if (type == kAnyarray || type == kAnycompatiblearray) {
         type = ArrayTypeOf(element);
+      } else if (type == kAnyrange || type == kAnymultirange) {
+        type = type == kAnyrange ? ranges.range : ranges.multirange;
       } else if (type == kAny || type == kAnyelement) {
         type = declared.size() == 1 && random_.Chance(0.3) ? ArrayTypeOf(element) : element;
       } else if (type == kAnynonarray || type == kAnycompatible) {
@@ -122,6 +128,22 @@ TEST(Limits, EveryFunctionTakesDrawnValues) {
   }
 }
 
+TEST(Limits, EveryFunctionOfAnExtensionTakesDrawnValues) {
+  ValueDrawer drawer(4);
+  const CallContext context = SmallContext();
+  for (const Function* const function : testing::PureExtensionFunctions()) {
+    if (FindType(function->result)->category == 'P' && function->result != type_oid::kRecord)
+      continue;
+    for (std::size_t round = 0; round < 4 + (10 * function->arguments.size()); ++round) {
+      const std::vector<Oid> types = drawer.Settle(function->arguments);
+      const Row values = drawer.Draw(types);
+      if (function->strict && std::ranges::any_of(values, &Datum::is_null)) continue;
+      ExpectSound(function->name, types, values, function->result, function->set,
+                  [&] { return function->call(values, types, context); });
+    }
+  }
+}
+
 TEST(Limits, EveryAggregateTakesDrawnValues) {
   ValueDrawer drawer(2);
   const CallContext context = SmallContext();
@@ -147,8 +169,9 @@ TEST(Limits, EveryAggregateTakesDrawnValues) {
 TEST(Limits, EveryCastTakesDrawnValues) {
   ValueDrawer drawer(3);
   const CallContext context = SmallContext();
-  for (const Type& from : AllTypes()) {
-    for (const Type& to : AllTypes()) {
+  const std::vector<Type> types = testing::AllTypesWithExtensions();
+  for (const Type& from : types) {
+    for (const Type& to : types) {
       if (to.category == 'P' || !CanCast(from.oid, to.oid, CastContext::kExplicit)) continue;
       for (int round = 0; round < (from.category == 'A' ? 2 : 10); ++round) {
         const Row value = {drawer.Draw(from.oid)};
@@ -187,6 +210,34 @@ TEST(Limits, DeepNestingIsRefused) {
   // A value that could not be read again is not built either.
   EXPECT_EQ(testing::CallFunction("jsonb_set", {deepest, {kTextArray, "{0,0,0}"}, deepest}),
             "!54001");
+}
+
+TEST(Limits, DeepAndHugeJsonpathsAreRefused) {
+  using namespace type_oid;
+  for (const std::string_view level : {"(", "-", "$[", "$ ? (", "!(", "exists(", "$ + ", "-("})
+    EXPECT_EQ(testing::CallCast(Repeated(kText, level, 100'000, "", "$"), kJsonpath), "!54001")
+        << level;
+  EXPECT_EQ(testing::CallCast(Repeated(kText, ".a", 300'000, "$"), kJsonpath), "!54000");
+  EXPECT_EQ(testing::CallCast(Repeated(kText, "1e131071,", 1000, "$[", "0]"), kJsonpath), "!54000");
+  // Long paths and long lists of conditions are not deep.
+  EXPECT_EQ(testing::CallOperator("@?", {{kJsonb, "1"}, Repeated(kJsonpath, "[0]", 20'000, "$")}),
+            "boolean:true");
+  EXPECT_EQ(testing::CallOperator(
+                "@@", {{kJsonb, "1"}, Repeated(kJsonpath, "$ == 2 || ", 20'000, "", "$ == 1")}),
+            "boolean:true");
+  const testing::Literal deepest = NestedJson(kJsonb, kJsonDepthMax);
+  EXPECT_EQ(testing::CallOperator("@?", {deepest, {kJsonpath, "strict $.**{1999}"}}),
+            "boolean:true");
+}
+
+// Each accessor of this path multiplies its items by 100.
+TEST(Limits, JsonpathsThatMultiplyTheirItemsAreStopped) {
+  using namespace type_oid;
+  const testing::Literal path =
+      Repeated(kJsonpath, Repeated(kText, "0,", 99, "[", "0]").text, 8, "strict $");
+  EXPECT_EQ(testing::CallFunction("jsonb_path_exists", {NestedJson(kJsonb, 10), path}), "!54000");
+  EXPECT_TRUE(IsCostlyJsonpath(*ParseJsonpath(path.text), 20));
+  EXPECT_FALSE(IsCostlyJsonpath(*ParseJsonpath("$.a[*].b ? (@.c == 1 && @.d > $x)"), 20'000));
 }
 
 TEST(Limits, SmallArgumentsGiveNoHugeResult) {

@@ -2,6 +2,7 @@
 // PostgreSQL: the same type and text, or the same SQLSTATE.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -59,14 +60,28 @@ std::optional<Literal> Draw(Oid declared, Random& random) {
 std::string Shown(const Literal& literal) {
   std::string text = literal.null ? "NULL" : QuoteLiteral(literal.text);
   if (literal.type == type_oid::kUnknown) return text;
-  return "(" + text + ")::" +
-         std::string(FindType(literal.type)->name == "char" ? "\"char\""
-                                                            : FindType(literal.type)->name);
+  return fmt::format("({})::\"{}\"", text, FindType(literal.type)->name);
+}
+
+std::string Shown(const std::vector<Literal>& literals) {
+  std::string shown;
+  for (const Literal& literal : literals) shown += (shown.empty() ? "" : ", ") + Shown(literal);
+  return shown;
 }
 
 std::optional<std::vector<Literal>> DrawAll(std::span<const Oid> declared, Random& random) {
   std::vector<Literal> literals;
-  for (const Oid type : declared) {
+  const auto is_range = [](Oid type) {
+    return type == type_oid::kAnyrange || type == type_oid::kAnymultirange;
+  };
+  std::vector<Oid> types(declared.begin(), declared.end());
+  if (std::ranges::any_of(declared, is_range)) {
+    const testing::RangeTypes ranges = testing::DrawRangeTypes(random);
+    std::ranges::replace(types, type_oid::kAnyelement, ranges.element);
+    std::ranges::replace(types, type_oid::kAnyrange, ranges.range);
+    std::ranges::replace(types, type_oid::kAnymultirange, ranges.multirange);
+  }
+  for (const Oid type : types) {
     auto literal = Draw(type, random);
     if (!literal) return std::nullopt;
     literals.push_back(std::move(*literal));
@@ -97,12 +112,27 @@ void AskFunctions(Random& random, int rounds, std::vector<Question>& out) {
     for (int i = 0; i < rounds; ++i) {
       const auto literals = DrawAll(function.arguments, random);
       if (!literals) break;
-      std::string shown;
-      for (const Literal& literal : *literals)
-        shown += (shown.empty() ? "" : ", ") + Shown(literal);
-      out.push_back({fmt::format("pg_catalog.{}({})", QuoteIdentifier(function.name), shown),
-                     Answer([&] { return testing::CallFunction(function.name, *literals); }),
-                     function.name});
+      out.push_back(
+          {fmt::format("pg_catalog.{}({})", QuoteIdentifier(function.name), Shown(*literals)),
+           Answer([&] { return testing::CallFunction(function.name, *literals); }), function.name});
+    }
+  }
+}
+
+/// With arguments of the declared types, since only a catalog can resolve these names.
+void AskExtensionFunctions(Random& random, int rounds, std::vector<Question>& out) {
+  for (const Function* const function : testing::PureExtensionFunctions()) {
+    if (function->set || function->variadic || IsOfTheMoment(*function) ||
+        FindType(function->result)->category == 'P') {
+      continue;
+    }
+    for (int i = 0; i < rounds; ++i) {
+      auto literals = DrawAll(function->arguments, random);
+      if (!literals || !std::ranges::equal(*literals, function->arguments, {}, &Literal::type))
+        continue;
+      out.push_back(
+          {fmt::format("public.{}({})", QuoteIdentifier(function->name), Shown(*literals)),
+           Answer([&] { return testing::CallFunction(*function, *literals); }), function->name});
     }
   }
 }
@@ -122,14 +152,15 @@ void AskOperators(Random& random, int rounds, std::vector<Question>& out) {
 }
 
 void AskCasts(Random& random, int rounds, std::vector<Question>& out) {
-  for (const Type& from : AllTypes()) {
-    for (const Type& to : AllTypes()) {
+  const std::vector<Type> types = testing::AllTypesWithExtensions();
+  for (const Type& from : types) {
+    for (const Type& to : types) {
       if (testing::LiteralsOf(from.oid).empty() || testing::LiteralsOf(to.oid).empty()) continue;
       if (to.oid == type_oid::kUnknown) continue;
-      for (int i = 0; i < rounds; ++i) {
+      const int count = CanCast(from.oid, to.oid, CastContext::kExplicit) ? rounds : 1;
+      for (int i = 0; i < count; ++i) {
         const auto literal = Draw(from.oid, random);
-        const std::string type = to.name == "char" ? "\"char\"" : std::string(to.name);
-        out.push_back({fmt::format("({})::{}", Shown(*literal), type),
+        out.push_back({fmt::format("({})::\"{}\"", Shown(*literal), to.name),
                        Answer([&] { return testing::CallCast(*literal, to.oid); }), "::"});
       }
     }
@@ -210,9 +241,7 @@ void AskTimeLiterals(Random& random, int rounds, std::vector<Question>& out) {
 /// Calls whose arguments have a grammar, or whose every digit is computed.
 void AskStructuredCalls(Random& random, int rounds, std::vector<Question>& out) {
   const auto ask = [&](std::string_view name, const std::vector<Literal>& literals) {
-    std::string shown;
-    for (const Literal& literal : literals) shown += (shown.empty() ? "" : ", ") + Shown(literal);
-    out.push_back({fmt::format("pg_catalog.{}({})", QuoteIdentifier(name), shown),
+    out.push_back({fmt::format("pg_catalog.{}({})", QuoteIdentifier(name), Shown(literals)),
                    Answer([&] { return testing::CallFunction(name, literals); }), name});
   };
   const auto text_of = [&](Choices pieces) {
@@ -257,12 +286,117 @@ void AskStructuredCalls(Random& random, int rounds, std::vector<Question>& out) 
   }
 }
 
+/// Addresses and amounts in many notations.
+void AskScalarLiterals(Random& random, int rounds, std::vector<Question>& out) {
+  const auto ask = [&](Oid type, const std::string& text) {
+    out.push_back({Shown({type, text}), testing::CallCast({type_oid::kUnknown, text}, type),
+                   FindType(type)->name});
+  };
+  const auto joined = [&](std::uint64_t count, Choices parts, std::string_view separator) {
+    std::string text = OneOf(parts, random);
+    while (--count > 0) text.append(separator).append(OneOf(parts, random));
+    return text;
+  };
+  for (int i = 0; i < rounds; ++i) {
+    const Oid type = random.Chance(0.5) ? type_oid::kInet : type_oid::kCidr;
+    ask(type,
+        joined(1 + random.Below(5), {"0", "0", "10", "128", "224", "007", "255", "256"}, ".") +
+            OneOf({"", "", "/0", "/8", "/17", "/32", "/33", "/"}, random));
+    std::string ipv6 = joined(1 + random.Below(4), {"0", "0", "1", "ffff", "aB", "12345"}, ":");
+    ipv6 += OneOf({":", "::", "::"}, random);
+    ipv6 += joined(1 + random.Below(4), {"0", "0", "0", "1", "ffff"}, ":");
+    ask(type, ipv6 + OneOf({"", "", ":1.2.3.4", "/64", "/128", "/129"}, random));
+    const std::string separator = OneOf({":", "-", ".", ""}, random);
+    ask(random.Chance(0.5) ? type_oid::kMacaddr : type_oid::kMacaddr8,
+        random.Chance(0.5) ? joined(6 + random.Below(3), {"00", "1f", "A0", "ff"}, separator)
+                           : joined(2 + random.Below(3), {"001f", "A0ff", "123456"}, separator));
+    ask(type_oid::kMoney, OneOf({"", "$", " -$", "$-", "(", "+"}, random) +
+                              joined(1 + random.Below(4), {"0", "19", "995", ",", "."}, "") +
+                              OneOf({"", "", ")", " $", "-", "x"}, random));
+  }
+}
+
+std::string DrawJsonPredicate(Random& random, int depth);
+
+std::string DrawJsonExpression(Random& random, int depth, bool in_filter) {
+  if (random.Chance(0.2))
+    return OneOf({"1", "2.5", "0", "\"x\"", "null", "true", "$v", "\"2021-05-06\".datetime()"},
+                 random);
+  if (depth < 2 && random.Chance(0.15)) {
+    const std::string left =
+        random.Chance(0.3) ? "" : DrawJsonExpression(random, depth + 1, in_filter);
+    const std::string sign =
+        left.empty() ? OneOf({"+", "-"}, random) : OneOf({"+", "-", "*", "/", "%"}, random);
+    return fmt::format("{} {} {}", left, sign, DrawJsonExpression(random, depth + 1, in_filter));
+  }
+  std::string path = in_filter && random.Chance(0.8) ? "@" : "$";
+  for (std::uint64_t steps = random.Below(3); steps > 0; --steps) {
+    path += depth < 2 && random.Chance(0.25)
+                ? fmt::format(" ? ({})", DrawJsonPredicate(random, depth + 1))
+                : OneOf({".a", ".a", ".b", ".*", "[*]", "[*]", "[0]", "[last]", "[1 to 2, 0]",
+                         ".**", ".**{1 to 2}", ".**{last}"},
+                        random);
+  }
+  if (random.Chance(0.75)) return path;
+  return path + OneOf({".type()", ".size()", ".double()", ".abs()", ".floor()", ".ceiling()",
+                       ".keyvalue()", ".datetime()"},
+                      random);
+}
+
+/// Within a filter unless `depth` is 0.
+std::string DrawJsonPredicate(Random& random, int depth) {
+  if (random.Chance(0.25)) {
+    const std::string left = DrawJsonPredicate(random, depth),
+                      right = DrawJsonPredicate(random, depth);
+    return fmt::format(
+        fmt::runtime(OneOf({"{} && {}", "{} || {}", "!({})", "({}) is unknown"}, random)), left,
+        right);
+  }
+  const std::string left = DrawJsonExpression(random, depth + 1, depth > 0);
+  const std::string right = DrawJsonExpression(random, depth + 1, depth > 0);
+  return fmt::format(
+      fmt::runtime(OneOf({"{} == {}", "{} != {}", "{} < {}", "{} >= {}", "exists({})",
+                          "{} starts with \"x\"", "{} like_regex \"^Y$\" flag \"im\""},
+                         random)),
+      left, right);
+}
+
+void AskJsonpaths(Random& random, int rounds, std::vector<Question>& out) {
+  using namespace type_oid;
+  for (int i = 0; i < rounds; ++i) {
+    const std::string mode = OneOf({"", "", "strict "}, random);
+    const Literal path{kJsonpath,
+                       mode + (random.Chance(0.3) ? DrawJsonPredicate(random, 0)
+                                                  : DrawJsonExpression(random, 0, false))};
+    const std::vector<Literal> call = {
+        {kJsonb,
+         OneOf(
+             {R"({"a": [1, 2.50, -3.5], "b": {"a": "x", "b": [{"a": 0}, null]}})",
+              R"([{"a": 1, "b": 1.0}, {"a": [2, "2.5"]}, [3, [0]], "x\ny", true])",
+              R"({"a": "2021-05-06", "b": ["2021-05-06 00:00:00+02", "10:11:12.5", "2021-05-05T23:00:00"]})",
+              R"({"a": {"b": {}}, "b": []})", "[-1, 10, 0.5]", "2"},
+             random)},
+        path,
+        {kJsonb,
+         OneOf({R"({"v": 1})", R"({"v": [1, {"a": "x"}]})", R"({"v": null})", "{}"}, random)},
+        {kBool, OneOf({"t", "f"}, random)}};
+    const std::string_view name =
+        std::array{"jsonb_path_query_array", "jsonb_path_query_array_tz", "jsonb_path_query_first",
+                   "jsonb_path_exists", "jsonb_path_match"}[random.Below(5)];
+    out.push_back({fmt::format("{}({})", name, Shown(call)),
+                   Answer([&] { return testing::CallFunction(name, call); }), name});
+    if (i % 4 == 0) out.push_back({Shown(path), testing::CallCast(path, kJsonpath), "jsonpath"});
+  }
+}
+
 /// What PostgreSQL says to each, in order.
 std::vector<std::string> AskPostgres(const std::vector<Question>& questions) {
   const std::filesystem::path folder = ::testing::TempDir();
   const std::string in = folder / "sql_types_questions.sql", out = folder / "sql_types_answers";
   std::ofstream script(in);
   script << R"(set extra_float_digits = 1; set client_min_messages = error;
+create extension citext; create extension hstore; create extension ltree; create extension pgcrypto;
+create extension pg_trgm; create extension unaccent; create extension btree_gist; create extension btree_gin;
 create table asked (n serial, question text, dates text, spans text, zone text);
 create function answer(question text, dates text, spans text, zone text)
 returns text language plpgsql as $$
@@ -343,6 +477,9 @@ TEST(PostgresPeer, AnswersAreTheSame) {
   AskCasts(random, 2 * rounds, questions);
   AskTimeLiterals(random, 300 * rounds, questions);
   AskStructuredCalls(random, 150 * rounds, questions);
+  AskExtensionFunctions(random, 6 * rounds, questions);
+  AskScalarLiterals(random, 150 * rounds, questions);
+  AskJsonpaths(random, 1200 * rounds, questions);
   const auto answers = AskPostgres(questions);
   ASSERT_EQ(answers.size(), questions.size());
   std::map<std::string_view, int> shown;

@@ -1,8 +1,12 @@
 #include <gtest/gtest.h>
 
+#include <array>
+#include <tuple>
+
 #include "base/random.h"
 #include "sql/types/function.h"
 #include "sql/types/testing/literals.h"
+#include "sql/types/type_methods.h"
 
 namespace coterie::sql {
 namespace {
@@ -30,7 +34,7 @@ using MakeKey = void (*)(Oid, const Datum&, bool, std::string&);
 
 /// "", or the first two values whose keys are not as they should be.
 std::string JudgeKeys(MakeKey make) {
-  for (const Type& type : AllTypes()) {
+  for (const Type& type : testing::AllTypesWithExtensions()) {
     if (!IsOrdered(type.oid)) continue;
     const auto values = ValuesOf(type.oid);
     for (const Datum& a : values) {
@@ -79,7 +83,7 @@ TEST(TypeProperties, WrongKeysAreNoticed) {
 }
 
 TEST(TypeProperties, EqualValuesHaveEqualHashes) {
-  for (const Type& type : AllTypes()) {
+  for (const Type& type : testing::AllTypesWithExtensions()) {
     if (!IsOrdered(type.oid)) continue;
     for (const Datum& a : ValuesOf(type.oid)) {
       for (const Datum& b : ValuesOf(type.oid)) {
@@ -93,7 +97,7 @@ TEST(TypeProperties, EqualValuesHaveEqualHashes) {
 // A value comes back from its text, its bytes, its key and its row's bytes.
 TEST(TypeProperties, ValuesComeBack) {
   int tried = 0;
-  for (const Type& type : AllTypes()) {
+  for (const Type& type : testing::AllTypesWithExtensions()) {
     for (const Datum& value : ValuesOf(type.oid)) {
       const std::string shown = Shown(type.oid, value);
       std::string stored;
@@ -125,6 +129,42 @@ TEST(TypeProperties, ValuesComeBack) {
     }
   }
   EXPECT_GT(tried, 150);
+}
+
+// The other tests cover a type only if it has literals.
+TEST(TypeProperties, EveryTypeWithMethodsHasLiterals) {
+  for (const Type& type : testing::AllTypesWithExtensions()) {
+    if (MethodsOf(type.oid) == nullptr) continue;
+    EXPECT_GT(ValuesOf(type.oid).size(), 2U) << type.name;
+  }
+}
+
+// A stored value or a key with one wrong byte is refused, or is a value that can be used.
+TEST(TypeProperties, DamagedValuesAreRefusedOrUsable) {
+  int refused = 0;
+  for (const Type& type : testing::AllTypesWithExtensions()) {
+    if (MethodsOf(type.oid) == nullptr) continue;
+    for (const Datum& value : ValuesOf(type.oid)) {
+      for (const bool as_key : {false, true}) {
+        if (value.is_null() || (as_key && !IsOrdered(type.oid))) continue;
+        std::string whole;
+        as_key ? AppendKey(type.oid, value, false, whole) : AppendValue(type.oid, value, whole);
+        for (std::size_t i = 0; i < 3 * whole.size(); ++i) {
+          std::string damaged = whole;
+          damaged[i / 3] = static_cast<char>(damaged[i / 3] + std::array{1, -1, 128}[i % 3]);
+          std::string_view rest = damaged;
+          const auto read = as_key ? TakeKey(type.oid, false, rest) : TakeValue(type.oid, rest);
+          refused += static_cast<int>(!read);
+          if (!read || read->is_null()) continue;
+          std::ignore = ToText(type.oid, *read, {}) + ToBinary(type.oid, *read);
+          if (!IsOrdered(type.oid)) continue;
+          ASSERT_EQ(Sign(Compare(type.oid, *read, value)), -Sign(Compare(type.oid, value, *read)))
+              << Shown(type.oid, value);
+        }
+      }
+    }
+  }
+  EXPECT_GT(refused, 1000);
 }
 
 // The same of numbers that nobody chose.

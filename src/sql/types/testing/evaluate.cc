@@ -87,6 +87,13 @@ std::string CallFunction(std::string_view name, const std::vector<Literal>& argu
   return Run(ResolveFunction(name, TypesOf(arguments)), arguments);
 }
 
+std::string CallFunction(const Function& function, const std::vector<Literal>& arguments) {
+  return Run(
+      FunctionCall{
+          .function = &function, .arguments = TypesOf(arguments), .result = function.result},
+      arguments);
+}
+
 std::string CallOperator(std::string_view name, const std::vector<Literal>& arguments) {
   const bool prefix = arguments.size() == 1;
   return Run(ResolveOperator(name, prefix ? 0 : arguments[0].type, arguments.back().type),

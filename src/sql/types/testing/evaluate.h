@@ -18,6 +18,8 @@ struct Literal {
 /// What an expression gives: its type's name, a colon and its text, "NULL" for the text, or "!" and
 /// the SQLSTATE.
 std::string CallFunction(std::string_view name, const std::vector<Literal>& arguments);
+/// Of a function that is not found by name. Requires: the arguments have its declared types.
+std::string CallFunction(const Function& function, const std::vector<Literal>& arguments);
 /// One argument: a prefix.
 std::string CallOperator(std::string_view name, const std::vector<Literal>& arguments);
 std::string CallCast(const Literal& value, Oid to, std::int32_t modifier = -1);

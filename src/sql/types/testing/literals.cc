@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sql/types/extensions/extension.h"
+
 namespace coterie::sql::testing {
 namespace {
 
@@ -65,6 +67,148 @@ constexpr std::string_view kIntegerArrays[] = {
 constexpr std::string_view kTextArrays[] = {"{}",  "{a,b}", "{abc,NULL,\"x y\"}",
                                             "{0}", "{b,c}", "{a,1}"};
 constexpr std::string_view kCharacters[] = {"a", "", "Z", "1"};
+
+constexpr std::string_view kInets[] = {"10.1.2.3",
+                                       "10.1.2.3/8",
+                                       "10.1.0.0/16",
+                                       "10.0.0.0/8",
+                                       "0.0.0.0/0",
+                                       "255.255.255.255",
+                                       "172.20.0.9/31",
+                                       "::",
+                                       "::/0",
+                                       "2001:db8::1/64",
+                                       "2001:db8::/32",
+                                       "::ffff:10.1.2.3",
+                                       "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff",
+                                       "10.1"};
+constexpr std::string_view kCidrs[] = {"10",
+                                       "10.1",
+                                       "10.1.2.128/25",
+                                       "0/0",
+                                       "192.168",
+                                       "224",
+                                       "10.1.2.3",
+                                       "::/0",
+                                       "2001:db8::/32",
+                                       "2001:db8:0:1::/64",
+                                       "::ffff:10.1.2.0/120",
+                                       "fe80::/10",
+                                       "10.1.2.3/8"};
+constexpr std::string_view kMacaddrs[] = {"00:00:00:00:00:00",       "3c-22-fb-0a-91-e7",
+                                          "3C22.FB0A.91E8",          "ffffffffffff",
+                                          "3c:22:fb:ff:fe:0a:91:e7", "3c22fb0a91e70001"};
+constexpr std::string_view kBits[] = {"",
+                                      "0",
+                                      "1",
+                                      "00",
+                                      "101",
+                                      "110",
+                                      "10100000",
+                                      "101000001",
+                                      "x0f",
+                                      "xffffffff",
+                                      "x80000000000000011",
+                                      "102"};
+constexpr std::string_view kMoney[] = {"0",
+                                       "1",
+                                       "-0.01",
+                                       "$1,234.567",
+                                       "(19.99)",
+                                       "1000",
+                                       "310015.12",
+                                       "92233720368547758.07",
+                                       "-92233720368547758.08",
+                                       "1e3"};
+constexpr std::string_view kLsns[] = {"0/0", "0/1", "1/0", "16/B374D848", "ffffffff/ffffffff",
+                                      "1/"};
+constexpr std::string_view kTids[] = {"(0,0)",       "(0,1)",  "(1,0)",
+                                      "(256,65535)", "(-1,7)", "(1,65536)"};
+constexpr std::string_view kJsonpaths[] = {"$",
+                                           "$.a",
+                                           "strict $.a",
+                                           "$[*]",
+                                           "$.**",
+                                           "$.b[last].c",
+                                           "$[0 to 1, 4]",
+                                           "$.a > 1",
+                                           "$.* ? (@ == $a)",
+                                           "-$[*] * 2",
+                                           "$.size()",
+                                           "$.keyvalue()",
+                                           "exists($.abc.b ? (@ like_regex \"X\" flag \"i\"))",
+                                           "$.",
+                                           "$[*].double()"};
+constexpr std::string_view kIntegerRanges[] = {"empty",        "[1,5)", "(1,5]", "[3,3]",
+                                               "(,4)",         "[2,)",  "(,)",   "[5,9)",
+                                               " [ -7 , 0 ] ", "[5,1)", "[1,2",  "[a,b)"};
+constexpr std::string_view kNumericRanges[] = {"empty",      "[1,5)",   "(1,5]",     "[3,3]",
+                                               "(,4)",       "[2,)",    "(,)",       "[5,9)",
+                                               "[1.0,2.50]", "[1,2.5]", "(0.5,NaN)", "[1,2,3)"};
+constexpr std::string_view kTimeRanges[] = {"empty",
+                                            "[2020-01-01,2020-02-01)",
+                                            "(2020-01-15,2020-03-01]",
+                                            "[2020-02-01,)",
+                                            "(,2020-01-01]",
+                                            "[-infinity,infinity]",
+                                            "[\"2020-01-01 10:00+02\",infinity)",
+                                            "[2021-01-01,2020-01-01)",
+                                            "[2020-13-01,)"};
+constexpr std::string_view kNumberMultiranges[] = {
+    "{}",           "{empty}", "{[1,5)}", "{(,)}", "{[1,3),[4,9)}", "{[5,9), (1,5], [20,)}",
+    "{(,0],[3,3]}", "{[1,2)",  "{,}"};
+constexpr std::string_view kTimeMultiranges[] = {
+    "{}", "{[2020-01-01,2020-02-01)}", "{(,2020-01-01],[2020-02-01,)}",
+    "{(2020-01-15,2020-03-01],[2020-03-01,infinity]}", "{[2020-13-01,)}"};
+constexpr std::string_view kTsvectors[] = {
+    "",      "cat", "cat:1 dog:2", "cat:1,3A dog:2B,5 rat", "'a b':4C cats:7", "dog:16383 é:1",
+    "cat:0", "'cat"};
+constexpr std::string_view kTsqueries[] = {
+    "",      "cat",       "cat & dog", "cat | !rat", "cat <-> dog", "cat:*AB <2> (dog | rat)",
+    "!!cat", "'a b' & é", "cat &",     "(cat"};
+constexpr std::string_view kConfigurations[] = {"simple", "english"};
+constexpr std::string_view kDictionaries[] = {"simple", "english_stem"};
+constexpr std::string_view kHstores[] = {
+    "",           "a=>1",          "a=>1, b=>NULL", "b=>2, abc=>\"x y\", a=>1",
+    "\"\"=>\"\"", "a=>t, é=>1.50", "a=>",           "a"};
+constexpr std::string_view kLtrees[] = {"", "a", "a.b", "a.b.c", "a.bc", "B.a_1", "b.c", "a..b"};
+constexpr std::string_view kLqueries[] = {"*",     "a.*",  "*.b.*{0,1}", "a|b.!c",
+                                          "b*@.*", "*.a%", "a.*{2,1}"};
+constexpr std::string_view kLtxtqueries[] = {"a", "a & !c", "b*@ | (a & c)", "a%", "a &"};
+
+/// By name, since code knows the OIDs of only some of these types.
+constexpr std::pair<std::string_view, Texts> kNamedLiterals[] = {
+    {"inet", kInets},
+    {"cidr", kCidrs},
+    {"macaddr", kMacaddrs},
+    {"macaddr8", kMacaddrs},
+    {"bit", kBits},
+    {"varbit", kBits},
+    {"money", kMoney},
+    {"pg_lsn", kLsns},
+    {"tid", kTids},
+    {"jsonpath", kJsonpaths},
+    {"int4range", kIntegerRanges},
+    {"int8range", kIntegerRanges},
+    {"numrange", kNumericRanges},
+    {"daterange", kTimeRanges},
+    {"tsrange", kTimeRanges},
+    {"tstzrange", kTimeRanges},
+    {"int4multirange", kNumberMultiranges},
+    {"int8multirange", kNumberMultiranges},
+    {"nummultirange", kNumberMultiranges},
+    {"datemultirange", kTimeMultiranges},
+    {"tsmultirange", kTimeMultiranges},
+    {"tstzmultirange", kTimeMultiranges},
+    {"tsvector", kTsvectors},
+    {"tsquery", kTsqueries},
+    {"regconfig", kConfigurations},
+    {"regdictionary", kDictionaries},
+    {"citext", kTexts},
+    {"hstore", kHstores},
+    {"ltree", kLtrees},
+    {"lquery", kLqueries},
+    {"ltxtquery", kLtxtqueries}};
 
 struct Literals {
   Oid type;
@@ -229,7 +373,39 @@ Texts ExtremesOf(Oid type) {
 
 Texts LiteralsOf(Oid type) {
   const auto at = std::ranges::find(kLiterals, type, &Literals::type);
-  return at == std::end(kLiterals) ? Texts() : at->texts;
+  if (at != std::end(kLiterals)) return at->texts;
+  const Type* const known = FindType(type);
+  for (const auto& [name, texts] : kNamedLiterals) {
+    if (known != nullptr && known->name == name) return texts;
+  }
+  return {};
+}
+
+RangeTypes DrawRangeTypes(Random& random) {
+  constexpr std::pair<std::string_view, Oid> kSubtypes[] = {
+      {"int4", type_oid::kInt4}, {"int8", type_oid::kInt8},    {"num", type_oid::kNumeric},
+      {"date", type_oid::kDate}, {"ts", type_oid::kTimestamp}, {"tstz", type_oid::kTimestamptz}};
+  const auto& [prefix, element] = kSubtypes[random.Below(std::size(kSubtypes))];
+  return {.element = element,
+          .range = FindType(std::string(prefix) + "range")->oid,
+          .multirange = FindType(std::string(prefix) + "multirange")->oid};
+}
+
+std::vector<Type> AllTypesWithExtensions() {
+  std::vector<Type> types(AllTypes().begin(), AllTypes().end());
+  for (const ExtensionDefinition& extension : AvailableExtensions())
+    types.insert(types.end(), extension.types.begin(), extension.types.end());
+  return types;
+}
+
+std::vector<const Function*> PureExtensionFunctions() {
+  std::vector<const Function*> functions;
+  for (const ExtensionDefinition& extension : AvailableExtensions()) {
+    for (const ExtensionFunction& function : extension.functions) {
+      if (function.call != nullptr) functions.push_back(FindExtensionFunction(function.oid));
+    }
+  }
+  return functions;
 }
 
 }  // namespace coterie::sql::testing

@@ -2,8 +2,10 @@
 
 #include <span>
 #include <string_view>
+#include <vector>
 
-#include "sql/types/type.h"
+#include "base/random.h"
+#include "sql/types/function.h"
 
 namespace coterie::sql::testing {
 
@@ -11,5 +13,14 @@ namespace coterie::sql::testing {
 std::span<const std::string_view> LiteralsOf(Oid type);
 /// The same for values at the limits of the type, and texts that mean something to some function.
 std::span<const std::string_view> ExtremesOf(Oid type);
+
+struct RangeTypes {
+  Oid element, range, multirange;
+};
+RangeTypes DrawRangeTypes(Random& random);
+
+std::vector<Type> AllTypesWithExtensions();
+/// The functions of all extensions that need no session.
+std::vector<const Function*> PureExtensionFunctions();
 
 }  // namespace coterie::sql::testing
