@@ -286,7 +286,9 @@ SqlResult<Datum> BoundedElements::Finish(Oid element_type) {
 Oid ArrayTypeOf(Oid element) {
   const Type* const type = FindType(element);
   if (type != nullptr) return type->array;
-  return IsEnum(element) || IsDomain(element) || IsRowType(element) ? PartnerOf(element) : 0;
+  const bool has_array = IsEnum(element) || IsDomain(element) || IsRowType(element) ||
+                         IsUserRangeOrMultirange(element);
+  return has_array ? PartnerOf(element) : 0;
 }
 
 }  // namespace coterie::sql

@@ -67,6 +67,8 @@ Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* na
   to = BaseType(to, names);
   if (from == to || (IsRowType(from) && to == type_oid::kRecord)) return {Kind::kSame};
   if (from == type_oid::kRecord && IsRowType(to)) return {Kind::kFields};
+  if (IsUserRange(from) && to == MultirangeOf(from))  // they are held alike
+    return {context == CastContext::kExplicit ? Kind::kSame : Kind::kNone};
   if (const std::optional<CastRow> cast = FindCast(from, to)) {
     if (!Allows(cast->context, context)) return {};
     if (cast->by_text) return {Kind::kText};

@@ -19,7 +19,7 @@ bool IsRegType(Oid type) {
   constexpr Oid kRegTypes[] = {kRegproc,      kRegprocedure, kRegoper,       kRegoperator,
                                kRegclass,     kRegtype,      kRegrole,       kRegnamespace,
                                kRegcollation, kRegconfig,    kRegdictionary};
-  return std::ranges::contains(kRegTypes, type);
+  return std::ranges::count(kRegTypes, type) > 0;
 }
 
 Form FormOf(Oid type) {

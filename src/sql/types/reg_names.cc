@@ -2,6 +2,8 @@
 #include <charconv>
 
 #include "sql/types/enums.h"
+#include "sql/types/extensions/extension.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
@@ -91,6 +93,11 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
   if (reg_type == type_oid::kRegtype) {
     const auto type = ReadTypeName(name);
     if (!type) return std::unexpected(type.error());
+    // A user's enum may hide a new type (catalog/built_in_types.h).
+    if (*type && IsTypeOfVersion11((*type)->type) && style.names != nullptr) {
+      const SqlResult<Oid> own = style.names->Find(reg_type, name);
+      if (own && IsOfCatalog(*own)) return Integer(*own);
+    }
     if (*type) return Integer((*type)->type);
   }
   if (reg_type == type_oid::kRegproc) {
@@ -113,6 +120,9 @@ std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style)
   if (object == 0) return "-";
   const auto oid = static_cast<Oid>(object);
   std::string name;
+  // Only the catalog knows the schema of an extension's type or function.
+  if (IsExtensionMember(oid) && style.names != nullptr) name = style.names->NameOf(reg_type, oid);
+  if (!name.empty()) return name;
   if (reg_type == type_oid::kRegtype && FindType(oid) != nullptr) return FormatType(oid, -1);
   if (reg_type == type_oid::kRegproc) name = NameOfFunction(oid, false);
   if (reg_type == type_oid::kRegprocedure) name = NameOfFunction(oid, true);

@@ -71,6 +71,7 @@ char CategoryOf(Oid type) {
   if (IsDomain(type) && IsComposite(type)) return 'C';
   type = RepresentationOf(type);
   if (IsCatalogArray(type) || type == type_oid::kRecordArray) return 'A';
+  if (IsUserRangeOrMultirange(type)) return 'R';
   if (const Type* const known = FindType(type)) return known->category;
   return IsRowType(type) ? 'C' : 'E';
 }
