@@ -11,8 +11,11 @@ from pathlib import Path
 from demo_cluster import DemoCluster, claim, main, run, wait_for
 
 HERE = Path(__file__).resolve().parent
-SOURCES = ["-f", HERE / "sql/dump/source.sql", "-f", HERE / "sql/dump/procedural.sql"]
-PROBES = ["-f", HERE / "sql/dump/procedural_probes.sql", "-f", HERE / "sql/dump/probes.sql"]
+DUMP = HERE / "sql/dump"
+MORE_PROBES = sorted(DUMP.glob("more/*_probes.sql"))
+MORE_SOURCES = [path for path in sorted(DUMP.glob("more/*.sql")) if path not in MORE_PROBES]
+SOURCES = [f"--file={path}" for path in (DUMP / "source.sql", DUMP / "procedural.sql", *MORE_SOURCES)]
+PROBES = [f"--file={path}" for path in (*MORE_PROBES, DUMP / "procedural_probes.sql", DUMP / "probes.sql")]
 ROLES = "DO $$BEGIN CREATE ROLE clerk; CREATE ROLE keeper; EXCEPTION WHEN duplicate_object THEN NULL; END$$"
 # None of these prints an expression, whose text may have other casts and parentheses.
 DESCRIBE = [r"\d app.spread", r"\d app.spread_0", r"\d app.x_line", r"\d app.audit", r"\d app.reading_purchase", r"\d app.ids",
