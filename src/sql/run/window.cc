@@ -56,6 +56,19 @@ struct Extent {
   std::size_t end;
 };
 
+/// The rows of a frame: those before what EXCLUDE leaves out, the current row if that is kept, and
+/// those behind. Without EXCLUDE, all are in the first.
+using FrameParts = std::array<Extent, 3>;
+
+/// The frame's row number `n`, from 0; nullopt: it has fewer.
+std::optional<std::size_t> RowOfFrame(const FrameParts& parts, std::size_t n) {
+  for (const Extent part : parts) {
+    if (n < part.end - part.begin) return part.begin + n;
+    n -= part.end - part.begin;
+  }
+  return std::nullopt;
+}
+
 /// One window function within one partition.
 struct WindowState {
   const WindowCall* call;
@@ -111,7 +124,9 @@ class WindowCursor final : public Cursor {
       current_ = *stored;
       for (WindowState& one : states_) {
         COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(&one, at_));
-        auto value = one.call->user != nullptr             ? AggregateOfUser(&one, extent)
+        const bool excludes = one.call->frame.exclusion != WindowFrame::Exclusion::kNone;
+        auto value = excludes && one.call->name.empty()    ? AggregateParts(&one, extent)
+                     : one.call->user != nullptr           ? AggregateOfUser(&one, extent)
                      : one.call->call.aggregate != nullptr ? Aggregate(&one, extent)
                                                            : ValueOf(&one, at_, extent);
         COT_CO_ASSIGN(current_[static_cast<std::size_t>(one.call->place)],
@@ -254,6 +269,20 @@ class WindowCursor final : public Cursor {
     return rows ? index : peers_.BeginOf(index);
   }
 
+  FrameParts PartsOf(const WindowFrame& f, Extent extent, std::size_t at) const {
+    using enum WindowFrame::Exclusion;
+    if (f.exclusion == kNone) return {extent};
+    const auto within = [&](std::size_t begin, std::size_t end) {
+      return Extent{std::clamp(begin, extent.begin, extent.end),
+                    std::clamp(end, extent.begin, extent.end)};
+    };
+    const Extent left_out = f.exclusion == kCurrentRow
+                                ? Extent{at, at + 1}
+                                : Extent{peers_.FirstPeer(at), peers_.PeersEnd(at)};
+    return {within(0, left_out.begin), within(at, f.exclusion == kTies ? at + 1 : at),
+            within(left_out.end, rows_.size())};
+  }
+
   /// The functions that depend only on the row's position; nullopt: it is another one.
   std::optional<Datum> RankOf(std::string_view name, std::size_t i) const {
     const auto n = static_cast<double>(rows_.size());
@@ -288,30 +317,28 @@ class WindowCursor final : public Cursor {
     }
     if (arguments.size() > 1 && arguments[1].is_null()) co_return Datum();
     const std::int64_t by = arguments.size() > 1 ? arguments[1].integer() : 1;
-    std::size_t at = name == "last_value" ? extent.end - 1 : extent.begin;
+    std::size_t at = 0;
     if (name == "lag" || name == "lead") {
       at = i + static_cast<std::size_t>(name == "lag" ? -by : by);
       if (at >= rows_.size()) co_return arguments.size() > 2 ? arguments[2] : Datum();
     } else {
       if (by <= 0) co_return Refuse("22016", "argument of nth_value must be greater than zero");
-      at += static_cast<std::size_t>(by) - 1;
-      if (extent.begin == extent.end || at >= extent.end) co_return Datum();
+      const FrameParts parts = PartsOf(one->call->frame, extent, i);
+      std::size_t rows = 0;
+      for (const Extent part : parts) rows += part.end - part.begin;
+      const std::optional<std::size_t> found =
+          RowOfFrame(parts, (name == "last_value" ? rows : static_cast<std::size_t>(by)) - 1);
+      if (!found) co_return Datum();
+      at = *found;
     }
     COT_CO_ASSIGN(const Row* const row, co_await rows_.Load(at));
     co_return one->ArgumentsIn(*row)[0];
   }
 
-  /// Goes on from the row before where the frame only grew, and begins anew where it moved.
-  Task<SqlResult<Datum>> Aggregate(WindowState* one, Extent extent) {
+  /// Adds the rows from done.end to before `end` to the state.
+  Task<SqlStatus> AddRows(WindowState* one, std::size_t end) {
     const WindowCall& call = *one->call;
-    Extent& done = one->done;
-    if (one->state == nullptr || extent.begin != done.begin || extent.end < done.end) {
-      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
-      done = {extent.begin, extent.begin};
-    } else if (extent.end == done.end) {
-      co_return one->last;
-    }
-    for (; done.end < extent.end; ++done.end) {
+    for (Extent& done = one->done; done.end < end; ++done.end) {
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
       const Row* row = rows_.Find(done.end);
       if (row == nullptr) {
@@ -329,9 +356,42 @@ class WindowCursor final : public Cursor {
       if (one->state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
       if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
     }
+    co_return SqlStatus();
+  }
+
+  /// Goes on from the row before where the frame only grew, and begins anew where it moved.
+  Task<SqlResult<Datum>> Aggregate(WindowState* one, Extent extent) {
+    const WindowCall& call = *one->call;
+    Extent& done = one->done;
+    if (one->state == nullptr || extent.begin != done.begin || extent.end < done.end) {
+      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
+      done = {extent.begin, extent.begin};
+    } else if (extent.end == done.end) {
+      co_return one->last;
+    }
+    COT_CO_TRY(co_await AddRows(one, extent.end));
     COT_CO_ASSIGN(one->last, one->state->Finish());
     x_.Spend(BytesOf(one->last));
     co_return one->last;
+  }
+
+  /// A frame with EXCLUDE has a gap that moves, so the aggregate begins anew for each row.
+  Task<SqlResult<Datum>> AggregateParts(WindowState* one, Extent extent) {
+    const WindowCall& call = *one->call;
+    if (call.user != nullptr) {
+      one->user_state = std::make_unique<UserAggregateState>(*call.user);
+    } else {
+      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
+    }
+    for (const Extent part : PartsOf(call.frame, extent, at_)) {
+      one->done = {part.begin, part.begin};
+      auto add = call.user != nullptr ? AddRowsOfUser(one, part.end) : AddRows(one, part.end);
+      COT_CO_TRY(co_await std::move(add));
+    }
+    if (call.user != nullptr) co_return co_await one->user_state->Finish(&x_);
+    COT_CO_ASSIGN(Datum value, one->state->Finish());
+    x_.Spend(BytesOf(value));
+    co_return value;
   }
 
   /// The call's arguments in a row of the partition. Nullopt: its FILTER rejects the row.
@@ -343,6 +403,17 @@ class WindowCursor final : public Cursor {
     if (!holds.empty() && (holds[0].is_null() || !holds[0].boolean())) co_return std::nullopt;
     const std::span<const Datum> arguments = one->ArgumentsIn(*row);
     co_return Row(arguments.begin(), arguments.end());
+  }
+
+  Task<SqlStatus> AddRowsOfUser(WindowState* one, std::size_t end) {
+    for (Extent& done = one->done; done.end < end; ++done.end) {
+      COT_CO_ASSIGN(const std::optional<Row> arguments, co_await CountedArguments(one, done.end));
+      if (!arguments) continue;
+      one->user_state->Queue(*arguments);
+      COT_CO_TRY(co_await one->user_state->Apply(&x_));
+      if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
+    }
+    co_return SqlStatus();
   }
 
   /// The same as Aggregate, but one with an inverse function takes out the rows that have left.
@@ -363,13 +434,7 @@ class WindowCursor final : public Cursor {
       one->user_state = std::make_unique<UserAggregateState>(moves ? *aggregate.moving : aggregate);
       done = {extent.begin, extent.begin};
     }
-    for (; done.end < extent.end; ++done.end) {
-      COT_CO_ASSIGN(const std::optional<Row> arguments, co_await CountedArguments(one, done.end));
-      if (!arguments) continue;
-      one->user_state->Queue(*arguments);
-      COT_CO_TRY(co_await one->user_state->Apply(&x_));
-      if (!states_memory_.Resize(StateBytes())) COT_CO_TRY(co_await x_.Reserve(0));
-    }
+    COT_CO_TRY(co_await AddRowsOfUser(one, extent.end));
     COT_CO_ASSIGN(one->last, co_await one->user_state->Finish(&x_));
     x_.Spend(BytesOf(one->last));
     co_return one->last;
