@@ -4,11 +4,12 @@
 
 namespace coterie::sql {
 
-std::vector<ExprPtr> ArgumentVariables::Parameters(std::span<const Oid> types) {
+std::vector<ExprPtr> ArgumentVariables::Parameters(std::span<const Oid> types, Oid collation) {
   std::vector<ExprPtr> out;
   for (const Oid type : types) {
     out.push_back(Expr::Make(Expr::Kind::kParameter, type));
     out.back()->place.slot = static_cast<int>(out.size() - 1);
+    out.back()->collation = Derivation::Implicit(collation);
   }
   return out;
 }

@@ -15,7 +15,7 @@ class ArgumentVariables final : public Variables {
   ArgumentVariables(const catalog::Function& function, std::vector<ExprPtr> values)
       : function_(function), values_(std::move(values)) {}
   /// $1, $2 and so on, of these types.
-  static std::vector<ExprPtr> Parameters(std::span<const Oid> types);
+  static std::vector<ExprPtr> Parameters(std::span<const Oid> types, Oid collation = 0);
 
   SqlResult<Found> Find(std::span<const std::string_view> words) override;
   SqlResult<ExprPtr> FindNumbered(int number) override;

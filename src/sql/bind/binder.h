@@ -62,6 +62,8 @@ class Binder {
   /// False: IN and USING resolve mixed types as before format version 11. The stored keys and rows
   /// of an older definition depend on that.
   void SetCommonTypes(bool on) { common_types_ = on; }
+  /// COLLATE then has no effect, and takes only the collations that sort by bytes.
+  void IgnoreCollate() { ignores_collate_ = true; }
   /// An expression without columns, as a value to be stored in a column of the type.
   SqlResult<ExprPtr> BindDefault(const Node* expression, const catalog::Column& column);
   /// The same, from the catalog. Null: the column has none.
@@ -71,6 +73,12 @@ class Binder {
   using TypeRef = sql::TypeRef;
   /// Errors: 42704, 0A000.
   SqlResult<TypeRef> FindTypeOf(const PgQuery__TypeName& name);
+  /// What a COLLATE clause means for a value of the type, or without one, the type's own collation;
+  /// 0: the default. `type` 0: it is not known yet. Errors: 42704, 42804, 0A000.
+  SqlResult<Oid> FindCollation(Nodes name, Oid type);
+  SqlResult<Oid> FindCollation(const PgQuery__CollateClause* clause, Oid type) {
+    return FindCollation(clause == nullptr ? Nodes() : COT_NODES(clause, collname), type);
+  }
   SqlResult<TablePtr> FindTable(const PgQuery__RangeVar& name,
                                 Privileges needed = privilege::kSelect);
   /// The stored query of a view or a materialized view.
@@ -182,6 +190,9 @@ class Binder {
   std::shared_ptr<const logical::Query> AsSubquery(logical::Query query);
   /// Binds the query into `*query`, and returns a kSubquery of it whose type is still to be set.
   SqlResult<ExprPtr> BindInnerQuery(const PgQuery__SubLink& link, Query* query);
+  /// x IN (SELECT ...): `out` gives the array of the values of `query`.
+  SqlResult<ExprPtr> CompareWithValues(const PgQuery__SubLink& link, std::string_view sign,
+                                       ExprPtr left, ExprPtr out, Query query);
   /// (a, b) IN (SELECT ...): what `subquery` gives is compared field by field.
   SqlResult<ExprPtr> CompareWithRows(const PgQuery__SubLink& link, ExprPtr row, ExprPtr subquery,
                                      Query query);
@@ -231,6 +242,13 @@ class Binder {
   /// before the arguments were bound.
   SqlResult<ExprPtr> BindAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate,
                                    std::vector<std::set<Place>> captures);
+  /// How many queries further out the aggregate belongs.
+  int OwnerDepthOf(const AggregateCall& aggregate) const;
+  /// Binds the call again in that query, and returns its result as this one sees it.
+  SqlResult<ExprPtr> BindInOwner(const PgQuery__FuncCall& call, const AggregateCall& aggregate,
+                                 int depth, std::vector<std::set<Place>> captures);
+  /// Errors: 42803, 0A000, an argument of an aggregate has something that it may not have.
+  SqlStatus CheckAggregated(const Exprs& values, int location) const;
   SqlStatus BindAggregateOrder(const PgQuery__FuncCall& call, AggregateCall* out);
   SqlResult<ExprPtr> AddAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate);
 
@@ -384,9 +402,19 @@ class Binder {
     ExprPtr offset{};
     bool with_ties = false;
     std::vector<SortKey> ties{};  // the keys of WITH TIES as columns, once they are sorted by
+    // For the first of `keys` and of `distinct`: see CollationBinder::KeyCollation.
+    std::vector<Oid> key_collations{};
+    std::vector<Oid> distinct_collations{};
   };
   SqlResult<Ordering> BindOrder(const PgQuery__SelectStmt& select, std::vector<Target>* targets);
-  SqlResult<int> BindSortTarget(const Node* node, std::vector<Target>* targets, std::size_t shown);
+  /// Its number among the targets. `*written` gets the expression, which may name a collation.
+  SqlResult<int> BindSortTarget(const Node* node, std::vector<Target>* targets, std::size_t shown,
+                                ExprPtr* written);
+  SqlStatus AddSortKey(const PgQuery__SortBy& sort, int column, const Expr& written,
+                       Ordering* order);
+  SqlStatus AddDistinctKey(int column, const Expr& written, Ordering* order);
+  /// A key needs its type now, so a set operation around this query cannot choose it.
+  Oid TypeOfKey(const Expr& value);
   SqlResult<SortKey> KeyOf(const PgQuery__SortBy& sort, int column, Oid type);
   SqlResult<SortKey> EqualityOf(int column, Oid type) const;
   /// Binds LIMIT and OFFSET into `order`.
@@ -395,7 +423,7 @@ class Binder {
   SqlStatus BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
                       std::set<Place>* captures = nullptr);
   /// ORDER BY and DISTINCT, whose keys are numbers of `columns`.
-  static NodePtr PlanSort(NodePtr plan, const Ordering& order, const Exprs& columns);
+  NodePtr PlanSort(NodePtr plan, Ordering* order, const Exprs& columns);
   static NodePtr PlanLimit(NodePtr plan, const Ordering& order);
   /// The same as PlanSort before the select list is computed. Clears the keys of `order`. A
   /// volatile target that is a key is replaced by the value that was sorted.
@@ -419,6 +447,8 @@ class Binder {
                     logical::Node* node);
   /// Makes `*query` the set operation, if that has branches.
   void Close(logical::Node* node, Query* query);
+  /// The same, for one that compares columns by nondeterministic collations, and otherwise nothing.
+  SqlStatus CloseCollated(logical::Node* node, Query* query);
 
   // groups.cc
   struct Groups {
@@ -428,6 +458,8 @@ class Binder {
     std::vector<std::string> texts;
     std::set<int> free;     // places that may be named beside the keys
     std::set<int> in_keys;  // places that the keys look at
+    /// For the keys that are sort keys: what stands for the value itself.
+    std::map<std::size_t, ExprPtr> values;
   };
   SqlResult<Groups> BindGroups(const PgQuery__SelectStmt& select, std::vector<Target>& targets,
                                bool having);
@@ -436,6 +468,8 @@ class Binder {
   SqlResult<KeySets> BindGroupingSet(const Node* node, std::vector<Target>& targets, Exprs* keys);
   SqlResult<NodePtr> PlanGroups(Groups groups, NodePtr plan, ExprPtr having,
                                 std::vector<Target>* targets);
+  /// Has the keys with a nondeterministic collation grouped by their sort keys.
+  SqlStatus CollateGroups(Groups* groups);
   SqlStatus Regroup(ExprPtr& expression, const Groups& groups);
   SqlResult<std::vector<Group::Grouping>> PlanGroupings(const Groups& groups);
 
@@ -496,6 +530,8 @@ class Binder {
   std::size_t queries_ = 0;    // bound so far, with those of views and functions
   std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
   bool common_types_ = true;
+  bool ignores_collate_ = false;
+  bool has_collate_ = false;  // it has bound a COLLATE clause
   Variables* variables_ = nullptr;
   std::vector<Oid> inlining_;  // the functions whose bodies it is within
   std::size_t inlined_ = 0;    // bodies that the statement has taken in so far

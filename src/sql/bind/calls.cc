@@ -4,7 +4,9 @@
 #include <array>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/json_records.h"
+#include "sql/bind/ordered_sets.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/set_functions.h"
@@ -68,7 +70,7 @@ SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int 
   out->modifier = RecordModifierOf(call);
   out->call = std::move(call);
   out->location = location;
-  if (!IsJsonRecordCall(*out)) return out;
+  if (!IsJsonRecordCall(*out)) return CollationBinder(*this).Apply(std::move(out));
   if (out->arguments[0]->type == out->type) out->modifier = out->arguments[0]->modifier;
   if (ReturnsSet(*out)) return out;
   return CheckInput(std::move(out));
@@ -102,6 +104,8 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
     return Refuse("42809", fmt::format("window function {} requires an OVER clause", name),
                   call.location);
   }
+  if (name == "pg_collation_for" && arguments.size() == 1 && CheckNoAggregateClauses(call))
+    return CollationBinder(*this).BindCollationFor(*arguments[0]);
   if (!AggregatesNamed(name).empty()) {
     std::vector<Oid> types;
     for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
@@ -127,6 +131,11 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
   }
   if (!out && out.error().state == "42883" && IsLargeObjectFunction(name))
     return Refuse("0A000", "large objects are not supported", call.location);
+  if (!out && out.error().state == "42883" && OrderedSetBinder::NeedsWithinGroup(name)) {
+    return Refuse("42809",
+                  fmt::format("WITHIN GROUP is required for ordered-set aggregate {}", name),
+                  call.location);
+  }
   if (const SqlStatus plain = CheckNoAggregateClauses(call); out && !plain)
     return std::unexpected(At(plain.error(), call.location));
   return out;
@@ -162,14 +171,14 @@ SqlResult<ExprPtr> Binder::BindOverloadedCall(const PgQuery__FuncCall& call, boo
 SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
   const bool in_from = std::exchange(takes_sets_, false);
   if (call.over != nullptr) return BindWindow(call);
-  if (call.agg_within_group) return Refuse("0A000", "WITHIN GROUP is not supported", call.location);
-  const bool plain = RoutineBinder(*this).IsPlain(call);
+  const bool plain = !call.agg_within_group && RoutineBinder(*this).IsPlain(call);
   std::vector<std::set<Place>> captures;  // in case it turns out to be an outer query's aggregate
   if (level_->outer != nullptr &&
       (!plain || !AggregatesNamed(LastWord(COT_NODES(&call, funcname))).empty())) {
     for (const QueryLevel* level = level_; level != nullptr; level = level->outer)
       captures.push_back(level->captures);
   }
+  if (call.agg_within_group) return OrderedSetBinder(*this, call).Bind(std::move(captures));
   ExprPtr out;
   if (plain) {
     COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
@@ -203,7 +212,9 @@ SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {
     const int place = NewPlace(QueryLevel::Computed::kSet);
     known = sets.insert(known, {std::move(text), call, place, rank});
   }
-  return Expr::Slot(known->place, call->type, call->modifier, name);
+  ExprPtr out = SlotFor(known->place, *call);
+  out->name = name;
+  return out;
 }
 
 SqlStatus Binder::CheckNoSets(std::span<const ExprPtr> values, std::string_view construct) const {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/built_in_types.h"
 #include "sql/parse/parser.h"
@@ -160,6 +161,7 @@ SqlResult<ExprPtr> Binder::CoerceLiteral(ExprPtr value, Oid type, std::int32_t m
   }
   ExprPtr out = Expr::Constant(type, Datum());
   out->modifier = modifier;
+  out->collation = value->collation;
   out->location = value->location;
   if (value->value.is_null()) return out;
   auto read = ReadLiteral(value->value, type, modifier);
@@ -216,6 +218,7 @@ SqlResult<Oid> Binder::Common(std::span<const ExprPtr> values, std::string_view 
     const int location = values.empty() ? -1 : values.back()->location;
     return std::unexpected(At(std::move(type.error()), location));
   }
+  if (has_collate_ && IsCollatable(*type)) COT_TRY(CollationBinder(*this).Derive(values));
   return *type == type_oid::kUnknown ? Oid{type_oid::kText} : *type;
 }
 
@@ -232,8 +235,7 @@ SqlResult<Query> Binder::CoerceQuery(Query query, std::span<const Oid> types, Ca
   Exprs values;
   for (std::size_t i = 0; i < types.size(); ++i) {
     Column& column = query.columns[i];
-    ExprPtr value =
-        Expr::Slot(query.outputs[i]->place.slot, column.type, column.modifier, column.name);
+    ExprPtr value = ColumnSlot(query.outputs[i]->place.slot, column);
     COT_ASSIGN(value, Coerce(std::move(value), types[i], -1, context));
     if (column.type != types[i]) column.modifier = -1;
     column.type = types[i];

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collations.h"
 
 namespace coterie::sql {
 
@@ -15,7 +16,7 @@ Binder::Exprs Binder::AddColumns(const std::vector<Column>& columns, logical::No
   Exprs out;
   for (const Column& column : columns) {
     node->columns.push_back(NewPlace());
-    out.push_back(Expr::Slot(node->columns.back(), column.type, column.modifier, column.name));
+    out.push_back(ColumnSlot(node->columns.back(), column));
   }
   return out;
 }
@@ -27,7 +28,7 @@ logical::Query Binder::WithValues(NodePtr rows, Exprs values) {
     if (value->kind == Expr::Kind::kSlot && rows->outputs.Contains(value->place.slot)) continue;
     columns.push_back(NewPlace());
     computed.push_back(value);
-    value = Expr::Slot(columns.back(), value->type, value->modifier, value->name);
+    value = SlotFor(columns.back(), *value);
   }
   return {.root = MakeCompute(std::move(rows), std::move(columns), std::move(computed)),
           .outputs = std::move(values)};

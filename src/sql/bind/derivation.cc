@@ -1,5 +1,5 @@
 // The collations of expressions [PG15 §24.2.2].
-#include <algorithm>
+#include <utility>
 
 #include "sql/plan/expression.h"
 #include "sql/types/collation/builtin.h"
@@ -15,7 +15,9 @@ bool IsCollatable(Oid type) {
   return CategoryOf(CategoryOf(type) == 'A' ? ElementOf(type) : type) == 'S';
 }
 
-bool AreInConflict(Oid a, Oid b) { return a != b && !(IsLegacyCollation(a) && IsLegacyCollation(b)); }
+bool AreInConflict(Oid a, Oid b) {
+  return a != b && !(IsLegacyCollation(a) && IsLegacyCollation(b));
+}
 
 Derivation Combined(Derivation a, Derivation b) {
   using enum Derivation::Strength;
@@ -41,7 +43,7 @@ Derivation DerivationOf(std::span<const ExprPtr> operands) {
 }
 
 Derivation DerivationOf(const Expr& e) {
-  const bool marked = e.collation.strength != Derivation::Strength::kNone;
+  const bool marked = e.collation.is_set || e.collation.strength != Derivation::Strength::kNone;
   if ((!marked && e.arguments.empty()) || !IsCollatable(e.type)) return {};
   if (marked) return e.collation;
   return e.kind == Expr::Kind::kLet ? DerivationOf(*e.arguments.back()) : DerivationOf(e.arguments);

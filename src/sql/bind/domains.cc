@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collations.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
@@ -58,7 +59,7 @@ ExprPtr DomainBinder::ToBase(ExprPtr value) const {
   if (!IsDomain(value->type)) return value;
   const Oid base = BaseType(value->type, binder_.context_->names.get());
   if (value->kind == Expr::Kind::kCast && value->arguments[0]->type == base)
-    return value->arguments[0];
+    return WithCollation(value->arguments[0], DerivationOf(*value));
   // The type of a parameter is kept apart from its expressions.
   if (value->kind == Expr::Kind::kParameter || value->kind == Expr::Kind::kCast)
     return Relabeled(std::move(value), base);
@@ -95,7 +96,8 @@ SqlResult<TypeChecksPtr> DomainBinder::BindDomainChecks(Oid type) {
   for (const catalog::Check& check : domain->checks()) {
     const BindingScope scope(session, &check.bindings());
     COT_ASSIGN(ExprPtr holds,
-               BindCondition(check.expression(), {domain->base(), domain->modifier()}));
+               BindCondition(check.expression(), {domain->base(), domain->modifier()},
+                             domain->collation()));
     out->constraints.push_back({.name = check.name(), .holds = {std::move(holds)}});
     out->waits = out->waits || MustWait(out->constraints.back());
   }
@@ -121,12 +123,14 @@ SqlResult<TypeChecksPtr> DomainBinder::BindMemberChecks(Oid type) {
   return std::make_shared<const TypeChecks>(std::move(out));
 }
 
-SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef base) {
+SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef base,
+                                               Oid collation) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
   Binder inner(binder_.session_, text, {});
   QueryLevel level;
-  level.visible.push_back(
-      {.name = "value", .value = Expr::Slot(inner.NewPlace(), base.type, base.modifier, "VALUE")});
+  const Column value{
+      .name = "VALUE", .type = base.type, .modifier = base.modifier, .collation = collation};
+  level.visible.push_back({.name = "value", .value = ColumnSlot(inner.NewPlace(), value)});
   inner.level_ = &level;
   SqlResult<ExprPtr> holds;
   const auto names = binder_.session_.scoped_names;

@@ -4,11 +4,12 @@
 #include <charconv>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
-#include "sql/parse/fields.h"
 #include "sql/types/arrays.h"
+#include "sql/types/missing_types.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -19,13 +20,6 @@ using Kind = Expr::Kind;
 namespace {
 
 constexpr std::size_t kRowFieldsMax = 1664;
-
-SqlStatus CheckCollatable(Oid type) {
-  const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
-  if (scalar == type_oid::kUnknown || CategoryOf(scalar) == 'S') return {};
-  return Refuse("42804",
-                fmt::format("collations are not supported by type {}", FormatType(type, -1)));
-}
 
 /// Unlike a domain over an array, an int2vector or an oidvector, it has no array type of its own.
 bool IsTrueArray(Oid type) { return CategoryOf(type) == 'A' && ArrayTypeOf(type) == 0; }
@@ -93,12 +87,8 @@ SqlResult<ExprPtr> Binder::Bind(const Node* node) {
       return BindGrouping(*node->grouping_func);
     case COT_NODE(ROW_EXPR):
       return BindRow(*node->row_expr);
-    case COT_NODE(COLLATE_CLAUSE): {
-      COT_TRY(CheckCollation(COT_NODES(node->collate_clause, collname)));
-      COT_ASSIGN(ExprPtr value, Bind(node->collate_clause->arg));
-      COT_TRY(CheckCollatable(TypeOf(*value)));
-      return value;
-    }
+    case COT_NODE(COLLATE_CLAUSE):
+      return CollationBinder(*this).BindCollate(*node->collate_clause);
     case COT_NODE(SET_TO_DEFAULT):
       return Refuse("42601", "DEFAULT is not allowed in this context",
                     node->set_to_default->location);
@@ -171,6 +161,7 @@ SqlResult<ExprPtr> Binder::BindParameter(const PgQuery__ParamRef& parameter) {
   const Oid known = parameters_[number - 1];
   ExprPtr out = Expr::Make(Kind::kParameter, known == 0 ? type_oid::kUnknown : known);
   out->place.slot = parameter.number - 1;
+  out->collation = Derivation::Implicit(CollationOfType(*session_.catalog, known));
   out->location = parameter.location;
   return CheckInput(std::move(out));
 }
@@ -276,11 +267,12 @@ SqlResult<ExprPtr> Binder::BindChoice(Kind kind, Nodes arguments, std::string_vi
   }
   ExprPtr out = Expr::Make(kind, type, std::move(values));
   out->modifier = CommonModifier(out->arguments);
-  return out;
+  return CollationBinder(*this).Apply(std::move(out));
 }
 
 SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
-  COT_ASSIGN(const TypeRef to, FindTypeOf(*cast.type_name));
+  COT_ASSIGN(const TypeRef to, RefuseIfUnimplemented(FindTypeOf(*cast.type_name),
+                                                     LastWord(COT_NODES(cast.type_name, names))));
   const Oid base = BaseType(to.type, context_->names.get());
   const bool of_array = cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && CategoryOf(base) == 'A';
   COT_ASSIGN(ExprPtr value,
@@ -291,7 +283,9 @@ SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
   if (!done && done.error().position == 0 && done.error().state == "42846") {
     return std::unexpected(At(std::move(done.error()), location));
   }
-  return done;
+  const Oid collation = CollationOfType(*session_.catalog, to.type);
+  if (!done || collation == 0) return done;
+  return WithCollation(std::move(*done), Derivation::Implicit(collation));
 }
 
 /// `element`: that the elements are to be turned into; 0: what they have in common.

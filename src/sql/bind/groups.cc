@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collation_binder.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
+#include "sql/types/collation/collated.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -73,7 +75,10 @@ SqlResult<std::size_t> Binder::BindGroupKey(const Node* node, std::vector<Target
   // Two output columns are two keys even if their expressions are equal: a grouping set may have
   // only one of them. An expression stands for the first output column that equals it.
   const std::string text = TextOf(*key);
-  const auto is_same = [&](const ExprPtr& other) { return TextOf(*other) == text; };
+  const auto is_same = [&](const ExprPtr& other) {
+    return TextOf(*other) == text &&
+           !AreInConflict(DerivationOf(*other).oid, DerivationOf(*key).oid);
+  };
   const auto first = std::ranges::find_if(targets, is_same, &Target::value);
   const bool named = std::ranges::find(targets, key, &Target::value) != targets.end();
   if (first != targets.end() && !named) key = first->value;
@@ -150,9 +155,9 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
     sets = std::move(product);
   }
   if (sets.size() == 1) {  // every key counts, so equal ones need to be computed only once
-    std::set<std::string> texts;
+    std::set<std::pair<std::string, Oid>> texts;
     std::erase_if(out.keys, [&](const ExprPtr& key) {
-      return !texts.insert(TextOf(*key)).second && !IsVolatile(*key);
+      return !texts.emplace(TextOf(*key), DerivationOf(*key).oid).second && !IsVolatile(*key);
     });
     out.sets.emplace_back(out.keys.size(), true);
     return out;
@@ -166,13 +171,38 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
   return out;
 }
 
+SqlStatus Binder::CollateGroups(Groups* groups) {
+  for (std::size_t i = 0; i < groups->keys.size(); ++i) {
+    const ExprPtr value = groups->keys[i];
+    COT_ASSIGN(groups->keys[i],
+               CollationBinder(*this).KeyOf(value, CollationBinder::Use::kEquality));
+    if (groups->keys[i] == value) continue;
+    const int place = NewPlace(QueryLevel::Computed::kAggregate);
+    level_->aggregates.push_back(
+        {.call = {.aggregate = &kFirstOfGroup, .arguments = {value->type}, .result = value->type},
+         .arguments = {value},
+         .own = 1,
+         .place = place});
+    ExprPtr& first = groups->values[i] = SlotFor(place, *value);
+    if (groups->sets.size() == 1) continue;
+    // It is NULL in the grouping sets that lack the key.
+    const ExprPtr key = SlotFor(groups->first_place + static_cast<int>(i), *groups->keys[i]);
+    first = Expr::Make(Kind::kCase, value->type,
+                       {Expr::Make(Kind::kIsNotNull, type_oid::kBool, {key}), first});
+  }
+  return {};
+}
+
 SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
   const auto itself = std::ranges::find(groups.keys, e);
   for (std::size_t i = 0; i < groups.keys.size(); ++i) {
     if (itself != groups.keys.end() && *itself != groups.keys[i]) continue;
-    if (groups.keys[i]->kind != e->kind || TextOf(*e) != groups.texts[i]) continue;
-    ExprPtr key =
-        Expr::Slot(groups.first_place + static_cast<int>(i), e->type, e->modifier, e->name);
+    const auto value = groups.values.find(i);
+    const bool is_collated = value != groups.values.end();
+    if ((!is_collated && groups.keys[i]->kind != e->kind) || TextOf(*e) != groups.texts[i])
+      continue;
+    ExprPtr key = is_collated ? WithCollation(value->second, DerivationOf(*e))
+                              : SlotFor(groups.first_place + static_cast<int>(i), *e);
     e = std::move(key);
     return {};
   }
@@ -222,6 +252,7 @@ SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, Expr
       if (place.depth == 0) groups.in_keys.insert(place.slot);
     });
   }
+  COT_TRY(CollateGroups(&groups));
   for (std::size_t i = 0; i < groups.keys.size(); ++i)
     groups.free.insert(groups.first_place + static_cast<int>(i));
   for (const auto& [place, what] : level_->computed) groups.free.insert(place);

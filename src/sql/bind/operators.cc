@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/guard.h"
 #include "sql/types/arrays.h"
@@ -116,7 +117,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   out->location = location;
   SetOperator(sign, *call, *context_->names, out.get());
   if (out->compared != 0) out->kind = Kind::kCompare;
-  return out;
+  return CollationBinder(*this).Apply(std::move(out), sign);
 }
 
 SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
@@ -142,6 +143,8 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     // With all operands shared here, CompareRows needs no Let of its own.
     Let let;
     Exprs fields = FieldsOfRow(let.Share(row), row->call.arguments);
+    for (std::size_t i = 0; i < fields.size(); ++i)
+      fields[i]->collation = Derivation::Implicit(DerivationOf(*row->query->outputs[i]).stored());
     for (ExprPtr& one : left->arguments) one = let.Share(std::move(one));
     COT_ASSIGN(ExprPtr test, CompareRows(sign, left->arguments, std::move(fields), e.location));
     return std::move(let).In(std::move(test));
@@ -162,7 +165,12 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
                  Operate("=", let.Share(std::move(left)), std::move(right), e.location));
       if (equal->arguments.size() != 2 || equal->type != type_oid::kBool)
         return Refuse("0A000", "NULLIF is not supported with this = operator", e.location);
-      left = equal->arguments[0];  // as the operator takes it: NULLIF(1, 2.5) is numeric
+      // As the operator takes it: NULLIF(1, 2.5) is numeric.
+      left = WithoutSortKey(equal->arguments[0]);
+      if (left->type == type_oid::kVarchar && IsSortKey(*equal->arguments[0])) {
+        COT_ASSIGN(left, Coerce(std::move(left), type_oid::kText, -1, CastContext::kImplicit));
+      }
+      if (equal->collation.is_set) left = WithCollation(std::move(left), equal->collation);
       const Oid type = left->type;
       ExprPtr out = std::move(let).In(
           Expr::Make(Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), left}));
@@ -247,7 +255,7 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
                            {std::move(left), std::move(array)});
   out->location = location;
   SetOperator(sign, *call, *context_->names, out.get());
-  return out;
+  return CollationBinder(*this).Apply(std::move(out), sign);
 }
 
 SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
@@ -296,7 +304,9 @@ SqlResult<ExprPtr> Binder::CompareWithArray(const PgQuery__AExpr& e, ExprPtr lef
     Array values{.element = type};
     for (const ExprPtr& one : array->arguments) values.elements.push_back(one->value);
     values.dimensions.push_back({.length = static_cast<std::int32_t>(values.elements.size())});
+    const Derivation collation = DerivationOf(*array);
     array = Expr::Constant(whole, Datum(std::move(values)));
+    array->collation = collation;
   }
   return BindQuantified(in ? "=" : "<>", std::move(left), std::move(array), in, e.location);
 }

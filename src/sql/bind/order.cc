@@ -4,10 +4,28 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collation_binder.h"
+#include "sql/bind/routine_binder.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
+
+namespace {
+
+/// `collations` stays empty while no key has one.
+void NoteLastCollation(Oid collation, const std::vector<SortKey>& keys,
+                       std::vector<Oid>* collations) {
+  if (collation == 0) return;
+  collations->resize(keys.size());
+  collations->back() = collation;
+}
+
+bool HasTies(const PgQuery__SelectStmt& select) {
+  return select.limit_option == PG_QUERY__LIMIT_OPTION__LIMIT_OPTION_WITH_TIES;
+}
+
+}  // namespace
 
 SqlResult<SortKey> Binder::EqualityOf(int column, Oid type) const {
   if (context_->names->IsOrdered(type)) return SortKey{.column = column, .type = type};
@@ -38,11 +56,15 @@ SqlResult<SortKey> Binder::KeyOf(const PgQuery__SortBy& sort, int column, Oid ty
 /// [PG15 SELECT, ORDER BY]: a number is a column's, a lone name first that of a result, and
 /// whatever else an expression over what FROM has.
 SqlResult<int> Binder::BindSortTarget(const Node* node, std::vector<Target>* targets,
-                                      std::size_t shown) {
+                                      std::size_t shown, ExprPtr* written) {
+  const auto take = [&](int number) {
+    *written = (*targets)[static_cast<std::size_t>(number)].value;
+    return number;
+  };
   if (node->node_case == COT_NODE(A_CONST) &&
       node->a_const->val_case == PG_QUERY__A__CONST__VAL_IVAL) {
     const int position = node->a_const->ival->ival;
-    if (position >= 1 && static_cast<std::size_t>(position) <= shown) return position - 1;
+    if (position >= 1 && static_cast<std::size_t>(position) <= shown) return take(position - 1);
     return Refuse("42P10", fmt::format("ORDER BY position {} is not in select list", position),
                   node->a_const->location);
   }
@@ -61,10 +83,11 @@ SqlResult<int> Binder::BindSortTarget(const Node* node, std::vector<Target>* tar
                       node->column_ref->location);
       found = static_cast<int>(i);
     }
-    if (found >= 0) return found;
+    if (found >= 0) return take(found);
   }
   COT_ASSIGN(ExprPtr value, Bind(node));
   COT_ASSIGN(value, Settle(std::move(value)));
+  *written = value;
   const std::string text = TextOf(*value);
   for (std::size_t i = 0; i < targets->size(); ++i) {
     if (TextOf(*(*targets)[i].value) == text) return static_cast<int>(i);
@@ -73,41 +96,54 @@ SqlResult<int> Binder::BindSortTarget(const Node* node, std::vector<Target>* tar
   return static_cast<int>(targets->size()) - 1;
 }
 
+Oid Binder::TypeOfKey(const Expr& value) {
+  if (value.kind == Expr::Kind::kParameter && TypeOf(value) == type_oid::kUnknown)
+    parameters_[static_cast<std::size_t>(value.place.slot)] = type_oid::kText;
+  return TypeOf(value);
+}
+
+SqlStatus Binder::AddSortKey(const PgQuery__SortBy& sort, int column, const Expr& written,
+                             Ordering* order) {
+  COT_ASSIGN(order->keys.emplace_back(), KeyOf(sort, column, TypeOfKey(written)));
+  COT_ASSIGN(const Oid collation,
+             CollationBinder(*this).KeyCollation(written, CollationBinder::Use::kOrder));
+  NoteLastCollation(collation, order->keys, &order->key_collations);
+  return {};
+}
+
+SqlStatus Binder::AddDistinctKey(int column, const Expr& written, Ordering* order) {
+  COT_ASSIGN(order->distinct.emplace_back(), EqualityOf(column, TypeOfKey(written)));
+  COT_ASSIGN(const Oid collation,
+             CollationBinder(*this).KeyCollation(written, CollationBinder::Use::kEquality));
+  NoteLastCollation(collation, order->distinct, &order->distinct_collations);
+  return {};
+}
+
 SqlResult<Binder::Ordering> Binder::BindOrder(const PgQuery__SelectStmt& select,
                                               std::vector<Target>* targets) {
-  Ordering out;
+  Ordering out{.with_ties = HasTies(select)};
   const std::size_t shown = targets->size();
   const Nodes distinct = COT_NODES(&select, distinct_clause);
   // DISTINCT alone is a list of one nothing.
   out.on = !distinct.empty() && distinct[0] != nullptr &&
            distinct[0]->node_case != PG_QUERY__NODE__NODE__NOT_SET;
-  const auto type_of = [&](int column) {
-    const Expr& value = *(*targets)[static_cast<std::size_t>(column)].value;
-    // A key needs its type now, so a set operation around this query cannot choose it.
-    if (value.kind == Expr::Kind::kParameter && TypeOf(value) == type_oid::kUnknown)
-      parameters_[static_cast<std::size_t>(value.place.slot)] = type_oid::kText;
-    return TypeOf(value);
-  };
+  ExprPtr written;
   if (out.on) {
     for (const Node* node : distinct) {
-      COT_ASSIGN(const int column, BindSortTarget(node, targets, shown));
-      COT_ASSIGN(const SortKey key, EqualityOf(column, type_of(column)));
-      out.distinct.push_back(key);
+      COT_ASSIGN(const int column, BindSortTarget(node, targets, shown, &written));
+      COT_TRY(AddDistinctKey(column, *written, &out));
     }
   } else if (!distinct.empty()) {
-    for (std::size_t i = 0; i < shown; ++i) {
-      COT_ASSIGN(const SortKey key, EqualityOf(static_cast<int>(i), type_of(static_cast<int>(i))));
-      out.distinct.push_back(key);
-    }
+    for (std::size_t i = 0; i < shown; ++i)
+      COT_TRY(AddDistinctKey(static_cast<int>(i), *(*targets)[i].value, &out));
   }
   for (const Node* node : COT_NODES(&select, sort_clause)) {
-    COT_ASSIGN(const int column, BindSortTarget(node->sort_by->node, targets, shown));
+    COT_ASSIGN(const int column, BindSortTarget(node->sort_by->node, targets, shown, &written));
     if (!distinct.empty() && !out.on && static_cast<std::size_t>(column) >= shown) {
       return Refuse("42P10", "for SELECT DISTINCT, ORDER BY expressions must appear in select list",
                     node->sort_by->location);
     }
-    COT_ASSIGN(const SortKey key, KeyOf(*node->sort_by, column, type_of(column)));
-    out.keys.push_back(key);
+    COT_TRY(AddSortKey(*node->sort_by, column, *written, &out));
   }
   // The keys of DISTINCT ON come before any other in ORDER BY.
   std::set<int> on, sorted;
@@ -144,24 +180,44 @@ SqlResult<ExprPtr> Binder::BindCount(const Node* node, std::string_view clause,
 
 SqlStatus Binder::BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
                             std::set<Place>* captures) {
-  if (select.limit_option == PG_QUERY__LIMIT_OPTION__LIMIT_OPTION_WITH_TIES) {
-    return Refuse("0A000", "WITH TIES is not supported");
-  }
   COT_ASSIGN(order->count, BindCount(select.limit_count, "LIMIT", captures));
+  if (HasTies(select)) {
+    COT_TRY(RoutineBinder(*this).CheckStorable("WITH TIES"));
+    if (order->count == nullptr)
+      return Refuse("2201W", "row count cannot be null in FETCH FIRST ... WITH TIES clause");
+  }
   COT_ASSIGN(order->offset, BindCount(select.limit_offset, "OFFSET", captures));
   return {};
 }
 
-logical::NodePtr Binder::PlanSort(NodePtr plan, const Ordering& order, const Exprs& columns) {
+logical::NodePtr Binder::PlanSort(NodePtr plan, Ordering* order, const Exprs& columns) {
+  std::vector<ColumnId> computed;
+  Exprs sort_keys;
+  const auto placed = [&](std::vector<SortKey> keys, const std::vector<Oid>& collations) {
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      const ExprPtr& column = columns[static_cast<std::size_t>(keys[i].column)];
+      keys[i].column = column->place.slot;
+      if (i >= collations.size() || collations[i] == 0) continue;
+      sort_keys.push_back(CollationBinder(*this).KeyBy(
+          collations[i], Expr::Slot(keys[i].column, keys[i].type, -1, column->name)));
+      keys[i].column = computed.emplace_back(NewPlace());
+      keys[i].type = sort_keys.back()->type;
+    }
+    return keys;
+  };
+  std::vector<SortKey> distinct = placed(order->distinct, order->distinct_collations);
+  // Then the rows have other columns than the keys, and it matters which of them is the first.
+  const bool keeps_first = order->on || !computed.empty();
   const auto add = [&](logical::Kind kind, std::vector<SortKey> keys, bool fixed) {
+    plan = MakeCompute(std::move(plan), std::exchange(computed, {}), std::exchange(sort_keys, {}));
     if (keys.empty()) return;
-    for (SortKey& key : keys)
-      key.column = columns[static_cast<std::size_t>(key.column)]->place.slot;
     plan = logical::Make({.kind = kind, .inputs = {plan}, .fixed = fixed, .keys = std::move(keys)});
   };
-  if (!order.on) add(logical::Kind::kDistinct, order.distinct, false);
-  add(logical::Kind::kSort, order.keys, false);
-  if (order.on) add(logical::Kind::kDistinct, order.distinct, true);
+  if (!order->on) add(logical::Kind::kDistinct, std::exchange(distinct, {}), keeps_first);
+  std::vector<SortKey> keys = placed(order->keys, order->key_collations);
+  if (order->with_ties && !keys.empty()) order->ties = keys;
+  add(logical::Kind::kSort, std::move(keys), false);
+  add(logical::Kind::kDistinct, std::move(distinct), true);
   return plan;
 }
 
@@ -169,6 +225,7 @@ logical::NodePtr Binder::PlanLimit(NodePtr plan, const Ordering& order) {
   if (order.count == nullptr && order.offset == nullptr) return plan;
   return logical::Make({.kind = logical::Kind::kLimit,
                         .inputs = {std::move(plan)},
+                        .keys = order.ties,
                         .count = order.count,
                         .offset = order.offset});
 }
@@ -185,12 +242,13 @@ logical::NodePtr Binder::SortWide(NodePtr plan, std::vector<Target>* targets, Or
       computed.push_back(NewPlace());
       values.push_back(value);
       column = Expr::Slot(computed.back(), value->type, value->modifier);
+      column->collation = DerivationOf(*value);
       if (IsVolatile(*value)) value = column;
     }
   }
-  plan = PlanSort(MakeCompute(std::move(plan), std::move(computed), std::move(values)), *order,
+  plan = PlanSort(MakeCompute(std::move(plan), std::move(computed), std::move(values)), order,
                   columns);
-  *order = {.count = order->count, .offset = order->offset};
+  *order = {.count = order->count, .offset = order->offset, .ties = order->ties};
   return plan;
 }
 
@@ -227,7 +285,8 @@ SqlResult<logical::Query> Binder::PlanOutput(NodePtr plan, std::vector<Target> t
   Exprs values;
   for (Target& target : targets) values.push_back(std::move(target.value));
   logical::Query out = WithValues(std::move(plan), std::move(values));
-  out.root = PlanLimit(PlanSort(std::move(out.root), order, out.outputs), order);
+  out.root = PlanSort(std::move(out.root), &order, out.outputs);
+  out.root = PlanLimit(std::move(out.root), order);
   out.outputs.resize(shown);
   return out;
 }
@@ -240,10 +299,12 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& column = query.columns[i];
     targets.push_back({.name = column.name, .value = Expr::Slot(static_cast<int>(i), column.type)});
+    targets.back().value->collation = Derivation::Implicit(column.collation);
   }
-  Ordering order;
+  Ordering order{.with_ties = HasTies(select)};
   for (const Node* node : COT_NODES(&select, sort_clause)) {
-    auto column = BindSortTarget(node->sort_by->node, &targets, targets.size());
+    ExprPtr written;
+    auto column = BindSortTarget(node->sort_by->node, &targets, targets.size(), &written);
     if (!column || static_cast<std::size_t>(*column) >= query.columns.size()) {
       if (!column && column.error().state != "42703")
         return std::unexpected(std::move(column.error()));
@@ -251,13 +312,12 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
       error.detail = "Only result column names can be used, not expressions or functions.";
       return std::unexpected(At(std::move(error), node->sort_by->location));
     }
-    COT_ASSIGN(const SortKey key, KeyOf(*node->sort_by, *column,
-                                        query.columns[static_cast<std::size_t>(*column)].type));
-    order.keys.push_back(key);
+    COT_TRY(AddSortKey(*node->sort_by, *column, *written, &order));
   }
   if (outer != nullptr) level_ = outer;
   COT_TRY(BindLimit(select, &order, &query.captures));
-  query.root = PlanLimit(PlanSort(std::move(query.root), order, query.outputs), order);
+  query.root = PlanSort(std::move(query.root), &order, query.outputs);
+  query.root = PlanLimit(std::move(query.root), order);
   return query;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/argument_variables.h"
+#include "sql/bind/collations.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/routines.h"
 #include "sql/parse/fields.h"
@@ -149,7 +150,7 @@ SqlResult<ExprPtr> RoutineInliner::AsExpression(const RoutineCall& call, const E
     return ExprPtr();
   }
 
-  const Exprs parameters = ArgumentVariables::Parameters(call.types);
+  const Exprs parameters = ArgumentVariables::Parameters(call.types, call.collation);
   ArgumentVariables variables(function, parameters);
   const BindingScope scope(binder_.session_, body->bindings);
   Binder inner(binder_.session_, body->text, call.types);
@@ -166,8 +167,9 @@ SqlResult<ExprPtr> RoutineInliner::AsExpression(const RoutineCall& call, const E
   ExprPtr out = result->values[0];
   if (function.strict()) out = NullForNullArguments(std::move(out), parameters);
   out = Instantiated(out, arguments);
-  if (out != nullptr) binder_.AddNeeds(inner);
-  return out;
+  if (out == nullptr) return out;
+  binder_.AddNeeds(inner);
+  return WithCollation(std::move(out), DerivationOf(arguments));
 }
 
 SqlResult<std::optional<Query>> RoutineInliner::AsQuery(const RoutineCall& call,
@@ -190,6 +192,7 @@ SqlResult<std::optional<Query>> RoutineInliner::AsQuery(const RoutineCall& call,
       computed.push_back(argument);
       values.back() = Expr::Slot(columns.back(), argument->type);
     }
+    values.back() = WithCollation(std::move(values.back()), Derivation::Implicit(call.collation));
     if (function.strict() && (argument->kind != Expr::Kind::kConstant || argument->value.is_null()))
       given.push_back(Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool, {values.back()}));
   }
@@ -226,7 +229,10 @@ SqlResult<std::optional<Query>> RoutineInliner::AsQuery(const RoutineCall& call,
   static_cast<logical::Query&>(out) =
       binder_.WithValues(std::move(rows), std::move(result->values));
   out.columns = call.columns;
-  if (out.columns.empty()) out.columns.push_back({.name = function.name(), .type = call.result});
+  if (!out.columns.empty()) return out;
+  out.columns.push_back({.name = function.name(),
+                         .type = call.result,
+                         .collation = IsCollatable(call.result) ? call.collation : 0});
   return out;
 }
 

@@ -20,6 +20,7 @@ ExprPtr FieldAt(const ExprPtr& record, const RowShape& shape, int position) {
   const Field& field = shape.fields()[at];
   ExprPtr out = Expr::Make(Expr::Kind::kField, field.type, {record});
   out->modifier = field.modifier;
+  out->collation = Derivation::Implicit(field.collation);
   out->place.slot = position;
   out->name = field.name;
   out->location = record->location;
@@ -156,7 +157,8 @@ void RowBinder::NoteFields(Expr& value) {
     NoteFields(*field);
     fields.push_back({.name = NameOfRecordField(value, fields.size()),
                       .type = field->type,
-                      .modifier = field->modifier});
+                      .modifier = field->modifier,
+                      .collation = DerivationOf(*field).stored()});
   }
   value.modifier = binder_.session_.record_types.ModifierOf(std::move(fields));
 }

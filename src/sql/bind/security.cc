@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collations.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/catalog/view_options.h"
@@ -146,7 +147,7 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
     if (column.dropped()) continue;
     source.columns.push_back(
         {.name = i < expression.column_names_size() ? expression.column_names(i) : "",
-         .value = Expr::Slot(first + i, column.type(), column.modifier(), column.name())});
+         .value = ColumnSlot(first + i, column)});
   }
   COT_TRY(inner.Enter(std::move(source)));
   SqlResult<ExprPtr> bound = inner.BindBool(parsed.statement, "POLICY");

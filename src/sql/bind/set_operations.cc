@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/bind/type_binders.h"
 #include "sql/parse/fields.h"
@@ -43,6 +44,13 @@ void SettleParameters(const PgQuery__SelectStmt& branch, const std::vector<Oid>&
     settle(targets[targets.size() - i], types.size() - i);
 }
 
+/// A branch keeps an explicit collation, unless it is a set operation itself.
+Derivation CollationOfBranch(const Query& branch, std::size_t column, bool is_operation) {
+  const Derivation own = branch.outputs[column]->collation;
+  if (!is_operation && own.strength == Derivation::Strength::kExplicit) return own;
+  return Derivation::Implicit(branch.columns[column].collation);
+}
+
 }  // namespace
 
 SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
@@ -71,8 +79,10 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
       COT_ASSIGN(column[n], Coerce(std::move(column[n]), type, -1, CastContext::kImplicit));
       rows[n][i] = column[n];
     }
-    out.columns.push_back(
-        {.name = fmt::format("column{}", i + 1), .type = type, .modifier = CommonModifier(column)});
+    out.columns.push_back({.name = fmt::format("column{}", i + 1),
+                           .type = type,
+                           .modifier = CommonModifier(column),
+                           .collation = DerivationOf(column).stored()});
   }
   static_cast<logical::Query&>(out) = ValuesOf(std::move(rows));
   out.captures = std::move(level.captures);
@@ -146,6 +156,11 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
     if (type == type_oid::kUnknown) type = type_oid::kText;
     if (!select.all || !adds) COT_TRY(EqualityOf(0, type));
     types.push_back(type);
+    COT_ASSIGN(
+        const Derivation collation,
+        CollationBinder(*this).Merge(CollationOfBranch(*left, i, !node->inputs.empty()),
+                                     CollationOfBranch(right, i, false), !select.all || !adds));
+    left->columns[i].collation = IsCollatable(type) ? collation.stored() : 0;
   }
   settle_parameters(types);
   // Of a chain of UNIONs only the last needs to remember the rows that it has seen.
@@ -170,6 +185,40 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
     column.table = 0;
     column.attribute = 0;
   }
+  return select.all && adds ? SqlStatus() : CloseCollated(node, left);
+}
+
+// A set operation compares as many columns as it has types. So each branch gives the keys first,
+// and then the values.
+SqlStatus Binder::CloseCollated(logical::Node* node, Query* query) {
+  const CollationBinder collations(*this);
+  const auto is_plain = [](const Column& one) {
+    return one.collation == 0 && !IsComposite(one.type);
+  };
+  if (std::ranges::all_of(query->columns, is_plain)) return {};
+  std::vector<Oid> by;
+  for (const Column& column : query->columns) {
+    COT_ASSIGN(by.emplace_back(),
+               collations.KeyCollation(*ColumnSlot(0, column), CollationBinder::Use::kEquality));
+  }
+  if (std::ranges::all_of(by, [](Oid collation) { return collation == 0; })) return {};
+  for (std::size_t n = 0; n < node->inputs.size(); ++n) {
+    Exprs values;
+    for (std::size_t i = 0; i < by.size(); ++i)
+      values.push_back(collations.KeyBy(by[i], node->rows[n][i]));
+    values.insert(values.end(), node->rows[n].begin(), node->rows[n].end());
+    logical::Query branch = WithValues(std::move(node->inputs[n]), std::move(values));
+    node->inputs[n] = std::move(branch.root);
+    node->rows[n] = std::move(branch.outputs);
+  }
+  for (std::size_t i = 0; i < by.size(); ++i) {
+    if (by[i] != 0) node->types[i] = node->rows[0][i]->type;
+    node->columns.push_back(NewPlace());
+  }
+  Close(node, query);
+  // A condition may tell equal values apart, so it must not be tested in the branches.
+  query->root =
+      logical::Make({.kind = logical::Kind::kBarrier, .inputs = {query->root}, .fixed = true});
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -61,6 +62,15 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   if (of_fields) return CompareWithRows(link, std::move(left), std::move(out), std::move(query));
   if (query.columns.size() != 1)
     return Refuse("42601", "subquery must return only one column", link.location);
+  const std::string_view written = LastWord(COT_NODES(&link, oper_name));
+  const std::string_view sign = written.empty() ? "=" : written;
+  if (left != nullptr) {
+    COT_ASSIGN(const bool by_keys,
+               CollationBinder(*this).ApplyToSubquery(sign, {&left, 1}, &query, link.location));
+    if (by_keys) out->query = AsSubquery(query);
+    if (by_keys) out->call.arguments = {query.columns[0].type};
+  }
+  out->collation = Derivation::Implicit(query.columns[0].collation);
   Oid type = query.columns[0].type;
   if (type == type_oid::kUnknown) type = type_oid::kText;
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK) {
@@ -81,10 +91,13 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   out->type = whole;
   out->compared = type;
   if (left == nullptr) return out;
+  return CompareWithValues(link, sign, std::move(left), std::move(out), std::move(query));
+}
+
+SqlResult<ExprPtr> Binder::CompareWithValues(const PgQuery__SubLink& link, std::string_view sign,
+                                             ExprPtr left, ExprPtr out, Query query) {
   const bool any = link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__ANY_SUBLINK;
-  const std::string_view sign = LastWord(COT_NODES(&link, oper_name));
-  COT_ASSIGN(ExprPtr test,
-             BindQuantified(sign.empty() ? "=" : sign, std::move(left), out, any, link.location));
+  COT_ASSIGN(ExprPtr test, BindQuantified(sign, std::move(left), out, any, link.location));
   const bool looks_up = test->call.function == nullptr && test->compared != type_oid::kRecord &&
                         test->comparison == (any ? Comparison::kEqual : Comparison::kNotEqual);
   if (!looks_up || !out->constant) return test;
@@ -119,6 +132,8 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
   }
   if (comparison > &kSigns[1])
     COT_TRY(RoutineBinder(*this).CheckStorable("ordering a row against a subquery"));
+  COT_TRY(
+      CollationBinder(*this).ApplyToSubquery(*comparison, row->arguments, &query, link.location));
   std::vector<Oid> types;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     ExprPtr& field = row->arguments[i];

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collations.h"
+#include "sql/catalog/collations.h"
 #include "sql/state/binding_scope.h"
 
 namespace coterie::sql {
@@ -27,18 +29,18 @@ SqlResult<const TableTree::Partitioning*> TableTree::PartitioningOf(SessionState
   if (const auto known = partitionings_.find(table.oid()); known != partitionings_.end())
     return &known->second;
   const catalog::PartitionKey& key = table.stored.partition_key();
+  COT_TRY(CheckCollatorVersions(table));
   Partitioning out{.map = PartitionMap::Of(*catalog_, table), .key = {}};
   for (const catalog::IndexPart& part : key.parts()) {
     if (part.column() != 0) {
       const int at = static_cast<int>(MapColumn(table.stored, part.column(), root_->stored)) - 1;
-      const catalog::Column& column = root_->stored.columns(at);
-      out.key.push_back(Expr::Slot(at, column.type(), column.modifier(), column.name()));
+      out.key.push_back(KeyExpressionOf(part, ColumnSlot(at, root_->stored.columns(at))));
       continue;
     }
     const BindingScope scope(session, BindingsOf(key));
     Binder binder(session, part.expression(), {});
     COT_ASSIGN(ExprPtr value, binder.BindOver(root_, part.expression(), 0));
-    out.key.push_back(std::move(value));
+    out.key.push_back(KeyExpressionOf(part, std::move(value)));
   }
   return &partitionings_.emplace(table.oid(), std::move(out)).first->second;
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/routines.h"
@@ -23,7 +24,9 @@ enum FrameOption : std::uint32_t {
   kRows = 0x4,
   kGroups = 0x8,
   kFirstBound = 0x20,  // for the begin; each bound's next bit is the end's
-  kExclude = 0x38000,
+  kExcludeCurrentRow = 0x8000,
+  kExcludeGroup = 0x10000,
+  kExcludeTies = 0x20000,
 };
 
 constexpr std::array<std::string_view, 4> kCounting = {"row_number", "rank", "dense_rank", "ntile"};
@@ -215,7 +218,11 @@ SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
     out.filter.push_back(std::move(filter));
     COT_TRY(CheckNoSets(out.filter, "FILTER"));
   }
-  return BindWindowed(call, std::move(out), type);
+  COT_ASSIGN(const Derivation collation,
+             CollationBinder(*this).ApplyToAggregate(&out.call, &out.arguments));
+  COT_ASSIGN(ExprPtr result, BindWindowed(call, std::move(out), type));
+  result->collation = collation;
+  return result;
 }
 
 SqlResult<ExprPtr> Binder::BindWindowed(const PgQuery__FuncCall& call, WindowCall what, Oid type) {
@@ -255,6 +262,7 @@ SqlStatus Binder::BindWindowKeys(const PgQuery__WindowDef& definition, QueryLeve
     COT_ASSIGN(ExprPtr key, Bind(node));
     COT_ASSIGN(key, Settle(std::move(key)));
     COT_TRY(EqualityOf(0, key->type));
+    COT_ASSIGN(key, CollationBinder(*this).KeyOf(std::move(key), CollationBinder::Use::kEquality));
     out->text += "P" + TextOf(*key);
     out->partition.push_back({.column = static_cast<int>(out->keys.size()), .type = key->type});
     out->keys.push_back(std::move(key));
@@ -262,6 +270,7 @@ SqlStatus Binder::BindWindowKeys(const PgQuery__WindowDef& definition, QueryLeve
   for (const Node* node : COT_NODES(&definition, order_clause)) {
     COT_ASSIGN(ExprPtr key, Bind(node->sort_by->node));
     COT_ASSIGN(key, Settle(std::move(key)));
+    COT_ASSIGN(key, CollationBinder(*this).KeyOf(std::move(key), CollationBinder::Use::kOrder));
     COT_ASSIGN(const SortKey sort,
                KeyOf(*node->sort_by, static_cast<int>(out->keys.size()), key->type));
     out->text += fmt::format("O{}{}{}", sort.descending, sort.nulls_first, TextOf(*key));
@@ -354,8 +363,11 @@ SqlResult<WindowFrame> Binder::BindFrame(const PgQuery__WindowDef& definition,
                                          const QueryLevel::WindowSet& set) {
   const auto options = static_cast<std::uint32_t>(definition.frame_options);
   WindowFrame out;
-  if ((options & kExclude) != 0)
-    return Refuse("0A000", "EXCLUDE is not supported in window frames", definition.location);
+  if ((options & kExcludeCurrentRow) != 0) out.exclusion = WindowFrame::Exclusion::kCurrentRow;
+  if ((options & kExcludeGroup) != 0) out.exclusion = WindowFrame::Exclusion::kGroup;
+  if ((options & kExcludeTies) != 0) out.exclusion = WindowFrame::Exclusion::kTies;
+  if (out.exclusion != WindowFrame::Exclusion::kNone)
+    COT_TRY(RoutineBinder(*this).CheckStorable("EXCLUDE in a window frame"));
   if ((options & kRows) != 0) out.unit = WindowFrame::Unit::kRows;
   if ((options & kGroups) != 0) out.unit = WindowFrame::Unit::kGroups;
   if (out.unit == WindowFrame::Unit::kGroups && set.order.empty())

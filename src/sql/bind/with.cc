@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/bind/search_cycle.h"
 #include "sql/guard.h"
@@ -65,6 +66,29 @@ SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& typ
         name, i + 1, FormatType(types[i], -1), FormatType(overall, -1));
     error.hint = "Cast the non-recursive term to that type.";
     return std::unexpected(std::move(error));
+  }
+  return {};
+}
+
+/// The same for their collations. `unique`: rows are compared.
+SqlStatus CheckRecursiveCollations(const CollationBinder& collations, const SharedName& first,
+                                   const Query& step, bool unique) {
+  for (std::size_t i = 0; i < first.columns.size(); ++i) {
+    const Column& column = first.columns[i];
+    const Oid later = step.columns[i].collation;
+    if (later != 0 && IsCollatable(column.type) && AreInConflict(column.collation, later)) {
+      return std::unexpected(SqlError{
+          .state = "42P21",
+          .message = fmt::format("recursive query \"{}\" column {} has another collation in its "
+                                 "non-recursive term than overall",
+                                 first.name, i + 1),
+          .hint = "Use the COLLATE clause to set the collation of the non-recursive term."});
+    }
+    if (!unique) continue;
+    COT_ASSIGN(const Oid by,
+               collations.KeyCollation(*ColumnSlot(0, column), CollationBinder::Use::kEquality));
+    if (by != 0)
+      return Refuse("0A000", "nondeterministic collations are not supported for a recursive UNION");
   }
   return {};
 }
@@ -305,6 +329,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
   COT_TRY(CheckRecursiveTypes(out.name, types, next.columns));
+  COT_TRY(CheckRecursiveCollations(CollationBinder(*this), out, next, select.all == 0));
   COT_ASSIGN(next, CoerceQuery(std::move(next), types, CastContext::kImplicit));
   if (extends) COT_TRY(clauses.ExtendStep(&next));
   for (std::size_t i = 0; i < out.columns.size(); ++i) {

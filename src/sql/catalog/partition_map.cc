@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/prefix_end.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_hash.h"
 #include "sql/mutants.h"
@@ -28,9 +29,9 @@ std::shared_ptr<const PartitionMap> PartitionMap::Of(const Catalog& catalog, con
 }
 
 PartitionMap::PartitionMap(const Catalog& catalog, const Table& table)
-    : strategy_(StrategyOf(table.stored.partition_key())),
-      types_(table.stored.partition_key().types().begin(),
-             table.stored.partition_key().types().end()) {
+    : strategy_(StrategyOf(table.stored.partition_key())), key_(table.stored.partition_key()) {
+  for (int i = 0; i < key_.types_size(); ++i)
+    types_.push_back(KeyTypeOf(key_.parts(i), key_.types(i)));
   std::vector<TablePtr> bounded;
   TablePtr fallback;
   for (const Oid oid : catalog.ChildrenOf(table.oid())) {
@@ -68,13 +69,20 @@ PartitionMap::PartitionMap(const Catalog& catalog, const Table& table)
   partitions_.push_back(std::move(fallback));
 }
 
+void PartitionMap::AppendBound(int part, const catalog::PartitionBound::Value& value,
+                               std::string& out) const {
+  const Oid type = key_.types(part);
+  // The definition of the bound has made its sort key once.
+  const Datum held = KeyValueOf(key_.parts(part), type, BoundValue(type, value)).value_or(Datum());
+  AppendKey(types_[static_cast<std::size_t>(part)], held, false, out);
+}
+
 // NULL sorts behind all values and no range accepts it, so it can stand for MAXVALUE.
 std::string PartitionMap::EdgeOf(
     const google::protobuf::RepeatedPtrField<catalog::PartitionBound::Value>& edge) const {
   std::string out;
   for (int i = 0; i < edge.size() && edge[i].infinite() >= 0; ++i) {
-    const Oid type = types_[static_cast<std::size_t>(i)];
-    AppendKey(type, BoundValue(type, edge[i]), false, out);
+    AppendBound(i, edge[i], out);
     if (edge[i].infinite() > 0) break;
   }
   return out;
@@ -87,7 +95,7 @@ std::vector<PartitionMap::Interval> PartitionMap::IntervalsOf(
     out.push_back({.begin = EdgeOf(bound.lower()), .end = EdgeOf(bound.upper())});
   for (const catalog::PartitionBound::Value& value : bound.values()) {
     Interval& point = out.emplace_back();
-    AppendKey(types_[0], BoundValue(types_[0], value), false, point.begin);
+    AppendBound(0, value, point.begin);
     point.end = PrefixEnd(point.begin);
   }
   return out;
@@ -178,6 +186,7 @@ TablePtr ReferencedPartition(const Catalog& catalog, const catalog::ForeignKey& 
       if (at == values.size()) return nullptr;
       SqlResult<Datum> value =
           Cast(values[at], types[at], root->types[column - 1], -1, CastContext::kExplicit, call);
+      if (value) value = KeyValueOf(part, root->types[column - 1], *value);
       if (!value) return nullptr;
       parts.push_back(std::move(*value));
     }

@@ -27,6 +27,7 @@ class PartitionMap {
   PartitionMap(const Catalog& catalog, const Table& table);
 
   PartitionStrategy strategy() const { return strategy_; }
+  /// Of the key. A part that an ICU collation decides is a sort key, here and in Find.
   const std::vector<Oid>& types() const { return types_; }
   /// In the order of their bounds, with the default partition last. The numbers that the other
   /// functions return are positions in this list.
@@ -54,13 +55,15 @@ class PartitionMap {
     int partition = 0;
   };
   std::vector<Interval> IntervalsOf(const catalog::PartitionBound& bound) const;
+  void AppendBound(int part, const catalog::PartitionBound::Value& value, std::string& out) const;
   /// The first interval that ends after `key`.
   std::vector<Interval>::const_iterator FirstAfter(std::string_view key) const;
   /// The only key in the span; empty: there may be several.
   Row OnlyKeyIn(std::string_view begin, std::string_view end) const;
 
   const PartitionStrategy strategy_;
-  const std::vector<Oid> types_;
+  const catalog::PartitionKey key_;
+  std::vector<Oid> types_;
   std::vector<TablePtr> partitions_;
   int default_ = -1;
   std::vector<Interval> intervals_;                                   // sorted and disjoint

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
@@ -27,7 +28,7 @@ std::vector<std::string> KeyPartTexts(const Catalog& catalog, const Table& table
   for (catalog::IndexPart part : key.parts()) {
     if (part.column() == 0)
       part.set_expression(ShownText(part.expression(), key.bindings(), catalog, names));
-    out.push_back(PartOf(table, part));
+    out.push_back(PartOf(table, part) + PartCollateClause(names, table, part));
   }
   return out;
 }

@@ -24,7 +24,10 @@ RowShapePtr ShapeOfColumns(const catalog::Relation& relation) {
   fields.reserve(static_cast<std::size_t>(relation.columns_size()));
   for (const catalog::Column& column : relation.columns()) {
     if (column.dropped()) continue;
-    fields.push_back({.name = column.name(), .type = column.type(), .modifier = column.modifier()});
+    fields.push_back({.name = column.name(),
+                      .type = column.type(),
+                      .modifier = column.modifier(),
+                      .collation = column.collation()});
   }
   return std::make_shared<const RowShape>(std::move(fields), relation.row_type());
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/dependencies.h"
 #include "sql/define/clauses.h"
@@ -79,6 +80,7 @@ SqlStatus PassOnColumn(TableDrafts& drafts, Oid parent, const catalog::Column& c
                       fmt::format("child table \"{}\" has different type for column \"{}\"",
                                   child.table.name(), column.name()));
       }
+      COT_TRY(CheckSameCollation(own, column));
       drafts.definer().Notice(fmt::format("merging definition of column \"{}\" for child \"{}\"",
                                           column.name(), child.table.name()));
       continue;

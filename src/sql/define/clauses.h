@@ -13,7 +13,7 @@ namespace coterie::sql {
 // Clauses that several definitions share. Each is accepted only where it asks for what is done
 // anyway.
 
-/// Texts sort by their bytes. `name` empty: there is no COLLATE. Errors: 0A000, 42804.
+/// For what can only sort by bytes. `name` empty: there is no COLLATE. Errors: 0A000, 42804.
 SqlStatus CheckCollation(Nodes name, Oid type);
 /// `name` empty: none is named. Errors: 42704, 42804.
 SqlStatus CheckOperatorClass(Nodes name, Oid type);

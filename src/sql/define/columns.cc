@@ -11,6 +11,7 @@
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/types/missing_types.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -109,7 +110,12 @@ SqlResult<catalog::Column> Definer::ReadColumn(const PgQuery__ColumnDef& definit
   if (column.type() != 0 && definition.type_name->n_array_bounds > 0)
     return Refuse("0A000", "array of serial is not implemented");
   if (column.type() != 0) return column;
-  COT_ASSIGN(const Binder::TypeRef type, NewBinder().FindTypeOf(*definition.type_name));
+  Binder binder = NewBinder();
+  COT_ASSIGN(const Binder::TypeRef type,
+             RefuseIfUnimplemented(binder.FindTypeOf(*definition.type_name),
+                                   LastWord(COT_NODES(definition.type_name, names))));
+  COT_ASSIGN(const Oid collation, binder.FindCollation(definition.coll_clause, type.type));
+  column.set_collation(collation);
   column.set_type(type.type);
   column.set_modifier(type.modifier);
   return column;
@@ -134,8 +140,9 @@ SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* tab
 SqlStatus Definer::DefineColumn(const PgQuery__ColumnDef& definition, int at, Relation* table,
                                 Todo* todo) {
   catalog::Column& column = *table->mutable_columns(at);
+  // A partition or a typed table has the collation of its parent or type, whatever it says.
   if (definition.coll_clause != nullptr)
-    COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), column.type()));
+    COT_TRY(NewBinder().FindCollation(definition.coll_clause, column.type()));
   if (*definition.compression != '\0' && has_new_table_forms()) {
     COT_ASSIGN(*column.mutable_compression(), CompressionOf(definition.compression));
   }

@@ -134,6 +134,13 @@ SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, R
     column.set_name(name);
     column.set_type(columns[i].type);
     column.set_modifier(columns[i].modifier);
+    if (columns[i].collation == kIndeterminateCollation) {
+      return std::unexpected(
+          SqlError{.state = "42P22",
+                   .message = "no collation was derived for column \"" + name + "\"",
+                   .hint = "Use the COLLATE clause to set the collation explicitly."});
+    }
+    column.set_collation(columns[i].collation);
   }
   return {};
 }
@@ -278,6 +285,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
       // Before format version 11, CASE, COALESCE and their like had no modifier.
       return is.name() == was.name() && is.type() == was.type() &&
+             !AreInConflict(is.collation(), was.collation()) &&
              (is.modifier() == was.modifier() || was.modifier() == -1);
     };
     if (view.columns_size() < old->stored.columns_size() ||

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/collations.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
 #include "sql/parse/fields.h"
@@ -137,7 +138,7 @@ class TableCreation {
   }
 
   static SqlStatus CheckMerges(const catalog::Column& a, const catalog::Column& b) {
-    if (a.type() == b.type() && a.modifier() == b.modifier()) return {};
+    if (a.type() == b.type() && a.modifier() == b.modifier()) return CheckSameCollation(a, b);
     return Refuse("42804", fmt::format("column \"{}\" has a type conflict", a.name()));
   }
 
@@ -155,6 +156,7 @@ class TableCreation {
     out.set_name(column.name());
     out.set_type(column.type());
     out.set_modifier(column.modifier());
+    out.set_collation(column.collation());
     return out;
   }
 

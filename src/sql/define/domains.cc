@@ -104,8 +104,7 @@ SqlStatus TypeDefiner::CreateDomain(const PgQuery__CreateDomainStmt& s) {
     return Refuse("42804",
                   fmt::format("\"{}\" is not a valid base type for a domain", known->name));
   }
-  if (s.coll_clause != nullptr)
-    COT_TRY(CheckCollation(COT_NODES(s.coll_clause, collname), base.type));
+  COT_ASSIGN(const Oid collation, definer_.NewBinder().FindCollation(s.coll_clause, base.type));
   if (DomainOid(base.type, 0) == 0) {
     return Refuse("0A000",
                   fmt::format("a domain over {} is not supported", definer_.NameOf(base.type)));
@@ -120,6 +119,7 @@ SqlStatus TypeDefiner::CreateDomain(const PgQuery__CreateDomainStmt& s) {
   domain.set_schema(schema);
   domain.set_base(base.type);
   domain.set_modifier(base.modifier);
+  domain.set_collation(collation);
   if (const DomainPtr below = catalog.FindDomain(base.type)) {
     domain.set_default_text(below->default_text());
     *domain.mutable_bindings() = below->bindings();
@@ -180,7 +180,8 @@ SqlStatus TypeDefiner::AddDomainCheck(const PgQuery__Constraint& c, catalog::Dom
   COT_ASSIGN(std::string text, TextOfExpression(c.raw_expr));
   text = WithValueInCapitals(std::move(text));
   const auto bind = [&](Binder& binder) -> SqlStatus {
-    COT_TRY(DomainBinder(binder).BindCondition(text, {domain->base(), domain->modifier()}));
+    COT_TRY(DomainBinder(binder).BindCondition(text, {domain->base(), domain->modifier()},
+                                               domain->collation()));
     return {};
   };
   COT_ASSIGN(const std::optional<catalog::Bindings> bound,
@@ -211,6 +212,7 @@ SqlStatus TypeDefiner::DropDomainCheck(const PgQuery__AlterDomainStmt& s, catalo
 SqlStatus TypeDefiner::StoreDomain(catalog::Domain domain) {
   const Oid oid = domain.oid();
   COT_TRY(definer_.Store(std::move(domain)));
+  COT_TRY(CheckRangesOver(oid, oid));
   definer_.Show();
   // A check that casts to its own domain could never be bound.
   Binder binder = definer_.NewBinder();

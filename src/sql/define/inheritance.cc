@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/define/table_commands.h"
 #include "sql/define/triggers.h"
@@ -23,6 +24,7 @@ SqlStatus MatchParentColumn(const catalog::Column& theirs, catalog::Relation* ch
     return Refuse("42804", fmt::format("child table \"{}\" has different type for column \"{}\"",
                                        child->name(), own.name()));
   }
+  COT_TRY(CheckSameCollation(own, theirs));
   const std::string_view fault = theirs.not_null() && !own.not_null() ? "must be marked NOT NULL"
                                  : theirs.generated() && !own.generated()
                                      ? "must be a generated column"
@@ -116,6 +118,7 @@ catalog::Column InheritedColumn(const Definer& definer, const catalog::Column& c
   out.set_name(column.name());
   out.set_type(column.type());
   out.set_modifier(column.modifier());
+  out.set_collation(column.collation());
   out.set_not_null(column.not_null());
   out.set_storage(column.storage());
   out.set_compression(column.compression());

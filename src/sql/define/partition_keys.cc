@@ -4,14 +4,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collations.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/partition_hash.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/define/clauses.h"
+#include "sql/define/index_collations.h"
 #include "sql/define/table_commands.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/run/execution.h"
+#include "sql/types/collation/icu.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 
@@ -37,9 +41,10 @@ SqlStatus CheckKeyColumn(const Table& table, const std::string& name) {
   return Refuse("42703", fmt::format("column \"{}\" named in partition key does not exist", name));
 }
 
-/// Returns its type.
-SqlResult<Oid> BindKeyPart(Binder& binder, const TablePtr& table, const catalog::IndexPart& part) {
-  if (part.column() != 0) return table->types[part.column() - 1];
+SqlResult<ExprPtr> BindKeyPart(Binder& binder, const TablePtr& table,
+                               const catalog::IndexPart& part) {
+  if (part.column() != 0)
+    return ColumnSlot(0, table->stored.columns(static_cast<int>(part.column()) - 1));
   COT_ASSIGN(const ExprPtr value, binder.BindOver(table, part.expression(), 0));
   if (HasWholeRow(*value))
     return Refuse("0A000", "a whole row in a partition key is not supported");
@@ -49,17 +54,14 @@ SqlResult<Oid> BindKeyPart(Binder& binder, const TablePtr& table, const catalog:
     return Refuse("42P17", "functions in partition key expression must be marked IMMUTABLE");
   if (ColumnsOf(*value).empty())
     return Refuse("42P17", "cannot use constant expression as partition key");
-  return PlainType(value->type);
+  return value;
 }
 
-SqlResult<catalog::IndexPart> ReadKeyPart(const PgQuery__PartitionElem& element,
+SqlResult<catalog::IndexPart> ReadKeyPart(Definer& definer, const PgQuery__PartitionElem& element,
                                           const Table& table) {
-  const Node* expression = element.expr;
-  while (expression != nullptr && expression->node_case == COT_NODE(COLLATE_CLAUSE)) {
-    COT_TRY(CheckCollation(COT_NODES(expression->collate_clause, collname)));
-    expression = expression->collate_clause->arg;
-  }
   catalog::IndexPart part;
+  COT_ASSIGN(const Node* const expression,
+             ReadPartCollation(definer, COT_NODES(&element, collation), element.expr, &part));
   if (expression == nullptr || expression->node_case == COT_NODE(COLUMN_REF)) {
     const std::string name(
         expression == nullptr ? element.name : LastWord(COT_NODES(expression->column_ref, fields)));
@@ -116,7 +118,8 @@ Task<SqlStatus> ReadBoundValues(Definer* definer, TablePtr parent, Nodes written
     if (is_range && values[0].is_null())
       co_return Refuse("42P17", "cannot specify NULL in range bound");
     std::string bytes;
-    AppendKey(key.types(at), values[0], false, bytes);
+    COT_CO_ASSIGN(const Datum held, KeyValueOf(key.parts(at), key.types(at), values[0]));
+    AppendKey(KeyTypeOf(key.parts(at), key.types(at)), held, false, bytes);
     if (!is_range && !listed.insert(std::move(bytes)).second) continue;
     std::string& stored = *out->Add()->mutable_value();
     if (!values[0].is_null()) AppendValue(key.types(at), values[0], stored);
@@ -142,13 +145,19 @@ SqlResult<catalog::PartitionKey> ReadPartitionKey(Definer& definer,
   key.set_strategy(strategy.substr(0, 1));
   std::string texts;
   for (const Node* node : elements) {
-    COT_ASSIGN(*key.add_parts(), ReadKeyPart(*node->partition_elem, *table));
+    COT_ASSIGN(*key.add_parts(), ReadKeyPart(definer, *node->partition_elem, *table));
     texts += key.parts().rbegin()->expression();
   }
   COT_ASSIGN(auto bound, definer.Record(relation, texts, [&](Binder& binder) -> SqlStatus {
-    for (const catalog::IndexPart& part : key.parts()) {
-      COT_ASSIGN(const Oid type, BindKeyPart(binder, table, part));
-      key.add_types(type);
+    for (catalog::IndexPart& part : *key.mutable_parts()) {
+      COT_ASSIGN(const ExprPtr value, BindKeyPart(binder, table, part));
+      key.add_types(PlainType(value->type));
+      if (part.names_collation() && !IsCollatable(value->type))
+        return RefusePartCollation(definer, value->type);
+      COT_TRY(CollatePart(definer, *value, strategy == "range", &part));
+      if (!part.has_sort_key()) continue;
+      catalog::Collator& collator = *part.mutable_sort_key();
+      COT_ASSIGN(*collator.mutable_version(), CollatorVersion(collator.locale()));
     }
     return {};
   }));
@@ -156,7 +165,8 @@ SqlResult<catalog::PartitionKey> ReadPartitionKey(Definer& definer,
   for (int i = 0; i < key.types_size(); ++i) {
     const PgQuery__PartitionElem& element = *elements[static_cast<std::size_t>(i)]->partition_elem;
     const Oid type = key.types(i);
-    COT_TRY(CheckCollation(COT_NODES(&element, collation), type));
+    if (key.parts(i).has_sort_key() && LastWord(COT_NODES(&element, opclass)).contains("_pattern"))
+      return Refuse("0A000", "pattern operator classes are not supported with an ICU collation");
     COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), type));
     COT_TRY(definer.CheckOrdered(type));
     if (strategy == "hash" && !IsHashPartitionable(type)) {
@@ -178,6 +188,7 @@ Task<SqlResult<catalog::PartitionBound>> ReadPartitionBound(
     Definer* definer, const PgQuery__PartitionBoundSpec* written, TablePtr parent) {
   const catalog::PartitionKey& key = parent->stored.partition_key();
   const PartitionStrategy strategy = StrategyOf(key);
+  COT_CO_TRY(CheckCollatorVersions(*parent));
   catalog::PartitionBound bound;
   if (written->is_default) {
     if (strategy == PartitionStrategy::kHash)

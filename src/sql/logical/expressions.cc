@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collations.h"
 #include "sql/logical/node.h"
 #include "sql/types/type.h"
 
@@ -139,6 +140,8 @@ bool IsLeakproof(const Expr& e, const ColumnSet& columns) {
   if (!ColumnsOf(e).Intersects(columns)) return !IsVolatile(e);
   switch (e.kind) {
     case kCall:
+      if (IsSortKey(e)) break;
+      return false;
     case kSession:
     case kSubquery:
     case kArray:

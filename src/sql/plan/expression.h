@@ -57,6 +57,9 @@ inline bool Holds(Comparison comparison, int order) {
   std::unreachable();
 }
 
+/// The collation of a query's column whose values come from conflicting ones.
+inline constexpr Oid kIndeterminateCollation = 1;
+
 /// The collation of a text, and how firmly it has that [PG15 §24.2.2].
 struct Derivation {
   /// When operands are combined, the later one wins.
@@ -68,12 +71,22 @@ struct Derivation {
     kExplicit,
     kLocale,  ///< not a value: the constant that tells a function which ICU locale to use
   };
-  Oid oid = 0;
+  Oid oid = 0;  ///< 0: the default, or none
   Strength strength = Strength::kNone;
+  bool is_set = false;  ///< in an Expr: even kNone holds, whatever the arguments have
 
   /// That of a column or a domain; 0: the default.
   static Derivation Implicit(Oid collation) {
+    if (collation == kIndeterminateCollation) return {.strength = Strength::kIndeterminate};
     return {.oid = collation, .strength = collation == 0 ? Strength::kNone : Strength::kImplicit};
+  }
+  bool is_unknown() const {
+    return strength == Strength::kConflict || strength == Strength::kIndeterminate;
+  }
+  /// As a column of a query has it.
+  Oid stored() const { return is_unknown() ? kIndeterminateCollation : oid; }
+  bool operator==(const Derivation& other) const {
+    return oid == other.oid && strength == other.strength;
   }
 };
 

@@ -273,7 +273,8 @@ Task<SqlStatus> Interpreter::StoreRow(const Targets* targets, Row row,
   if (first.field.empty() && variable.is_record()) {
     std::vector<Field> fields;
     fields.reserve(columns->size());
-    for (const Column& one : *columns) fields.push_back({one.name, one.type, one.modifier});
+    for (const Column& one : *columns)
+      fields.push_back({one.name, one.type, one.modifier, one.collation});
     COT_CO_ASSIGN(const TypeRef type, RecordTypeOf(std::move(fields)));
     co_return Put(whole, {FieldsOfType(session_, type)->Record(std::move(row)), type});
   }

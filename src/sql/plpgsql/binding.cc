@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/collations.h"
 #include "sql/guard.h"
 #include "sql/state/offloader.h"
 
@@ -130,13 +131,22 @@ SqlResult<ExprPtr> Resolver::ValueOf(int variable, std::string_view field) {
   const std::pair assumption(variable, whole);
   if (declared.is_dynamic() && std::ranges::count(binding_.assumed, assumption) == 0)
     binding_.assumed.push_back(assumption);
-  if (field.empty())
-    return ExpressionOf({.variable = variable, .name = declared.name}, whole, whole);
+  if (field.empty()) {
+    ExprPtr out = ExpressionOf({.variable = variable, .name = declared.name}, whole, whole);
+    Oid collation = call_.program.signature.collation;
+    if (collation == 0) collation = CollationOfType(*call_.session.catalog, whole.type);
+    out->collation = Derivation::Implicit(declared.collation.value_or(collation));
+    return out;
+  }
   COT_ASSIGN(const auto found, FindField(call_.session, declared, whole, field));
   Reference reference{.variable = variable,
                       .field = found.first,
                       .name = fmt::format("{}.{}", declared.name, field)};
-  return ExpressionOf(std::move(reference), whole, found.second);
+  ExprPtr out = ExpressionOf(std::move(reference), whole, found.second);
+  out->collation = Derivation::Implicit(FieldsOfType(call_.session, whole)
+                                            ->fields()[static_cast<std::size_t>(found.first)]
+                                            .collation);
+  return out;
 }
 
 ExprPtr Resolver::ExpressionOf(Reference reference, TypeRef whole, TypeRef type) {

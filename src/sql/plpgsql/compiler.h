@@ -111,6 +111,8 @@ class Compiler {
   SqlStatus ReadVariable(std::string name);
   SqlStatus ReadAlias(std::string name);
   SqlStatus ReadCursor(std::string name);
+  /// That of the variable or column which the next type names with %TYPE, if it has one.
+  std::optional<Oid> PeekCopiedCollation();
   SqlResult<TypeRef> ReadType();
   SqlResult<TypeRef> ReadCopiedType(const std::vector<std::string_view>& words, bool row);
   /// `statement`: a cast to the type, or a function that returns it.

@@ -166,6 +166,7 @@ SqlResult<std::string> Compiler::ReadNewName() {
 SqlStatus Compiler::ReadVariable(std::string name) {
   Variable variable{.name = std::move(name), .constant = Accept("constant")};
   const Token& at = Peek();
+  variable.collation = PeekCopiedCollation();
   COT_ASSIGN(variable.type, ReadType());
   const Type* const known = FindType(variable.type.type);
   if (known != nullptr && known->category == 'P' && known->oid != type_oid::kRecord) {
@@ -181,7 +182,9 @@ SqlStatus Compiler::ReadVariable(std::string name) {
     const Node* const clause =
         select.n_target_list == 1 ? select.target_list[0]->res_target->val : nullptr;
     if (clause == nullptr || clause->node_case != COT_NODE(COLLATE_CLAUSE)) return SyntaxError();
-    COT_TRY(CheckCollation(COT_NODES(clause->collate_clause, collname)));
+    Binder binder(session_, "", {});
+    COT_ASSIGN(variable.collation, binder.FindCollation(clause->collate_clause, 0));
+    out_.uses_catalog = out_.uses_catalog || *variable.collation >= kFirstUserOid;
   }
   variable.not_null = Accept("not");
   if (variable.not_null) COT_TRY(Expect("null"));
@@ -248,6 +251,19 @@ SqlStatus Compiler::ReadCursor(std::string name) {
   out_.cursors.push_back(std::move(cursor));
   Emit(op::Assign{.target = {.variable = number}, .value = value});
   return {};
+}
+
+std::optional<Oid> Compiler::PeekCopiedCollation() {
+  const std::vector<std::string_view> words = PeekDottedName();
+  if (words.empty() || !Peek(2 * words.size()).Is("type")) return std::nullopt;
+  const Program::Match match = out_.Find(scope_, words);
+  if (match.words == words.size()) return out_.variable(match.variable).collation;
+  if (words.size() < 2) return std::nullopt;
+  const TablePtr table =
+      session_.FindTable(words.size() > 2 ? words[words.size() - 3] : "", words[words.size() - 2]);
+  const int column = table == nullptr ? -1 : table->ColumnOf(words.back());
+  if (column < 0 || table->stored.columns(column).collation() == 0) return std::nullopt;
+  return table->stored.columns(column).collation();
 }
 
 SqlResult<TypeRef> Compiler::ReadType() {

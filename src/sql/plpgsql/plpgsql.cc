@@ -31,6 +31,10 @@ bool IsPseudoType(Oid type) {
 Oid ExampleOf(Oid type) {
   if (type == type_oid::kAnyarray || type == type_oid::kAnycompatiblearray)
     return type_oid::kInt4Array;
+  if (type == type_oid::kAnyrange || type == type_oid::kAnycompatiblerange)
+    return kBuiltInRanges[0].range;
+  if (type == type_oid::kAnymultirange || type == type_oid::kAnycompatiblemultirange)
+    return kBuiltInRanges[0].multirange;
   return IsPolymorphic(type) ? Oid{type_oid::kInt4} : type;
 }
 
@@ -45,7 +49,8 @@ SqlResult<Signature> SignatureOf(SessionState& session, const catalog::Function&
       .result = call != nullptr ? call->result : ExampleOf(function.result()),
       .polymorphic_result = IsPolymorphic(function.result()),
       .returns_set = function.set(),
-      .read_only = function.volatility() == "s" || function.volatility() == "i"};
+      .read_only = function.volatility() == "s" || function.volatility() == "i",
+      .collation = call != nullptr ? call->collation : 0};
   const std::vector<catalog::Argument> parameters = ParametersOf(function);
   const bool has_columns = procedure || std::ranges::count_if(parameters, IsOutput) > 1;
   std::size_t inputs = 0;
@@ -194,7 +199,7 @@ Task<SqlResult<Datum>> Call(Invocation invocation) {
   COT_CO_ASSIGN(NestedStatements* const nested, NestedStatementsOf(session));
   auto routine = std::static_pointer_cast<CompiledRoutine>(call.compiled.lock());
   if (routine == nullptr || !routine->IsCurrent(session, call.function)) {
-    SessionCache::Key key = {call.function->oid(), call.result};
+    SessionCache::Key key = {call.function->oid(), call.result, call.collation};
     key.insert(key.end(), call.types.begin(), call.types.end());
     routine = SessionCache::Of(session).Find(session, key, call.function);
     if (routine == nullptr) {

@@ -31,7 +31,8 @@ struct Variable {
   TypeRef type{};  ///< 0: it is the compiler's, and takes the type of its value
   bool constant = false;
   bool not_null = false;
-  int cursor = kNone;  ///< of Program::cursors, if it is bound to a query
+  int cursor = kNone;              ///< of Program::cursors, if it is bound to a query
+  std::optional<Oid> collation{};  ///< that it is declared with; nullopt: that of the call
 
   /// Whether it is declared `record`, and takes the fields of its value.
   bool is_record() const { return type.type == type_oid::kRecord && type.modifier == -1; }
@@ -257,6 +258,7 @@ struct Signature {
   bool polymorphic_result = false;
   bool returns_set = false;
   bool read_only = false;
+  Oid collation = 0;  ///< of the call's arguments
 };
 
 /// The variables of a trigger function, in the order of Program::trigger_variables.

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "sql/catalog/collations.h"
+#include "sql/catalog/index_key.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/partition_map.h"
@@ -61,10 +63,24 @@ std::string Equations(const Columns& columns, const Table& table, std::string_vi
   return out;
 }
 
-/// The rows of `child` that refer to the parameters.
+/// The rows of `child` that refer to the parameters, by the collations of the referenced columns.
+std::string ReferringCondition(const Table& child, const catalog::ForeignKey& key,
+                               const Catalog& catalog) {
+  const TablePtr parent = catalog.Find(key.table());
+  std::string out;
+  for (int i = 0; i < key.columns_size(); ++i) {
+    const catalog::Column& column = child.stored.columns(static_cast<int>(key.columns(i)) - 1);
+    out += fmt::format("{}{} = ${}", i == 0 ? "" : " AND ", Quoted(column.name()), i + 1);
+    if (parent == nullptr) continue;
+    out += ReferenceCollateClause(catalog, column,
+                                  parent->stored.columns(static_cast<int>(key.references(i)) - 1));
+  }
+  return out;
+}
+
 std::string Referring(const Table& child, const catalog::ForeignKey& key, const Catalog& catalog) {
   return fmt::format("FROM {} WHERE {}", NameOf(child, catalog),
-                     Equations(key.columns(), child, " AND ", 1));
+                     ReferringCondition(child, key, catalog));
 }
 
 /// The row of `parent` that has the parameters for its key.
@@ -129,11 +145,13 @@ ParentKey KeyOfParent(const Table& parent, const catalog::ForeignKey& key,
       const auto i = static_cast<std::size_t>(at - columns.begin());
       const Oid type = parent.types[part.column() - 1];
       const bool same = HasSameKey(types[i], type);
-      const SqlResult<Datum> value =
+      SqlResult<Datum> value =
           same ? values[i] : Cast(values[i], types[i], type, -1, CastContext::kExplicit, call);
+      if (value && part.has_sort_key()) value = KeyValueOf(part, type, *value);
       if (!value) return {};  // it is out of range, so no row has it
-      out.exact = out.exact && same;
-      AppendKey(type, *value, part.descending(), out.key);
+      out.exact = out.exact && same && !part.names_collation();
+      AppendIndexKey(KeyTypeOf(part, type), *value, part.descending(), part.nulls_reversed(),
+                     out.key);
     }
     if (all) return out;
   }
@@ -212,7 +230,7 @@ std::string ActionText(const TableRules::Child& child, bool updates, const Catal
     }
   }
   return fmt::format("UPDATE {} SET {} WHERE {}", NameOf(table, catalog), sets,
-                     Equations(key.columns(), table, " AND ", 1));
+                     ReferringCondition(table, key, catalog));
 }
 
 }  // namespace
@@ -243,6 +261,10 @@ Task<SqlStatus> TableWriter::HoldParents() {
   for (auto& [id, need] : needs_) {
     const TablePtr parent = catalog.Find(need.key->table());
     const std::vector<Oid> types = TypesOf(need.key->columns(), table_);
+    COT_CO_TRY(CheckCollatorVersions(*parent));
+    for (const catalog::Index& index : parent->stored.indexes()) {
+      if (index.unique()) COT_CO_TRY(CheckCollatorVersions(*parent, index));
+    }
     ParentKey found;
     if (!parent->is_partitioned()) {
       found = KeyOfParent(*parent, *need.key, types, need.values, x_.call);

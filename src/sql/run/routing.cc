@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "sql/state/rights.h"
@@ -25,6 +26,7 @@ SqlError NoPartition(const Table& table, const Row& key, const TableTree& tree, 
     return error;
   }
   const catalog::PartitionKey& definition = table.stored.partition_key();
+  if (std::ranges::any_of(definition.parts(), &catalog::IndexPart::has_sort_key)) return error;
   std::vector<std::string> names, values;
   for (int i = 0; i < definition.parts_size(); ++i) {
     const catalog::IndexPart& part = definition.parts(i);

@@ -113,7 +113,8 @@ Task<SqlStatus> RunningAggregate::AddKept(Execution* x, std::size_t group, Sorte
 std::string RunningAggregate::DistinctKeyOf(std::span<const Datum> values) const {
   std::string key;
   for (std::size_t i = 0; i < call_->own; ++i) {
-    AppendKey(call_->arguments[i]->type, values[i], false, key);
+    const std::size_t at = call_->distinct_by.empty() ? i : call_->distinct_by[i];
+    AppendKey(call_->arguments[at]->type, values[at], false, key);
   }
   return key;
 }

@@ -35,7 +35,8 @@ struct ResultConversion {
 /// A function's statements for one list of argument and result types.
 struct CompiledSqlFunction {
   explicit CompiledSqlFunction(const RoutineCall& call)
-      : function(call.function), variables(*function, ArgumentVariables::Parameters(call.types)) {}
+      : function(call.function),
+        variables(*function, ArgumentVariables::Parameters(call.types, call.collation)) {}
 
   const FunctionPtr function;
   ArgumentVariables variables;
@@ -52,7 +53,8 @@ struct SqlFunctionCache {
 };
 
 std::string KeyOfCompiled(const RoutineCall& call) {
-  std::string key = fmt::format("{}({})", call.function->oid(), fmt::join(call.types, ","));
+  std::string key =
+      fmt::format("{}({}){}", call.function->oid(), fmt::join(call.types, ","), call.collation);
   for (const Column& column : call.columns)
     key += fmt::format(" {}/{}", column.type, column.modifier);
   return key;
@@ -167,8 +169,10 @@ class SqlFunctionRun {
     if (!has_plan && !constants_) {
       std::vector<ExprPtr> values;
       values.reserve(call_.types.size());
-      for (std::size_t i = 0; i < call_.types.size(); ++i)
+      for (std::size_t i = 0; i < call_.types.size(); ++i) {
         values.push_back(Expr::Constant(call_.types[i], invocation_.arguments[i]));
+        values.back()->collation = Derivation::Implicit(call_.collation);
+      }
       constants_.emplace(*call_.function, std::move(values));
     }
     NestedSource nested{.text = source.text,

@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/catalog/partition_text.h"
@@ -32,7 +33,6 @@ void FillInherits(const Catalog& catalog, Execution& /*execution*/, Rows& rows) 
 }
 
 void FillPartitionedTable(const Catalog& catalog, Execution& /*execution*/, Rows& rows) {
-  constexpr Oid kDefaultCollation = 100;
   for (const TablePtr& table : rows.Relations(catalog)) {
     if (!table->is_partitioned()) continue;
     const catalog::PartitionKey& key = table->stored.partition_key();
@@ -40,7 +40,7 @@ void FillPartitionedTable(const Catalog& catalog, Execution& /*execution*/, Rows
     std::vector<std::string> expressions;
     for (int i = 0; i < key.parts_size(); ++i) {
       columns.push_back(key.parts(i).column());
-      collations.push_back(CategoryOf(key.types(i)) == 'S' ? kDefaultCollation : 0);
+      collations.push_back(ShownCollation(key.types(i), key.parts(i).collation()));
       if (columns.back() == 0) expressions.push_back(key.parts(i).expression());
     }
     const auto map = PartitionMap::Of(catalog, *table);

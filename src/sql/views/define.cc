@@ -99,10 +99,13 @@ void TakeColumns(const Table& table, Definition* out) {
 }
 
 /// The columns that a table has now. False: there is none, and all stays as it is.
-Task<Result<bool>> LookUpColumns(node::ViewHost host, const std::string* keyspace, Definition* of) {
+Task<Result<bool>> LookUpColumns(node::ViewHost host, const std::string* keyspace,
+                                 const std::string* select, Definition* of) {
   const ViewTable wanted{.schema = of->schema(), .name = of->table()};
   COT_CO_ASSIGN(const TablePtr found, co_await FindTable(host, keyspace, &wanted));
   if (found == nullptr) co_return false;
+  if (const SqlStatus plain = CheckCollatedColumns(*select, *found); !plain)
+    co_return Refused(plain.error());
   of->clear_columns();
   of->clear_key();
   TakeColumns(*found, of);
@@ -116,7 +119,8 @@ Task<Status> AddJoined(node::ViewHost host, const ViewTable* table, Definition* 
   Definition* const joined = out->mutable_joined();
   joined->set_schema(table->schema);
   joined->set_table(table->name);
-  COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &out->from(0), joined));
+  COT_CO_ASSIGN(const bool there,
+                co_await LookUpColumns(host, &out->from(0), &out->select(), joined));
   if (there) co_return Ok();
   co_return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no table '{}'.", table->name));
 }
@@ -161,7 +165,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   }
   const placement::Keyspace& first = *map->Find(from.front());
   if (from.size() == 1 && keyspace::TraitsOf(first.promise).model == keyspace::Model::kRanges) {
-    COT_CO_TRY(co_await LookUpColumns(host, &from.front(), &out));
+    COT_CO_TRY(co_await LookUpColumns(host, &from.front(), &out.select(), &out));
   }
   if (tables->size() > 1) COT_CO_TRY(co_await AddJoined(host, &tables->back(), &out));
   if (out.rows() != Definition::TABLE) {
@@ -191,10 +195,12 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
 
 Task<Result<Definition>> RedefineView(node::ViewHost host, Definition definition) {
   if (definition.rows() != Definition::TABLE) co_return definition;
-  COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0), &definition));
+  COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0),
+                                                         &definition.select(), &definition));
   if (!there) co_return definition;
   if (definition.has_joined()) {
-    COT_CO_TRY(co_await LookUpColumns(host, &definition.from(0), definition.mutable_joined()));
+    COT_CO_TRY(co_await LookUpColumns(host, &definition.from(0), &definition.select(),
+                                      definition.mutable_joined()));
   }
   const auto query = ViewQuery::Open(*host.world, *host.directory->ranges(), definition);
   if (!query) co_return Refused(query.error());
@@ -209,8 +215,10 @@ Task<Result<std::string>> WhyViewStopped(node::ViewHost host, Definition definit
   std::vector<Definition*> tables(1, &definition);
   if (definition.has_joined()) tables.push_back(definition.mutable_joined());
   for (Definition* const table : tables) {
-    COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0), table));
-    if (!there) co_return fmt::format("table '{}' was renamed or dropped", table->table());
+    const ViewTable wanted{.schema = table->schema(), .name = table->table()};
+    COT_CO_ASSIGN(const TablePtr there, co_await FindTable(host, &definition.from(0), &wanted));
+    if (there == nullptr)
+      co_return fmt::format("table '{}' was renamed or dropped", table->table());
   }
   const Result<Definition> redefined = co_await RedefineView(host, definition);
   if (redefined) co_return "";

@@ -4,12 +4,15 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "sql/bind/binder.h"
 #include "sql/logical/expressions.h"
 #include "sql/logical/properties.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/types/collation/builtin.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -77,6 +80,9 @@ SqlResult<const PgQuery__SelectStmt*> SelectIn(const Parsed& parsed) {
 SqlStatus CheckSteady(const Expr& e) {
   constexpr std::string_view kClocks[] = {"now", "transaction_timestamp", "statement_timestamp"};
   if (e.kind == Kind::kSubquery) return Cannot("subqueries");
+  // Another version of ICU could give another result.
+  if (e.collation.strength == Derivation::Strength::kLocale)
+    return Cannot("order, equality or letter case by an ICU collation");
   if (e.kind == Kind::kSession) return Cannot(fmt::format("{}()", e.session->name));
   const Function* const function = e.call.function;
   const bool called = function != nullptr &&
@@ -221,11 +227,48 @@ SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& text) {
   return TablesIn(*select);
 }
 
+SqlStatus CheckCollatedColumns(const std::string& text, const Table& table) {
+  const auto is_collated = [](const catalog::Column& one) {
+    return !IsLegacyCollation(one.collation());
+  };
+  if (std::ranges::none_of(table.stored.columns(), is_collated)) return {};
+  COT_ASSIGN(const Parsed parsed, Parse(text));
+  COT_ASSIGN(const PgQuery__SelectStmt* const select, SelectIn(parsed));
+  const auto refuse = [](std::string_view name) {
+    return Cannot(
+        fmt::format("expressions, groups or joins over \"{}\", which has a collation", name));
+  };
+  std::set<const void*> shown;
+  for (const Node* target : COT_NODES(select, target_list)) {
+    const Node* const value = target->res_target->val;
+    if (value->node_case == COT_NODE(COLUMN_REF) && select->n_group_clause == 0)
+      shown.insert(value->column_ref);
+  }
+  for (const ProtobufCMessage* node : NodesBelow(*parsed.statement)) {
+    std::string_view name;
+    if (node->descriptor == &pg_query__column_ref__descriptor && !shown.contains(node)) {
+      name = LastWord(COT_NODES(reinterpret_cast<const PgQuery__ColumnRef*>(node), fields));
+      if (name.empty()) return refuse("*");
+    }
+    const int column = name.empty() ? -1 : table.ColumnOf(name);
+    if (column >= 0 && is_collated(table.stored.columns(column))) return refuse(name);
+  }
+  const Node* const from = select->from_clause[0];
+  if (from->node_case != COT_NODE(JOIN_EXPR)) return {};
+  if (from->join_expr->is_natural != 0) return refuse("*");
+  for (const Node* name : COT_NODES(from->join_expr, using_clause)) {
+    const int column = table.ColumnOf(WordOf(name));
+    if (column >= 0 && is_collated(table.stored.columns(column))) return refuse(WordOf(name));
+  }
+  return {};
+}
+
 SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text, bool common_types) {
   COT_ASSIGN(const Parsed parsed, Parse(text));
   COT_TRY(SelectIn(parsed));
   Binder binder(session, text, {});
   binder.SetCommonTypes(common_types);
+  binder.IgnoreCollate();  // the stored rows of older views depend on that
   COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
   COT_ASSIGN(const std::vector<Oid> parameters, binder.Parameters());
   if (!parameters.empty()) return Cannot("parameters");

@@ -62,6 +62,10 @@ struct ViewTable {
 };
 SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& select);
 
+/// A view in a keyspace of its own does not know the collations of its table. Error: 0A000, it does
+/// more with a column of such a collation than to show it in a view without groups.
+SqlStatus CheckCollatedColumns(const std::string& select, const Table& table);
+
 /// Requires: `session` sees tables of those names, without indexes. Errors: of the text; 0A000
 /// names what a view cannot do. `common_types`: see Binder::SetCommonTypes.
 SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select,

@@ -14,9 +14,9 @@ inline constexpr Oid kDefaultCollation = 100, kCCollation = 950, kPosixCollation
                      kUcsBasicCollation = 12340, kCUtf8Collation = 12341,
                      kFirstIcuCollation = 12342;
 
-/// Releases before format version 11 accept these, and ignore them.
+/// Releases before format version 11 accept these, and ignore them. 0 stands for the default.
 constexpr bool IsLegacyCollation(Oid collation) {
-  return collation == kDefaultCollation || collation == kCCollation ||
+  return collation == 0 || collation == kDefaultCollation || collation == kCCollation ||
          collation == kPosixCollation || collation == kUcsBasicCollation;
 }
 

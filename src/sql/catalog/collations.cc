@@ -1,0 +1,166 @@
+#include "sql/catalog/collations.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/catalog/object_names.h"
+#include "sql/plan/expression.h"
+#include "sql/types/collation/collated.h"
+#include "sql/types/collation/icu.h"
+#include "sql/types/names.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// Such as "en_US" and "de_DE.utf8".
+bool IsLibcLocaleName(std::string_view name) {
+  const std::size_t language = name.find('_');
+  if ((language != 2 && language != 3) || name.ends_with("-x-icu")) return false;
+  const std::string_view country = name.substr(language + 1, 2);
+  return country.size() == 2 &&
+         std::ranges::all_of(country, [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
+bool HasAsciiCase(std::string_view ctype) { return ctype == "C" || ctype == "POSIX"; }
+
+SqlStatus CheckCollatorVersion(const catalog::Collator& collator, std::string_view kind,
+                               std::string_view name, std::string_view remedy) {
+  COT_ASSIGN(const std::string own, CollatorVersion(collator.locale()));
+  if (own == collator.version()) return {};
+  return std::unexpected(SqlError{
+      .state = "55000",
+      .message = fmt::format("{} \"{}\" was built with another version of ICU", kind, name),
+      .detail = fmt::format("It has version {} of the locale \"{}\", and this node has version {}.",
+                            collator.version(), collator.locale(), own),
+      .hint = fmt::format("Run the same ICU on all nodes, and then {}.", remedy)});
+}
+
+}  // namespace
+
+SqlResult<CollationRules> RulesOfCollation(const Catalog& catalog, Oid collation) {
+  if (collation == 0) return CollationRules();
+  if (const BuiltInCollation* const known = FindBuiltInCollation(collation)) {
+    return CollationRules{.oid = collation,
+                          .is_icu = known->provider == 'i',
+                          .ascii_case = HasAsciiCase(known->locale),
+                          .locale = std::string(known->locale)};
+  }
+  const ObjectPtr object = catalog.FindObject(collation);
+  if (object == nullptr || !object->has_collation())
+    return Refuse("42704", fmt::format("collation with OID {} does not exist", collation));
+  const catalog::Collation& stored = object->collation();
+  return CollationRules{.oid = collation,
+                        .is_icu = stored.provider() == "i",
+                        .nondeterministic = stored.nondeterministic(),
+                        .ascii_case = HasAsciiCase(stored.ctype()),
+                        .locale = stored.locale()};
+}
+
+SqlError UnsupportedLibcLocale(std::string_view locale) {
+  return {.state = "0A000",
+          .message = fmt::format("the operating system's locale \"{}\" is not supported", locale),
+          .hint = "Use an ICU collation, such as \"en-US-x-icu\"."};
+}
+
+SqlResult<Oid> LookUpCollation(const CatalogNames& names, const std::vector<std::string>& name) {
+  const BuiltInCollation* const known = FindBuiltInCollation(name.back());
+  if (known != nullptr && (name.size() == 1 || name[name.size() - 2] == "pg_catalog"))
+    return known->oid;
+  if (const ObjectPtr own = LookUpObject(names, ObjectKind::kCollation, name)) return own->oid();
+  // Earlier releases accept these in any schema.
+  if (known != nullptr && IsLegacyCollation(known->oid)) return known->oid;
+  if (IsLibcLocaleName(name.back())) return std::unexpected(UnsupportedLibcLocale(name.back()));
+  return Refuse("42704", fmt::format("collation \"{}\" for encoding \"UTF8\" does not exist",
+                                     fmt::join(name, ".")));
+}
+
+std::string CollationName(const CatalogNames& names, Oid collation) {
+  if (const BuiltInCollation* const known =
+          FindBuiltInCollation(collation == 0 ? kDefaultCollation : collation)) {
+    return Quoted(known->name);
+  }
+  const ObjectPtr own = names.objects().FindObject(collation);
+  if (own == nullptr || !own->has_collation()) return "";
+  return FindBuiltInCollation(own->name()) == nullptr
+             ? ShownObjectName(names, *own)
+             : QualifiedCollationName(names.objects(), collation);
+}
+
+std::string QualifiedCollationName(const Catalog& catalog, Oid collation) {
+  if (const ObjectPtr own = collation >= kFirstUserOid ? catalog.FindObject(collation) : nullptr)
+    return Quoted(catalog.SchemaName(own->schema())) + "." + Quoted(own->name());
+  const BuiltInCollation* const known = FindBuiltInCollation(collation);
+  return "pg_catalog." + Quoted(known == nullptr ? "default" : known->name);
+}
+
+Oid CollationOfType(const Catalog& catalog, Oid type) {
+  if (!IsDomain(DefiningType(type))) return 0;
+  const DomainPtr domain = catalog.FindDomain(DefiningType(type));
+  return domain == nullptr ? 0 : domain->collation();
+}
+
+Oid ShownCollation(Oid type, Oid collation) {
+  if (collation != 0 || !IsCollatable(type) || type == type_oid::kUnknown) return collation;
+  const Oid held = RepresentationOf(type);
+  return held == type_oid::kName || held == type_oid::kNameArray ? kCCollation : kDefaultCollation;
+}
+
+SqlStatus CheckSameCollation(const catalog::Column& a, const catalog::Column& b) {
+  if (!AreInConflict(a.collation(), b.collation())) return {};
+  return Refuse("42P21", fmt::format("column \"{}\" has a collation conflict", a.name()));
+}
+
+std::string ReferenceCollateClause(const Catalog& catalog, const catalog::Column& column,
+                                   const catalog::Column& referenced) {
+  if (!AreInConflict(column.collation(), referenced.collation()) || !IsCollatable(column.type()))
+    return "";
+  return " COLLATE " + QualifiedCollationName(catalog, referenced.collation());
+}
+
+std::string PartCollateClause(const CatalogNames& names, const Table& table,
+                              const catalog::IndexPart& part) {
+  const bool of_column =
+      part.column() != 0 &&
+      table.stored.columns(static_cast<int>(part.column()) - 1).collation() == part.collation();
+  if (!part.names_collation() || of_column) return "";
+  return " COLLATE " + CollationName(names, part.collation());
+}
+
+Oid KeyTypeOf(const catalog::IndexPart& part, Oid type) {
+  return part.has_sort_key() ? SortKeyType(type) : type;
+}
+
+SqlResult<Datum> KeyValueOf(const catalog::IndexPart& part, Oid type, const Datum& value) {
+  if (!part.has_sort_key()) return value;
+  return SortKeyOf(type, value, part.sort_key().locale(), part.sort_key().nondeterministic());
+}
+
+SqlStatus CheckCollatorVersions(const Table& table, const catalog::Index& index) {
+  for (const catalog::Collator& collator : index.collators()) {
+    COT_TRY(CheckCollatorVersion(collator, "index", index.name(),
+                                 fmt::format("REINDEX TABLE {}", Quoted(table.name()))));
+  }
+  return {};
+}
+
+SqlStatus CheckCollatorVersions(const Table& table) {
+  for (const catalog::IndexPart& part : table.stored.partition_key().parts()) {
+    if (!part.has_sort_key()) continue;
+    COT_TRY(CheckCollatorVersion(part.sort_key(), "partition key of", table.name(),
+                                 "copy the rows of its partitions into a new partitioned table"));
+  }
+  return {};
+}
+
+SqlStatus SetCollatorVersions(catalog::Index* index) {
+  for (catalog::Collator& collator : *index->mutable_collators()) {
+    COT_ASSIGN(*collator.mutable_version(), CollatorVersion(collator.locale()));
+  }
+  return {};
+}
+
+}  // namespace coterie::sql
