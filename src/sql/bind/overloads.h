@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/parse/tree.h"
 #include "sql/state/session_state.h"
 #include "sql/types/function.h"
 
@@ -27,7 +28,7 @@ struct CallSignature {
 struct Overload {
   FunctionPtr user{};                  ///< null: it is built in
   const Function* built_in = nullptr;  ///< null also for an aggregate or a session's function
-  /// Those that take arguments. The default of a built-in function's is the text of its value.
+  /// Those that take arguments. Only a built-in function's have their defaults here.
   std::vector<catalog::Argument> parameters{};
   /// For each argument: its parameter, and the type declared for it.
   std::vector<std::size_t> positions{};
@@ -38,6 +39,10 @@ struct Overload {
 /// The users' functions, operators or casts that a name can mean.
 std::vector<FunctionPtr> VisibleFunctions(const std::vector<std::string>& name,
                                           const Catalog& catalog, const CatalogNames& names);
+/// The schema in OPERATOR(schema.sign); "": none is written.
+inline std::string_view SchemaOfOperator(Nodes name) {
+  return name.size() > 1 ? WordOf(name[name.size() - 2]) : std::string_view();
+}
 /// Where a function that `name` can mean is in the search path. The lowest hides the others.
 int PathPositionOf(Oid schema, const SessionState& session, const CatalogNames& names);
 
