@@ -10,8 +10,10 @@
 #include "base/status.h"
 #include "sql/catalog/built_in_types.h"
 #include "sql/catalog/extension_members.h"
+#include "sql/catalog/listed_functions.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/search_objects.h"
+#include "sql/catalog/system_tables.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/types/arrays.h"
 #include "sql/types/enums.h"
@@ -192,6 +194,9 @@ SqlResult<Oid> FindUserFunction(const std::vector<std::string>& name, const Cata
     if (std::exchange(found, function->oid()) != 0)
       return Refuse("42725", fmt::format("more than one function named \"{}\"", Joined(name)));
   }
+  if (found == 0 && (name.size() == 1 || name[name.size() - 2] == "pg_catalog")) {
+    COT_ASSIGN(found, FindListedFunction(name.back()));
+  }
   if (found != 0) return found;
   return Refuse("42883", fmt::format("function \"{}\" does not exist", Joined(name)));
 }
@@ -243,7 +248,8 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
   }
   if (reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure) {
     const FunctionPtr function = catalog_->FindFunction(object);
-    if (function == nullptr || !IsRoutine(*function)) return {};
+    if (function == nullptr) return NameOfListedFunction(object, reg_type != type_oid::kRegproc);
+    if (!IsRoutine(*function)) return {};
     return FunctionName(reg_type, *function, *catalog_, *this);
   }
   if (reg_type != type_oid::kRegclass) return {};
@@ -256,13 +262,17 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
 Oid CatalogNames::FindRelation(const std::vector<std::string>& name) const {
   std::vector<Oid> schemas = path_;
   if (name.size() > 1) schemas = {catalog_->SchemaOf(name[name.size() - 2])};
+  Oid newer = 0;  // a system table that must not hide an older relation of a user
   for (const Oid schema : schemas) {
-    if (const TablePtr table = catalog_->Find(schema, name.back())) return table->oid();
+    if (const TablePtr table = catalog_->Find(schema, name.back())) {
+      if (!IsSystemTableOfVersion11(*table)) return table->oid();
+      newer = table->oid();
+    }
     if (const auto found = catalog_->FindIndex(schema, name.back()); found.index != nullptr) {
       return found.index->oid();
     }
   }
-  return 0;
+  return newer;
 }
 
 SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
@@ -279,6 +289,7 @@ SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
     for (const Aggregate& aggregate : AggregatesNamed(name.back())) {
       if (std::ranges::equal(aggregate.arguments, types)) return aggregate.oid;
     }
+    if (const Oid listed = FindListedFunction(name.back(), types)) return listed;
   }
   FunctionPtr first;
   const auto rank = [this](const FunctionPtr& one) {

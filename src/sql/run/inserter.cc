@@ -193,7 +193,9 @@ Task<SqlStatus> Inserter::Change(RowChanger::Member* member, std::string key, Ro
   if (changer_.changed_table() == 0) co_return SqlStatus();
   COT_CO_TRY(NoteChanged(member->writer.last_key()));
   ++count_;
-  if (!plan_.returning.empty()) COT_CO_TRY(co_await Return(std::move(after), table.oid(), out));
+  if (plan_.returning.empty()) co_return SqlStatus();
+  after.emplace_back(std::int64_t{1});  // xmax, in the place of the excluded row (bind/insert.cc)
+  COT_CO_TRY(co_await Return(std::move(after), table.oid(), out));
   co_return SqlStatus();
 }
 
