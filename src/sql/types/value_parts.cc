@@ -6,6 +6,7 @@
 
 #include "base/status.h"
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/hstore.h"
 #include "sql/types/forms.h"
 #include "sql/types/names.h"
 #include "sql/types/subscripts.h"
@@ -40,6 +41,8 @@ struct PartAssignment {
     const Arguments rest = steps.subspan(kNumbersOfStep);
     if (kind == PartStep::Kind::kField)
       return IntoField(std::move(whole), container, number, rest, subscripts);
+    if (kind == PartStep::Kind::kHstoreKey)
+      return WithHstoreValue(whole, subscripts[0].text(), value, context);
     if (container == type_oid::kJsonb) {
       const std::string_view empty = kind == PartStep::Kind::kJsonbIndex ? "[]" : "{}";
       return SetAtJsonbPath(whole.is_null() ? empty : whole.text(), subscripts, value, context);

@@ -16,7 +16,7 @@ inline constexpr std::int64_t kOmittedBound = INT64_MIN;
 /// One step from a value to a part of it.
 struct PartStep {
   /// A NULL jsonb counts as an empty array for kJsonbIndex, and as an empty object for kJsonbKey.
-  enum class Kind : std::uint8_t { kField, kElement, kSlice, kJsonbIndex, kJsonbKey };
+  enum class Kind : std::uint8_t { kField, kElement, kSlice, kJsonbIndex, kJsonbKey, kHstoreKey };
   Kind kind;
   int number;     ///< the position of the field, or the number of subscripts
   Oid container;  ///< the type of the array or the record, which is no domain

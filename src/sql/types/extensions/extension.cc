@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "sql/types/extensions/methods.h"
 
 namespace coterie::sql {
 
@@ -85,7 +86,9 @@ class ExtensionRegistry {
 
 }  // namespace
 
-std::span<const ExtensionDefinition> AvailableExtensions() { return ExtensionRegistry::Get().all(); }
+std::span<const ExtensionDefinition> AvailableExtensions() {
+  return ExtensionRegistry::Get().all();
+}
 
 const ExtensionDefinition* FindAvailableExtension(std::string_view name) {
   // Every catalog has this one, and should not pay for building the registry.
@@ -114,9 +117,27 @@ const ExtensionDefinition* ExtensionOfMember(Oid member) {
   return IsExtensionMember(member) ? ExtensionRegistry::Get().Find(member).extension : nullptr;
 }
 
+const TypeMethods* MethodsOfExtensionType(Oid type) {
+  switch (type) {
+    case type_oid::kCitext:
+      return &kCitextMethods;
+    case type_oid::kHstore:
+      return &kHstoreMethods;
+    case type_oid::kLtree:
+      return &kLtreeMethods;
+    case type_oid::kLquery:
+      return &kLqueryMethods;
+    case type_oid::kLtxtquery:
+      return &kLtxtqueryMethods;
+    default:
+      return nullptr;
+  }
+}
+
 const Type* FindExtensionType(Oid type) { return ExtensionRegistry::Get().Find(type).type; }
 
 const Function* FindExtensionFunction(Oid function) {
+  if (!IsExtensionMember(function)) return nullptr;
   return ExtensionRegistry::Get().Find(function).function;
 }
 

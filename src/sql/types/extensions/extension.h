@@ -35,8 +35,8 @@ struct ExtensionFunction {
   std::string_view name;
   std::vector<Oid> arguments;
   Oid result = 0;
-  /// Null: it needs the session. ExtensionSessionFunctions (run/extensions.cc) then has one of the
-  /// same name and arguments.
+  /// Null: it needs the session. FindExtensionSessionFunction (run/extensions.h) then finds one of
+  /// the same name and arguments.
   decltype(Function::call) call = nullptr;
   char volatility = 'i';
   bool strict = true;
