@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/enums.h"
 
@@ -19,6 +20,20 @@ constexpr std::size_t kSqlNameBytesMax = 63;
 
 std::unexpected<Error> CannotRestoreTable(std::string why) {
   return Fail(ErrorCode::kInvalidArgument, std::move(why));
+}
+
+/// What decides the values and keys that are stored by means of it.
+std::string DefinitionOfObject(const catalog::Object& object) {
+  catalog::Object out = object;
+  out.clear_oid();
+  out.clear_schema();
+  out.clear_comment();
+  out.clear_security();
+  out.clear_needs();
+  out.clear_part_of();
+  if (out.has_range()) out.mutable_range()->clear_difference_function();
+  if (out.has_collation()) out.mutable_collation()->clear_version();  // indexes have their own
+  return out.SerializeAsString();
 }
 
 class SqlTablePlanner {
@@ -34,7 +49,8 @@ class SqlTablePlanner {
     COT_ASSIGN(schema_, FindSchema(request_.schema));
     if (target_.IsTaken(schema_, request_.name) ||
         target_.FindEnum(schema_, request_.name) != nullptr ||
-        target_.FindDomain(schema_, request_.name) != nullptr) {
+        target_.FindDomain(schema_, request_.name) != nullptr ||
+        target_.FindObject(sql::ObjectKind::kType, schema_, request_.name) != nullptr) {
       return Fail(ErrorCode::kNotEmpty,
                   fmt::format("{} exists. Drop or rename it, or pass --as NAME.", NewName()));
     }
@@ -142,11 +158,57 @@ class SqlTablePlanner {
                return old.expression() == check.expression() && !old.not_valid();
              });
     };
-    const bool same = there->base() == base && there->modifier() == domain.modifier() &&
+    COT_ASSIGN(const sql::Oid collation, MapObject(domain.collation()));
+    const bool same = there->base() == base && there->collation() == collation &&
+                      there->modifier() == domain.modifier() &&
                       (domain.not_null() || !there->not_null()) &&
                       std::ranges::all_of(there->checks(), held_before);
     if (!same) return LacksType(name);
     return there->oid();
+  }
+
+  /// A member has the same OID in every database that has its extension.
+  Result<sql::Oid> MapExtensionMember(sql::Oid oid) const {
+    if (sql::InstalledExtensionOf(target_, oid) != nullptr) return oid;
+    const catalog::Extension* const extension = sql::InstalledExtensionOf(source_, oid);
+    if (extension == nullptr)
+      return CannotRestoreTable("The table's definition names an extension that is gone.");
+    return CannotRestoreTable(fmt::format("The table needs the extension {}. Create it first.",
+                                          sql::Quoted(extension->name())));
+  }
+
+  /// A collation, range type, text search object or operator class. Restored keys and values rest
+  /// on its definition, which must therefore be the same.
+  Result<sql::Oid> MapObject(sql::Oid oid) {
+    if (sql::IsExtensionMember(oid)) return MapExtensionMember(oid);
+    if (oid < sql::kFirstUserOid) return oid;
+    const sql::ObjectPtr was = source_.FindObject(oid);
+    if (was == nullptr)
+      return CannotRestoreTable("The table's definition names an object that is gone.");
+    const sql::ObjectKind kind = sql::KindOf(*was);
+    const sql::ObjectPtr is =
+        target_.FindObject(kind, target_.SchemaOf(source_.SchemaName(was->schema())), was->name());
+    catalog::Object wanted = *was;
+    if (wanted.has_range()) {
+      COT_ASSIGN(const sql::Oid subtype, MapType(was->range().subtype()));
+      COT_ASSIGN(const sql::Oid collation, MapObject(was->range().collation()));
+      wanted.mutable_range()->set_subtype(subtype);
+      wanted.mutable_range()->set_collation(collation);
+    }
+    if (wanted.has_configuration()) COT_TRY(MapDictionaries(wanted.mutable_configuration()));
+    if (is != nullptr && DefinitionOfObject(*is) == DefinitionOfObject(wanted)) return is->oid();
+    return CannotRestoreTable(fmt::format(
+        "The table needs the {} {} as it was. Create it first, or restore the whole keyspace.",
+        sql::WordOfObjectKind(kind), SourceName(was->schema(), was->name())));
+  }
+
+  Status MapDictionaries(catalog::SearchConfiguration* configuration) {
+    for (catalog::SearchConfiguration::Mapping& mapping : *configuration->mutable_mappings()) {
+      for (std::uint32_t& dictionary : *mapping.mutable_dictionaries()) {
+        COT_ASSIGN(dictionary, MapObject(dictionary));
+      }
+    }
+    return Ok();
   }
 
   Result<sql::Oid> MapRowType(const sql::Table& relation) {
@@ -185,6 +247,7 @@ class SqlTablePlanner {
   /// Rows hold an enum's value with its sort key, so an existing type must have the same keys. A
   /// missing one is created, if possible with its old oid, which the values of arrays contain.
   Result<sql::Oid> MapType(sql::Oid oid) {
+    if (sql::IsExtensionMember(oid) || source_.FindObject(oid) != nullptr) return MapObject(oid);
     if (oid < sql::kFirstUserOid) return oid;
     if (sql::IsCatalogArray(oid)) {
       COT_ASSIGN(const sql::Oid element, MapType(sql::PartnerOf(oid)));
@@ -210,7 +273,8 @@ class SqlTablePlanner {
       return there->oid();
     }
     if (target_.IsTaken(schema, type->name()) ||
-        target_.FindDomain(schema, type->name()) != nullptr)
+        target_.FindDomain(schema, type->name()) != nullptr ||
+        target_.FindObject(sql::ObjectKind::kType, schema, type->name()) != nullptr)
       return CannotRestoreTable(
           fmt::format("The table uses the type {}, whose name is taken.", name));
     catalog::Enum created = *type;
@@ -245,6 +309,7 @@ class SqlTablePlanner {
 
   /// `same_body`: restored index entries and checks rest on its results.
   Result<sql::Oid> MapFunction(sql::Oid oid, bool same_body = true) {
+    if (sql::IsExtensionMember(oid)) return MapExtensionMember(oid);
     if (oid < sql::kFirstUserOid) return oid;
     const auto found = source_.functions().find(oid);
     if (found == source_.functions().end())
@@ -288,15 +353,20 @@ class SqlTablePlanner {
   Status MapBindings(catalog::Bindings* bindings, bool same_bodies = true) {
     for (catalog::Bindings::Name& name : *bindings->mutable_names()) {
       const bool is_relation = name.kind() == "r" || name.kind() == "a";
-      COT_ASSIGN(const sql::Oid oid, is_relation          ? MapNamedRelation(name)
+      const bool is_object = name.kind().starts_with('o') || sql::IsExtensionMember(name.oid());
+      COT_ASSIGN(const sql::Oid oid, is_object            ? MapObject(name.oid())
+                                     : is_relation        ? MapNamedRelation(name)
                                      : name.kind() == "t" ? MapType(name.oid())
                                                           : MapFunction(name.oid(), same_bodies));
       name.set_oid(oid);
     }
     for (catalog::Bindings::Literal& literal : *bindings->mutable_literals()) {
-      COT_ASSIGN(const sql::Oid oid, literal.type() == sql::type_oid::kRegtype
-                                         ? MapType(literal.oid())
-                                         : MapRelation(literal.oid()));
+      const sql::Oid type = literal.type();
+      const bool is_relation =
+          type == sql::type_oid::kRegclass && !sql::IsExtensionMember(literal.oid());
+      COT_ASSIGN(const sql::Oid oid, is_relation                       ? MapRelation(literal.oid())
+                                     : type == sql::type_oid::kRegtype ? MapType(literal.oid())
+                                                                       : MapObject(literal.oid()));
       literal.set_oid(oid);
     }
     return Ok();
@@ -318,6 +388,8 @@ class SqlTablePlanner {
           sql::IsEnumArray(type) ? "an array of an enum" : "an array or a row of a type"));
     }
     column->set_type(type);
+    COT_ASSIGN(const sql::Oid collation, MapObject(column->collation()));
+    column->set_collation(collation);
     const bool serial = sql::IsSerial(source_, *column);
     if (column->sequence() != 0) {
       COT_ASSIGN(const sql::Oid sequence, MapRelation(column->sequence()));
@@ -354,7 +426,17 @@ class SqlTablePlanner {
       index.set_storage(before.primary() ? table->storage()
                                          : storages_.at(sql::StorageKey(before.storage())));
       if (index.has_bindings()) COT_TRY(MapBindings(index.mutable_bindings()));
+      for (catalog::IndexPart& part : *index.mutable_parts()) COT_TRY(MapIndexPart(&part));
     }
+    return Ok();
+  }
+
+  Status MapIndexPart(catalog::IndexPart* part) {
+    COT_TRY(MapObject(part->operator_class()));
+    COT_ASSIGN(const sql::Oid collation, MapObject(part->collation()));
+    COT_ASSIGN(const sql::Oid type, MapType(part->type()));
+    part->set_collation(collation);
+    part->set_type(type);
     return Ok();
   }
 
