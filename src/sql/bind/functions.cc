@@ -9,7 +9,6 @@
 #include "sql/catalog/routines.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
-#include "sql/run/extensions.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
 
@@ -17,21 +16,21 @@ namespace coterie::sql {
 
 namespace {
 
-/// The users' operators or casts of a name.
-std::vector<FunctionPtr> VisibleOfKind(RoutineKind kind, std::string_view name,
-                                       const Catalog& catalog, const CatalogNames& names) {
-  if (!catalog.HasFunctionNamed(name)) return {};
-  std::vector<FunctionPtr> all = VisibleFunctions({std::string(name)}, catalog, names);
+/// The catalog's operators or casts of a name.
+std::vector<FunctionPtr> VisibleOfKind(RoutineKind kind, const std::vector<std::string>& name,
+                                       const CatalogNames& names) {
+  std::vector<FunctionPtr> all = VisibleFunctions(name, names.objects(), names);
   std::erase_if(all, [kind](const FunctionPtr& one) { return KindOf(*one) != kind; });
   return all;
 }
 
 /// [PG15 §10.2]. Null: a built-in operator is meant, or none. `users`: in the order of the path.
 SqlResult<FunctionPtr> ChooseUserOperator(std::string_view sign, const std::vector<Oid>& given,
+                                          std::span<const Operator> built_in,
                                           const std::vector<FunctionPtr>& users,
                                           const CatalogNames& names) {
   std::vector<std::vector<Oid>> declared;
-  for (const Operator& one : OperatorsNamed(sign)) {
+  for (const Operator& one : built_in) {
     if ((one.left == 0) != (given.size() == 1)) continue;
     declared.push_back(one.left == 0 ? std::vector{one.right} : std::vector{one.left, one.right});
   }
@@ -47,8 +46,12 @@ SqlResult<FunctionPtr> ChooseUserOperator(std::string_view sign, const std::vect
   std::vector<Oid> assumed = given;
   if (assumed.front() == type_oid::kUnknown) assumed.front() = assumed.back();
   if (assumed.back() == type_oid::kUnknown) assumed.back() = assumed.front();
-  if (const auto exact = std::ranges::find(declared, assumed); exact != declared.end())
-    return owners[static_cast<std::size_t>(exact - declared.begin())];
+  auto exact = std::ranges::find(declared, assumed);
+  if (exact == declared.end() && assumed != given) {
+    for (Oid& type : assumed) type = BaseType(type, &names);
+    exact = std::ranges::find(declared, assumed);
+  }
+  if (exact != declared.end()) return owners[static_cast<std::size_t>(exact - declared.begin())];
   const std::vector<std::size_t> best = BestCandidates(declared, given, &names);
   if (best.size() == 1) return owners[best[0]];
   if (std::ranges::all_of(best, [&](std::size_t at) { return owners[at] == nullptr; }))
@@ -56,6 +59,27 @@ SqlResult<FunctionPtr> ChooseUserOperator(std::string_view sign, const std::vect
   return Refuse("42725", fmt::format("operator is not unique: {}{} {}",
                                      given.size() == 1 ? "" : FormatType(given[0], -1) + " ", sign,
                                      FormatType(given.back(), -1)));
+}
+
+std::vector<std::string> OperatorName(std::string_view schema, std::string_view sign) {
+  if (schema.empty()) return {std::string(sign)};
+  return {std::string(schema), std::string(sign)};
+}
+
+/// Null: the name means no operator of the catalog for these operands. `left` 0: it is a prefix.
+/// Built-in operators are then tried whatever the name's schema, as earlier releases did.
+SqlResult<FunctionPtr> ChooseCatalogOperator(const std::vector<std::string>& name, Oid left,
+                                             Oid right, const SessionState& session,
+                                             const CatalogNames& names) {
+  std::vector<FunctionPtr> visible = VisibleOfKind(RoutineKind::kOperator, name, names);
+  if (visible.empty()) return FunctionPtr();
+  std::ranges::sort(visible, {}, [&](const FunctionPtr& one) {
+    return std::pair(PathPositionOf(one->schema(), session, names), one->oid());
+  });
+  const bool has_built_in = name.size() == 1 || name[0] == "pg_catalog";
+  return ChooseUserOperator(
+      name.back(), left == 0 ? std::vector{right} : std::vector{left, right},
+      has_built_in ? OperatorsNamed(name.back()) : std::span<const Operator>(), visible, names);
 }
 
 ExprPtr ExplicitCastTo(ExprPtr value, Oid type) {
@@ -119,16 +143,6 @@ SqlResult<ProcedureCall> Binder::BindProcedureCall(const PgQuery__FuncCall& call
   return out;
 }
 
-SqlResult<ExprPtr> Binder::BindExtensionCall(const catalog::Function& function, Exprs arguments,
-                                             int location) {
-  const SessionFunction* const built_in = FindExtensionFunction(function.name());
-  if (built_in == nullptr) return BindFunction("gen_random_uuid", {}, location);
-  ExprPtr call = Expr::Make(Expr::Kind::kSession, built_in->result, std::move(arguments));
-  call->session = built_in;
-  if (IsVolatile(*call)) ++volatiles_;
-  return call;
-}
-
 SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int location) {
   RoutineBinder routines(*this);
   RoutineBinder::Written written{
@@ -150,32 +164,45 @@ SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int
 
 SqlResult<ExprPtr> Binder::BindUserOperator(std::string_view sign, ExprPtr* left, ExprPtr* right,
                                             int location) {
-  const CatalogNames& names = *context_->names;
-  std::vector<FunctionPtr> users =
-      VisibleOfKind(RoutineKind::kOperator, sign, *session_.catalog, names);
-  if (users.empty()) return ExprPtr();
-  std::ranges::sort(users, {}, [&](const FunctionPtr& one) {
-    return std::pair(PathPositionOf(one->schema(), session_, names), one->oid());
-  });
+  if (!session_.catalog->HasFunctionNamed(sign)) return ExprPtr();
+  const std::vector<std::string> name = OperatorName(operator_schema_, sign);
+  const SqlResult<FunctionPtr> chosen = ChooseCatalogOperator(
+      name, *left == nullptr ? 0 : TypeOf(**left), TypeOf(**right), session_, *context_->names);
+  if (!chosen) return std::unexpected(At(chosen.error(), location));
+  if (*chosen == nullptr) return ExprPtr();
+  const bool is_member = (*chosen)->extension() != 0;
+  if (is_member && !IsPolymorphic((*chosen)->result())) return ExprPtr();  // see FindOperator
+  RoutineBinder routines(*this);
+  routines.NoteUse(name, **chosen, location);
+  calls_routines_ = calls_routines_ || !is_member;
   Exprs operands = {*right};
   if (*left != nullptr) operands.insert(operands.begin(), *left);
-  std::vector<Oid> given;
-  for (const ExprPtr& operand : operands) given.push_back(TypeOf(*operand));
-  SqlResult<FunctionPtr> chosen = ChooseUserOperator(sign, given, users, names);
-  if (!chosen) return std::unexpected(At(std::move(chosen.error()), location));
-  if (*chosen == nullptr) return ExprPtr();
-  names.NoteFunction({std::string(sign)}, (*chosen)->oid());
-  calls_routines_ = true;
-  COT_ASSIGN(ExprPtr out, RoutineBinder(*this).CallFunction((*chosen)->implementation(),
-                                                            std::move(operands), location));
+  COT_ASSIGN(ExprPtr out,
+             routines.CallFunction((*chosen)->implementation(), std::move(operands), location));
   if (ReturnsSet(*out)) return AddSetCall(std::move(out));
   return out;
 }
 
+SqlResult<FunctionCall> Binder::FindOperator(std::string_view sign, Oid left, Oid right,
+                                             int location) {
+  const CatalogNames& names = *context_->names;
+  if (!session_.catalog->HasFunctionNamed(sign)) return ResolveOperator(sign, left, right, &names);
+  const std::vector<std::string> name = OperatorName(operator_schema_, sign);
+  COT_ASSIGN(const FunctionPtr chosen, ChooseCatalogOperator(name, left, right, session_, names));
+  if (chosen == nullptr || chosen->extension() == 0 || IsPolymorphic(chosen->result()))
+    return ResolveOperator(sign, left, right, &names);
+  RoutineBinder(*this).NoteUse(name, *chosen, location);
+  const Function* const function = FindFunction(chosen->implementation());
+  return FunctionCall{.function = function,
+                      .arguments = {function->arguments.begin(), function->arguments.end()},
+                      .result = function->result};
+}
+
 SqlResult<ExprPtr> Binder::BindUserCast(const ExprPtr& value, Oid type, CastContext context) {
   const Oid from = TypeOf(*value);
+  if (!session_.catalog->HasFunctionNamed(kCastName)) return ExprPtr();
   for (const FunctionPtr& cast :
-       VisibleOfKind(RoutineKind::kCast, kCastName, *session_.catalog, *context_->names)) {
+       VisibleOfKind(RoutineKind::kCast, {std::string(kCastName)}, *context_->names)) {
     const CastContext least = cast->cast_context() == "i"   ? CastContext::kImplicit
                               : cast->cast_context() == "a" ? CastContext::kAssignment
                                                             : CastContext::kExplicit;

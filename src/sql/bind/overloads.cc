@@ -3,48 +3,19 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
+#include <tuple>
 #include <utility>
 
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
 #include "sql/run/session_functions.h"
+#include "sql/types/function_parameters.h"
+#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
 
 namespace {
-
-/// The built-in functions whose parameters have names in PostgreSQL, as "name" or "name=default".
-struct NamedParameters {
-  std::string_view function;
-  std::array<std::string_view, 7> parameters;
-};
-constexpr NamedParameters kNamedParameters[] = {
-    {"json_array_elements", {"from_json"}},
-    {"json_array_elements_text", {"from_json"}},
-    {"json_each", {"from_json"}},
-    {"json_each_text", {"from_json"}},
-    {"json_extract_path", {"from_json", "path_elems"}},
-    {"json_extract_path_text", {"from_json", "path_elems"}},
-    {"json_populate_record", {"base", "from_json", "use_json_as_text"}},
-    {"json_populate_recordset", {"base", "from_json", "use_json_as_text"}},
-    {"jsonb_array_elements", {"from_json"}},
-    {"jsonb_array_elements_text", {"from_json"}},
-    {"jsonb_each", {"from_json"}},
-    {"jsonb_each_text", {"from_json"}},
-    {"jsonb_extract_path", {"from_json", "path_elems"}},
-    {"jsonb_extract_path_text", {"from_json", "path_elems"}},
-    {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}},
-    {"jsonb_set", {"jsonb_in", "path", "replacement", "create_if_missing"}},
-    {"jsonb_set_lax",
-     {"jsonb_in", "path", "replacement", "create_if_missing=true", "null_value_treatment"}},
-    {"make_date", {"year", "month", "day"}},
-    {"make_interval", {"years=0", "months=0", "weeks=0", "days=0", "hours=0", "mins=0", "secs=0"}},
-    {"make_time", {"hour", "min", "sec"}},
-    {"make_timestamp", {"year", "month", "mday", "hour", "min", "sec"}},
-    {"make_timestamptz", {"year", "month", "mday", "hour", "min", "sec", "timezone"}},
-    {"parse_ident", {"str", "strict"}},
-};
 
 struct RankedOverload {
   Overload overload;
@@ -84,18 +55,16 @@ bool PlaceArguments(const CallSignature& call, std::size_t defaults, bool variad
   return true;
 }
 
-std::vector<catalog::Argument> BuiltInParameters(std::string_view function,
-                                                 std::span<const Oid> types) {
-  const auto* const named =
-      std::ranges::find(kNamedParameters, function, &NamedParameters::function);
+/// `function` 0: one whose parameters have no names.
+std::vector<catalog::Argument> BuiltInParameters(Oid function, std::span<const Oid> types) {
   std::vector<catalog::Argument> out(types.size());
-  for (std::size_t i = 0; i < types.size(); ++i) {
+  for (std::size_t i = 0; i < types.size(); ++i)
     out[i].set_type(types[i] == 0 ? Oid{type_oid::kAny} : types[i]);
-    if (named == std::end(kNamedParameters) || i >= named->parameters.size()) continue;
-    const std::string_view text = named->parameters[i];
-    const std::size_t sign = text.find('=');
-    out[i].set_name(std::string(text.substr(0, sign)));
-    if (sign != std::string_view::npos) out[i].set_default_text(std::string(text.substr(sign + 1)));
+  std::size_t at = 0;
+  for (const BuiltInParameter& parameter : BuiltInParametersOf(function)) {
+    if (!parameter.is_input() || at == out.size()) continue;
+    out[at].set_name(std::string(parameter.name));
+    out[at++].set_default_text(std::string(parameter.default_text));
   }
   return out;
 }
@@ -103,23 +72,25 @@ std::vector<catalog::Argument> BuiltInParameters(std::string_view function,
 /// The functions that take a call's number and names of arguments, without the hidden ones.
 class OverloadSet {
  public:
-  explicit OverloadSet(const CallSignature& call) : call_(call) {}
+  /// `of_version_10`: without the functions that were added since.
+  OverloadSet(const CallSignature& call, bool of_version_10)
+      : call_(call), of_version_10_(of_version_10) {}
 
   void AddBuiltIn(int path_position) {
     const std::string& name = call_.name.back();
     for (const Function& one : FunctionsNamed(name)) {
-      Add({.built_in = &one, .parameters = BuiltInParameters(name, one.arguments)}, one.defaults,
+      if (of_version_10_ && IsFunctionOfVersion11(one.oid)) continue;
+      Add({.built_in = &one, .parameters = BuiltInParameters(one.oid, one.arguments)}, one.defaults,
           one.variadic, path_position);
     }
-    for (const Aggregate& one : AggregatesNamed(name))
-      Add({.parameters = BuiltInParameters(name, one.arguments)}, 0, false, path_position);
-    for (const auto& all :
-         {SessionFunctions(), CatalogFunctions(), SequenceFunctions(), SharedFunctions()}) {
-      for (const SessionFunction& one : all) {
-        if (one.name != name) continue;
-        Add({.parameters = BuiltInParameters(name, one.arguments)}, one.defaults, false,
-            path_position);
-      }
+    for (const Aggregate& one : AggregatesNamed(name)) {
+      if (of_version_10_ && IsFunctionOfVersion11(one.oid)) continue;
+      Add({.parameters = BuiltInParameters(0, one.arguments)}, 0, false, path_position);
+    }
+    for (const SessionFunction* one : SessionFunctionsNamed(name)) {
+      if (of_version_10_ && IsFunctionOfVersion11(*one)) continue;
+      Add({.parameters = BuiltInParameters(0, one->arguments)}, one->defaults, false,
+          path_position);
     }
   }
 
@@ -147,7 +118,8 @@ class OverloadSet {
       return;
     }
     const auto rank = [](const RankedOverload& one) {
-      return std::pair(one.path_position, one.overload.gathers);
+      const bool yields = one.overload.user != nullptr && YieldsToUsers(*one.overload.user);
+      return std::tuple(one.path_position, yields, one.overload.gathers);
     };
     if (rank(added) < rank(*same)) {
       *same = std::move(added);
@@ -157,11 +129,51 @@ class OverloadSet {
   }
 
   const CallSignature& call_;
+  const bool of_version_10_;
   std::vector<RankedOverload> all_;
 };
 
 std::string_view WordForCall(const CallSignature& call) {
   return call.procedure ? "procedure" : "function";
+}
+
+/// Whether a function that format version 10 lacks has the call's name.
+bool HasNewNamesake(const CallSignature& call, const std::vector<FunctionPtr>& visible) {
+  const std::string& name = call.name.back();
+  const auto is_new = [](const auto& one) { return IsFunctionOfVersion11(one.oid); };
+  return std::ranges::any_of(FunctionsNamed(name), is_new) ||
+         std::ranges::any_of(AggregatesNamed(name), is_new) ||
+         std::ranges::any_of(SessionFunctionsNamed(name),
+                             [](const auto* one) { return IsFunctionOfVersion11(*one); }) ||
+         std::ranges::any_of(visible, [](const FunctionPtr& one) { return YieldsToUsers(*one); });
+}
+
+SqlResult<std::optional<Overload>> ChooseAmong(const CallSignature& call,
+                                               const std::vector<FunctionPtr>& visible,
+                                               bool of_version_10, const SessionState& session,
+                                               const CatalogNames& names) {
+  OverloadSet set(call, of_version_10);
+  if (call.name.size() == 1 || call.name[call.name.size() - 2] == "pg_catalog")
+    set.AddBuiltIn(PathPositionOf(kPgCatalog, session, names));
+  for (const FunctionPtr& one : visible) {
+    if (of_version_10 && YieldsToUsers(*one)) continue;
+    set.AddUser(one, PathPositionOf(one->schema(), session, names));
+  }
+  std::vector<std::vector<Oid>> declared;
+  for (const RankedOverload& one : set.all()) declared.push_back(one.overload.types);
+  const auto exact = std::ranges::find(declared, call.types);
+  const std::vector<std::size_t> best =
+      exact != declared.end() ? std::vector{static_cast<std::size_t>(exact - declared.begin())}
+                              : BestCandidates(declared, call.types, &names);
+  if (best.empty()) return std::nullopt;
+  if (best.size() == 1 && !set.all()[best[0]].is_ambiguous)
+    return std::move(set.all()[best[0]].overload);
+  return std::unexpected(SqlError{
+      .state = "42725",
+      .message = fmt::format("{} {} is not unique", WordForCall(call), DescribeCall(call)),
+      .hint = fmt::format(
+          "Could not choose a best candidate {}. You might need to add explicit type casts.",
+          WordForCall(call))});
 }
 
 }  // namespace
@@ -171,8 +183,10 @@ std::vector<FunctionPtr> VisibleFunctions(const std::vector<std::string>& name,
   std::vector<FunctionPtr> out;
   if (names.bound() == nullptr) {
     out = catalog.FunctionsNamed(name.back());
-    std::erase_if(
-        out, [&](const FunctionPtr& one) { return IsRoutine(*one) && !names.MayMean(name, *one); });
+    std::erase_if(out, [&](const FunctionPtr& one) {
+      const bool has_schema = IsRoutine(*one) || one->extension() != 0 || name.size() > 1;
+      return has_schema && !names.MayMean(name, *one);
+    });
     return out;
   }
   // They may have been renamed since.
@@ -206,27 +220,16 @@ Overload PositionalOverload(FunctionPtr function) {
 SqlResult<std::optional<Overload>> ChooseOverload(const CallSignature& call,
                                                   const SessionState& session,
                                                   const CatalogNames& names) {
-  OverloadSet set(call);
-  if (call.name.size() == 1 || call.name[call.name.size() - 2] == "pg_catalog")
-    set.AddBuiltIn(PathPositionOf(kPgCatalog, session, names));
-  for (const FunctionPtr& one : VisibleFunctions(call.name, *session.catalog, names)) {
-    if (IsRoutine(*one)) set.AddUser(one, PathPositionOf(one->schema(), session, names));
+  std::vector<FunctionPtr> visible = VisibleFunctions(call.name, *session.catalog, names);
+  std::erase_if(visible, [](const FunctionPtr& one) { return !IsRoutine(*one); });
+  // A call that meant a user's function in an earlier release keeps that meaning.
+  const auto is_users = [](const FunctionPtr& one) { return one->extension() == 0; };
+  if (std::ranges::any_of(visible, is_users) && HasNewNamesake(call, visible) &&
+      std::ranges::none_of(call.types, IsTypeOfVersion11)) {
+    auto chosen = ChooseAmong(call, visible, /*of_version_10=*/true, session, names);
+    if (chosen && *chosen && (*chosen)->user != nullptr) return chosen;
   }
-  std::vector<std::vector<Oid>> declared;
-  for (const RankedOverload& one : set.all()) declared.push_back(one.overload.types);
-  const auto exact = std::ranges::find(declared, call.types);
-  const std::vector<std::size_t> best =
-      exact != declared.end() ? std::vector{static_cast<std::size_t>(exact - declared.begin())}
-                              : BestCandidates(declared, call.types, &names);
-  if (best.empty()) return std::nullopt;
-  if (best.size() == 1 && !set.all()[best[0]].is_ambiguous)
-    return std::move(set.all()[best[0]].overload);
-  return std::unexpected(SqlError{
-      .state = "42725",
-      .message = fmt::format("{} {} is not unique", WordForCall(call), DescribeCall(call)),
-      .hint = fmt::format(
-          "Could not choose a best candidate {}. You might need to add explicit type casts.",
-          WordForCall(call))});
+  return ChooseAmong(call, visible, /*of_version_10=*/false, session, names);
 }
 
 std::string DescribeCall(const CallSignature& call) {

@@ -7,6 +7,7 @@
 
 #include "base/feature.h"
 #include "sql/bind/body_effects.h"
+#include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_inliner.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/catalog/routines.h"
@@ -16,7 +17,9 @@
 #include "sql/state/binding_scope.h"
 #include "sql/types/arrays.h"
 #include "sql/types/coercion.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
+#include "sql/types/ranges/constructors.h"
 
 namespace coterie::sql {
 
@@ -104,7 +107,10 @@ std::int32_t RecordModifierFor(const std::vector<Column>& columns, SessionState&
   std::vector<Field> fields;
   fields.reserve(columns.size());
   for (const Column& column : columns)
-    fields.push_back({.name = column.name, .type = column.type, .modifier = column.modifier});
+    fields.push_back({.name = column.name,
+                      .type = column.type,
+                      .modifier = column.modifier,
+                      .collation = column.collation});
   return session.record_types.ModifierOf(std::move(fields));
 }
 
@@ -132,11 +138,12 @@ bool RoutineBinder::IsPlain(const PgQuery__FuncCall& call) const {
   if (call.func_variadic || std::ranges::any_of(arguments, is_named)) return false;
   const Nodes name = COT_NODES(&call, funcname);
   const std::string_view schema =
-      LastWord(name) == "_pg_expandarray" ? "information_schema" : "pg_catalog";
-  if (name.size() > 1) return WordOf(name[name.size() - 2]) == schema;
+      LastWord(name).starts_with("_pg_") ? "information_schema" : "pg_catalog";
+  if (name.size() > 1 && WordOf(name[name.size() - 2]) != schema) return false;
   const CatalogNames& names = *binder_.context_->names;
   const Catalog& all = *binder_.session_.catalog;
-  if (names.bound() == nullptr) return !all.HasFunctionNamed(LastWord(name));
+  if (names.bound() == nullptr && !all.HasFunctionNamed(LastWord(name))) return true;
+  if (names.bound() == nullptr && name.size() == 1) return false;
   return VisibleFunctions(WordsOfFunctionName(call), all, names).empty();
 }
 
@@ -177,6 +184,7 @@ SqlResult<std::optional<RoutineBinder::Resolved>> RoutineBinder::Resolve(Written
   const auto refuse = [&](SqlError error) {
     return std::unexpected(binder_.At(std::move(error), written->location));
   };
+  if (IsCastToExtensionType(call)) return refuse(NoSuchFunction(call));
   SqlResult<std::optional<Overload>> chosen = ChooseOverload(call, binder_.session_, names);
   if (!chosen) return refuse(std::move(chosen.error()));
   if (!*chosen) {
@@ -197,7 +205,7 @@ SqlResult<std::optional<RoutineBinder::Resolved>> RoutineBinder::Resolve(Written
     COT_TRY(ArrangeBuiltIn(overload, written));
     return std::nullopt;
   }
-  names.NoteFunction(call.name, overload.user->oid());
+  NoteUse(call.name, *overload.user, written->location);
   COT_ASSIGN(Resolved out, Arrange(overload, std::move(written->values), written->location));
   return out;
 }
@@ -211,8 +219,9 @@ SqlStatus RoutineBinder::ArrangeBuiltIn(const Overload& overload, Written* writt
   written->signature.types.clear();
   for (std::size_t i = 0; i < values.size(); ++i) {
     const catalog::Argument& parameter = overload.parameters[i];
-    if (values[i] == nullptr)
-      values[i] = Expr::Constant(type_oid::kUnknown, Datum(parameter.default_text()));
+    if (values[i] == nullptr) {
+      COT_ASSIGN(values[i], DefaultOf(parameter));
+    }
     written->signature.types.push_back(binder_.TypeOf(*values[i]));
   }
   written->values = std::move(values);
@@ -270,7 +279,10 @@ void RoutineBinder::SetColumns(std::span<const Oid> outputs, RoutineCall* call) 
     }
   } else if (const RowShapePtr shape = binder_.FieldsOf(call->result, -1)) {
     for (const Field& field : shape->fields())
-      call->columns.push_back({.name = field.name, .type = field.type, .modifier = field.modifier});
+      call->columns.push_back({.name = field.name,
+                               .type = field.type,
+                               .modifier = field.modifier,
+                               .collation = field.collation});
   }
 }
 
@@ -289,7 +301,8 @@ SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overlo
                                                           int location) {
   const catalog::Function& function = *overload.user;
   COT_TRY(binder_.UseRoutine(function));
-  binder_.calls_routines_ = true;
+  if (!IsExtensionMember(function.oid()) && !IsConstructor(function))
+    binder_.calls_routines_ = true;
   const std::size_t written = values.size();
   std::vector<std::size_t> positions = overload.positions;
   std::vector<Oid> declared = overload.types;
@@ -337,14 +350,20 @@ SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overlo
     out.call.types.push_back(by_parameter[at][0]->type);
     out.arguments.push_back(std::move(by_parameter[at][0]));
   }
+  COT_ASSIGN(const Derivation collation, CollationBinder(binder_).Derive(out.arguments));
+  out.call.collation = collation.oid;
   return out;
 }
 
 SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
   const FunctionPtr function = resolved.call.function;
   const QueryLevel* const level = binder_.level_;
-  if (function->extension() != 0)
-    return binder_.BindExtensionCall(*function, std::move(resolved.arguments), resolved.location);
+  if (function->extension() != 0) return CallOfExtension(std::move(resolved));
+  if (IsConstructor(*function)) {
+    const Function* const constructor = FindRangeConstructor(function->body());
+    if (constructor == nullptr) return Refuse("XX001", "the catalog has an unknown constructor");
+    return CallBuiltIn(*constructor, std::move(resolved));
+  }
   const bool in_query =
       level != nullptr && (level->outer != nullptr || (level->clause != "DEFAULT expressions" &&
                                                        level->clause != "this expression"));
@@ -377,6 +396,8 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
   ExprPtr out = MakeRoutineCall(std::move(resolved.call), std::move(resolved.arguments));
   out->modifier = modifier;
   out->constant = once;
+  if (DerivationOf(*out) == Derivation())
+    out->collation = Derivation::Implicit(CollationOfType(*binder_.session_.catalog, out->type));
   out->location = resolved.location;
   return out;
 }
@@ -437,6 +458,7 @@ SqlStatus RoutineBinder::BindAggregateSteps(const Resolved& resolved,
   }
   Exprs row = {Expr::Slot(0, state)};
   for (const Oid type : types) row.push_back(Expr::Slot(static_cast<int>(row.size()), type));
+  for (const ExprPtr& one : row) one->collation = Derivation::Implicit(resolved.call.collation);
   COT_ASSIGN(out->transition.emplace_back(),
              CallFunction(steps.transition_function(), row, resolved.location));
   const FunctionPtr own = binder_.session_.catalog->FindFunction(steps.transition_function());

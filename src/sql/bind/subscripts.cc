@@ -8,6 +8,7 @@
 #include "sql/bind/scoped_assign.h"
 #include "sql/bind/type_binders.h"
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/hstore.h"
 #include "sql/types/names.h"
 #include "sql/types/value_parts.h"
 
@@ -44,6 +45,12 @@ SqlError CannotSubscript(Oid type) {
                              FormatType(type, -1))};
 }
 
+/// The only subscript that an hstore takes.
+SqlResult<const Node*> HstoreSubscript(Nodes subscripts) {
+  if (subscripts.size() == 1 && !HasSlice(subscripts)) return subscripts[0]->a_indices->uidx;
+  return Refuse("0A000", "hstore allows only one subscript");
+}
+
 constexpr std::string_view kMisplacedStar = "row expansion via \"*\" is not supported here";
 
 }  // namespace
@@ -72,6 +79,13 @@ SqlResult<ExprPtr> SubscriptBinder::BindSubscripts(ExprPtr value, Nodes subscrip
     std::vector<ExprPtr> arguments = {value};
     COT_TRY(BindJsonbPath(subscripts, &arguments));
     return binder_.BindFunction("jsonb_extract_path", std::move(arguments), value->location);
+  }
+  if (type.type == type_oid::kHstore) {
+    COT_ASSIGN(const Node* const subscript, HstoreSubscript(subscripts));
+    COT_ASSIGN(ExprPtr key, binder_.Bind(subscript));
+    COT_ASSIGN(key, binder_.Coerce(std::move(key), type_oid::kText, -1, CastContext::kAssignment));
+    return CallOfPartFunction(*FindFunction(kHstoreValueOfKey), type_oid::kText,
+                              {std::move(value), std::move(key)});
   }
   const bool slice = HasSlice(subscripts);
   const bool byte_of_name = type.type == type_oid::kName && subscripts.size() == 1 && !slice;
@@ -182,6 +196,15 @@ SqlStatus SubscriptBinder::AddSubscripts(Nodes subscripts, int location, Path* p
         {.kind = by_index ? PartStep::Kind::kJsonbIndex : PartStep::Kind::kJsonbKey,
          .number = static_cast<int>(subscripts.size()),
          .container = type});
+    return {};
+  }
+  if (type == type_oid::kHstore) {
+    COT_ASSIGN(const Node* const subscript, HstoreSubscript(subscripts));
+    COT_ASSIGN(ExprPtr key, binder_.Bind(subscript));
+    COT_ASSIGN(path->subscripts.emplace_back(),
+               binder_.Coerce(std::move(key), type_oid::kText, -1, CastContext::kAssignment));
+    path->steps.push_back({.kind = PartStep::Kind::kHstoreKey, .number = 1, .container = type});
+    path->type = {.type = type_oid::kText};
     return {};
   }
   if (CategoryOf(type) != 'A') return std::unexpected(binder_.At(CannotSubscript(type), location));

@@ -158,7 +158,7 @@ SqlResult<CatalogPtr> Catalog::Advance(std::string_view version, std::span<const
 TablePtr Catalog::Find(Oid schema, std::string_view name) const {
   if (schema == kPgCatalog) {
     const auto system = SystemTables().find(name);
-    return system == SystemTables().end() ? nullptr : system->second;
+    if (system != SystemTables().end()) return system->second;
   }
   if (schema == kInformationSchema) {
     const auto view = InformationViews().find(name);

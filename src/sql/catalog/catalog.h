@@ -205,7 +205,14 @@ class Catalog {
   std::string ChangesRecord() const;
 
  private:
-  enum class NameKind : std::uint8_t { kRelation, kType, kFunction, kConstraint, kUnbound, kObject };
+  enum class NameKind : std::uint8_t {
+    kRelation,
+    kType,
+    kFunction,
+    kConstraint,
+    kUnbound,
+    kObject
+  };
   /// Kind, name, schema and object. The name is a view of the object's entry.
   using NameKey = std::tuple<NameKind, std::string_view, Oid, Oid>;
   enum class LinkKind : std::uint8_t {

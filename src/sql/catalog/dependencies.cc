@@ -73,7 +73,8 @@ std::vector<Dependency> DependenciesOf(const catalog::Relation& relation) {
     out.Of(kCheck, i).Add(relation.checks(i).bindings());
   for (int i = 0; i < relation.indexes_size(); ++i) {
     out.Of(kIndex, i).Add(relation.indexes(i).bindings());
-    for (const catalog::IndexPart& part : relation.indexes(i).parts()) out.Add(part.operator_class()).Add(part.collation());
+    for (const catalog::IndexPart& part : relation.indexes(i).parts())
+      out.Add(part.operator_class()).Add(part.collation());
   }
   for (int i = 0; i < relation.foreign_keys_size(); ++i) {
     const catalog::ForeignKey& key = relation.foreign_keys(i);

@@ -22,7 +22,8 @@ class MemberBuilder {
     for (const Type& type : definition.types) {
       if (type.element == 0) AddObject(type.oid, ObjectKind::kType, type.name);
     }
-    for (const ExtensionObject& one : definition.objects) AddObject(one.oid, KindFor(one), one.name);
+    for (const ExtensionObject& one : definition.objects)
+      AddObject(one.oid, KindFor(one), one.name);
     for (const ExtensionFunction& one : definition.functions) AddFunction(one);
     for (const ExtensionOperator& one : definition.operators) AddOperator(one);
     for (const ExtensionAggregate& one : definition.aggregates) AddAggregate(one);
@@ -54,7 +55,8 @@ class MemberBuilder {
 
   catalog::Function& NewFunction(Oid oid, std::string_view name, std::span<const Oid> arguments,
                                  Oid result) {
-    const auto function = std::make_shared<catalog::Function>(NewEntry<catalog::Function>(oid, name));
+    const auto function =
+        std::make_shared<catalog::Function>(NewEntry<catalog::Function>(oid, name));
     function->set_extension(extension_.oid());
     function->set_result(result);
     function->set_volatility("i");

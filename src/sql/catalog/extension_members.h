@@ -30,8 +30,9 @@ const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid membe
 /// path: "=" or "OPERATOR(public.=)".
 std::string EqualityOperatorOf(const Catalog& catalog, Oid type);
 
-/// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside functions
-/// of their own such as digest(). Those keep their meaning, and can still be created and dropped.
+/// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside
+/// functions of their own such as digest(). Those keep their meaning, and can still be created and
+/// dropped.
 bool YieldsToUsers(const catalog::Function& function);
 
 }  // namespace coterie::sql

@@ -6,14 +6,20 @@
 
 #include <algorithm>
 #include <cctype>
+#include <map>
+#include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inferred_bindings.h"
+#include "sql/catalog/object_names.h"
 #include "sql/catalog/routines.h"
+#include "sql/catalog/search_objects.h"
 #include "sql/types/enums.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 
@@ -108,7 +114,8 @@ std::string ShownTime(const TextToken& token, const catalog::Bindings& bound) {
 
 std::string ShownLiteral(const TextToken& token, const catalog::Bindings& bound,
                          const CatalogNames& names) {
-  const bool names_object = token.after.starts_with("::reg") || token.before.ends_with("val(");
+  const bool names_object = token.after.starts_with("::reg") || token.before.ends_with("val(") ||
+                            TakesSearchObjectFirst(token.before, token.after);
   for (const catalog::Bindings::Literal& literal : bound.literals()) {
     if (!names_object || token.text != QuoteLiteral(literal.text())) continue;
     const std::string now = names.NameOf(literal.type(), literal.oid());
@@ -124,6 +131,12 @@ bool IsHiddenOperator(const TextToken& token, const catalog::Function& function,
   return KindOf(function) == RoutineKind::kOperator && token.text == function.name() &&
          !token.before.ends_with('.') && OperatorsNamed(function.name()).empty() &&
          !names.MayMean({function.name()}, function);
+}
+
+/// Whether the name may mean a built-in function elsewhere in the text, as min may beside citext's.
+bool IsKnownByPlaces(const catalog::Function& function, const std::vector<std::string>& words) {
+  return IsExtensionMember(function.oid()) && words.size() == 1 &&
+         (!FunctionsNamed(words[0]).empty() || !AggregatesNamed(words[0]).empty());
 }
 
 std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
@@ -153,23 +166,152 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
                        (token.before.ends_with(" AS ") && token.before.contains("CAST("));
     if (name.kind() == "t" && casts && names.FindType(words) != name.oid())
       return names.TypeName(name.oid());
-    if (function == nullptr || !token.after.starts_with('(') || names.MayMean(words, *function))
+    if (name.kind() == BindingKindOf(ObjectKind::kCollation) &&
+        token.before.ends_with("COLLATE ")) {
+      if (const ObjectPtr collation = catalog.FindObject(name.oid()))
+        return ShownObjectName(names, *collation);
+    }
+    if (function == nullptr || !token.after.starts_with('(') || names.MayMean(words, *function) ||
+        IsKnownByPlaces(*function, words)) {
       continue;
+    }
     if (names.MayMean({function->name()}, *function)) return Quoted(function->name());
     return Quoted(catalog.SchemaName(function->schema())) + "." + Quoted(function->name());
   }
   return std::string(token.text);
 }
 
+/// A place as Bindings.Name has it. It survives the renaming of columns, which moves offsets, and
+/// tells apart the several texts of an index.
+std::uint64_t PlaceOfToken(std::size_t tokens, std::size_t before) {
+  return (std::uint64_t{tokens} << 32U) | before;
+}
+
+/// The offsets at which the tokens begin.
+std::vector<std::size_t> TokenOffsets(std::string_view text) {
+  std::vector<std::size_t> out;
+  for (std::size_t at = 0; at < text.size(); at = EndOfToken(text, at)) out.push_back(at);
+  return out;
+}
+
+/// Writes the schema before the functions and operators of extensions that the search path does not
+/// find. Otherwise a restored `email = 'x'` would silently compare citext as text.
+class HiddenMembers {
+ public:
+  struct Replacement {
+    std::string text;
+    std::size_t end;  ///< of what it replaces
+  };
+
+  HiddenMembers(std::string_view text, const catalog::Bindings& bound, const CatalogNames& names)
+      : text_(text), names_(names) {
+    std::vector<std::size_t> offsets;
+    for (const catalog::Bindings::Name& name : bound.names()) {
+      FunctionPtr member =
+          name.places().empty() ? nullptr : names.objects().FindFunction(name.oid());
+      if (member == nullptr || names.MayMean({name.words().begin(), name.words().end()}, *member))
+        continue;
+      if (offsets.empty()) offsets = TokenOffsets(text);
+      for (const std::uint64_t place : name.places()) {
+        const auto before = static_cast<std::uint32_t>(place);
+        if (before < offsets.size() && place == PlaceOfToken(offsets.size(), before))
+          uses_[offsets[before]] = member;
+      }
+    }
+  }
+
+  /// For the token from `at` to `end`. Requires: the calls are in the order of the text.
+  std::optional<Replacement> At(std::size_t at, std::size_t end) {
+    if (const auto closer = closers_.find(at); closer != closers_.end())
+      return Replacement{.text = closer->second, .end = end};
+    const auto use = uses_.find(at);
+    if (use == uses_.end()) return std::nullopt;
+    const catalog::Function& member = *use->second;
+    if (!IsRoutine(member)) return OfOperator(member, at, end);
+    if (!text_.substr(end).starts_with('(')) return std::nullopt;
+    return Replacement{.text = SchemaOf(member) + Quoted(member.name()), .end = end};
+  }
+
+ private:
+  std::string SchemaOf(const catalog::Function& member) const {
+    return Quoted(names_.objects().SchemaName(member.schema())) + ".";
+  }
+
+  std::optional<Replacement> OfOperator(const catalog::Function& member, std::size_t at,
+                                        std::size_t end) {
+    const std::string_view rest = text_.substr(at);
+    const std::string written = fmt::format("OPERATOR({}{})", SchemaOf(member), member.name());
+    if (text_.substr(at, end - at) == member.name()) return Replacement{written, end};
+    if (rest.starts_with("OPERATOR(")) return Replacement{written, ClosingOffset(end) + 1};
+    // Only citext has these. Its LIKE is the ILIKE of text, which keeps the precedence.
+    if (rest.starts_with("LIKE ")) return Replacement{"ILIKE", end};
+    constexpr std::string_view kNotLike = "NOT LIKE";
+    if (rest.starts_with(kNotLike)) return Replacement{"NOT ILIKE", at + kNotLike.size()};
+    const bool negated = rest.starts_with("NOT IN (");
+    if (!negated && !rest.starts_with("IN (")) return std::nullopt;
+    const std::size_t open = text_.find('(', at);
+    const std::string quantified = written + (negated ? " ALL (" : " ANY (");
+    std::string_view list = text_.substr(open);
+    list.remove_prefix(std::min(list.find_first_not_of('('), list.size()));
+    if (list.starts_with("SELECT ") || list.starts_with("WITH ") || list.starts_with("VALUES "))
+      return Replacement{quantified, open + 1};
+    closers_[ClosingOffset(open)] =
+        fmt::format("]::{}[])", names_.TypeName(member.arguments(1).type()));
+    return Replacement{quantified + "ARRAY[", open + 1};
+  }
+
+  /// Of the parenthesis that closes the one at `open`.
+  std::size_t ClosingOffset(std::size_t open) const {
+    int depth = 0;
+    for (std::size_t at = open; at < text_.size(); at = EndOfToken(text_, at)) {
+      if (text_[at] == '(') ++depth;
+      if (text_[at] == ')' && --depth == 0) return at;
+    }
+    return text_.size() - 1;
+  }
+
+  const std::string_view text_;
+  const CatalogNames& names_;
+  std::map<std::size_t, FunctionPtr> uses_;     // by offset
+  std::map<std::size_t, std::string> closers_;  // of IN lists that become arrays
+};
+
 }  // namespace
+
+void NotePlaceOfUse(std::string_view text, int location, catalog::Bindings::Name* name) {
+  // An expression is parsed behind "SELECT ", which its locations count.
+  constexpr int kExpressionShift = 7;
+  const std::string& word = name->words(name->words_size() - 1);
+  const std::vector<std::size_t> offsets = TokenOffsets(text);
+  const bool is_query = text.starts_with("SELECT ") || text.starts_with("WITH ");
+  for (const int offset : {is_query ? location : location - kExpressionShift, location}) {
+    const auto found = std::ranges::lower_bound(offsets, static_cast<std::size_t>(offset));
+    if (found == offsets.end() || std::cmp_not_equal(*found, offset)) continue;
+    const std::string_view token = text.substr(*found, EndOfToken(text, *found) - *found);
+    if (token != word && token != Quoted(word) && token != "OPERATOR" && token != "LIKE" &&
+        token != "NOT" && token != "IN") {
+      continue;
+    }
+    const std::uint64_t place =
+        PlaceOfToken(offsets.size(), static_cast<std::size_t>(found - offsets.begin()));
+    if (std::ranges::count(name->places(), place) == 0) name->add_places(place);
+    return;
+  }
+}
 
 std::string ShownText(const std::string& text, const catalog::Bindings& bound,
                       const Catalog& catalog, const CatalogNames& names) {
   if (bound.names().empty() && bound.literals().empty() && bound.time_zone().empty()) return text;
   const std::string_view all = text;
+  HiddenMembers members(all, bound, names);
   std::string out;
   for (std::size_t at = 0; at < all.size();) {
     const std::size_t end = EndOfToken(all, at);
+    if (const auto replacement = members.At(at, end)) {
+      out += replacement->text;
+      at = replacement->end;
+      continue;
+    }
     const TextToken token{
         .before = all.substr(0, at), .text = all.substr(at, end - at), .after = all.substr(end)};
     out += ShownToken(token, bound, catalog, names);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "sql/catalog/names.h"
 
@@ -11,7 +12,10 @@ namespace coterie::sql {
 std::string ShownText(const std::string& text, const catalog::Bindings& bound,
                       const Catalog& catalog, const CatalogNames& names);
 
-/// The same of a column's default or generation expression, as it can follow DEFAULT.
+/// Adds to `name` where `text` uses it. `location`: of the call's or the operator's parse node.
+void NotePlaceOfUse(std::string_view text, int location, catalog::Bindings::Name* name);
+
+/// ShownText of a column's default or generation expression, as it can follow DEFAULT.
 std::string ShownDefault(const Table& table, const catalog::Column& column, const Catalog& catalog,
                          const CatalogNames& names);
 

@@ -119,7 +119,7 @@ class AggregateDefinition {
       if (IsWord(word, "any")) return {};
       COT_ASSIGN(const Oid type, AttributeType(definer_, *attributes_["basetype"]));
       out_.add_arguments()->set_type(type);
-      return RefuseRangeType(type);
+      return {};
     }
     if (statement_.args[1]->integer->ival >= 0)
       return Refuse("0A000", "ordered-set aggregates are not supported");
@@ -127,7 +127,6 @@ class AggregateDefinition {
     if (statement_.args[0]->node_case != COT_NODE(LIST)) return {};
     COT_TRY(ReadParameters(definer_, COT_NODES(statement_.args[0]->list, items), &out_));
     for (const catalog::Argument& parameter : out_.parameters()) {
-      COT_TRY(RefuseRangeType(parameter.type()));
       if (parameter.mode() == "v" && parameter.type() == type_oid::kAny)
         return Refuse("0A000", "aggregates of VARIADIC \"any\" are not supported");
     }
@@ -139,7 +138,7 @@ class AggregateDefinition {
     COT_ASSIGN(const Oid state, AttributeType(definer_, *attributes_[prefix + "stype"]));
     if (state == type_oid::kInternal)
       return Refuse("0A000", "aggregates with a state of type internal are not supported");
-    if (CategoryOf(state) == 'P' && !IsPolymorphic(state) && RefuseRangeType(state))
+    if (CategoryOf(state) == 'P' && !IsPolymorphic(state))
       return Invalid(
           fmt::format("aggregate transition data type cannot be {}", FormatType(state, -1)));
     if (Has("serialfunc") || Has("deserialfunc")) {

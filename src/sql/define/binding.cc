@@ -45,7 +45,7 @@ SqlStatus CheckIndexEntry(const Definer& definer, const Table& table,
       return Refuse("0A000", "a whole row in an index is not supported");
     if (part->type == type_oid::kRecord)
       return Refuse("42P16", "an index expression has pseudo-type record");
-    COT_TRY(definer.CheckOrdered(part->type));
+    if (entry.index->method() == 0) COT_TRY(definer.CheckOrdered(part->type));
   }
   if (!entry.predicate.empty() && !IsImmutable(*entry.predicate[0]))
     return Refuse("42P17", "functions in index predicate must be marked IMMUTABLE");

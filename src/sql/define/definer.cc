@@ -207,8 +207,8 @@ SqlStatus Definer::Save(Relation relation) {
 
 SqlStatus Definer::Store(catalog::Object object) {
   if (object.schema() == kTemporary) {
-    return Refuse("0A000", fmt::format("a temporary {} is not supported",
-                                       WordOfObjectKind(KindOf(object))));
+    return Refuse("0A000",
+                  fmt::format("a temporary {} is not supported", WordOfObjectKind(KindOf(object))));
   }
   if (!IsExtensionMember(object.oid())) return Store<catalog::Object>(std::move(object));
   const ObjectPtr old = catalog_->FindObject(object.oid());

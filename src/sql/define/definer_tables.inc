@@ -114,7 +114,6 @@
 
   // indexes.cc
   Done CreateIndex(const PgQuery__IndexStmt* statement);
-  SqlStatus AddPart(const PgQuery__IndexElem& element, const Table& table, catalog::Index* index);
 
   // alter.cc
   Done AlterTable(const PgQuery__AlterTableStmt* statement);

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "sql/catalog/routines.h"
 #include "sql/define/access_changes.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
+#include "sql/types/function_versions.h"
 
 namespace coterie::sql {
 
@@ -66,6 +68,17 @@ SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, co
                                                &catalog::ForeignKey::table) > 0;
     if (parent != nullptr && !inherited && !has_key(was, key))
       COT_TRY(CheckMayReference(session, *parent, key));
+  }
+  return {};
+}
+
+/// CREATE TABLE AS over a system table can get a type without naming it.
+SqlStatus CheckColumnTypesKnown(const SessionState& session, const catalog::Relation& relation) {
+  if (session.database.host.has_feature(Feature::kSqlMoreBuiltins)) return {};
+  for (const catalog::Column& column : relation.columns()) {
+    if (!IsTypeOfVersion11(column.type())) continue;
+    return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
+                                       FormatType(column.type(), -1)));
   }
   return {};
 }
@@ -161,6 +174,7 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
 
 SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation) {
   const TablePtr old = now.Find(relation->oid());
+  COT_TRY(CheckColumnTypesKnown(session_, *relation));
   const bool replaced = old != nullptr && !relation->has_security() && old->stored.has_security();
   if (old == nullptr || replaced || (created_.contains(relation->oid()) && !grants_))
     CopyRelationSecurity(old.get(), relation);
@@ -209,7 +223,8 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Function* function
   const bool placed = function->extension() == 0 && kind != RoutineKind::kCast;
   COT_TRY(AdmitEntry(now, placed ? function->schema() : 0, AclKind::kRoutine, function));
   if (CurrentActor(session_)->owns_all() || function->extension() != 0) return {};
-  const bool has_body = kind == RoutineKind::kFunction || kind == RoutineKind::kProcedure;
+  const bool has_body = (kind == RoutineKind::kFunction || kind == RoutineKind::kProcedure) &&
+                        !IsConstructor(*function);
   const std::string& language = function->language();
   if (has_body &&
       (old == nullptr || old->body() != function->body() || old->language() != language))
@@ -236,6 +251,8 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Extension* extensi
 }
 
 SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Object* object) {
+  if (object->has_range() && now.FindObject(object->oid()) == nullptr)
+    COT_TRY(CheckTypeUsage(session_, now, object->range().subtype()));
   COT_TRY(AdmitEntry(now, object->schema(), AclKind::kType, object));
   if (KindOf(*object) != ObjectKind::kType && object->has_security())
     object->mutable_security()->clear_acl();

@@ -19,8 +19,8 @@ class DefinitionGuard {
 
   /// Before the statement runs, and before each element of CREATE SCHEMA.
   SqlStatus Authorize(const Node& statement);
-  /// Skips the ownership checks for the rest of the statement, whose further changes are consequences
-  /// of one that was authorized.
+  /// Skips the ownership checks for the rest of the statement, whose further changes are
+  /// consequences of one that was authorized.
   void AllowAll() { authorized_ = true; }
 
   // Before an entry is stored in `now`.

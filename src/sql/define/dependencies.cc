@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/definer.h"
@@ -28,8 +29,10 @@ class Losses {
 
   std::string Of(const Dependency& dependency) const {
     const Oid oid = DefiningType(dependency.object);
-    if (HasObject(before_, oid) && !HasObject(now_, oid))
-      return DescribeObject(oid, before_, names_);
+    if (HasObject(before_, oid) && !HasObject(now_, oid)) {
+      const catalog::Extension* const extension = InstalledExtensionOf(before_, oid);
+      return DescribeObject(extension != nullptr ? extension->oid() : oid, before_, names_);
+    }
     const TablePtr table = dependency.column == 0 ? nullptr : now_.Find(oid);
     const TablePtr was = before_.Find(oid);
     if (table == nullptr || was == nullptr || table == was) return "";

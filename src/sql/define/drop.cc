@@ -13,6 +13,7 @@
 #include "sql/define/statements.h"
 #include "sql/guard.h"
 #include "sql/state/rights.h"
+#include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
 
@@ -75,7 +76,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       session_.Notice("NOTICE", {.state = "00000", .message = message + ", skipping"});
       continue;
     }
-    if (oid < kFirstUserOid && oid != kPublic)
+    if (oid < kFirstExtensionMember && oid != kPublic)
       co_return Refuse("42501", fmt::format("permission denied for {} {}", word, name.back()));
     const TablePtr table = schema ? nullptr : before_->Find(oid);
     const char wanted = word == "table" ? 'r' : word == "sequence" ? 'S' : word[0];
@@ -194,6 +195,7 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
 }
 
 SqlStatus Definer::DropMember(Oid oid, bool cascade) {
+  if (IsExtensionMember(oid)) return {};  // only its extension takes it along
   if (catalog_->tables().contains(oid)) return DropRelation(oid, cascade);
   if (const catalog::Extension* const extension = catalog_->extensions().Get(oid))
     return DropExtension(std::string(extension->name()), false);

@@ -125,8 +125,6 @@ SqlStatus CheckRoutineTypes(const catalog::Function& function) {
   COT_TRY(CheckDetermined(function.result(), function, "result"));
   for (const catalog::Argument& output : function.columns())
     COT_TRY(CheckDetermined(output.type(), function, "result"));
-  for (const catalog::Argument& input : function.arguments())
-    COT_TRY(RefuseRangeType(input.type()));
   if (IsPlpgsql(function)) return {};
   const auto is_pseudo = [](Oid type) { return CategoryOf(type) == 'P' && !IsPolymorphic(type); };
   const Oid result = function.result();

@@ -6,6 +6,7 @@
 
 #include "sql/define/access_changes.h"
 #include "sql/define/definer.h"
+#include "sql/define/objects.h"
 #include "sql/define/routine_lookup.h"
 #include "sql/define/security.h"
 #include "sql/state/key_grants.h"
@@ -65,6 +66,11 @@ SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleI
 }
 
 SqlResult<SecuredEntry> FindOwnedObject(Definer& definer, const PgQuery__AlterOwnerStmt& s) {
+  if (const std::optional<ObjectKind> kind = ObjectKindOf(s.object_type)) {
+    definer.SetTag(TagOfObjectCommand("ALTER", *kind));
+    COT_ASSIGN(const ObjectPtr object, FindObjectToChange(definer, *kind, *s.object));
+    return *FindSecured(definer.current(), object->oid());
+  }
   switch (s.object_type) {
     case PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA: {
       definer.SetTag("ALTER SCHEMA");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/catalog/partition_text.h"
@@ -81,7 +82,9 @@ Violation ViolationOfDetach(const Definer& definer, const catalog::ForeignKey& k
     const auto name = [](const Table& of, std::uint32_t number) {
       return Quoted(of.stored.columns(static_cast<int>(number) - 1).name());
     };
-    equal.push_back(fmt::format("p.{} = c.{}", name(referenced, key.references(i)),
+    const Oid type = referenced.types[key.references(i) - 1];
+    equal.push_back(fmt::format("p.{} {} c.{}", name(referenced, key.references(i)),
+                                EqualityOperatorOf(definer.current(), type),
                                 name(table, key.columns(i))));
   }
   Violation out{.query = fmt::format("SELECT 1 FROM {} AS c JOIN {} AS p ON {} LIMIT 1",

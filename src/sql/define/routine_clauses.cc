@@ -15,6 +15,8 @@
 #include "sql/state/rights.h"
 #include "sql/state/routine_settings.h"
 #include "sql/types/coercion.h"
+#include "sql/types/extensions/extension.h"
+#include "sql/types/ranges/range_types.h"
 #include "sql/types/reals.h"
 
 namespace coterie::sql {
@@ -95,10 +97,8 @@ int PolymorphicFamilyOf(Oid type) {
       type == kAnycompatiblerange || type == kAnycompatiblemultirange) {
     return 2;
   }
-  return IsPolymorphic(type) || type == kAnyrange || type == kAnymultirange ? 1 : 0;
+  return IsPolymorphic(type) ? 1 : 0;
 }
-
-bool IsPolymorphicRange(Oid type) { return !RefuseRangeType(type); }
 
 bool IsOptionOn(const PgQuery__DefElem& option) {
   return option.arg != nullptr && option.arg->node_case == COT_NODE(BOOLEAN) &&
@@ -211,15 +211,6 @@ SqlStatus CheckReplacement(const catalog::Function& old, const catalog::Function
 
 }  // namespace
 
-SqlStatus RefuseRangeType(Oid type) {
-  using namespace type_oid;
-  if (type != kAnyrange && type != kAnymultirange && type != kAnycompatiblerange &&
-      type != kAnycompatiblemultirange) {
-    return {};
-  }
-  return Refuse("0A000", "range types are not supported");
-}
-
 SqlStatus CheckDetermined(Oid result, const catalog::Function& routine, std::string_view what) {
   const int family = PolymorphicFamilyOf(result);
   const auto tells = [&](const catalog::Argument& input) {
@@ -287,6 +278,8 @@ SqlStatus StoreRoutine(Definer& definer, bool replace, catalog::Function* routin
     return Refuse("42723", fmt::format("function \"{}\" already exists with same argument types",
                                        routine->name()));
   }
+  if (IsExtensionMember(old->oid()) || IsConstructor(*old))
+    return Refuse("0A000", fmt::format("replacing the function {} is not supported", old->name()));
   COT_TRY(CheckReplacement(*old, *routine));
   routine->set_oid(old->oid());
   routine->set_comment(old->comment());

@@ -16,8 +16,6 @@ class Definer;
 SqlStatus ReadParameters(Definer& definer, Nodes parameters, catalog::Function* routine);
 /// Error: 42P13, no input parameter tells what the polymorphic type `result` stands for.
 SqlStatus CheckDetermined(Oid result, const catalog::Function& routine, std::string_view what);
-/// Error: 0A000, it is a polymorphic range type.
-SqlStatus RefuseRangeType(Oid type);
 
 /// The options that CREATE and ALTER share. It skips AS and LANGUAGE. Errors: 42601, 42P13, 22023,
 /// 42501, 0A000, and those of settings.

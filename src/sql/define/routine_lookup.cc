@@ -7,10 +7,12 @@
 
 #include "base/feature.h"
 #include "sql/bind/overloads.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
+#include "sql/types/ranges/range_types.h"
 
 namespace coterie::sql {
 
@@ -41,7 +43,10 @@ SqlResult<std::vector<FunctionPtr>> EntriesNamed(Definer& definer,
     if (schemas[0] == 0)
       return Refuse("3F000", fmt::format("schema \"{}\" does not exist", schema));
   }
-  const std::vector<FunctionPtr> all = catalog.FunctionsNamed(name.back());
+  std::vector<FunctionPtr> all = catalog.FunctionsNamed(name.back());
+  // A user's function comes before one of pgcrypto's, and so hides it.
+  std::ranges::sort(
+      all, {}, [](const FunctionPtr& one) { return std::pair(YieldsToUsers(*one), one->oid()); });
   std::vector<FunctionPtr> out;
   for (const Oid schema : schemas) {
     for (const FunctionPtr& one : all) {
@@ -103,20 +108,26 @@ SqlResult<FunctionPtr> FindUserCast(Definer& definer, Nodes types) {
   cast.add_arguments()->set_type(source.type);
   cast.set_result(target.type);
   if (FunctionPtr found = FindSameSignature(definer.current(), cast)) return found;
+  if (const ExtensionCast* const member = FindExtensionCast(source.type, target.type)) {
+    if (FunctionPtr found = definer.current().FindFunction(member->oid)) return found;
+  }
   return Refuse("42704", fmt::format("cast from type {} to type {} does not exist",
                                      definer.NameOf(source.type), definer.NameOf(target.type)));
 }
 
 /// An aggregate's polymorphic types stand for one type that is not known yet. To find its
 /// functions, enums that do not exist take their places: those convert to no other type.
-constexpr Oid kSomeElement = kLastEnum - 1, kSomeCompatible = kLastEnum - 3,
-              kSomeType = kLastEnum - 5;
+constexpr Oid kSomeType = kLastEnum - 5;
 
 Oid StandInFor(Oid type) {
   using namespace type_oid;
   if (type == kAnyarray) return PartnerOf(kSomeElement);
   if (type == kAnycompatiblearray) return PartnerOf(kSomeCompatible);
   if (type == kAnycompatible || type == kAnycompatiblenonarray) return kSomeCompatible;
+  if (type == kAnyrange) return kSomeRange;
+  if (type == kAnymultirange) return MultirangeOf(kSomeRange);
+  if (type == kAnycompatiblerange) return kSomeCompatibleRange;
+  if (type == kAnycompatiblemultirange) return MultirangeOf(kSomeCompatibleRange);
   if (type == kAny) return kSomeType;
   return IsPolymorphic(type) ? kSomeElement : type;
 }
@@ -125,7 +136,8 @@ Oid PolymorphicFor(Oid stand_in, const std::vector<Oid>& given) {
   using namespace type_oid;
   const auto same = std::ranges::find(given, stand_in, StandInFor);
   if (same != given.end()) return *same;
-  for (const Oid type : {kAnyelement, kAnyarray, kAnycompatible, kAnycompatiblearray}) {
+  for (const Oid type : {kAnyelement, kAnyarray, kAnycompatible, kAnycompatiblearray, kAnyrange,
+                         kAnymultirange, kAnycompatiblerange, kAnycompatiblemultirange}) {
     if (StandInFor(type) == stand_in) return type;
   }
   return stand_in;
@@ -171,7 +183,7 @@ SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name) {
 FunctionPtr FindSameSignature(const Catalog& catalog, const catalog::Function& function) {
   const bool cast = KindOf(function) == RoutineKind::kCast;
   for (const FunctionPtr& other : catalog.FunctionsNamed(function.name())) {
-    if (SystemTableOf(*other) == SystemTableOf(function) &&
+    if (!YieldsToUsers(*other) && SystemTableOf(*other) == SystemTableOf(function) &&
         InputTypesOf(*other) == InputTypesOf(function) &&
         (cast ? other->result() == function.result() : other->schema() == function.schema())) {
       return other;
@@ -195,6 +207,8 @@ SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithAr
   std::erase_if(found, [&](const FunctionPtr& one) {
     return !HasWrittenTypes(*one, named, type, call.types);
   });
+  const auto yields = [](const FunctionPtr& one) { return YieldsToUsers(*one); };
+  if (!std::ranges::all_of(found, yields)) std::erase_if(found, yields);
   const std::string shown = definer.names().WithNames(DescribeCall(call));
   if (found.size() == 1) {
     COT_TRY(CheckRoutineKind(*found[0], type, shown));

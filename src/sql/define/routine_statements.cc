@@ -3,10 +3,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/extension_members.h"
 #include "sql/define/definer.h"
 #include "sql/define/routine_clauses.h"
 #include "sql/define/routine_lookup.h"
@@ -30,6 +32,8 @@ std::unexpected<SqlError> IsAggregateFunction(const catalog::Function& function,
 
 /// The code of such a function is found by its name, and has its own options.
 SqlStatus RefuseExtensionMember(const catalog::Function& function) {
+  if (IsConstructor(function))
+    return Refuse("0A000", "altering the constructor of a range type is not supported");
   if (function.extension() == 0) return {};
   return Refuse("0A000", fmt::format("altering {}, a function of an extension, is not supported",
                                      function.name()));
@@ -87,6 +91,16 @@ SqlStatus CommentOnRoutine(Definer& definer, const Node& statement) {
   return definer.Store(std::move(routine));
 }
 
+/// DROP FUNCTION IF EXISTS digest succeeded in earlier releases beside pgcrypto.
+bool NamesOnlyYieldingMembers(const Definer& definer, const Node& object,
+                              const SqlResult<FunctionPtr>& found) {
+  if (found) return YieldsToUsers(**found);
+  if (!found.error().Is("42725")) return false;
+  const std::string_view name = LastWord(COT_NODES(object.object_with_args, objname));
+  return std::ranges::all_of(definer.current().FunctionsNamed(name),
+                             [](const FunctionPtr& one) { return YieldsToUsers(*one); });
+}
+
 SqlStatus DropRoutines(Definer& definer, const Node& statement) {
   const PgQuery__DropStmt& s = *statement.drop_stmt;
   definer.SetTag(fmt::format("DROP {}", KeywordOfRoutine(s.remove_type)));
@@ -94,6 +108,7 @@ SqlStatus DropRoutines(Definer& definer, const Node& statement) {
   for (const Node* object : COT_NODES(&s, objects)) {
     const SqlResult<FunctionPtr> found = FindRoutine(definer, *object, s.remove_type);
     const std::string_view state = found ? "" : found.error().state;
+    if (s.missing_ok && NamesOnlyYieldingMembers(definer, *object, found)) continue;
     // A built-in function of that name (0A000) is none that could be dropped.
     if (s.missing_ok &&
         (state == "42883" || state == "42704" || state == "3F000" || state == "0A000")) {
@@ -112,8 +127,14 @@ SqlStatus DropRoutines(Definer& definer, const Node& statement) {
     const auto& extensions = definer.current().extensions();
     if (const auto extension = extensions.find(routine->extension());
         extension != extensions.end()) {
-      return Refuse("2BP01", fmt::format("cannot drop function {} because extension {} requires it",
-                                         routine->name(), extension->second.name()));
+      return Refuse("2BP01", fmt::format("cannot drop {} because extension {} requires it",
+                                         DescribeRoutine(*routine, definer.names()),
+                                         extension->second.name()));
+    }
+    if (IsConstructor(*routine)) {
+      return Refuse("2BP01", fmt::format("cannot drop {} because type {} requires it",
+                                         DescribeRoutine(*routine, definer.names()),
+                                         definer.NameOf(routine->result())));
     }
     COT_TRY(definer.Forget(oid));
   }

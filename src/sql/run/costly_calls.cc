@@ -11,6 +11,8 @@
 #include "runtime/scope.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
+#include "sql/types/extensions/passwords.h"
+#include "sql/types/jsonpath/jsonpath.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -124,6 +126,11 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
   if (e.kind == Expr::Kind::kCast) return total >= kCostlyValueBytes.value();
   const Function& function = *e.call.function;
   if (function.volatility == 'v') return false;
+  if (function.oid == kCryptFunction) return true;
+  if (function.arguments.size() > 1 && function.arguments[1] == type_oid::kJsonpath &&
+      arguments[1].is_text() && IsCostlyJsonpath(arguments[1].text(), total)) {
+    return true;
+  }
   if (total >= kCostlyValueBytes.value() || largest * second >= kCostlyBytesProduct)
     return std::ranges::count(kCheapFunctions, function.name) == 0;
   if (e.type == type_oid::kNumeric) return IsCostlyArithmetic(e.call, arguments);

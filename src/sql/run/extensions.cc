@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sql/run/execution.h"
+#include "sql/run/text_search.h"
 #include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
@@ -61,6 +62,8 @@ runtime::Task<SqlResult<Datum>> TimeBasedUuid(Row, Execution* x) {
   co_return UuidOfVersion(std::move(bytes), 1);
 }
 
+}  // namespace
+
 std::span<const SessionFunction> UuidOsspFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> all = {
@@ -83,21 +86,13 @@ std::span<const SessionFunction> UuidOsspFunctions() {
   return all;
 }
 
-}  // namespace
-
-std::span<const BuiltInExtension> BuiltInExtensions() {
-  static const BuiltInExtension all[] = {
-      {"pgcrypto", "1.3", "cryptographic functions", "gen_random_uuid", {}},
-      {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", "uuid_generate_v4",
-       UuidOsspFunctions()},
-  };
-  return all;
-}
-
-const SessionFunction* FindExtensionFunction(std::string_view name) {
-  for (const BuiltInExtension& extension : BuiltInExtensions()) {
-    const auto found = std::ranges::find(extension.functions, name, &SessionFunction::name);
-    if (found != extension.functions.end()) return &*found;
+const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry) {
+  for (const auto list : {UuidOsspFunctions, TrigramSessionFunctions}) {
+    for (const SessionFunction& one : list()) {
+      if (one.name == entry.name() &&
+          std::ranges::equal(one.arguments, entry.arguments(), {}, {}, &catalog::Argument::type))
+        return &one;
+    }
   }
   return nullptr;
 }

@@ -1,23 +1,18 @@
 #pragma once
 
 #include <span>
-#include <string_view>
 
-#include "sql/plan/expression.h"
+#include "coterie/sql.pb.h"
+#include "sql/run/session_function.h"
+
+// The functions of extensions that need the session.
 
 namespace coterie::sql {
 
-/// An extension that is built in. CREATE EXTENSION enters its functions into the catalog.
-struct BuiltInExtension {
-  std::string_view name;
-  std::string_view version;
-  std::string_view comment;
-  std::string_view random_uuid;                ///< its name for gen_random_uuid
-  std::span<const SessionFunction> functions;  ///< the others
-};
-std::span<const BuiltInExtension> BuiltInExtensions();
+/// All of uuid-ossp but uuid_generate_v4, which is gen_random_uuid.
+std::span<const SessionFunction> UuidOsspFunctions();
 
-/// Among the `functions` of all extensions; null: there is none of that name.
-const SessionFunction* FindExtensionFunction(std::string_view name);
+/// What runs an extension's function that types/ does not have. Null: it is gen_random_uuid.
+const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry);
 
 }  // namespace coterie::sql

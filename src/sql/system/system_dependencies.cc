@@ -1,16 +1,20 @@
 // pg_depend and pg_rewrite. pg_dump orders a dump by them, and learns from them which sequences
 // belong to serial and identity columns.
+#include <set>
 #include <vector>
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/dependencies.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/routines.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/view_definitions.h"
+#include "sql/types/arrays.h"
 #include "sql/types/enums.h"
+#include "sql/types/inverted/operator_classes.h"
 
 namespace coterie::sql {
 
@@ -85,12 +89,32 @@ class DependencyRows {
   void AddExtension(const catalog::Extension& extension) {
     if (extension.schema() != kPgCatalog)
       Add({kPgExtension, extension.oid()}, {kPgNamespace, extension.schema()});
+    std::set<Oid> families;
+    for (const Oid member : MemberOids(extension.name())) {
+      Add({SystemTableOfObject(member), member}, {kPgExtension, extension.oid()}, kExtension);
+      if (const OperatorClass* const one = FindOperatorClass(member)) families.insert(one->family);
+    }
+    constexpr Oid kOfOperatorFamilies = 2753;
+    for (const Oid family : families)
+      Add({kOfOperatorFamilies, family}, {kPgExtension, extension.oid()}, kExtension);
+  }
+
+  void AddCatalogObject(const catalog::Object& object) {
+    const ObjectAddress self{SystemTableOf(KindOf(object)), object.oid()};
+    Add(self, {kPgNamespace, object.schema()});
+    if (KindOf(object) == ObjectKind::kType) {
+      Add({kPgType, ArrayTypeOf(object.oid())}, self, kInternal);
+    }
+    for (const Dependency& one : DependenciesOf(object))
+      AddObject(self, one.object, one.automatic ? kInternal : kNormal);
   }
 
   void AddFunction(const catalog::Function& function) {
     const ObjectAddress self{SystemTableOf(function), function.oid()};
     if (KindOf(function) != RoutineKind::kCast) Add(self, {kPgNamespace, function.schema()});
-    if (function.extension() != 0) Add(self, {kPgExtension, function.extension()}, kExtension);
+    if (function.extension() != 0 && !IsExtensionMember(function.oid()))
+      Add(self, {kPgExtension, function.extension()}, kExtension);
+    if (IsConstructor(function)) return AddObject(self, function.result(), kInternal);
     for (const Dependency& one : DependenciesOf(function)) AddListed(self, one);
     for (const catalog::Argument& argument : function.arguments()) {
       if (argument.has_bindings()) continue;
@@ -111,15 +135,16 @@ class DependencyRows {
                {"deptype", Letter(static_cast<char>(type))}});
   }
 
-  /// On a relation, an index, a function or a type, unless it is built in.
+  Oid SystemTableOfObject(Oid oid) const {
+    if (catalog_.Find(oid) != nullptr || catalog_.FindIndex(oid).index != nullptr) return kPgClass;
+    if (const FunctionPtr function = catalog_.FindFunction(oid)) return SystemTableOf(*function);
+    const ObjectPtr object = catalog_.FindObject(oid);
+    return object != nullptr ? SystemTableOf(KindOf(*object)) : kPgType;
+  }
+
+  /// On an object of any kind, unless it is built in.
   void AddObject(ObjectAddress from, Oid oid, DependencyType type = kNormal) {
-    if (oid < kFirstUserOid) return;
-    const bool relation = catalog_.Find(oid) != nullptr || catalog_.FindIndex(oid).index != nullptr;
-    const FunctionPtr function = catalog_.FindFunction(oid);
-    const Oid table = relation              ? kPgClass
-                      : function != nullptr ? SystemTableOf(*function)
-                                            : kPgType;
-    Add(from, {table, oid}, type);
+    if (oid >= kFirstExtensionMember) Add(from, {SystemTableOfObject(oid), oid}, type);
   }
 
   void AddListed(ObjectAddress from, const Dependency& one) {
@@ -149,8 +174,10 @@ class DependencyRows {
       case PartKind::kWhole:
         break;
       case PartKind::kColumn:
-        if (stored.columns(one.at).type() == one.object)
+        if (EntryOfMember(stored.columns(one.at).type()) == one.object ||
+            stored.columns(one.at).collation() == one.object) {
           return {kPgClass, table.oid(), static_cast<std::uint32_t>(one.at) + 1};
+        }
         [[fallthrough]];  // the expression of a generated column
       case PartKind::kDefault:
         return {kPgAttrdef, DefaultOid(table.oid(), one.at)};
@@ -258,6 +285,7 @@ void FillDepend(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, extension] : catalog.extensions()) all.AddExtension(extension);
   for (const auto& [oid, type] : catalog.enums()) all.AddType(oid, type->schema());
   for (const auto& [oid, type] : catalog.domains()) all.AddDomain(*type);
+  for (const auto& [oid, object] : catalog.objects()) all.AddCatalogObject(*object);
   for (const auto& [oid, function] : catalog.functions()) all.AddFunction(*function);
 }
 

@@ -56,7 +56,9 @@ Function ListedFunction(Oid oid, std::string_view name, std::span<const Oid> arg
 }
 
 Oid LanguageOf(const catalog::Function& function) {
-  if (KindOf(function) == RoutineKind::kAggregate) return kLanguageInternal;
+  if (KindOf(function) == RoutineKind::kAggregate || IsConstructor(function))
+    return kLanguageInternal;
+  if (function.extension() != 0) return kLanguageC;
   return IsPlpgsql(function) ? kLanguagePlpgsql : kLanguageSql;
 }
 
@@ -90,7 +92,9 @@ void AddUserFunction(const catalog::Function& function, const Catalog& catalog, 
     if (!input.default_text().empty())
       defaults.push_back(ParameterDefaultText(function, input, catalog, names));
   }
-  const float cost = function.cost() != 0 ? function.cost() : aggregate ? 1 : kDefaultRoutineCost;
+  const bool is_compiled = LanguageOf(function) < kLanguageSql;
+  const float usual_cost = is_compiled ? 1 : kDefaultRoutineCost;
+  const float cost = function.cost() != 0 ? function.cost() : usual_cost;
   const float count = function.rows() != 0 ? function.rows() : kDefaultRoutineRows;
   rows.Add({{"oid", Number(function.oid())},
             {"proname", Text(function.name())},
@@ -113,6 +117,7 @@ void AddUserFunction(const catalog::Function& function, const Catalog& catalog, 
             {"prosrc", Text(aggregate ? "aggregate_dummy" : std::string_view(function.body()))},
             {"proacl", AclOf(function.security(), x)}});
   SetParameterColumns(function, rows);
+  if (LanguageOf(function) == kLanguageC) rows.Set({{"prosrc", Text(function.name())}});
   if (!defaults.empty())
     rows.Set({{"proargdefaults", Datum(fmt::format("{}", fmt::join(defaults, ", ")))}});
   if (!function.standard_body().empty())
@@ -132,11 +137,12 @@ void FillRoutines(const Catalog& catalog, Execution& x, Rows& rows) {
     AddBuiltInFunction(ListedFunction(one.oid, one.name, {&one.argument, 1}, one.result), 'f',
                        rows);
   }
-  Function suppress = ListedFunction(kSuppressRedundantUpdates,
-                                     "suppress_redundant_updates_trigger", {}, type_oid::kTrigger);
-  suppress.volatility = 'v';
-  suppress.strict = true;
-  AddBuiltInFunction(suppress, 'f', rows);
+  for (const auto& [oid, name] : kBuiltInTriggers) {
+    Function trigger = ListedFunction(oid, name, {}, type_oid::kTrigger);
+    trigger.volatility = 'v';
+    trigger.strict = true;
+    AddBuiltInFunction(trigger, 'f', rows);
+  }
   for (const auto& [oid, function] : catalog.functions()) {
     if (IsRoutine(*function)) AddUserFunction(*function, catalog, x, rows);
   }
@@ -194,12 +200,13 @@ void FillUserOperators(const Catalog& catalog, Execution& x, Rows& rows) {
 void FillUserCasts(const Catalog& catalog, Execution&, Rows& rows) {
   for (const auto& [oid, function] : catalog.functions()) {
     if (KindOf(*function) != RoutineKind::kCast) continue;
+    const char without_function = function->extension() != 0 ? 'b' : 'i';
     rows.Add({{"oid", Number(oid)},
               {"castsource", Number(function->arguments(0).type())},
               {"casttarget", Number(function->result())},
               {"castfunc", Number(function->implementation())},
               {"castcontext", Letter(function->cast_context()[0])},
-              {"castmethod", Letter(function->implementation() == 0 ? 'i' : 'f')}});
+              {"castmethod", Letter(function->implementation() == 0 ? without_function : 'f')}});
   }
 }
 
