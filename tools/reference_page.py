@@ -19,4 +19,4 @@ def generate(name: str, make: Callable[[str], str]) -> None:
         path.parent.mkdir(exist_ok=True)
         path.write_text(text)
     elif not path.exists() or path.read_text() != text:
-        sys.exit(f"{path.relative_to(ROOT)} is out of date; run tools/doc_{name}.py --write")
+        sys.exit(f"{path.relative_to(ROOT)} is out of date; run tools/doc_{name.replace('-', '_')}.py --write")
