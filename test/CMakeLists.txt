@@ -112,7 +112,7 @@ coterie_script_test(jdbc_software_packages redis_software/packages.py LABEL long
 coterie_script_test(jdbc_software_long jdbc_software.py LABEL long ARGS ${binary})
 set_tests_properties(jdbc_software_packages PROPERTIES FIXTURES_SETUP jdbc_software)
 set_tests_properties(jdbc_software_long PROPERTIES FIXTURES_REQUIRED jdbc_software)
-foreach(folder libraries mlflow superset)
+foreach(folder libraries mlflow node superset)
   coterie_script_test(postgres_${folder}_packages redis_software/packages.py LABEL long
                       ARGS ${CMAKE_BINARY_DIR}/postgres_applications/${folder} ${CMAKE_CURRENT_SOURCE_DIR}/postgres_applications/${folder})
   set_tests_properties(postgres_${folder}_packages PROPERTIES FIXTURES_SETUP postgres_applications)

@@ -3,6 +3,7 @@
 
 They need PL/pgSQL, triggers, composite types, row security, and migrations that mix DDL and writes in one transaction."""
 
+import re
 import sys
 
 from demo_cluster import BINARY, HERE, claim, main, run, wait_for
@@ -12,6 +13,7 @@ from software import fetched
 SOURCES = HERE / "postgres_applications"
 PACKAGES = BINARY.parent / "postgres_applications"
 NO_TELEMETRY = {"DO_NOT_TRACK": "true", "MLFLOW_DISABLE_TELEMETRY": "true", "SCARF_ANALYTICS": "false", "LANGSMITH_TRACING": "false"}
+NODE_MODULES = {**NO_TELEMETRY, "NODE_PATH": str(PACKAGES / "node/javascript/node_modules")}
 
 
 def new_database(demo, name, scheme="postgresql"):
@@ -48,6 +50,31 @@ def graphile_worker_runs_jobs(demo):
     claim_finished(done.out)
 
 
+def pg_boss_runs_jobs(demo):
+    fetched(["javascript"], PACKAGES / "node")
+    done = run("node", SOURCES / "node/pg_boss_jobs.js", *new_database(demo, "boss"), timeout=900, environment=NODE_MODULES)
+    claim(done.code == 0, "pg_boss_jobs.js succeeds", done)
+    claim_finished(done.out)
+
+
+def drizzle_kit_pushes_only_changes(demo):
+    fetched(["javascript"], PACKAGES / "node")
+    first, second, third = new_database(demo, "drizzle")
+
+    def push(url, **environment):
+        done = run("node", f"{NODE_MODULES['NODE_PATH']}/drizzle-kit/bin.cjs", "push", "--verbose", "--dialect", "postgresql", "--url", url,
+                   "--schema", SOURCES / "node/drizzle_schema.js", timeout=900, environment={**NODE_MODULES, **environment})
+        claim(done.code == 0, "drizzle-kit push succeeds", done)
+        return done.out
+
+    claim("Changes applied" in (output := push(first)), "the first push creates the schema", output)
+    claim("No changes detected" in (output := push(second)), "the second push finds no changes", output)
+    output = push(third, REVISED="1")
+    claim("Changes applied" in output and len(re.findall(r"(?:ALTER|CREATE|DROP) .*;", output)) == 2,
+          "a revised schema adds a column and an index, and nothing else", output)
+    claim("No changes detected" in (output := push(first, REVISED="1")), "the revised schema is then unchanged", output)
+
+
 def langgraph_stores_memories(demo):
     claim_finished(python("libraries", SOURCES / "libraries/langgraph_store.py", *new_database(demo, "langgraph")))
 
@@ -70,5 +97,5 @@ def superset_serves_dashboards(demo):
 
 
 if __name__ == "__main__":
-    main(procrastinate_runs_jobs, graphile_worker_runs_jobs, langgraph_stores_memories, mlflow_tracks_runs, superset_serves_dashboards,
-         cluster=SqlCluster())
+    main(procrastinate_runs_jobs, graphile_worker_runs_jobs, pg_boss_runs_jobs, drizzle_kit_pushes_only_changes,
+         langgraph_stores_memories, mlflow_tracks_runs, superset_serves_dashboards, cluster=SqlCluster())

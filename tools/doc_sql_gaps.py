@@ -32,12 +32,13 @@ SELECT typname, format('SELECT NULL::%s', oid::regtype) FROM pg_type
 WHERE typnamespace = 'pg_catalog'::regnamespace AND typtype IN ('b', 'r', 'm') AND typcategory NOT IN ('A', 'Z') AND typname <> 'gtsvector'"""
 SAMPLE = """
 CREATE FUNCTION pg_temp.sample(type oid) RETURNS text RETURN CASE
-  WHEN type::regtype::text ~ 'multirange$' AND type::regtype::text ~ '^any' THEN 'NULL::int4multirange'
+  WHEN type::regtype::text ~ '^any.*multirange$' THEN 'NULL::int4multirange'
   WHEN type::regtype::text ~ '^any.*range$' THEN 'NULL::int4range'
   WHEN type::regtype::text ~ '^any(compatible)?array$' THEN 'NULL::int[]'
   WHEN type = 'anyenum'::regtype THEN 'NULL::sample_enum'
   WHEN type::regtype::text ~ '^any' THEN 'NULL::int'
   WHEN type = '"any"'::regtype THEN 'NULL::text'
+  WHEN type = 'aclitem[]'::regtype THEN '(SELECT relacl FROM pg_class)'
   WHEN type = 'record'::regtype THEN '(SELECT ROW(1))'
   WHEN type IN ('pg_attribute'::regtype, 'pg_type'::regtype) THEN format('(SELECT t FROM %s t)', type::regtype)
   ELSE format('NULL::%s', type::regtype) END"""

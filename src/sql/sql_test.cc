@@ -253,9 +253,11 @@ TEST(Sql, UnreadClausesAreRefused) {
   db.Ask("CREATE TABLE t (id int PRIMARY KEY, a int[])");
   const std::pair<std::string_view, std::string_view> kClauses[] = {
       {"INSERT INTO t VALUES (1) ON CONFLICT (id text_ops) DO NOTHING", "operator class"},
-      {"SELECT * FROM t JOIN t u USING (id) AS j", "USING (...) AS"},
-      {"SELECT * FROM t TABLESAMPLE SYSTEM (1)", "TABLESAMPLE"},
-      {"SELECT * INTO u FROM t", "SELECT INTO"}};
+      {"SELECT xmlelement(name a)", "XML"},
+      {"SELECT '(1,2)'::point", "point"},
+      {"SELECT xmin FROM t", "xmin"},
+      {"UPDATE t SET a = NULL RETURNING xmax", "xmax"},
+      {"SELECT ctid FROM pg_class", "ctid"}};
   for (const auto& [text, name] : kClauses) {
     const Seen seen = db.Ask(text);
     EXPECT_EQ(seen.state, "0A000") << text;

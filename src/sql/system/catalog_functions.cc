@@ -13,6 +13,7 @@
 #include "sql/system/system_rows.h"
 #include "sql/system/view_definitions.h"
 #include "sql/types/calls.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -27,7 +28,9 @@ SqlResult<Datum> FormatTypeOf(Arguments arguments, Execution& x) {
   if (type == 0) return Datum::Text("-");
   const std::int32_t modifier =
       arguments[1].is_null() ? -1 : static_cast<std::int32_t>(arguments[1].integer());
-  if (FindType(type) != nullptr) return Datum::Text(FormatType(type, modifier));
+  // Without quotes it would mean bit(1).
+  if (type == type_oid::kBit && modifier == -1 && !arguments[1].is_null()) return Text("\"bit\"");
+  if (FindType(type) != nullptr && !IsExtensionMember(type)) return Datum::Text(FormatType(type, modifier));
   const std::string own = x.call.style.names->NameOf(type_oid::kRegtype, type);
   return Datum::Text(own.empty() ? "???" : own);
 }
@@ -74,15 +77,13 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   const std::int64_t column = arguments.size() > 1 ? arguments[1].integer() : 0;
   const bool pretty = arguments.size() > 2 && arguments[2].boolean();
   const catalog::Index index = ShownIndex(*found.table, *found.index, catalog, *x.context()->names);
-  if (column == 0) return Datum::Text(DefinitionOf(catalog, *found.table, index, pretty));
+  if (column == 0) return Datum::Text(DefinitionOf(*x.context()->names, *found.table, index, pretty));
   if (column < 0 || column > index.parts_size() + index.include_size()) return Datum();
   if (column > index.parts_size()) {
     const std::uint32_t included = index.include(static_cast<int>(column) - index.parts_size() - 1);
     return Datum(Quoted(found.table->stored.columns(static_cast<int>(included) - 1).name()));
   }
-  catalog::IndexPart part = index.parts(static_cast<int>(column) - 1);
-  part.set_descending(false);
-  return Datum::Text(PartOf(*found.table, part));
+  return Datum::Text(PartOf(*found.table, index.parts(static_cast<int>(column) - 1)));
 }
 
 SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
@@ -102,7 +103,7 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
   if (table == nullptr) return Datum();
   for (const catalog::Index& index : table->stored.indexes()) {
     if (index.constraint() && index.constraint_oid() == oid)
-      return Datum::Text(ConstraintOf(*table, index));
+      return Datum::Text(ConstraintOf(names, *table, ShownIndex(*table, index, catalog, names)));
   }
   for (const catalog::Check& check : table->stored.checks()) {
     if (check.oid() != oid) continue;

@@ -155,7 +155,7 @@ void FillIndexes(const Catalog& catalog, Execution& x, Rows& rows) {
       rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
                 {"tablename", Text(table->name())},
                 {"indexname", Text(index.name())},
-                {"indexdef", Text(DefinitionOf(catalog, *table, shown))}});
+                {"indexdef", Text(DefinitionOf(*x.context()->names, *table, shown))}});
     }
   }
 }
