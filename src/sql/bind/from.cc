@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collations.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/system_columns.h"
@@ -198,9 +199,8 @@ FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
     const catalog::Column& column = table->stored.columns(i);
     const std::string_view called = context_->names->ColumnName(*table, i);
     if (called.empty()) continue;
-    source.columns.push_back({.name = std::string(called),
-                              .value = Expr::Slot(source.places.first + i, column.type(),
-                                                  column.modifier(), column.name())});
+    source.columns.push_back(
+        {.name = std::string(called), .value = ColumnSlot(source.places.first + i, column)});
   }
   ++reads_[table->oid()];
   auto item = std::make_unique<FromItem>();
@@ -250,7 +250,9 @@ std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const Tabl
                                                ColumnId first) {
   std::map<Oid, logical::IndexForm> forms;
   for (const catalog::Index& index : table->stored.indexes()) {
-    const auto is_column = [](const catalog::IndexPart& part) { return part.column() != 0; };
+    const auto is_column = [](const catalog::IndexPart& part) {
+      return part.column() != 0 && !part.has_sort_key();
+    };
     if (index.predicate().empty() && std::ranges::all_of(index.parts(), is_column)) continue;
     if (IsBuilding(index)) continue;
     const BindingScope scope(session, BindingsOf(index));
@@ -331,6 +333,7 @@ SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias
     source.columns.push_back(
         {.name = column.name,
          .value = Expr::Slot(columns.back(), type, column.modifier, column.name)});
+    source.columns.back().value->collation = Derivation::Implicit(column.collation);
   }
   COT_TRY(Rename(&source, alias));
   auto item = std::make_unique<FromItem>();

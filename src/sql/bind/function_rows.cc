@@ -154,8 +154,6 @@ class FunctionRowsBinder {
       if (column.type_name->setof)
         return Refuse("42P16",
                       fmt::format("column \"{}\" cannot be declared SETOF", column.colname));
-      if (column.coll_clause != nullptr)
-        COT_TRY(CheckCollation(COT_NODES(column.coll_clause, collname)));
       COT_ASSIGN(const TypeRef type, binder_.FindTypeOf(*column.type_name));
       if (std::ranges::count(fields, column.colname, &Field::name) > 0) {
         return Refuse("42701",
@@ -166,7 +164,10 @@ class FunctionRowsBinder {
         return Refuse("42P16", fmt::format("column \"{}\" has pseudo-type {}", column.colname,
                                            FormatType(type.type, -1)));
       }
-      fields.push_back({.name = column.colname, .type = type.type, .modifier = type.modifier});
+      COT_ASSIGN(
+          const Oid collation,
+          binder_.FindCollation(column.coll_clause, IsCollatable(type.type) ? type.type : 0));
+      fields.push_back({column.colname, type.type, type.modifier, collation});
     }
     return std::make_shared<const RowShape>(std::move(fields));
   }
@@ -195,8 +196,10 @@ class FunctionRowsBinder {
     }
     RoutineCall routine = *value.routine;
     for (const Field& field : call->shape->fields())
-      routine.columns.push_back(
-          {.name = field.name, .type = field.type, .modifier = field.modifier});
+      routine.columns.push_back({.name = field.name,
+                                 .type = field.type,
+                                 .modifier = field.modifier,
+                                 .collation = field.collation});
     call->value = MakeRoutineCall(std::move(routine), value.arguments);
     return {};
   }
@@ -254,17 +257,20 @@ class FunctionRowsBinder {
   SqlResult<FromItemPtr> Scan() {
     Source source{.name = calls_.front().name};
     source.places.first = binder_.ids_->size();
-    const auto add = [&](const std::string& name, Oid type, std::int32_t modifier) {
+    const auto add = [&](const std::string& name, Oid type, std::int32_t modifier,
+                         Oid collation = 0) {
       source.columns.push_back(
           {.name = name, .value = Expr::Slot(binder_.NewPlace(), type, modifier, name)});
+      source.columns.back().value->collation = Derivation::Implicit(collation);
     };
     for (const Call& call : calls_) {
       if (call.shape == nullptr) {
-        add(ColumnNameOf(call), call.value->type, -1);
+        add(ColumnNameOf(call), call.value->type, -1, DerivationOf(*call.value).stored());
         source.columns.back().value->name = call.name;
         continue;
       }
-      for (const Field& field : call.shape->fields()) add(field.name, field.type, field.modifier);
+      for (const Field& field : call.shape->fields())
+        add(field.name, field.type, field.modifier, field.collation);
     }
     if (range_.ordinality) add("ordinality", type_oid::kInt8, -1);
     source.places.count = binder_.ids_->size() - source.places.first;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/collations.h"
 #include "sql/bind/system_columns.h"
 #include "sql/bind/type_binders.h"
 #include "sql/types/type.h"
@@ -72,8 +73,7 @@ std::vector<ExprPtr> WholeRowColumns(const Source& source) {
   for (int i = 0; i < table->stored.columns_size(); ++i) {
     const catalog::Column& column = table->stored.columns(i);
     if (column.dropped()) continue;
-    out.push_back(
-        Expr::Slot(source.places.first + i, column.type(), column.modifier(), column.name()));
+    out.push_back(ColumnSlot(source.places.first + i, column));
   }
   return out;
 }

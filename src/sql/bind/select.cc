@@ -301,6 +301,7 @@ SqlStatus Binder::SettleTargets(std::vector<Target>* targets, std::span<const Oi
 Column Binder::Describe(const Target& target) const {
   const Expr& value = *target.value;
   Column out{.name = target.name, .type = TypeOf(value), .modifier = value.modifier};
+  out.collation = DerivationOf(value).stored();
   if (value.kind != Kind::kSlot || value.place.depth != 0) return out;
   for (const Source& source : level_->sources) {
     const int at = value.place.slot - source.places.first;

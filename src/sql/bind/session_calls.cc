@@ -73,6 +73,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   ExprPtr out = MakeSessionCall(*found, std::move(*arguments), session_);
   if (found->set) out->location = location;
   calls_redis_ = calls_redis_ || found->on_keys;
+  calls_routines_ = calls_routines_ || found->runs_queries;
   if (IsVolatile(*out)) ++volatiles_;
   return out;
 }

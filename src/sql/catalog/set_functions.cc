@@ -10,7 +10,6 @@
 #include "sql/catalog/names.h"
 #include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
-#include "sql/types/extensions/extension.h"
 #include "sql/types/function_parameters.h"
 #include "sql/types/keywords.h"
 #include "sql/types/names.h"
@@ -108,18 +107,12 @@ COT_SQL(ListAclEntries, "aclexplode") {
   return RecordSet(kAclExplode, std::move(rows));
 }
 
-/// The OUT parameters of a function of the tables or of an extension.
+/// The OUT parameters of a function of the tables.
 std::vector<RecordField> OutputFieldsOf(Oid function) {
   std::vector<RecordField> out;
   for (const BuiltInParameter& one : BuiltInParametersOf(function)) {
     if (!one.is_input()) out.push_back({.name = one.name, .type = one.type});
   }
-  if (!IsExtensionMember(function)) return out;
-  const ExtensionDefinition* const extension = ExtensionOfMember(function);
-  if (extension == nullptr) return out;
-  const auto member = std::ranges::find(extension->functions, function, &ExtensionFunction::oid);
-  if (member == extension->functions.end()) return out;
-  for (const Field& one : member->outputs) out.push_back({.name = one.name, .type = one.type});
   return out;
 }
 

@@ -29,6 +29,7 @@ struct SessionFunction {
   bool on_keys = false;
   bool set = false;          ///< it returns an Array of all its rows, each of type `result`
   bool is_volatile = false;  ///< `call` has effects, or changes within a statement; `ask` always is
+  bool runs_queries = false;      ///< `ask` runs nested statements, as a user's function does
   std::vector<Output> outputs{};  ///< the fields of a record result: see SessionRecord
   // One of these.
   SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;

@@ -30,7 +30,8 @@ SqlResult<Datum> FormatTypeOf(Arguments arguments, Execution& x) {
       arguments[1].is_null() ? -1 : static_cast<std::int32_t>(arguments[1].integer());
   // Without quotes it would mean bit(1).
   if (type == type_oid::kBit && modifier == -1 && !arguments[1].is_null()) return Text("\"bit\"");
-  if (FindType(type) != nullptr && !IsExtensionMember(type)) return Datum::Text(FormatType(type, modifier));
+  if (FindType(type) != nullptr && !IsExtensionMember(type))
+    return Datum::Text(FormatType(type, modifier));
   const std::string own = x.call.style.names->NameOf(type_oid::kRegtype, type);
   return Datum::Text(own.empty() ? "???" : own);
 }
@@ -77,7 +78,8 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   const std::int64_t column = arguments.size() > 1 ? arguments[1].integer() : 0;
   const bool pretty = arguments.size() > 2 && arguments[2].boolean();
   const catalog::Index index = ShownIndex(*found.table, *found.index, catalog, *x.context()->names);
-  if (column == 0) return Datum::Text(DefinitionOf(*x.context()->names, *found.table, index, pretty));
+  if (column == 0)
+    return Datum::Text(DefinitionOf(*x.context()->names, *found.table, index, pretty));
   if (column < 0 || column > index.parts_size() + index.include_size()) return Datum();
   if (column > index.parts_size()) {
     const std::uint32_t included = index.include(static_cast<int>(column) - index.parts_size() - 1);
