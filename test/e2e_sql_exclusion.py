@@ -57,7 +57,8 @@ def large_and_prepared_writers_are_waited_for(demo):
         expect(first, "CREATE TABLE lone (id int PRIMARY KEY, during int4range, EXCLUDE USING gist (during WITH &&))")
         expect(second, "SET lock_timeout = '200ms'")
         # So little memory makes the transaction flush its writes.
-        expect(first, "BEGIN", "SET LOCAL work_mem = '64kB'", "INSERT INTO lone SELECT g, int4range(10 * g, 10 * g + 5) FROM generate_series(1, 1500) g")
+        expect(first, "BEGIN", "SET LOCAL work_mem = '64kB'",
+               "INSERT INTO lone SELECT g, int4range(10 * g, 10 * g + 5) FROM generate_series(1, 1500) g")
         expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "55P03"))
         expect(first, "COMMIT", "BEGIN", "INSERT INTO lone VALUES (-1, '[-20,-10)')", "PREPARE TRANSACTION 'booked'")
         expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "23P01"), "RESET lock_timeout")
@@ -72,7 +73,8 @@ def checks_and_searches_read_few_rows(demo):
         return ask(admin, f"EXPLAIN (ANALYZE, FORMAT JSON) {text}")[0][0][0]["Rows Read"]
 
     with session(demo, "n3") as admin:
-        expect(admin, f"INSERT INTO booking SELECT 7, 0, 0, {minutes('10 * g', '10 * g + 5')} FROM generate_series(1000, 2500) g", "ANALYZE")
+        expect(admin, f"INSERT INTO booking SELECT 7, 0, 0, {minutes('10 * g', '10 * g + 5')} FROM generate_series(1000, 2500) g",
+               "ANALYZE")
         for text, most in ((f"INSERT INTO booking VALUES (7, 0, 0, {minutes(20005, 20010)})", 4),
                            ("INSERT INTO lone VALUES (2000, '[7005,7010)')", 4),
                            ("UPDATE lone SET during = '[7006,7009)' WHERE id = 2000", 6),

@@ -9,6 +9,7 @@
 
 #include "base/status.h"
 #include "sql/catalog/built_in_types.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/listed_functions.h"
 #include "sql/catalog/routines.h"
@@ -236,6 +237,7 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
     return HeldEnum(value.place(), value.label());
   }
   if (IsSearchRegType(reg_type)) return ShownSearchObjectName(*this, reg_type, object);
+  if (reg_type == type_oid::kRegcollation) return object == 0 ? "" : CollationName(*this, object);
   if (reg_type == kRegnamespace) return Quoted(catalog_->SchemaName(object));
   if (reg_type == kRegrole && roles != nullptr) return roles->NameOfRole(object);
   if (reg_type == kRegrole) return object == kPostgresRole ? "postgres" : "";
@@ -318,6 +320,7 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   if (reg_type == type_oid::kRegprocedure) return LookUpProcedure(text);
   COT_ASSIGN(const std::vector<std::string> name, SplitName(text));
   if (IsSearchRegType(reg_type)) return FindSearchObject(*this, SearchKindOf(reg_type), name);
+  if (reg_type == type_oid::kRegcollation) return LookUpCollation(*this, name);
   if (reg_type == kRegnamespace) {
     if (const Oid schema = catalog_->SchemaOf(name.back())) return schema;
     return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name.back()));

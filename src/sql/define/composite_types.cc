@@ -54,8 +54,9 @@ SqlStatus TypeDefiner::SetAttributeType(const PgQuery__ColumnDef& definition, in
   catalog::Column& column = *type->mutable_columns(at);
   COT_TRY(CheckColumnType(column.name(), member.type));
   COT_TRY(CheckMember(*type, member.type));
-  if (definition.coll_clause != nullptr)
-    COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), member.type));
+  COT_ASSIGN(const Oid collation,
+             definer_.NewBinder().FindCollation(definition.coll_clause, member.type));
+  column.set_collation(collation);
   column.set_type(member.type);
   column.set_modifier(member.modifier);
   return {};

@@ -5,7 +5,9 @@
 
 #include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/exclusion.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
 #include "sql/define/exclusion.h"
 #include "sql/define/table_commands.h"
@@ -146,12 +148,17 @@ Violation ViolationOf(const catalog::Column& column, const catalog::Relation& ta
 
 Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& table,
                       const std::string& name, const catalog::Relation& parent,
-                      const std::string& parent_name) {
+                      const std::string& parent_name, const Catalog& catalog) {
   std::string joined, nulls, any;
   for (int i = 0; i < key.columns_size(); ++i) {
     const std::string from = Quoted(table.columns(static_cast<int>(key.columns(i)) - 1).name());
     const std::string to = Quoted(parent.columns(static_cast<int>(key.references(i)) - 1).name());
-    joined += fmt::format("{}p.{} = c.{}", joined.empty() ? "" : " AND ", to, from);
+    joined += fmt::format(
+        "{}p.{} {} c.{}", joined.empty() ? "" : " AND ", to,
+        EqualityOperatorOf(catalog, parent.columns(static_cast<int>(key.references(i)) - 1).type()),
+        from);
+    joined += ReferenceCollateClause(catalog, table.columns(static_cast<int>(key.columns(i)) - 1),
+                                     parent.columns(static_cast<int>(key.references(i)) - 1));
     nulls += fmt::format("c.{} IS NOT NULL AND ", from);
     any += fmt::format("{}c.{} IS NOT NULL", i == 0 ? "" : " OR ", from);
   }
@@ -185,7 +192,8 @@ std::string Definer::FreeName(const Relation& table, std::string_view columns,
 Violation Definer::ViolationOfKey(const catalog::ForeignKey& key, const Relation& table,
                                   const Relation& referenced) const {
   return ViolationOf(key, table, OnlyNameOf(table), referenced,
-                     referenced.has_partition_key() ? NameOf(referenced) : OnlyNameOf(referenced));
+                     referenced.has_partition_key() ? NameOf(referenced) : OnlyNameOf(referenced),
+                     *catalog_);
 }
 
 SqlStatus Definer::CheckOrdered(Oid type) const {
@@ -444,7 +452,7 @@ SqlStatus Definer::CheckComparable(const catalog::ForeignKey& key, const Relatio
     };
     // Equality alone would allow a fraction to refer to an integer.
     const Oid own = BaseType(from.type(), &types), theirs = BaseType(to.type(), &types);
-    const bool narrows = is_integer(theirs) && !is_integer(own);
+    const bool narrows = (is_integer(theirs) && !is_integer(own)) || theirs == type_oid::kCitext;
     if (own == theirs || (!narrows && ResolveOperator("=", theirs, own))) continue;
     return Refuse("42804", fmt::format("foreign key constraint cannot be implemented: key columns "
                                        "\"{}\" and \"{}\" are of incompatible types",

@@ -1,4 +1,5 @@
 #include "sql/define/exclusion.h"
+#include "base/contains.h"
 
 #include <fmt/format.h>
 
@@ -53,7 +54,7 @@ SqlStatus SetExclusionOperators(const Definer& definer, const Table& table, cata
     part.set_exclusion_operator_oid(oid);
     const OperatorClass* const used = OperatorClassOf(table, part);
     const std::string shown = fmt::format("operator {0}({1},{1})", name, definer.NameOf(type));
-    if (std::ranges::contains(kOneSided, name)) {
+    if (Contains(kOneSided, name)) {
       return std::unexpected(
           SqlError{.state = "42809",
                    .message = shown + " is not commutative",

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "base/contains.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/type_nesting.h"
@@ -28,7 +29,7 @@ class RangeAttributes {
                                            "canonical", "subtype_diff",    "multirange_type_name"};
     for (const Node* const node : written) {
       const PgQuery__DefElem& one = *node->def_elem;
-      if (!std::ranges::contains(kKnown, std::string_view(one.defname)))
+      if (!Contains(kKnown, std::string_view(one.defname)))
         return Refuse("42601", fmt::format("type attribute \"{}\" not recognized", one.defname));
       if (!all_.emplace(one.defname, &one).second)
         return Refuse("42601", "conflicting or redundant options");
@@ -113,7 +114,11 @@ SqlResult<catalog::RangeType> ReadRangeType(Definer& definer, const RangeAttribu
     if (CategoryOf(ElementOf(subtype) != 0 ? ElementOf(subtype) : subtype) != 'S')
       return Refuse("42809", "range collation specified but subtype does not support collation");
     COT_TRY(CheckCollation(name, subtype));
-    out.set_collation(FindBuiltInCollation(LastWord(name)));
+    out.set_collation(FindBuiltInCollation(LastWord(name))->oid);
+  }
+  if (attributes.NameOf("collation").empty() &&
+      !IsLegacyCollation(CollationOfType(definer.current(), subtype))) {
+    return Refuse("0A000", "a range over a domain with this collation is not supported");
   }
   if (!attributes.NameOf("canonical").empty())
     return Refuse("42P17", "cannot specify a canonical function without a pre-created shell type");

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "coterie/sql.pb.h"
+#include "sql/catalog/catalog.h"
 #include "sql/error.h"
 
 namespace coterie::sql {
@@ -19,7 +20,7 @@ Violation ViolationOf(const catalog::Check& check, const catalog::Relation& tabl
 /// `parent`: that the key refers to.
 Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& table,
                       const std::string& name, const catalog::Relation& parent,
-                      const std::string& parent_name);
+                      const std::string& parent_name, const Catalog& catalog);
 /// Of NOT NULL.
 Violation ViolationOf(const catalog::Column& column, const catalog::Relation& table,
                       const std::string& name);

@@ -160,7 +160,7 @@ class DeferredRun {
     if (data.event != TriggerEvent::kInsert) data.old_row = &old_row;
     if (data.event != TriggerEvent::kDelete) data.new_row = &new_row;
     FunctionPtr function = x_.session.catalog->FindFunction(data.trigger->function());
-    if (function == nullptr && data.trigger->function() != kSuppressRedundantUpdates)
+    if (function == nullptr && !HasBuiltInFunction(*data.trigger))
       co_return SqlStatus();  // an earlier event has dropped it with its triggers
     COT_CO_TRY(co_await FireTrigger(&x_, std::move(function), &data));
     co_return SqlStatus();

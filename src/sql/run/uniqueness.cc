@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/contains.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
@@ -220,8 +221,7 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
     co_return std::string(other.row_key);
   }
   for (const Entry& entry : record.entries) {
-    if (!IsExclusion(*entry.index) ||
-        (!arbiters->empty() && !std::ranges::contains(*arbiters, entry.index)))
+    if (!IsExclusion(*entry.index) || (!arbiters->empty() && !Contains(*arbiters, entry.index)))
       continue;
     ExclusionEntry wanted{.key = entry.key, .value = entry.value};
     COT_CO_ASSIGN(std::optional<std::string> key,

@@ -3,11 +3,11 @@
 #include <map>
 #include <string>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_security.h"
-#include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 #include "sql/types/type_io.h"
@@ -43,7 +43,7 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
             {"typtypmod", Number(-1)},
             {"typalign", Letter(IsComposite(type) && kind != 'p' ? 'd' : 'i')},
             {"typstorage", Letter(length == -1 ? 'x' : 'p')},
-            {"typcollation", Number(CategoryOf(type) == 'S' ? 100 : 0)}});
+            {"typcollation", Number(ShownCollation(type, 0))}});
   if (known == nullptr || IsComposite(type)) return;
   rows.Set({{"typalign", Letter(known->alignment)},
             {"typstorage", Letter(known->storage)},
@@ -69,11 +69,11 @@ template <class Entry>
 void AddUserType(const Catalog& catalog, const Entry& entry, Oid type, char kind,
                  const Execution& x, Rows& rows) {
   const Datum owner = OwnerOid(entry.security(), x);
-  AddTypeRow(ArrayTypeOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()),
+  AddTypeRow(PartnerOf(type), NameOfArrayType(catalog, entry.schema(), entry.name()),
              entry.schema(), owner, 'b', rows);
   rows.Set({{"typelem", Number(type)}});
   AddTypeRow(type, entry.name(), entry.schema(), owner, kind, rows);
-  rows.Set({{"typarray", Number(ArrayTypeOf(type))}});
+  rows.Set({{"typarray", Number(PartnerOf(type))}});
 }
 
 void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
@@ -89,8 +89,8 @@ void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
     rows.Set({{"typacl", AclOf(type->security(), x)}});
   }
   for (const auto& [oid, type] : catalog.objects()) {
-    if (KindOf(*type) != ObjectKind::kType) continue;
-    AddUserType(catalog, *type, oid, IsRange(oid) ? 'r' : IsMultirange(oid) ? 'm' : 'b', x, rows);
+    if (!type->has_range()) continue;
+    AddUserType(catalog, *type, oid, IsRange(oid) ? 'r' : 'm', x, rows);
     rows.Set({{"typacl", AclOf(type->security(), x)}});
   }
   for (const auto& [oid, domain] : catalog.domains()) {
@@ -100,6 +100,7 @@ void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
               {"typbasetype", Number(domain->base())},
               {"typtypmod", Number(domain->modifier())},
               {"typndims", Number(!IsDomain(domain->base()) && CategoryOf(oid) == 'A' ? 1 : 0)}});
+    if (domain->collation() != 0) rows.Set({{"typcollation", Number(domain->collation())}});
     if (domain->default_text().empty()) continue;
     const Datum shown(AsOperand(
         ShownText(domain->default_text(), domain->bindings(), catalog, *x.context()->names)));

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "base/contains.h"
 #include "sql/types/inverted/key_scheme.h"
 #include "sql/types/names.h"
 #include "sql/types/ranges/positions.h"
@@ -66,7 +67,7 @@ TEST(RangeLocks, ConflictExactlyIfTheSpansOverlap) {
   }
   const auto meets = [](const SpanLocks& a, const SpanLocks& b) {
     return std::ranges::any_of(a.exclusive, [&](const PositionCell& cell) {
-      return std::ranges::contains(b.exclusive, cell) || std::ranges::contains(b.shared, cell);
+      return coterie::Contains(b.exclusive, cell) || coterie::Contains(b.shared, cell);
     });
   };
   for (const auto& [a, of_a] : all) {
