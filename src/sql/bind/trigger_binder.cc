@@ -54,7 +54,7 @@ SqlResult<TriggerBinder::When> TriggerBinder::BindWhen(Binder& binder, const Tab
 SqlResult<TableRules::Trigger> TriggerBinder::Bind(SessionState& session, const TablePtr& table,
                                                    const catalog::Trigger& trigger) {
   TableRules::Trigger out{.stored = &trigger};
-  if (trigger.function() != kSuppressRedundantUpdates) {
+  if (!HasBuiltInFunction(trigger)) {
     out.function = session.catalog->FindFunction(trigger.function());
     // The trigger of a temporary table does not keep other sessions from dropping its function.
     if (out.function == nullptr)

@@ -19,8 +19,20 @@ inline constexpr std::uint32_t kTiming = kRow | kBefore | kInstead;
 /// What fires a trigger. Each has the value of its bit in the trigger's type.
 enum class TriggerEvent : std::uint8_t { kInsert = 4, kDelete = 8, kUpdate = 16, kTruncate = 32 };
 
-/// The OID of suppress_redundant_updates_trigger(), which is built in.
-inline constexpr Oid kSuppressRedundantUpdates = 1291;
+/// The trigger functions that are built in.
+inline constexpr Oid kSuppressRedundantUpdates = 1291, kTsvectorUpdate = 3752,
+                     kTsvectorUpdateByColumn = 3753;
+struct BuiltInTrigger {
+  Oid oid;
+  std::string_view name;
+};
+inline constexpr BuiltInTrigger kBuiltInTriggers[] = {
+    {kSuppressRedundantUpdates, "suppress_redundant_updates_trigger"},
+    {kTsvectorUpdate, "tsvector_update_trigger"},
+    {kTsvectorUpdateByColumn, "tsvector_update_trigger_column"}};
+inline bool HasBuiltInFunction(const catalog::Trigger& trigger) {
+  return trigger.function() < kFirstUserOid;
+}
 
 inline bool IsForRows(const catalog::Trigger& trigger) {
   return (trigger.type() & trigger_type::kRow) != 0;

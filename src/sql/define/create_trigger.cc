@@ -148,9 +148,9 @@ SqlResult<Oid> FindTriggerFunction(const Definer& definer, Nodes written) {
   std::vector<std::string> name;
   name.reserve(written.size());
   for (const Node* word : written) name.emplace_back(WordOf(word));
-  if (name.back() == "suppress_redundant_updates_trigger" &&
-      (name.size() == 1 || name[name.size() - 2] == "pg_catalog")) {
-    return kSuppressRedundantUpdates;
+  for (const auto& [oid, built_in] : kBuiltInTriggers) {
+    if (name.back() == built_in && (name.size() == 1 || name[name.size() - 2] == "pg_catalog"))
+      return oid;
   }
   const CatalogNames names = definer.names();
   const std::vector<Oid>& path = definer.session().SearchPath();

@@ -59,7 +59,7 @@ RowChanger::RowChanger(const WriteCommand& command, Checks checks, Execution& ex
 
 void RowChanger::Arm(Member* member) {
   if (member->rules->triggers.empty()) return;
-  std::vector<int> updated = command_.updated;
+  std::vector<int>& updated = member->updated = command_.updated;
   if (member->columns != nullptr) {
     for (int& column : updated) column = member->columns->Down(column);
   }
@@ -252,10 +252,10 @@ Task<SqlResult<bool>> RowChanger::FireBefore(Member* member, TriggerEvent event,
   }
   for (std::size_t i = 0; new_row != nullptr && i < rules.generated.size(); ++i)
     (*new_row)[static_cast<std::size_t>(rules.generated[i].first)] = Datum();
-  COT_CO_ASSIGN(
-      const bool proceeds,
-      co_await FireTriggers(&x_, &member->before[IndexOf(event)],
-                            {.table = rules.table, .event = event, .old_row = old_row}, new_row));
+  TriggerData data{
+      .table = rules.table, .event = event, .old_row = old_row, .updated = member->updated};
+  COT_CO_ASSIGN(const bool proceeds, co_await FireTriggers(&x_, &member->before[IndexOf(event)],
+                                                           std::move(data), new_row));
   COT_CO_TRY(CheckStillFits(*rules.table));
   co_return proceeds;
 }

@@ -80,8 +80,9 @@ class RowChanger {
     std::array<TriggerList, 3> before{};
     std::array<TriggerList, 3> after{};
     std::array<std::optional<std::size_t>, 3> sources{};  ///< of its AFTER events
-    bool queues_rows = false;  ///< it has AFTER triggers, so all its rows are events
-    bool interleaves = false;  ///< a BEFORE trigger may look at the rows that were written so far
+    std::vector<int> updated{};  ///< its columns that an UPDATE sets, if it has triggers
+    bool queues_rows = false;    ///< it has AFTER triggers, so all its rows are events
+    bool interleaves = false;    ///< a BEFORE trigger may look at the rows that were written so far
   };
   /// All that comes before a new row is stored. `*row` then has the columns of the result, which
   /// is null if the row is skipped.

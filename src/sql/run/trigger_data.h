@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 
 #include "sql/catalog/triggers.h"
 
@@ -14,8 +15,9 @@ struct TriggerData {
   const catalog::Trigger* trigger = nullptr;
   TablePtr table{};
   TriggerEvent event{};
-  const Row* old_row = nullptr;  ///< null: OLD is NULL
-  const Row* new_row = nullptr;  ///< null: NEW is NULL
+  const Row* old_row = nullptr;    ///< null: OLD is NULL
+  const Row* new_row = nullptr;    ///< null: NEW is NULL
+  std::span<const int> updated{};  ///< for a BEFORE ROW trigger, the columns that an UPDATE sets
   // The rows of the trigger's transition tables; null: it has no such table.
   std::shared_ptr<RowStore> old_table{};
   std::shared_ptr<RowStore> new_table{};

@@ -7,6 +7,7 @@
 #include "sql/catalog/row_types.h"
 #include "sql/plpgsql/plpgsql.h"
 #include "sql/run/spill_file.h"
+#include "sql/run/text_search.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -94,7 +95,9 @@ Task<SqlResult<bool>> PassesWhen(Execution* execution, const TableRules::Trigger
 Task<SqlResult<Datum>> FireTrigger(Execution* execution, FunctionPtr function,
                                    const TriggerData* data) {
   if (execution->Count(8)) COT_CO_TRY(co_await execution->Rest());
-  if (function == nullptr) co_return SuppressRedundantUpdate(*data);
+  if (data->trigger->function() == kSuppressRedundantUpdates)
+    co_return SuppressRedundantUpdate(*data);
+  if (function == nullptr) co_return co_await UpdateTsvectorColumn(execution, data);
   int& depth = execution->session.trigger_depth;
   const ScopedAssign deeper(depth, depth + 1);
   co_return co_await plpgsql::CallTrigger(execution, std::move(function), data);

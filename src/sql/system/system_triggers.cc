@@ -96,7 +96,10 @@ std::string ShownTriggerCondition(const catalog::Trigger& trigger, const Catalog
 
 std::string ShownTriggerCall(const catalog::Trigger& trigger, const Catalog& catalog,
                              const CatalogNames& names) {
-  std::string name = "suppress_redundant_updates_trigger";
+  std::string name;
+  for (const auto& [oid, built_in] : kBuiltInTriggers) {
+    if (oid == trigger.function()) name = built_in;
+  }
   if (const FunctionPtr function = catalog.FindFunction(trigger.function())) {
     name = Quoted(function->name());
     if (!names.MayMean({function->name()}, *function))

@@ -50,16 +50,14 @@ struct BuiltInSearchTables {
   std::map<Oid, SearchConfiguration> configurations;
 
   BuiltInSearchTables() {
-    dictionary_rows.push_back({kSimpleDictionary, "simple",
-                               "simple dictionary: just lower case and check for stopword"});
+    dictionary_rows.push_back({kSimpleDictionary, "simple"});
     dictionaries[kSimpleDictionary] = {.oid = kSimpleDictionary};
     dictionaries[kUnaccentDictionary] = {kUnaccentDictionary, kUnaccentTemplate};
     for (const StemmedLanguage& one : kStemmedLanguages) AddStemmer(one);
-    configuration_rows.push_back({kSimpleConfiguration, "simple", "simple configuration"});
+    configuration_rows.push_back({kSimpleConfiguration, "simple"});
     AddConfiguration({"simple", kSimpleConfiguration, kSimpleDictionary, kSimpleDictionary});
     for (const StemmedLanguage& one : kStemmedLanguages) {
-      configuration_rows.push_back({one.configuration, std::string(one.name),
-                                    fmt::format("configuration for {} language", one.name)});
+      configuration_rows.push_back({one.configuration, std::string(one.name)});
       AddConfiguration(one);
     }
   }
@@ -69,9 +67,8 @@ struct BuiltInSearchTables {
     dictionaries[one.dictionary] = {one.dictionary, kSnowballTemplate, one.name, stop_words};
     std::string options = fmt::format("language = '{}'", one.name);
     if (stop_words != nullptr) options += fmt::format(", stopwords = '{}'", one.name);
-    dictionary_rows.push_back({one.dictionary, fmt::format("{}_stem", one.name),
-                               fmt::format("snowball stemmer for {} language", one.name),
-                               std::move(options)});
+    dictionary_rows.push_back(
+        {one.dictionary, fmt::format("{}_stem", one.name), std::move(options)});
   }
 
   void AddConfiguration(const StemmedLanguage& one) {
@@ -100,10 +97,10 @@ std::span<const BuiltInSearchObject> BuiltInObjectsOfRegType(Oid reg_type) {
 }
 
 std::unexpected<SqlError> NeedsServerFile(std::string_view what, std::string_view name) {
-  return std::unexpected(SqlError{
-      .state = state::kNotSupported,
-      .message = fmt::format("text search {} \"{}\" is not supported", what, name),
-      .detail = "It needs a file on the server."});
+  return std::unexpected(
+      SqlError{.state = state::kNotSupported,
+               .message = fmt::format("text search {} \"{}\" is not supported", what, name),
+               .detail = "It needs a file on the server."});
 }
 
 SqlStatus SetStemmerLanguage(std::string_view written, SearchDictionary& out) {
@@ -174,12 +171,11 @@ std::span<const BuiltInSearchObject> BuiltInSearchDictionaries() {
 }
 
 std::span<const BuiltInSearchObject> BuiltInSearchTemplates() {
-  static const BuiltInSearchObject kTemplates[] = {
-      {kSimpleTemplate, "simple", "simple dictionary: just lower case and check for stopword"},
-      {kSynonymTemplate, "synonym", "synonym dictionary: replace word by its synonym"},
-      {kIspellTemplate, "ispell", "ispell dictionary"},
-      {kThesaurusTemplate, "thesaurus", "thesaurus dictionary: phrase by phrase substitution"},
-      {kSnowballTemplate, "snowball", "snowball stemmer"}};
+  static const BuiltInSearchObject kTemplates[] = {{kSimpleTemplate, "simple"},
+                                                   {kSynonymTemplate, "synonym"},
+                                                   {kIspellTemplate, "ispell"},
+                                                   {kThesaurusTemplate, "thesaurus"},
+                                                   {kSnowballTemplate, "snowball"}};
   return kTemplates;
 }
 
@@ -189,10 +185,10 @@ SqlResult<Oid> FindBuiltInSearchObject(Oid reg_type, std::string_view name) {
   for (const BuiltInSearchObject& one : BuiltInObjectsOfRegType(reg_type)) {
     if (IsWord(bare, one.name)) return one.oid;
   }
-  return Refuse(state::kNoObject,
-                fmt::format("text search {} \"{}\" does not exist",
-                            reg_type == type_oid::kRegconfig ? "configuration" : "dictionary",
-                            name));
+  return Refuse(
+      state::kNoObject,
+      fmt::format("text search {} \"{}\" does not exist",
+                  reg_type == type_oid::kRegconfig ? "configuration" : "dictionary", name));
 }
 
 std::string BuiltInSearchObjectName(Oid reg_type, Oid object) {

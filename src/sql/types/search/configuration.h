@@ -52,7 +52,6 @@ SqlResult<SearchDictionary> MakeSearchDictionary(Oid oid, Oid template_oid,
 struct BuiltInSearchObject {
   Oid oid;
   std::string name;
-  std::string comment;
   std::string options{};  ///< of a dictionary, as pg_ts_dict shows them
 };
 std::span<const BuiltInSearchObject> BuiltInSearchConfigurations();

@@ -34,7 +34,8 @@ SqlResult<unsigned> WantedJsonPieces(std::string_view flags) {
   };
   if (KindOfJson(flags) == '{')
     return Refuse(state::kBadParameter, "wrong flag type, only arrays and scalars are allowed");
-  const std::string list = KindOfJson(flags) == '[' ? std::string(flags) : fmt::format("[{}]", flags);
+  const std::string list =
+      KindOfJson(flags) == '[' ? std::string(flags) : fmt::format("[{}]", flags);
   unsigned wanted = 0;
   for (JsonWalk walk(list); walk.Next();) {
     if (KindOfJson(walk.value()) != '"') return invalid("flag array element is not a string");

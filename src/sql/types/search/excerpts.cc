@@ -81,8 +81,9 @@ bool MarkedDocument::IsPoorEnd(std::int64_t i) const {
   constexpr TokenType kPoor[] = {kScientific,      kVersion,  kDecimal, kSignedInteger,
                                  kUnsignedInteger, kProtocol, kEntity};
   const Token& token = items_[i].token;
-  return !IsShownHit(i) && (!CountsAsWord(token.type) || std::ranges::count(kPoor, token.type) > 0 ||
-                            std::ssize(token.text) <= options_.short_word_bytes);
+  return !IsShownHit(i) &&
+         (!CountsAsWord(token.type) || std::ranges::count(kPoor, token.type) > 0 ||
+          std::ssize(token.text) <= options_.short_word_bytes);
 }
 
 Excerpt MarkedDocument::FirstWords(Excerpt part, std::int64_t words) const {

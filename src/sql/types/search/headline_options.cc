@@ -90,12 +90,13 @@ SqlResult<HeadlineOptions> ReadHeadlineOptions(std::string_view text) {
       return Refuse(state::kSyntax, fmt::format("invalid parameter list format: \"{}\"", text));
     COT_TRY(SetHeadlineOption(*name, std::move(*value), out));
   }
-  const char* const problem = out.highlights_all               ? nullptr
-                              : out.words_min >= out.words_max ? "MinWords should be less than MaxWords"
-                              : out.words_min <= 0             ? "MinWords should be positive"
-                              : out.short_word_bytes < 0       ? "ShortWord should be >= 0"
-                              : out.fragments_max < 0          ? "MaxFragments should be >= 0"
-                                                               : nullptr;
+  const char* const problem = out.highlights_all ? nullptr
+                              : out.words_min >= out.words_max
+                                  ? "MinWords should be less than MaxWords"
+                              : out.words_min <= 0       ? "MinWords should be positive"
+                              : out.short_word_bytes < 0 ? "ShortWord should be >= 0"
+                              : out.fragments_max < 0    ? "MaxFragments should be >= 0"
+                                                         : nullptr;
   if (problem != nullptr) return Refuse(state::kBadParameter, problem);
   return out;
 }

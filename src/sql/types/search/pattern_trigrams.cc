@@ -225,7 +225,8 @@ KeyQuery TrigramsOfLike(std::string_view pattern) {
 }
 
 KeyQuery TrigramsOfRegex(std::string_view pattern, bool folds) {
-  return pattern.size() > kAnalyzedBytesMax ? KeyQuery::All() : RegexTrigrams(pattern, folds).Read();
+  return pattern.size() > kAnalyzedBytesMax ? KeyQuery::All()
+                                            : RegexTrigrams(pattern, folds).Read();
 }
 
 }  // namespace coterie::sql::fts

@@ -11,8 +11,8 @@ namespace coterie::sql::fts {
 
 /// For LIKE and ILIKE.
 KeyQuery TrigramsOfLike(std::string_view pattern);
-/// For ~ and, if `folds`, ~*. It gives KeyQuery::All() for a pattern with any syntax that it does not
-/// know.
+/// For ~ and, if `folds`, ~*. It gives KeyQuery::All() for a pattern with any syntax that it does
+/// not know.
 KeyQuery TrigramsOfRegex(std::string_view pattern, bool folds);
 
 }  // namespace coterie::sql::fts

@@ -40,7 +40,8 @@ SqlResult<RankWeights> TakeRankWeights(Arguments& a) {
 
 double WordCountOf(const Tsvector& vector) {
   std::size_t words = 0;
-  for (std::size_t i = 0; i < vector.size(); ++i) words += std::max<std::size_t>(vector[i].count(), 1);
+  for (std::size_t i = 0; i < vector.size(); ++i)
+    words += std::max<std::size_t>(vector[i].count(), 1);
   return static_cast<double>(words);
 }
 
@@ -220,7 +221,8 @@ class CoverRanker final : public QueryMatcher {
   }
   bool Locate(std::size_t i, std::vector<std::int64_t>& positions) override {
     const std::vector<std::size_t>& hits = hits_of_node_[i];
-    for (auto hit = std::ranges::lower_bound(hits, first_); hit != hits.end() && *hit <= last_; ++hit) {
+    for (auto hit = std::ranges::lower_bound(hits, first_); hit != hits.end() && *hit <= last_;
+         ++hit) {
       const int number = hits_[*hit].number();
       if (positions.empty() || positions.back() != number) positions.push_back(number);
       budget().Spend(1);

@@ -121,12 +121,12 @@ class Tokenizer {
   std::size_t url_host_end_ = 0;
   std::size_t url_end_ = 0;  // above `at_`: the host or the path of a URL comes next
 
-  Labels labels_;                     // those that were scanned last
-  std::size_t hosts_end_ = 0;         // of the last series of host names joined by '@'
-  std::size_t hosts_left_ = 0;        // in that series behind `hosts_counted_`
-  std::size_t hosts_counted_ = 0;     // the offset of one of its '@'
-  std::size_t no_path_until_ = 0;     // no path goes on behind a slash before this offset
-  bool has_comment_end_ = true;       // false: there is no "-->" in the rest of the text
+  Labels labels_;                  // those that were scanned last
+  std::size_t hosts_end_ = 0;      // of the last series of host names joined by '@'
+  std::size_t hosts_left_ = 0;     // in that series behind `hosts_counted_`
+  std::size_t hosts_counted_ = 0;  // the offset of one of its '@'
+  std::size_t no_path_until_ = 0;  // no path goes on behind a slash before this offset
+  bool has_comment_end_ = true;    // false: there is no "-->" in the rest of the text
 };
 
 }  // namespace coterie::sql::fts

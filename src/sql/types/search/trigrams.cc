@@ -89,7 +89,9 @@ class SimilarityWindow {
     float best = SimilarityOfCounts(common_, wanted_.size(), distinct_);
     std::size_t common = common_, distinct = distinct_;
     // No later start can be better once too few wanted trigrams are left.
-    const auto may_improve = [&] { return SimilarityOfCounts(common, wanted_.size(), common) > best; };
+    const auto may_improve = [&] {
+      return SimilarityOfCounts(common, wanted_.size(), common) > best;
+    };
     for (std::size_t i = start_; i < items_.size() && may_improve() && budget_.Spend(1); ++i) {
       const Item item = items_[i];
       const float similarity = SimilarityOfCounts(common, wanted_.size(), distinct);

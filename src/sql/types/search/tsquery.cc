@@ -78,8 +78,8 @@ void TsqueryBuilder::Apply(NodeKind kind, int distance) {
     Append({.kind = kind,
             .number = static_cast<std::uint16_t>(is_phrase ? between : 0),
             .link = *left.first});
-    left = is_phrase ? Operand{left.first, left.words_before, right.words_after}
-                     : Operand{left.first};
+    left =
+        is_phrase ? Operand{left.first, left.words_before, right.words_after} : Operand{left.first};
   } else if (right.first) {
     left = {right.first, is_phrase ? between : right.words_before, right.words_after};
   } else if (left.first) {

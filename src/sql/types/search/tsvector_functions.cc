@@ -26,8 +26,8 @@ std::vector<bool> ListedLexemes(const Tsvector& vector, std::span<const Datum> t
 SqlResult<unsigned> WeightOfArgument(const Datum& letter) {
   const auto c = static_cast<char>(letter.integer());
   if (const auto weight = WeightOfLetter(c)) return *weight;
-  return Refuse(state::kBadParameter, fmt::format("unrecognized weight: \"{}\"",
-                                                  ToText(type_oid::kChar, letter, {})));
+  return Refuse(state::kBadParameter,
+                fmt::format("unrecognized weight: \"{}\"", ToText(type_oid::kChar, letter, {})));
 }
 
 int LastPositionOf(const Tsvector& vector) {

@@ -36,7 +36,8 @@ std::optional<std::string> WithoutAccents(std::string_view text) {
     if ((text[at] & 0xc0) != 0xc0) continue;
     const std::string_view character = FirstCharacterOf(text.substr(at));
     const std::uint32_t code = CodePointOf(character);
-    const auto* const rule = std::ranges::lower_bound(kAccentRules, code, {}, &AccentRule::character);
+    const auto* const rule =
+        std::ranges::lower_bound(kAccentRules, code, {}, &AccentRule::character);
     if (rule == std::end(kAccentRules) || rule->character != code) continue;
     out.append(text.substr(copied, at - copied)).append(rule->replacement);
     copied = at + character.size();
@@ -51,14 +52,15 @@ std::optional<std::string> WithoutAccents(std::string_view text) {
 ExtensionDefinition UnaccentExtension() {
   using namespace type_oid;
   using Kind = ExtensionObject::Kind;
-  return {.name = "unaccent",
-          .version = "1.1",
-          .comment = "text search dictionary that removes accents",
-          .functions = {{kUnaccentOids + 2, "unaccent", {kRegdictionary, kText}, kText,
-                         fts::CallUnaccent, 's'},
-                        {kUnaccentOids + 3, "unaccent", {kText}, kText, fts::CallUnaccent, 's'}},
-          .objects = {{kUnaccentTemplate, Kind::kTemplate, "unaccent"},
-                      {kUnaccentDictionary, Kind::kDictionary, "unaccent"}}};
+  return {
+      .name = "unaccent",
+      .version = "1.1",
+      .comment = "text search dictionary that removes accents",
+      .functions =
+          {{kUnaccentOids + 2, "unaccent", {kRegdictionary, kText}, kText, fts::CallUnaccent, 's'},
+           {kUnaccentOids + 3, "unaccent", {kText}, kText, fts::CallUnaccent, 's'}},
+      .objects = {{kUnaccentTemplate, Kind::kTemplate, "unaccent"},
+                  {kUnaccentDictionary, Kind::kDictionary, "unaccent"}}};
 }
 
 }  // namespace coterie::sql
