@@ -54,7 +54,7 @@ SqlStatus SetExclusionOperators(const Definer& definer, const Table& table, cata
     part.set_exclusion_operator_oid(oid);
     const OperatorClass* const used = OperatorClassOf(table, part);
     const std::string shown = fmt::format("operator {0}({1},{1})", name, definer.NameOf(type));
-    if (Contains(kOneSided, name)) {
+    if (RangeContains(kOneSided, name)) {
       return std::unexpected(
           SqlError{.state = "42809",
                    .message = shown + " is not commutative",

@@ -29,7 +29,7 @@ class RangeAttributes {
                                            "canonical", "subtype_diff",    "multirange_type_name"};
     for (const Node* const node : written) {
       const PgQuery__DefElem& one = *node->def_elem;
-      if (!Contains(kKnown, std::string_view(one.defname)))
+      if (!RangeContains(kKnown, std::string_view(one.defname)))
         return Refuse("42601", fmt::format("type attribute \"{}\" not recognized", one.defname));
       if (!all_.emplace(one.defname, &one).second)
         return Refuse("42601", "conflicting or redundant options");

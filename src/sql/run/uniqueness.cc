@@ -221,7 +221,8 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
     co_return std::string(other.row_key);
   }
   for (const Entry& entry : record.entries) {
-    if (!IsExclusion(*entry.index) || (!arbiters->empty() && !Contains(*arbiters, entry.index)))
+    if (!IsExclusion(*entry.index) ||
+        (!arbiters->empty() && !RangeContains(*arbiters, entry.index)))
       continue;
     ExclusionEntry wanted{.key = entry.key, .value = entry.value};
     COT_CO_ASSIGN(std::optional<std::string> key,

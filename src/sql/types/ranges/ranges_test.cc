@@ -67,7 +67,7 @@ TEST(RangeLocks, ConflictExactlyIfTheSpansOverlap) {
   }
   const auto meets = [](const SpanLocks& a, const SpanLocks& b) {
     return std::ranges::any_of(a.exclusive, [&](const PositionCell& cell) {
-      return coterie::Contains(b.exclusive, cell) || coterie::Contains(b.shared, cell);
+      return RangeContains(b.exclusive, cell) || RangeContains(b.shared, cell);
     });
   };
   for (const auto& [a, of_a] : all) {
