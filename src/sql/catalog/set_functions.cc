@@ -8,8 +8,8 @@
 #include "sql/catalog/acl.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/names.h"
-#include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/function_parameters.h"
 #include "sql/types/keywords.h"
 #include "sql/types/names.h"
@@ -57,7 +57,7 @@ COT_SQL(GetKeywords, "pg_get_keywords") {
 
 COT_SQL(AvailableExtensions, "pg_available_extensions") {
   std::vector<Row> rows;
-  for (const BuiltInExtension& one : BuiltInExtensions())
+  for (const ExtensionDefinition& one : AvailableExtensions())
     rows.push_back({Datum::Text(one.name), Datum::Text(one.version), Datum::Text(one.comment)});
   return RecordSet(kAvailableExtensions, std::move(rows));
 }
