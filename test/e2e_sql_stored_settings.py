@@ -43,9 +43,9 @@ def dumps_keep_them_and_drops_remove_them(demo):
                "ALTER ROLE brief IN DATABASE postgres SET lock_timeout = 7", "COMMENT ON ROLE brief IS 'a role'",
                "COMMENT ON DATABASE briefly IS 'a database'", ("SELECT shobj_description('brief'::regrole, 'pg_authid')", [("a role",)]))
         dump = run("pg_dump", *demo.at("n1"), "--create", "briefly")
-        claim("ALTER DATABASE briefly SET statement_timeout TO '1h'" in dump.out and "IS 'a database'" in dump.out, "pg_dump has them", dump)
+        claim("ALTER DATABASE briefly SET statement_timeout TO '1h'" in dump.out and "IS 'a database'" in dump.out, "it has them", dump)
         expect(admin, "DROP ROLE brief", "DROP DATABASE briefly WITH (FORCE)")
-        left = "SELECT setconfig::text FROM pg_db_role_setting WHERE setconfig::text ~ 'timeout' UNION SELECT description FROM pg_shdescription"
+        left = "SELECT 1 FROM pg_db_role_setting WHERE setconfig::text ~ 'timeout' UNION SELECT 2 FROM pg_shdescription"
         wait_for("they are gone", lambda: ask(admin, left) == [], evidence=lambda: ask(admin, left))
 
 
@@ -65,7 +65,8 @@ def others_settings_need_privileges(demo):
 
 def a_setting_that_fails_does_not_prevent_the_login(demo):
     with session(demo) as admin:
-        expect(admin, "CREATE USER deployer; CREATE ROLE app_owner; GRANT app_owner TO deployer", "ALTER ROLE deployer SET role = app_owner")
+        expect(admin, "CREATE USER deployer; CREATE ROLE app_owner; GRANT app_owner TO deployer",
+               "ALTER ROLE deployer SET role = app_owner")
         wait_for_setting(demo, "role", "app_owner", user="deployer")
         expect(admin, "DROP ROLE app_owner")
         wait_for_setting(demo, "role", "none", user="deployer")

@@ -29,7 +29,8 @@ It leaves out the support functions of types, operators, aggregates and index me
 # Each query gives rows of a name and a statement that fails without it, and perhaps more.
 TYPES = """
 SELECT typname, format('SELECT NULL::%s', oid::regtype) FROM pg_type
-WHERE typnamespace = 'pg_catalog'::regnamespace AND typtype IN ('b', 'r', 'm') AND typcategory NOT IN ('A', 'Z') AND typname <> 'gtsvector'"""
+WHERE typnamespace = 'pg_catalog'::regnamespace AND typtype IN ('b', 'r', 'm')
+  AND typcategory NOT IN ('A', 'Z') AND typname <> 'gtsvector'"""
 SAMPLE = """
 CREATE FUNCTION pg_temp.sample(type oid) RETURNS text RETURN CASE
   WHEN type::regtype::text ~ '^any.*multirange$' THEN 'NULL::int4multirange'
@@ -44,7 +45,8 @@ CREATE FUNCTION pg_temp.sample(type oid) RETURNS text RETURN CASE
   ELSE format('NULL::%s', type::regtype) END"""
 FUNCTIONS = """
 SELECT proname, format('SELECT %s.%I(%s)%s', pronamespace::regnamespace, proname,
-         CASE WHEN aggkind = 'h' THEN samples[1] ELSE array_to_string(samples[:CASE aggkind WHEN 'o' THEN aggnumdirectargs ELSE 99 END], ', ') END,
+         CASE WHEN aggkind = 'h' THEN samples[1]
+           ELSE array_to_string(samples[:CASE aggkind WHEN 'o' THEN aggnumdirectargs ELSE 99 END], ', ') END,
          CASE WHEN prokind = 'w' THEN ' OVER ()' WHEN aggkind <> 'n' THEN format(' WITHIN GROUP (ORDER BY %s)', samples[pronargs]) END),
        oidvectortypes(proargtypes), prorettype::regtype::text
 FROM pg_proc p LEFT JOIN pg_aggregate ON aggfnoid = p.oid,

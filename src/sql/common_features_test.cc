@@ -6,6 +6,7 @@
 
 #include "base/feature.h"
 #include "sql/testing/bed.h"
+#include "sql/types/type.h"
 
 namespace coterie::sql {
 namespace {

@@ -55,7 +55,7 @@ COT_SQL(GetKeywords, "pg_get_keywords") {
   return RecordSet(kGetKeywords, std::move(rows));
 }
 
-COT_SQL(AvailableExtensions, "pg_available_extensions") {
+COT_SQL(ListAvailableExtensions, "pg_available_extensions") {
   std::vector<Row> rows;
   for (const ExtensionDefinition& one : AvailableExtensions())
     rows.push_back({Datum::Text(one.name), Datum::Text(one.version), Datum::Text(one.comment)});
@@ -136,7 +136,7 @@ constexpr Function SetFunction(Oid oid, std::string_view name, std::span<const O
 constexpr Function kSetFunctions[] = {
     SetFunction(kGetKeywords, "pg_get_keywords", {}, type_oid::kRecord, GetKeywords),
     SetFunction(kAvailableExtensions, "pg_available_extensions", {}, type_oid::kRecord,
-                AvailableExtensions),
+                ListAvailableExtensions),
     SetFunction(kOptionsToTable, "pg_options_to_table", kSignature<type_oid::kTextArray>,
                 type_oid::kRecord, OptionsToTable),
     SetFunction(kExpandArray, "_pg_expandarray", kSignature<type_oid::kAnyarray>, type_oid::kRecord,
