@@ -81,7 +81,8 @@ class InvertedDraw {
 const std::vector<InvertedDraw::Column>& InvertedDraw::Columns() {
   static const std::vector<Column> all = {
       {"a int[]",
-       {"'{}'", "ARRAY[{n}]", "ARRAY[{n}, {n}, {n}]", "ARRAY[{n}, {n}, {n}, {n}]", "ARRAY[{n}, NULL]"},
+       {"'{}'", "ARRAY[{n}]", "ARRAY[{n}, {n}, {n}]", "ARRAY[{n}, {n}, {n}, {n}]",
+        "ARRAY[{n}, NULL]"},
        {"a @> ARRAY[{n}]", "a @> ARRAY[{n}, {n}]", "a @> ARRAY[{n}, {n}, {n}]", "a @> '{}'",
         "a && ARRAY[{n}, {n}, {n}, NULL]", "a <@ ARRAY[{n}, {n}, {n}]", "a = ARRAY[{n}, NULL]",
         "a = '{}'", "ARRAY[{n}] <@ a", "a @> (SELECT ARRAY[{n}])", "a && NULL"}},
@@ -100,8 +101,9 @@ const std::vector<InvertedDraw::Column>& InvertedDraw::Columns() {
         "v @@ ('app:* & ({w} | ce:*)')::tsquery"}},
       {"t text",
        {"''", "'{w}'", "'{w} {w}'", "'{l}'", "upper('{w}')"},
-       {"t LIKE '%{w}%'", "t ILIKE '{w}%'", "t ~ '({w}|{w})$'", "t % '{w}'", "t = '{w}'", "t = '{l}'",
-        "t > '{l}'", "t <= '{l}'", "t IN ('{w}', '{l}')", "to_tsvector('simple', t) @@ '{w}'"}},
+       {"t LIKE '%{w}%'", "t ILIKE '{w}%'", "t ~ '({w}|{w})$'", "t % '{w}'", "t = '{w}'",
+        "t = '{l}'", "t > '{l}'", "t <= '{l}'", "t IN ('{w}', '{l}')",
+        "to_tsvector('simple', t) @@ '{w}'"}},
       {"n int",
        {"{n}", "{n}{n}"},
        {"n = {n}", "n < {n}", "n BETWEEN {n} AND {n}{n}", "n IN ({n}, {n}, {n})", "n IS NULL",
@@ -137,7 +139,8 @@ class InvertedTwins {
     for (const char* name : {"pg_trgm", "btree_gin", "hstore", "ltree"})
       Run(fmt::format("CREATE EXTENSION {}", name));
     std::string columns = seed % 3 == 2 ? "id int" : "id int PRIMARY KEY";
-    for (const auto& column : InvertedDraw::Columns()) columns.append(", ").append(column.definition);
+    for (const auto& column : InvertedDraw::Columns())
+      columns.append(", ").append(column.definition);
     Both("CREATE TABLE ", " (" + columns + ")");
     Insert(60);
     for (const std::string_view index : kDrawnInvertedIndexes[seed % 2])
@@ -185,7 +188,8 @@ class InvertedTwins {
     if (kind == 1) Both("DELETE FROM ", some);
     if (kind == 2) Both("UPDATE ", " SET id = id + 1000" + some);
     if (kind > 2)
-      Both("UPDATE ", fmt::format(" SET {} = {}{}", column.definition[0], draw_.Value(column), some));
+      Both("UPDATE ",
+           fmt::format(" SET {} = {}{}", column.definition[0], draw_.Value(column), some));
   }
 
   Bed db_;
@@ -212,7 +216,8 @@ class InvertedIndex : public ::testing::Test {
   void FillTags(int rows) {
     db_.ranges().mutations_max = 100'000;
     Run("CREATE TABLE doc (id int PRIMARY KEY, tags int[], note text)");
-    Run(fmt::format("INSERT INTO doc SELECT g, ARRAY[0, g, CASE WHEN g % 2 = 0 THEN -2 END, "
+    Run(
+        fmt::format("INSERT INTO doc SELECT g, ARRAY[0, g, CASE WHEN g % 2 = 0 THEN -2 END, "
                     "CASE WHEN g % 10 = 0 THEN -10 END, CASE WHEN g % 11 = 0 THEN -11 END, "
                     "CASE WHEN g % 500 = 0 THEN -500 END], 'n' || g FROM generate_series(1, {}) g",
                     rows));
@@ -279,8 +284,8 @@ TEST_F(InvertedIndex, ReadsWhatTheRarestKeyNeeds) {
   const Cost either = CostOf("SELECT note FROM doc WHERE tags @> '{5}' OR id = 9 ORDER BY note");
   EXPECT_EQ(either.rows, "n5;n9");
   EXPECT_LE(either.read, 3);
-  const Cost joined = CostOf(
-      "SELECT count(note) FROM generate_series(1, 3) g JOIN doc ON tags @> ARRAY[g * 100]");
+  const Cost joined =
+      CostOf("SELECT count(note) FROM generate_series(1, 3) g JOIN doc ON tags @> ARRAY[g * 100]");
   EXPECT_EQ(joined.rows, "3");
   EXPECT_EQ(joined.read, 3 + 3);
   EXPECT_TRUE(db_.Line("EXPLAIN SELECT note FROM doc WHERE tags @> '{0}'").starts_with("Seq Scan"));
@@ -291,7 +296,8 @@ TEST_F(InvertedIndex, PlansFollowTheParameters) {
   FillTags(1000);
   Run("PREPARE tagged (int[]) AS SELECT note FROM doc WHERE tags @> $1");
   for (int round = 0; round < 2; ++round) {
-    EXPECT_TRUE(db_.Line("EXPLAIN EXECUTE tagged ('{7}')").starts_with("Index Scan using doc_tags"));
+    EXPECT_TRUE(
+        db_.Line("EXPLAIN EXECUTE tagged ('{7}')").starts_with("Index Scan using doc_tags"));
     EXPECT_TRUE(db_.Line("EXPLAIN EXECUTE tagged ('{0}')").starts_with("Seq Scan"));
     EXPECT_EQ(db_.Line("EXECUTE tagged ('{7}')"), "n7");
     EXPECT_EQ(db_.Ask("EXECUTE tagged ('{}')").rows.size(), 1000U);
@@ -336,8 +342,9 @@ TEST_F(InvertedIndex, SerializableSearchesNoticePhantoms) {
                                         "UPDATE doc SET tags = '{-2, 599}' WHERE id = 599"}) {
     Run("BEGIN ISOLATION LEVEL SERIALIZABLE");
     EXPECT_EQ(db_.Line("SELECT count(*) FROM doc WHERE tags @> '{-2, 599}'"), "0");
-    EXPECT_EQ(db_.Line(*other, "BEGIN ISOLATION LEVEL SERIALIZABLE; "
-                               "SELECT count(*) FROM doc WHERE tags @> '{7777}'"),
+    EXPECT_EQ(db_.Line(*other,
+                       "BEGIN ISOLATION LEVEL SERIALIZABLE; "
+                       "SELECT count(*) FROM doc WHERE tags @> '{7777}'"),
               "0");
     EXPECT_EQ(db_.Line(*other, change), "");
     EXPECT_EQ(db_.Line(*other, "COMMIT"), "");

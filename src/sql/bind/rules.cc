@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/collations.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/bind/trigger_binder.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/guard.h"
@@ -135,6 +137,7 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
 
 SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
                                      const catalog::Index& index) {
+  COT_TRY(CheckCollatorVersions(*table, index));
   TableRules::Entry entry{.index = &index, .parts = {}, .predicate = {}};
   for (const catalog::IndexPart& part : index.parts()) {
     if (part.column() != 0) {
@@ -145,6 +148,7 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
                  binder.BindOver(table, part.expression(), 0, -1, index.common_types()));
       entry.parts.push_back(std::move(value));
     }
+    entry.parts.back() = KeyExpressionOf(part, std::move(entry.parts.back()));
   }
   if (!index.predicate().empty()) {
     COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool, -1,

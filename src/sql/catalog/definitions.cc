@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "sql/catalog/building.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/names.h"
 #include "sql/define/definer.h"
@@ -138,7 +139,7 @@ std::string PartOf(const Table& table, const catalog::IndexPart& part) {
 std::string KeyPartOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
                       int part) {
   const catalog::IndexPart& shown = index.parts(part);
-  std::string out = PartOf(table, shown);
+  std::string out = PartOf(table, shown) + PartCollateClause(names, table, shown);
   out += OperatorClassText(names, table, shown);
   if (shown.descending()) out += " DESC";
   if (shown.nulls_reversed()) out += shown.descending() ? " NULLS LAST" : " NULLS FIRST";
@@ -166,7 +167,12 @@ std::string ConstraintOf(const CatalogNames& names, const Table& table,
                          const catalog::Index& index) {
   std::string out = IsDeclaredPrimary(index) ? "PRIMARY KEY" : "UNIQUE";
   if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
-  out += fmt::format(" ({}){}", PartsOf(names, table, index), IncludedBy(table, index));
+  // USING INDEX may have brought an operator class, which a constraint cannot name.
+  std::vector<std::uint32_t> columns;
+  for (const catalog::IndexPart& part : index.parts()) {
+    if (part.column() != 0) columns.push_back(part.column());
+  }
+  out += fmt::format(" ({}){}", NamesOf(table, columns), IncludedBy(table, index));
   if (IsExclusion(index)) out = ExclusionText(names, table, index);
   if (index.deferrable()) out += " DEFERRABLE";
   if (index.deferred()) out += " INITIALLY DEFERRED";

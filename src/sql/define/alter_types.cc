@@ -85,6 +85,9 @@ SqlStatus ChangeTypeIn(const AlterCommand& c, Binder::TypeRef type, const std::s
   }
   column.set_type(type.type);
   column.set_modifier(type.modifier);
+  COT_ASSIGN(const Oid collation,
+             definer.NewBinder().FindCollation(c.written.def->column_def->coll_clause, type.type));
+  column.set_collation(collation);
   column.clear_missing();
   column.clear_storage();
   column.clear_compression();
@@ -120,8 +123,6 @@ SqlStatus AlterColumnType(const AlterCommand& c) {
   }
   COT_ASSIGN(const Binder::TypeRef type, c.definer().NewBinder().FindTypeOf(*definition.type_name));
   COT_TRY(CheckFields(definition.base, "type_name coll_clause raw_default"));
-  if (definition.coll_clause != nullptr)
-    COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), type.type));
   std::string source = Quoted(name);
   if (definition.raw_default != nullptr) {
     COT_TRY(CheckQueryFields(*definition.raw_default));

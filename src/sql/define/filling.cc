@@ -7,6 +7,7 @@
 #include "sql/define/backfill.h"
 #include "sql/define/definer.h"
 #include "sql/define/exclusion.h"
+#include "sql/define/index_collations.h"
 #include "sql/define/index_parts.h"
 #include "sql/define/span_lock.h"
 #include "sql/plan/table_scan.h"
@@ -74,6 +75,7 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(BindExpressions(old.get(), &table));
   if (todo.rebuild) COT_CO_TRY(RenewOperatorClasses(*this, &table));
   if (todo.rebuild) COT_CO_TRY(RenewExclusionOperators(*this, &table));
+  COT_CO_TRY(CollateIndexes(*this, todo.rebuild, &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
   // CREATE INDEX that stands alone is built online after a conflict. One that follows writes in its

@@ -10,6 +10,7 @@
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/define/clauses.h"
+#include "sql/define/index_collations.h"
 #include "sql/define/index_options.h"
 #include "sql/define/table_commands.h"
 #include "sql/parse/fields.h"
@@ -72,8 +73,13 @@ class IndexPartReader {
     COT_TRY(CheckFields(element.base,
                         "name expr collation opclass opclassopts ordering nulls_ordering"));
     catalog::IndexPart& part = *index_.add_parts();
-    COT_ASSIGN(const Oid type, ReadValue(element, &part));
-    COT_TRY(CheckCollation(COT_NODES(&element, collation), part.column() == 0 ? 0 : type));
+    COT_ASSIGN(const Node* const expression,
+               ReadPartCollation(definer_, COT_NODES(&element, collation), element.expr, &part));
+    COT_ASSIGN(const Oid type, ReadValue(element, expression, &part));
+    // Earlier releases accept a COLLATE behind any expression.
+    const bool is_checked =
+        element.expr != expression || (element.n_collation > 0 && part.column() != 0);
+    if (is_checked && !IsCollatable(type)) return RefusePartCollation(definer_, type);
     COT_TRY(IsInverted(index_) ? ReadClass(element, type, &part)
                                : ReadBtreeClass(element, type, &part));
     COT_TRY(ReadClassOptions(COT_NODES(&element, opclassopts), &part));
@@ -82,15 +88,16 @@ class IndexPartReader {
 
  private:
   /// Returns its type; 0: an expression, before format version 11.
-  SqlResult<Oid> ReadValue(const PgQuery__IndexElem& element, catalog::IndexPart* part) const {
-    if (element.expr != nullptr && element.expr->node_case != COT_NODE(COLUMN_REF)) {
-      COT_ASSIGN(*part->mutable_expression(), StoredTextOf(element.expr));
+  SqlResult<Oid> ReadValue(const PgQuery__IndexElem& element, const Node* expression,
+                           catalog::IndexPart* part) const {
+    if (expression != nullptr && expression->node_case != COT_NODE(COLUMN_REF)) {
+      COT_ASSIGN(*part->mutable_expression(), StoredTextOf(expression));
       if (!HasIndexMethods(definer_)) return 0;
       COT_ASSIGN(const ExprPtr value, definer_.NewBinder().BindOver(table_, part->expression(), 0));
       part->set_type(value->type);
       return value->type;
     }
-    const std::string name = element.expr == nullptr ? element.name : NameFor(element.expr);
+    const std::string name = expression == nullptr ? element.name : NameFor(expression);
     const int column = table_->ColumnOf(name);
     if (column < 0 && !CheckColumnName(name))
       return Refuse("0A000", "index creation on system columns is not supported");

@@ -204,6 +204,7 @@ SqlStatus AdoptIndexCopy(Definer& definer, Oid index, Oid copy) {
     catalog::Relation table = filled.table->stored;
     MutableIndexOf(&table, index).set_storage(filled.index->storage());
     MutableIndexOf(&table, index).set_predicate(PredicateOf(*original.index));
+    *MutableIndexOf(&table, index).mutable_collators() = filled.index->collators();
     MutableIndexOf(&table, copy).set_storage(original.index->storage());
     COT_TRY(definer.Save(std::move(table)));
   }

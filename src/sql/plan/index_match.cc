@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "sql/bind/collations.h"
 #include "sql/catalog/building.h"
 #include "sql/plan/normal_form.h"
 #include "sql/types/letter_case.h"
@@ -98,7 +99,7 @@ class IndexMatcher {
   std::size_t FirstPartOf(const Restriction& test) const {
     std::size_t part = 0;
     while (part < parts_ && !index_.parts[part].Is(*test.subject) &&
-           !IsAsciiVariantOf(index_.parts[part], test)) {
+           !IsAsciiVariantOf(index_.parts[part], test) && !index_.parts[part].IsSortKeyFor(test)) {
       ++part;
     }
     return part;
@@ -165,11 +166,13 @@ class IndexMatcher {
   void AddUses(const Tests& arm, std::size_t part, IndexMatch::Box* box) const {
     int inequalities = 0;
     for (const Restriction* const test : arm) {
-      const bool same = index_.parts[part].Is(*test->subject);
+      const bool collated = index_.parts[part].IsSortKeyFor(*test);
+      const bool same = collated || index_.parts[part].Is(*test->subject);
       if (!same && !IsAsciiVariantOf(index_.parts[part], *test)) continue;
       if (test->test.comparison == Comparison::kNotEqual && ++inequalities > kInequalitiesMax)
         continue;
       box->push_back({.restriction = test, .part = part, .ascii = !same});
+      if (collated) box->back().sort_key = index_.parts[part].expression;
     }
   }
 
@@ -224,13 +227,17 @@ class IndexMatcher {
   const std::size_t parts_;  // that can be bounded
 };
 
+/// A function needs the values of IN as an array.
+ExprPtr WithoutLookup(ExprPtr value) {
+  if (value->lookup_type == 0) return value;
+  value = std::make_shared<Expr>(*value);
+  value->lookup_type = 0;
+  return value;
+}
+
 ExprPtr AsciiRangesOf(const Restriction& restriction) {
   const Function* const ranges = AsciiKeyRanges(*restriction.subject->call.function);
-  ExprPtr value = restriction.value;
-  if (value->lookup_type != 0) {
-    value = std::make_shared<Expr>(*value);
-    value->lookup_type = 0;  // the function needs an array
-  }
+  const ExprPtr value = WithoutLookup(restriction.value);
   ExprPtr call = Expr::Make(Expr::Kind::kCall, ranges->result, {value});
   call->call = {.function = ranges, .arguments = {value->type}, .result = ranges->result};
   return call;
@@ -253,6 +260,16 @@ bool IndexShape::Part::Is(const Expr& value) const {
   return value.kind == Expr::Kind::kSlot && value.place.slot == column;
 }
 
+bool IndexShape::Part::IsSortKeyFor(const Restriction& test) const {
+  if (expression == nullptr || !IsSortKey(*expression) || test.shape != Restriction::Shape::kTest ||
+      !IsSame(WithoutRelabeling(*expression->arguments[0]), *test.subject)) {
+    return false;
+  }
+  if (test.value == nullptr) return true;  // IS NULL or IS NOT NULL
+  return IsDeterministicSortKey(*expression) &&
+         (test.test.kind == KeyTest::Kind::kAny || test.fixes_value());
+}
+
 std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Scan& scan) {
   const auto found = scan.forms.find(index.oid());
   const logical::IndexForm* const form = found == scan.forms.end() ? nullptr : &found->second;
@@ -262,7 +279,7 @@ std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Sc
     out.predicate = &form->predicate;
   }
   for (const catalog::IndexPart& part : index.parts()) {
-    if (part.column() != 0) {
+    if (part.column() != 0 && !part.has_sort_key()) {
       out.parts.push_back(ColumnPart(part, scan));
       continue;
     }
@@ -307,6 +324,7 @@ Bounds BoundsOfMatch(const IndexMatch& match) {
       if (use.ascii) test.kind = KeyTest::Kind::kRanges;
       ExprPtr value = use.ascii ? AsciiRangesOf(*use.restriction) : use.restriction->value;
       if (value == nullptr) continue;
+      if (use.sort_key != nullptr) value = SortKeyLike(*use.sort_key, WithoutLookup(value));
       test.value = out.values.size();
       if (match.boxes.size() > 1)
         test.value = numbers.try_emplace(value.get(), test.value).first->second;

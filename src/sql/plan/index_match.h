@@ -18,6 +18,8 @@ struct IndexShape {
 
     /// Requires: `value` is WithoutRelabeling.
     bool Is(const Expr& value) const;
+    /// Whether it is a sort key of the test's subject that tells the same values apart as the test.
+    bool IsSortKeyFor(const Restriction& test) const;
   };
 
   const catalog::Index* index = nullptr;  ///< null: the rows of a table without a primary key
@@ -39,6 +41,7 @@ struct IndexMatch {
     /// restriction has the Unicode function.
     bool ascii = false;
     bool exact = false;  ///< the spans have only keys that pass it, whatever the values are
+    const Expr* sort_key = nullptr;  ///< the part, if IsSortKeyFor the restriction
   };
   using Box = std::vector<Use>;
 

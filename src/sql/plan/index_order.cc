@@ -73,7 +73,7 @@ class OrderMatcher {
     for (; next_ < index_.parts.size(); ++next_) {
       const IndexShape::Part& part = index_.parts[next_];
       const auto fixes = [&](const Restriction& one) {
-        return one.fixes_value() && part.Is(*one.subject);
+        return one.fixes_value() && (part.Is(*one.subject) || part.IsSortKeyFor(one));
       };
       const auto repeats = [&](const IndexShape::Part& other) {
         return part.column >= 0 && other.column == part.column;

@@ -21,6 +21,7 @@ struct RoutineCall {
   /// column definition list. Empty: the result is a scalar, or a record of any fields. A procedure
   /// with OUT parameters has them here, even if there is only one.
   std::vector<Column> columns{};
+  Oid collation = 0;  ///< of the arguments, which the parameters take; 0: the default
   /// What Expr::session points to.
   SessionFunction session{};
   /// For the language, which need not look up its compiled function again. It is weak because a

@@ -168,9 +168,12 @@ Path Search::LimitPath(const NodePtr& node, const Goal& goal) {
   const double count = count_of(node->count, Goal::kAll), offset = count_of(node->offset, 0);
   // Sort and Limit each compute the counts, and must agree on them.
   const auto varies = [](const ExprPtr& e) { return e != nullptr && IsVolatile(*e); };
-  const bool exact = node->count != nullptr && !varies(node->count) && !varies(node->offset);
+  const bool exact =
+      node->count != nullptr && node->keys.empty() && !varies(node->count) && !varies(node->offset);
+  ColumnSet needed = goal.needed;
+  for (const SortKey& key : node->keys) needed.Add(key.column);
   const auto input = std::make_shared<Path>(
-      PathOf(node->input(), {.needed = goal.needed,
+      PathOf(node->input(), {.needed = std::move(needed),
                              .wanted = std::max(1.0, std::min(count, goal.wanted) + offset),
                              .limit = exact ? node.get() : nullptr}));
   Path out{.rows = std::max(1.0, std::min(count, input->rows - offset)), .cost = input->cost};
@@ -179,9 +182,12 @@ Path Search::LimitPath(const NodePtr& node, const Goal& goal) {
     limit->inner = std::move(inner);
     limit->count = layout.Lower(node->count);
     limit->offset = layout.Lower(node->offset);
+    limit->ties = node->keys;
+    for (SortKey& key : limit->ties) key.column = layout.PlaceOf(key.column);
     return limit;
   };
   out.build = [input, limited](Layout& layout) { return limited(input->build(layout), layout); };
+  if (!node->keys.empty()) return out;  // WITH TIES finds its keys in the wide rows
   out.build_narrow = [input, limited](Layout& layout, const Exprs& outputs) {
     return limited(Narrow(*input, layout, outputs), layout);
   };

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sql/catalog/building.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/inheritance.h"
@@ -25,7 +26,7 @@ namespace coterie::sql {
 
 namespace {
 
-constexpr Oid kHeapMethod = 2, kDefaultCollationOid = 100;
+constexpr Oid kHeapMethod = 2;
 
 /// reloptions and attoptions. Those of the TOAST table are not the table's.
 template <class Options>
@@ -80,7 +81,6 @@ void AddAttribute(Oid relation, std::string_view name, Oid type, std::int32_t mo
   const int length = info != nullptr ? info->length : IsEnum(held) ? 4 : -1;
   const bool array =
       IsCatalogArray(type) || (!IsDomain(type) && info != nullptr && info->element != 0);
-  const bool collates = CategoryOf(type) == 'S';
   rows.Add({{"attrelid", Number(relation)},
             {"attname", Text(name)},
             {"atttypid", Number(type)},
@@ -93,7 +93,7 @@ void AddAttribute(Oid relation, std::string_view name, Oid type, std::int32_t mo
             {"attalign", Letter('i')},
             {"attstorage", Letter(length != -1 ? 'p' : 'x')},
             {"attislocal", Datum(true)},
-            {"attcollation", Number(collates ? kDefaultCollationOid : 0)}});
+            {"attcollation", Number(ShownCollation(type, 0))}});
 }
 
 void AddColumnAttribute(const Catalog& catalog, const Table& table, int at, Execution& x,
@@ -106,6 +106,7 @@ void AddColumnAttribute(const Catalog& catalog, const Table& table, int at, Exec
             {"atthasdef", Datum(!column.default_text().empty())},
             {"attisdropped", Datum(column.dropped())}});
   if (!column.identity().empty()) rows.Set({{"attidentity", Letter(column.identity()[0])}});
+  if (column.collation() != 0) rows.Set({{"attcollation", Number(column.collation())}});
   if (column.generated()) rows.Set({{"attgenerated", Letter('s')}});
   if (column.statistics() != 0) rows.Set({{"attstattarget", Number(column.statistics() - 1)}});
   if (!column.storage().empty()) rows.Set({{"attstorage", Letter(column.storage()[0])}});
@@ -138,6 +139,8 @@ void AddIndexAttributes(const Table& table, const catalog::Index& index, Rows& r
     const catalog::Column& column = table.stored.columns(static_cast<int>(part.column()) - 1);
     AddAttribute(index.oid(), column.name(), ShownKeyType(index, part, column.type()), -1, ++number,
                  rows);
+    if (part.collation() != 0 && index.method() == 0)
+      rows.Set({{"attcollation", Number(part.collation())}});
   }
   for (const std::uint32_t included : index.include()) {
     const catalog::Column& column = table.stored.columns(static_cast<int>(included) - 1);
@@ -276,7 +279,7 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (const catalog::Index& index : table->stored.indexes()) {
       const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
-      std::vector<std::uint32_t> keys, options, classes;
+      std::vector<std::uint32_t> keys, options, classes, collations;
       std::string expressions;
       for (const catalog::IndexPart& part : shown.parts()) {
         if (part.column() == 0)
@@ -287,8 +290,8 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
         const OperatorClass* used = OperatorClassOf(*table, part);
         if (used == nullptr) used = DefaultOperatorClass(method_oid::kBtree, type_oid::kText);
         classes.push_back(used->oid);
+        collations.push_back(ShownCollation(TypeOfIndexPart(*table, part), part.collation()));
       }
-      const std::vector<std::uint32_t> zeros(keys.size());
       const std::string& predicate = shown.predicate();
       keys.insert(keys.end(), index.include().begin(), index.include().end());
       rows.Add({{"indexrelid", Number(index.oid())},
@@ -306,7 +309,7 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
                 {"indislive", Datum(true)},
                 {"indisreplident", Datum(index.replica_identity())},
                 {"indkey", NumberVector(type_oid::kInt2, keys)},
-                {"indcollation", NumberVector(type_oid::kOid, zeros)},
+                {"indcollation", NumberVector(type_oid::kOid, collations)},
                 {"indclass", NumberVector(type_oid::kOid, classes)},
                 {"indoption", NumberVector(type_oid::kInt2, options)},
                 {"indexprs", expressions.empty() ? Datum() : Text(expressions)},
