@@ -87,7 +87,8 @@ SqlStatus CheckMayBackConstraint(const catalog::Index& index) {
   if (!index.predicate().empty()) return refuse("is a partial index");
   for (const catalog::IndexPart& part : index.parts()) {
     if (part.column() == 0) return refuse("contains expressions");
-    if (part.descending()) return refuse("does not have default sorting behavior");
+    if (part.descending() || part.nulls_reversed())
+      return refuse("does not have default sorting behavior");
   }
   return {};
 }
