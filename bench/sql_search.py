@@ -40,7 +40,8 @@ def load(system: System, rows: int) -> None:
     connection.autocommit = True
     try:
         cursor = connection.cursor()
-        for statement in ["DROP TABLE IF EXISTS document", TABLE.format(rows=rows, rare=rows // MATCHES), *INDEXES, "VACUUM ANALYZE document"]:
+        table = TABLE.format(rows=rows, rare=rows // MATCHES)
+        for statement in ["DROP TABLE IF EXISTS document", table, *INDEXES, "VACUUM ANALYZE document"]:
             cursor.execute(statement)
         for name, search in SEARCHES.items():
             cursor.execute(search.replace(":item", "13").replace(":class", "3"))

@@ -120,7 +120,7 @@ def check_searches(server, token):
     assert server.search(token, "jumps", "recent") == [MESSAGES[2], MESSAGES[0]]
     assert server.search(token, "dogs -lazy", "rank") == [MESSAGES[2]]
     assert server.search(token, '"quick fox"', "rank") == [MESSAGES[0]]
-    server.wait_for("the directory has the display names", lambda: server.find_users(token, "build") == ["@bob:localhost", "@carol:localhost"])
+    server.wait_for("the directory has the names", lambda: server.find_users(token, "build") == ["@bob:localhost", "@carol:localhost"])
     assert server.find_users(token, "alice lidd") == ["@alice:localhost"]
 
 
