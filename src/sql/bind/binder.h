@@ -288,8 +288,8 @@ class Binder {
   SqlResult<ExprPtr> BindUserCast(const ExprPtr& value, Oid type, CastContext context);
   /// `row.name` as name(row). Null: there is no such function.
   SqlResult<ExprPtr> BindFieldCall(ExprPtr row, std::string_view name, int location);
-  SqlResult<ExprPtr> BindExtensionCall(const catalog::Function& function, Exprs arguments,
-                                       int location);
+  /// A built-in operator, or one of an extension. `left` 0: a prefix. Errors: 42883, 42725.
+  SqlResult<FunctionCall> FindOperator(std::string_view sign, Oid left, Oid right, int location);
 
   // security.cc
   /// Sets this up to bind the query of a view that `outer` names.
@@ -539,6 +539,7 @@ class Binder {
   bool writes_ = false;
   bool may_write_ = false;
   bool calls_routines_ = false;
+  std::string_view operator_schema_;  // while OPERATOR(schema.sign) is resolved
   bool calls_redis_ = false;
   bool locks_ = false;
   bool counts_ = true;          // the rows that are changed are what the tag tells

@@ -7,8 +7,10 @@
 
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/types/arrays.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -102,7 +104,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   COT_ASSIGN(ExprPtr own, BindUserOperator(sign, &left, &right, location));
   if (own != nullptr) return own;
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
-  auto call = ResolveOperator(sign, left_type, TypeOf(*right), context_->names.get());
+  auto call = FindOperator(sign, left_type, TypeOf(*right), location);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (IsFunctionOfVersion11(call->function->oid)) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
   COT_TRY(CheckTypeVersion(call->result));
@@ -150,6 +152,7 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     return std::move(let).In(std::move(test));
   }
   COT_ASSIGN(ExprPtr right, Bind(e.rexpr));
+  const ScopedAssign schema(operator_schema_, SchemaOfOperator(COT_NODES(&e, name)));
   switch (e.kind) {
     case PG_QUERY__A__EXPR__KIND__AEXPR_OP_ANY:
     case PG_QUERY__A__EXPR__KIND__AEXPR_OP_ALL:
@@ -230,7 +233,11 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
   Oid type = BaseType(TypeOf(*array), names);
   if (type == type_oid::kUnknown) {
     // '{1,2}' or $1: an array of what is on the left.
-    const Oid other = BaseType(TypeOf(*left), names);
+    Oid other = BaseType(TypeOf(*left), names);
+    if (IsExtensionMember(other)) {  // ltree ~ lquery, hstore ? text
+      const auto meant = FindOperator(sign, other, type_oid::kUnknown, location);
+      if (meant) other = meant->arguments[1];
+    }
     type = ArrayTypeOf(other == type_oid::kUnknown ? Oid{type_oid::kText} : other);
     if (type != 0) {
       COT_ASSIGN(array, Coerce(std::move(array), type, -1, CastContext::kImplicit));
@@ -240,7 +247,7 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
   if (element == 0) {
     return Refuse("42809", "op ANY/ALL (array) requires array on right side", location);
   }
-  auto call = ResolveOperator(sign, TypeOf(*left), element, names);
+  auto call = FindOperator(sign, TypeOf(*left), element, location);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (call->result != type_oid::kBool) {
     return Refuse("42809", "op ANY/ALL (array) requires operator to yield boolean", location);

@@ -6,6 +6,7 @@
 
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -97,6 +98,7 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
 SqlResult<ExprPtr> Binder::CompareWithValues(const PgQuery__SubLink& link, std::string_view sign,
                                              ExprPtr left, ExprPtr out, Query query) {
   const bool any = link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__ANY_SUBLINK;
+  const ScopedAssign schema(operator_schema_, SchemaOfOperator(COT_NODES(&link, oper_name)));
   COT_ASSIGN(ExprPtr test, BindQuantified(sign, std::move(left), out, any, link.location));
   const bool looks_up = test->call.function == nullptr && test->compared != type_oid::kRecord &&
                         test->comparison == (any ? Comparison::kEqual : Comparison::kNotEqual);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/catalog/collations.h"
+#include "sql/catalog/extension_members.h"
 #include "sql/catalog/index_key.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
@@ -51,26 +52,26 @@ std::string NameOf(const Table& table, const Catalog& catalog) {
                      Quoted(catalog.SchemaName(table.stored.schema())), Quoted(table.name()));
 }
 
-/// "a = $1 AND b = $2", counted from `first`.
-std::string Equations(const Columns& columns, const Table& table, std::string_view between,
-                      std::size_t first) {
+/// "a = $3, b = $4", counted from `first`.
+std::string AssignmentsOfKey(const Columns& columns, const Table& table, std::size_t first) {
   std::string out;
   for (const std::uint32_t column : columns) {
-    if (!out.empty()) out += between;
+    if (!out.empty()) out += ", ";
     out += fmt::format("{} = ${}",
                        Quoted(table.stored.columns(static_cast<int>(column) - 1).name()), first++);
   }
   return out;
 }
 
-/// The rows of `child` that refer to the parameters, by the collations of the referenced columns.
-std::string ReferringCondition(const Table& child, const catalog::ForeignKey& key,
-                               const Catalog& catalog) {
+/// "a = $1 AND b = $2" for the columns of `table`, compared as the key's referenced columns are.
+std::string ConditionOfKey(const Columns& columns, const Table& table,
+                           const catalog::ForeignKey& key, const Catalog& catalog) {
   const TablePtr parent = catalog.Find(key.table());
   std::string out;
-  for (int i = 0; i < key.columns_size(); ++i) {
-    const catalog::Column& column = child.stored.columns(static_cast<int>(key.columns(i)) - 1);
-    out += fmt::format("{}{} = ${}", i == 0 ? "" : " AND ", Quoted(column.name()), i + 1);
+  for (int i = 0; i < columns.size(); ++i) {
+    const catalog::Column& column = table.stored.columns(static_cast<int>(columns[i]) - 1);
+    out += fmt::format("{}{} {} ${}", i == 0 ? "" : " AND ", Quoted(column.name()),
+                       EqualityOperatorOf(catalog, table.types[columns[i] - 1]), i + 1);
     if (parent == nullptr) continue;
     out += ReferenceCollateClause(catalog, column,
                                   parent->stored.columns(static_cast<int>(key.references(i)) - 1));
@@ -78,15 +79,16 @@ std::string ReferringCondition(const Table& child, const catalog::ForeignKey& ke
   return out;
 }
 
+/// The rows of `child` that refer to the parameters.
 std::string Referring(const Table& child, const catalog::ForeignKey& key, const Catalog& catalog) {
   return fmt::format("FROM {} WHERE {}", NameOf(child, catalog),
-                     ReferringCondition(child, key, catalog));
+                     ConditionOfKey(key.columns(), child, key, catalog));
 }
 
 /// The row of `parent` that has the parameters for its key.
 std::string Referred(const Table& parent, const catalog::ForeignKey& key, const Catalog& catalog) {
   return fmt::format("FROM {} WHERE {}", NameOf(parent, catalog),
-                     Equations(key.references(), parent, " AND ", 1));
+                     ConditionOfKey(key.references(), parent, key, catalog));
 }
 
 /// At repeatable read, whether rows refer to the values that others have committed since the
@@ -220,7 +222,7 @@ std::string ActionText(const TableRules::Child& child, bool updates, const Catal
   if (action == "c" && !updates) return "DELETE " + Referring(table, key, catalog);
   std::string sets;
   if (action == "c") {
-    sets = Equations(key.columns(), table, ", ", static_cast<std::size_t>(key.columns_size()) + 1);
+    sets = AssignmentsOfKey(key.columns(), table, static_cast<std::size_t>(key.columns_size()) + 1);
   } else {
     const bool some = !updates && !key.delete_sets().empty();
     for (const std::uint32_t column : some ? key.delete_sets() : key.columns()) {
@@ -230,7 +232,7 @@ std::string ActionText(const TableRules::Child& child, bool updates, const Catal
     }
   }
   return fmt::format("UPDATE {} SET {} WHERE {}", NameOf(table, catalog), sets,
-                     ReferringCondition(table, key, catalog));
+                     ConditionOfKey(key.columns(), table, key, catalog));
 }
 
 }  // namespace
