@@ -6,6 +6,7 @@
 #include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
+#include "sql/types/search/configuration.h"
 #include "sql/types/texts.h"
 #include "sql/types/type_io.h"
 
@@ -34,6 +35,10 @@ std::optional<Oid> NumberOf(std::string_view text) {
   const auto read = std::from_chars(text.data(), text.data() + text.size(), oid);
   if (read.ec != std::errc{} || read.ptr != text.data() + text.size()) return std::nullopt;
   return oid;
+}
+
+bool IsSearchRegType(Oid type) {
+  return type == type_oid::kRegconfig || type == type_oid::kRegdictionary;
 }
 
 /// A function of the tables by its name alone. Errors: 42725, more than one has it; 42883.
@@ -108,6 +113,8 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
   if (style.names != nullptr) {
     return Then(style.names->Find(reg_type, name), [](Oid oid) { return Integer(oid); });
   }
+  if (IsSearchRegType(reg_type))
+    return Then(FindBuiltInSearchObject(reg_type, name), [](Oid oid) { return Integer(oid); });
   if (reg_type == type_oid::kRegclass) {
     return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name));
   }
@@ -127,6 +134,7 @@ std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style)
   if (reg_type == type_oid::kRegproc) name = NameOfFunction(oid, false);
   if (reg_type == type_oid::kRegprocedure) name = NameOfFunction(oid, true);
   if (name.empty() && style.names != nullptr) name = style.names->NameOf(reg_type, oid);
+  if (name.empty() && IsSearchRegType(reg_type)) name = BuiltInSearchObjectName(reg_type, oid);
   return name.empty() ? fmt::format("{}", oid) : name;
 }
 

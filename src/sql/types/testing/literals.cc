@@ -160,14 +160,29 @@ constexpr std::string_view kNumberMultiranges[] = {
 constexpr std::string_view kTimeMultiranges[] = {
     "{}", "{[2020-01-01,2020-02-01)}", "{(,2020-01-01],[2020-02-01,)}",
     "{(2020-01-15,2020-03-01],[2020-03-01,infinity]}", "{[2020-13-01,)}"};
-constexpr std::string_view kTsvectors[] = {
-    "",      "cat", "cat:1 dog:2", "cat:1,3A dog:2B,5 rat", "'a b':4C cats:7", "dog:16383 é:1",
-    "cat:0", "'cat"};
-constexpr std::string_view kTsqueries[] = {
-    "",      "cat",       "cat & dog", "cat | !rat", "cat <-> dog", "cat:*AB <2> (dog | rat)",
-    "!!cat", "'a b' & é", "cat &",     "(cat"};
-constexpr std::string_view kConfigurations[] = {"simple", "english"};
-constexpr std::string_view kDictionaries[] = {"simple", "english_stem"};
+constexpr std::string_view kTsvectors[] = {"",
+                                           "cat",
+                                           "cat:1 dog:2",
+                                           "cat:1,3A dog:2B,5 rat",
+                                           "'a b':4C cats:7",
+                                           "dog:16383 é:1",
+                                           "abc:1 b:3D hello:4 world:5",
+                                           "cat:0",
+                                           "'cat"};
+constexpr std::string_view kTsqueries[] = {"",
+                                           "cat",
+                                           "cat & dog",
+                                           "cat | !rat",
+                                           "cat <-> dog",
+                                           "cat:*AB <2> (dog | rat)",
+                                           "!!cat",
+                                           "hello <-> world",
+                                           "ab:* <-> b:AD",
+                                           "'a b' & é",
+                                           "cat &",
+                                           "(cat"};
+constexpr std::string_view kConfigurations[] = {"simple", "english", "german", "russian"};
+constexpr std::string_view kDictionaries[] = {"simple", "english_stem", "french_stem"};
 constexpr std::string_view kHstores[] = {
     "",           "a=>1",          "a=>1, b=>NULL", "b=>2, abc=>\"x y\", a=>1",
     "\"\"=>\"\"", "a=>t, é=>1.50", "a=>",           "a"};
