@@ -13,27 +13,15 @@
 #include "sql/catalog/layout.h"
 #include "sql/serve/sql_session.h"
 #include "sql/testing/bed.h"
+#include "sql/testing/rewrite_relation.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
 namespace {
 
 using testing::Bed;
+using testing::RewriteRelation;
 using testing::Seen;
-
-/// Changes a stored relation behind the nodes' backs, as another release would have written it.
-void RewriteRelation(Bed& db, std::string_view name,
-                     const std::function<void(catalog::Relation&)>& change) {
-  Catalog catalog = *db.database().catalog();
-  catalog::Relation relation = catalog.Find(kPublic, name)->stored;
-  change(relation);
-  catalog.NextVersion();
-  Work work(db.database());
-  ASSERT_TRUE(work.Put(EntryKey(relation.oid()), catalog.Put(relation)));
-  ASSERT_TRUE(work.Put(VersionKey(), catalog.VersionRecord()));
-  ASSERT_TRUE(db.sim().BlockOn(work.Commit()));
-  db.Ask("SELECT 1");
-}
 
 // Claim: at repeatable read a parent cannot go, nor change its key, once a child that the snapshot
 // lacks refers to it. The states are PostgreSQL's.
@@ -258,7 +246,7 @@ TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   Bed db;
   db.Ask("CREATE TABLE t (a text)");
   for (const std::string_view text :
-       {"CREATE TABLE u (a text COLLATE \"en-x-icu\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
+       {"CREATE TABLE u (a text COLLATE \"en_US.utf8\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
         "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"", "CREATE INDEX ON t (a) TABLESPACE x",
         "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
