@@ -21,6 +21,8 @@ class Rights;
 
 namespace coterie::sql {
 
+class Encoding;
+
 /// A column of a result as RowDescription tells it.
 struct Column {
   std::string name;
@@ -28,6 +30,7 @@ struct Column {
   std::int32_t modifier = -1;
   Oid table = 0;  ///< 0: it is no table's column
   std::int16_t attribute = 0;
+  Oid collation = 0;  ///< 0: the default
 };
 
 /// A parsed and checked statement, for any number of executions. `columns` may change with the
@@ -42,6 +45,9 @@ struct Prepared {
   bool runs_routine = false;      ///< CALL or DO
   std::vector<int> outputs{};     ///< of CALL: see ProcedureCall::outputs
   mutable runtime::MemoryCharge charge;  ///< once it is kept: see state/node_memory.h
+  // For pg_prepared_statements.
+  mutable std::int64_t prepared_at = 0;  ///< as timestamptz
+  mutable std::uint64_t executions = 0;
 
   bool returns_rows() const { return selects || !columns.empty(); }
 };
@@ -60,6 +66,8 @@ struct CopyOrder {
   std::vector<bool> force_quote{};     ///< by column; empty: none
   std::vector<bool> force_not_null{};  ///< the same
   std::vector<bool> force_null{};      ///< the same
+  /// Of text and CSV; nullopt: the client's. Null: UTF-8.
+  std::optional<const Encoding*> encoding{};
 };
 
 /// One execution of a statement, whose rows are taken as they are wanted.
@@ -84,6 +92,8 @@ class Portal {
   /// COPY FROM: takes rows in; then Fetch gives the tag. Bounded by the caller: some 1,000 rows or
   /// 1 MiB each.
   virtual runtime::Task<SqlStatus> Take(std::vector<Row> rows) = 0;
+  /// A COPY has received or sent so many more bytes. Error: 57014.
+  virtual SqlStatus CountCopied(std::size_t /*bytes*/) { return {}; }
 };
 
 /// One client's session: its transaction, settings, prepared statements of SQL's own PREPARE, and
@@ -151,6 +161,20 @@ class Session {
   /// A statement that raises many notices awaits `send`, which takes them and waits for the client
   /// to read them. False: the client has gone.
   virtual void OnManyNotices(std::function<runtime::Task<bool>()> /*send*/) {}
+  /// The client's, as of now; null: UTF-8. All texts of this interface are in UTF-8.
+  virtual const Encoding* ClientEncoding() const { return nullptr; }
+
+  // For the statistics views.
+
+  enum class ClientWait : std::uint8_t { kNone, kRead, kWrite };
+  /// Says what a statement that is under way waits for.
+  virtual void WaitForClient(ClientWait /*wait*/) {}
+  using NamedStatements = std::vector<std::pair<std::string, std::shared_ptr<const Prepared>>>;
+  /// `list` gives the statements that the client has prepared through the protocol.
+  virtual void OnListStatements(std::function<NamedStatements()> /*list*/) {}
+  enum class Ending : std::uint8_t { kByClient, kConnectionLost, kFatalError };
+  /// Says why it is about to be destroyed.
+  virtual void SetEnding(Ending /*ending*/) {}
 };
 
 /// Who connects, and where to.
@@ -164,6 +188,8 @@ struct SessionStart {
   std::function<const access::Rights*()> rights{};
   /// The connection's; nullopt: the session has an account of its own.
   std::optional<runtime::MemoryAccount> memory{};
+  std::optional<std::int32_t> cancel_key{};  ///< the secret of a CancelRequest
+  bool encrypted = false;
 };
 /// Errors: 3D000 (no such database), 28000, 53300, and those of its settings.
 using NewSession = std::function<runtime::Task<SqlResult<std::unique_ptr<Session>>>(SessionStart)>;

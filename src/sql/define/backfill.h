@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "runtime/jobs.h"
+#include "sql/activity/progress.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -22,8 +23,16 @@ class Backfill {
   /// The same for a statement that writers wait for. It takes long steps, so that the scheduler
   /// delays it little, and a short statement never becomes a job.
   runtime::Task<void> PaceBlocking(std::size_t rows);
+  /// Also shows it in a pg_stat_progress view. `index`: the one that is filled; 0: none or several.
+  void Show(Progress::Command command, Oid index = 0);
+  /// All rows are read, and what is left is to write the sorted entries.
+  void EndScan();
 
  private:
+  void Count(std::size_t rows);
+
+  SessionState& session_;
+  const Oid table_;
   runtime::World& world_;
   const std::string subject_;
   const double expected_rows_;
@@ -31,6 +40,7 @@ class Backfill {
   std::uint64_t reported_rows_ = 0;
   Instant step_began_;
   std::optional<runtime::Job> job_;
+  std::optional<Progress> progress_;
 };
 
 }  // namespace coterie::sql

@@ -54,6 +54,11 @@ runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, Table
     work->WatchStorage(storage);
     // A lock would move the snapshot.
     if (work->isolation() == txn::Isolation::kSnapshot) continue;
+    const TablePtr table = session->catalog->TableOfStorage(storage);
+    const WaitScope shown(session->activity, {.event = WaitEvent::kTableLock,
+                                              .since = world.Now(),
+                                              .mode = TableLockMode::kShare,
+                                              .table = table == nullptr ? 0 : table->oid()});
     for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
       COT_CO_ASSIGN(const bool alone, co_await work->LockStorage(storage, world.Now() >= until));
       if (alone) break;

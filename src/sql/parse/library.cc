@@ -159,6 +159,22 @@ SqlResult<std::shared_ptr<const PgQuery__ParseResult>> ParseTree(const std::stri
   return UnpackTree(packed);
 }
 
+SqlResult<std::string> NormalizeStatement(const std::string& text) {
+  // Its walk over the tree takes two frames for each level.
+  constexpr std::size_t kStackFactor = 16;
+  PgQueryNormalizeResult result{};
+  COT_TRY(RunGrammar(text.size() * kStackFactor,
+                     [&] { result = pg_query_normalize(text.c_str()); }));
+  SqlResult<std::string> out;
+  if (result.error != nullptr) {
+    out = std::unexpected(GrammarError(*result.error));
+  } else {
+    out = result.normalized_query;
+  }
+  pg_query_free_normalize_result(result);
+  return out;
+}
+
 SqlResult<PgQuerySplitResult> SplitWithGrammar(const std::string& text) {
   PgQuerySplitResult result{};
   COT_TRY(RunGrammar(text.size(), [&] { result = pg_query_split_with_parser(text.c_str()); }));

@@ -19,6 +19,9 @@ SqlResult<std::shared_ptr<const PgQuery__ParseResult>> ParseTree(const std::stri
 /// pg_query_split_with_parser. The caller frees the result. Error: 53200.
 SqlResult<PgQuerySplitResult> SplitWithGrammar(const std::string& text);
 
+/// The statement with parameters in place of its constants. Errors: 42601, 53200.
+SqlResult<std::string> NormalizeStatement(const std::string& text);
+
 /// 42601 with its position, or 54001 if the grammar's own stack overflowed.
 SqlError GrammarError(const PgQueryError& error);
 

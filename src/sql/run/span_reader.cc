@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "sql/activity/scan_counts.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -47,6 +48,7 @@ void SpanReader::Add(KeySpan span, std::size_t tag) {
     Rewind(source);
   }
   ++source.visits;
+  CountScan(x_.session, plan_, /*scans=*/1, /*records=*/0);
   visits_.push_back({.source = number, .tag = tag});
 }
 
@@ -61,11 +63,14 @@ void SpanReader::BeginBatch() {
 }
 
 Task<SqlStatus> SpanReader::Read(std::size_t count, std::vector<FoundRecord>* out) {
+  const std::size_t before = out->size();
   if (mode_ == Mode::kProbe) {
     TakeOfEach(out);
-    if (!out->empty() || done()) co_return SqlStatus();
-    COT_CO_TRY(co_await Send(PlanRequest(count)));
-    TakeOfEach(out);
+    if (out->empty() && !done()) {
+      COT_CO_TRY(co_await Send(PlanRequest(count)));
+      TakeOfEach(out);
+    }
+    CountScan(x_.session, plan_, /*scans=*/0, out->size() - before);
     co_return SqlStatus();
   }
   // The caller makes a request for the rows of however few entries it gets.
@@ -75,6 +80,7 @@ Task<SqlStatus> SpanReader::Read(std::size_t count, std::vector<FoundRecord>* ou
     COT_CO_TRY(co_await Send(PlanRequest(count - out->size())));
     TakeInOrder(count, out);
   }
+  CountScan(x_.session, plan_, /*scans=*/0, out->size() - before);
   co_return SqlStatus();
 }
 

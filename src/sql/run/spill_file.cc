@@ -238,11 +238,13 @@ Task<SqlStatus> SpillFile::WriteAll() {
     auto opened = co_await disk.Open(path, runtime::Disk::Mode::kCreate);
     if (!opened) co_return SpillFailure(opened.error());
     file_ = std::move(*opened);
+    x_.session.database.usage().Add(DatabaseCounter::kTempFiles);
     const Status removed = co_await disk.Remove(path);
     if (!removed) co_return SpillFailure(removed.error());
   }
   const std::uint64_t offset = std::exchange(size_, size_ + buffer_.size());
   std::string bytes = std::exchange(buffer_, {});
+  x_.session.database.usage().Add(DatabaseCounter::kTempBytes, bytes.size());
   const Status written = co_await file_->Write(offset, std::move(bytes));
   if (!written) co_return SpillFailure(written.error());
   co_return x_.session.CheckRunning();

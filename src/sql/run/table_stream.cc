@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/knob.h"
+#include "sql/activity/scan_counts.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
@@ -53,6 +54,7 @@ void TableStream::Push() {
 Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
   if (!pager_) {
     COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
+    CountScan(x_.session, plan_, spans.size(), /*records=*/0);
     // Hash aggregation reads all, whatever becomes of its groups.
     const bool sorted = group_ != nullptr && group_->sorted;
     pager_.emplace(x_, std::move(spans),
@@ -81,7 +83,9 @@ Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
       co_return false;
     }
     Push();
+    const std::uint64_t read_before = pager_->rows_read();
     COT_CO_TRY(co_await pager_->Read(want, pushed_));
+    CountScan(x_.session, plan_, /*scans=*/0, pager_->rows_read() - read_before);
   }
 }
 

@@ -97,6 +97,8 @@ Task<SqlStatus> AnalyzeAndPublish(SessionState* state, Work* work, AnalysisReque
       std::strtol(state->settings.Get("default_statistics_target").c_str(), nullptr, 10));
   COT_CO_ASSIGN(const Analysis analysis, co_await AnalyzeTable(state, std::move(request)));
   state->database.world().metrics().counter(Metric::kSqlAnalyses, {"manual"}).Add();
+  state->database.usage().CountAnalysis(table->oid(), /*automatic=*/false,
+                                        TimestampNow(state->database.world()));
   if (own) {
     state->statistics.Keep(table, analysis);
     co_return SqlStatus();

@@ -116,10 +116,14 @@ CommandTask RunPrepare(SqlSession* session, StatementPtr statement) {
   Binder binder(session->state(), statement->text, {});
   for (const Node* node : COT_NODES(&s, argtypes)) {
     COT_CO_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*node->type_name));
-    types.push_back(type.type);
+    types.push_back(type.type == type_oid::kUnknown ? 0 : type.type);
   }
   COT_CO_TRY(session->Plan(inner.get(), std::move(types)));
   COT_CO_TRY(ChargePrepared(session->state().database.world(), *inner, session->prepared.size()));
+  const SessionActivity& activity = session->state().activity;
+  const bool by_client = session->state().depth == 0 && activity.has_whole_query();
+  if (by_client) inner->source = activity.query();
+  inner->prepared_at = TimestampNow(session->state().database.world());
   session->prepared[s.name] = std::move(inner);
   co_return CommandAnswer{.tag = "PREPARE"};
 }
@@ -129,6 +133,7 @@ CommandTask RunExecute(SqlSession* session, StatementPtr statement) {
   COT_CO_ASSIGN(const StatementPtr inner, FindPrepared(*session, s.name));
   COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
   COT_CO_ASSIGN(Row parameters, co_await ArgumentsOfExecute(session, statement, &s, inner));
+  ++inner->executions;
   StatementPortal portal(*session, inner, std::move(parameters));
   co_return co_await RunWhole(&session->state(), &portal, inner.get());
 }

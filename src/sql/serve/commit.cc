@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "sql/activity/transaction_ids.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
@@ -134,6 +135,12 @@ void SqlSession::Close(bool committed) {
   std::erase_if(state_.cursors, [&](const auto& cursor) {
     return !committed && !cursor.second.pinned && cursor.second.generation == generation_;
   });
+  SessionActivity& activity = state_.activity;
+  activity.EndTransaction(committed);
+  activity.holds_catalog_turn = false;
+  if (state_.catalog_changed && !committed) state_.database.usage().ForgetUncommitted();
+  if (const std::uint64_t id = std::exchange(activity.transaction_id, 0); id != 0)
+    ends_id_ = state_.database.transaction_ids().End(id, committed);
   ++generation_;
   EndPortals(0);
   turn_.reset();
@@ -183,10 +190,14 @@ Task<SqlStatus> SqlSession::Commit() {
   if (work_ != nullptr) done = co_await RunBeforeCommit();
   CloseCursors();
   if (const std::unique_ptr<Work> work = std::move(work_)) {
+    TransactionIds& ids = state_.database.transaction_ids();
+    const std::uint64_t id = work->has_written() ? state_.activity.transaction_id : 0;
     if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
     if (done) done = co_await CheckTables(work.get(), /*may_lease=*/true);
     if (done) done = state_.database.locks().Check(state_);
+    if (done && id != 0) done = ids.MarkCommit(id, work.get());
     if (done) done = co_await work->Commit();
+    if (!done && id != 0 && !done.error().Is("40003")) ids.Unmark(id);
     if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());
   }
   // Notifications that other reactors have committed before come first.
@@ -194,7 +205,7 @@ Task<SqlStatus> SqlSession::Commit() {
     co_await state_.database.host.await_siblings();
   std::vector<RoleChange> roles = std::exchange(state_.roles.changes, {});
   Close(done.has_value());
-  if (!state_.advisory.empty()) co_await LetGoOfLocks();
+  if (!state_.advisory.empty() || ends_id_) co_await LetGoOfLocks();
   if (done && !roles.empty()) {
     done = co_await MakeRoleChanges(&state_, std::move(roles));
     if (!done) done.error().detail = "The transaction is committed, but not its changes of roles.";
@@ -208,6 +219,7 @@ Task<SqlStatus> SqlSession::Commit() {
 Task<void> SqlSession::LetGoOfLocks() {
   if (!state_.advisory.empty() && !COT_SQL_MUTANT(kKeepsLocks))
     co_await state_.database.locks().GiveAll(&state_, true);
+  if (std::exchange(ends_id_, false)) co_await state_.database.transaction_ids().AwaitEnded();
 }
 
 void SqlSession::Abandon() {

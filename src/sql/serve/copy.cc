@@ -9,6 +9,7 @@
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
 #include "sql/serve/commands.h"
+#include "sql/types/encodings/encoding.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 
@@ -26,16 +27,6 @@ SqlResult<std::string> OptionText(const PgQuery__DefElem& option) {
   if (kind == COT_NODE(FLOAT)) return std::string(value->float_->fval);
   if (kind == COT_NODE(BOOLEAN)) return value->boolean->boolval != 0 ? "true" : "false";
   return Refuse("42601", fmt::format("{} requires a parameter", option.defname));
-}
-
-SqlStatus CheckCopyEncoding(std::string_view name) {
-  std::string plain = ToLower(name);
-  std::erase_if(plain, [](char c) { return c == '-' || c == '_'; });
-  // PostgreSQL converts nothing from and to SQL_ASCII, either.
-  if (plain == "utf8" || plain == "unicode" || plain == "sqlascii") return {};
-  return Refuse(
-      "0A000",
-      fmt::format("COPY with ENCODING \"{}\" is not supported: convert the data to UTF8", name));
 }
 
 SqlResult<char> LetterIn(const PgQuery__DefElem& option) {
@@ -93,7 +84,8 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order) {
   } else if (name == "force_null") {
     COT_ASSIGN(order->force_null, ColumnsIn(option, order->columns));
   } else if (name == "encoding") {
-    return CheckCopyEncoding(WordOf(option.arg));
+    COT_ASSIGN(const std::string encoding, OptionText(option));
+    COT_ASSIGN(order->encoding, Encoding::Find(encoding));
   } else if (name == "freeze") {
     COT_TRY(IsOptionOn(option));
   } else {

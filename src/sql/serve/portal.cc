@@ -67,12 +67,86 @@ void Uncount(const Locks& before, Locks* now) {
   }
 }
 
+/// 0: it has none, as COPY of a query.
+Oid TargetTableOf(const Statement& statement) {
+  if (statement.copy != nullptr) {
+    const bool of_table = statement.node()->copy_stmt->relation != nullptr;
+    return of_table && !statement.copy->columns.empty() ? statement.copy->columns[0].table : 0;
+  }
+  for (const auto& [table, needed] : statement.uses) {
+    if ((needed & privilege::kChanges) != 0) return table;
+  }
+  return 0;
+}
+
+/// Of static storage.
+std::string_view JobNameOf(const Statement& statement) {
+  for (const std::string_view word : {"COPY", "INSERT", "UPDATE", "DELETE", "MERGE"}) {
+    if (statement.tag.starts_with(word)) return word;
+  }
+  return "WITH";
+}
+
 }  // namespace
 
 std::size_t BytesOfRow(const Row& row) {
   std::size_t bytes = sizeof(Row) + row.size() * sizeof(Datum);
   for (const Datum& value : row) bytes += BytesOf(value);
   return bytes;
+}
+
+// A client or a routine may leave rows unread, and the statement has still run.
+StatementPortal::~StatementPortal() { EndObserving(); }
+
+void StatementPortal::StartProgress() {
+  const Statement& statement = *bound_;
+  if (progress_ || (statement.copy == nullptr && !(statement.writes && statement.has_plan()))) return;
+  const Progress::Command command = statement.copy == nullptr     ? Progress::Command::kWrite
+                                    : statement.copy->from_client ? Progress::Command::kCopyFrom
+                                                                  : Progress::Command::kCopyTo;
+  progress_.emplace(session_.state(), command, TargetTableOf(statement), JobNameOf(statement));
+}
+
+bool StatementPortal::BeginObserving() {
+  if (std::exchange(observed_, true)) return false;
+  SessionState& state = session_.state();
+  const Statement& statement = *bound_;
+  const bool top_level = !nested_ && state.depth == 0;
+  StartProgress();
+  // The query of DECLARE counts in its FETCH statements.
+  if ((nested_ && state.depth == 0) || !tracker_.Begin(state, statement, top_level)) return false;
+  if (top_level) state.activity.query_id = statement.identity.id;
+  return statement.identity.id == 0;
+}
+
+Task<void> StatementPortal::Identify() {
+  SessionState& state = session_.state();
+  co_await IdentifyStatement(&state, bound_.get());
+  if (state.depth == 0) state.activity.query_id = bound_->identity.id;
+}
+
+void StatementPortal::EndObserving() {
+  progress_.reset();
+  if (!tracker_.is_tracking()) return;
+  const bool counts = statement_->has_plan() || command_tag_.starts_with("SELECT") ||
+                      command_tag_.starts_with("FETCH");
+  tracker_.Finish(inserter_ != nullptr ? inserter_->count() : counts ? Count() : 0);
+}
+
+SqlStatus StatementPortal::CountCopied(std::size_t bytes) {
+  if (!observed_) {
+    StartClock();
+    StartProgress();
+  }
+  if (progress_) progress_->bytes += bytes;
+  return session_.state().CheckRunning();
+}
+
+Task<SqlStatus> StatementPortal::MakeVariant() {
+  tracker_.BeginPlanning();
+  COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&session_.state(), &values_));
+  tracker_.EndPlanning();
+  co_return SqlStatus();
 }
 
 void StatementPortal::Reset() {
@@ -93,6 +167,7 @@ void StatementPortal::StartClock() {
   if (std::exchange(clock_runs_, true) || nested_ || state.depth > 0) return;
   const std::int64_t timeout_ms = Milliseconds(state.settings.Get("statement_timeout")).value_or(0);
   state.deadline.reset();
+  if (state.running == nullptr) session_.NoteStatement(*bound_);
   if (timeout_ms > 0)
     state.deadline = state.database.world().Now() + std::chrono::milliseconds(timeout_ms);
 }
@@ -125,9 +200,7 @@ Task<SqlStatus> StatementPortal::Start() {
   variant_ = nullptr;
   if (statement_->plans != nullptr && session_.IsCurrent(*statement_)) {
     variant_ = statement_->plans->Find(state, values_);
-    if (variant_ == nullptr) {
-      COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&state, &values_));
-    }
+    if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   }
   COT_CO_ASSIGN(
       Work* const work,
@@ -141,7 +214,8 @@ Task<SqlStatus> StatementPortal::Start() {
   if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   COT_CO_TRY(CheckAllowed());
   if (statement_->plans != nullptr && variant_ == nullptr) {
-    COT_CO_ASSIGN(variant_, co_await statement_->plans->Choose(&state, &values_));
+    variant_ = statement_->plans->Find(state, values_);
+    if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   }
   rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
@@ -194,9 +268,7 @@ Task<SqlStatus> StatementPortal::StartNested() {
       COT_CO_TRY(work.BeginStatement());
   }
   variant_ = statement_->plans->Find(state, values_);
-  if (variant_ == nullptr) {
-    COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&state, &values_));
-  }
+  if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   generation_ = session_.generation();
   OpenPlan(work, state.depth > 0 ? state.NestedContext() : state.MakeContext());
   co_return SqlStatus();
@@ -279,6 +351,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
   runtime::World& world = session_.state().database.world();
   const Instant until = world.Now() + kRetryFor;
   const Locks locks = session_.state().advisory;
+  const ScopedAssign retries(session_.state().activity.may_retry, true);
   for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     SqlStatus done = co_await RunOnce();
     if (done && (statement_->writes || statement_->may_write)) {
@@ -292,6 +365,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
     session_.state().RetractNotices();
     Reset();
     contended_ = true;
+    session_.state().activity.DiscardWrites();
     session_.Abandon();
     Uncount(locks, &session_.state().advisory);
     co_await runtime::Sleep(world.executor(), backoff.Next(world.random()));
@@ -320,6 +394,8 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   if (out.done) co_return out;
   SessionState& state = session_.state();
   StartClock();
+  if (BeginObserving()) co_await Identify();
+  tracker_.Resume();
   std::optional<NestingLevel> level;
   if (nested_) {
     COT_CO_TRY(level.emplace(state).Check());
@@ -363,6 +439,9 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     if (state.depth == 0) co_await ReturnSequenceNumbers(&state);
   }
   if (execution_ && !clock_runs_) execution_->ReleaseSpareMemory();
+  tracker_.Pause();
+  if (progress_ && progress_->command == Progress::Command::kCopyTo) progress_->rows = given_;
+  if (out.done) EndObserving();
   co_return out;
 }
 
@@ -385,6 +464,8 @@ std::string StatementPortal::Tag() const {
 
 Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   StartClock();
+  if (BeginObserving()) co_await Identify();
+  tracker_.Resume();
   const ScopedAssign running(session_.state().running, &running_);
   if (!std::exchange(started_, true)) {
     session_.state().BeginNotices();
@@ -396,7 +477,11 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   if (AreRightsStale(session_.state())) COT_CO_TRY(co_await RefreshRights(&session_.state()));
   COT_CO_TRY(RecheckRights());
   Batch unused;
-  co_return co_await inserter_->Add(std::move(rows), &unused);
+  const std::size_t count = rows.size();
+  COT_CO_TRY(co_await inserter_->Add(std::move(rows), &unused));
+  if (progress_) progress_->rows += count;
+  tracker_.Pause();
+  co_return SqlStatus();
 }
 
 }  // namespace coterie::sql

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "sql/activity/progress.h"
+#include "sql/activity/statement_tracker.h"
 #include "sql/run/execution.h"
 #include "sql/run/inserter.h"
 #include "sql/serve/sql_session.h"
@@ -34,6 +36,7 @@ class StatementPortal final : public Portal {
         values_(std::move(values)),
         number_(0),
         nested_(options) {}
+  ~StatementPortal() override;
 
   const StatementPtr& statement() const { return statement_; }
   /// Takes a query's snapshot now, and not at the first Fetch. Requires: it is nested.
@@ -47,8 +50,16 @@ class StatementPortal final : public Portal {
   bool is_gone() const override { return session_.IsGone(number_); }
   SqlStatus CheckAllowed() const override;
   runtime::Task<SqlStatus> Take(std::vector<Row> rows) override;
+  SqlStatus CountCopied(std::size_t bytes) override;
 
  private:
+  /// Shows the statement in the statistics views, once. True: await Identify.
+  bool BeginObserving();
+  runtime::Task<void> Identify();
+  void StartProgress();
+  void EndObserving();
+  /// Plans the statement for its parameters.
+  runtime::Task<SqlStatus> MakeVariant();
   /// Of statement_timeout, unless it runs.
   void StartClock();
   /// Finds its transaction and opens its plan.
@@ -95,6 +106,9 @@ class StatementPortal final : public Portal {
   bool ended_ = false;
   std::uint64_t given_ = 0;
   std::string command_tag_;
+  bool observed_ = false;
+  StatementTracker tracker_;
+  std::optional<Progress> progress_;
 };
 
 }  // namespace coterie::sql

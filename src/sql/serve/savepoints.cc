@@ -134,9 +134,7 @@ Task<SqlStatus> SqlSession::EndNestedTransaction(bool commits, bool chains) {
   }
   NoteBegin();
   // Its next statement chooses the level, and the time at which it reads.
-  work_ = std::make_unique<Work>(state_.database, txn::Isolation::kReadCommitted,
-                                 AsOf().value_or(clock::HybridTime()));
-  work_->ChargeTo(state_.memory);
+  work_ = NewWork(txn::Isolation::kReadCommitted, AsOf().value_or(clock::HybridTime()));
   untouched_ = true;
   if (done && chains) done = RestoreModes(modes);
   co_return done;

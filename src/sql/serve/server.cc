@@ -57,6 +57,7 @@ Task<void> AwaitPosted(runtime::Lane* lane) {
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
                node::Peers* peers, node::AccessControl* access)
     : world_(world), directory_(directory), control_(control), peers_(peers), access_(access) {
+  ServeActivity();
   if (peers == nullptr) return;
   peers->OnCall(node::Method::kStatistics, [this](NodeId, std::string message, Instant) {
     ReloadStatistics(message);
@@ -230,7 +231,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   ForgetDropped();
   std::shared_ptr<Database>& database = databases_[name];
   if (database != nullptr) return database;
-  database = std::make_shared<Database>(world_, ranges, name);
+  database = std::make_shared<Database>(world_, ranges, name, monitor_);
   database->host = {.access = access_, .knows_types = [this] {
                       return HasFeature(directory_.map()->active_version, Feature::kSqlUserTypes);
                     }};
@@ -367,6 +368,7 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
   database->host.key_commands = key_commands_;
   co_await database->statistics().Preload();
+  if (start.process == 0) start.process = NextProcess();
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
   for (const auto& [setting, value] : state.start.settings) {

@@ -10,6 +10,7 @@
 #include "node/control/control.h"
 #include "node/route/directory.h"
 #include "runtime/world.h"
+#include "sql/activity/monitor.h"
 #include "sql/serve/notifier.h"
 #include "sql/session.h"
 #include "sql/state/database.h"
@@ -42,6 +43,12 @@ class Server {
 
   /// See NewSession. Errors also: 57P03, there is no majority that could make the keyspace.
   runtime::Task<SqlResult<std::unique_ptr<Session>>> Connect(SessionStart start);
+
+  /// What the process IDs of this node count from (activity/process_ids.h).
+  std::int32_t process_base() const;
+  /// Obeys a CancelRequest for a session of any reactor and node. It returns once that is done, or
+  /// after a few seconds.
+  runtime::Task<void> Cancel(std::int32_t process, std::int32_t key);
 
  private:
   runtime::Task<SqlStatus> MakeKeyspace(std::string name);
@@ -83,6 +90,17 @@ class Server {
                                                      Instant deadline);
   runtime::Task<Result<std::string>> GiveUpAllLeases(std::string name, Instant deadline);
   runtime::Task<Result<clock::HybridTime>> GiveUpLease(std::string name);
+  // activity_calls.cc
+  void ServeActivity();
+  /// For a session that is no connection of the PostgreSQL protocol.
+  std::int32_t NextProcess();
+  /// See Monitor::AskCluster.
+  runtime::Task<activity::Report> AskCluster(activity::Request request);
+  /// The same on the reactor that has the peers.
+  runtime::Task<Result<activity::Report>> AskNodes(activity::Request request);
+  runtime::Task<Result<activity::Report>> AskNode(NodeId node, const activity::Request* request);
+  runtime::Task<activity::Report> AskReactors(activity::Request request);
+  runtime::Task<Result<std::string>> AnswerNode(std::string body);
   bool HasSessions(const std::string& name);
   /// On any reactor.
   runtime::Task<bool> IsInUse(std::string name);
@@ -98,6 +116,8 @@ class Server {
   std::size_t index_ = 0;
   const Instant started_ = world_.BootNow();
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
+  const std::shared_ptr<Monitor> monitor_ = std::make_shared<Monitor>(world_);
+  std::int32_t last_process_ = 0;  // of NextProcess, on this reactor
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   // Last: they use the databases.
   std::optional<Notifier> notifier_;

@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "sql/activity/monitor.h"
+#include "sql/activity/transaction_ids.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/mutants.h"
 #include "sql/serve/commands.h"
@@ -27,16 +29,24 @@ SqlSession::SqlSession(Database& database, SessionStart start)
   state_.catalog = database.catalog();
   nested_ = MakeNestedStatements(*this);
   state_.nested = nested_.get();
+  state_.activity.prepared_statements = [this] { return ListStatements(); };
+  state_.activity.Connect();
+  database.monitor().Add(&state_);
 }
 
 SqlSession::~SqlSession() {
+  state_.database.monitor().Remove(&state_);
   state_.cursors.clear();
+  state_.activity.Disconnect(ending_);
+  if (const std::uint64_t id = state_.activity.transaction_id; id != 0)
+    state_.database.transaction_ids().End(id, /*committed=*/false);
   state_.database.channels().Forget(&state_);
   state_.database.locks().Forget(&state_);
   state_.database.Sweep({storages_.begin(), storages_.end()});
 }
 
 Task<SqlResult<std::vector<std::string>>> SqlSession::Split(std::string_view text) {
+  state_.activity.BeginQuery(text, /*is_whole=*/true);
   if (text.size() < kLargeStatementBytes.value()) co_return SplitStatements(text);
   COT_CO_TRY(co_await ReserveForParsing(text));
   auto split = [whole = std::string(text)] { return SplitStatements(whole); };
@@ -139,6 +149,7 @@ Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> p
 
 Task<SqlResult<std::shared_ptr<const Prepared>>> SqlSession::Prepare(std::string text,
                                                                      std::vector<Oid> parameters) {
+  state_.activity.BeginQuery(text);
   co_return co_await PlanOrFind(std::move(text), std::move(parameters));
 }
 
@@ -206,6 +217,8 @@ Task<SqlResult<StatementPtr>> SqlSession::Renew(StatementPtr statement) {
 
 Task<SqlResult<std::unique_ptr<Portal>>> SqlSession::Bind(
     std::shared_ptr<const Prepared> prepared_statement, Row values) {
+  state_.activity.BeginQuery(prepared_statement->text);
+  ++prepared_statement->executions;
   const StatementPtr statement =
       Latest(std::static_pointer_cast<const Statement>(std::move(prepared_statement)));
   COT_CO_TRY(CheckFailed(statement->node()));
@@ -225,6 +238,15 @@ void SqlSession::NoteBegin() {
   state_.catalog_changed = false;
   state_.transaction_time = TimestampNow(state_.database.world());
   state_.settings.BeginTransaction();
+  state_.activity.BeginTransaction(state_.transaction_time);
+  state_.activity.transaction_started = state_.transaction_time;
+}
+
+std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::HybridTime as_of) {
+  auto work = std::make_unique<Work>(state_.database, isolation, as_of);
+  work->ChargeTo(state_.memory);
+  state_.activity.works.PushBack(*work);
+  return work;
 }
 
 SqlResult<clock::HybridTime> SqlSession::AsOf() const {
@@ -266,8 +288,7 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
 
 Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
-  auto work = std::make_unique<Work>(state_.database, isolation, as_of);
-  work->ChargeTo(state_.memory);
+  std::unique_ptr<Work> work = NewWork(isolation, as_of);
   if (!SeeLeasedCatalog(work.get())) {
     if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
       work->Assume(state_.catalog);
@@ -411,14 +432,21 @@ Task<SqlStatus> SqlSession::EndImplicit() {
       work_->at() == clock::HybridTime()) {
     std::ignore = co_await work_->FixReadTime();
   }
-  if (transaction_ != Transaction::kIdle) co_return SqlStatus();
-  if (!failed) co_return co_await Commit();
-  Abandon();
-  co_await LetGoOfLocks();
-  co_return SqlStatus();
+  SqlStatus done;
+  if (transaction_ == Transaction::kIdle && !failed) {
+    done = co_await Commit();
+  } else if (transaction_ == Transaction::kIdle) {
+    Abandon();
+    co_await LetGoOfLocks();
+  }
+  // A request that came during the commit must not hit the next statement.
+  state_.cancelled = false;
+  state_.activity.EndQuery(transaction_);
+  co_return done;
 }
 
 void SqlSession::Fail() {
+  state_.activity.BeginTransaction(TimestampNow(state_.database.world()));
   if (transaction_ == Transaction::kIdle) {
     failed_ = true;
     return;
@@ -428,6 +456,7 @@ void SqlSession::Fail() {
   if (!savepoints_.empty()) return;
   if (work_ != nullptr) work_->Abandon();
   turn_.reset();
+  state_.activity.holds_catalog_turn = false;
   table_locks_.Release();
 }
 

@@ -56,10 +56,18 @@ class SqlSession final : public Session {
     state_.send_notices = std::move(send);
   }
   void OnTold(std::function<void()> told) override { state_.on_told = std::move(told); }
+  const Encoding* ClientEncoding() const override;
+  void WaitForClient(ClientWait wait) override;
+  void OnListStatements(std::function<NamedStatements()> list) override {
+    list_statements_ = std::move(list);
+  }
+  void SetEnding(Ending ending) override { ending_ = ending; }
 
   // For portals and commands.
 
   SessionState& state() { return state_; }
+  /// The client's statement begins or goes on.
+  void NoteStatement(const Statement& statement);
   /// Binds a statement in the catalog that the session sees. Each execution chooses its plan.
   SqlStatus Plan(Statement* statement, std::vector<Oid> parameters);
   /// Plan, which yields if the statement is large.
@@ -151,6 +159,9 @@ class SqlSession final : public Session {
   /// `defines`: it has the turn to change the catalog.
   runtime::Task<SqlResult<Work*>> EnterWithin(bool read_only, bool defines);
   void NoteBegin();
+  /// The session's next Work, which shows in pg_locks.
+  std::unique_ptr<Work> NewWork(txn::Isolation isolation, clock::HybridTime as_of = {});
+  std::vector<SessionActivity::NamedStatement> ListStatements() const;
   /// The catalog as it is now, with the session's own tables.
   runtime::Task<SqlStatus> SeeCatalog(Work* work);
   /// The same without a request. False: the reactor has no lease.
@@ -166,7 +177,7 @@ class SqlSession final : public Session {
   void Close(bool committed);
   /// Tells the statistics of the tables that the committed transaction has defined.
   void NoteDefinitions(const Catalog& before);
-  /// Gives back what was locked until the transaction ends, which it has.
+  /// Gives back what was locked until the transaction ends, which it has, and its ID.
   runtime::Task<void> LetGoOfLocks();
   // temporary.cc
   /// ON COMMIT, for its own tables; their storages stay noted.
@@ -247,6 +258,11 @@ class SqlSession final : public Session {
   bool planned_ = false;    // the next statement was planned as it is to be run
   bool alone_ = false;
   bool has_committed_ = false;
+  bool ends_id_ = false;  // LetGoOfLocks is to wait until other nodes can see that
+  Ending ending_ = Ending::kByClient;
+  std::function<NamedStatements()> list_statements_;
+  mutable const Encoding* encoding_ = nullptr;
+  mutable std::uint64_t encoding_revision_ = 0;  // of the settings
 };
 
 }  // namespace coterie::sql

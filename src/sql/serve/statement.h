@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "sql/activity/statement_tracker.h"
 #include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/parser.h"
@@ -43,6 +44,8 @@ struct Statement final : Prepared {
   const catalog::Bindings* bindings = nullptr;  ///< see NestedSource
   /// Of a nested statement. A query uses them only while it is bound, and a command as it runs.
   Variables* variables = nullptr;
+  mutable StatementIdentity identity{};
+  std::string source{};  ///< of PREPARE's statement: what pg_prepared_statements shows
 
   /// Whether it is executed by opening a plan.
   bool has_plan() const { return plans != nullptr || plan != nullptr; }

@@ -64,7 +64,10 @@ Task<SqlStatus> TableLocks::TakeKeys(std::vector<std::string> keys, txn::LockMod
   });
   if (keys.empty()) co_return SqlStatus();
   Database& database = session_.database;
-  if (held_.empty()) holder_ = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
+  if (held_.empty()) {
+    holder_ = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
+    session_.activity.works.PushBack(*holder_);
+  }
   const Row none;
   Execution x({.world = database.world(), .work = *holder_, .session = session_}, none,
               session_.MakeContext());
@@ -77,14 +80,21 @@ Task<SqlStatus> TableLocks::Take(Oid table, TableLockMode mode, txn::IfLocked if
   const bool reads = mode == TableLockMode::kAccessShare;
   // The writers' key keeps ACCESS EXCLUSIVE away, too.
   if (reads && held_.contains(TableLockKey(table, kWritersKey))) co_return SqlStatus();
+  const WaitScope wait(session_.activity, {.event = WaitEvent::kTableLock,
+                                           .since = session_.database.world().Now(),
+                                           .mode = mode,
+                                           .table = table});
   std::vector<std::string> keys;
   if (reads || mode == TableLockMode::kAccessExclusive)
     keys.push_back(TableLockKey(table, kReadersKey));
   if (!reads) keys.push_back(TableLockKey(table, kWritersKey));
   COT_CO_TRY(co_await TakeKeys(std::move(keys), StrengthOf(mode), if_locked));
-  if (mode != TableLockMode::kShareUpdateExclusive) co_return SqlStatus();
-  std::vector<std::string> own(1, TableLockKey(table, kMaintenanceKey));
-  co_return co_await TakeKeys(std::move(own), txn::LockMode::kExclusive, if_locked);
+  if (mode == TableLockMode::kShareUpdateExclusive) {
+    std::vector<std::string> own(1, TableLockKey(table, kMaintenanceKey));
+    COT_CO_TRY(co_await TakeKeys(std::move(own), txn::LockMode::kExclusive, if_locked));
+  }
+  session_.activity.table_locks.emplace(table, mode);
+  co_return SqlStatus();
 }
 
 Task<SqlStatus> TableLocks::TakeFor(const Statement* statement) {
@@ -124,6 +134,7 @@ Task<SqlStatus> TableLocks::Confirm() {
 void TableLocks::Release() {
   holder_.reset();
   held_.clear();
+  session_.activity.table_locks.clear();
 }
 
 }  // namespace coterie::sql

@@ -6,23 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "sql/activity/waits.h"
 #include "sql/serve/statement.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
-
-/// With the numbers of PostgreSQL's grammar [PG15 §13.3.1].
-enum class TableLockMode : std::uint8_t {
-  kAccessShare = 1,
-  kRowShare,
-  kRowExclusive,
-  kShareUpdateExclusive,
-  kShare,
-  kShareRowExclusive,
-  kExclusive,
-  kAccessExclusive,
-};
 
 /// The table locks of one transaction.
 ///

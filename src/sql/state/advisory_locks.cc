@@ -191,6 +191,7 @@ Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
   const Instant until = world.Now() + std::chrono::milliseconds(patience_ms);
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   std::optional<Waiter> waiter;
+  std::optional<WaitScope> shown;
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const Instant began = world.Now();
     Note(session, wish.lock);
@@ -211,6 +212,13 @@ Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
     if (patience_ms > 0 && world.Now() >= until)
       co_return Refuse("55P03", "canceling statement due to lock timeout");
     if (!waiter) waiter.emplace(*this, wish.lock, ModeOf(*session, wish.lock) != Mode::kNone);
+    if (!shown) {
+      shown.emplace(session->activity,
+                    Wait{.event = WaitEvent::kAdvisoryLock,
+                         .since = began,
+                         .mode = wish.shared ? TableLockMode::kShare : TableLockMode::kExclusive,
+                         .advisory = wish.lock});
+    }
     const Instant next = world.Now() + backoff.Next();
     co_await waiter->WaitUntil(patience_ms > 0 ? std::min(next, until) : next);
     runtime::NoteLongPoll(waits, world.Now() - began);

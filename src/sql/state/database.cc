@@ -8,11 +8,14 @@
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
+#include "sql/activity/monitor.h"
+#include "sql/activity/transaction_ids.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/catalog_reader.h"
 #include "sql/state/offloader.h"
+#include "sql/state/session_state.h"
 #include "sql/state/sweeper.h"
 #include "sql/state/work.h"
 #include "sql/stats/refresher.h"
@@ -101,18 +104,25 @@ SqlError ErrorOf(const Error& error) {
   return out;
 }
 
-Database::Database(runtime::World& world, node::Ranges& ranges, std::string keyspace)
+Database::Database(runtime::World& world, node::Ranges& ranges, std::string keyspace,
+                   std::shared_ptr<Monitor> monitor)
     : offloader(std::make_shared<Offloader>(world)),
       world_(world),
       ranges_(ranges),
       keyspace_(std::move(keyspace)),
+      monitor_(monitor != nullptr ? std::move(monitor) : std::make_shared<Monitor>(world)),
+      usage_(catalog_, TimestampNow(world)),
       locks_(std::make_unique<AdvisoryLocks>(*this)),
       statistics_(std::make_unique<StatisticsCache>(*this, [this] { refresher_->Wake(); })),
       refresher_(std::make_unique<StatisticsRefresher>(*this)),
       sweeper_(std::make_unique<Sweeper>(*this)),
-      lease_(std::make_unique<CatalogLease>(*this)) {}
+      lease_(std::make_unique<CatalogLease>(*this)),
+      transaction_ids_(std::make_unique<TransactionIds>(*this)) {
+  monitor_->Add(this);
+}
 
 Database::~Database() {
+  monitor_->Remove(this);
   refresher_.reset();
   scope_.Cancel();
   sweeper_.reset();

@@ -14,6 +14,7 @@
 #include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
+#include "sql/activity/counters.h"
 #include "sql/catalog/catalog.h"
 #include "sql/state/channels.h"
 
@@ -26,10 +27,12 @@ namespace coterie::sql {
 
 class AdvisoryLocks;
 class CatalogLease;
+class Monitor;
 class Offloader;
 class StatisticsCache;
 class StatisticsRefresher;
 class Sweeper;
+class TransactionIds;
 class Work;
 
 /// A storage failure as a client is told of it: 40001 others were faster, 40003 it may have
@@ -39,8 +42,9 @@ SqlError ErrorOf(const Error& error);
 /// One database on one reactor: its keyspace, and what all sessions here share.
 class Database {
  public:
-  /// Both outlive it.
-  Database(runtime::World& world, node::Ranges& ranges, std::string keyspace);
+  /// Both outlive it. The databases of a reactor share a `monitor`; null: it has its own.
+  Database(runtime::World& world, node::Ranges& ranges, std::string keyspace,
+           std::shared_ptr<Monitor> monitor = nullptr);
   ~Database();
 
   runtime::World& world() const { return world_; }
@@ -54,6 +58,9 @@ class Database {
   CatalogLease& lease() { return *lease_; }
   StatisticsCache& statistics() { return *statistics_; }
   StatisticsRefresher& refresher() { return *refresher_; }
+  Monitor& monitor() { return *monitor_; }
+  UsageCounters& usage() { return usage_; }
+  TransactionIds& transaction_ids() { return *transaction_ids_; }
 
   /// What the node has beside the keyspace; as it is, it has none of that.
   struct Host {
@@ -147,6 +154,8 @@ class Database {
   const std::string keyspace_;
   CatalogPtr catalog_ = std::make_shared<Catalog>();
   runtime::MemoryCharge catalog_charge_;
+  const std::shared_ptr<Monitor> monitor_;
+  UsageCounters usage_;
   std::vector<std::uint32_t> storages_;  // reserved, and not used yet
   std::set<std::uint32_t> kept_;
   bool keeps_ = false;
@@ -157,6 +166,7 @@ class Database {
   std::unique_ptr<StatisticsRefresher> refresher_;
   std::unique_ptr<Sweeper> sweeper_;
   std::unique_ptr<CatalogLease> lease_;
+  std::unique_ptr<TransactionIds> transaction_ids_;
   runtime::Scope scope_;
 };
 

@@ -84,6 +84,7 @@ Task<SqlStatus> AwaitMemory(SessionState* session, runtime::Reservation* memory,
   if (memory->TryAdmit(more)) co_return SqlStatus();
   // The wait is a task of its own, so that it keeps its place while this looks for a cancellation.
   runtime::World& world = session->database.world();
+  const WaitScope shown(session->activity, {.event = WaitEvent::kMemory});
   std::optional<Status> result;
   runtime::Notification done(world.executor());
   runtime::Scope waiting;

@@ -6,7 +6,9 @@
 #include <cstdlib>
 #include <tuple>
 
+#include "sql/activity/statement_tracker.h"
 #include "sql/state/rights.h"
+#include "sql/state/search_settings.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -32,7 +34,11 @@ SessionState::SessionState(Database& its_database, SessionStart how)
   std::ignore = settings.Set("session_authorization", start.user);
   settings.Settle();
   settings.check_change = [this](std::string_view name, std::string_view value) {
-    return CheckSettingChange(*this, name, value);
+    if (!name.starts_with("pg_stat_statements.")) return CheckSettingChange(*this, name, value);
+    // Otherwise any user could hide statements from the database's owner.
+    if (value == settings.Get(name) || !HasStatStatements(*catalog) || CheckMayDefine(*this))
+      return SqlStatus();
+    return SqlStatus(Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name)));
   };
 }
 
@@ -77,6 +83,7 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   if (depth == 0) statement_time = TimestampNow(world);
   out->call.statement_time = statement_time;
   out->call.clock = [&world] { return TimestampNow(world); };
+  out->call.search = ReadSearchSettings(settings);
   out->call.random = [&world] { return world.random().Next(); };
   return out;
 }
@@ -170,6 +177,7 @@ void SessionState::End(SqlError why) {
 }
 
 SqlStatus SessionState::CheckRunning() {
+  if (activity.progress.linked()) activity.ReportProgress();
   if (told.end) return std::unexpected(*told.end);
   if (cancelled) return Refuse("57014", "canceling statement due to user request");
   if (deadline && database.world().Now() >= *deadline) {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/knob.h"
+#include "sql/activity/session_activity.h"
 #include "sql/catalog/row_types.h"
 #include "sql/plan/options.h"
 #include "sql/session.h"
@@ -49,6 +50,7 @@ struct SessionState {
   const runtime::MemoryAccount memory;
   Settings settings;
   TransactionStatistics statistics;
+  SessionActivity activity{database};
   mutable RoleState roles{*this};
   /// That the transaction sees; outside of one: as it was last seen. With its own tables.
   CatalogPtr catalog;

@@ -15,6 +15,8 @@
 
 #include "base/status.h"
 #include "sql/plan/options.h"
+#include "sql/state/search_settings.h"
+#include "sql/types/encodings/encoding.h"
 #include "sql/types/reals.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/type.h"
@@ -49,6 +51,7 @@ constexpr SettingInfo kSettings[] = {
     {"client_encoding", "UTF8", Kind::kText, true},
     {"client_min_messages", "notice", Kind::kEnum, false,
      "debug5,debug4,debug3,debug2,debug1,debug,log,info,notice,warning,error"},
+    {"compute_query_id", "auto", Kind::kFixed},
     {"constraint_exclusion", "partition", Kind::kEnum, false, "partition,on,off"},
     {"coterie.as_of", "", Kind::kText},
     {"coterie.disabled_rules", "", Kind::kText},
@@ -61,6 +64,7 @@ constexpr SettingInfo kSettings[] = {
     {"default_statistics_target", "100", Kind::kInteger},
     {"default_table_access_method", "heap", Kind::kText},
     {"default_tablespace", "", Kind::kText},
+    {"default_text_search_config", "pg_catalog.english", Kind::kText},
     {"default_transaction_deferrable", "off", Kind::kBool},
     {"default_transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
@@ -88,6 +92,8 @@ constexpr SettingInfo kSettings[] = {
     {"force_parallel_mode", "off", Kind::kEnum, false, "off,on,regress"},
     {"from_collapse_limit", "8", Kind::kInteger},
     {"geqo", "on", Kind::kBool},
+    {"gin_fuzzy_search_limit", "0", Kind::kInteger},
+    {"gin_pending_list_limit", "4MB", Kind::kText},
     {"idle_in_transaction_session_timeout", "0", Kind::kMilliseconds},
     {"in_hot_standby", "off", Kind::kFixed, true},
     {"integer_datetimes", "on", Kind::kFixed, true},
@@ -111,6 +117,14 @@ constexpr SettingInfo kSettings[] = {
     {"parallel_leader_participation", "on", Kind::kBool},
     {"parallel_setup_cost", "1000", Kind::kText},
     {"parallel_tuple_cost", "0.1", Kind::kText},
+    {"pg_stat_statements.max", "5000", Kind::kFixed},
+    {"pg_stat_statements.save", "off", Kind::kFixed},
+    {"pg_stat_statements.track", "top", Kind::kEnum, false, "none,top,all"},
+    {"pg_stat_statements.track_planning", "off", Kind::kBool},
+    {"pg_stat_statements.track_utility", "on", Kind::kBool},
+    {"pg_trgm.similarity_threshold", "0.3", Kind::kText},
+    {"pg_trgm.strict_word_similarity_threshold", "0.5", Kind::kText},
+    {"pg_trgm.word_similarity_threshold", "0.6", Kind::kText},
     {"plan_cache_mode", "auto", Kind::kEnum, false, "auto,force_generic_plan,force_custom_plan"},
     {"plpgsql.check_asserts", "on", Kind::kBool},
     {"plpgsql.extra_errors", "none", Kind::kText},
@@ -128,11 +142,17 @@ constexpr SettingInfo kSettings[] = {
     {"server_version_num", "150001", Kind::kFixed},
     {"session_authorization", "postgres", Kind::kText, true},
     {"session_replication_role", "origin", Kind::kEnum, false, "origin,replica,local"},
+    {"shared_preload_libraries", "pg_stat_statements", Kind::kFixed},
     {"standard_conforming_strings", "on", Kind::kFixed, true},
     {"statement_timeout", "0", Kind::kMilliseconds},
     {"synchronize_seqscans", "on", Kind::kBool},
     {"synchronous_commit", "on", Kind::kEnum, false, "on,off,local,remote_write,remote_apply"},
     {"timezone_abbreviations", "Default", Kind::kText},
+    {"track_activities", "on", Kind::kFixed},
+    {"track_activity_query_size", "1kB", Kind::kFixed},
+    {"track_counts", "on", Kind::kFixed},
+    {"track_functions", "none", Kind::kFixed},
+    {"track_io_timing", "off", Kind::kFixed},
     {"transaction_deferrable", "off", Kind::kBool},
     {"transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
@@ -275,14 +295,6 @@ bool IsEnglish(std::string_view locale) {
 /// Error 0A000: in PostgreSQL the value changes results or permissions, and here it would not.
 SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
   const std::string_view name = info.name;
-  if (name == "client_encoding") {
-    // PostgreSQL compares only letters and digits, and asyncpg sends the name in quotes.
-    std::string encoding = Lower(value);
-    std::erase_if(encoding, [](char c) { return !ascii::IsLetter(c) && !ascii::IsDigit(c); });
-    if (encoding != "utf8" && encoding != "unicode" && encoding != "sqlascii") {
-      return Refuse("0A000", fmt::format("client encoding \"{}\" is not supported", value));
-    }
-  }
   bool honored = true;
   if (name == "lc_monetary" || name == "lc_numeric" || name == "lc_time") {
     honored = IsEnglish(value);
@@ -336,7 +348,7 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
   if (info.name.starts_with("plpgsql.extra_"))
     return IsListOfChecks(value) ? std::optional(Lower(value)) : std::nullopt;
   if (info.name == "TimeZone") return NormalTimeZone(value);
-  if (info.name.ends_with("work_mem")) {
+  if (info.name.ends_with("work_mem") || info.name == "gin_pending_list_limit") {
     const auto size = ValueIn(kSizes, value);
     return size ? std::optional(TextIn(kSizes, *size)) : std::nullopt;
   }
@@ -355,6 +367,13 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
 std::span<const SettingInfo> AllSettings() { return kSettings; }
 
 std::optional<std::int64_t> Milliseconds(std::string_view text) { return ValueIn(kTimes, text); }
+
+std::optional<std::int64_t> Kilobytes(std::string_view text) { return ValueIn(kSizes, text); }
+
+std::string_view Settings::ResetValue(const SettingInfo& info) const {
+  const auto found = initial_.find(Lower(info.name));
+  return found == initial_.end() ? info.initial : std::string_view(found->second);
+}
 
 bool Settings::Has(std::string_view name) const {
   return FindInfo(name) != nullptr || values_.contains(Lower(name));
@@ -421,10 +440,17 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     }
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
-    if ((key == "role" || key.starts_with("session_")) && check_change)
-      COT_TRY(check_change(key, value));
+    const bool guarded =
+        key == "role" || key.starts_with("session_") || key.starts_with("pg_stat_statements.");
+    if (guarded && check_change) COT_TRY(check_change(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
-    if (key == "client_encoding") value = "UTF8";
+    if (key == "client_encoding") {
+      COT_ASSIGN(const Encoding* const encoding, Encoding::Find(value));
+      value = encoding == nullptr ? "UTF8" : encoding->name();
+    }
+    if (IsSearchSetting(key)) {
+      COT_ASSIGN(value, NormalSearchSetting(key, value));
+    }
     if (key == "coterie.as_of" && !value.empty() && !IsPointInTime(value, Get("TimeZone"))) {
       return Refuse("22023",
                     fmt::format("invalid value for parameter \"coterie.as_of\": \"{}\"", value));

@@ -30,6 +30,13 @@ class Settings {
   /// "": there is none of that name, or it is empty. Any case.
   const std::string& Get(std::string_view name) const;
   bool Has(std::string_view name) const;
+  /// A value that has been set, found without an allocation; null: none. `key` is in lower case.
+  const std::string* Changed(std::string_view key) const {
+    const auto found = values_.find(key);
+    return found == values_.end() ? nullptr : &found->second;
+  }
+  /// What Reset would give.
+  std::string_view ResetValue(const SettingInfo& info) const;
   bool IsOn(std::string_view name) const { return Get(name) == "on"; }
   /// `local`: until the transaction ends. Errors: 42704, 22023, 55P02.
   SqlStatus Set(std::string_view name, std::string value, bool local = false);
@@ -54,8 +61,8 @@ class Settings {
   /// Grows whenever a value may have changed.
   std::uint64_t revision() const { return revision_; }
 
-  /// Decides whether `role`, `session_authorization` or `session_replication_role` may be set to a
-  /// value, by whichever statement or function.
+  /// Decides whether `role`, `session_authorization`, `session_replication_role` or a setting of
+  /// pg_stat_statements may be set to a value, by whichever statement or function.
   std::function<SqlStatus(std::string_view name, std::string_view value)> check_change;
 
   void BeginTransaction() { in_transaction_ = true; }
@@ -82,5 +89,7 @@ class Settings {
 
 /// A setting's time: "5s", "2min", or milliseconds. Empty: it is none.
 std::optional<std::int64_t> Milliseconds(std::string_view text);
+/// The same of a size: "64MB", or kilobytes.
+std::optional<std::int64_t> Kilobytes(std::string_view text);
 
 }  // namespace coterie::sql

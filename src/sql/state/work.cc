@@ -31,7 +31,13 @@ std::uint32_t RowStorageOf(std::string_view key) {
 
 }  // namespace
 
+void Work::CountDeadlock() {
+  if (transaction_ != nullptr && transaction_->deadlocked())
+    database_.usage().Add(DatabaseCounter::kDeadlocks);
+}
+
 Work::~Work() {
+  CountDeadlock();
   while (newest_snapshot_ != nullptr) newest_snapshot_->Release();
   if (!committed_) database_.Sweep({noted_.begin(), noted_.end()});
 }
@@ -122,6 +128,7 @@ Task<SqlResult<std::vector<txn::Item>>> Work::Scan(std::string begin, std::strin
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, nullptr));
   if (from == nullptr) co_return std::vector<txn::Item>();
   ++rounds_;
+  const Awaiting awaiting(*this, WaitEvent::kShardRead);
   Reading reading(*this, from, nullptr, storage);
   auto items = co_await from->Scan(std::move(begin), std::move(end), limit);
   const clock::HybridTime read_at = reading.End();
@@ -140,6 +147,7 @@ Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::Scan
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, snapshot));
   if (from == nullptr) co_return std::vector<txn::ScanPage>(parts.size());
   ++rounds_;
+  const Awaiting awaiting(*this, WaitEvent::kShardRead);
   Reading reading(*this, from, snapshot, storage);
   auto pages = co_await from->ScanMany(std::move(parts));
   const clock::HybridTime read_at = reading.End();
@@ -207,6 +215,7 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
     COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(storage, snapshot));
     if (from == nullptr) continue;
     ++rounds_;
+    const Awaiting awaiting(*this, WaitEvent::kShardRead);
     Reading reading(*this, from, snapshot, storage);
     auto found = co_await from->GetMany(std::move(ask));
     const clock::HybridTime read_at = reading.End();
@@ -274,6 +283,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
     transaction->SetDeadline(deadline);
     ++rounds_;
+    const Awaiting awaiting(*this, WaitEvent::kShardLock);
     auto locked = co_await transaction->Lock({begin, end}, mode, if_locked);
     if (!locked) {
       const bool old = locked.error().code == ErrorCode::kUnimplemented;
@@ -326,6 +336,7 @@ void Work::Know(const std::string& key, const std::optional<std::string>& value,
 
 void Work::Abandon() {
   over_ = true;
+  CountDeadlock();
   transaction_.reset();
 }
 
@@ -417,6 +428,7 @@ bool Work::IsFull() const {
 }
 
 Task<SqlStatus> Work::Flush() {
+  const Awaiting awaiting(*this, WaitEvent::kShardWrite);
   COT_CO_TRY(co_await FlushPortions());
   if (large() == nullptr || !large()->IsFull(buffer_bytes_max_)) co_return SqlStatus();
   COT_CO_TRY(Open());
@@ -451,6 +463,7 @@ void Work::PassPrepared(bool passes) {
 }
 
 Task<SqlStatus> Work::Commit() {
+  const Awaiting awaiting(*this, WaitEvent::kShardWrite);
   COT_CO_TRY(co_await FlushPortions());
   COT_CO_TRY(SettleStorages());
   if (new_version_ != 0) COT_CO_TRY(co_await PrepareSchemaChange());

@@ -17,6 +17,7 @@
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
 #include "runtime/memory_budget.h"
+#include "sql/activity/waits.h"
 #include "sql/error.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/database.h"
@@ -38,7 +39,9 @@ std::unexpected<SqlError> TableHasChanged();
 /// Later statements write there as anywhere else, so that snapshots and savepoints hold. There are
 /// no portions at repeatable read, to which they would be what others have written since, nor under
 /// a savepoint that is younger than the storage.
-class Work {
+///
+/// A session links those that it waits in into SessionActivity::works.
+class Work : public runtime::ListNode {
  public:
   /// The state of an error that no client sees: what was assumed of the catalog is not so.
   static constexpr std::string_view kOldCatalog = "COT01";
@@ -229,6 +232,13 @@ class Work {
   std::uint64_t rows_sent() const { return rows_sent_; }
   bool has_written() const { return has_written_; }
   bool has_locked() const { return locks_ > 0; }
+  /// How many locks it has been granted, repeated ones too.
+  std::size_t lock_count() const { return locks_; }
+  /// Null: it has not begun, or was abandoned.
+  const node::OpenTransaction* transaction() const { return transaction_.get(); }
+  /// The kind of request that is under way, and since when.
+  WaitEvent wait() const { return wait_; }
+  Instant wait_began() const { return wait_began_; }
   /// Its client has locked rows only for others to leave them as they are.
   void NoteShared() { shares_rows_ = true; }
   bool shares_rows() const { return shares_rows_; }
@@ -270,7 +280,22 @@ class Work {
     txn::ReadTime* time_ = nullptr;
     clock::HybridTime began_at_;
   };
+  /// Sets wait() while it lives.
+  class Awaiting {
+   public:
+    Awaiting(Work& work, WaitEvent event) : work_(work), outer_(std::exchange(work.wait_, event)) {
+      work.wait_began_ = work.database_.world().Now();
+    }
+    Awaiting(const Awaiting&) = delete;
+    Awaiting& operator=(const Awaiting&) = delete;
+    ~Awaiting() { work_.wait_ = outer_; }
 
+   private:
+    Work& work_;
+    const WaitEvent outer_;
+  };
+
+  void CountDeadlock();
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlResult<node::OpenTransaction*> Open();
   /// Null: the transaction is not open, or the cluster has no large transactions.
@@ -381,6 +406,8 @@ class Work {
   CatalogPtr newest_catalog_;
   clock::HybridTime catalog_at_;
   std::set<std::uint32_t> retired_;
+  WaitEvent wait_ = WaitEvent::kNone;
+  Instant wait_began_{};
   bool has_catalog_ = false;
   bool trusts_ = false;
   bool statement_trusts_ = false;

@@ -363,6 +363,16 @@ Task<Status> MemoryRanges::DeleteRange(std::string, std::string begin, std::stri
   co_return Ok();
 }
 
+Task<Result<std::uint64_t>> MemoryRanges::SizeOf(std::string, std::string begin, std::string end,
+                                                 Instant) {
+  std::uint64_t bytes = 0;
+  for (auto i = versions_.lower_bound(begin);
+       i != versions_.end() && (end.empty() || i->first < end); ++i) {
+    for (const auto& [at, value] : i->second) bytes += i->first.size() + (value ? value->size() : 0);
+  }
+  co_return bytes;
+}
+
 std::size_t MemoryRanges::CountOf(const std::string& prefix) const {
   std::size_t count = 0;
   for (auto i = versions_.lower_bound(prefix); i != versions_.end() && i->first.starts_with(prefix);

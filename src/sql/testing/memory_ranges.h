@@ -24,6 +24,8 @@ class MemoryRanges final : public node::Ranges {
                                                        Instant deadline) override;
   runtime::Task<Status> DeleteRange(std::string keyspace, std::string begin, std::string end,
                                     Instant deadline) override;
+  runtime::Task<Result<std::uint64_t>> SizeOf(std::string keyspace, std::string begin,
+                                              std::string end, Instant deadline) override;
   runtime::Task<Status> ChangeBorder(std::string, std::string, bool, Instant) override {
     co_return Fail(ErrorCode::kUnimplemented);
   }

@@ -115,14 +115,6 @@ Datum TrimmedBytes(std::string_view bytes, std::string_view set, bool left, bool
   return Datum::Text(bytes);
 }
 
-bool IsUtf8(std::string_view encoding) {
-  const std::string lower = ToLower(encoding);
-  return lower == "utf8" || lower == "utf-8" || lower == "unicode";
-}
-std::unexpected<SqlError> OtherEncoding(std::string_view name) {
-  return Refuse(state::kNotSupported, fmt::format("encoding \"{}\" is not supported", name));
-}
-
 }  // namespace
 
 COT_SQL(Md5, "md5_text md5_bytea") { return Datum(Hex(Digest(a[0].text(), EVP_md5()))); }
@@ -147,14 +139,6 @@ COT_SQL(Decode, "binary_decode") {
   const std::string& text = a[0].text();
   return text.starts_with("\\x") ? Refuse(state::kBadText, "invalid input syntax for type bytea")
                                  : Then(BytesFromText(text), datum);
-}
-COT_SQL(ConvertFrom, "pg_convert_from") {
-  if (!IsUtf8(a[1].text())) return OtherEncoding(a[1].text());
-  if (auto checked = CheckText(a[0].text()); !checked) return std::unexpected(checked.error());
-  return a[0];
-}
-COT_SQL(ConvertTo, "pg_convert_to") {
-  return IsUtf8(a[1].text()) ? a[0] : SqlResult<Datum>(OtherEncoding(a[1].text()));
 }
 
 COT_SQL(PartOfBytes, "bytea_substr bytea_substr_no_len") {
