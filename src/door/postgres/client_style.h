@@ -23,6 +23,8 @@ class ClientStyle {
   void BeginStatement() { style_.reset(); }
   /// For values of `type`. Valid until BeginStatement.
   const sql::TextStyle& For(sql::Oid type);
+  /// Null: UTF-8.
+  const sql::Encoding* encoding() const { return session_.ClientEncoding(); }
 
  private:
   const Of of_;

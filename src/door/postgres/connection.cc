@@ -8,6 +8,7 @@
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/log_in.h"
+#include "door/postgres/recoding.h"
 #include "door/postgres/start_up.h"
 #include "security/scram.h"
 #include "sql/state/channels.h"
@@ -82,6 +83,7 @@ Connection::Connection(DoorState& door, std::int32_t process,
       process_(process),
       key_(LoadBigEndian<std::int32_t>(security::RandomBytes(sizeof key_).data())),
       peer_(runtime::ToText(stream->peer())),
+      encrypted_(stream->encrypted()),
       wire_(door.world, std::move(stream), door.limits),
       statements_(door.limits) {
   door_.connections.emplace(process_, this);
@@ -90,7 +92,9 @@ Connection::Connection(DoorState& door, std::int32_t process,
 Connection::~Connection() { door_.connections.erase(process_); }
 
 void Connection::Cancel(std::int32_t key) {
-  if (key == key_ && running_) session_->Cancel();
+  if (key != key_ || session_ == nullptr) return;
+  door_.world.metrics().counter(Metric::kSqlSignals, {"cancel"}).Add();
+  if (running_) session_->Cancel();
 }
 
 // A statement gets one more period, since it may be the one that changes its user's password.
@@ -144,7 +148,13 @@ void Connection::OnTold() {
 Task<void> Connection::TellNoticesSoon() {
   co_await runtime::Sleep(door_.world.executor(), kNoticeDelay);
   tells_notices_ = false;
-  if (!running_ || ended_ || session_ == nullptr || session_->has_ended()) co_return;
+  if (!running_ || ended_ || session_ == nullptr) co_return;
+  // A statement that has not noticed this by now may be waiting for the client.
+  if (session_->has_ended()) {
+    Tell();
+    tasks_.Spawn(CloseOnceTold());
+    co_return;
+  }
   if (wire_.out().unsent() > door_.limits.unsent_bytes_max) co_return;
   Tell();
   wire_.out().Release();
@@ -178,7 +188,7 @@ Task<void> Connection::CloseOnceTold() {
 }
 
 void Connection::End(const sql::SqlError& why) {
-  AppendError(wire_.out().bytes(), kFatal, why);
+  AppendError(wire_.out().bytes(), kFatal, why, {}, encoding());
   door_.records.Failed({}, why.state, waits_);
   ended_ = true;
 }
@@ -189,6 +199,10 @@ Task<void> Connection::Run() {
   if (begun) co_await Serve();
   statements_.CloseAll();
   user_connection_.reset();
+  if (session_ != nullptr && !said_goodbye_) {
+    session_->SetEnding(ended_ ? sql::Session::Ending::kFatalError
+                               : sql::Session::Ending::kConnectionLost);
+  }
   session_.reset();  // what it holds is free before the client knows that it was let go
   const Instant deadline = door_.world.Now() + kLastWords;
   const auto taken =
@@ -210,7 +224,7 @@ Task<bool> Connection::Begin() {
   (void)session_->TakeTold();  // all of it is told here
   for (const std::string_view name : kReported) {
     const std::string& value = reported_settings_[std::string(name)] = session_->Setting(name);
-    AppendSetting(wire_.out().bytes(), name, value);
+    AppendSetting(wire_.out().bytes(), name, EncodeLossy(value, encoding()));
   }
   MessageWriter(wire_.out().bytes(), 'K').Int32(process_).Int32(key_);
   Ready();
@@ -225,7 +239,7 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
     packet = wire_.TakeStartUp();
   }
   if (LoadBigEndian<std::int32_t>(packet->data()) == kCancelRequest) {
-    door_.Cancel(packet->substr(sizeof kCancelRequest));
+    co_await door_.Cancel(std::string(packet->substr(sizeof kCancelRequest)));
     co_return std::unexpected(Silence());
   }
   auto start = ReadStartUp(*packet);
@@ -259,7 +273,9 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
                            .process = process_,
                            .settings = std::move(start->settings),
                            .rights = [this] { return RightsNow(); },
-                           .memory = wire_.account()};
+                           .memory = wire_.account(),
+                           .cancel_key = key_,
+                           .encrypted = encrypted_};
   auto session = co_await door_.new_session(wanted);
   if (!session && session.error().state == "3D000" && IsBarePsql(wanted) &&
       RightsNow() == nullptr) {
@@ -275,6 +291,7 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
   session_ = std::move(*session);
   session_->OnTold([this] { OnTold(); });
   session_->OnManyNotices([this] { return SendNotices(); });
+  session_->OnListStatements([this] { return statements_.List(); });
   style_.emplace(door_.style_of, *session_);
   co_return sql::SqlStatus();
 }
@@ -334,7 +351,8 @@ Task<void> Connection::Serve() {
       if (!more) break;
       continue;
     }
-    if (message->type == 'X') co_return;
+    said_goodbye_ = message->type == 'X';
+    if (said_goodbye_) co_return;
     if (passes_over_ && message->type != 'S') continue;
     if (!IsWelcome()) co_return End(Unwelcome());
     Task<void> obeying = Obey(*message);
@@ -352,19 +370,28 @@ Task<void> Connection::Serve() {
   if (wire_.problem()) End(*wire_.problem());
 }
 
+sql::SqlStatus Connection::Accept(Message& message, std::string& decoded) const {
+  if (message.type == 'd') return {};
+  if (message.too_large) {
+    return std::unexpected(sql::SqlError{
+        .state = "54000",
+        .message = "message is too large",
+        .detail = fmt::format("It may have {} bytes.", door_.limits.message_bytes_max)});
+  }
+  if (message.refused) return std::unexpected(wire_.refusal());
+  if (encoding() == nullptr || !HasClientText(message.type)) return {};
+  COT_ASSIGN(decoded, DecodeMessage(message, *encoding()));
+  message.body = decoded;
+  return {};
+}
+
 Task<void> Connection::Obey(Message message) {
   constexpr std::string_view kExtended = "PBDEC";
   extended_ = kExtended.contains(message.type);
   record_ = {{}, peer_, door_.world.Now()};
-  if (message.too_large && message.type != 'd') {
-    Failed({.state = "54000",
-            .message = "message is too large",
-            .detail = fmt::format("It may have {} bytes.", door_.limits.message_bytes_max)});
-    if (!extended_) co_await EndImplicit();
-    co_return;
-  }
-  if (message.refused && message.type != 'd') {
-    Failed(wire_.refusal());
+  std::string decoded;
+  if (const sql::SqlStatus accepted = Accept(message, decoded); !accepted) {
+    Failed(accepted.error());
     if (!extended_) co_await EndImplicit();
     co_return;
   }
@@ -411,7 +438,7 @@ void Connection::Report(const sql::SqlError& error, std::string_view where) {
     door_.world.log().Error("postgres", "a statement of {} failed: {}", peer_, error.message);
   Tell();
   if (ended_) return;
-  AppendError(wire_.out().bytes(), kError, error, where);
+  AppendError(wire_.out().bytes(), kError, error, where, encoding());
   // A Flush that follows is skipped like any other message, so the error must not wait for one.
   wire_.out().Release();
   door_.records.Failed(record_, error.state, waits_);
@@ -426,7 +453,7 @@ void Connection::Failed(const sql::SqlError& error, std::string_view where) {
 void Connection::Tell() {
   sql::Session::Told told = session_->TakeTold();
   for (const auto& notice : told.notices) {
-    AppendNotice(wire_.out().bytes(), notice.severity, notice.what);
+    AppendNotice(wire_.out().bytes(), notice.severity, notice.what, encoding());
   }
   std::ranges::move(told.settings, std::back_inserter(changed_settings_));
   std::size_t bytes = notifications_memory_.bytes();
@@ -445,7 +472,7 @@ void Connection::Tell() {
 void Connection::TellNotifications() {
   notifications_memory_.Resize(0);
   for (const auto& [process, channel, payload] : std::exchange(notifications_, {})) {
-    MessageWriter(wire_.out().bytes(), 'A').Int32(process).Text(channel).Text(payload);
+    MessageWriter(wire_.out().bytes(), 'A').Int32(process).Text(EncodeLossy(channel, encoding())).Text(EncodeLossy(payload, encoding()));
   }
 }
 
@@ -457,7 +484,7 @@ void Connection::TellSettings() {
     std::string& reported = reported_settings_[name];
     if (reported == last[name]) continue;
     reported = last[name];
-    AppendSetting(wire_.out().bytes(), name, reported);
+    AppendSetting(wire_.out().bytes(), name, EncodeLossy(reported, encoding()));
   }
 }
 

@@ -58,6 +58,10 @@ class Connection final : public net::StreamServer::Connection {
   bool IsWelcome() const;
   /// Null: users are not asked for.
   const access::Rights* RightsNow() const;
+  /// Null: UTF-8.
+  const sql::Encoding* encoding() const { return session_ == nullptr ? nullptr : session_->ClientEncoding(); }
+  /// Whether the message arrived whole, and could be converted. Its new body is kept in `decoded`.
+  sql::SqlStatus Accept(Message& message, std::string& decoded) const;
   void Report(const sql::SqlError& error, std::string_view where = {});
   /// The same for one by which the transaction fails; what follows in an extended query is passed
   /// over until Sync.
@@ -125,6 +129,7 @@ class Connection final : public net::StreamServer::Connection {
   const std::int32_t process_;
   const std::int32_t key_;
   const std::string peer_;
+  const bool encrypted_;
   Wire wire_;
   std::optional<node::Identity> identity_;  // nullopt: users were not asked for
   node::UserConnection user_connection_;
@@ -149,6 +154,7 @@ class Connection final : public net::StreamServer::Connection {
   bool unwelcome_ = false;      // at the last CheckAccess
   bool tells_later_ = false;    // see TellOnceDrained
   bool tells_notices_ = false;  // see TellNoticesSoon
+  bool said_goodbye_ = false;   // the client has sent Terminate
   bool draining_ = false;
   bool ended_ = false;
   runtime::Scope tasks_;  // last: they use everything above

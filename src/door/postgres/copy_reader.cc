@@ -9,7 +9,8 @@
 #include "door/postgres/copy_lines.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/messages.h"
-#include "sql/types/enums.h"
+#include "door/postgres/parameters.h"
+#include "sql/types/encodings/encoding.h"
 #include "sql/types/type.h"
 
 namespace coterie::door::postgres {
@@ -22,10 +23,22 @@ std::unexpected<sql::SqlError> BadFormat(std::string message) {
 class TextReader final : public CopyReader {
  public:
   TextReader(const sql::CopyOrder& order, ClientStyle& style)
-      : order_(order), style_(style), lines_(order), header_(order.header) {}
+      : order_(order),
+        style_(style),
+        encoding_(order.encoding.value_or(style.encoding())),
+        lines_(order),
+        header_(order.header) {}
 
-  void Add(std::string_view data) override { lines_.Add(data); }
-  void End() override { lines_.End(); }
+  // A character's second byte may look like a backslash, so lines are found in UTF-8.
+  void Add(std::string_view data) override {
+    if (encoding_ == nullptr) return lines_.Add(data);
+    undecoded_ += data;
+    Decode(encoding_->WholeBytes(undecoded_));
+  }
+  void End() override {
+    if (encoding_ != nullptr) Decode(undecoded_.size());
+    if (decoded_) lines_.End();
+  }
   std::size_t left() const override { return lines_.left(); }
   std::string where() const override {
     std::string text = fmt::format("COPY, line {}", line_);
@@ -39,6 +52,7 @@ class TextReader final : public CopyReader {
       ++line_;  // of errors in finding its end, too
       auto line = lines_.Next();
       if (!line) return std::unexpected(std::move(line.error()));
+      if (!*line && !decoded_) return std::unexpected(decoded_.error());
       if (!*line) {
         --line_;
         return std::nullopt;
@@ -52,6 +66,13 @@ class TextReader final : public CopyReader {
   }
 
  private:
+  void Decode(std::size_t bytes) {
+    std::string text;
+    if (decoded_) decoded_ = encoding_->Decode(std::string_view(undecoded_).substr(0, bytes), text);
+    undecoded_.erase(0, bytes);
+    lines_.Add(text);
+  }
+
   sql::SqlStatus CheckHeader() const {
     if (!order_.match_header) return {};
     if (fields_.size() != order_.columns.size()) {
@@ -114,6 +135,9 @@ class TextReader final : public CopyReader {
 
   const sql::CopyOrder& order_;
   ClientStyle& style_;
+  const sql::Encoding* const encoding_;  // null: UTF-8
+  std::string undecoded_;                // the beginning of a character
+  sql::SqlStatus decoded_;               // an error comes after the lines before it
   CopyLines lines_;
   CopyFields fields_;
   bool header_;  // it is still to come
@@ -214,10 +238,7 @@ class BinaryReader final : public CopyReader {
         continue;
       }
       const std::string_view bytes = fields.Bytes(static_cast<std::uint32_t>(length));
-      auto value =
-          sql::IsOfCatalog(column.type)
-              ? sql::FromBinary(column.type, column.modifier, bytes, style_.For(column.type))
-              : sql::FromBinary(column.type, column.modifier, bytes);
+      auto value = ReadBinaryValue(column.type, column.modifier, bytes, style_);
       if (!value) {
         column_ = &column;
         return std::unexpected(std::move(value.error()));

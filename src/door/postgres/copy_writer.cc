@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "base/status.h"
 #include "door/postgres/messages.h"
+#include "door/postgres/recoding.h"
 
 namespace coterie::door::postgres {
 namespace {
@@ -34,46 +36,51 @@ char EscapeOf(char c) {
 CopyWriter::CopyWriter(const sql::CopyOrder& order, ClientStyle& style)
     : order_(order),
       style_(style),
-      values_(order.columns, order.format == Format::kBinary ? Formats{kBinaryFormat} : Formats{}) {
-}
+      values_(order.columns, order.format == Format::kBinary ? Formats{kBinaryFormat} : Formats{}),
+      encoding_(order.encoding.value_or(style.encoding())) {}
 
-void CopyWriter::Begin(std::string& out) {
+sql::SqlStatus CopyWriter::Begin(std::string& out) {
   if (order_.format == Format::kBinary) {
     before_.assign("PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0", 19);
-    return;
+    return {};
   }
-  if (!order_.header) return;
-  MessageWriter line(out, 'd');
-  for (std::size_t i = 0; i < order_.columns.size(); ++i) {
-    if (i > 0) out += order_.delimiter;
-    const std::size_t begin = out.size();
-    out += order_.columns[i].name;
-    if (order_.format == Format::kCsv) {
-      ProtectCsv(out, begin, /*force=*/false, order_.columns.size() == 1);
-    } else {
-      ProtectText(out, begin);
+  if (!order_.header) return {};
+  return AppendWhole(out, 'd', [&](MessageWriter&) -> sql::SqlStatus {
+    const std::size_t line = out.size();
+    for (std::size_t i = 0; i < order_.columns.size(); ++i) {
+      if (i > 0) out += order_.delimiter;
+      const std::size_t begin = out.size();
+      out += order_.columns[i].name;
+      COT_TRY(FoldToAscii(out, begin));
+      if (order_.format == Format::kCsv) {
+        ProtectCsv(out, begin, /*force=*/false, order_.columns.size() == 1);
+      } else {
+        ProtectText(out, begin);
+      }
     }
-  }
-  out += '\n';
+    return EndLine(out, line);
+  });
 }
 
-void CopyWriter::Append(std::string& out, const sql::Row& row) {
-  MessageWriter line(out, 'd');
-  if (order_.format != Format::kBinary) {
-    AppendFields(out, row);
-    out += '\n';
-    return;
-  }
-  line.Bytes(std::exchange(before_, {})).Int16(row.size());
-  for (std::size_t i = 0; i < row.size(); ++i) {
-    if (row[i].is_null()) {
-      line.Int32(-1);
-      continue;
-    }
-    const std::size_t begin = line.BeginValue();
-    values_.AppendValue(out, i, row[i], style_);
-    line.EndValue(begin);
-  }
+sql::SqlStatus CopyWriter::Append(std::string& out, const sql::Row& row) {
+  return AppendWhole(out, 'd', [&](MessageWriter& line) {
+    if (order_.format != Format::kBinary) return AppendFields(out, row);
+    line.Bytes(std::exchange(before_, {}));
+    return values_.AppendValues(out, line, row, style_);
+  });
+}
+
+sql::SqlStatus CopyWriter::FoldToAscii(std::string& out, std::size_t begin) const {
+  if (encoding_ == nullptr || !encoding_->folds_to_ascii()) return {};
+  std::string encoded;
+  COT_TRY(encoding_->Encode(std::string_view(out).substr(begin), encoded));
+  out.resize(begin);
+  return encoding_->Decode(encoded, out);
+}
+
+sql::SqlStatus CopyWriter::EndLine(std::string& out, std::size_t begin) const {
+  out += '\n';
+  return encoding_ == nullptr ? sql::SqlStatus() : EncodeTail(out, begin, *encoding_);
 }
 
 void CopyWriter::End(std::string& out) {
@@ -82,7 +89,8 @@ void CopyWriter::End(std::string& out) {
   trailer.Bytes(std::exchange(before_, {})).Int16(0xffff);
 }
 
-void CopyWriter::AppendFields(std::string& out, const sql::Row& row) {
+sql::SqlStatus CopyWriter::AppendFields(std::string& out, const sql::Row& row) {
+  const std::size_t line = out.size();
   for (std::size_t i = 0; i < row.size(); ++i) {
     if (i > 0) out += order_.delimiter;
     if (row[i].is_null()) {
@@ -91,6 +99,7 @@ void CopyWriter::AppendFields(std::string& out, const sql::Row& row) {
     }
     const std::size_t begin = out.size();
     values_.AppendValue(out, i, row[i], style_);
+    if (encoding_ != nullptr) COT_TRY(FoldToAscii(out, begin));
     if (order_.format == Format::kCsv) {
       const bool force = !order_.force_quote.empty() && order_.force_quote[i];
       ProtectCsv(out, begin, force, row.size() == 1);
@@ -98,6 +107,7 @@ void CopyWriter::AppendFields(std::string& out, const sql::Row& row) {
       ProtectText(out, begin);
     }
   }
+  return EndLine(out, line);
 }
 
 void CopyWriter::ProtectText(std::string& out, std::size_t begin) const {

@@ -14,13 +14,18 @@ class CopyWriter {
   /// Both outlive it.
   CopyWriter(const sql::CopyOrder& order, ClientStyle& style);
 
-  /// In their order, each appending to `out`.
-  void Begin(std::string& out);
-  void Append(std::string& out, const sql::Row& row);
+  /// In their order, each appending to `out`. Error: 22P05.
+  sql::SqlStatus Begin(std::string& out);
+  sql::SqlStatus Append(std::string& out, const sql::Row& row);
   void End(std::string& out);
 
  private:
-  void AppendFields(std::string& out, const sql::Row& row);
+  sql::SqlStatus AppendFields(std::string& out, const sql::Row& row);
+  /// Replaces the characters from `begin` on that the encoding writes as ASCII, so that they are
+  /// protected like those.
+  sql::SqlStatus FoldToAscii(std::string& out, std::size_t begin) const;
+  /// Ends the line that `out` has from `begin` on, and converts it.
+  sql::SqlStatus EndLine(std::string& out, std::size_t begin) const;
   /// Has what `out` holds from `begin` on read as one field.
   void ProtectText(std::string& out, std::size_t begin) const;
   void ProtectCsv(std::string& out, std::size_t begin, bool force, bool alone) const;
@@ -28,6 +33,7 @@ class CopyWriter {
   const sql::CopyOrder& order_;
   ClientStyle& style_;
   const RowWriter values_;
+  const sql::Encoding* const encoding_;  // of text and CSV; null: UTF-8
   std::string before_;  // the header of the binary format comes with what is first
 };
 

@@ -29,8 +29,9 @@ struct DoorState final : net::StreamServer {
   std::unique_ptr<runtime::Stream> Settle(std::unique_ptr<runtime::Stream> stream,
                                           bool tls) override;
 
-  /// Obeys a CancelRequest behind its code; whoever has not the key changes nothing.
-  void Cancel(std::string_view request);
+  /// Obeys a CancelRequest behind its code; whoever has not the key changes nothing. The client
+  /// sends its next statement once this connection is closed, so that must wait for the task.
+  runtime::Task<void> Cancel(std::string request);
 
   /// Calls Connection::CheckAccess, for as long as there are connections.
   runtime::Task<void> WatchAccess();
@@ -40,12 +41,13 @@ struct DoorState final : net::StreamServer {
   const ClientStyle::Of style_of;
   node::AccessControl* const access;  ///< null: there are no users
   const PostgresDoorLimits limits;
+  const std::int32_t process_base;
   const std::int32_t reactor;
   const std::int32_t reactors;
-  const std::function<void(std::size_t reactor, std::string request)> forward_cancel;
+  const decltype(PostgresDoorOptions::forward_cancel) forward_cancel;
   Records records;
   std::map<std::int32_t, postgres::Connection*> connections;  ///< by process
-  std::int32_t last_process = 0;
+  std::int32_t last_process = 0;  ///< without the base
   runtime::Scope watching;
   Acceptor acceptor;  ///< last: its connections use everything above
 };

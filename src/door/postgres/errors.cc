@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "door/postgres/messages.h"
+#include "sql/types/encodings/encoding.h"
 
 namespace coterie::door::postgres {
 namespace {
@@ -70,15 +71,17 @@ std::string_view StateOf(const Error& error) {
 }
 
 void AppendFields(std::string& out, char type, std::string_view severity,
-                  const sql::SqlError& error, std::string_view where) {
+                  const sql::SqlError& error, std::string_view where, const sql::Encoding* encoding) {
   MessageWriter message(out, type);
-  const auto field = [&message](char code, std::string_view value) {
-    if (!value.empty()) message.Byte(code).Text(value);
+  const auto field = [&](char code, std::string_view value) {
+    if (value.empty() && code != 'M') return;  // clients rely on a message
+    message.Byte(code);
+    encoding == nullptr ? message.Text(value) : message.Text(encoding->EncodeLossy(value));
   };
   field('S', severity);
   field('V', severity);
   field('C', error.state);
-  message.Byte('M').Text(error.message);  // clients rely on it
+  field('M', error.message);
   field('D', error.detail);
   field('H', error.hint);
   if (error.position > 0) field(error.query().empty() ? 'P' : 'p', std::to_string(error.position));
@@ -150,12 +153,12 @@ sql::SqlStatus CheckText(std::string_view text) {
 }
 
 void AppendError(std::string& out, std::string_view severity, const sql::SqlError& error,
-                 std::string_view where) {
-  AppendFields(out, 'E', severity, error, where);
+                 std::string_view where, const sql::Encoding* encoding) {
+  AppendFields(out, 'E', severity, error, where, encoding);
 }
 
-void AppendNotice(std::string& out, std::string_view severity, const sql::SqlError& what) {
-  AppendFields(out, 'N', severity, what, {});
+void AppendNotice(std::string& out, std::string_view severity, const sql::SqlError& what, const sql::Encoding* encoding) {
+  AppendFields(out, 'N', severity, what, {}, encoding);
 }
 
 }  // namespace coterie::door::postgres

@@ -10,6 +10,7 @@
 #include "door/postgres/errors.h"
 #include "door/postgres/parameters.h"
 #include "sql/state/node_memory.h"
+#include "sql/state/session_state.h"
 #include "sql/types/enums.h"
 
 namespace coterie::door::postgres {
@@ -58,6 +59,7 @@ Task<void> Connection::Parse(std::string_view body) {
     const auto charged = sql::ChargePrepared(door_.world, **prepared, statements_.size());
     if (!charged) co_return Failed(charged.error());
   }
+  if (!name.empty()) (*prepared)->prepared_at = sql::TimestampNow(door_.world);
   if (const auto added = statements_.Add(name, std::move(*prepared)); !added) {
     co_return Failed(added.error());
   }

@@ -132,6 +132,18 @@ class MessageWriter {
   const std::size_t begin_;  // of the length
 };
 
+/// Appends the message that `fill` writes, or nothing if that returns an error.
+template <class Fill>
+auto AppendWhole(std::string& out, char type, Fill fill) {
+  const std::size_t begin = out.size();
+  auto status = [&] {
+    MessageWriter message(out, type);
+    return fill(message);
+  }();
+  if (!status) out.resize(begin);
+  return status;
+}
+
 /// Appends a message without fields.
 inline void AppendMessage(std::string& out, char type) { const MessageWriter whole(out, type); }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "door/postgres/errors.h"
+#include "door/postgres/recoding.h"
 #include "sql/types/enums.h"
 #include "sql/types/type.h"
 
@@ -30,16 +31,29 @@ std::unexpected<sql::SqlError> UnknownFormat(std::uint16_t format) {
 
 sql::SqlResult<sql::Datum> ReadValue(sql::Oid type, std::uint16_t format, std::string_view bytes,
                                      ClientStyle& style) {
-  if (format == kBinaryFormat) {
-    return sql::IsOfCatalog(type) ? sql::FromBinary(type, -1, bytes, style.For(type))
-                                  : sql::FromBinary(type, -1, bytes);
-  }
+  if (format == kBinaryFormat) return ReadBinaryValue(type, -1, bytes, style);
   if (format != 0) return UnknownFormat(format);
+  std::string decoded;
+  if (const sql::Encoding* const encoding = style.encoding()) {
+    COT_TRY(encoding->Decode(bytes, decoded));
+    bytes = decoded;
+  }
   if (sql::SqlStatus text = CheckText(bytes); !text) return std::unexpected(text.error());
   return sql::FromText(type, -1, bytes, style.For(type));
 }
 
 }  // namespace
+
+sql::SqlResult<sql::Datum> ReadBinaryValue(sql::Oid type, std::int32_t modifier,
+                                           std::string_view bytes, ClientStyle& style) {
+  std::string decoded;
+  if (const sql::Encoding* const encoding = style.encoding()) {
+    COT_ASSIGN(decoded, RecodeBinary(type, bytes, *encoding, Direction::kFromClient));
+    bytes = decoded;
+  }
+  return sql::IsOfCatalog(type) ? sql::FromBinary(type, modifier, bytes, style.For(type))
+                                : sql::FromBinary(type, modifier, bytes);
+}
 
 BindRequest ReadBind(FieldReader& body) {
   BindRequest request;

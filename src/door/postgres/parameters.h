@@ -26,6 +26,10 @@ sql::SqlResult<sql::Row> ReadParameters(FieldReader& body, const BindRequest& re
                                         std::span<const sql::Oid> types, ClientStyle& style,
                                         std::string* where);
 
+/// A value in binary format, of a parameter or of COPY. Errors: those of the type, 22021, 22P05.
+sql::SqlResult<sql::Datum> ReadBinaryValue(sql::Oid type, std::int32_t modifier,
+                                           std::string_view bytes, ClientStyle& style);
+
 /// A count, then so many formats. Error: 22023 for one that there is not.
 sql::SqlResult<Formats> ReadFormats(FieldReader& body);
 

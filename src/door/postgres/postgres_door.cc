@@ -1,7 +1,6 @@
 #include "door/postgres/postgres_door.h"
 
 #include <chrono>
-#include <limits>
 #include <optional>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/opening_stream.h"
+#include "sql/activity/process_ids.h"
 
 namespace coterie::door::postgres {
 namespace {
@@ -41,7 +41,7 @@ class Refused final : public net::StreamServer::Connection {
       packet = wire_.TakeStartUp();
     }
     if (LoadBigEndian<std::int32_t>(packet->data()) == kCancelRequest) {
-      door_.Cancel(packet->substr(sizeof kCancelRequest));
+      co_await door_.Cancel(std::string(packet->substr(sizeof kCancelRequest)));
       co_return;
     }
     AppendError(wire_.out().bytes(), kFatal, why_);
@@ -66,6 +66,7 @@ DoorState::DoorState(runtime::World& the_world, PostgresDoorOptions options)
       style_of(std::move(options.style_of)),
       access(options.access),
       limits(options.limits),
+      process_base(options.process_base),
       reactor(static_cast<std::int32_t>(options.reactor)),
       reactors(static_cast<std::int32_t>(options.reactors)),
       forward_cancel(std::move(options.forward_cancel)),
@@ -74,12 +75,11 @@ DoorState::DoorState(runtime::World& the_world, PostgresDoorOptions options)
 
 std::unique_ptr<DoorState::Client> DoorState::Open(std::unique_ptr<runtime::Stream> stream) {
   do {
-    const bool wraps =
-        last_process == 0 || last_process > std::numeric_limits<std::int32_t>::max() - reactors;
+    const bool wraps = last_process == 0 || last_process + reactors >= sql::kConnectionProcesses;
     last_process = wraps ? reactor + 1 : last_process + reactors;
-  } while (connections.contains(last_process));
+  } while (connections.contains(process_base + last_process));
   if (access != nullptr && watching.empty()) watching.Spawn(WatchAccess());
-  return std::make_unique<postgres::Connection>(*this, last_process, std::move(stream));
+  return std::make_unique<postgres::Connection>(*this, process_base + last_process, std::move(stream));
 }
 
 runtime::Task<void> DoorState::WatchAccess() {
@@ -101,16 +101,16 @@ std::unique_ptr<runtime::Stream> DoorState::Settle(std::unique_ptr<runtime::Stre
   return std::make_unique<OpeningStream>(std::move(stream), tls);
 }
 
-void DoorState::Cancel(std::string_view request) {
+runtime::Task<void> DoorState::Cancel(std::string request) {
   FieldReader fields(request);
   const std::int32_t process = fields.Int32();
   const std::int32_t key = fields.Int32();
-  if (const std::int32_t owner = process > 0 ? (process - 1) % reactors : reactor;
-      owner != reactor) {
-    return forward_cancel(static_cast<std::size_t>(owner), std::string(request));
+  if (!fields.problem().empty()) co_return;
+  if (const auto found = connections.find(process); found != connections.end()) {
+    found->second->Cancel(key);
+  } else if (forward_cancel) {
+    co_await forward_cancel(process, key);
   }
-  const auto found = connections.find(process);
-  if (fields.problem().empty() && found != connections.end()) found->second->Cancel(key);
 }
 
 PostgresDoor::PostgresDoor(runtime::World& world, PostgresDoorOptions options, sql::Server* server)
@@ -118,6 +118,5 @@ PostgresDoor::PostgresDoor(runtime::World& world, PostgresDoorOptions options, s
 PostgresDoor::~PostgresDoor() = default;
 
 Acceptor& PostgresDoor::acceptor() { return state_->acceptor; }
-void PostgresDoor::Cancel(std::string_view request) { state_->Cancel(request); }
 
 }  // namespace coterie::door::postgres

@@ -20,11 +20,13 @@ struct PostgresDoorOptions {
   ClientStyle::Of style_of{};
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
   PostgresDoorLimits limits;
-  /// Of so many reactors that serve this protocol. A connection's process ID tells which has it.
+  /// What its process IDs count from (sql/activity/process_ids.h).
+  std::int32_t process_base = 0;
+  /// Of so many reactors that serve this protocol, which share the node's process IDs.
   std::size_t reactor = 0;
   std::size_t reactors = 1;
-  /// Has another reactor's door call Cancel.
-  std::function<void(std::size_t reactor, std::string request)> forward_cancel{};
+  /// Obeys a CancelRequest for a connection of another reactor or node; empty: there are none.
+  std::function<runtime::Task<void>(std::int32_t process, std::int32_t key)> forward_cancel{};
 };
 
 /// Serves PostgreSQL's protocol 3 [PG15 §55]: sessions have the language, the door the
@@ -36,8 +38,6 @@ class PostgresDoor final : public Door {
 
   Acceptor& acceptor() override;
   sql::Server* sql_server() override { return server_; }
-  /// Obeys the body of a CancelRequest.
-  void Cancel(std::string_view request);
 
  private:
   const std::unique_ptr<struct DoorState> state_;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/knob.h"
@@ -52,7 +53,11 @@ void Connection::AppendTag(std::string_view tag) {
 Task<bool> Connection::GiveWay() {
   co_await runtime::Yield(door_.world.executor());
   if (ended_) co_return false;
-  co_return co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
+  if (wire_.out().unsent() > door_.limits.unsent_bytes_max)
+    session_->WaitForClient(sql::Session::ClientWait::kWrite);
+  const bool open = co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
+  session_->WaitForClient(sql::Session::ClientWait::kNone);
+  co_return open;
 }
 
 Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
@@ -77,7 +82,10 @@ Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
     if (sent == 0) style_->BeginStatement();
     if (!open->rows) open->rows.emplace(columns, open->formats);
     for (const sql::Row& row : fetched->rows) {
-      open->rows->Append(wire_.out().bytes(), row, *style_);
+      const sql::SqlStatus written = open->rows->Append(wire_.out().bytes(), row, *style_);
+      if (written) continue;
+      Failed(written.error());
+      co_return Ran::kFailed;
     }
     sent += fetched->rows.size();
     if (fetched->done) {
@@ -101,14 +109,28 @@ Task<bool> Connection::CopyOut(OpenPortal* open) {
   const sql::CopyOrder& order = *open->portal->copy();
   CopyWriter writer(order, *style_);
   AppendCopyBegin(wire_.out().bytes(), 'H', order);
-  writer.Begin(wire_.out().bytes());
+  if (const sql::SqlStatus begun = writer.Begin(wire_.out().bytes()); !begun) {
+    Failed(begun.error());
+    co_return false;
+  }
   while (!open->ended) {
     auto fetched = co_await open->portal->Fetch(0);
     if (!fetched) {
       Failed(fetched.error());
       co_return false;
     }
-    for (const sql::Row& row : fetched->rows) writer.Append(wire_.out().bytes(), row);
+    std::string& out = wire_.out().bytes();
+    const std::size_t begin = out.size();
+    for (const sql::Row& row : fetched->rows) {
+      const sql::SqlStatus written = writer.Append(out, row);
+      if (written) continue;
+      Failed(written.error());
+      co_return false;
+    }
+    // The next Fetch notices a cancellation, unless the statement has ended.
+    constexpr std::size_t kMessageHeaderBytes = 5;
+    std::ignore =
+        open->portal->CountCopied(out.size() - begin - (kMessageHeaderBytes * fetched->rows.size()));
     if (fetched->done) {
       open->ended = true;
       open->tag = std::move(fetched->tag);
@@ -128,7 +150,9 @@ Task<std::optional<Message>> Connection::NextOfCopy() {
     // A client that did not wait for the COPY to begin may have said these already.
     if (message && (message->type == 'H' || message->type == 'S')) continue;
     if (message) co_return message;
+    session_->WaitForClient(sql::Session::ClientWait::kRead);
     const bool more = co_await wire_.Fill();
+    session_->WaitForClient(sql::Session::ClientWait::kNone);
     if (!more) co_return std::nullopt;
   }
 }
@@ -138,6 +162,7 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
   const std::unique_ptr<CopyReader> reader = NewCopyReader(order, *style_);
   AppendCopyBegin(wire_.out().bytes(), 'G', order);
   wire_.out().Release();
+  std::ignore = open->portal->CountCopied(0);  // shows its progress
   std::vector<sql::Row> rows;
   std::size_t bytes = 0;  // that `rows` came in
   runtime::Reservation memory(wire_.account());
@@ -145,9 +170,11 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
     const std::optional<Message> message = co_await NextOfCopy();
     if (!message) co_return false;
     more = message->type == 'd';
-    if (sql::SqlStatus taken = AddToCopy(*message, reader.get()); !taken) {
-      Failed(taken.error());
-      if (taken.error().state == kViolation) {
+    sql::SqlStatus added = AddToCopy(*message, reader.get());
+    if (added) added = open->portal->CountCopied(message->body.size());
+    if (!added) {
+      Failed(added.error());
+      if (added.error().state == kViolation) {
         End({.state = kViolation,
              .message = "terminating connection because protocol synchronization was lost"});
       }
@@ -202,7 +229,13 @@ sql::SqlStatus Connection::AddToCopy(const Message& message, CopyReader* reader)
       return {};
     case 'f': {
       FieldReader fields(message.body);
-      return sql::Refuse("57014", fmt::format("COPY from stdin failed: {}", fields.Text()));
+      std::string reason;
+      if (const sql::Encoding* const encoding = style_->encoding()) {
+        COT_TRY(encoding->Decode(fields.Text(), reason));
+      } else {
+        reason = fields.Text();
+      }
+      return sql::Refuse("57014", fmt::format("COPY from stdin failed: {}", reason));
     }
     default:
       return sql::Refuse(kViolation,

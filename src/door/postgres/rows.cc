@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "base/assert.h"
+#include "door/postgres/recoding.h"
 #include "sql/catalog/row_types.h"
 #include "sql/types/type.h"
 
@@ -41,8 +42,8 @@ RowWriter::As RowWriter::WayOf(sql::Oid type, bool binary) {
 RowWriter::RowWriter(std::span<const sql::Column> columns, const Formats& formats) {
   ways_.reserve(columns.size());
   for (const sql::Column& column : columns) {
-    ways_.push_back(
-        {column.type, WayOf(sql::PlainType(column.type), IsBinary(formats, ways_.size()))});
+    const bool binary = IsBinary(formats, ways_.size());
+    ways_.push_back({column.type, WayOf(sql::PlainType(column.type), binary), binary});
   }
 }
 
@@ -77,9 +78,10 @@ void RowWriter::AppendValue(std::string& out, std::size_t column, const sql::Dat
   }
 }
 
-void RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style) const {
+sql::SqlStatus RowWriter::AppendValues(std::string& out, MessageWriter& message,
+                                       const sql::Row& row, ClientStyle& style) const {
   COT_ASSERT(row.size() == ways_.size());
-  MessageWriter message(out, 'D');
+  const sql::Encoding* const encoding = style.encoding();
   message.Int16(row.size());
   for (std::size_t i = 0; i < row.size(); ++i) {
     if (row[i].is_null()) {
@@ -88,8 +90,22 @@ void RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style
     }
     const std::size_t begin = message.BeginValue();
     AppendValue(out, i, row[i], style);
+    if (encoding != nullptr && ways_[i].binary) {
+      COT_ASSIGN(const std::string value,
+                 RecodeBinary(ways_[i].type, std::string_view(out).substr(begin), *encoding,
+                              Direction::kToClient));
+      out.replace(begin, std::string::npos, value);
+    } else if (encoding != nullptr) {
+      COT_TRY(EncodeTail(out, begin, *encoding));
+    }
     message.EndValue(begin);
   }
+  return {};
+}
+
+sql::SqlStatus RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style) const {
+  return AppendWhole(out, 'D',
+                     [&](MessageWriter& message) { return AppendValues(out, message, row, style); });
 }
 
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
@@ -102,8 +118,9 @@ void AppendDescription(std::string& out, std::span<const sql::Column> columns,
         sql::DescribedType(column.type, column.modifier,
                            sql::IsDomain(column.type) ? style.For(column.type).names : nullptr);
     const sql::Type* const type = sql::FindType(shown.type);
-    message.Text(column.name)
-        .Int32(column.table)
+    const sql::Encoding* const encoding = style.encoding();
+    encoding == nullptr ? message.Text(column.name) : message.Text(encoding->EncodeLossy(column.name));
+    message.Int32(column.table)
         .Int16(static_cast<std::uint16_t>(column.attribute))
         .Int32(shown.type)
         .Int16(static_cast<std::uint16_t>(type == nullptr ? -1 : type->length))

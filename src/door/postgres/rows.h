@@ -27,9 +27,12 @@ class RowWriter {
   /// Requires: `formats` fits the columns.
   RowWriter(std::span<const sql::Column> columns, const Formats& formats);
 
-  /// Appends a DataRow.
-  void Append(std::string& out, const sql::Row& row, ClientStyle& style) const;
-  /// Appends one value, without a length. Requires: it is not NULL.
+  /// Appends a DataRow, or nothing. Error: 22P05.
+  sql::SqlStatus Append(std::string& out, const sql::Row& row, ClientStyle& style) const;
+  /// Appends a row's count of values, and each with its length. Error: 22P05.
+  sql::SqlStatus AppendValues(std::string& out, MessageWriter& message, const sql::Row& row,
+                              ClientStyle& style) const;
+  /// Appends one value in UTF-8, without a length. Requires: it is not NULL.
   void AppendValue(std::string& out, std::size_t column, const sql::Datum& value,
                    ClientStyle& style) const;
 
@@ -39,6 +42,7 @@ class RowWriter {
   struct Way {
     sql::Oid type;
     As as;
+    bool binary;
   };
 
   std::vector<Way> ways_;

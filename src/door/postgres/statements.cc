@@ -72,6 +72,10 @@ bool Statements::Deallocate(std::string_view text) {
   return true;
 }
 
+sql::Session::NamedStatements Statements::List() const {
+  return {statements_.upper_bound(""), statements_.end()};
+}
+
 void Statements::DropAll() {
   while (!statements_.empty()) Drop(std::string(statements_.begin()->first));
 }

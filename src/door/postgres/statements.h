@@ -40,6 +40,8 @@ class Statements {
   /// Whether `text` is a DEALLOCATE of one of these, which SQL cannot know; then it is dropped.
   bool Deallocate(std::string_view text);
   void DropAll();
+  /// Those with a name.
+  sql::Session::NamedStatements List() const;
   std::size_t size() const { return statements_.size(); }
 
   /// Whether one of that name may be opened: 42P03, 53400.

@@ -60,9 +60,6 @@ COT_SYSTEM_TABLE(pg_stat_progress_create_index, 12312,
 COT_SYSTEM_TABLE(pg_stat_progress_vacuum, 12302,
   "pid:23 datid:26 datname:19 relid:26 phase:25 heap_blks_total:20 heap_blks_scanned:20 "
   "heap_blks_vacuumed:20 index_vacuum_count:20 max_dead_tuples:20 num_dead_tuples:20")
-COT_SYSTEM_TABLE(pg_stat_recovery_prefetch, 12240,
-  "stats_reset:1184 prefetch:20 hit:20 skip_init:20 skip_new:20 skip_fpw:20 skip_rep:20 "
-  "wal_distance:23 block_distance:23 io_depth:23")
 COT_SYSTEM_TABLE(pg_stat_replication, 12227,
   "pid:23 usesysid:26 usename:19 application_name:25 client_addr:869 client_hostname:25 "
   "client_port:23 backend_start:1184 backend_xmin:28 state:25 sent_lsn:3220 write_lsn:3220 "
@@ -71,9 +68,6 @@ COT_SYSTEM_TABLE(pg_stat_replication, 12227,
 COT_SYSTEM_TABLE(pg_stat_replication_slots, 12262,
   "slot_name:25 spill_txns:20 spill_count:20 spill_bytes:20 stream_txns:20 stream_count:20 "
   "stream_bytes:20 total_txns:20 total_bytes:20 stats_reset:1184")
-COT_SYSTEM_TABLE(pg_stat_slru, 12232,
-  "name:25 blks_zeroed:20 blks_hit:20 blks_read:20 blks_written:20 blks_exists:20 flushes:20 "
-  "truncates:20 stats_reset:1184")
 COT_SYSTEM_TABLE(pg_stat_ssl, 12249,
   "pid:23 ssl:16 version:25 cipher:25 bits:23 client_dn:25 client_serial:1700 issuer_dn:25")
 COT_SYSTEM_TABLE(pg_stat_subscription, 12244,
@@ -101,25 +95,13 @@ COT_SYSTEM_TABLE(pg_stat_user_tables, 12161,
   "n_mod_since_analyze:20 n_ins_since_vacuum:20 last_vacuum:1184 last_autovacuum:1184 "
   "last_analyze:1184 last_autoanalyze:1184 vacuum_count:20 autovacuum_count:20 analyze_count:20 "
   "autoanalyze_count:20")
-COT_SYSTEM_TABLE(pg_stat_wal, 12293,
-  "wal_records:20 wal_fpi:20 wal_bytes:1700 wal_buffers_full:20 wal_write:20 wal_sync:20 "
-  "wal_write_time:701 wal_sync_time:701 stats_reset:1184")
 COT_SYSTEM_TABLE(pg_stat_wal_receiver, 12236,
   "pid:23 status:25 receive_start_lsn:3220 receive_start_tli:23 written_lsn:3220 "
   "flushed_lsn:3220 received_tli:23 last_msg_send_time:1184 last_msg_receipt_time:1184 "
   "latest_end_lsn:3220 latest_end_time:1184 slot_name:25 sender_host:25 sender_port:23 "
   "conninfo:25")
-COT_SYSTEM_TABLE(pg_stat_xact_all_tables, 12147,
-  "relid:26 schemaname:19 relname:19 seq_scan:20 seq_tup_read:20 idx_scan:20 idx_tup_fetch:20 "
-  "n_tup_ins:20 n_tup_upd:20 n_tup_del:20 n_tup_hot_upd:20")
-COT_SYSTEM_TABLE(pg_stat_xact_sys_tables, 12157,
-  "relid:26 schemaname:19 relname:19 seq_scan:20 seq_tup_read:20 idx_scan:20 idx_tup_fetch:20 "
-  "n_tup_ins:20 n_tup_upd:20 n_tup_del:20 n_tup_hot_upd:20")
 COT_SYSTEM_TABLE(pg_stat_xact_user_functions, 12280,
   "funcid:26 schemaname:19 funcname:19 calls:20 total_time:701 self_time:701")
-COT_SYSTEM_TABLE(pg_stat_xact_user_tables, 12166,
-  "relid:26 schemaname:19 relname:19 seq_scan:20 seq_tup_read:20 idx_scan:20 idx_tup_fetch:20 "
-  "n_tup_ins:20 n_tup_upd:20 n_tup_del:20 n_tup_hot_upd:20")
 COT_SYSTEM_TABLE(pg_statio_all_indexes, 12196,
   "relid:26 indexrelid:26 schemaname:19 relname:19 indexrelname:19 idx_blks_read:20 "
   "idx_blks_hit:20")

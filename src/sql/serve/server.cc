@@ -374,6 +374,10 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   for (const auto& [setting, value] : state.start.settings) {
     if (!IsWord(setting, "session_authorization")) COT_CO_TRY(state.settings.Set(setting, value));
   }
+  if (const std::string most = std::to_string(connections_max_);
+      connections_max_ != 0 && most != state.settings.Get("max_connections")) {
+    state.settings.SetFixed("max_connections", most);
+  }
   state.settings.Settle();
   co_return session;
 }

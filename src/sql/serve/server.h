@@ -38,6 +38,8 @@ class Server {
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
   void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
+  /// What max_connections shows.
+  void SetConnectionsMax(std::uint64_t connections) { connections_max_ = connections; }
   /// Where statements put rows that do not fit in memory.
   void SetTempDir(std::string directory) { temp_dir_ = std::move(directory); }
 
@@ -112,6 +114,7 @@ class Server {
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
   std::string temp_dir_;
+  std::uint64_t connections_max_ = 0;
   std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
   std::size_t index_ = 0;
   const Instant started_ = world_.BootNow();

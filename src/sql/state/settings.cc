@@ -108,6 +108,7 @@ constexpr SettingInfo kSettings[] = {
     {"lc_time", "C", Kind::kText},
     {"lock_timeout", "0", Kind::kMilliseconds},
     {"maintenance_work_mem", "64MB", Kind::kText},
+    {"max_connections", "20000", Kind::kFixed},
     {"max_identifier_length", "63", Kind::kFixed},
     {"max_index_keys", "32", Kind::kFixed},
     {"max_parallel_workers_per_gather", "2", Kind::kInteger},

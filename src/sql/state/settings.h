@@ -44,6 +44,8 @@ class Settings {
   SqlStatus Reset(std::string_view name, bool local = false);
   /// All but `role` and `session_authorization`.
   void ResetAll();
+  /// Gives a fixed setting the node's value, before Settle.
+  void SetFixed(std::string key, std::string value) { values_[std::move(key)] = std::move(value); }
   /// What the session starts with becomes what Reset gives.
   void Settle() { initial_ = values_; }
 

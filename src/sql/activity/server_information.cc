@@ -1,0 +1,129 @@
+// pg_settings, and the functions that describe the server and the connection.
+#include <algorithm>
+#include <ranges>
+#include <string>
+
+#include "sql/activity/monitor.h"
+#include "sql/activity/survey.h"
+#include "sql/types/arrays.h"
+#include "sql/types/encodings/encoding.h"
+#include "sql/types/reals.h"
+#include "sql/types/text_cursor.h"
+#include "sql/types/texts.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+namespace {
+
+struct SettingType {
+  std::string_view name;
+  std::string_view unit{};
+};
+
+SettingType TypeOfSetting(const SettingInfo& info) {
+  using Kind = SettingInfo::Kind;
+  const std::string_view initial = info.initial;
+  if (info.kind == Kind::kMilliseconds) return {"integer", "ms"};
+  if (info.kind == Kind::kEnum) return {"enum"};
+  if (initial == "on" || initial == "off") return {"bool"};
+  if (info.name.ends_with("_cost") || info.name.ends_with("_threshold")) return {"real"};
+  if (initial.ends_with('B') && Kilobytes(initial)) return {"integer", "kB"};
+  const bool is_number = !initial.empty() && std::ranges::all_of(initial, ascii::IsDigit);
+  return {is_number ? "integer" : "string"};
+}
+
+/// A number is shown without its unit.
+Datum SettingInUnit(std::string_view value, std::string_view unit) {
+  const auto number = unit.empty() ? std::nullopt : unit == "ms" ? Milliseconds(value) : Kilobytes(value);
+  return number ? Text(std::to_string(*number)) : Text(value);
+}
+
+void FillSettingRows(const Catalog&, Execution& x, Rows& rows) {
+  const Settings& settings = x.session.settings;
+  for (const SettingInfo& info : AllSettings()) {
+    const SettingType type = TypeOfSetting(info);
+    const std::string& value = settings.Get(info.name);
+    const std::string_view reset = settings.ResetValue(info);
+    const bool fixed = info.kind == SettingInfo::Kind::kFixed;
+    Row choices;
+    for (const auto choice : std::views::split(info.choices, ','))
+      choices.push_back(Text(std::string_view(choice)));
+    rows.Add({{"name", Text(info.name)},
+              {"setting", SettingInUnit(value, type.unit)},
+              {"unit", type.unit.empty() ? Datum() : Text(type.unit)},
+              {"category", Text("Client Connection Defaults")},
+              {"short_desc", Text("")},
+              {"context", Text(fixed ? "internal" : "user")},
+              {"vartype", Text(type.name)},
+              {"source", Text(value != reset                   ? "session"
+                              : !fixed && reset != info.initial ? "client"
+                                                                : "default")},
+              {"enumvals", choices.empty() ? Datum() : ArrayOf(type_oid::kText, std::move(choices))},
+              {"boot_val", SettingInUnit(info.initial, type.unit)},
+              {"reset_val", SettingInUnit(reset, type.unit)},
+              {"pending_restart", Datum(false)}});
+  }
+}
+
+using CallArguments = std::span<const Datum>;
+
+SqlResult<Datum> NameOfEncoding(CallArguments arguments, Execution&) {
+  return Text(EncodingName(arguments[0].integer()));
+}
+SqlResult<Datum> NumberOfEncoding(CallArguments arguments, Execution&) {
+  return Number(EncodingNumber(arguments[0].text()));
+}
+SqlResult<Datum> EncodingOfDatabase(CallArguments, Execution&) { return Text("UTF8"); }
+SqlResult<Datum> EncodingOfClient(CallArguments, Execution& x) {
+  return Text(x.session.settings.Get("client_encoding"));
+}
+SqlResult<Datum> HostOfClient(CallArguments, Execution& x) {
+  return ParseClientAddress(x.session.start.client_address).host;
+}
+SqlResult<Datum> PortOfClient(CallArguments, Execution& x) {
+  return ParseClientAddress(x.session.start.client_address).port;
+}
+SqlResult<Datum> StartOfNode(CallArguments, Execution& x) {
+  return Number(x.session.database.monitor().started());
+}
+SqlResult<Datum> QueryOfClient(CallArguments, Execution& x) {
+  return Text(x.session.activity.query());
+}
+/// Each shard has a log of its own, and no node is a standby.
+SqlResult<Datum> NoLogPosition(CallArguments, Execution&) { return Datum(); }
+
+}  // namespace
+
+std::span<const SystemRowSource> SettingRowSources() {
+  static constexpr SystemRowSource kSources[] = {{.table = "pg_settings", .fill = FillSettingRows}};
+  return kSources;
+}
+
+std::span<const SessionFunction> ServerFunctions() {
+  using namespace type_oid;
+  static const std::vector<SessionFunction> kAll = [] {
+    std::vector<SessionFunction> all = {
+        {.name = "pg_encoding_to_char", .arguments = {kInt4}, .result = kName, .call = NameOfEncoding},
+        {.name = "pg_char_to_encoding", .arguments = {kName}, .result = kInt4, .call = NumberOfEncoding}};
+    const auto add = [&all](std::string_view name, Oid result, decltype(SessionFunction::call) call) {
+      all.push_back({.name = name, .arguments = {}, .result = result, .call = call});
+    };
+    add("getdatabaseencoding", kName, EncodingOfDatabase);
+    add("pg_client_encoding", kName, EncodingOfClient);
+    add("inet_client_addr", kInet, HostOfClient);
+    add("inet_client_port", kInt4, PortOfClient);
+    add("current_query", kText, QueryOfClient);
+    add("pg_postmaster_start_time", kTimestamptz, StartOfNode);
+    add("pg_last_xact_replay_timestamp", kTimestamptz, NoLogPosition);
+    for (const std::string_view name :
+         {"pg_current_wal_lsn", "pg_current_wal_insert_lsn", "pg_current_wal_flush_lsn",
+          "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn"}) {
+      add(name, kPgLsn, NoLogPosition);
+    }
+    return all;
+  }();
+  return kAll;
+}
+
+}  // namespace coterie::sql

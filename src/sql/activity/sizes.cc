@@ -1,0 +1,113 @@
+// The sizes of relations and databases, as their shards estimate them.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/prefix_end.h"
+#include "sql/activity/survey.h"
+#include "sql/catalog/layout.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+/// `prefix` "": the whole keyspace. NULL before format version 11.
+Task<SqlResult<Datum>> SizeOfPrefixes(Execution* x, std::string keyspace,
+                                      std::vector<std::string> prefixes) {
+  constexpr Duration kSizeTimeout = 10s;
+  Database& database = x->session.database;
+  if (!database.host.has_feature(Feature::kSqlActivity)) co_return Datum();
+  std::uint64_t total = 0;
+  for (const std::string& prefix : prefixes) {
+    const Result<std::uint64_t> bytes = co_await database.ranges().SizeOf(
+        keyspace, prefix, prefix.empty() ? "" : PrefixEnd(prefix), x->world.Now() + kSizeTimeout);
+    if (!bytes && bytes.error().code == ErrorCode::kNoKeyspace) co_return Datum();
+    if (!bytes) co_return std::unexpected(ErrorOf(bytes.error()));
+    total += *bytes;
+    COT_CO_TRY(x->session.CheckRunning());
+  }
+  co_return Counted(total);
+}
+
+enum SizePart : unsigned { kMainPart = 1, kLargeRowsPart = 2, kIndexesPart = 4 };
+
+/// A table's rows are the entries of its primary key, which so takes no space of its own.
+Task<SqlResult<Datum>> SizeOfParts(Execution* x, Oid relation, unsigned parts) {
+  const Catalog& catalog = *x->session.catalog;
+  std::vector<std::string> prefixes;
+  const auto add = [&](SizePart part, std::uint32_t storage) {
+    if ((parts & part) == 0 || storage == 0) return;
+    prefixes.push_back(part == kLargeRowsPart ? ChunksKey(storage) : StorageKey(storage));
+  };
+  if (const catalog::Index* const index = catalog.FindIndex(relation).index) {
+    if (!index->primary()) add(kMainPart, index->storage());
+  } else if (const TablePtr table = catalog.Find(relation)) {
+    add(kMainPart, table->stored.storage());
+    add(kLargeRowsPart, table->stored.storage());
+    add(kMainPart, table->stored.group_storage());
+    for (const catalog::Index& one : table->stored.indexes()) {
+      if (!one.primary()) add(kIndexesPart, one.storage());
+    }
+  } else {
+    co_return Datum();
+  }
+  co_return co_await SizeOfPrefixes(x, x->session.database.keyspace(), std::move(prefixes));
+}
+
+template <unsigned kParts>
+Task<SqlResult<Datum>> RelationSize(Row arguments, Execution* x) {
+  const std::string fork = arguments.size() > 1 ? arguments[1].text() : "main";
+  if (fork != "main" && fork != "fsm" && fork != "vm" && fork != "init")
+    co_return Refuse("22023", "invalid fork name");
+  co_return co_await SizeOfParts(x, static_cast<Oid>(arguments[0].integer()),
+                                 fork == "main" ? kParts : 0);
+}
+
+Task<SqlResult<Datum>> DatabaseSize(Row arguments, Execution* x) {
+  const SessionState& session = x->session;
+  const Datum& wanted = arguments[0];
+  std::string name = wanted.is_text() ? wanted.text() : DatabaseWithOid(session, wanted.integer());
+  if (std::ranges::count(DatabaseNamesFor(session), name) == 0) {
+    if (!wanted.is_text()) co_return Datum();
+    co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+  }
+  // PostgreSQL raises an error, but earlier releases let every user call it.
+  const ActorPtr actor = ClusterActor(session);
+  const access::Rights* const rights = RightsOf(session, *actor);
+  if (rights != nullptr && !rights->AllowsSome(name) && !Observer(session).reads_all_statistics())
+    co_return Datum();
+  co_return co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1));
+}
+
+}  // namespace
+
+std::span<const SessionFunction> SizeFunctions() {
+  using namespace type_oid;
+  static const std::vector<SessionFunction> kAll = {
+      {.name = "pg_relation_size",
+       .arguments = {kRegclass, kText},
+       .result = kInt8,
+       .defaults = 1,
+       .ask = RelationSize<kMainPart>},
+      {.name = "pg_table_size",
+       .arguments = {kRegclass},
+       .result = kInt8,
+       .ask = RelationSize<kMainPart | kLargeRowsPart>},
+      {.name = "pg_indexes_size",
+       .arguments = {kRegclass},
+       .result = kInt8,
+       .ask = RelationSize<kIndexesPart>},
+      {.name = "pg_total_relation_size",
+       .arguments = {kRegclass},
+       .result = kInt8,
+       .ask = RelationSize<kMainPart | kLargeRowsPart | kIndexesPart>},
+      {.name = "pg_database_size", .arguments = {kName}, .result = kInt8, .ask = DatabaseSize},
+      {.name = "pg_database_size", .arguments = {kOid}, .result = kInt8, .ask = DatabaseSize}};
+  return kAll;
+}
+
+}  // namespace coterie::sql
