@@ -32,8 +32,8 @@ class CopyTest : public ::testing::Test {
   std::string Write(const sql::CopyOrder& order, const std::vector<sql::Row>& rows) {
     CopyWriter writer(order, style_);
     std::string out;
-    writer.Begin(out);
-    for (const sql::Row& row : rows) writer.Append(out, row);
+    EXPECT_TRUE(writer.Begin(out));
+    for (const sql::Row& row : rows) EXPECT_TRUE(writer.Append(out, row));
     writer.End(out);
     std::string data;
     for (std::string_view rest = out; !rest.empty();) {

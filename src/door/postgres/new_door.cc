@@ -49,17 +49,15 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   const auto server = std::make_shared<sql::Server>(host.world, host.shards.directory(),
                                                     host.control, &host.transport, &host.access);
   server->SetTempDir(host.config.data_dir);
-  server->SetConnectionsMax(host.config.connections_max);
   auto door = std::make_unique<PostgresDoor>(
       host.world, OptionsOf(host, server, &host.access, 0, spread), server.get());
   if (spread == nullptr) return door;
-  door->acceptor().SpreadOver(spread->reactors, [&host, spread, dir = host.config.data_dir, connections = host.config.connections_max](
+  door->acceptor().SpreadOver(spread->reactors, [&host, spread, dir = host.config.data_dir](
                                                     const node::Reactor& at, std::size_t index) {
     runtime::World& world = at.lane->world();
     const auto own = std::make_shared<sql::Server>(world, at.shards->directory(), *at.control,
                                                    nullptr, at.access);
     own->SetTempDir(dir);
-    own->SetConnectionsMax(connections);
     const auto made =
         std::make_shared<PostgresDoor>(world, OptionsOf(host, own, at.access, index, spread));
     at.lane->Keep(made);

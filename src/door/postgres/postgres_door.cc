@@ -74,6 +74,8 @@ DoorState::DoorState(runtime::World& the_world, PostgresDoorOptions options)
       acceptor(the_world, "postgres", *this) {}
 
 std::unique_ptr<DoorState::Client> DoorState::Open(std::unique_ptr<runtime::Stream> stream) {
+  if (std::ssize(connections) >= (sql::kConnectionProcesses - 1) / reactors)
+    return Refuse(std::move(stream), Fail(ErrorCode::kTooManyClients).error());
   do {
     const bool wraps = last_process == 0 || last_process + reactors >= sql::kConnectionProcesses;
     last_process = wraps ? reactor + 1 : last_process + reactors;

@@ -52,10 +52,10 @@ void Connection::AppendTag(std::string_view tag) {
 
 Task<bool> Connection::GiveWay() {
   co_await runtime::Yield(door_.world.executor());
-  if (ended_) co_return false;
   if (wire_.out().unsent() > door_.limits.unsent_bytes_max)
     session_->WaitForClient(sql::Session::ClientWait::kWrite);
-  const bool open = co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
+  bool open = !ended_;
+  if (open) open = co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
   session_->WaitForClient(sql::Session::ClientWait::kNone);
   co_return open;
 }
@@ -168,7 +168,10 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
   runtime::Reservation memory(wire_.account());
   for (bool more = true; more;) {
     const std::optional<Message> message = co_await NextOfCopy();
-    if (!message) co_return false;
+    if (!message) {
+      session_->Fail();
+      co_return false;
+    }
     more = message->type == 'd';
     sql::SqlStatus added = AddToCopy(*message, reader.get());
     if (added) added = open->portal->CountCopied(message->body.size());

@@ -8,7 +8,6 @@
 #include "sql/types/arrays.h"
 #include "sql/types/encodings/encoding.h"
 #include "sql/types/reals.h"
-#include "sql/types/text_cursor.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 
@@ -27,9 +26,11 @@ SettingType TypeOfSetting(const SettingInfo& info) {
   if (info.kind == Kind::kMilliseconds) return {"integer", "ms"};
   if (info.kind == Kind::kEnum) return {"enum"};
   if (initial == "on" || initial == "off") return {"bool"};
-  if (info.name.ends_with("_cost") || info.name.ends_with("_threshold")) return {"real"};
+  if (info.name.ends_with("_cost") || initial.starts_with("0.")) return {"real"};
   if (initial.ends_with('B') && Kilobytes(initial)) return {"integer", "kB"};
-  const bool is_number = !initial.empty() && std::ranges::all_of(initial, ascii::IsDigit);
+  // Any text may be set for some of the numbers that have no effect.
+  const bool is_number = info.kind != Kind::kText && !initial.empty() &&
+                         initial.find_first_not_of("-0123456789") == std::string_view::npos;
   return {is_number ? "integer" : "string"};
 }
 

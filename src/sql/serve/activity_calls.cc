@@ -47,6 +47,13 @@ std::int32_t Server::NextProcess() {
   return process;
 }
 
+Task<Result<std::size_t>> Server::ConnectionsMax() {
+  if (index_ == 0) return runtime::Ready<std::size_t>(world_.connections().max());
+  return runtime::Ask<std::size_t>(siblings_->reactors[index_].lane, siblings_->reactors[0].lane,
+                                   world_.Now() + kReactorAnswerTimeout,
+                                   [all = siblings_] { return all->servers[0]->ConnectionsMax(); });
+}
+
 Task<void> Server::Cancel(std::int32_t process, std::int32_t key) {
   if (process <= 0) co_return;
   activity::Request request;

@@ -14,6 +14,7 @@
 #include "sql/define/truncate_triggers.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/serve/analyze.h"
+#include "sql/serve/create_table_as.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/databases.h"
 #include "sql/serve/explain.h"
@@ -184,12 +185,8 @@ CommandTask RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
 
 std::unexpected<SqlError> NotThere(const Statement& statement) {
   switch (statement.node()->node_case) {
-    case COT_NODE(ALTER_ROLE_SET_STMT):
-      return Refuse("0A000", "settings of roles are not supported");
     case COT_NODE(RULE_STMT):
       return Refuse("0A000", "rules are not supported");
-    case COT_NODE(CREATE_RANGE_STMT):
-      return Refuse("0A000", "range types are not supported");
     case COT_NODE(CREATE_EVENT_TRIG_STMT):
     case COT_NODE(ALTER_EVENT_TRIG_STMT):
       return Refuse("0A000", "event triggers are not supported");
@@ -313,7 +310,7 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
     statement->selects = inner->selects;
   }
   if (kind == COT_NODE(EXPLAIN_STMT)) return PrepareExplain(session, statement);
-  if (kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
+  if (kind != COT_NODE(DECLARE_CURSOR_STMT)) return PrepareCreateTableAs(session, statement);
   Binder binder(session.state(), statement->text, statement->parameters);
   binder.SetVariables(statement->variables);
   COT_TRY(binder.BindStatement(node->declare_cursor_stmt->query));
@@ -357,8 +354,14 @@ CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row paramete
   const Node* const node = statement->node();
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);
+  if (IsConcurrentReindex(*node)) co_return co_await ReindexOnline(session, statement);
   if (IsRoleStatement(session->state(), *node))
     co_return co_await RunRoleCommand(session, statement);
+  if (node->node_case == COT_NODE(CREATE_TABLE_AS_STMT)) {
+    COT_CO_ASSIGN(const StatementPtr resolved,
+                  co_await ResolveCreateTableAs(session, statement, std::move(parameters)));
+    co_return co_await RunDefinition(session, resolved);
+  }
   if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
     case COT_NODE(TRANSACTION_STMT): {

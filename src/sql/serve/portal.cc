@@ -289,9 +289,11 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
   COT_CO_TRY(CheckMayWrite(session_.state(), *statement_));
   const bool atomic = nested_ ? nested_->atomic : !session_.is_alone();
   // Who cannot build an index because others write does so while they write.
-  const bool online = contended_ && statement_->node()->node_case == COT_NODE(INDEX_STMT);
-  auto answered = online ? CreateIndexOnline(&session_, statement_)
-                         : RunCommand(&session_, statement_, values_, atomic);
+  const auto kind = statement_->node()->node_case;
+  auto answered = contended_ && kind == COT_NODE(INDEX_STMT) ? CreateIndexOnline(&session_, statement_)
+                  : contended_ && kind == COT_NODE(REINDEX_STMT)
+                      ? ReindexOnline(&session_, statement_)
+                      : RunCommand(&session_, statement_, values_, atomic);
   COT_CO_ASSIGN(CommandAnswer answer, co_await std::move(answered));
   ready_ = std::move(answer.rows);
   command_memory_ = std::move(answer.memory);

@@ -11,6 +11,7 @@
 #include "node/control/needed_keyspace.h"
 #include "resilience/backoff.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/stored_settings.h"
 #include "sql/stats/statistics_cache.h"
 #include "sql/types/reals.h"
 
@@ -368,15 +369,14 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
   database->host.key_commands = key_commands_;
   co_await database->statistics().Preload();
+  const Result<std::size_t> connections = co_await ConnectionsMax();
   if (start.process == 0) start.process = NextProcess();
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
+  if (connections) state.settings.SetFixed("max_connections", std::to_string(*connections));
+  ApplyStoredSettings(state);
   for (const auto& [setting, value] : state.start.settings) {
     if (!IsWord(setting, "session_authorization")) COT_CO_TRY(state.settings.Set(setting, value));
-  }
-  if (const std::string most = std::to_string(connections_max_);
-      connections_max_ != 0 && most != state.settings.Get("max_connections")) {
-    state.settings.SetFixed("max_connections", most);
   }
   state.settings.Settle();
   co_return session;

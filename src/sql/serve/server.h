@@ -38,8 +38,6 @@ class Server {
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
   void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
-  /// What max_connections shows.
-  void SetConnectionsMax(std::uint64_t connections) { connections_max_ = connections; }
   /// Where statements put rows that do not fit in memory.
   void SetTempDir(std::string directory) { temp_dir_ = std::move(directory); }
 
@@ -96,6 +94,8 @@ class Server {
   void ServeActivity();
   /// For a session that is no connection of the PostgreSQL protocol.
   std::int32_t NextProcess();
+  /// The node's bound on clients, which its first reactor keeps.
+  runtime::Task<Result<std::size_t>> ConnectionsMax();
   /// See Monitor::AskCluster.
   runtime::Task<activity::Report> AskCluster(activity::Request request);
   /// The same on the reactor that has the peers.
@@ -114,7 +114,6 @@ class Server {
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
   std::string temp_dir_;
-  std::uint64_t connections_max_ = 0;
   std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
   std::size_t index_ = 0;
   const Instant started_ = world_.BootNow();

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "sql/activity/statement_tracker.h"
+#include "sql/catalog/system_tables.h"
 #include "sql/state/rights.h"
 #include "sql/state/search_settings.h"
 #include "sql/types/type.h"
@@ -225,11 +226,15 @@ TablePtr SessionState::FindTable(std::string_view schema, std::string_view name,
     const Oid oid = catalog->SchemaOf(schema);
     return oid == 0 ? nullptr : catalog->Find(oid, name);
   }
+  TablePtr newer;  // a system table that must not hide an older table of a user
   for (const Oid oid : SearchPath()) {
     if (oid == kTemporary && !own) continue;
-    if (TablePtr table = catalog->Find(oid, name)) return table;
+    TablePtr table = catalog->Find(oid, name);
+    if (table == nullptr) continue;
+    if (!IsSystemTableOfVersion11(*table)) return table;
+    newer = std::move(table);
   }
-  return nullptr;
+  return newer;
 }
 
 SqlResult<Oid> SessionState::CreationSchema(std::string_view schema) const {

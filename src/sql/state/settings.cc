@@ -60,15 +60,20 @@ constexpr SettingInfo kSettings[] = {
     {"cpu_index_tuple_cost", "0.005", Kind::kText},
     {"cpu_operator_cost", "0.0025", Kind::kText},
     {"cpu_tuple_cost", "0.01", Kind::kText},
+    {"cursor_tuple_fraction", "0.1", Kind::kText},
     {"deadlock_timeout", "1s", Kind::kMilliseconds},
     {"default_statistics_target", "100", Kind::kInteger},
     {"default_table_access_method", "heap", Kind::kText},
     {"default_tablespace", "", Kind::kText},
     {"default_text_search_config", "pg_catalog.english", Kind::kText},
+    {"default_toast_compression", "pglz", Kind::kEnum, false, "pglz,lz4"},
     {"default_transaction_deferrable", "off", Kind::kBool},
     {"default_transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
     {"default_transaction_read_only", "off", Kind::kBool},
+    {"effective_cache_size", "4GB", Kind::kText},
+    {"effective_io_concurrency", "1", Kind::kInteger},
+    {"enable_async_append", "on", Kind::kBool},
     {"enable_bitmapscan", "on", Kind::kBool},
     {"enable_gathermerge", "on", Kind::kBool},
     {"enable_hashagg", "on", Kind::kBool},
@@ -87,18 +92,25 @@ constexpr SettingInfo kSettings[] = {
     {"enable_partitionwise_join", "off", Kind::kBool},
     {"enable_seqscan", "on", Kind::kBool},
     {"enable_sort", "on", Kind::kBool},
+    {"enable_tidscan", "on", Kind::kBool},
     {"escape_string_warning", "on", Kind::kBool},
     {"extra_float_digits", "1", Kind::kInteger},
     {"force_parallel_mode", "off", Kind::kEnum, false, "off,on,regress"},
     {"from_collapse_limit", "8", Kind::kInteger},
     {"geqo", "on", Kind::kBool},
+    {"geqo_threshold", "12", Kind::kInteger},
     {"gin_fuzzy_search_limit", "0", Kind::kInteger},
     {"gin_pending_list_limit", "4MB", Kind::kText},
+    {"hash_mem_multiplier", "2", Kind::kText},
     {"idle_in_transaction_session_timeout", "0", Kind::kMilliseconds},
+    {"idle_session_timeout", "0", Kind::kFixed},
     {"in_hot_standby", "off", Kind::kFixed, true},
     {"integer_datetimes", "on", Kind::kFixed, true},
     {"is_superuser", "on", Kind::kFixed, true},
     {"jit", "off", Kind::kBool},
+    {"jit_above_cost", "100000", Kind::kText},
+    {"jit_inline_above_cost", "500000", Kind::kText},
+    {"jit_optimize_above_cost", "500000", Kind::kText},
     {"join_collapse_limit", "8", Kind::kInteger},
     {"lc_collate", "C", Kind::kFixed},
     {"lc_ctype", "C.UTF-8", Kind::kFixed},
@@ -107,10 +119,16 @@ constexpr SettingInfo kSettings[] = {
     {"lc_numeric", "C", Kind::kText},
     {"lc_time", "C", Kind::kText},
     {"lock_timeout", "0", Kind::kMilliseconds},
+    {"log_lock_waits", "off", Kind::kFixed},
+    {"log_min_duration_statement", "-1", Kind::kFixed},
+    {"log_statement", "none", Kind::kFixed},
     {"maintenance_work_mem", "64MB", Kind::kText},
     {"max_connections", "20000", Kind::kFixed},
+    {"max_function_args", "100", Kind::kFixed},
     {"max_identifier_length", "63", Kind::kFixed},
     {"max_index_keys", "32", Kind::kFixed},
+    {"max_parallel_maintenance_workers", "2", Kind::kInteger},
+    {"max_parallel_workers", "8", Kind::kInteger},
     {"max_parallel_workers_per_gather", "2", Kind::kInteger},
     {"max_prepared_transactions", "100", Kind::kFixed},
     {"min_parallel_index_scan_size", "512kB", Kind::kText},
@@ -118,6 +136,7 @@ constexpr SettingInfo kSettings[] = {
     {"parallel_leader_participation", "on", Kind::kBool},
     {"parallel_setup_cost", "1000", Kind::kText},
     {"parallel_tuple_cost", "0.1", Kind::kText},
+    {"password_encryption", "scram-sha-256", Kind::kFixed},
     {"pg_stat_statements.max", "5000", Kind::kFixed},
     {"pg_stat_statements.save", "off", Kind::kFixed},
     {"pg_stat_statements.track", "top", Kind::kEnum, false, "none,top,all"},
@@ -148,6 +167,7 @@ constexpr SettingInfo kSettings[] = {
     {"statement_timeout", "0", Kind::kMilliseconds},
     {"synchronize_seqscans", "on", Kind::kBool},
     {"synchronous_commit", "on", Kind::kEnum, false, "on,off,local,remote_write,remote_apply"},
+    {"temp_buffers", "8MB", Kind::kText},
     {"timezone_abbreviations", "Default", Kind::kText},
     {"track_activities", "on", Kind::kFixed},
     {"track_activity_query_size", "1kB", Kind::kFixed},
@@ -349,15 +369,15 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
   if (info.name.starts_with("plpgsql.extra_"))
     return IsListOfChecks(value) ? std::optional(Lower(value)) : std::nullopt;
   if (info.name == "TimeZone") return NormalTimeZone(value);
-  if (info.name.ends_with("work_mem") || info.name == "gin_pending_list_limit") {
+  if (info.initial.ends_with('B') && !info.name.starts_with("min_parallel_")) {
     const auto size = ValueIn(kSizes, value);
     return size ? std::optional(TextIn(kSizes, *size)) : std::nullopt;
   }
-  if (info.name.ends_with("_cost")) {
+  if (info.name.ends_with("_cost") || info.name == "cursor_tuple_fraction") {
     double cost = 0;
     const auto read = std::from_chars(value.data(), value.data() + value.size(), cost);
     const bool whole = read.ec == std::errc() && read.ptr == value.data() + value.size();
-    return whole && cost >= 0 && std::isfinite(cost) ? std::optional(fmt::format("{}", cost))
+    return whole && cost >= (info.name.starts_with("jit_") ? -1 : 0) && std::isfinite(cost) ? std::optional(fmt::format("{}", cost))
                                                      : std::nullopt;
   }
   return value;

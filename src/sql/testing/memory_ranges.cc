@@ -16,8 +16,8 @@ using runtime::Task;
 
 class MemoryRanges::Open final : public node::OpenTransaction {
  public:
-  Open(MemoryRanges& all, txn::Isolation isolation)
-      : all_(all), isolation_(isolation), began_(all.now_) {}
+  Open(MemoryRanges& all, txn::Isolation isolation, std::uint64_t as_of = 0)
+      : all_(all), isolation_(isolation), began_(all.now_), at_(as_of) {}
   ~Open() override { Unlock(); }
 
   Task<Result<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
@@ -328,7 +328,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
 Result<std::unique_ptr<node::OpenTransaction>> MemoryRanges::Begin(const std::string&,
                                                                    node::TransactionOptions options,
                                                                    Instant) {
-  return std::make_unique<Open>(*this, options.isolation);
+  return std::make_unique<Open>(*this, options.isolation, options.as_of.value);
 }
 
 Task<Result<clock::HybridTime>> MemoryRanges::Run(std::string, Body body, Instant deadline,

@@ -180,6 +180,44 @@ COT_SQL(BitAt, "byteaGetBit") {
   }
   return Integer(bytes[static_cast<std::size_t>(a[1].integer() / 8)] >> (a[1].integer() % 8) & 1);
 }
+COT_SQL(WithBitOfByteString, "byteaSetBit") {
+  std::string bytes = a[0].text();
+  if (auto checked = CheckIndex(a[1].integer(), std::ssize(bytes) * 8); !checked) {
+    return std::unexpected(std::move(checked.error()));
+  }
+  if (a[2].integer() != 0 && a[2].integer() != 1)
+    return Refuse(state::kBadParameter, "new bit must be 0 or 1");
+  char& byte = bytes[static_cast<std::size_t>(a[1].integer() / 8)];
+  const int bit = 1 << (a[1].integer() % 8);
+  byte = static_cast<char>(a[2].integer() == 1 ? byte | bit : byte & ~bit);
+  return Datum(std::move(bytes));
+}
+COT_SQL(OverlayByteString, "byteaoverlay byteaoverlay_no_len") {
+  const std::string& bytes = a[0].text();
+  const std::int64_t from = a[2].integer();
+  const std::int64_t end = from + (a.size() > 3 ? a[3].integer() : std::ssize(a[1].text()));
+  if (from <= 0) return Refuse(state::kSubstring, "negative substring length not allowed");
+  if (!std::in_range<std::int32_t>(end)) return OutOfRange<std::int32_t>();
+  const auto rest = static_cast<std::size_t>(std::max<std::int64_t>(end, 1) - 1);
+  return CheckedResult(bytes.substr(0, static_cast<std::size_t>(from - 1)) + a[1].text() +
+                           bytes.substr(std::min(rest, bytes.size())),
+                       context);
+}
+/// Rewrites a pattern of LIKE so that its escape character is the backslash.
+COT_SQL(LikeEscapeOfByteString, "like_escape_bytea") {
+  const std::string& escape = a[1].text();
+  if (escape.size() > 1) return Refuse(state::kBadEscape, "invalid escape string");
+  if (escape == "\\") return a[0];
+  std::string out;
+  bool escaped = false;
+  for (const char byte : a[0].text()) {
+    const bool escapes = !escaped && escape.starts_with(byte);
+    if (byte == '\\' && !escaped) out += '\\';
+    out += escapes ? '\\' : byte;
+    escaped = escapes;
+  }
+  return CheckedResult(std::move(out), context);
+}
 COT_SQL(CountBits, "bytea_bit_count") {
   std::int64_t count = 0;
   for (const char byte : a[0].text()) count += std::popcount(static_cast<std::uint8_t>(byte));
