@@ -472,7 +472,10 @@ void Connection::Tell() {
 void Connection::TellNotifications() {
   notifications_memory_.Resize(0);
   for (const auto& [process, channel, payload] : std::exchange(notifications_, {})) {
-    MessageWriter(wire_.out().bytes(), 'A').Int32(process).Text(EncodeLossy(channel, encoding())).Text(EncodeLossy(payload, encoding()));
+    MessageWriter(wire_.out().bytes(), 'A')
+        .Int32(process)
+        .Text(EncodeLossy(channel, encoding()))
+        .Text(EncodeLossy(payload, encoding()));
   }
 }
 

@@ -59,7 +59,9 @@ class Connection final : public net::StreamServer::Connection {
   /// Null: users are not asked for.
   const access::Rights* RightsNow() const;
   /// Null: UTF-8.
-  const sql::Encoding* encoding() const { return session_ == nullptr ? nullptr : session_->ClientEncoding(); }
+  const sql::Encoding* encoding() const {
+    return session_ == nullptr ? nullptr : session_->ClientEncoding();
+  }
   /// Whether the message arrived whole, and could be converted. Its new body is kept in `decoded`.
   sql::SqlStatus Accept(Message& message, std::string& decoded) const;
   void Report(const sql::SqlError& error, std::string_view where = {});

@@ -34,7 +34,7 @@ class CopyWriter {
   ClientStyle& style_;
   const RowWriter values_;
   const sql::Encoding* const encoding_;  // of text and CSV; null: UTF-8
-  std::string before_;  // the header of the binary format comes with what is first
+  std::string before_;                   // the header of the binary format comes with what is first
 };
 
 }  // namespace coterie::door::postgres

@@ -47,7 +47,7 @@ struct DoorState final : net::StreamServer {
   const decltype(PostgresDoorOptions::forward_cancel) forward_cancel;
   Records records;
   std::map<std::int32_t, postgres::Connection*> connections;  ///< by process
-  std::int32_t last_process = 0;  ///< without the base
+  std::int32_t last_process = 0;                              ///< without the base
   runtime::Scope watching;
   Acceptor acceptor;  ///< last: its connections use everything above
 };

@@ -71,7 +71,8 @@ std::string_view StateOf(const Error& error) {
 }
 
 void AppendFields(std::string& out, char type, std::string_view severity,
-                  const sql::SqlError& error, std::string_view where, const sql::Encoding* encoding) {
+                  const sql::SqlError& error, std::string_view where,
+                  const sql::Encoding* encoding) {
   MessageWriter message(out, type);
   const auto field = [&](char code, std::string_view value) {
     if (value.empty() && code != 'M') return;  // clients rely on a message
@@ -157,7 +158,8 @@ void AppendError(std::string& out, std::string_view severity, const sql::SqlErro
   AppendFields(out, 'E', severity, error, where, encoding);
 }
 
-void AppendNotice(std::string& out, std::string_view severity, const sql::SqlError& what, const sql::Encoding* encoding) {
+void AppendNotice(std::string& out, std::string_view severity, const sql::SqlError& what,
+                  const sql::Encoding* encoding) {
   AppendFields(out, 'N', severity, what, {}, encoding);
 }
 

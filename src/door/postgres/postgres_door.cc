@@ -81,7 +81,8 @@ std::unique_ptr<DoorState::Client> DoorState::Open(std::unique_ptr<runtime::Stre
     last_process = wraps ? reactor + 1 : last_process + reactors;
   } while (connections.contains(process_base + last_process));
   if (access != nullptr && watching.empty()) watching.Spawn(WatchAccess());
-  return std::make_unique<postgres::Connection>(*this, process_base + last_process, std::move(stream));
+  return std::make_unique<postgres::Connection>(*this, process_base + last_process,
+                                                std::move(stream));
 }
 
 runtime::Task<void> DoorState::WatchAccess() {

@@ -32,21 +32,24 @@ class BinaryRecoder {
 
   sql::SqlStatus Value(sql::Oid type) {
     // jsonb and the types after it begin with a version, which is an ASCII byte.
-    constexpr sql::Oid kTexts[] = {kText,   kVarchar, kBpchar,    kName,    kJson,
-                                   kUnknown, kCstring, kRefcursor, kNodeTree, kCitext,
-                                   kJsonb,  kJsonPath, kLtree,    kLquery,  kLtxtquery};
-    if (std::ranges::count(kTexts, type) > 0 || sql::IsEnum(type)) return Text(in_.Bytes(in_.left()));
+    constexpr sql::Oid kTexts[] = {kText,    kVarchar,  kBpchar,    kName,     kJson,
+                                   kUnknown, kCstring,  kRefcursor, kNodeTree, kCitext,
+                                   kJsonb,   kJsonPath, kLtree,     kLquery,   kLtxtquery};
+    if (std::ranges::count(kTexts, type) > 0 || sql::IsEnum(type))
+      return Text(in_.Bytes(in_.left()));
     if (type == kRecord || sql::IsRowType(type)) return Record();
     if (type == kHstore) return Strings();
     if (type == kTsvector) return Lexemes();
     if (type == kTsquery) return QueryItems();
     const sql::Type* const known = sql::FindType(type);
-    if (sql::IsCatalogArray(type) || type == kAnyarray || (known != nullptr && known->category == 'A'))
+    if (sql::IsCatalogArray(type) || type == kAnyarray ||
+        (known != nullptr && known->category == 'A'))
       return Array();
     if (!sql::IsUserRangeOrMultirange(type)) return {};
     const auto is_ascii = [](char c) { return static_cast<unsigned char>(c) < 0x80; };
     if (std::ranges::all_of(Copy(in_.left()), is_ascii)) return {};
-    return sql::Refuse("0A000", "this range type needs the text format or the client encoding UTF8");
+    return sql::Refuse("0A000",
+                       "this range type needs the text format or the client encoding UTF8");
   }
 
   std::string_view Copy(std::size_t count) {
@@ -111,8 +114,8 @@ class BinaryRecoder {
     }
     return {};
   }
-  /// An operand has its weights, whether it is a prefix, and its text. Only the operator of a phrase
-  /// has a distance.
+  /// An operand has its weights, whether it is a prefix, and its text. Only the operator of a
+  /// phrase has a distance.
   sql::SqlStatus QueryItems() {
     constexpr std::string_view kOperand = "\1", kPhrase = "\4";
     CopyInt32();

@@ -129,8 +129,8 @@ Task<bool> Connection::CopyOut(OpenPortal* open) {
     }
     // The next Fetch notices a cancellation, unless the statement has ended.
     constexpr std::size_t kMessageHeaderBytes = 5;
-    std::ignore =
-        open->portal->CountCopied(out.size() - begin - (kMessageHeaderBytes * fetched->rows.size()));
+    std::ignore = open->portal->CountCopied(out.size() - begin -
+                                            (kMessageHeaderBytes * fetched->rows.size()));
     if (fetched->done) {
       open->ended = true;
       open->tag = std::move(fetched->tag);

@@ -104,8 +104,8 @@ sql::SqlStatus RowWriter::AppendValues(std::string& out, MessageWriter& message,
 }
 
 sql::SqlStatus RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style) const {
-  return AppendWhole(out, 'D',
-                     [&](MessageWriter& message) { return AppendValues(out, message, row, style); });
+  return AppendWhole(
+      out, 'D', [&](MessageWriter& message) { return AppendValues(out, message, row, style); });
 }
 
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
@@ -119,7 +119,8 @@ void AppendDescription(std::string& out, std::span<const sql::Column> columns,
                            sql::IsDomain(column.type) ? style.For(column.type).names : nullptr);
     const sql::Type* const type = sql::FindType(shown.type);
     const sql::Encoding* const encoding = style.encoding();
-    encoding == nullptr ? message.Text(column.name) : message.Text(encoding->EncodeLossy(column.name));
+    encoding == nullptr ? message.Text(column.name)
+                        : message.Text(encoding->EncodeLossy(column.name));
     message.Int32(column.table)
         .Int16(static_cast<std::uint16_t>(column.attribute))
         .Int32(shown.type)

@@ -29,8 +29,8 @@ constexpr std::array<std::string_view, 9> kLockModeNames = {"",
 
 /// [PG15 table 13.2]
 bool LockModesConflict(std::uint32_t a, std::uint32_t b) {
-  constexpr std::array<std::string_view, 9> kConflicts = {"",      "8",      "78",      "5678",    "45678",
-                                                          "34678", "345678", "2345678", "12345678"};
+  constexpr std::array<std::string_view, 9> kConflicts = {
+      "", "8", "78", "5678", "45678", "34678", "345678", "2345678", "12345678"};
   return a < kConflicts.size() && b < kConflicts.size() &&
          kConflicts[a].contains(static_cast<char>('0' + b));
 }
@@ -73,7 +73,8 @@ class LockRowWriter {
                        session.transaction_started() == 0 ? 0 : session.transaction_count());
   }
 
-  void Add(const activity::Session& session, std::string_view type, TableLockMode mode, bool waits) {
+  void Add(const activity::Session& session, std::string_view type, TableLockMode mode,
+           bool waits) {
     rows_.Add({{"locktype", Text(type)},
                {"virtualtransaction", Text(VirtualIdOf(session))},
                {"pid", Number(session.process())},
@@ -120,7 +121,8 @@ class LockRowWriter {
       rows_.Set({{"database", database}, {"relation", Number(lock.relation())}});
     }
     Add(session, "transactionid", TableLockMode::kShare, /*waits=*/true);
-    const auto owner = session.blockers().empty() ? owners_.end() : owners_.find(session.blockers(0));
+    const auto owner =
+        session.blockers().empty() ? owners_.end() : owners_.find(session.blockers(0));
     if (owner != owners_.end()) rows_.Set({{"transactionid", LockedTransactionId(*owner->second)}});
   }
 

@@ -25,7 +25,8 @@ bool DeliverSignal(const activity::Signal& signal, SessionState& session) {
       .Add();
   if (terminates) {
     session.activity.terminated = true;
-    session.End({.state = "57P01", .message = "terminating connection due to administrator command"});
+    session.End(
+        {.state = "57P01", .message = "terminating connection due to administrator command"});
   } else if (session.activity.state() == SessionActivity::State::kActive) {
     session.cancelled = true;
   }

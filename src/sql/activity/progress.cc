@@ -47,15 +47,14 @@ void Progress::UpdateJob() {
   update_at_ = world.Now() + kProgressInterval;
   if (job_ == nullptr) {
     const TablePtr known = table == 0 ? nullptr : session_.catalog->Find(table);
-    std::string subject =
-        fmt::format("{} of {} of database {}, process {}", job_name_,
-                    known == nullptr ? "a query" : "table " + known->name(),
-                    session_.start.database, session_.start.process);
+    std::string subject = fmt::format("{} of {} of database {}, process {}", job_name_,
+                                      known == nullptr ? "a query" : "table " + known->name(),
+                                      session_.start.database, session_.start.process);
     // It may wait for its client or for a lock for any time, which is no fault of the node.
-    job_ = std::make_unique<runtime::Job>(world,
-                                          runtime::JobSpec{.kind = runtime::JobKind::kStatement,
-                                                           .subject = std::move(subject),
-                                                           .stall_timeout = Duration::max()});
+    job_ =
+        std::make_unique<runtime::Job>(world, runtime::JobSpec{.kind = runtime::JobKind::kStatement,
+                                                               .subject = std::move(subject),
+                                                               .stall_timeout = Duration::max()});
   }
   std::string position = fmt::format("row {}", rows);
   if (command == Command::kWrite) {

@@ -36,7 +36,9 @@ SettingType TypeOfSetting(const SettingInfo& info) {
 
 /// A number is shown without its unit.
 Datum SettingInUnit(std::string_view value, std::string_view unit) {
-  const auto number = unit.empty() ? std::nullopt : unit == "ms" ? Milliseconds(value) : Kilobytes(value);
+  const auto number = unit.empty()   ? std::nullopt
+                      : unit == "ms" ? Milliseconds(value)
+                                     : Kilobytes(value);
   return number ? Text(std::to_string(*number)) : Text(value);
 }
 
@@ -50,20 +52,21 @@ void FillSettingRows(const Catalog&, Execution& x, Rows& rows) {
     Row choices;
     for (const auto choice : std::views::split(info.choices, ','))
       choices.push_back(Text(std::string_view(choice)));
-    rows.Add({{"name", Text(info.name)},
-              {"setting", SettingInUnit(value, type.unit)},
-              {"unit", type.unit.empty() ? Datum() : Text(type.unit)},
-              {"category", Text("Client Connection Defaults")},
-              {"short_desc", Text("")},
-              {"context", Text(fixed ? "internal" : "user")},
-              {"vartype", Text(type.name)},
-              {"source", Text(value != reset                   ? "session"
-                              : !fixed && reset != info.initial ? "client"
-                                                                : "default")},
-              {"enumvals", choices.empty() ? Datum() : ArrayOf(type_oid::kText, std::move(choices))},
-              {"boot_val", SettingInUnit(info.initial, type.unit)},
-              {"reset_val", SettingInUnit(reset, type.unit)},
-              {"pending_restart", Datum(false)}});
+    rows.Add(
+        {{"name", Text(info.name)},
+         {"setting", SettingInUnit(value, type.unit)},
+         {"unit", type.unit.empty() ? Datum() : Text(type.unit)},
+         {"category", Text("Client Connection Defaults")},
+         {"short_desc", Text("")},
+         {"context", Text(fixed ? "internal" : "user")},
+         {"vartype", Text(type.name)},
+         {"source", Text(value != reset                    ? "session"
+                         : !fixed && reset != info.initial ? "client"
+                                                           : "default")},
+         {"enumvals", choices.empty() ? Datum() : ArrayOf(type_oid::kText, std::move(choices))},
+         {"boot_val", SettingInUnit(info.initial, type.unit)},
+         {"reset_val", SettingInUnit(reset, type.unit)},
+         {"pending_restart", Datum(false)}});
   }
 }
 
@@ -104,10 +107,16 @@ std::span<const SystemRowSource> SettingRowSources() {
 std::span<const SessionFunction> ServerFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> kAll = [] {
-    std::vector<SessionFunction> all = {
-        {.name = "pg_encoding_to_char", .arguments = {kInt4}, .result = kName, .call = NameOfEncoding},
-        {.name = "pg_char_to_encoding", .arguments = {kName}, .result = kInt4, .call = NumberOfEncoding}};
-    const auto add = [&all](std::string_view name, Oid result, decltype(SessionFunction::call) call) {
+    std::vector<SessionFunction> all = {{.name = "pg_encoding_to_char",
+                                         .arguments = {kInt4},
+                                         .result = kName,
+                                         .call = NameOfEncoding},
+                                        {.name = "pg_char_to_encoding",
+                                         .arguments = {kName},
+                                         .result = kInt4,
+                                         .call = NumberOfEncoding}};
+    const auto add = [&all](std::string_view name, Oid result,
+                            decltype(SessionFunction::call) call) {
       all.push_back({.name = name, .arguments = {}, .result = result, .call = call});
     };
     add("getdatabaseencoding", kName, EncodingOfDatabase);

@@ -151,7 +151,8 @@ void ReportSession(SessionState& session, bool with_query, activity::Session* ou
   out->set_superuser(login->superuser || login->unrestricted);
   // PostgreSQL shows as much of it, and the client's bytes may be in any encoding.
   constexpr std::size_t kApplicationBytesMax = 63;
-  std::string application = session.settings.Get("application_name").substr(0, kApplicationBytesMax);
+  std::string application =
+      session.settings.Get("application_name").substr(0, kApplicationBytesMax);
   for (char& c : application) c = c >= ' ' && c <= '~' ? c : '?';
   out->set_application(std::move(application));
   out->set_client_address(session.start.client_address);

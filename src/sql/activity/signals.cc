@@ -30,10 +30,10 @@ std::unexpected<SqlError> DenySignal(const activity::Session& target, bool termi
     return Refuse("42501", terminates ? "must be a superuser to terminate superuser process"
                                       : "must be a superuser to cancel superuser query");
   }
-  return Refuse("42501", fmt::format("must be a member of the role whose {} or member of "
-                                     "pg_signal_backend",
-                                     terminates ? "process is being terminated"
-                                                : "query is being canceled"));
+  return Refuse(
+      "42501", fmt::format("must be a member of the role whose {} or member of "
+                           "pg_signal_backend",
+                           terminates ? "process is being terminated" : "query is being canceled"));
 }
 
 /// Returns when the session that got the signal began; nullopt: none did.
@@ -42,9 +42,9 @@ Task<SqlResult<std::optional<std::int64_t>>> SendSignal(SessionState* session, s
   COT_CO_ASSIGN(const activity::Report found, co_await SurveyProcess(session, process));
   if (found.sessions().empty()) {
     if (found.gaps().empty()) {
-      session->Notice("WARNING",
-                      {.state = "01000",
-                       .message = fmt::format("PID {} is not a PostgreSQL backend process", process)});
+      session->Notice("WARNING", {.state = "01000",
+                                  .message = fmt::format(
+                                      "PID {} is not a PostgreSQL backend process", process)});
     }
     co_return std::nullopt;
   }
@@ -65,7 +65,8 @@ Task<SqlResult<std::optional<std::int64_t>>> SendSignal(SessionState* session, s
 
 Task<SqlResult<Datum>> CancelBackend(Row arguments, Execution* x) {
   const auto process = static_cast<std::int32_t>(arguments[0].integer());
-  COT_CO_ASSIGN(const auto started, co_await SendSignal(&x->session, process, /*terminates=*/false));
+  COT_CO_ASSIGN(const auto started,
+                co_await SendSignal(&x->session, process, /*terminates=*/false));
   co_return Datum(started.has_value());
 }
 
@@ -82,7 +83,8 @@ Task<SqlResult<Datum>> TerminateBackend(Row arguments, Execution* x) {
     const bool remains = !found.sessions().empty() && found.sessions(0).started() == *started;
     if (!remains) co_return Datum(found.gaps().empty());
     if (x->world.Now() >= until) break;
-    co_await runtime::SleepUntil(x->world.executor(), std::min(until, x->world.Now() + backoff.Next()));
+    co_await runtime::SleepUntil(x->world.executor(),
+                                 std::min(until, x->world.Now() + backoff.Next()));
   }
   x->session.Notice("WARNING",
                     {.state = "01000",

@@ -96,7 +96,7 @@ std::span<const SessionFunction> SizeFunctions() {
       {.name = "pg_table_size",
        .arguments = {kRegclass},
        .result = kInt8,
-       .ask = RelationSize<kMainPart | kLargeRowsPart>},
+       .ask = RelationSize < kMainPart | kLargeRowsPart > },
       {.name = "pg_indexes_size",
        .arguments = {kRegclass},
        .result = kInt8,
@@ -104,7 +104,7 @@ std::span<const SessionFunction> SizeFunctions() {
       {.name = "pg_total_relation_size",
        .arguments = {kRegclass},
        .result = kInt8,
-       .ask = RelationSize<kMainPart | kLargeRowsPart | kIndexesPart>},
+       .ask = RelationSize < kMainPart | kLargeRowsPart | kIndexesPart > },
       {.name = "pg_database_size", .arguments = {kName}, .result = kInt8, .ask = DatabaseSize},
       {.name = "pg_database_size", .arguments = {kOid}, .result = kInt8, .ask = DatabaseSize}};
   return kAll;

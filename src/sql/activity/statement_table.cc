@@ -20,7 +20,8 @@ void StatementTable::Timing::Add(double ms) {
 }
 
 void StatementTable::Record(const Call& call) {
-  const std::uint64_t seed = call.query + (std::uint64_t{call.role} << 1U) + (call.top_level ? 1 : 0);
+  const std::uint64_t seed =
+      call.query + (std::uint64_t{call.role} << 1U) + (call.top_level ? 1 : 0);
   const std::uint64_t key =
       XXH3_64bits_withSeed(call.user.data(), call.user.size(),
                            XXH3_64bits_withSeed(call.database.data(), call.database.size(), seed));

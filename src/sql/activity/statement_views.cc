@@ -34,18 +34,21 @@ Task<SqlResult<Datum>> ListTrackedStatements(Row arguments, Execution* x) {
   activity::Request request;
   request.set_statements(true);
   request.set_texts(texts);
-  COT_CO_ASSIGN(const activity::Report report, co_await SurveyCluster(&x->session, std::move(request)));
+  COT_CO_ASSIGN(const activity::Report report,
+                co_await SurveyCluster(&x->session, std::move(request)));
   const Observer observer(x->session);
   const std::vector<Field>& columns = StatStatementsColumns();
   // There are no blocks, WAL records or compiled expressions to count.
   Row zeros;
-  for (const Field& column : columns) zeros.push_back(FromText(column.type, -1, "0", {}).value_or(Datum()));
+  for (const Field& column : columns)
+    zeros.push_back(FromText(column.type, -1, "0", {}).value_or(Datum()));
   std::vector<Row> rows;
   for (const activity::Statement& statement : report.statements()) {
     const bool visible = observer.MaySee(statement.role(), statement.user());
-    Row row = {RoleOidFor(statement.role(), *x), DatabaseOidFor(statement.database(), *x),
-               Datum(statement.top_level()), visible ? Counted(statement.query()) : Datum(),
-               !texts ? Datum() : Text(visible ? std::string_view(statement.text()) : kHiddenQuery)};
+    Row row = {
+        RoleOidFor(statement.role(), *x), DatabaseOidFor(statement.database(), *x),
+        Datum(statement.top_level()), visible ? Counted(statement.query()) : Datum(),
+        !texts ? Datum() : Text(visible ? std::string_view(statement.text()) : kHiddenQuery)};
     AppendTiming(statement.planning(), row);
     AppendTiming(statement.execution(), row);
     row.push_back(Counted(statement.rows()));
@@ -59,7 +62,8 @@ Task<SqlResult<Datum>> ListTrackedStatements(Row arguments, Execution* x) {
 Task<SqlResult<Datum>> DescribeTrackedStatements(Row, Execution* x) {
   activity::Request request;
   request.set_statements(true);
-  COT_CO_ASSIGN(const activity::Report report, co_await SurveyCluster(&x->session, std::move(request)));
+  COT_CO_ASSIGN(const activity::Report report,
+                co_await SurveyCluster(&x->session, std::move(request)));
   co_return SessionRecord(OutputsOfFields(StatStatementsInfoColumns()),
                           {Counted(report.evictions()), NumberOrNull(report.statements_reset())});
 }
@@ -107,7 +111,8 @@ std::span<const SessionFunction> TrackedStatementFunctions() {
 
 std::span<const SessionFunction> StatStatementsFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
-    std::vector<SessionFunction> all = StatementReaders("pg_stat_statements", "pg_stat_statements_info");
+    std::vector<SessionFunction> all =
+        StatementReaders("pg_stat_statements", "pg_stat_statements_info");
     all.push_back({.name = "pg_stat_statements_reset",
                    .arguments = {type_oid::kOid, type_oid::kOid, type_oid::kInt8},
                    .result = type_oid::kVoid,

@@ -21,9 +21,9 @@ constexpr Duration kSessionsSharedFor = 100ms;
 Task<SqlResult<activity::Report>> SurveyCluster(SessionState* session, activity::Request request) {
   activity::Report report = co_await session->database.monitor().AskCluster(std::move(request));
   for (const std::string& gap : report.gaps()) {
-    session->Notice("WARNING", {.state = "01000",
-                                .message = gap,
-                                .detail = "Its sessions and statistics are left out."});
+    session->Notice(
+        "WARNING",
+        {.state = "01000", .message = gap, .detail = "Its sessions and statistics are left out."});
   }
   COT_CO_TRY(session->CheckRunning());
   co_return report;

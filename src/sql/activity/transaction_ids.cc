@@ -37,7 +37,8 @@ std::string CommitSlotValue(std::uint64_t id) {
   return value;
 }
 
-std::optional<activity::TransactionIds> ParseTransactionIds(const std::optional<std::string>& value) {
+std::optional<activity::TransactionIds> ParseTransactionIds(
+    const std::optional<std::string>& value) {
   activity::TransactionIds ids;
   if (!ids.ParseFromString(value.value_or(""))) return std::nullopt;
   ids.set_next(std::max(ids.next(), TransactionIds::kFirst));
@@ -63,8 +64,9 @@ Task<Status> ApplyIdChanges(node::RangeTransaction* transaction, IdChanges* chan
   changes->assigned.clear();
   changes->renewed.clear();
   std::vector<std::string> key(1, TransactionIdsKey());
-  COT_CO_ASSIGN(const auto locked, co_await transaction->Lock(std::move(key), txn::LockMode::kExclusive,
-                                                              txn::IfLocked::kWait));
+  COT_CO_ASSIGN(
+      const auto locked,
+      co_await transaction->Lock(std::move(key), txn::LockMode::kExclusive, txn::IfLocked::kWait));
   const auto before = locked.empty() ? std::nullopt : ParseTransactionIds(locked.front().value);
   if (!before) co_return Fail(ErrorCode::kMalformed, "the record of transaction IDs");
   activity::TransactionIds after;
@@ -94,7 +96,8 @@ Task<Status> ApplyIdChanges(node::RangeTransaction* transaction, IdChanges* chan
   std::uint64_t next = before->next();
   for (; changes->assigned.size() < changes->wanted; ++next) {
     // As an xid, which has 32 bits, the numbers below 3 are reserved.
-    if (static_cast<std::uint32_t>(next) < 3 || slots_in_use.contains(next % TransactionIds::kSlots))
+    if (static_cast<std::uint32_t>(next) < 3 ||
+        slots_in_use.contains(next % TransactionIds::kSlots))
       continue;
     auto& added = *after.add_running();
     added.set_id(next);
@@ -132,7 +135,8 @@ void TransactionIds::StartWriting() {
 
 Task<void> TransactionIds::WriteUpdates() {
   runtime::World& world = database_.world();
-  for (Instant renew_at = world.Now() + kIdRenewalInterval; next_ != nullptr || !running_.empty();) {
+  for (Instant renew_at = world.Now() + kIdRenewalInterval;
+       next_ != nullptr || !running_.empty();) {
     if (next_ == nullptr && world.Now() < renew_at) {
       std::ignore = co_await wake_.WaitUntil(renew_at);
       continue;
@@ -209,7 +213,8 @@ Task<SqlResult<TransactionIds::Outcome>> TransactionIds::OutcomeOf(std::uint64_t
   if (id >= ids->next()) co_return Outcome::kUnassigned;
   if (values[1] == CommitSlotValue(id)) co_return Outcome::kCommitted;
   for (const auto& running : ids->running()) {
-    if (running.id() == id) co_return running.until() > now ? Outcome::kInProgress : Outcome::kAborted;
+    if (running.id() == id)
+      co_return running.until() > now ? Outcome::kInProgress : Outcome::kAborted;
   }
   co_return id < kFirst || id + kSlots < ids->next() ? Outcome::kForgotten : Outcome::kAborted;
 }

@@ -37,8 +37,8 @@ class TransactionIds {
   /// Has the commit of `work` record that the ID is committed. Error: 40001, its lease may end
   /// before that.
   SqlStatus MarkCommit(std::uint64_t id, Work* work);
-  /// The transaction has ended, or is unknown to have if it was marked and is not `committed`. True:
-  /// that is still to be written.
+  /// The transaction has ended, or is unknown to have if it was marked and is not `committed`.
+  /// True: that is still to be written.
   bool End(std::uint64_t id, bool committed);
   /// A marked transaction has certainly not committed.
   void Unmark(std::uint64_t id);

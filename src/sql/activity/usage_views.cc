@@ -81,8 +81,9 @@ void SetTableUsage(const Table& table, const RelationUsages& usages, Rows& rows)
             {"last_autoanalyze", NumberOrNull(usage.auto_analyzed())},
             {"analyze_count", count(kAnalyses)},
             {"autoanalyze_count", count(kAutoAnalyses)}});
-  SetZeros({"n_tup_hot_upd", "n_dead_tup", "n_ins_since_vacuum", "vacuum_count", "autovacuum_count"},
-           rows);
+  SetZeros(
+      {"n_tup_hot_upd", "n_dead_tup", "n_ins_since_vacuum", "vacuum_count", "autovacuum_count"},
+      rows);
   if (table.stored.indexes().empty()) return;
   std::uint64_t scans = 0;
   std::uint64_t fetched = 0;
@@ -188,14 +189,16 @@ void SetDatabaseUsage(const activity::DatabaseUsage& usage, Rows& rows) {
 Task<SqlStatus> LoadDatabaseUsage(Execution* x, Rows* rows) {
   activity::Request request;
   request.set_databases(true);
-  COT_CO_ASSIGN(const activity::Report report, co_await SurveyCluster(&x->session, std::move(request)));
+  COT_CO_ASSIGN(const activity::Report report,
+                co_await SurveyCluster(&x->session, std::move(request)));
   std::map<std::string_view, const activity::DatabaseUsage*> by_name;
   for (const activity::DatabaseUsage& usage : report.databases()) by_name[usage.name()] = &usage;
   for (const std::string& name : DatabaseNamesFor(x->session)) {
     rows->Add({{"datid", DatabaseOidFor(name, *x)}, {"datname", Text(name)}});
     const auto found = by_name.find(name);
     SetDatabaseUsage(
-        found == by_name.end() ? activity::DatabaseUsage::default_instance() : *found->second, *rows);
+        found == by_name.end() ? activity::DatabaseUsage::default_instance() : *found->second,
+        *rows);
   }
   co_return SqlStatus();
 }
@@ -205,8 +208,9 @@ Task<SqlStatus> LoadDatabaseUsage(Execution* x, Rows* rows) {
 void FillRecoveryConflicts(const Catalog&, Execution& x, Rows& rows) {
   for (const std::string& name : DatabaseNamesFor(x.session)) {
     rows.Add({{"datid", DatabaseOidFor(name, x)}, {"datname", Text(name)}});
-    SetZeros({"confl_tablespace", "confl_lock", "confl_snapshot", "confl_bufferpin", "confl_deadlock"},
-             rows);
+    SetZeros(
+        {"confl_tablespace", "confl_lock", "confl_snapshot", "confl_bufferpin", "confl_deadlock"},
+        rows);
   }
 }
 

@@ -163,8 +163,8 @@ SqlResult<std::string> NormalizeStatement(const std::string& text) {
   // Its walk over the tree takes two frames for each level.
   constexpr std::size_t kStackFactor = 16;
   PgQueryNormalizeResult result{};
-  COT_TRY(RunGrammar(text.size() * kStackFactor,
-                     [&] { result = pg_query_normalize(text.c_str()); }));
+  COT_TRY(
+      RunGrammar(text.size() * kStackFactor, [&] { result = pg_query_normalize(text.c_str()); }));
   SqlResult<std::string> out;
   if (result.error != nullptr) {
     out = std::unexpected(GrammarError(*result.error));

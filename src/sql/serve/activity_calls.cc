@@ -35,7 +35,8 @@ void Server::ServeActivity() {
 std::int32_t Server::process_base() const { return ProcessBaseOfNode(directory_.self().value); }
 
 std::int32_t Server::NextProcess() {
-  const auto reactors = static_cast<std::int32_t>(siblings_ == nullptr ? 1 : siblings_->servers.size());
+  const auto reactors =
+      static_cast<std::int32_t>(siblings_ == nullptr ? 1 : siblings_->servers.size());
   const std::int32_t numbers = (kProcessesOfNode - kConnectionProcesses) / reactors;
   std::int32_t process = 0;
   for (std::int32_t tries = 0; tries < numbers && (tries == 0 || monitor_->HasProcess(process));
@@ -106,8 +107,9 @@ Task<Result<activity::Report>> Server::AskNodes(activity::Request request) {
       continue;
     }
     const bool old = parts[i].error().code == ErrorCode::kUnimplemented;
-    all.add_gaps(fmt::format("node {} {}", map->nodes.at(nodes[i]).name,
-                             old ? "cannot be asked until all nodes are upgraded" : "did not respond"));
+    all.add_gaps(
+        fmt::format("node {} {}", map->nodes.at(nodes[i]).name,
+                    old ? "cannot be asked until all nodes are upgraded" : "did not respond"));
   }
   co_return all;
 }
@@ -117,9 +119,9 @@ Task<Result<activity::Report>> Server::AskNode(NodeId node, const activity::Requ
   if (!HasFeature(directory_.map()->active_version, Feature::kSqlActivity))
     co_return Fail(ErrorCode::kUnimplemented);
   if (peers_ == nullptr) co_return Fail(ErrorCode::kConnectFailed);
-  COT_CO_ASSIGN(const std::string answer,
-                co_await peers_->Call(node, node::Method::kSqlActivity, request->SerializeAsString(),
-                                      world_.Now() + kNodeAnswerTimeout));
+  COT_CO_ASSIGN(const std::string answer, co_await peers_->Call(node, node::Method::kSqlActivity,
+                                                                request->SerializeAsString(),
+                                                                world_.Now() + kNodeAnswerTimeout));
   activity::Report report;
   if (!report.ParseFromString(answer)) co_return Fail(ErrorCode::kMalformed, "an activity report");
   co_return report;
@@ -137,15 +139,16 @@ Task<activity::Report> Server::AskReactors(activity::Request request) {
   };
   const auto ask = [&](std::size_t before) {
     const std::size_t i = before + 1;
-    return add(runtime::Ask<activity::Report>(
-                   siblings_->reactors[0].lane, siblings_->reactors[i].lane, deadline,
-                   [servers = siblings_, i, request] {
-                     // A reactor gets its server with the front end, after the node has started.
-                     Server* const server = servers->servers[i];
-                     return runtime::Ready<activity::Report>(
-                         server == nullptr ? activity::Report() : server->monitor_->Answer(request));
-                   }),
-               fmt::format("reactor {} of node {} did not respond", i, directory_.self().value), &all);
+    return add(
+        runtime::Ask<activity::Report>(
+            siblings_->reactors[0].lane, siblings_->reactors[i].lane, deadline,
+            [servers = siblings_, i, request] {
+              // A reactor gets its server with the front end, after the node has started.
+              Server* const server = servers->servers[i];
+              return runtime::Ready<activity::Report>(
+                  server == nullptr ? activity::Report() : server->monitor_->Answer(request));
+            }),
+        fmt::format("reactor {} of node {} did not respond", i, directory_.self().value), &all);
   };
   const std::size_t others = siblings_->servers.size() - 1;
   co_await runtime::ForEachAtOnce(&world_.executor(), others, others, &ask);

@@ -100,7 +100,8 @@ StatementPortal::~StatementPortal() { EndObserving(); }
 
 void StatementPortal::StartProgress() {
   const Statement& statement = *bound_;
-  if (progress_ || (statement.copy == nullptr && !(statement.writes && statement.has_plan()))) return;
+  if (progress_ || (statement.copy == nullptr && !(statement.writes && statement.has_plan())))
+    return;
   const Progress::Command command = statement.copy == nullptr     ? Progress::Command::kWrite
                                     : statement.copy->from_client ? Progress::Command::kCopyFrom
                                                                   : Progress::Command::kCopyTo;
@@ -290,7 +291,8 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
   const bool atomic = nested_ ? nested_->atomic : !session_.is_alone();
   // Who cannot build an index because others write does so while they write.
   const auto kind = statement_->node()->node_case;
-  auto answered = contended_ && kind == COT_NODE(INDEX_STMT) ? CreateIndexOnline(&session_, statement_)
+  auto answered = contended_ && kind == COT_NODE(INDEX_STMT)
+                      ? CreateIndexOnline(&session_, statement_)
                   : contended_ && kind == COT_NODE(REINDEX_STMT)
                       ? ReindexOnline(&session_, statement_)
                       : RunCommand(&session_, statement_, values_, atomic);

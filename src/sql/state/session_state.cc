@@ -39,7 +39,8 @@ SessionState::SessionState(Database& its_database, SessionStart how)
     // Otherwise any user could hide statements from the database's owner.
     if (value == settings.Get(name) || !HasStatStatements(*catalog) || CheckMayDefine(*this))
       return SqlStatus();
-    return SqlStatus(Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name)));
+    return SqlStatus(
+        Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name)));
   };
 }
 

@@ -377,8 +377,9 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
     double cost = 0;
     const auto read = std::from_chars(value.data(), value.data() + value.size(), cost);
     const bool whole = read.ec == std::errc() && read.ptr == value.data() + value.size();
-    return whole && cost >= (info.name.starts_with("jit_") ? -1 : 0) && std::isfinite(cost) ? std::optional(fmt::format("{}", cost))
-                                                     : std::nullopt;
+    return whole && cost >= (info.name.starts_with("jit_") ? -1 : 0) && std::isfinite(cost)
+               ? std::optional(fmt::format("{}", cost))
+               : std::nullopt;
   }
   return value;
 }

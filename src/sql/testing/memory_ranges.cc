@@ -368,7 +368,8 @@ Task<Result<std::uint64_t>> MemoryRanges::SizeOf(std::string, std::string begin,
   std::uint64_t bytes = 0;
   for (auto i = versions_.lower_bound(begin);
        i != versions_.end() && (end.empty() || i->first < end); ++i) {
-    for (const auto& [at, value] : i->second) bytes += i->first.size() + (value ? value->size() : 0);
+    for (const auto& [at, value] : i->second)
+      bytes += i->first.size() + (value ? value->size() : 0);
   }
   co_return bytes;
 }

@@ -63,10 +63,12 @@ SqlResult<std::string> TransactionSnapshotFromText(Oid, std::string_view text, c
 
 std::string TransactionSnapshotToText(Oid, std::string_view value, const TextStyle&) {
   const TransactionSnapshot snapshot = ReadTransactionSnapshot(value).value();
-  return fmt::format("{}:{}:{}", snapshot.xmin, snapshot.xmax, fmt::join(snapshot.in_progress, ","));
+  return fmt::format("{}:{}:{}", snapshot.xmin, snapshot.xmax,
+                     fmt::join(snapshot.in_progress, ","));
 }
 
-SqlResult<std::string> TransactionSnapshotFromBinary(Oid, std::string_view bytes, const TextStyle&) {
+SqlResult<std::string> TransactionSnapshotFromBinary(Oid, std::string_view bytes,
+                                                     const TextStyle&) {
   std::optional<TransactionSnapshot> snapshot = ReadTransactionSnapshot(bytes);
   if (!snapshot) return Refuse("22P03", "invalid external pg_snapshot data");
   return std::move(*snapshot).Held();
@@ -95,7 +97,8 @@ COT_SQL_TYPE(kTransactionSnapshotMethods, "pg_snapshot txid_snapshot"){
     .to_text = TransactionSnapshotToText,
     .from_binary = TransactionSnapshotFromBinary,
     .to_binary = [](Oid, std::string_view value) { return std::string(value); },
-    .is_valid = [](Oid, std::string_view value) { return ReadTransactionSnapshot(value).has_value(); },
+    .is_valid = [](Oid,
+                   std::string_view value) { return ReadTransactionSnapshot(value).has_value(); },
     .ordered = false};
 
 COT_SQL(SnapshotXmin, "pg_snapshot_xmin") {

@@ -20,8 +20,8 @@ struct Encoding::Definition {
   enum class Layout : std::uint8_t { kOneByte, kEuc, kEucJp, kShiftJis, kGbk };
 
   std::string_view name;
-  const char* charset = nullptr;   ///< iconv's name; null: it is not supported
-  std::string_view aliases = {};   ///< in lower case, without punctuation
+  const char* charset = nullptr;  ///< iconv's name; null: it is not supported
+  std::string_view aliases = {};  ///< in lower case, without punctuation
   Layout layout = Layout::kOneByte;
 };
 
@@ -239,7 +239,8 @@ Encoding::Encoding(const Definition& definition) : definition_(definition) {
       codes_[point] = code;
   }
   // Characters that are written as a similar one, or that cannot be read back.
-  constexpr std::u16string_view kOneWayInShiftJis = u"\u00a2\u00a3\u00a5\u00ac\u2016\u203e\u2212\u301c";
+  constexpr std::u16string_view kOneWayInShiftJis =
+      u"\u00a2\u00a3\u00a5\u00ac\u2016\u203e\u2212\u301c";
   for (const char16_t point : layout == EncodingLayout::kShiftJis ? kOneWayInShiftJis
                               : layout == EncodingLayout::kGbk    ? u"\u20ac"
                                                                   : u"") {

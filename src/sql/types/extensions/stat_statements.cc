@@ -8,22 +8,45 @@ namespace coterie::sql {
 const std::vector<Field>& StatStatementsColumns() {
   using namespace type_oid;
   static const std::vector<Field> kColumns = [] {
-    std::vector<Field> all = {
-        {"userid", kOid}, {"dbid", kOid}, {"toplevel", kBool}, {"queryid", kInt8}, {"query", kText}};
+    std::vector<Field> all = {{"userid", kOid},
+                              {"dbid", kOid},
+                              {"toplevel", kBool},
+                              {"queryid", kInt8},
+                              {"query", kText}};
     for (const auto& [count, phase] : {std::pair("plans", "plan"), std::pair("calls", "exec")}) {
       all.push_back({count, kInt8});
       for (const char* const measure : {"total", "min", "max", "mean", "stddev"})
         all.push_back({fmt::format("{}_{}_time", measure, phase), kFloat8});
     }
-    for (const std::string name :
-         {"rows", "shared_blks_hit", "shared_blks_read", "shared_blks_dirtied", "shared_blks_written",
-          "local_blks_hit", "local_blks_read", "local_blks_dirtied", "local_blks_written",
-          "temp_blks_read", "temp_blks_written", "blk_read_time", "blk_write_time",
-          "temp_blk_read_time", "temp_blk_write_time", "wal_records", "wal_fpi", "wal_bytes",
-          "jit_functions", "jit_generation_time", "jit_inlining_count", "jit_inlining_time",
-          "jit_optimization_count", "jit_optimization_time", "jit_emission_count",
-          "jit_emission_time"}) {
-      all.push_back({name, name.ends_with("_time") ? kFloat8 : name == "wal_bytes" ? kNumeric : kInt8});
+    for (const std::string name : {"rows",
+                                   "shared_blks_hit",
+                                   "shared_blks_read",
+                                   "shared_blks_dirtied",
+                                   "shared_blks_written",
+                                   "local_blks_hit",
+                                   "local_blks_read",
+                                   "local_blks_dirtied",
+                                   "local_blks_written",
+                                   "temp_blks_read",
+                                   "temp_blks_written",
+                                   "blk_read_time",
+                                   "blk_write_time",
+                                   "temp_blk_read_time",
+                                   "temp_blk_write_time",
+                                   "wal_records",
+                                   "wal_fpi",
+                                   "wal_bytes",
+                                   "jit_functions",
+                                   "jit_generation_time",
+                                   "jit_inlining_count",
+                                   "jit_inlining_time",
+                                   "jit_optimization_count",
+                                   "jit_optimization_time",
+                                   "jit_emission_count",
+                                   "jit_emission_time"}) {
+      all.push_back({name, name.ends_with("_time") ? kFloat8
+                           : name == "wal_bytes"   ? kNumeric
+                                                   : kInt8});
     }
     return all;
   }();
