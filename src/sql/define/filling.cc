@@ -129,7 +129,9 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   TableWriter writer(rules, x);
   std::vector<ExprPtr> sources;
   for (const auto& [column, value] : values) sources.push_back(value);
-  for (Backfill backfill(session_, *from, "rewrite of");;) {
+  Backfill backfill(session_, *from, "rewrite of");
+  backfill.Show(tag_ == "REINDEX" ? Progress::Command::kReindex : Progress::Command::kRewrite);
+  for (;;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) break;
     co_await backfill.PaceBlocking(rows.size());
@@ -163,13 +165,16 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(rules, x);
   Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
-  for (Backfill backfill(session_, *table, "indexes of");;) {
+  Backfill backfill(session_, *table, "indexes of");
+  backfill.Show(tag_ == "REINDEX" ? Progress::Command::kReindex : Progress::Command::kCreateIndex);
+  for (;;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) break;
     co_await backfill.PaceBlocking(rows.size());
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     COT_CO_TRY(co_await writer.Index(&rows, &entries));
   }
+  backfill.EndScan();
   co_return co_await writer.WriteSorted(&entries);
 }
 

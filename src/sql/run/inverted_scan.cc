@@ -12,6 +12,7 @@
 #include "sql/run/posting_reader.h"
 #include "sql/run/row_fetcher.h"
 #include "sql/run/stream_scan.h"
+#include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -112,6 +113,7 @@ class InvertedScanCursor final : public Cursor {
     if (query.kind == KeyQuery::Kind::kAll) {
       OpenTableScan();
     } else if (query.kind != KeyQuery::Kind::kNone) {
+      Count(/*scans=*/1, /*entries=*/0, /*rows=*/0);
       reader_.emplace(x_, *plan_.index, std::move(query), plan_.limited);
     }
     co_return SqlStatus();
@@ -135,16 +137,22 @@ class InvertedScanCursor final : public Cursor {
     const std::size_t end =
         std::min(are_certain ? candidates_.certain : candidates_.keys.size(), next_ + count);
     if (plan_.inverted->needs_only_keys && are_certain && x_.work.time_moves() == time_moves_) {
+      Count(/*scans=*/0, end - next_, /*rows=*/0);
       for (; next_ < end; ++next_)
         COT_TRY(DecodeRowKey(candidates_.keys[next_], &rows->emplace_back(*frame_.row)));
       return {};
     }
     std::vector<FoundRecord> records;
     records.reserve(end - next_);
+    Count(/*scans=*/0, end - next_, end - next_);
     for (; next_ < end; ++next_)
       records.push_back({.row_key = {}, .value = EncodeEntry(candidates_.keys[next_], "")});
     fetcher_.Add(std::move(records), are_certain);
     return {};
+  }
+
+  void Count(std::uint64_t scans, std::uint64_t entries, std::uint64_t rows) {
+    x_.session.database.usage().CountIndexScan(plan_.index->oid(), scans, entries, rows);
   }
 
   SqlStatus DecodeRowKey(std::string_view key, Row* row) const {

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "sql/activity/scan_counts.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/inverted_scan.h"
 #include "sql/run/row_fetcher.h"
@@ -30,6 +31,7 @@ class IndexScanCursor final : public Cursor {
       if (spans.size() == 1 && spans[0].single) {  // the commonest case needs no reader
         std::vector<std::string> keys = {spans[0].begin};
         COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys), &x_.snapshot));
+        CountScan(x_.session, plan_, /*scans=*/1, values[0] ? 1 : 0);
         if (values[0]) AddOnlyRecord(spans[0].begin, std::move(*values[0]));
       } else {
         for (KeySpan& span : spans) reader_.Add(std::move(span), /*tag=*/0);

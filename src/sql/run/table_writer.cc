@@ -246,6 +246,7 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   if (has_deferrable_) COT_CO_TRY(co_await CheckExclusions());
   const auto inserted = static_cast<std::int64_t>(rows->size());
   x_.session.statistics.NoteWrite(rules_.table, inserted, inserted);
+  x_.session.activity.CountWrites(table_.oid(), {.inserted = rows->size()});
   for (const Row& row : *rows) COT_CO_TRY(NeedParents(row, nullptr));
   for (std::size_t i = 0; views_ != nullptr && i < records.size(); ++i) {
     RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
@@ -363,6 +364,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   }
   if (has_deferrable_) COT_CO_TRY(co_await CheckExclusions());
   x_.session.statistics.NoteWrite(rules_.table, 1, 0);
+  x_.session.activity.CountWrites(table_.oid(), {.updated = 1});
   COT_CO_TRY(NeedParents(*after, &before));
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = before};
@@ -402,6 +404,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
     COT_CO_TRY(co_await views_->Take(std::move(went)));
   }
   x_.session.statistics.NoteWrite(rules_.table, 1, -1);
+  x_.session.activity.CountWrites(table_.oid(), {.deleted = 1});
   if (notes_lost_keys_) NoteLostKeys(row, nullptr);
   COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());

@@ -58,12 +58,18 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
   SessionState& state = session->state();
   Work work(state.database, txn::Isolation::kReadCommitted);
   work.ChargeTo(state.memory);
+  state.activity.works.PushBack(work);
   COT_CO_ASSIGN(const CatalogPtr catalog, co_await state.database.CatalogOf(&work));
   state.catalog = state.WithTemporary(catalog);
   const Catalog::Index found = catalog->FindIndex(build->index);
   if (found.index == nullptr) co_return Refuse("42704", "the index was dropped meanwhile");
   const Table& table = *found.table;
-  if (!build->job) build->job.emplace(state, table, "index " + found.index->name() + " of");
+  if (!build->job) {
+    build->job.emplace(state, table, "index " + found.index->name() + " of");
+    build->job->Show(build->original != 0 ? Progress::Command::kReindexConcurrently
+                                          : Progress::Command::kCreateIndexConcurrently,
+                     build->index);
+  }
   COT_CO_ASSIGN(const std::vector<txn::Item> items,
                 co_await work.Scan(table.prefix + build->next, PrefixEnd(table.prefix),
                                    static_cast<std::uint32_t>(kRowsAtOnce.value())));

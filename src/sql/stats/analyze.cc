@@ -12,6 +12,7 @@
 #include "base/coding.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "sql/activity/progress.h"
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/inverted_layout.h"
@@ -61,13 +62,18 @@ class TableAnalyzer {
     if (const StatisticsCache::Entry* const entry = cache.Find(table_.stored.storage()))
       out.seen = entry->Current().changes;
     ChooseSubjects();
+    Progress progress(session_, Progress::Command::kAnalyze, table_.oid(),
+                      request_.job == nullptr ? "ANALYZE" : "");
+    progress.expected_rows = static_cast<std::uint64_t>(session_.statistics.Peek(table_).rows);
     for (std::string next = table_.prefix; !next.empty();) {
       const std::int64_t before = rows_;
       COT_CO_ASSIGN(next, co_await SamplePage(std::move(next)));
       COT_CO_TRY(co_await EndPage(static_cast<std::uint64_t>(rows_ - before)));
+      progress.rows = static_cast<std::uint64_t>(rows_);
       COT_CO_TRY(co_await x_.Rest());
     }
     out.rows = rows_;
+    progress.scanned = true;
     COT_CO_ASSIGN(out.statistics, co_await SummarizeAll());
     co_return out;
   }

@@ -129,6 +129,8 @@ Task<Status> StatisticsRefresher::Refresh(TablePtr table) {
     analysis->statistics = nullptr;
   } else {
     database_.world().metrics().counter(Metric::kSqlAnalyses, {"automatic"}).Add();
+    database_.usage().CountAnalysis(table->oid(), /*automatic=*/true,
+                                    TimestampNow(database_.world()));
   }
   co_return co_await cache.Update(table, [&](StatisticsRecord* record) {
     // What an ANALYZE has stored meanwhile stays.
