@@ -159,6 +159,31 @@ def tables_with_triggers_policies_and_partitions():
         claim(sql("SELECT tableoid::regclass FROM part", "rich_again") == "part_1", "a whole database keeps its partitions")
 
 
+def a_table_with_extensions_and_a_collation():
+    with shared_cluster(1) as demo:
+        wait_for("SQL is served", lambda: psql("SELECT 1").code == 0)
+        sql("CREATE DATABASE addons")
+        wait_for("the cluster is upgraded", lambda: psql("CREATE EXTENSION citext", "addons").code == 0)
+        collation = "CREATE COLLATION local (provider = icu, locale = '{}')"
+        sql(f"""CREATE EXTENSION hstore; {collation.format("sv")};
+                CREATE TABLE person (name citext PRIMARY KEY, tags hstore[], main hstore CHECK (main ? 'a'), city text COLLATE local UNIQUE);
+                CREATE INDEX ON person USING gin (main); INSERT INTO person VALUES ('Ann', '{{b=>2}}', 'a=>1', 'Åre')""", "addons")
+        backup = demo.path / "addons", "--keyspace", "addons"
+        does(demo, "backup", "create", *backup)
+        sql("DROP TABLE person; DROP EXTENSION citext, hstore; DROP COLLATION local", "addons")
+        refused(demo, 1, "needs the extension citext", *backup, "--table", "person")
+        sql(f"CREATE EXTENSION hstore; CREATE EXTENSION citext; {collation.format('de')}", "addons")
+        refused(demo, 1, "needs the collation public.local as it was", *backup, "--table", "person")
+        sql(f"DROP COLLATION local; {collation.format('sv')}", "addons")
+        does(demo, "backup", "restore", *backup, "--table", "person")
+        does(demo, "backup", "restore", *backup, "--as", "addons_again")
+        for database in ("addons", "addons_again"):
+            found = sql("SELECT name, tags[1] -> 'b' FROM person WHERE name = 'ANN' AND main @> 'a=>1' AND city > 'Z'", database)
+            claim(found == "Ann|2", "its values and comparisons are as they were", found)
+            claim("violates check" in psql("INSERT INTO person VALUES ('Bob', NULL, '')", database).err, "its check holds")
+            claim("depend on it" in psql("DROP COLLATION local", database).err, "it depends on the collation")
+
+
 def an_unfinished_sql_table_is_invisible():
     with shared_cluster(1) as demo:
         sql("CREATE TABLE big AS SELECT n FROM generate_series(1, 3000) n")
@@ -428,6 +453,7 @@ def access_keys_survive_an_encrypted_backup():
 main(
     one_sql_table,
     tables_with_triggers_policies_and_partitions,
+    a_table_with_extensions_and_a_collation,
     an_unfinished_sql_table_is_invisible,
     one_cql_table,
     one_bucket,

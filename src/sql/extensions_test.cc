@@ -1,0 +1,141 @@
+// What the scripts about extensions cannot show: stored OIDs, earlier releases, limits, other nodes
+// and the binary forms.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/feature.h"
+#include "sql/testing/bed.h"
+#include "sql/types/extensions/extension.h"
+
+namespace coterie::sql {
+namespace {
+
+void SetFormatVersion(testing::Bed& db, std::uint32_t version) {
+  db.database().host.has_feature = [version](Feature one) { return HasFeature(version, one); };
+}
+
+// Claim: members keep the OIDs that stored definitions contain. A new member must come after these.
+TEST(Extensions, KeepTheOidsOfTheirMembers) {
+  const std::pair<Oid, std::string_view> last_functions[] = {{14090, "citext"},
+                                                             {14276, "hstore_send"},
+                                                             {14516, "_ltxtq_extract_exec"},
+                                                             {14746, "pgp_armor_headers"}};
+  for (const auto& [oid, name] : last_functions) {
+    const Function* const function = FindExtensionFunction(oid);
+    EXPECT_EQ(function == nullptr ? "" : function->name, name) << oid;
+  }
+}
+
+// Claim: before the upgrade nothing is stored that an older node lacks, and afterwards a pgcrypto
+// that was installed then has all its functions.
+TEST(Extensions, WaitForTheUpgrade) {
+  testing::Bed db;
+  SetFormatVersion(db, 10);
+  ASSERT_EQ(
+      db.Ask("CREATE EXTENSION pgcrypto; CREATE EXTENSION \"uuid-ossp\"; CREATE SCHEMA s").state,
+      "");
+  for (const char* const statement :
+       {"CREATE EXTENSION citext", "CREATE EXTENSION btree_gin",
+        "ALTER EXTENSION pgcrypto SET SCHEMA s", "COMMENT ON FUNCTION crypt IS 'slow'",
+        "CREATE VIEW v AS SELECT digest('a', 'md5')",
+        "CREATE TABLE t (b bytea DEFAULT gen_random_bytes(1))"}) {
+    EXPECT_EQ(db.Ask(statement).state, "0A000") << statement;
+  }
+  ASSERT_EQ(db.Ask("CREATE TABLE t (id uuid DEFAULT uuid_generate_v4())").state, "");
+  SetFormatVersion(db, 11);
+  EXPECT_EQ(db.Line("CREATE VIEW v AS SELECT length(digest('a', 'md5')); TABLE v"), "16");
+  ASSERT_EQ(db.Ask("ALTER EXTENSION \"uuid-ossp\" SET SCHEMA s").state, "");
+  EXPECT_EQ(db.Line("INSERT INTO t DEFAULT VALUES RETURNING id <> s.uuid_nil()"), "t");
+}
+
+// Claim: beside pgcrypto, users' functions with its names are created, called and dropped as they
+// were when it had only gen_random_uuid.
+TEST(Extensions, YieldToUsersFunctions) {
+  testing::Bed db;
+  const auto create = [&db](std::string_view signature) {
+    return db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).state;
+  };
+  ASSERT_EQ(create("digest(text, text)"), "");
+  ASSERT_EQ(db.Ask("CREATE EXTENSION pgcrypto; DROP FUNCTION IF EXISTS crypt, hmac").state, "");
+  ASSERT_EQ(create("crypt(varchar, varchar)"), "");
+  ASSERT_EQ(create("gen_salt(text)"), "");
+  ASSERT_EQ(create("similarity(text, text)"), "");
+  EXPECT_EQ(db.Line("SELECT digest('a', 'md5'), crypt('a', 'b'::text), gen_salt('bf'),"
+                    " similarity('a', 'b'), length(digest('a'::bytea, 'md5'))"),
+            "own,own,own,own,16");
+  EXPECT_EQ(db.Ask("CREATE EXTENSION pg_trgm").state, "42723");
+  EXPECT_EQ(db.Line("DROP FUNCTION digest; SELECT length(digest('a', 'md5'))"), "16");
+  EXPECT_EQ(db.Ask("DROP FUNCTION digest(text, text)").state, "2BP01");
+}
+
+// Claim: other nodes follow an extension's members as it is created, changed, moved and dropped.
+TEST(Extensions, ReachOtherNodes) {
+  testing::Bed db;
+  const auto other = db.ConnectElsewhere();
+  constexpr std::string_view kQuery =
+      "SELECT nlevel('a.b'), obj_description('ltree'::regtype, 'pg_type')";
+  EXPECT_EQ(db.Ask(*other, kQuery).state, "42883");
+  db.Ask("CREATE SCHEMA s; CREATE EXTENSION ltree");
+  EXPECT_EQ(db.Line(*other, kQuery), "2,NULL");
+  db.Ask("COMMENT ON TYPE ltree IS 'path'");
+  EXPECT_EQ(db.Line(*other, kQuery), "2,path");
+  db.Ask("ALTER EXTENSION ltree SET SCHEMA s");
+  EXPECT_EQ(db.Ask(*other, kQuery).state, "42883");
+  db.Ask("DROP EXTENSION ltree; CREATE EXTENSION ltree");
+  EXPECT_EQ(db.Line(*other, kQuery), "2,NULL");
+}
+
+// Claim: a password hash gives up the reactor, and what is too costly or not built is refused.
+TEST(Extensions, BoundPasswordHashes) {
+  testing::Bed db;
+  db.Ask("CREATE EXTENSION pgcrypto");
+  constexpr std::string_view kHash = "SELECT length(crypt('a', '$2a$04$abcdefghijklmnopqrstuv'))";
+  EXPECT_EQ(db.Line(kHash), "60");
+  db.session().Cancel();
+  EXPECT_EQ(db.Ask(kHash).state, "57014");
+  EXPECT_EQ(db.Ask("SELECT crypt('a', gen_salt('bf', 17))").state, "54000");
+  EXPECT_EQ(db.Ask("SELECT crypt(repeat('a', 512), gen_salt('md5'))").state, "54000");
+  EXPECT_EQ(db.Ask("SELECT pgp_sym_encrypt('a', 'b')").state, "0A000");
+  EXPECT_EQ(db.Ask("SELECT encrypt('a', 'b', 'bf')").state, "0A000");
+}
+
+// Claim: patterns that make a backtracking matcher exponential, or a recursive one overflow its
+// stack, are matched.
+TEST(Extensions, MatchHardPatterns) {
+  testing::Bed db;
+  db.Ask("CREATE EXTENSION ltree");
+  EXPECT_EQ(
+      db.Line("SELECT (repeat('a.', 200) || 'a')::ltree ~ (repeat('*.a{,}.', 100) || 'b')::lquery"),
+      "f");
+  EXPECT_EQ(
+      db.Line("SELECT (repeat('a.', 65534) || 'b')::ltree ~ (repeat('a.', 65534) || '*')::lquery"),
+      "t");
+  EXPECT_EQ(db.Line("SELECT 'a'::ltree @ (repeat('!', 20000) || 'a')::ltxtquery"), "t");
+  EXPECT_EQ(db.Line("SELECT 'a'::ltree @ (repeat('b|', 10000) || 'a')::ltxtquery"), "t");
+  EXPECT_EQ(db.Ask("SELECT (repeat('b|', 20000) || 'a')::ltxtquery").state, "54001");
+  EXPECT_EQ(db.Ask("SELECT (repeat(repeat('x', 255) || '.', 999) || 'a')::ltree @"
+                   " (repeat(repeat('y', 255) || '%|', 99) || 'a')::ltxtquery")
+                .state,
+            "54000");
+}
+
+// Claim: the binary forms are PostgreSQL's, and one that is cut anywhere is refused.
+TEST(Extensions, ReadTheirBinaryForms) {
+  using namespace std::string_view_literals;
+  const std::string_view pairs = "\0\0\0\2\0\0\0\1b\377\377\377\377\0\0\0\1a\0\0\0\2xy"sv;
+  const SqlResult<Datum> hstore = FromBinary(type_oid::kHstore, -1, pairs);
+  ASSERT_TRUE(hstore);
+  EXPECT_EQ(ToText(type_oid::kHstore, *hstore, {}), R"("a"=>"xy", "b"=>NULL)");
+  for (std::size_t size = 0; size < pairs.size(); ++size)
+    EXPECT_FALSE(FromBinary(type_oid::kHstore, -1, pairs.substr(0, size))) << size;
+  EXPECT_EQ(FromBinary(type_oid::kLtree, -1, "\1a.b").value().text(), "a.b");
+  EXPECT_EQ(FromBinary(type_oid::kLtree, -1, "\1a..b").error().state, "42601");
+  EXPECT_FALSE(FromBinary(type_oid::kLtree, -1, "\2a"));
+}
+
+}  // namespace
+}  // namespace coterie::sql

@@ -1,0 +1,10 @@
+TABLE addon.found;
+SELECT * FROM addon.person ORDER BY address;
+SELECT count(*) FROM pg_index WHERE indrelid = 'addon.person'::regclass;
+INSERT INTO addon.person (address) VALUES ('ANN@X');
+\echo :SQLSTATE
+INSERT INTO addon.person (address) VALUES ('root@x');
+\echo :SQLSTATE
+INSERT INTO addon.person (address, nickname) VALUES ('Cy@x', 'nobody');
+\echo :SQLSTATE
+\dx citext
