@@ -1,4 +1,5 @@
 #include <charconv>
+#include <cstdlib>
 
 #include "sql/types/arrays.h"
 #include "sql/types/bytes.h"
@@ -47,6 +48,15 @@ SqlResult<Datum> OidFromText(std::string_view text, std::string_view type) {
                   fmt::format("value \"{}\" is out of range for type {}", text, type));
   }
   return Integer(static_cast<std::uint32_t>(value->integer()));
+}
+
+/// PostgreSQL reads these as C does, and takes what is no number for 0.
+SqlResult<Datum> TransactionIdFromText(Oid type, std::string_view text) {
+  const std::uint64_t id = std::strtoull(std::string(text).c_str(), nullptr, 0);
+  if (type != type_oid::kXid8) return Integer(static_cast<std::uint32_t>(id));
+  if (id > INT64_MAX)
+    return Refuse(state::kNotSupported, "xid8 values from 2^63 on are not supported");
+  return Integer(static_cast<std::int64_t>(id));
 }
 
 SqlResult<Datum> BooleanFromText(std::string_view text) {
@@ -139,7 +149,8 @@ SqlResult<Datum> OtherFromText(Oid type, std::int32_t modifier, std::string_view
   }
   if (IsRegType(type)) return RegFromText(type, text, style);
   if (const TypeMethods* const methods = MethodsOf(type)) {
-    if (auto checked = CheckText(text); !checked) return std::unexpected(std::move(checked.error()));
+    if (auto checked = CheckText(text); !checked)
+      return std::unexpected(std::move(checked.error()));
     return Then(methods->from_text(type, text, style), [&](std::string value) {
       return FitCustomValue(type, std::move(value), modifier, false);
     });
@@ -177,11 +188,9 @@ SqlResult<Datum> FromText(Oid type, std::int32_t modifier, std::string_view text
     case type_oid::kOid:
       return OidFromText(text, "oid");
     case type_oid::kXid:
-      return OidFromText(text, "xid");
     case type_oid::kCid:
-      return OidFromText(text, "cid");
     case type_oid::kXid8:
-      return IntegerFromText<std::int64_t>(text, "xid8");
+      return TransactionIdFromText(type, text);
     case type_oid::kChar:
       return ByteFromText(text);
     case type_oid::kFloat4:

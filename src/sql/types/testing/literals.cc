@@ -183,6 +183,10 @@ constexpr std::string_view kTsqueries[] = {"",
                                            "(cat"};
 constexpr std::string_view kConfigurations[] = {"simple", "english", "german", "russian"};
 constexpr std::string_view kDictionaries[] = {"simple", "english_stem", "french_stem"};
+constexpr std::string_view kSnapshots[] = {
+    "20:20:", "20:31:22,27", "20:25:22,22", "1:9223372036854775807:3",
+    "31:20:", "20:25:24,21", "1:2"};
+constexpr std::string_view kTransactionIds[] = {"0", "3", "22", "0x1b", "4294967301"};
 constexpr std::string_view kHstores[] = {
     "",           "a=>1",          "a=>1, b=>NULL", "b=>2, abc=>\"x y\", a=>1",
     "\"\"=>\"\"", "a=>t, é=>1.50", "a=>",           "a"};
@@ -219,6 +223,9 @@ constexpr std::pair<std::string_view, Texts> kNamedLiterals[] = {
     {"tsquery", kTsqueries},
     {"regconfig", kConfigurations},
     {"regdictionary", kDictionaries},
+    {"pg_snapshot", kSnapshots},
+    {"txid_snapshot", kSnapshots},
+    {"xid8", kTransactionIds},
     {"citext", kTexts},
     {"hstore", kHstores},
     {"ltree", kLtrees},
