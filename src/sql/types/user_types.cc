@@ -25,7 +25,9 @@ constexpr auto kDomainBases = [] {
        kFirstRange, MultirangeOf(kFirstRange), 3904, 3906, 3908, 3910, 3912, 3926, 4451, 4532, 4533,
        4534, 4535, 4536, kInet, kCidr, kMacaddr, kMacaddr8, kBit, kVarbit, kMoney, kPgLsn, kTid,
        kJsonpath, kTsvector, kTsquery, kRegconfig, kRegdictionary, kRegcollation, kCitext, kHstore,
-       kLtree, kLquery, kLtxtquery});
+       kLtree, kLquery, kLtxtquery,
+       // pg_snapshot and txid_snapshot
+       5038, 2970});
 }();
 constexpr unsigned kDomainCodeShift = 21;
 constexpr std::uint32_t kDomainSerials = 1U << (kDomainCodeShift - 1);
