@@ -74,6 +74,31 @@ SqlResult<catalog::Object> SearchObjectToAlter(Definer& definer, ObjectKind kind
                .hint = "Create one of your own, and change that."});
 }
 
+/// Their entries were computed by the old definition, so searches may miss rows.
+void WarnOfDependentIndexes(Definer& definer, Oid changed) {
+  const Catalog& catalog = definer.current();
+  for (const Oid dependent : catalog.DependentsOf(changed)) {
+    if (catalog.FindObject(dependent) != nullptr) WarnOfDependentIndexes(definer, dependent);
+    const TablePtr table = catalog.Find(dependent);
+    if (table == nullptr) continue;
+    for (const Dependency& one : DependenciesOf(table->stored)) {
+      if (one.kind != PartKind::kIndex || one.object != changed) continue;
+      definer.session().Notice(
+          "WARNING", {.state = "01000",
+                      .message = fmt::format("index \"{}\" depends on the changed definition",
+                                             table->stored.indexes(one.at).name()),
+                      .hint = "Rebuild it with REINDEX."});
+    }
+  }
+}
+
+SqlStatus StoreAlteredSearchObject(Definer& definer, catalog::Object object) {
+  const Oid oid = object.oid();
+  COT_TRY(definer.Store(std::move(object)));
+  WarnOfDependentIndexes(definer, oid);
+  return {};
+}
+
 SqlStatus AddDictionaryOption(const PgQuery__DefElem& written, catalog::SearchDictionary* out) {
   COT_ASSIGN(std::string value, AttributeText(written));
   catalog::SearchDictionary::Option& option = *out->add_options();
@@ -116,7 +141,7 @@ SqlStatus AlterSearchDictionary(Definer& definer, const Node& statement) {
     if (written.arg != nullptr) COT_TRY(AddDictionaryOption(written, object.mutable_dictionary()));
   }
   COT_TRY(DictionaryOfEntry(object));
-  return definer.Store(std::move(object));
+  return StoreAlteredSearchObject(definer, std::move(object));
 }
 
 SqlStatus CreateSearchConfiguration(Definer& definer, const Node& statement) {
@@ -220,7 +245,7 @@ SqlStatus AlterSearchConfiguration(Definer& definer, const Node& statement) {
     one.set_token_type(type);
     one.mutable_dictionaries()->Add(dictionaries.begin(), dictionaries.end());
   }
-  return definer.Store(std::move(object));
+  return StoreAlteredSearchObject(definer, std::move(object));
 }
 
 }  // namespace

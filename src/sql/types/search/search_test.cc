@@ -74,7 +74,8 @@ TEST(TextSearch, RefusesWhatIsTooLarge) {
 // Claim: a long document of few words has the first positions of each, across the builder's merges.
 TEST(TextSearch, KeepsTheFirstPositionsOfALongDocument) {
   const std::string word(2000, 'x');
-  const std::string vector = CallOnTexts("to_tsvector", {"simple", RepeatedText(word + " y ", 3000)});
+  const std::string vector =
+      CallOnTexts("to_tsvector", {"simple", RepeatedText(word + " y ", 3000)});
   EXPECT_TRUE(vector.starts_with("tsvector:'" + word + "':1,3,5,"));
   EXPECT_TRUE(vector.contains(",507,509 'y':2,4,"));
   EXPECT_TRUE(vector.ends_with(",508,510"));
