@@ -39,7 +39,9 @@ def the_most_specific_setting_counts(demo):
 
 def dumps_keep_them_and_drops_remove_them(demo):
     with session(demo) as admin:
-        expect(admin, "CREATE USER brief", "CREATE DATABASE briefly", "ALTER DATABASE briefly SET statement_timeout = '1h'",
+        expect(admin, "CREATE USER brief", "CREATE DATABASE briefly TEMPLATE template0 LOCALE 'C'",
+               ("SELECT datctype FROM pg_database WHERE datname = 'briefly'", [("C",)]),
+               "ALTER DATABASE briefly SET statement_timeout = '1h'",
                "ALTER ROLE brief IN DATABASE postgres SET lock_timeout = 7", "COMMENT ON ROLE brief IS 'a role'",
                "COMMENT ON DATABASE briefly IS 'a database'", ("SELECT shobj_description('brief'::regrole, 'pg_authid')", [("a role",)]))
         dump = run("pg_dump", *demo.at("n1"), "--create", "briefly")

@@ -14,6 +14,7 @@
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
+#include "sql/state/stored_settings.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -61,6 +62,28 @@ SqlResult<std::string> ReadDatabaseOptions(Nodes options) {
     }
   }
   return owner;
+}
+
+/// Requires: ReadDatabaseOptions accepts them.
+bool AsksForCtypeC(Nodes options) {
+  std::string ctype;
+  for (const Node* node : options) {
+    const std::string_view name = node->def_elem->defname;
+    if (node->def_elem->arg != nullptr &&
+        (name == "lc_ctype" || (name == "locale" && ctype.empty())))
+      ctype = ToLower(WordOf(node->def_elem->arg));
+  }
+  return ctype == "c" || ctype == "posix";
+}
+
+/// Programs check that a database has the locale that they asked for.
+RoleChange CtypeChange(const std::string& database) {
+  return {.what = "", .make = [database](access::Users& users) {
+            catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
+            record.set_c_ctype(true);
+            StoreDatabaseRecord(database, record, &users);
+            return access::Refusal::kNone;
+          }};
 }
 
 SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
@@ -193,6 +216,8 @@ Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt*
   AuditDatabase(state, "CREATE DATABASE", s->dbname, done);
   if (done && owner != kPublicRoleId)
     AddRoleChange(state, DatabaseOwnerChange(state, s->dbname, owner));
+  if (done && HasOwnership(state) && AsksForCtypeC(COT_NODES(s, options)))
+    AddRoleChange(state, CtypeChange(s->dbname));
   co_return done;
 }
 

@@ -11,6 +11,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
+#include "sql/state/actor.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
@@ -73,6 +74,7 @@ void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
   std::vector<std::string> names = x.session.database.host.databases();
   if (std::ranges::count(names, own) == 0) names.push_back(own);
   for (const std::string& name : names) {
+    const bool c_ctype = DatabaseSecurityIn(VisibleUsers(x.session), name).c_ctype();
     rows.Add({{"oid", Number(OidOfDatabase(name, own))},
               {"datname", Text(name)},
               {"datdba", DatabaseOwnerOid(name, x)},
@@ -83,7 +85,7 @@ void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
               {"datconnlimit", Number(-1)},
               {"dattablespace", Number(1663)},
               {"datcollate", Text("C")},
-              {"datctype", Text("C.UTF-8")}});
+              {"datctype", Text(c_ctype ? "C" : "C.UTF-8")}});
   }
 }
 
