@@ -55,7 +55,7 @@ void SkipLaterColumns(const Table& view, QueryLevel* level) {
   std::vector<VisibleColumn>& columns = level->sources.back().columns;
   const std::span visible = std::span(level->visible).last(columns.size());
   for (std::size_t i = 0; i < columns.size(); ++i) {
-    columns[i].skipped_by_star = IsInformationColumnOfVersion11(view, columns[i].value->name);
+    columns[i].skipped_by_star = IsSystemColumnOfVersion11(view, columns[i].value->name);
     visible[i].skipped_by_star = columns[i].skipped_by_star;
   }
 }
@@ -222,15 +222,15 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   }
   if (table->kind() == 'c')
     return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
+  // A stored `*` is expanded at each use, and must not get the columns of a later release.
+  const bool skips_later_columns = table->oid() < kFirstUserOid && !is_transition &&
+                                   view_schema_ != kInformationSchema &&
+                                   (session_.scoped_names != nullptr || view_schema_ != 0);
   if (table->kind() == 'v') {
     COT_ASSIGN(Query view, BindView(*table));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
     level_->sources.back().row_type = table->stored.row_type();
-    // A stored `*` is expanded at each use, and must not get the columns of a later release.
-    const bool stored = session_.scoped_names != nullptr || view_schema_ != 0;
-    if (stored && table->stored.schema() == kInformationSchema &&
-        view_schema_ != kInformationSchema)
-      SkipLaterColumns(*table, level_);
+    if (skips_later_columns) SkipLaterColumns(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
     return item;
   }
@@ -242,6 +242,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   IncludeDescendants(&source, name.inh && !is_transition);
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
+  if (skips_later_columns) SkipLaterColumns(*table, level_);
   if (!is_transition) COT_TRY(SecureItem(table, name, item.get()));
   return item;
 }

@@ -106,7 +106,8 @@ bool IsSystemTableOfVersion11(const Table& table) {
          std::ranges::count(kTablesOfVersion11, table.oid(), &SystemTable::oid) > 0;
 }
 
-bool IsInformationColumnOfVersion11(const Table& view, std::string_view column) {
+bool IsSystemColumnOfVersion11(const Table& view, std::string_view column) {
+  if (view.name() == "pg_statio_all_tables") return column.contains("_blks_");
   if (view.name() == "views") return column.starts_with("is_trigger_");
   if (view.name() == "table_constraints") return column == "nulls_distinct";
   constexpr std::string_view kAdded[] = {

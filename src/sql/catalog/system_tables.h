@@ -8,7 +8,7 @@ namespace coterie::sql {
 /// lack. No stored definition may read it before the upgrade, and it does not hide a user's
 /// relation of its name, which may be older.
 bool IsSystemTableOfVersion11(const Table& table);
-/// The same for a column that was added to an older view of information_schema.
-bool IsInformationColumnOfVersion11(const Table& view, std::string_view column);
+/// The same for a column that was added to an older system relation.
+bool IsSystemColumnOfVersion11(const Table& view, std::string_view column);
 
 }  // namespace coterie::sql

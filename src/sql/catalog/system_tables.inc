@@ -177,8 +177,9 @@ COT_SYSTEM_TABLE(pg_shdescription, 2396,
   "objoid:26! classoid:26! description:25!")
 COT_SYSTEM_TABLE(pg_shseclabel, 3592,
   "objoid:26! classoid:26! provider:25! label:25!")
-// Without the block counters, which have no meaning here. Sequelize finds tables by it.
-COT_SYSTEM_TABLE(pg_statio_all_tables, 12170, "relid:26 schemaname:19 relname:19")
+COT_SYSTEM_TABLE(pg_statio_all_tables, 12170,
+  "relid:26 schemaname:19 relname:19 heap_blks_read:20 heap_blks_hit:20 idx_blks_read:20 "
+  "idx_blks_hit:20 toast_blks_read:20 toast_blks_hit:20 tidx_blks_read:20 tidx_blks_hit:20")
 COT_SYSTEM_TABLE(pg_stat_activity, 12222,
   "datid:26 datname:19 pid:23 leader_pid:23 usesysid:26 usename:19 application_name:25 "
   "client_addr:869 client_hostname:25 client_port:23 backend_start:1184 xact_start:1184 "

@@ -102,6 +102,7 @@ Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
       x->world.Now() + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(
                            std::clamp(arguments[0].real(), 0.0, 1e6)));
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const WaitScope shown(x->session.activity, {.event = WaitEvent::kSleep});
   while (x->world.Now() < until) {
     const Instant began = x->world.Now();
     co_await runtime::SleepUntil(x->world.executor(), std::min(until, began + kStep));
