@@ -81,6 +81,8 @@ IndexOrder OrderOfRowKeys(const AccessContext& context, const IndexShape& shape,
 bool AreRowKeysEnough(const AccessContext& context, const ScanChoice& choice) {
   if (!context.options.indexonlyscan || context.request.scan.key >= 0 || !choice.conditions.empty())
     return false;
+  // Such an entry may have outlasted its row (run/row_fetcher.cc).
+  if (choice.inverted->has_expressions) return false;
   ColumnSet available;
   for (const IndexShape::Part& part :
        std::span(choice.shape->parts).subspan(choice.shape->own_parts)) {

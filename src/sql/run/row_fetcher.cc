@@ -140,9 +140,10 @@ Task<SqlStatus> RowFetcher::GetRows() {
     cache_bytes_ += kCachedRowOverheadBytes + (values[i] ? values[i]->size() : 0);
     *missing[i] = std::move(values[i]);
   }
-  // Since an entry was read, another transaction or this one may have removed its row.
-  const bool may_go =
-      x_.work.isolation() == txn::Isolation::kReadCommitted || x_.work.has_written();
+  // Since an entry was read, another transaction or this one may have removed its row. An
+  // entry of a computed document also outlasts its row if the text search configuration changes.
+  const bool may_go = plan_.inverted || x_.work.isolation() == txn::Isolation::kReadCommitted ||
+                      x_.work.has_written();
   for (std::size_t i = 0; i < records_.size(); ++i) {
     std::optional<std::string>& value = caches ? *cached[i] : values[i];
     if (!value && !may_go) co_return Refuse("XX002", "an index entry has no row");
