@@ -166,7 +166,8 @@ def a_table_with_extensions_and_a_collation():
         wait_for("the cluster is upgraded", lambda: psql("CREATE EXTENSION citext", "addons").code == 0)
         collation = "CREATE COLLATION local (provider = icu, locale = '{}')"
         sql(f"""CREATE EXTENSION hstore; {collation.format("sv")};
-                CREATE TABLE person (name citext PRIMARY KEY, tags hstore[], main hstore CHECK (main ? 'a'), city text COLLATE local UNIQUE);
+                CREATE TABLE person (name citext PRIMARY KEY, tags hstore[], main hstore CHECK (main ? 'a'),
+                                     city text COLLATE local UNIQUE);
                 CREATE INDEX ON person USING gin (main); INSERT INTO person VALUES ('Ann', '{{b=>2}}', 'a=>1', 'Åre')""", "addons")
         backup = demo.path / "addons", "--keyspace", "addons"
         does(demo, "backup", "create", *backup)

@@ -4,6 +4,7 @@
 import random
 
 import psycopg2.extras
+
 from demo_cluster import claim, main, wait_for
 from sql_peer import Pair, answer, run_beside_postgres
 

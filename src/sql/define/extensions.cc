@@ -14,6 +14,7 @@
 #include "sql/define/routine_lookup.h"
 #include "sql/define/statements.h"
 #include "sql/state/object_rights.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "sql/activity/survey.h"
 #include "sql/run/execution.h"
 #include "sql/run/text_search.h"
 #include "sql/state/session_state.h"
@@ -87,7 +88,7 @@ std::span<const SessionFunction> UuidOsspFunctions() {
 }
 
 const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry) {
-  for (const auto list : {UuidOsspFunctions, TrigramSessionFunctions}) {
+  for (const auto list : {UuidOsspFunctions, TrigramSessionFunctions, StatStatementsFunctions}) {
     for (const SessionFunction& one : list()) {
       if (one.name == entry.name() &&
           std::ranges::equal(one.arguments, entry.arguments(), {}, {}, &catalog::Argument::type))
