@@ -12,7 +12,7 @@ from sql_peer import Pair, answer, run_beside_postgres
 ROUNDS = int(os.environ.get("TEXT_SEARCH_ROUNDS", "1"))
 PIECES = [*"abexE019", "ab", "com", "12", "é", "Жук", "\u0301", "中", *"..--__//@@::  ", *"+~&#;<>'\"\\=?%!,\n\u2003", "://", "..", "e-3",
           "a.bc", "x-y", "<a ", "</a>", "<!--", "-->", "<script>", "</script>", "<?x", "<!D", "&#x1f;", "&lt;", ":80"]
-WORDS = ["ferry", "ferries", "night", "train", "trains", "the", "of", "a", "harbour", "north-west", "42", "<i>", "sea,", "x.org/a", "mountain."]
+WORDS = ["ferry", "ferries", "night", "train", "trains", "the", "of", "a", "harbour", "north-west", "42", "<i>", "sea,", "x.org/a", "hill."]
 LEXEMES = ["a", "ab", "abc", "b", "c", "d"]
 SYLLABLES = ["ab", "ba", "bar", "Har", "bo", "ur", "s", "é", "Σο", "1", " ", " ", "-"]
 SAMPLES = ("Running generalizations häuser châteaux nacionalidades abbandonate książki поездами ελληνικός kitapları taloissa "
@@ -143,7 +143,8 @@ def indexes_miss_no_row(pair):
         like, near = joined(draw, [*SYLLABLES, "%", "%", "%", "_"], 5), joined(draw, SYLLABLES, 4)
         regex = draw.choice(["", "", "^"]) + draw_regex(draw) + draw.choice(["", "", "$"])
         for condition in (f"words @@ {quoted(draw_query(draw, LEXEMES))}", f"name {draw.choice(['LIKE', 'ILIKE'])} {quoted(like)}",
-                          f"name {draw.choice(['~', '~*'])} {quoted(regex)}", f"name {draw.choice(['%', '%>', '%>>', '='])} {quoted(near)}"):
+                          f"name {draw.choice(['~', '~*'])} {quoted(regex)}",
+                          f"name {draw.choice(['%', '%>', '%>>', '='])} {quoted(near)}"):
             pair.compare(f"SELECT id FROM item WHERE {condition}", ordered=False)
     pair.claim_equal("searches by an index")
 

@@ -89,8 +89,9 @@ def main():
         WAGTAIL_SITE_NAME="Travel", WAGTAILADMIN_BASE_URL="http://testserver", WAGTAIL_ENABLE_UPDATE_CHECK=False,
         DEFAULT_AUTO_FIELD="django.db.models.BigAutoField",
         WAGTAILSEARCH_BACKENDS={"default": {"BACKEND": "wagtail.search.backends.database", "SEARCH_CONFIG": "english"}},
-        INSTALLED_APPS=["site_pages", "taggit", "wagtail", *(f"wagtail.{name}" for name in ("admin", "documents", "images", "search", "users")),
-                        *(f"django.contrib.{name}" for name in ("auth", "contenttypes", "messages", "postgres", "sessions", "staticfiles"))],
+        INSTALLED_APPS=[
+            "site_pages", "taggit", "wagtail", *(f"wagtail.{name}" for name in ("admin", "documents", "images", "search", "users")),
+            *(f"django.contrib.{name}" for name in ("auth", "contenttypes", "messages", "postgres", "sessions", "staticfiles"))],
         MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware", "django.contrib.auth.middleware.AuthenticationMiddleware",
                     "django.contrib.messages.middleware.MessageMiddleware"],
         TEMPLATES=[{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True,

@@ -153,10 +153,10 @@ void MarkedDocument::AddPieces(Excerpt cover, std::vector<Excerpt>& pieces) {
     while (first < cover.last && !IsShownHit(first)) ++first;
     // A piece may take in the one token behind its last word.
     std::int64_t last = FirstWords({first, cover.last}, options_.words_max).last + 1;
+    budget().Spend(static_cast<std::size_t>(last - from));
     if (last >= cover.last) {
       last = cover.last;
     } else {
-      budget().Spend(static_cast<std::size_t>(last - from));
       while (last > first && !IsShownHit(last)) --last;
     }
     pieces.push_back({first, last});
@@ -179,7 +179,7 @@ Excerpt MarkedDocument::Widened(Excerpt piece, const std::vector<Excerpt>& taken
   while (out.first < piece.first && IsPoorEnd(out.first)) ++out.first;
   out = FirstWords({out.first, room.last}, options_.words_max);
   out.last = std::max(out.last, piece.last);
-  budget().Spend(taken.size() + static_cast<std::size_t>(room.last - room.first));
+  budget().Spend(taken.size() + static_cast<std::size_t>(out.last - out.first));
   while (out.last > piece.last && IsPoorEnd(out.last)) --out.last;
   return out;
 }
