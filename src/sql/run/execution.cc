@@ -11,6 +11,7 @@
 #include "sql/state/work.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
+#include "sql/types/search/costs.h"
 
 namespace coterie::sql {
 
@@ -162,7 +163,8 @@ void Execution::Account(const Expr& e, const Datum& value, std::size_t input_byt
     if (SqlStatus grown = GrowMemory(held); !grown) return Fail(std::move(grown.error()));
   }
   if (e.arguments.empty()) return;
-  spent_ += input_bytes + size.bytes;
+  const std::size_t per_byte = e.kind == Expr::Kind::kCall ? WorkPerByteOf(*e.call.function) : 1;
+  spent_ += size.bytes + (input_bytes * per_byte);
   // An expression takes the place of its operands, so only what is still needed is remembered.
   bool remember = false;
   for (std::size_t i = 0; is_resumed() && i < e.arguments.size(); ++i)
