@@ -89,6 +89,21 @@ TEST(Extensions, ReachOtherNodes) {
   EXPECT_EQ(db.Line(*other, kQuery), "2,NULL");
 }
 
+// Claim: an inline view compares citext by its own operators, in whichever schema those are.
+TEST(Extensions, ServeInlineViews) {
+  testing::Bed db;
+  ASSERT_EQ(db.Ask("CREATE SCHEMA s; CREATE EXTENSION citext SCHEMA s; SET search_path = public, s;"
+                   "CREATE TABLE t (id int PRIMARY KEY, c citext);"
+                   "CREATE MATERIALIZED VIEW v WITH (inline) AS"
+                   "  SELECT c, count(*) FROM t WHERE c <> 'b' GROUP BY c")
+                .error,
+            "");
+  db.Ask("RESET search_path; INSERT INTO t VALUES (1, 'a'), (2, 'A'), (3, 'B')");
+  EXPECT_EQ(db.Line("SELECT lower(c), count FROM v"), "a,2");
+  db.Ask("DELETE FROM t WHERE id = 1");
+  EXPECT_EQ(db.Line("SELECT lower(c), count FROM v"), "a,1");
+}
+
 // Claim: a password hash gives up the reactor, and what is too costly or not built is refused.
 TEST(Extensions, BoundPasswordHashes) {
   testing::Bed db;

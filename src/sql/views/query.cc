@@ -5,10 +5,22 @@
 
 #include "sql/catalog/names.h"
 #include "sql/plan/ascii_case.h"
+#include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
 
 namespace {
+
+/// Without its extension's operators, a citext would be compared as text.
+void PutExtensionOf(Oid type, Catalog* out) {
+  const ExtensionDefinition* const definition = ExtensionOfMember(type);
+  if (definition == nullptr) return;
+  catalog::Extension extension;
+  extension.set_oid(kLastRowType - definition->types.front().oid);  // no table has it
+  extension.set_name(std::string(definition->name));
+  extension.set_schema(kPgCatalog);
+  if (out->FindExtension(definition->name) == nullptr) out->Put(std::move(extension));
+}
 
 /// Takes two numbers, from `oid` on.
 void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
@@ -23,6 +35,7 @@ void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
     column.set_name(one.name());
     column.set_type(one.type());
     column.set_modifier(-1);
+    PutExtensionOf(one.type(), out);
   }
   if (out->SchemaOf(definition.schema()) == 0) {
     catalog::Schema schema;
@@ -93,7 +106,11 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
                                                       const catalog::Relation& view) {
   const std::shared_ptr<Catalog> seen = catalog.With({});
   catalog::Relation source = seen->Find(view.source())->stored;
-  const std::string path = Quoted(seen->SchemaName(source.schema())) + ", public";
+  std::string path = Quoted(seen->SchemaName(source.schema())) + ", public";
+  for (const auto& [oid, extension] : seen->extensions()) {
+    if (extension.schema() != kPgCatalog)
+      path += ", " + Quoted(seen->SchemaName(extension.schema()));
+  }
   source.clear_indexes();  // all of its conditions are to be asked of each row
   seen->Put(std::move(source));
   std::unique_ptr<ViewQuery> out(
