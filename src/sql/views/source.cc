@@ -10,6 +10,7 @@
 #include "base/knob.h"
 #include "keyspace/traits.h"
 #include "service/feeds/position.h"
+#include "sql/types/extensions/hstore.h"
 #include "sql/types/json.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -45,6 +46,7 @@ Datum TextOrNull(std::string_view bytes) { return IsText(bytes) ? Datum::Text(by
 Datum ValueOf(Oid type, const Json& json) {
   std::string text;
   if (json.kind == Json::Kind::kNull) return {};
+  if (type == type_oid::kHstore) return Datum(HstoreOfJson(json));
   if (type == type_oid::kJson || type == type_oid::kJsonb || json.is_container()) {
     text = PrintJsonb(json);
   } else if (json.kind == Json::Kind::kTrue || json.kind == Json::Kind::kFalse) {

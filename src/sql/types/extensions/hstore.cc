@@ -322,6 +322,15 @@ std::string HstoreToJson(std::string_view hstore, bool loose) {
   return out + "}";
 }
 
+std::string HstoreOfJson(const Json& object) {
+  HstorePairs pairs;
+  for (std::size_t i = 0; i < object.keys.size(); ++i) {
+    pairs.push_back({.key = object.keys[i], .value = std::nullopt});
+    if (object.items[i].kind != Json::Kind::kNull) pairs.back().value = object.items[i].text;
+  }
+  return HstoreOfPairs(pairs);
+}
+
 SqlResult<Datum> WithHstoreValue(const Datum& hstore, std::string_view key, const Datum& value,
                                  const CallContext& context) {
   HstorePairs pairs = hstore.is_null() ? HstorePairs() : PairsOfHstore(hstore.text());

@@ -13,6 +13,8 @@
 
 namespace coterie::sql {
 
+struct Json;
+
 /// fetchval(hstore, text), which a subscript calls.
 inline constexpr Oid kHstoreValueOfKey = kHstoreOids + ExtensionBuilder::kFirstFunctionOffset;
 
@@ -35,6 +37,8 @@ SqlResult<Datum> HstoreResult(const HstorePairs& pairs, const CallContext& conte
 
 /// A JSON object. `loose`: "t", "f" and numbers lose their quotes.
 std::string HstoreToJson(std::string_view hstore, bool loose);
+/// The reverse, for an object of strings and nulls.
+std::string HstoreOfJson(const Json& object);
 /// `hstore[key] := value`. Both may be NULL. Error: 54000.
 SqlResult<Datum> WithHstoreValue(const Datum& hstore, std::string_view key, const Datum& value,
                                  const CallContext& context);
