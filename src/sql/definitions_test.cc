@@ -248,7 +248,7 @@ TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   for (const std::string_view text :
        {"CREATE TABLE u (a text COLLATE \"en_US.utf8\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
         "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"", "CREATE INDEX ON t (a) TABLESPACE x",
-        "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
+        "COPY t FROM STDIN (ENCODING 'BIG5')", "COPY t TO STDOUT (QUOTE '\"')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
   }
   EXPECT_EQ(db.Ask("COPY t TO STDOUT (FORMAT csv, FORMAT csv)").state, "42601");
