@@ -28,7 +28,7 @@ def evaluate(expression: str) -> float:
         return SECONDS[duration[1]] * evaluate(duration[2])
     if "<<" in expression:
         base, bits = expression.split("<<")
-        return int(evaluate(base.strip())) << int(bits)
+        return int(evaluate(base.strip())) << int(evaluate(bits.strip()))
     if "*" in expression:
         return math.prod(evaluate(factor.strip()) for factor in expression.split("*"))
     literal = re.fullmatch(r"(?:std::\w+\{)?([\d']+)(?:(ms|s)|[uU]?l*)\}?", expression)
@@ -39,7 +39,7 @@ def evaluate(expression: str) -> float:
 
 def constant(source: str, name: str) -> float:
     """The value of a constant, or the normal value of a knob."""
-    definitions = re.findall(rf'\w {name}(?: =\s+|\("[^"]+",\s+)([^;,]+)[;,]', (ROOT / "src" / source).read_text())
+    definitions = re.findall(rf'\w {name}(?: =\s+|[({{]"[^"]+",\s+)([^;,]+)[;,]', (ROOT / "src" / source).read_text())
     if len(definitions) != 1:
         raise ValueError(f"src/{source} has {len(definitions)} definitions of {name}")
     # A sum may begin with a constant of a header that the source includes.

@@ -17,7 +17,7 @@ build=(
 test=(
     libclang-rt-19-dev llvm-19 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
     etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
-    ruby-activerecord ruby-railties ruby-pg
+    ruby-activerecord ruby-railties ruby-pg prometheus-postgres-exporter
     postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
     chromium chromium-driver python3-selenium fonts-liberation
     clang-format-19 clang-tidy-19 python3-pip python3-venv
@@ -129,7 +129,7 @@ as_root env DEBIAN_FRONTEND=noninteractive apt-get "${options[@]}" install "${mi
 
 # Only services that this run brought in are kept from starting at the next boot; one that was here
 # before belongs to somebody.
-for package in etcd-server redis-server patroni prometheus haproxy; do
+for package in etcd-server redis-server patroni prometheus prometheus-postgres-exporter haproxy; do
     [[ " ${missing[*]} " == *" $package "* ]] || continue
     service=${package/etcd-server/etcd}
     if [[ -d /run/systemd/system ]]; then
