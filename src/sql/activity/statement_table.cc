@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "coterie/activity.pb.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::sql {
 
