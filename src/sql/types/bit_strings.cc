@@ -19,7 +19,7 @@ constexpr std::string_view kBitLengthMismatch = "22026";
 
 std::int64_t BitLengthOf(std::string_view value) { return WireReader(value).Int4(); }
 
-bool BitAt(std::string_view value, std::int64_t at) {
+bool IsBitSet(std::string_view value, std::int64_t at) {
   const auto byte = static_cast<std::uint8_t>(value[kBitsHeader + (at / 8)]);
   return ((byte >> static_cast<unsigned>(7 - (at % 8))) & 1U) != 0;
 }
@@ -53,7 +53,8 @@ class BitStringBuilder {
   BitStringBuilder& Add(std::string_view value, std::int64_t begin = 0,
                         std::int64_t end = kBitsMax) {
     end = std::min(end, BitLengthOf(value));
-    for (std::int64_t at = std::max<std::int64_t>(begin, 0); at < end; ++at) Add(BitAt(value, at));
+    for (std::int64_t at = std::max<std::int64_t>(begin, 0); at < end; ++at)
+      Add(IsBitSet(value, at));
     return *this;
   }
   std::string bits() const { return BitsOfBytes(bytes_, length_); }
@@ -89,7 +90,7 @@ SqlResult<std::string> BitsFromText(Oid /*type*/, std::string_view text, const T
 std::string BitDigits(std::string_view value) {
   std::string out(static_cast<std::size_t>(BitLengthOf(value)), '0');
   for (std::int64_t at = 0; at < std::ssize(out); ++at) {
-    if (BitAt(value, at)) out[at] = '1';
+    if (IsBitSet(value, at)) out[at] = '1';
   }
   return out;
 }
@@ -178,7 +179,7 @@ SqlResult<Datum> ShiftBitsLeft(std::string_view value, std::int64_t distance) {
   const std::int64_t length = BitLengthOf(value);
   BitStringBuilder out;
   for (std::int64_t at = distance; at < distance + length; ++at)
-    out.Add(at >= 0 && at < length && BitAt(value, at));
+    out.Add(at >= 0 && at < length && IsBitSet(value, at));
   return out.Finish();
 }
 
@@ -198,7 +199,8 @@ SqlResult<Datum> IntegerOfBits(std::string_view value) {
   const std::int64_t length = BitLengthOf(value);
   if (length > std::int64_t{8 * sizeof(T)}) return OutOfRange<T>();
   std::uint64_t bits = 0;
-  for (std::int64_t at = 0; at < length; ++at) bits = (bits << 1U) | (BitAt(value, at) ? 1U : 0U);
+  for (std::int64_t at = 0; at < length; ++at)
+    bits = (bits << 1U) | (IsBitSet(value, at) ? 1U : 0U);
   return Integer(static_cast<T>(bits));
 }
 
@@ -284,14 +286,14 @@ COT_SQL(FindBitString, "bitposition") {
 }
 COT_SQL(GetBitOfBitString, "bitgetbit") {
   return Then(BitIndex(a),
-              [&](std::int64_t at) { return Integer(BitAt(a[0].text(), at) ? 1 : 0); });
+              [&](std::int64_t at) { return Integer(IsBitSet(a[0].text(), at) ? 1 : 0); });
 }
 COT_SQL(SetBitOfBitString, "bitsetbit") {
   return Then(BitIndex(a), [&](std::int64_t at) -> SqlResult<Datum> {
     const std::int64_t bit = a[2].integer();
     if (bit != 0 && bit != 1) return Refuse(state::kBadParameter, "new bit must be 0 or 1");
     std::string out = a[0].text();
-    if (BitAt(out, at) == (bit == 1)) return a[0];
+    if (IsBitSet(out, at) == (bit == 1)) return a[0];
     char& byte = out[kBitsHeader + (at / 8)];
     byte = static_cast<char>(static_cast<std::uint8_t>(byte) ^
                              (0x80U >> static_cast<unsigned>(at % 8)));
