@@ -70,6 +70,8 @@ enum class Mutant {
   kEntriesOfOldTime,  ///< an insert that has waited for its key conflicts on its inverted entries
   kExclusionWithoutLocks,  ///< an exclusion check takes no locks
   kExclusionInSnapshot,    ///< an exclusion check reads only its statement's snapshot
+
+  kCommitsExpiredId,  ///< a transaction commits although the lease of its ID has ended
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
