@@ -8,6 +8,7 @@
 #include "sql/activity/monitor.h"
 #include "sql/activity/process_ids.h"
 #include "sql/activity/session_activity.h"
+#include "sql/mutants.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {
@@ -98,8 +99,7 @@ TEST(Activity, CountsARetriedStatementOnce) {
   EXPECT_EQ(db.Line("SELECT tup_inserted, xact_rollback FROM pg_stat_database"), "2,0");
 }
 
-// Claim: the ID of a dead node's transaction stops holding back xmin, and a transaction that could
-// not renew its ID does not commit.
+// Claim: the ID of a dead node's transaction stops holding back xmin, and a live one's does not.
 TEST(Activity, EndsTheLeasesOfTransactionIds) {
   testing::Bed db;
   db.Ask("CREATE TABLE t (n int)");
@@ -116,11 +116,29 @@ TEST(Activity, EndsTheLeasesOfTransactionIds) {
   db.sim().RunFor(70s);
   EXPECT_EQ(db.Line(*observer, xmin), kept);
   EXPECT_EQ(db.Line(*observer, fmt::format("SELECT txid_status({})", lost)), "aborted");
+  EXPECT_EQ(db.Ask("COMMIT").state, "");
+}
+
+/// The rows that appear below an xmin that a reader has seen, after a node was cut off.
+std::string RowsCommittedLate() {
+  testing::Bed db;
+  db.Ask("CREATE TABLE t (id int8)");
+  db.Ask("BEGIN; INSERT INTO t VALUES (txid_current())");
   db.ranges().down = true;
   db.sim().RunFor(70s);
   db.ranges().down = false;
-  EXPECT_EQ(db.Ask("COMMIT").state, "40001");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM t"), "0");
+  const auto reader = db.Connect();
+  const std::string xmin = db.Line(*reader, "SELECT txid_snapshot_xmin(txid_current_snapshot())");
+  db.Ask("COMMIT");
+  return db.Line(*reader, fmt::format("SELECT count(*) FROM t WHERE id < {}", xmin));
+}
+
+// Claim: a transaction that could not renew its ID does not commit.
+TEST(Activity, AnExpiredIdDoesNotCommit) {
+  EXPECT_EQ(RowsCommittedLate(), "0");
+  active_mutant = Mutant::kCommitsExpiredId;
+  EXPECT_EQ(RowsCommittedLate(), "1");
+  active_mutant = Mutant::kNone;
 }
 
 // Claim: before format version 11 nothing of transaction IDs is written, and sizes are NULL.

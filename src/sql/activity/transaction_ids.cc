@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "coterie/activity.pb.h"
 #include "sql/catalog/layout.h"
+#include "sql/mutants.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -182,7 +183,8 @@ Task<SqlResult<std::uint64_t>> TransactionIds::Assign() {
 
 SqlStatus TransactionIds::MarkCommit(std::uint64_t id, Work* work) {
   Lease& lease = running_[id];
-  if (database_.world().Now() > lease.renewed + kIdCommitWithin)
+  if (database_.world().Now() > lease.renewed + kIdCommitWithin &&
+      !COT_SQL_MUTANT(kCommitsExpiredId))
     return Refuse("40001", "could not serialize access: the transaction's ID has expired");
   lease.marked = true;
   return work->Put(CommitSlotKey(id), CommitSlotValue(id));
