@@ -146,28 +146,29 @@ Excerpt MarkedDocument::BestExcerpt() {
   return best;
 }
 
-void MarkedDocument::AddPieces(Excerpt cover, std::vector<Excerpt>& pieces) {
+void MarkedDocument::AddPieces(Excerpt cover, std::vector<Piece>& pieces) {
   constexpr std::size_t kStepsOfPiece = 32;
   for (std::int64_t first = cover.first; first <= cover.last && budget().Spend(kStepsOfPiece);) {
     const std::int64_t from = first;
     while (first < cover.last && !IsShownHit(first)) ++first;
-    // A piece may take in the one token behind its last word.
-    std::int64_t last = FirstWords({first, cover.last}, options_.words_max).last + 1;
-    budget().Spend(static_cast<std::size_t>(last - from));
-    if (last >= cover.last) {
-      last = cover.last;
-    } else {
-      while (last > first && !IsShownHit(last)) --last;
+    const Excerpt counted = FirstWords({first, cover.last}, options_.words_max);
+    Piece piece{{first, cover.last}, HitsIn(counted), WordsIn(counted)};
+    // As in PostgreSQL, a piece is cut behind one more token, which is not counted.
+    if (std::int64_t& last = piece.excerpt.last; counted.last + 1 < cover.last) {
+      for (last = counted.last + 1; last > first && !IsShownHit(last); --last)
+        piece.words -= WordsIn({last, last});
     }
-    pieces.push_back({first, last});
-    first = last + 1;
+    budget().Spend(static_cast<std::size_t>(counted.last + 1 - from));
+    pieces.push_back(piece);
+    first = piece.excerpt.last + 1;
   }
 }
 
 /// It gives half of the spare words to the left and the rest to the right, but takes nothing that
 /// is shown already.
-Excerpt MarkedDocument::Widened(Excerpt piece, const std::vector<Excerpt>& taken) {
-  const std::int64_t spare = options_.words_max - WordsIn(piece);
+Excerpt MarkedDocument::Widened(const Piece& chosen, const std::vector<Excerpt>& taken) {
+  const Excerpt piece = chosen.excerpt;
+  const std::int64_t spare = options_.words_max - chosen.words;
   if (spare <= 0) return piece;
   Excerpt room{0, size() - 1};
   for (const Excerpt other : taken) {
@@ -177,7 +178,7 @@ Excerpt MarkedDocument::Widened(Excerpt piece, const std::vector<Excerpt>& taken
   Excerpt out = piece;
   while (out.first > room.first && WordsIn({out.first, piece.first - 1}) < spare / 2) --out.first;
   while (out.first < piece.first && IsPoorEnd(out.first)) ++out.first;
-  out = FirstWords({out.first, room.last}, options_.words_max);
+  out = FirstWords({out.first, room.last}, WordsIn(piece) + spare);
   out.last = std::max(out.last, piece.last);
   budget().Spend(taken.size() + static_cast<std::size_t>(out.last - out.first));
   while (out.last > piece.last && IsPoorEnd(out.last)) --out.last;
@@ -185,22 +186,19 @@ Excerpt MarkedDocument::Widened(Excerpt piece, const std::vector<Excerpt>& taken
 }
 
 std::vector<Excerpt> MarkedDocument::BestFragments() {
-  std::vector<Excerpt> pieces;
+  std::vector<Piece> pieces;
   for (const Excerpt cover : Covers()) AddPieces(cover, pieces);
   // The most hits come first, then the fewest words, then the earliest piece.
   std::vector<std::tuple<std::int64_t, std::int64_t, std::size_t>> ranking;
   ranking.reserve(pieces.size());
-  for (const Excerpt piece : pieces) {
-    const Excerpt counted = FirstWords(piece, options_.words_max);
-    ranking.emplace_back(-HitsIn(counted), WordsIn(counted), ranking.size());
-  }
+  for (const Piece& piece : pieces) ranking.emplace_back(-piece.hits, piece.words, ranking.size());
   std::ranges::sort(ranking);
   std::vector<Excerpt> taken;
   for (const auto& ranked : ranking) {
     if (std::ssize(taken) >= options_.fragments_max || !budget().Spend(1 + taken.size())) break;
-    const Excerpt piece = pieces[std::get<2>(ranked)];
+    const Piece& piece = pieces[std::get<2>(ranked)];
     const auto overlaps = [&](Excerpt one) {
-      return one.first <= piece.last && piece.first <= one.last;
+      return one.first <= piece.excerpt.last && piece.excerpt.first <= one.last;
     };
     if (std::ranges::none_of(taken, overlaps)) taken.push_back(Widened(piece, taken));
   }

@@ -42,6 +42,13 @@ class MarkedDocument final : private QueryMatcher {
   static bool HasParts(TokenType type);
 
  private:
+  /// A candidate for a fragment.
+  struct Piece {
+    Excerpt excerpt;
+    std::int64_t hits;
+    std::int64_t words;
+  };
+
   bool Occurs(std::size_t i) override;
   bool Locate(std::size_t i, std::vector<std::int64_t>& positions) override;
 
@@ -60,8 +67,8 @@ class MarkedDocument final : private QueryMatcher {
   Excerpt FitToLength(Excerpt cover);
   std::vector<Excerpt> BestFragments();
   /// Splits a cover into pieces of at most MaxWords that begin and end with a hit.
-  void AddPieces(Excerpt cover, std::vector<Excerpt>& pieces);
-  Excerpt Widened(Excerpt piece, const std::vector<Excerpt>& taken);
+  void AddPieces(Excerpt cover, std::vector<Piece>& pieces);
+  Excerpt Widened(const Piece& chosen, const std::vector<Excerpt>& taken);
 
   const HeadlineOptions& options_;
   Lexizer lexizer_;

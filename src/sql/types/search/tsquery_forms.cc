@@ -218,5 +218,7 @@ COT_SQL_TYPE(kTsqueryMethods, "tsquery"){.from_text = fts::QueryOfText,
                                          .from_sort_key = fts::QueryOfSortKey,
                                          .is_exact_in_key = fts::IsQueryExactInKey};
 
+COT_SQL(TsquerySend, "tsquerysend") { return Datum(fts::BinaryOfQuery(0, a[0].text())); }
+
 }  // namespace functions
 }  // namespace coterie::sql

@@ -157,5 +157,7 @@ COT_SQL_TYPE(kTsvectorMethods, "tsvector"){.from_text = fts::VectorOfText,
                                            .sort_key = fts::SortKeyOfVector,
                                            .from_sort_key = fts::VectorOfSortKey};
 
+COT_SQL(TsvectorSend, "tsvectorsend") { return Datum(fts::BinaryOfVector(0, a[0].text())); }
+
 }  // namespace functions
 }  // namespace coterie::sql
