@@ -155,6 +155,9 @@ bool CatalogNames::IsOrdered(Oid type) const {
 }
 
 std::string CatalogNames::TypeName(Oid type, std::int32_t modifier) const {
+  // Without quotes it would mean bit(1).
+  if (modifier < 0 && type == type_oid::kBit) return "\"bit\"";
+  if (modifier < 0 && type == ArrayTypeOf(type_oid::kBit)) return "\"bit\"[]";
   if (!IsOfCatalog(type) && !IsExtensionMember(type)) return FormatType(type, modifier);
   const std::string name = NameOf(type_oid::kRegtype, type);
   return name.empty() ? "???" : name;
