@@ -26,6 +26,7 @@ constexpr NamePair kQueryFields[] = {
     {"A_Indirection", "arg indirection"},
     {"A_Star", ""},
     {"Alias", "aliasname colnames"},
+    {"BitString", "bsval"},
     {"BoolExpr", "boolop args"},
     {"Boolean", "boolval"},
     {"BooleanTest", "arg booltesttype"},
@@ -92,6 +93,7 @@ constexpr NamePair kQueryFields[] = {
 
 /// The SQL for a node type or a field, where its name in the tree would not tell a user.
 constexpr NamePair kClauseNames[] = {
+    {"CreateTableAsStmt", "EXPLAIN of CREATE TABLE AS"},
     {"IndexElem.collation", "COLLATE on an index column"},
     {"IndexElem.nulls_ordering", "NULLS FIRST or LAST on an index column"},
     {"IndexElem.opclass", "an operator class"},

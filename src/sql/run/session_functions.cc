@@ -130,6 +130,10 @@ SqlResult<Datum> ListeningChannels(Arguments, Execution& x) {
   return ArrayOf(type_oid::kText, std::move(names));
 }
 
+SqlResult<Datum> NotInRecovery(Arguments, Execution&) {
+  return Refuse("55000", "recovery is not in progress");
+}
+
 std::vector<SessionFunction> ListSessionFunctions() {
   using namespace type_oid;
   static constexpr Oid kNames = 1003;
@@ -164,6 +168,7 @@ std::vector<SessionFunction> ListSessionFunctions() {
        .result = kText,
        .set = true,
        .call = ListeningChannels},
+      {.name = "pg_is_wal_replay_paused", .arguments = {}, .result = kBool, .call = NotInRecovery},
       {.name = "pg_jit_available", .arguments = {}, .result = kBool, .call = No},
       {.name = "getpgusername", .arguments = {}, .result = kName, .call = CurrentUser},
   };

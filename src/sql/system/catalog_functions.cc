@@ -14,6 +14,7 @@
 #include "sql/system/view_definitions.h"
 #include "sql/types/calls.h"
 #include "sql/types/extensions/extension.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -29,7 +30,9 @@ SqlResult<Datum> FormatTypeOf(Arguments arguments, Execution& x) {
   const std::int32_t modifier =
       arguments[1].is_null() ? -1 : static_cast<std::int32_t>(arguments[1].integer());
   // Without quotes it would mean bit(1).
-  if (type == type_oid::kBit && modifier == -1 && !arguments[1].is_null()) return Text("\"bit\"");
+  if (modifier == -1 && !arguments[1].is_null() && type == type_oid::kBit) return Text("\"bit\"");
+  if (modifier == -1 && !arguments[1].is_null() && type == ArrayTypeOf(type_oid::kBit))
+    return Text("\"bit\"[]");
   if (FindType(type) != nullptr && !IsExtensionMember(type))
     return Datum::Text(FormatType(type, modifier));
   const std::string own = x.call.style.names->NameOf(type_oid::kRegtype, type);

@@ -1,4 +1,4 @@
-// The settings and comments of roles and databases in pg_catalog.
+// The settings and comments of roles and databases in pg_catalog, and pg_show_all_settings.
 #include "sql/system/system_settings.h"
 
 #include <fmt/format.h>
@@ -8,6 +8,7 @@
 
 #include "sql/run/execution.h"
 #include "sql/state/stored_settings.h"
+#include "sql/system/system_tables.h"
 #include "sql/types/arrays.h"
 
 namespace coterie::sql {
@@ -66,6 +67,19 @@ SqlResult<Datum> SharedComment(std::span<const Datum> arguments, Execution& x) {
   return out;
 }
 
+const Table& SettingsTable() { return *SystemTables().find("pg_settings")->second; }
+
+std::vector<SessionFunction::Output> SettingOutputs() {
+  std::vector<SessionFunction::Output> out;
+  for (const catalog::Column& column : SettingsTable().stored.columns())
+    out.push_back({.name = column.name(), .type = column.type()});
+  return out;
+}
+
+SqlResult<Datum> ShowAllSettings(std::span<const Datum>, Execution& x) {
+  return SessionRecords(SettingOutputs(), SystemRows(SettingsTable(), x));
+}
+
 }  // namespace
 
 std::map<Oid, Datum> ShownSettingsByRole(const catalog::DatabaseSecurity& record,
@@ -92,7 +106,13 @@ std::span<const SessionFunction> StoredSettingFunctions() {
   static const std::vector<SessionFunction> all = {{.name = "shobj_description",
                                                     .arguments = {type_oid::kOid, type_oid::kName},
                                                     .result = type_oid::kText,
-                                                    .call = SharedComment}};
+                                                    .call = SharedComment},
+                                                   {.name = "pg_show_all_settings",
+                                                    .arguments = {},
+                                                    .result = type_oid::kRecord,
+                                                    .set = true,
+                                                    .outputs = SettingOutputs(),
+                                                    .call = ShowAllSettings}};
   return all;
 }
 
