@@ -7,6 +7,7 @@
 #include "sql/bind/collations.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/type_binders.h"
+#include "sql/catalog/collations.h"
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
 #include "sql/state/binding_scope.h"
@@ -96,8 +97,7 @@ SqlResult<TypeChecksPtr> DomainBinder::BindDomainChecks(Oid type) {
   for (const catalog::Check& check : domain->checks()) {
     const BindingScope scope(session, &check.bindings());
     COT_ASSIGN(ExprPtr holds,
-               BindCondition(check.expression(), {domain->base(), domain->modifier()},
-                             domain->collation()));
+               BindCondition(check.expression(), {domain->base(), domain->modifier()}));
     out->constraints.push_back({.name = check.name(), .holds = {std::move(holds)}});
     out->waits = out->waits || MustWait(out->constraints.back());
   }
@@ -123,13 +123,15 @@ SqlResult<TypeChecksPtr> DomainBinder::BindMemberChecks(Oid type) {
   return std::make_shared<const TypeChecks>(std::move(out));
 }
 
-SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef base,
-                                               Oid collation) {
+SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef base) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
   Binder inner(binder_.session_, text, {});
   QueryLevel level;
-  const Column value{
-      .name = "VALUE", .type = base.type, .modifier = base.modifier, .collation = collation};
+  // As in PostgreSQL, VALUE has the collation of the base type, and not the domain's.
+  const Column value{.name = "VALUE",
+                     .type = base.type,
+                     .modifier = base.modifier,
+                     .collation = CollationOfType(*binder_.session_.catalog, base.type)};
   level.visible.push_back({.name = "value", .value = ColumnSlot(inner.NewPlace(), value)});
   inner.level_ = &level;
   SqlResult<ExprPtr> holds;

@@ -234,7 +234,9 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
   if (type == type_oid::kUnknown) {
     // '{1,2}' or $1: an array of what is on the left.
     Oid other = BaseType(TypeOf(*left), names);
-    if (IsExtensionMember(other)) {  // ltree ~ lquery, hstore ? text
+    // The operator may have another type on its right: ltree ~ lquery, tsvector @@ tsquery.
+    if (IsExtensionMember(other) || (other != type_oid::kUnknown && sign != "=" &&
+                                     !FindOperator(sign, other, other, location))) {
       const auto meant = FindOperator(sign, other, type_oid::kUnknown, location);
       if (meant) other = meant->arguments[1];
     }

@@ -152,7 +152,7 @@ SqlStatus OrderedSetBinder::CheckDirectArguments(int depth) const {
     ForEachPlace(*one, [&](Place place) { is_lower = is_lower || place.depth < depth; });
   if (is_lower) {
     return binder_.Refuse(
-        "0A000",
+        "42803",
         "outer-level aggregate cannot contain a lower-level variable in its direct arguments",
         call_.location);
   }

@@ -25,7 +25,7 @@ class DomainBinder {
   /// Of all domains within the type; null: there is nothing to check.
   SqlResult<TypeChecksPtr> ChecksOf(Oid type);
   /// A domain's CHECK, over a row whose only value is VALUE. Errors: 42804, 0A000, 42P02.
-  SqlResult<ExprPtr> BindCondition(const std::string& text, TypeRef base, Oid collation = 0);
+  SqlResult<ExprPtr> BindCondition(const std::string& text, TypeRef base);
 
  private:
   SqlResult<TypeChecksPtr> BindDomainChecks(Oid type);

@@ -180,8 +180,7 @@ SqlStatus TypeDefiner::AddDomainCheck(const PgQuery__Constraint& c, catalog::Dom
   COT_ASSIGN(std::string text, TextOfExpression(c.raw_expr));
   text = WithValueInCapitals(std::move(text));
   const auto bind = [&](Binder& binder) -> SqlStatus {
-    COT_TRY(DomainBinder(binder).BindCondition(text, {domain->base(), domain->modifier()},
-                                               domain->collation()));
+    COT_TRY(DomainBinder(binder).BindCondition(text, {domain->base(), domain->modifier()}));
     return {};
   };
   COT_ASSIGN(const std::optional<catalog::Bindings> bound,

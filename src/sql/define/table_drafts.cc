@@ -8,6 +8,7 @@
 
 #include "sql/catalog/inheritance.h"
 #include "sql/define/backfill.h"
+#include "sql/define/index_collations.h"
 #include "sql/define/span_lock.h"
 #include "sql/run/inner.h"
 #include "sql/run/routing.h"
@@ -52,6 +53,8 @@ Task<SqlStatus> TableDrafts::Create(TableDraft* draft) {
   definer_.Show();
   catalog::Relation saved = definer_.current().Find(draft->table.oid())->stored;  // with its owner
   COT_CO_TRY(definer_.BindExpressions(nullptr, &saved));
+  COT_CO_TRY(CollateIndexes(definer_, /*rebuilds=*/true, &saved));
+  COT_CO_TRY(co_await definer_.Place(&saved));  // a primary key may now need storage of its own
   co_return definer_.Save(std::move(saved));
 }
 
