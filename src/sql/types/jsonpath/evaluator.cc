@@ -45,7 +45,8 @@ JsonpathEvaluator::JsonpathEvaluator(std::string_view path, std::string_view doc
       uses_time_zone_(uses_time_zone),
       context_(context),
       current_{document},
-      ignores_structure_(lax_) {}
+      ignores_structure_(lax_),
+      steps_max_(kJsonpathStepsMax + (kJsonpathStepsPerByte * document.size())) {}
 
 JsonpathFault JsonpathEvaluator::Suppressible(SqlError error) {
   return std::make_unique<JsonpathError>(JsonpathError{.error = std::move(error)});
@@ -66,7 +67,7 @@ JsonpathFault JsonpathEvaluator::Structural(std::string_view state,
 }
 
 JsonpathFault JsonpathEvaluator::CheckLimits(const Items& items) const {
-  if (steps_ <= kJsonpathStepsMax && items.size() <= kJsonbValuesMax &&
+  if (steps_ <= steps_max_ && items.size() <= kJsonbValuesMax &&
       computed_bytes_ <= context_.result_bytes_max)
     return nullptr;
   return Fatal({.state = state::kTooLarge, .message = "jsonpath is too complex for this document"});

@@ -28,8 +28,9 @@ struct JsonpathItem {
 };
 using JsonpathItems = std::vector<JsonpathItem>;
 
-/// The work that one evaluation may take. A step is about the time of reading one byte.
-inline constexpr std::size_t kJsonpathStepsMax = 2'000'000'000;
+/// The work that one evaluation may take: about a second's, and more for each byte of a large
+/// document. A step is about the time of reading one byte.
+inline constexpr std::size_t kJsonpathStepsMax = 400'000'000, kJsonpathStepsPerByte = 128;
 
 struct JsonpathError {
   SqlError error;
@@ -126,6 +127,7 @@ class JsonpathEvaluator {
   Item current_;
   std::int64_t last_ = -1;  ///< of the innermost array with subscripts
   bool ignores_structure_;
+  const std::size_t steps_max_;
   std::size_t steps_ = 0;
 
   /// A filter drops those that its predicate added.

@@ -62,8 +62,9 @@ Numeric ApplyNumericMethod(JsonpathKind kind, const Numeric& value) {
 /// numbers are aligned to words.
 class BinaryJsonbLayout {
  public:
-  BinaryJsonbLayout(std::unordered_map<const char*, std::int64_t>& offsets, std::size_t& steps)
-      : offsets_(offsets), steps_(steps) {}
+  BinaryJsonbLayout(std::unordered_map<const char*, std::int64_t>& offsets, std::size_t& steps,
+                    std::size_t steps_max)
+      : offsets_(offsets), steps_(steps), steps_max_(steps_max) {}
 
   void Add(std::string_view value) {
     const char kind = KindOfJson(value);
@@ -73,7 +74,7 @@ class BinaryJsonbLayout {
     if (kind == '-') return AddNumber(value);
     if (kind == '{') offsets_[value.data()] = end_;
     steps_ += 2 * value.size();
-    if (steps_ > kJsonpathStepsMax) return;
+    if (steps_ > steps_max_) return;
     end_ += kWord;
     for (JsonWalk walk(value); walk.Next();)
       end_ +=
@@ -95,6 +96,7 @@ class BinaryJsonbLayout {
 
   std::unordered_map<const char*, std::int64_t>& offsets_;
   std::size_t& steps_;
+  const std::size_t steps_max_;
   std::int64_t end_ = 0;
   std::string scratch_;
 };
@@ -239,7 +241,8 @@ std::int64_t JsonpathEvaluator::ObjectId(std::string_view object) {
   const bool in_document = IsPartOfJson(object, document_);
   if (in_document || IsPartOfJson(object, variables_.value_or(""))) {
     if (!object_offsets_.contains(object.data()))
-      BinaryJsonbLayout(object_offsets_, steps_).Add(in_document ? document_ : *variables_);
+      BinaryJsonbLayout(object_offsets_, steps_, steps_max_)
+          .Add(in_document ? document_ : *variables_);
     return object_offsets_[object.data()] + (in_document ? 0 : kOffsetsPerValue);
   }
   const auto holds_it = [&](const auto& one) { return IsPartOfJson(object, one->json); };
@@ -247,7 +250,7 @@ std::int64_t JsonpathEvaluator::ObjectId(std::string_view object) {
   COT_ASSERT(made != computed_.rend());
   steps_ += static_cast<std::size_t>(made - computed_.rbegin());
   std::unordered_map<const char*, std::int64_t> offsets;
-  BinaryJsonbLayout(offsets, steps_).Add((*made)->json);
+  BinaryJsonbLayout(offsets, steps_, steps_max_).Add((*made)->json);
   return offsets[object.data()] + ((*made)->number * kOffsetsPerValue);
 }
 
