@@ -37,7 +37,8 @@ def write_configuration(url, port):
         "report_stats": False, "trusted_key_servers": [], "federation_domain_whitelist": [], "send_federation": False,
         "enable_registration": True, "enable_registration_without_verification": True, "bcrypt_rounds": 4,
         "user_directory": {"search_all_users": True}, "background_updates": {"sleep_enabled": False},
-        "rc_message": UNLIMITED, "rc_registration": UNLIMITED, "rc_login": {"address": UNLIMITED, "account": UNLIMITED}}))
+        "rc_message": UNLIMITED, "rc_registration": UNLIMITED, "rc_user_directory": UNLIMITED,
+        "rc_login": {"address": UNLIMITED, "account": UNLIMITED}}))
 
 
 class Homeserver:
@@ -101,7 +102,7 @@ def query(url, text):
 def chat(server):
     """Returns the access token of a member of the room."""
     tokens = {}
-    for name, shown in (("alice", "Alice Liddell"), ("bob", "Robert Builder"), ("carol", "Carol Builder")):
+    for name, shown in (("alice", "Alice Liddell"), ("bob", "Robert"), ("carol", "Carol Liddell")):
         user = server.call("POST", "/v3/register", {"username": name, "password": name, "auth": {"type": "m.login.dummy"}})
         tokens[name] = user["access_token"]
         server.call("PUT", f"/v3/profile/@{name}:localhost/displayname", {"displayname": shown}, tokens[name])
@@ -120,7 +121,7 @@ def check_searches(server, token):
     assert server.search(token, "jumps", "recent") == [MESSAGES[2], MESSAGES[0]]
     assert server.search(token, "dogs -lazy", "rank") == [MESSAGES[2]]
     assert server.search(token, '"quick fox"', "rank") == [MESSAGES[0]]
-    server.wait_for("the directory has the names", lambda: server.find_users(token, "build") == ["@bob:localhost", "@carol:localhost"])
+    server.wait_for("the directory has the names", lambda: server.find_users(token, "lidd") == ["@alice:localhost", "@carol:localhost"])
     assert server.find_users(token, "alice lidd") == ["@alice:localhost"]
 
 

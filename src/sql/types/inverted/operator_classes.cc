@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/types/extensions/distances.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -38,17 +39,13 @@ namespace {
 
 /// Whether PostgreSQL has an implicit cast that leaves the value as it is.
 bool IsBinaryCoercible(Oid from, Oid to) {
-  constexpr std::pair<Oid, Oid> kPairs[] = {{type_oid::kVarchar, type_oid::kText},
-                                            {type_oid::kText, type_oid::kVarchar},
-                                            {type_oid::kVarchar, type_oid::kBpchar},
-                                            {type_oid::kText, type_oid::kBpchar},
-                                            {type_oid::kCitext, type_oid::kText},
-                                            {type_oid::kCitext, type_oid::kVarchar},
-                                            {type_oid::kNodeTree, type_oid::kText},
-                                            {type_oid::kInt4, type_oid::kOid},
-                                            {type_oid::kCidr, type_oid::kInet},
-                                            {type_oid::kBit, type_oid::kVarbit},
-                                            {type_oid::kVarbit, type_oid::kBit}};
+  constexpr std::pair<Oid, Oid> kPairs[] = {
+      {type_oid::kVarchar, type_oid::kText},   {type_oid::kText, type_oid::kVarchar},
+      {type_oid::kVarchar, type_oid::kBpchar}, {type_oid::kText, type_oid::kBpchar},
+      {type_oid::kCitext, type_oid::kText},    {type_oid::kCitext, type_oid::kVarchar},
+      {type_oid::kNodeTree, type_oid::kText},  {type_oid::kInt4, type_oid::kOid},
+      {type_oid::kCidr, type_oid::kInet},      {type_oid::kBit, type_oid::kVarbit},
+      {type_oid::kVarbit, type_oid::kBit}};
   if (std::ranges::count(kPairs, std::pair(from, to)) > 0) return true;
   const Type* const type = to == type_oid::kOid ? FindType(from) : nullptr;
   return type != nullptr && type->name.starts_with("reg");
@@ -123,11 +120,11 @@ ExtensionDefinition BtreeGinExtension() {
 }
 
 ExtensionDefinition BtreeGistExtension() {
-  return {.name = "btree_gist",
-          .version = "1.7",
-          .comment = "support for indexing common datatypes in GiST",
-          .older_versions = {"1.5", "1.6"},
-          .objects = OperatorClassesOfExtension(kBtreeGistOids)};
+  return WithDistanceOperators({.name = "btree_gist",
+                                .version = "1.7",
+                                .comment = "support for indexing common datatypes in GiST",
+                                .older_versions = {"1.5", "1.6"},
+                                .objects = OperatorClassesOfExtension(kBtreeGistOids)});
 }
 
 }  // namespace coterie::sql
