@@ -155,6 +155,17 @@ std::vector<Oid> MemberOids(std::string_view extension) {
   return out;
 }
 
+std::vector<Oid> MemberFunctionsIn(const Catalog& catalog, Oid schema) {
+  std::vector<Oid> out;
+  for (const auto& [oid, extension] : catalog.extensions()) {
+    if (extension.schema() != schema) continue;
+    for (const Oid member : MemberOids(extension.name())) {
+      if (catalog.functions().contains(member)) out.push_back(member);
+    }
+  }
+  return out;
+}
+
 Oid EntryOfMember(Oid object) {
   const Type* const type = IsExtensionMember(object) ? FindExtensionType(object) : nullptr;
   return type != nullptr && type->element != 0 ? type->element : object;

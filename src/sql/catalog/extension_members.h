@@ -21,6 +21,9 @@ MemberEntries MemberEntriesOf(const catalog::Extension& extension);
 /// The OIDs of those entries.
 std::vector<Oid> MemberOids(std::string_view extension);
 
+/// The functions among the members of a schema's extensions.
+std::vector<Oid> MemberFunctionsIn(const Catalog& catalog, Oid schema);
+
 /// The element type for the array type of an extension; any other object itself.
 Oid EntryOfMember(Oid object);
 /// The installed extension that has this member; null: there is none.

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "sql/catalog/extension_members.h"
 #include "sql/define/access_changes.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
@@ -78,7 +79,11 @@ class Granter {
       COT_ASSIGN(const Oid schema, SchemaNamedBy(definer_.current(), object));
       COT_TRY(CheckSchemaUsage(session_, schema));
       if (schema == kPgCatalog || schema == kInformationSchema) COT_TRY(OnBuiltIn());
-      for (const Oid entry : definer_.current().MembersOf(schema)) {
+      std::vector<Oid> entries = definer_.current().MembersOf(schema);
+      if (session_.database.host.has_feature(Feature::kSqlExtensions))
+        std::ranges::copy(MemberFunctionsIn(definer_.current(), schema),
+                          std::back_inserter(entries));
+      for (const Oid entry : entries) {
         if (IsAmongAll(definer_.current(), entry, kind_)) COT_TRY(OnEntry(entry));
       }
     }
