@@ -21,6 +21,7 @@ COT_ROW_SOURCES(UsageRowSources)
 
 COT_SESSION_FUNCTIONS(CatalogFunctions)
 COT_SESSION_FUNCTIONS(CollationFunctions)
+COT_SESSION_FUNCTIONS(DescribeObjectFunctions)
 COT_SESSION_FUNCTIONS(ExtensionCatalogFunctions)
 COT_SESSION_FUNCTIONS(IndexCatalogFunctions)
 COT_SESSION_FUNCTIONS(InformationSchemaFunctions)
