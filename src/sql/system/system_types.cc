@@ -21,6 +21,8 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
   const Oid held = RepresentationOf(type);
   const Type* const known = FindType(held);
   const int length = known != nullptr ? known->length : IsEnum(held) ? 4 : -1;
+  const bool is_by_value =
+      length == 1 || length == 2 || length == 4 || (length == 8 && held != type_oid::kMacaddr8);
   // All ranges have the same functions, and so have all multiranges.
   const BuiltInRange& like = kBuiltInRanges[0];
   const TypeIo io = TypeIoOf(IsUserRange(type)        ? like.range
@@ -31,7 +33,7 @@ void AddTypeRow(Oid type, std::string_view name, Oid schema, Datum owner, char k
             {"typnamespace", Number(schema)},
             {"typowner", std::move(owner)},
             {"typlen", Number(length)},
-            {"typbyval", Datum(length > 0 && length <= 8)},
+            {"typbyval", Datum(is_by_value)},
             {"typtype", Letter(kind)},
             {"typcategory", Letter(kind == 'p' ? 'P' : CategoryOf(type))},
             {"typisdefined", Datum(true)},
