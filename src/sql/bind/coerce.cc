@@ -155,7 +155,8 @@ SqlResult<ExprPtr> Binder::CoerceLiteral(ExprPtr value, Oid type, std::int32_t m
                                          CastContext context) {
   // Reading a text refuses one that is too long; an explicit cast cuts it.
   const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
-  if (context == CastContext::kExplicit && modifier != -1 && CategoryOf(scalar) == 'S') {
+  if (context == CastContext::kExplicit && modifier != -1 &&
+      (CategoryOf(scalar) == 'S' || CategoryOf(scalar) == 'V')) {
     COT_ASSIGN(value, CoerceLiteral(std::move(value), type, -1, context));
     return Coerce(std::move(value), type, modifier, context);
   }
