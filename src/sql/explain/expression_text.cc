@@ -10,6 +10,7 @@
 #include "runtime/reactor_local.h"
 #include "sql/catalog/names.h"
 #include "sql/guard.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -58,6 +59,11 @@ std::string DisplaySubquery(const Expr& e) {
 
 /// "": the function is no operator's.
 std::string_view OperatorSignOf(const Function& function) {
+  if (const ExtensionDefinition* const extension = ExtensionOfMember(function.oid)) {
+    const auto member =
+        std::ranges::find(extension->operators, function.oid, &ExtensionOperator::function);
+    return member == extension->operators.end() ? "" : member->name;
+  }
   const std::span<const Operator> all = AllOperators();
   const auto found = std::ranges::find(all, function.oid, &Operator::function);
   return found == all.end() || function.oid == 0 ? "" : found->name;

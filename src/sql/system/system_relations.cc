@@ -90,8 +90,10 @@ void AddAttribute(Oid relation, std::string_view name, Oid type, std::int32_t mo
             {"attndims", Number(array ? 1 : 0)},
             {"attcacheoff", Number(-1)},
             {"atttypmod", Number(modifier)},
-            {"attalign", Letter('i')},
-            {"attstorage", Letter(length != -1 ? 'p' : 'x')},
+            {"attalign", Letter(info != nullptr ? info->alignment : 'i')},
+            {"attstorage", Letter(info != nullptr ? info->storage
+                                  : length == -1  ? 'x'
+                                                  : 'p')},
             {"attislocal", Datum(true)},
             {"attcollation", Number(ShownCollation(type, 0))}});
 }
