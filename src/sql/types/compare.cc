@@ -61,6 +61,7 @@ Form FormOf(Oid type) {
     case type_oid::kBytea:
     case type_oid::kUuid:
     case type_oid::kUnknown:
+    case type_oid::kNodeTree:
       return Form::kText;
     case type_oid::kBpchar:
       return Form::kPaddedText;
@@ -76,7 +77,6 @@ Form FormOf(Oid type) {
       return Form::kRecord;
     case type_oid::kJson:
     case type_oid::kAclitem:
-    case type_oid::kNodeTree:
     case type_oid::kVoid:
       return Form::kUnordered;
     default: {
