@@ -42,6 +42,18 @@ TEST(RowIdentity, DefinitionsOfATableCannotUseCtid) {
             "0A000");
 }
 
+// Claim: the xmin of a system table's row changes when the row does, and not with users' rows.
+TEST(RowIdentity, XminOfTheCatalogFollowsDefinitions) {
+  constexpr std::string_view kXmin = "SELECT xmin FROM pg_class WHERE relname = 't'";
+  testing::Bed db;
+  db.Ask("CREATE TABLE t (k int)");
+  const std::string before = db.Line(kXmin);
+  db.Ask("INSERT INTO t VALUES (1)");
+  EXPECT_EQ(db.Line(kXmin), before);
+  db.Ask("ALTER TABLE t ADD n int");
+  EXPECT_NE(db.Line(kXmin), before);
+}
+
 // Claim: before the upgrade, queries may use what older nodes lack, and views may not.
 TEST(StoredQueries, NewClausesWaitForTheUpgrade) {
   testing::Bed db;

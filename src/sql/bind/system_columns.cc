@@ -22,6 +22,14 @@ bool HasComputedTid(const Source& source) {
   return source.tree == nullptr && source.table->primary() != nullptr;
 }
 
+/// Whether it is a system table whose rows change only with the database's catalog.
+bool FollowsCatalogVersion(const Table& table) {
+  constexpr Oid kFirstSystemView = 10'000;
+  constexpr std::string_view kOfTheCluster[] = {"pg_auth_members", "pg_authid", "pg_database",
+                                                "pg_db_role_setting", "pg_shdescription"};
+  return table.oid() < kFirstSystemView && std::ranges::count(kOfTheCluster, table.name()) == 0;
+}
+
 ExprPtr CallOfRowIdentity(const SessionFunction& function, std::vector<ExprPtr> arguments) {
   ExprPtr call = Expr::Make(Expr::Kind::kSession, function.result, std::move(arguments));
   call->session = &function;
@@ -48,6 +56,10 @@ ExprPtr SystemColumnBinder::TidOf(Source* source) {
 }
 
 SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view name) {
+  if (name == "xmin" && !source->nullable && FollowsCatalogVersion(*source->table)) {
+    COT_TRY(RoutineBinder(binder_).CheckStorable(name));
+    return CallOfRowIdentity(CatalogVersionFunction(), {});
+  }
   const bool inserted = source->xmax != nullptr;
   const bool has_tid = source->gives_keys || (inserted && HasComputedTid(*source));
   if (name == "ctid" ? !has_tid : name != "xmax" || !inserted) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/run/execution.h"
+#include "sql/state/session_state.h"
 #include "sql/types/hashing/value_hash.h"
 #include "sql/types/type.h"
 
@@ -47,7 +48,19 @@ SqlResult<Datum> IsRowInSample(std::span<const Datum> arguments, Execution& x) {
   return Datum(std::ldexp(static_cast<std::uint32_t>(hash), -32) < percent / 100);
 }
 
+SqlResult<Datum> XminOfCatalog(std::span<const Datum> /*arguments*/, Execution& x) {
+  constexpr std::uint64_t kFirstNormalXid = 3;
+  const auto xid = static_cast<std::uint32_t>(x.session.catalog->version() + kFirstNormalXid);
+  return Datum(std::int64_t{xid});
+}
+
 }  // namespace
+
+const SessionFunction& CatalogVersionFunction() {
+  static const SessionFunction function{
+      .name = "xmin", .arguments = {}, .result = type_oid::kXid, .call = XminOfCatalog};
+  return function;
+}
 
 const SessionFunction& TidOfPrimaryKeyFunction() {
   static const SessionFunction function{.name = "ctid",

@@ -14,5 +14,7 @@ const SessionFunction& TidOfKeyFunction();
 /// (ctid, percentage, a number for the scan [, the seed of REPEATABLE]) tells whether TABLESAMPLE
 /// takes the row. Errors: 2202H, 2202G.
 const SessionFunction& SampleFunction();
+/// () gives the xmin of a system table's rows, which changes whenever any of them does.
+const SessionFunction& CatalogVersionFunction();
 
 }  // namespace coterie::sql

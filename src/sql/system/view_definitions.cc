@@ -47,6 +47,19 @@ std::string ViewDefinition(const Table& view, SessionState& session) {
   return fmt::format(" SELECT {0} FROM ({1}) {2}({0});", list, text, Quoted(view.name()));
 }
 
+std::string ViewRuleAction(const Table& view, SessionState& session) {
+  Binder binder(session, {}, {});
+  binder.BypassSecurity();
+  const SqlResult<Query> query = binder.BindView(view);
+  std::vector<std::string> entries;
+  for (std::size_t i = 0; query && i < query->columns.size(); ++i) {
+    const Column& column = query->columns[i];
+    entries.push_back(fmt::format("{{TARGETENTRY :resno {} :resorigtbl {} :resorigcol {}}}", i + 1,
+                                  column.table, column.attribute));
+  }
+  return fmt::format("({{QUERY :commandType 1 :targetList ({})}})", fmt::join(entries, " "));
+}
+
 bool NeedsPrimaryKey(const Table& view, const Table& table, SessionState& session) {
   if (table.primary() == nullptr || !view.stored.query().contains("GROUP BY")) return false;
   const std::string text = ShownViewQuery(view, session);
