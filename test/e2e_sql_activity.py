@@ -172,7 +172,8 @@ def counters_are_summed_over_the_nodes(demo):
                    ("SELECT seq_scan, n_tup_ins, n_tup_upd, idx_scan >= 60 FROM pg_stat_user_tables WHERE relname = 'hit'",
                     [(3, 3, 60, True)]),
                    ("SELECT xact_rollback, tup_updated FROM pg_stat_database WHERE datname = current_database()", [(3, 60)]))
-        wait_until(first, "SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'hit'", [(4,)])
+        expect(others[1], "ANALYZE hit")
+        expect(first, ("SELECT n_live_tup, analyze_count FROM pg_stat_user_tables WHERE relname = 'hit'", [(4, 1)]))
         expect(others[0], "SELECT pg_stat_statements_reset(0, 0, queryid) FROM pg_stat_statements WHERE query LIKE 'UPDATE%'")
         expect(first, ("SELECT calls FROM pg_stat_statements WHERE query ~ '^(UPDATE|INSERT)'", [(3,)]),
                "DROP EXTENSION pg_stat_statements")

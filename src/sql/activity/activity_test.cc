@@ -23,7 +23,7 @@ TEST(Activity, CombinesTimesLikeOneSample) {
   double squares = 0;
   for (int i = 1; i <= 100; ++i) {
     const double ms = (i * 37) % 101;
-    (i % 3 == 0 ? first : second).Record({.query = 7, .execution_ms = ms, .rows = 2});
+    (i % 3 == 0 ? first : second).Record({.query = 7, .ms = ms, .rows = 2});
     sum += ms;
     squares += ms * ms;
   }
@@ -85,7 +85,9 @@ TEST(Activity, NormalizesStatements) {
   }
   EXPECT_EQ(db.Line("SELECT query, calls FROM pg_stat_statements WHERE query ~ 'n =' ORDER BY 2"),
             "SELECT n FROM t WHERE n = $1,1;SELECT n FROM t WHERE n = $1,3");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM pg_stat_statements WHERE query ~ 'hunter'"), "0");
+  db.Ask("PREPARE \"as\" (int) /* as */ AS SELECT $1, 'hunter2'; EXECUTE \"as\"(1)");
+  EXPECT_EQ(db.Line("SELECT query FROM pg_stat_statements WHERE query ~ 'hunter|PREPARE'"),
+            "PREPARE \"as\" (int) /* as */ AS SELECT $1, $2");
   EXPECT_EQ(WithoutPassword("SELECT created, password FROM users"),
             "SELECT created, password FROM users");
 }

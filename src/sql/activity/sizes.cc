@@ -83,6 +83,23 @@ Task<SqlResult<Datum>> DatabaseSize(Row arguments, Execution* x) {
   co_return co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1));
 }
 
+/// All databases are in pg_default.
+Task<SqlResult<Datum>> TablespaceSize(Row arguments, Execution* x) {
+  constexpr Oid kDefaultTablespace = 1663;
+  const Datum& wanted = arguments[0];
+  if (wanted.is_text() && wanted.text() != "pg_default")
+    co_return Refuse("42704", fmt::format("tablespace \"{}\" does not exist", wanted.text()));
+  if (!wanted.is_text() && wanted.integer() != kDefaultTablespace) co_return Datum();
+  std::int64_t total = 0;
+  for (std::string& name : DatabaseNamesFor(x->session)) {
+    COT_CO_ASSIGN(const Datum bytes,
+                  co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1)));
+    if (bytes.is_null()) co_return Datum();
+    total += bytes.integer();
+  }
+  co_return Number(total);
+}
+
 }  // namespace
 
 std::span<const SessionFunction> SizeFunctions() {
@@ -105,6 +122,8 @@ std::span<const SessionFunction> SizeFunctions() {
        .arguments = {kRegclass},
        .result = kInt8,
        .ask = RelationSize < kMainPart | kLargeRowsPart | kIndexesPart > },
+      {.name = "pg_tablespace_size", .arguments = {kName}, .result = kInt8, .ask = TablespaceSize},
+      {.name = "pg_tablespace_size", .arguments = {kOid}, .result = kInt8, .ask = TablespaceSize},
       {.name = "pg_database_size", .arguments = {kName}, .result = kInt8, .ask = DatabaseSize},
       {.name = "pg_database_size", .arguments = {kOid}, .result = kInt8, .ask = DatabaseSize}};
   return kAll;

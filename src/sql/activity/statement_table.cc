@@ -41,8 +41,7 @@ void StatementTable::Record(const Call& call) {
     Charge();
   }
   Entry& entry = found->second;
-  if (call.planning_ms) entry.planning.Add(*call.planning_ms);
-  entry.execution.Add(call.execution_ms);
+  (call.planning ? entry.planning : entry.execution).Add(call.ms);
   entry.rows += call.rows;
   entry.usage += 1;
 }

@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -26,7 +25,7 @@ class StatementTable {
   static constexpr std::size_t kTextBytesMax = 8U << 10U;  ///< of one statement
   static constexpr std::size_t kAllTextBytesMax = 8U << 20U;
 
-  /// One execution that has succeeded.
+  /// One execution, or one planning, that has succeeded.
   struct Call {
     std::string_view database;
     std::string_view user;
@@ -34,8 +33,8 @@ class StatementTable {
     std::uint64_t query = 0;
     bool top_level = true;
     std::string_view text;
-    std::optional<double> planning_ms{};
-    double execution_ms = 0;
+    bool planning = false;
+    double ms = 0;
     std::uint64_t rows = 0;
   };
 

@@ -24,6 +24,15 @@ namespace {
 /// A longer statement is known by its beginning, up to its first string constant.
 constexpr std::size_t kNormalizedBytesMax = 1U << 20U;
 
+bool IsPartOfWord(char c) {
+  return ascii::IsLetter(c) || ascii::IsDigit(c) || c == '_' || c == '$' || (c & 0x80) != 0;
+}
+
+/// `text` begins with a double quote.
+std::size_t QuotedNameBytes(std::string_view text) {
+  return std::min(text.find('"', 1), text.size() - 1) + 1;
+}
+
 /// The length of the comment that `text` begins with; 0: none.
 std::size_t LeadingCommentBytes(std::string_view text) {
   if (text.starts_with("--")) return std::min(text.find('\n'), text.size());
@@ -40,7 +49,6 @@ std::size_t LeadingCommentBytes(std::string_view text) {
 /// A text without constants, less what does not change its meaning: comments, spacing and the case
 /// of words.
 std::string CanonicalStatement(std::string_view text) {
-  const auto is_word = [](char c) { return ascii::IsLetter(c) || ascii::IsDigit(c) || c == '_'; };
   std::string out;
   bool apart = false;
   for (std::size_t taken = 0; !text.empty(); text.remove_prefix(taken)) {
@@ -50,10 +58,11 @@ std::string CanonicalStatement(std::string_view text) {
       taken = std::max<std::size_t>(taken, 1);
       apart = true;
     } else if (c == '"') {
-      taken = std::min(text.find('"', 1), text.size() - 1) + 1;
+      taken = QuotedNameBytes(text);
       out += text.substr(0, taken);
     } else {
-      if (std::exchange(apart, false) && !out.empty() && is_word(out.back()) && is_word(c))
+      if (std::exchange(apart, false) && !out.empty() && IsPartOfWord(out.back()) &&
+          IsPartOfWord(c))
         out += ' ';
       out += ascii::IsLetter(c) ? static_cast<char>(c | 0x20) : c;
       taken = 1;
@@ -62,10 +71,34 @@ std::string CanonicalStatement(std::string_view text) {
   return out;
 }
 
+/// Where the statement within PREPARE begins, which the library does not look into; 0: it is no
+/// PREPARE.
+std::size_t PreparedBodyOffset(std::string_view text) {
+  bool first = true;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::string_view rest = text.substr(at);
+    const auto word =
+        static_cast<std::size_t>(std::ranges::find_if_not(rest, IsPartOfWord) - rest.begin());
+    if (word == 0) {
+      at += rest[0] == '"' ? QuotedNameBytes(rest)
+                           : std::max<std::size_t>(LeadingCommentBytes(rest), 1);
+      continue;
+    }
+    at += word;
+    if (std::exchange(first, false) && !IsWord(rest.substr(0, word), "prepare")) return 0;
+    if (IsWord(rest.substr(0, word), "as")) return at;
+  }
+  return 0;
+}
+
 /// `context`: what else tells it from other statements.
 StatementIdentity IdentityOfText(const std::string& text, bool has_plan, std::string context) {
   SqlResult<std::string> normal = Refuse("54000", "");
-  if (has_plan && text.size() <= kNormalizedBytesMax) normal = NormalizeStatement(text);
+  if (has_plan && text.size() <= kNormalizedBytesMax) {
+    const std::size_t body = PreparedBodyOffset(text);
+    normal = NormalizeStatement(text.substr(body));
+    if (normal) normal->insert(0, text, 0, body);
+  }
   std::string_view shown = normal ? std::string_view(*normal) : std::string_view(text);
   if (has_plan && !normal) shown = shown.substr(0, shown.find_first_of("'$"));
   shown = Trimmed(shown);
@@ -124,27 +157,31 @@ void StatementTracker::BeginPlanning() {
 }
 
 void StatementTracker::EndPlanning() {
-  if (session_ != nullptr) planning_ = planning_.value_or(Duration()) + (Now() - planning_began_);
+  if (session_ == nullptr) return;
+  const Duration took = Now() - planning_began_;
+  elapsed_ -= took;
+  if (session_->settings.IsOn("pg_stat_statements.track_planning"))
+    Record(/*planning=*/true, took, /*rows=*/0);
 }
 
 void StatementTracker::Finish(std::uint64_t rows) {
-  SessionState* const session = std::exchange(session_, nullptr);
-  if (session == nullptr || resumed_ || statement_->identity.id == 0) return;
-  const auto ms = [](Duration time) {
-    return std::chrono::duration<double, std::milli>(std::max(time, Duration())).count();
-  };
-  const ActorPtr actor = CurrentActor(*session);
-  StatementTable::Call call{.database = session->start.database,
-                            .user = actor->name,
-                            .role = actor->id,
-                            .query = statement_->identity.id,
-                            .top_level = top_level_,
-                            .text = statement_->identity.text,
-                            .execution_ms = ms(elapsed_ - planning_.value_or(Duration())),
-                            .rows = rows};
-  if (planning_ && session->settings.IsOn("pg_stat_statements.track_planning"))
-    call.planning_ms = ms(*planning_);
-  session->database.monitor().statements().Record(call);
+  if (session_ != nullptr && !resumed_) Record(/*planning=*/false, elapsed_, rows);
+  session_ = nullptr;
+}
+
+void StatementTracker::Record(bool planning, Duration took, std::uint64_t rows) {
+  if (statement_->identity.id == 0) return;
+  const ActorPtr actor = CurrentActor(*session_);
+  session_->database.monitor().statements().Record(
+      {.database = session_->start.database,
+       .user = actor->name,
+       .role = actor->id,
+       .query = statement_->identity.id,
+       .top_level = top_level_,
+       .text = statement_->identity.text,
+       .planning = planning,
+       .ms = std::chrono::duration<double, std::milli>(std::max(took, Duration())).count(),
+       .rows = rows});
 }
 
 }  // namespace coterie::sql

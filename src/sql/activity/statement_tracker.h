@@ -42,20 +42,20 @@ class StatementTracker {
   /// Between the same two, time counts as planning instead.
   void BeginPlanning();
   void EndPlanning();
-  /// Records the execution, unless it has failed or is recorded. Requires: it is identified.
+  /// Records the execution, unless it has failed or is recorded.
   void Finish(std::uint64_t rows);
   bool is_tracking() const { return session_ != nullptr; }
 
  private:
   Instant Now() const;
+  void Record(bool planning, Duration took, std::uint64_t rows);
 
   SessionState* session_ = nullptr;
   const Statement* statement_ = nullptr;
   bool top_level_ = false;
   std::optional<Instant> resumed_;
-  Duration elapsed_{};  // with the planning
+  Duration elapsed_{};
   Instant planning_began_{};
-  std::optional<Duration> planning_;
 };
 
 }  // namespace coterie::sql
