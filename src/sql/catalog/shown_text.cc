@@ -20,6 +20,7 @@
 #include "sql/catalog/search_objects.h"
 #include "sql/types/enums.h"
 #include "sql/types/extensions/extension.h"
+#include "sql/types/forms.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 
@@ -181,10 +182,18 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
   return std::string(token.text);
 }
 
-/// A place as Bindings.Name has it. It survives the renaming of columns, which moves offsets, and
-/// tells apart the several texts of an index.
-std::uint64_t PlaceOfToken(std::size_t tokens, std::size_t before) {
-  return (std::uint64_t{tokens} << 32U) | before;
+/// The place of a text's first token, as Bindings.Name has it. Unlike an offset, it survives the
+/// renaming of columns, and tells apart the several texts of an index.
+std::uint64_t FirstPlaceOf(std::string_view text) {
+  std::uint32_t hash = 2'166'136'261U;  // FNV-1a
+  for (std::size_t at = 0, end = 0; at < text.size(); at = end) {
+    end = EndOfToken(text, at);
+    const auto first = static_cast<unsigned char>(text[at]);
+    const bool is_name = first == '"' || (IsInWord(text[at]) && std::isupper(first) == 0);
+    for (const char c : is_name ? "n" : text.substr(at, end - at))
+      hash = (hash ^ static_cast<unsigned char>(c)) * 16'777'619U;
+  }
+  return std::uint64_t{hash} << 32U;
 }
 
 /// The offsets at which the tokens begin.
@@ -206,16 +215,18 @@ class HiddenMembers {
   HiddenMembers(std::string_view text, const catalog::Bindings& bound, const CatalogNames& names)
       : text_(text), names_(names) {
     std::vector<std::size_t> offsets;
+    std::uint64_t first = 0;
     for (const catalog::Bindings::Name& name : bound.names()) {
       FunctionPtr member =
           name.places().empty() ? nullptr : names.objects().FindFunction(name.oid());
       if (member == nullptr || names.MayMean({name.words().begin(), name.words().end()}, *member))
         continue;
-      if (offsets.empty()) offsets = TokenOffsets(text);
+      if (offsets.empty()) {
+        offsets = TokenOffsets(text);
+        first = FirstPlaceOf(text);
+      }
       for (const std::uint64_t place : name.places()) {
-        const auto before = static_cast<std::uint32_t>(place);
-        if (before < offsets.size() && place == PlaceOfToken(offsets.size(), before))
-          uses_[offsets[before]] = member;
+        if (place - first < offsets.size()) uses_[offsets[place - first]] = member;
       }
     }
   }
@@ -276,6 +287,25 @@ class HiddenMembers {
   std::map<std::size_t, std::string> closers_;  // of IN lists that become arrays
 };
 
+/// Schema tools parse a default that is an array literal, and expect it as PostgreSQL prints the
+/// value. Nullopt: it is something else, or its text depends on settings.
+std::optional<std::string> ShownArrayDefault(const catalog::Column& column,
+                                             const CatalogNames& names) {
+  const std::string_view text = column.default_text();
+  const Oid element = IsDomain(column.type()) ? 0 : ElementOf(column.type());
+  if (element == 0 || IsRegType(RepresentationOf(element)) ||
+      !std::string_view("BENS").contains(CategoryOf(element)) || !text.starts_with("'{") ||
+      text.find('\'', 1) != text.size() - 1) {
+    return std::nullopt;
+  }
+  const TextStyle style{.names = &names};
+  const auto value = FromText(column.type(), -1, text.substr(1, text.size() - 2), style);
+  if (!value) return std::nullopt;
+  // character[] would mean a length of 1.
+  return fmt::format("'{}'::{}", ToText(column.type(), *value, style),
+                     element == type_oid::kBpchar ? "bpchar[]" : names.TypeName(column.type()));
+}
+
 }  // namespace
 
 void NotePlaceOfUse(std::string_view text, int location, catalog::Bindings::Name* name) {
@@ -293,7 +323,7 @@ void NotePlaceOfUse(std::string_view text, int location, catalog::Bindings::Name
       continue;
     }
     const std::uint64_t place =
-        PlaceOfToken(offsets.size(), static_cast<std::size_t>(found - offsets.begin()));
+        FirstPlaceOf(text) + static_cast<std::uint64_t>(found - offsets.begin());
     if (std::ranges::count(name->places(), place) == 0) name->add_places(place);
     return;
   }
@@ -326,6 +356,7 @@ std::string ShownDefault(const Table& table, const catalog::Column& column, cons
     return fmt::format("nextval({}::regclass)",
                        QuoteLiteral(names.NameOf(type_oid::kRegclass, column.sequence())));
   }
+  if (const std::optional<std::string> array = ShownArrayDefault(column, names)) return *array;
   const std::string& text = column.default_text();
   return AsOperand(
       ShownText(text, ExpressionBindings(column, text, table, catalog, names), catalog, names));

@@ -6,9 +6,11 @@
 #include <vector>
 
 #include "sql/catalog/object_descriptions.h"
+#include "sql/catalog/object_names.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
+#include "sql/types/inverted/operator_classes.h"
 
 namespace coterie::sql {
 
@@ -38,12 +40,18 @@ class AddressDescriber {
       case kPgPolicy:
       case kPgTrigger:
         return Part(object, system_table == kPgConstraint);
+      case kOfOperatorClasses:
+        return OperatorClassOrFamily(object, /*family=*/false);
+      case kOfOperatorFamilies:  // those of extensions have the OIDs of their classes
+        return IsExtensionMember(object) ? OperatorClassOrFamily(object, /*family=*/true) : "";
       default:
         return Entry(object);
     }
   }
 
  private:
+  static constexpr Oid kOfOperatorClasses = 2616, kOfOperatorFamilies = 2753;
+
   static std::string Prefixed(std::string_view prefix, std::string_view name) {
     return name.empty() ? "" : fmt::format("{}{}", prefix, name);
   }
@@ -53,6 +61,17 @@ class AddressDescriber {
     const bool built_in = type < kFirstUserOid && FindType(type) != nullptr;
     const std::string name = names_.NameOf(type_oid::kRegtype, type);
     return Prefixed("type ", name.empty() && built_in ? FormatType(type, -1) : name);
+  }
+
+  std::string OperatorClassOrFamily(Oid oid, bool family) const {
+    const OperatorClass* const found = FindOperatorClass(oid);
+    const ObjectPtr entry = catalog_.FindObject(oid);
+    if (found == nullptr || (entry == nullptr && IsExtensionMember(oid))) return "";
+    const bool visible = entry == nullptr || IsObjectVisible(names_, *entry);
+    return fmt::format("operator {} {}{} for access method {}", family ? "family" : "class",
+                       visible ? "" : Quoted(catalog_.SchemaName(entry->schema())) + ".",
+                       Quoted(family ? found->family_name : found->name),
+                       FindAccessMethod(found->method)->name);
   }
 
   std::string Procedure(Oid function) const {

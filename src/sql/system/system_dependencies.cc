@@ -290,7 +290,7 @@ void FillDepend(const Catalog& catalog, Execution& x, Rows& rows) {
 }
 
 // A view's query is its rule, which has the view's number.
-void FillRewrite(const Catalog& catalog, Execution&, Rows& rows) {
+void FillRewrite(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& view : rows.Relations(catalog)) {
     if (view->stored.query().empty()) continue;
     const Oid oid = view->oid();
@@ -301,7 +301,7 @@ void FillRewrite(const Catalog& catalog, Execution&, Rows& rows) {
               {"ev_enabled", Letter('O')},
               {"is_instead", Datum(true)},
               {"ev_qual", Text("<>")},
-              {"ev_action", Text(view->stored.query())}});
+              {"ev_action", Text(ViewRuleAction(*view, x.session))}});
   }
 }
 

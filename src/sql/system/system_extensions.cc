@@ -1,20 +1,14 @@
 // pg_extension, the lists of available extensions, and the types of the installed ones.
-#include <fmt/format.h>
-
-#include <optional>
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "sql/catalog/extension_members.h"
-#include "sql/catalog/object_descriptions.h"
-#include "sql/catalog/object_names.h"
 #include "sql/catalog/routines.h"
-#include "sql/catalog/secured.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
-#include "sql/types/inverted/operator_classes.h"
 
 namespace coterie::sql {
 
@@ -127,48 +121,6 @@ SqlResult<Datum> IsOperatorVisible(std::span<const Datum> arguments, Execution& 
   return Datum(x.context()->names->MayMean({entry->name()}, *entry));
 }
 
-std::string DescribeOperatorClass(Oid oid, bool family, const CatalogNames& names) {
-  const OperatorClass& found = *FindOperatorClass(oid);
-  const ObjectPtr entry = names.objects().FindObject(oid);
-  const bool visible = entry == nullptr || IsObjectVisible(names, *entry);
-  const std::string schema =
-      visible ? "" : Quoted(names.objects().SchemaName(entry->schema())) + ".";
-  return fmt::format("operator {} {}{} for access method {}", family ? "family" : "class", schema,
-                     Quoted(family ? found.family_name : found.name),
-                     FindAccessMethod(found.method)->name);
-}
-
-/// (system table, object, column or 0), as pg_depend names an object. psql's \dx+ calls it.
-SqlResult<Datum> DescribeAddress(std::span<const Datum> arguments, Execution& x) {
-  constexpr Oid kOfOperatorClasses = 2616, kOfOperatorFamilies = 2753;
-  const CatalogNames& names = *x.context()->names;
-  const Catalog& catalog = names.objects();
-  const auto system_table = static_cast<Oid>(arguments[0].integer());
-  const auto oid = static_cast<Oid>(arguments[1].integer());
-  const std::int64_t column = arguments[2].integer();
-  const bool family = system_table == kOfOperatorFamilies;
-  if ((system_table == kOfOperatorClasses || (family && IsExtensionMember(oid))) &&
-      FindOperatorClass(oid) != nullptr) {
-    return Datum(DescribeOperatorClass(oid, family, names));
-  }
-  if (system_table == kPgNamespace && catalog.schemas().contains(oid))
-    return Datum(fmt::format("schema {}", catalog.SchemaName(oid)));
-  if (system_table == kPgType &&
-      (FindType(oid) != nullptr || HasObject(catalog, DefiningType(oid))))
-    return Datum("type " + names.TypeName(oid));
-  const TablePtr table = system_table == kPgClass ? catalog.Find(oid) : nullptr;
-  if (table != nullptr && column > 0 && column <= table->stored.columns_size())
-    return Datum(
-        DescribePart(oid, PartKind::kColumn, static_cast<int>(column) - 1, catalog, names));
-  const std::optional<SecuredEntry> entry = FindSecured(catalog, oid);
-  const bool is_index = system_table == kPgClass && catalog.FindIndex(oid).index != nullptr;
-  if (column == 0 && (is_index || (entry && entry->system_table == system_table)))
-    return Datum(DescribeObject(oid, catalog, names));
-  if (system_table == kPgClass || system_table == kPgType || system_table == kPgNamespace)
-    return Datum();
-  return Refuse("0A000", "pg_describe_object is not supported for this kind of object");
-}
-
 }  // namespace
 
 std::span<const SystemRowSource> ExtensionRowSources() {
@@ -181,15 +133,10 @@ std::span<const SystemRowSource> ExtensionRowSources() {
 }
 
 std::span<const SessionFunction> ExtensionCatalogFunctions() {
-  using namespace type_oid;
   static const std::vector<SessionFunction> all = {{.name = "pg_operator_is_visible",
-                                                    .arguments = {kOid},
-                                                    .result = kBool,
-                                                    .call = IsOperatorVisible},
-                                                   {.name = "pg_describe_object",
-                                                    .arguments = {kOid, kOid, kInt4},
-                                                    .result = kText,
-                                                    .call = DescribeAddress}};
+                                                    .arguments = {type_oid::kOid},
+                                                    .result = type_oid::kBool,
+                                                    .call = IsOperatorVisible}};
   return all;
 }
 
