@@ -194,6 +194,7 @@ SqlResult<logical::Query> WriteBinder::BindRows(const PgQuery__InsertStmt& inser
                                                 std::vector<InsertColumn> columns,
                                                 InsertTarget* plan) {
   QueryLevel level{.outer = outer_, .clause = "VALUES"};
+  level.takes_sets = insert.select_stmt->select_stmt->n_values_lists == 1;  // as a select list
   const ScopedAssign current(binder_.level_, &level);
   std::vector<Exprs> rows;
   for (const Node* node : COT_NODES(insert.select_stmt->select_stmt, values_lists)) {
@@ -205,7 +206,9 @@ SqlResult<logical::Query> WriteBinder::BindRows(const PgQuery__InsertStmt& inser
     }
     COT_ASSIGN(rows.emplace_back(), InsertedRow(columns, std::move(values), insert.override));
   }
-  return binder_.ValuesOf(std::move(rows));
+  if (level.sets.empty()) return binder_.ValuesOf(std::move(rows));
+  COT_ASSIGN(logical::NodePtr sets, binder_.PlanSets(binder_.RowsOf(nullptr), nullptr));
+  return binder_.WithValues(std::move(sets), std::move(rows[0]));
 }
 
 SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
