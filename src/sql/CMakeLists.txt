@@ -29,11 +29,11 @@ coterie_library(coterie_sql
           state/nested.cc state/node_memory.cc state/object_rights.cc state/offloader.cc state/prepared.cc state/rights.cc state/routine_settings.cc
           state/search_settings.cc state/sequences.cc state/session_state.cc state/settings.cc state/snapshot.cc state/stored_settings.cc state/sweeper.cc state/work.cc
           state/work_catalog.cc state/work_storages.cc
-          system/catalog_functions.cc system/information_functions.cc system/privilege_functions.cc system/system_acls.cc system/system_built_ins.cc
-          system/system_collations.cc system/system_dependencies.cc system/system_descriptions.cc system/system_extensions.cc system/system_functions.cc
-          system/system_indexes.cc system/system_partitions.cc system/system_policies.cc system/system_ranges.cc system/system_relations.cc system/system_roles.cc
-          system/system_scan.cc system/system_settings.cc system/system_statistics.cc system/system_tables.cc system/system_text_search.cc system/system_time_zones.cc
-          system/system_triggers.cc system/system_types.cc system/view_definitions.cc
+          system/catalog_functions.cc system/describe_object.cc system/information_functions.cc system/privilege_functions.cc system/system_acls.cc
+          system/system_built_ins.cc system/system_collations.cc system/system_dependencies.cc system/system_descriptions.cc system/system_extensions.cc
+          system/system_functions.cc system/system_indexes.cc system/system_partitions.cc system/system_policies.cc system/system_ranges.cc system/system_relations.cc
+          system/system_roles.cc system/system_scan.cc system/system_settings.cc system/system_statistics.cc system/system_tables.cc system/system_text_search.cc
+          system/system_time_zones.cc system/system_triggers.cc system/system_types.cc system/view_definitions.cc
           run/after_events.cc run/append.cc run/costly_calls.cc run/current_row.cc run/deferrable_unique.cc run/deferred_keys.cc run/evaluate.cc run/exclusion.cc
           run/exclusion_layout.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/found_row.cc run/function_scan.cc run/group.cc run/group_input.cc
           run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc run/inverted_scan.cc run/inverted_writer.cc run/join_key.cc
