@@ -12,9 +12,9 @@
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/view_definitions.h"
+#include "sql/types/arrays.h"
 #include "sql/types/calls.h"
 #include "sql/types/extensions/extension.h"
-#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
