@@ -183,8 +183,8 @@ def sizes_and_progress(demo):
     with sessions(demo, "n1", "n2", "n3") as (pool, observer, worker, gate):
         expect(worker, "CREATE TABLE wide (id int PRIMARY KEY, body text UNIQUE)", ("SELECT pg_total_relation_size('wide')", [(0,)]),
                "INSERT INTO wide SELECT i, md5(i::text) || md5((-i)::text) FROM generate_series(1, 2000) i")
-        wait_until(observer, "SELECT pg_relation_size('wide') BETWEEN 64000 AND 1e6, pg_indexes_size('wide') BETWEEN 64000 AND 1e6, "
-                   "pg_database_size('postgres') > pg_table_size('wide')", [(True, True, True)])
+        expect(observer, (("SELECT pg_relation_size('wide') BETWEEN 128e3 AND 2e6, pg_indexes_size('wide') BETWEEN 128e3 AND 2e6, "
+                           "pg_database_size('postgres') > 128e3"), [(True, True, True)]))
         # The function holds a statement at the last row, for as long as the gate has the lock.
         expect(worker, "CREATE FUNCTION gated(id int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS "
                "'BEGIN IF id = 2000 THEN PERFORM pg_advisory_xact_lock(2); END IF; RETURN id; END'")

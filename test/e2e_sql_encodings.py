@@ -28,7 +28,7 @@ def characters_are_the_same(pair):
         if name in MULTIBYTE:
             codes += f" UNION ALL SELECT generate_series(32768, 65535, {STRIDE})"
         if name == "EUC_JP":
-            codes += f" UNION ALL SELECT generate_series(x'8fa000'::int, x'8fffff'::int, {STRIDE})"
+            codes += f" UNION ALL SELECT generate_series({0x8fa000}, {0x8fffff}, {STRIDE})"
         last = 0xffff if name in MULTIBYTE else 0x26ff
         for text in (f"SELECT n, converted(decode(to_hex(n), 'hex'), '{name}', 'UTF8') FROM ({codes}) codes (n)",
                      (f"SELECT n, converted(convert_to(chr(n), 'UTF8'), 'UTF8', '{name}') FROM generate_series(128, {last}, {STRIDE}) n "

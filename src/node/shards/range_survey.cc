@@ -17,25 +17,37 @@ constexpr Duration kSurveyAwaited = 200ms;
 constexpr Duration kSurveyValidFor = 10s;
 
 /// The engine estimates in whole blocks, so the records of a small span are counted instead.
-Result<std::uint64_t> StoredBytesOf(const storage::Engine& engine, const txn::Span& span) {
-  constexpr std::uint64_t kCountedBytesMax = 64U << 10U;
-  const std::string begin = kv::layout::KeyPrefix(span.begin());
-  const std::string end = ranges::layout::VersionsEnd(span.end());
-  const auto record = engine.Iterate(begin, end);
+Result<std::uint64_t> BytesOfRecords(const ranges::Store& store, const std::string& begin,
+                                     const std::string& end) {
+  constexpr std::uint64_t kCountedBytesMax = 1U << 20U;
+  const auto record = store.engine().Iterate(begin, end);
   std::uint64_t bytes = 0;
+  std::uint64_t records = 0;
   for (record->SeekToFirst(); record->Valid(); record->Next()) {
     bytes += record->key().size() + record->value().size();
-    if (bytes > kCountedBytesMax) return std::max(bytes, engine.ApproximateBytes(begin, end));
+    if (bytes > kCountedBytesMax || ++records > store.records_max())
+      return std::max(bytes, store.engine().ApproximateBytes(begin, end));
   }
   COT_TRY(record->status());
   return bytes;
 }
+
+/// Just after a large commit, most of its rows are still intents.
+Result<std::uint64_t> StoredBytesOf(const ranges::Store& store, const txn::Span& span) {
+  COT_ASSIGN(const std::uint64_t versions,
+             BytesOfRecords(store, kv::layout::KeyPrefix(span.begin()),
+                            ranges::layout::VersionsEnd(span.end())));
+  COT_ASSIGN(const std::string first, store.FirstIntentIn(span));
+  if (first.empty()) return versions;
+  COT_ASSIGN(const std::uint64_t intents, BytesOfRecords(store, ranges::layout::IntentKey(first),
+                                                         ranges::layout::IntentsEnd(span.end())));
+  return versions + intents;
+}
 }  // namespace
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Measure(txn::Span span) {
-  COT_CO_ASSIGN(const std::uint64_t bytes, co_await storage::ReadWithoutBlocking([&] {
-                  return StoredBytesOf(store_.engine(), span);
-                }));
+  COT_CO_ASSIGN(const std::uint64_t bytes,
+                co_await storage::ReadWithoutBlocking([&] { return StoredBytesOf(store_, span); }));
   txn::Reply reply;
   reply.set_bytes(bytes);
   if (store_.frozen() || !store_.Has(span.begin()) ||
