@@ -272,6 +272,7 @@ TEST_F(InvertedIndex, ReadsWhatTheRarestKeyNeeds) {
   EXPECT_EQ(with_frequent.rows, "6");
   EXPECT_LE(with_frequent.read, 6 + 6 + (2 * 32));
   EXPECT_EQ(with_frequent.requests, 2);
+  EXPECT_EQ(CostOf("SELECT note FROM doc WHERE tags @> '{0}' AND tags && '{1, 2999}'").requests, 2);
   const Cost merged = CostOf("SELECT count(note) FROM doc WHERE tags @> '{-10, -11}'");
   EXPECT_EQ(merged.rows, "27");
   EXPECT_LE(merged.read, 300 + 272 + 60);

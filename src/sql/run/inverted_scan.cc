@@ -133,9 +133,8 @@ class InvertedScanCursor final : public Cursor {
 
   /// Gives their rows at once if their keys hold all that is wanted, and otherwise to the fetcher.
   SqlStatus TakeCandidates(std::size_t count, Batch* rows) {
-    const bool are_certain = next_ < candidates_.certain;
-    const std::size_t end =
-        std::min(are_certain ? candidates_.certain : candidates_.keys.size(), next_ + count);
+    const std::size_t end = std::min(candidates_.keys.size(), next_ + count);
+    const bool are_certain = end <= candidates_.certain;
     if (plan_.inverted->needs_only_keys && are_certain && x_.work.time_moves() == time_moves_) {
       Count(/*scans=*/0, end - next_, /*rows=*/0);
       for (; next_ < end; ++next_)
@@ -147,7 +146,9 @@ class InvertedScanCursor final : public Cursor {
     Count(/*scans=*/0, end - next_, end - next_);
     for (; next_ < end; ++next_)
       records.push_back({.row_key = {}, .value = EncodeEntry(candidates_.keys[next_], "")});
-    fetcher_.Add(std::move(records), are_certain);
+    std::string_view last_certain;
+    if (candidates_.certain > 0) last_certain = candidates_.keys[candidates_.certain - 1];
+    fetcher_.Add(std::move(records), last_certain);
     return {};
   }
 

@@ -39,8 +39,8 @@ RowFetcher::RowFetcher(const TableScan& plan, Execution& execution, const Frame*
       time_moves_(execution.work.time_moves()),
       memory_(execution) {}
 
-void RowFetcher::Add(std::vector<FoundRecord> records, bool are_certain) {
-  are_certain_ = are_certain;
+void RowFetcher::Add(std::vector<FoundRecord> records, std::string_view last_certain) {
+  last_certain_ = last_certain;
   entries_.clear();
   records_.clear();
   (plan_.is_secondary() && !plan_.covered ? entries_ : records_) = std::move(records);
@@ -68,8 +68,8 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
     BeginRow(bases, record.tag);
     COT_CO_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
     // It comes first, because it may be what keeps the other conditions from failing.
-    if (!plan_.recheck.empty() &&
-        ((plan_.inverted && !are_certain_) || x_.work.time_moves() != time_moves_)) {
+    if (!plan_.recheck.empty() && ((plan_.inverted && record.row_key > last_certain_) ||
+                                   x_.work.time_moves() != time_moves_)) {
       if (!TryTest(plan_.recheck))
         COT_CO_TRY(co_await x_.Compute(&plan_.recheck, frame(), &holds_));
       if (!passed()) continue;

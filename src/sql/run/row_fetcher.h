@@ -30,8 +30,9 @@ class RowFetcher {
   /// All outlive it. `outer`: of the queries around.
   RowFetcher(const TableScan& plan, Execution& execution, const Frame* outer, Join join);
 
-  /// `are_certain`: they are entries of an inverted index that need no recheck. Requires: done().
-  void Add(std::vector<FoundRecord> records, bool are_certain = false);
+  /// `last_certain`: of the entries of an inverted index, those up to this row's key need no
+  /// recheck. Requires: done().
+  void Add(std::vector<FoundRecord> records, std::string_view last_certain = {});
   bool done() const { return next_tag() == SpanReader::kNoTag; }
   /// The least tag that may have more rows.
   std::size_t next_tag() const;
@@ -61,7 +62,7 @@ class RowFetcher {
   BufferMemory memory_;               // of the rows that it has fetched
   std::vector<FoundRecord> entries_;  // whose rows are to be fetched
   std::size_t next_entry_ = 0;
-  bool are_certain_ = false;
+  std::string last_certain_;
   std::vector<FoundRecord> records_;  // that have all that is looked at
   std::size_t next_record_ = 0;
   Row row_;  // used again until a record passes

@@ -25,8 +25,11 @@ std::vector<SampledValue> CountSampledValues(const Row& values, ColumnStatistics
   const Oid type = out->type;
   std::vector<std::size_t> order(values.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
+  // Comparing two documents parses both, so each is encoded once instead.
+  std::vector<std::string> keys(type == type_oid::kJsonb ? values.size() : 0);
+  for (std::size_t i = 0; i < keys.size(); ++i) AppendKey(type, values[i], false, keys[i]);
   std::ranges::sort(order, [&](std::size_t a, std::size_t b) {
-    const int sign = Compare(type, values[a], values[b]);
+    const int sign = keys.empty() ? Compare(type, values[a], values[b]) : keys[a].compare(keys[b]);
     return sign != 0 ? sign < 0 : a < b;
   });
   std::vector<SampledValue> counted;
