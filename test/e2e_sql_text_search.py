@@ -64,6 +64,7 @@ def compare_rows(pair, expressions, rows):
 def the_parser_finds_the_same_tokens(pair):
     draw = random.Random(1)
     texts = [(joined(draw, PIECES, 12),) for _ in range(1500 * ROUNDS)]
+    texts = [row for row in texts if row[0][-2:-1] != "\\"]  # PostgreSQL may drop the end of such a text
     compare_rows(pair, "ARRAY(SELECT tokid || ':' || token FROM ts_parse('default', a)), to_tsvector(a)", texts)
     pair.claim_equal("tokens")
 

@@ -166,26 +166,32 @@ void MarkedDocument::AddPieces(Excerpt cover, std::vector<Piece>& pieces) {
 
 /// It gives half of the spare words to the left and the rest to the right, but takes nothing that
 /// is shown already.
-Excerpt MarkedDocument::Widened(const Piece& chosen, const std::vector<Excerpt>& taken) {
+Excerpt MarkedDocument::Widened(const Piece& chosen) {
   const Excerpt piece = chosen.excerpt;
   const std::int64_t spare = options_.words_max - chosen.words;
   if (spare <= 0) return piece;
-  Excerpt room{0, size() - 1};
-  for (const Excerpt other : taken) {
-    if (other.last < piece.first) room.first = std::max(room.first, other.last + 1);
-    if (other.first > piece.last) room.last = std::min(room.last, other.first - 1);
-  }
   Excerpt out = piece;
-  while (out.first > room.first && WordsIn({out.first, piece.first - 1}) < spare / 2) --out.first;
+  while (out.first > 0 && !items_[out.first - 1].is_shown &&
+         WordsIn({out.first, piece.first - 1}) < spare / 2) {
+    --out.first;
+  }
+  const std::int64_t leftmost = out.first;
   while (out.first < piece.first && IsPoorEnd(out.first)) ++out.first;
-  out = FirstWords({out.first, room.last}, WordsIn(piece) + spare);
-  out.last = std::max(out.last, piece.last);
-  budget().Spend(taken.size() + static_cast<std::size_t>(out.last - out.first));
+  while (out.last + 1 < size() && !items_[out.last + 1].is_shown &&
+         WordsIn(out) < WordsIn(piece) + spare) {
+    ++out.last;
+  }
+  budget().Spend(static_cast<std::size_t>(out.last - leftmost));
   while (out.last > piece.last && IsPoorEnd(out.last)) --out.last;
   return out;
 }
 
-std::vector<Excerpt> MarkedDocument::BestFragments() {
+void MarkedDocument::Show(Excerpt part) {
+  for (std::int64_t i = part.first; i <= part.last; ++i)
+    items_[i].is_shown = !items_[i].is_repetition;
+}
+
+bool MarkedDocument::ShowBestFragments() {
   std::vector<Piece> pieces;
   for (const Excerpt cover : Covers()) AddPieces(cover, pieces);
   // The most hits come first, then the fewest words, then the earliest piece.
@@ -200,15 +206,18 @@ std::vector<Excerpt> MarkedDocument::BestFragments() {
     const auto overlaps = [&](Excerpt one) {
       return one.first <= piece.excerpt.last && piece.excerpt.first <= one.last;
     };
-    if (std::ranges::none_of(taken, overlaps)) taken.push_back(Widened(piece, taken));
+    if (std::ranges::none_of(taken, overlaps)) Show(taken.emplace_back(Widened(piece)));
   }
-  if (taken.empty()) taken.push_back(FirstWords({0, size() - 1}, options_.words_min));
-  return taken;
+  return !taken.empty();
 }
 
-std::vector<Excerpt> MarkedDocument::Choose() {
-  if (options_.fragments_max != 0) return BestFragments();
-  return {options_.highlights_all ? Excerpt{0, size() - 1} : BestExcerpt()};
+void MarkedDocument::Choose() {
+  const Excerpt all{0, size() - 1};
+  if (options_.fragments_max == 0) {
+    Show(options_.highlights_all ? all : BestExcerpt());
+  } else if (!ShowBestFragments()) {
+    Show(FirstWords(all, options_.words_min));
+  }
 }
 
 }  // namespace coterie::sql::fts

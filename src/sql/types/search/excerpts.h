@@ -26,6 +26,7 @@ class MarkedDocument final : private QueryMatcher {
     /// A token is listed once for each lexeme of the query that it matches. These are not shown,
     /// but PostgreSQL counts them as words.
     bool is_repetition = false;
+    bool is_shown = false;
   };
 
   /// All outlive it.
@@ -35,8 +36,8 @@ class MarkedDocument final : private QueryMatcher {
   /// Replaces its tokens by those of `text`, which outlives them.
   void Read(std::string_view text, const SearchConfiguration& configuration);
   const std::vector<Item>& items() const { return items_; }
-  /// What the headline shows, in any order. It means nothing once the budget is exhausted.
-  std::vector<Excerpt> Choose();
+  /// Sets `is_shown` of the headline's items. They mean nothing once the budget is exhausted.
+  void Choose();
 
   /// Whether the token is shown by the tokens that follow it.
   static bool HasParts(TokenType type);
@@ -65,10 +66,12 @@ class MarkedDocument final : private QueryMatcher {
   std::vector<Excerpt> Covers();
   Excerpt BestExcerpt();
   Excerpt FitToLength(Excerpt cover);
-  std::vector<Excerpt> BestFragments();
+  void Show(Excerpt part);
+  /// False: there is none.
+  bool ShowBestFragments();
   /// Splits a cover into pieces of at most MaxWords that begin and end with a hit.
   void AddPieces(Excerpt cover, std::vector<Piece>& pieces);
-  Excerpt Widened(const Piece& chosen, const std::vector<Excerpt>& taken);
+  Excerpt Widened(const Piece& chosen);
 
   const HeadlineOptions& options_;
   Lexizer lexizer_;

@@ -1,5 +1,5 @@
 // ts_headline [PG15 §12.3.4].
-#include <algorithm>
+#include <utility>
 
 #include "sql/types/json.h"
 #include "sql/types/search/excerpts.h"
@@ -23,27 +23,26 @@ class HeadlineWriter {
   /// Error: 54000.
   SqlResult<std::string> Of(std::string_view text) {
     document_.Read(text, configuration_);
-    std::vector<Excerpt> excerpts = document_.Choose();
+    document_.Choose();
     COT_TRY(budget_.Check());
-    std::ranges::sort(excerpts, {}, &Excerpt::first);
-    const auto& items = document_.items();
     std::string out;
-    std::int64_t next = -1;  // the item behind those that were written
-    for (const Excerpt excerpt : excerpts) {
-      const auto is_shown = [](const MarkedDocument::Item& item) { return !item.is_repetition; };
-      if (next >= 0 && std::any_of(items.begin() + next, items.begin() + excerpt.first, is_shown))
-        out += options_.fragment_delimiter;
-      for (next = excerpt.first; next <= excerpt.last; ++next) {
-        Append(items[next], out);
-        COT_TRY(CheckSize(out.size(), context_));
+    bool has_begun = false, follows_gap = false;
+    for (const MarkedDocument::Item& item : document_.items()) {
+      if (!item.is_shown) {
+        follows_gap = follows_gap || (has_begun && !item.is_repetition);
+        continue;
       }
+      has_begun = true;
+      if (std::exchange(follows_gap, false)) out += options_.fragment_delimiter;
+      Append(item, out);
+      COT_TRY(CheckSize(out.size(), context_));
     }
     return out;
   }
 
  private:
   void Append(const MarkedDocument::Item& item, std::string& out) const {
-    if (item.is_repetition || MarkedDocument::HasParts(item.token.type)) return;
+    if (MarkedDocument::HasParts(item.token.type)) return;
     if (item.token.type == TokenType::kTag && !options_.highlights_all) {
       out += ' ';
     } else if (item.is_hit) {
