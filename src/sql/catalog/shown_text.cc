@@ -358,6 +358,12 @@ std::string ShownDefault(const Table& table, const catalog::Column& column, cons
   }
   if (const std::optional<std::string> array = ShownArrayDefault(column, names)) return *array;
   const std::string& text = column.default_text();
+  // ORMs look for PostgreSQL's spelling of these.
+  constexpr std::string_view kKeywords[] = {"current_date", "current_time", "current_timestamp",
+                                            "current_user", "localtime",    "localtimestamp"};
+  const std::string_view word = std::string_view(text).substr(0, text.find('('));
+  const bool is_alone = text.find_first_not_of("(0123456789)", word.size()) == std::string::npos;
+  if (is_alone && std::ranges::count(kKeywords, word) > 0) return ToUpper(text);
   return AsOperand(
       ShownText(text, ExpressionBindings(column, text, table, catalog, names), catalog, names));
 }
