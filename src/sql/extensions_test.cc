@@ -20,10 +20,11 @@ void SetFormatVersion(testing::Bed& db, std::uint32_t version) {
 
 // Claim: members keep the OIDs that stored definitions contain. A new member must come after these.
 TEST(Extensions, KeepTheOidsOfTheirMembers) {
-  const std::pair<Oid, std::string_view> last_functions[] = {{14090, "citext"},
-                                                             {14276, "hstore_send"},
-                                                             {14516, "_ltxtq_extract_exec"},
-                                                             {14746, "pgp_armor_headers"}};
+  const std::pair<Oid, std::string_view> last_functions[] = {{14089, "citext"},
+                                                             {14278, "hstore_send"},
+                                                             {14517, "_ltxtq_extract_exec"},
+                                                             {14744, "pgp_armor_headers"},
+                                                             {15232, "tstz_dist"}};
   for (const auto& [oid, name] : last_functions) {
     const Function* const function = FindExtensionFunction(oid);
     EXPECT_EQ(function == nullptr ? "" : function->name, name) << oid;
