@@ -38,7 +38,7 @@ SELECT * FROM a_count;
 SELECT * FROM m_count;
 SELECT reloptions FROM pg_class WHERE relname = 'a_grouped';
 SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;
-SELECT extname FROM pg_extension WHERE extname <> 'plpgsql';
+SELECT extname FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY 1;
 SELECT * FROM sales.orders_of(1) ORDER BY 1;
 SELECT count(*), cheer(), twice(1), twice(NULL) FROM all_customers();
 SELECT * FROM halves(7);
