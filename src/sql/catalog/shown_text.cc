@@ -287,6 +287,21 @@ class HiddenMembers {
   std::map<std::size_t, std::string> closers_;  // of IN lists that become arrays
 };
 
+/// A default that is one keyword or a bit string, in PostgreSQL's spelling, which ORMs look for.
+/// Nullopt: it is something else.
+std::optional<std::string> ShownSimpleDefault(const std::string& text) {
+  constexpr std::string_view kKeywords[] = {"current_date", "current_time", "current_timestamp",
+                                            "current_user", "localtime",    "localtimestamp"};
+  const std::string_view word = std::string_view(text).substr(0, text.find('('));
+  const bool is_alone = text.find_first_not_of("(0123456789)", word.size()) == std::string::npos;
+  if (is_alone && std::ranges::count(kKeywords, word) > 0) return ToUpper(text);
+  if ((!text.starts_with("b'") && !text.starts_with("x'")) || text.find('\'', 2) != text.size() - 1)
+    return std::nullopt;
+  const auto bits = FromText(type_oid::kBit, -1, text[0] + text.substr(2, text.size() - 3), {});
+  if (!bits) return std::nullopt;
+  return fmt::format("'{}'::\"bit\"", ToText(type_oid::kBit, *bits, {}));
+}
+
 /// Schema tools parse a default that is an array literal, and expect it as PostgreSQL prints the
 /// value. Nullopt: it is something else, or its text depends on settings.
 std::optional<std::string> ShownArrayDefault(const catalog::Column& column,
@@ -358,12 +373,7 @@ std::string ShownDefault(const Table& table, const catalog::Column& column, cons
   }
   if (const std::optional<std::string> array = ShownArrayDefault(column, names)) return *array;
   const std::string& text = column.default_text();
-  // ORMs look for PostgreSQL's spelling of these.
-  constexpr std::string_view kKeywords[] = {"current_date", "current_time", "current_timestamp",
-                                            "current_user", "localtime",    "localtimestamp"};
-  const std::string_view word = std::string_view(text).substr(0, text.find('('));
-  const bool is_alone = text.find_first_not_of("(0123456789)", word.size()) == std::string::npos;
-  if (is_alone && std::ranges::count(kKeywords, word) > 0) return ToUpper(text);
+  if (const std::optional<std::string> simple = ShownSimpleDefault(text)) return *simple;
   return AsOperand(
       ShownText(text, ExpressionBindings(column, text, table, catalog, names), catalog, names));
 }
