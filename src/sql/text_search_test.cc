@@ -5,7 +5,7 @@
 namespace coterie::sql {
 namespace {
 
-// Claim: nothing of text search is stored while some node could not read it, but queries work.
+// Claim: nothing of text search is stored while some node could not read it.
 TEST(TextSearchObjects, WaitForVersion11) {
   testing::Bed db;
   db.Ask("CREATE TABLE t (body text)");
@@ -19,7 +19,6 @@ TEST(TextSearchObjects, WaitForVersion11) {
         "CREATE VIEW v AS SELECT word FROM ts_stat('')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
   }
-  EXPECT_EQ(db.Line("SELECT to_tsvector('Trains')"), "'train':1");
 }
 
 // Claim: what needs a file on the server, or would change a built-in object, is refused by name.

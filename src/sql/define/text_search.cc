@@ -248,6 +248,11 @@ SqlStatus AlterSearchConfiguration(Definer& definer, const Node& statement) {
   return StoreAlteredSearchObject(definer, std::move(object));
 }
 
+/// Both consist of functions in C.
+SqlStatus RefuseParserOrTemplate(Definer&, const Node& statement) {
+  return RefuseObjectType("CREATE", statement.define_stmt->kind);
+}
+
 }  // namespace
 
 std::span<const DefinitionStatement> SearchStatements() {
@@ -258,6 +263,12 @@ std::span<const DefinitionStatement> SearchStatements() {
       {.node = COT_NODE(DEFINE_STMT),
        .object = PG_QUERY__OBJECT_TYPE__OBJECT_TSCONFIGURATION,
        .run = CreateSearchConfiguration},
+      {.node = COT_NODE(DEFINE_STMT),
+       .object = PG_QUERY__OBJECT_TYPE__OBJECT_TSPARSER,
+       .run = RefuseParserOrTemplate},
+      {.node = COT_NODE(DEFINE_STMT),
+       .object = PG_QUERY__OBJECT_TYPE__OBJECT_TSTEMPLATE,
+       .run = RefuseParserOrTemplate},
       {.node = COT_NODE(ALTER_TSDICTIONARY_STMT), .run = AlterSearchDictionary},
       {.node = COT_NODE(ALTER_TSCONFIGURATION_STMT), .run = AlterSearchConfiguration}};
   return kAll;

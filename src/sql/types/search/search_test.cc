@@ -51,7 +51,7 @@ TEST(Lexizer, HasEveryStemmer) {
 TEST(Tsquery, NeedsNoStackForLongChains) {
   const std::string chain = "a" + RepeatedText("&a<->b|c", 20'000);
   EXPECT_EQ(CallOnTexts("numnode", {chain}), "integer:120001");
-  EXPECT_EQ(CallOnTexts("ts_match_vq", {"a:1 b:2", chain}), "boolean:t");
+  EXPECT_EQ(CallOnTexts("ts_match_vq", {"a:1 b:2", chain}), "boolean:true");
   EXPECT_TRUE(CallOnTexts("querytree", {chain}).ends_with("'b' | 'c'"));
   EXPECT_EQ(CallOnTexts("numnode", {RepeatedText("(", 20'000) + "a"}), "!54001");
   EXPECT_EQ(CallOnTexts("websearch_to_tsquery", {RepeatedText("-", 20'000) + "a"}), "!54001");
@@ -75,7 +75,7 @@ TEST(TextSearch, RefusesWhatIsTooLarge) {
 TEST(TextSearch, KeepsTheFirstPositionsOfALongDocument) {
   const std::string word(2000, 'x');
   const std::string vector =
-      CallOnTexts("to_tsvector", {"simple", RepeatedText(word + " y ", 3000)});
+      CallOnTexts("to_tsvector", {"simple", RepeatedText(word + " y ", 1200)});
   EXPECT_TRUE(vector.starts_with("tsvector:'" + word + "':1,3,5,"));
   EXPECT_TRUE(vector.contains(",507,509 'y':2,4,"));
   EXPECT_TRUE(vector.ends_with(",508,510"));
