@@ -309,16 +309,18 @@ std::optional<std::string> ShownArrayDefault(const catalog::Column& column,
   const std::string_view text = column.default_text();
   const Oid element = IsDomain(column.type()) ? 0 : ElementOf(column.type());
   if (element == 0 || IsRegType(RepresentationOf(element)) ||
-      !std::string_view("BENS").contains(CategoryOf(element)) || !text.starts_with("'{") ||
-      text.find('\'', 1) != text.size() - 1) {
+      !std::string_view("BENS").contains(CategoryOf(element)) || !text.starts_with("'{")) {
     return std::nullopt;
   }
-  const TextStyle style{.names = &names};
-  const auto value = FromText(column.type(), -1, text.substr(1, text.size() - 2), style);
-  if (!value) return std::nullopt;
   // character[] would mean a length of 1.
-  return fmt::format("'{}'::{}", ToText(column.type(), *value, style),
-                     element == type_oid::kBpchar ? "bpchar[]" : names.TypeName(column.type()));
+  const std::string cast =
+      "::" + (element == type_oid::kBpchar ? "bpchar[]" : names.TypeName(column.type()));
+  const std::size_t end = std::min(text.find('\'', 1), text.size() - 1);
+  if (end + 1 < text.size() && text.substr(end + 1) != cast) return std::nullopt;
+  const TextStyle style{.names = &names};
+  const auto value = FromText(column.type(), -1, text.substr(1, end - 1), style);
+  if (!value) return std::nullopt;
+  return fmt::format("'{}'{}", ToText(column.type(), *value, style), cast);
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ SELECT enumtypid::regtype::text, enumlabel, obj_description(enumtypid, 'pg_type'
     ORDER BY 1, enumsortorder;
 SELECT oid::regprocedure::text, pg_get_function_identity_arguments(oid), pg_get_function_result(oid),
        provolatile, proisstrict, pronargdefaults, proargnames, proargmodes, obj_description(oid, 'pg_proc')
-    FROM pg_proc WHERE pronamespace IN (SELECT oid FROM own) AND proname !~ '^uuid_' ORDER BY 1;
+    FROM pg_proc WHERE pronamespace IN (SELECT oid FROM own) AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e') ORDER BY 1;
 
 SELECT * FROM every_type ORDER BY b;
 SELECT count(*) FROM empty;
