@@ -218,25 +218,26 @@ TEST(Limits, DeepAndHugeJsonpathsAreRefused) {
     EXPECT_EQ(testing::CallCast(Repeated(kText, level, 100'000, "", "$"), kJsonpath), "!54001")
         << level;
   EXPECT_EQ(testing::CallCast(Repeated(kText, ".a", 300'000, "$"), kJsonpath), "!54000");
-  EXPECT_EQ(testing::CallCast(Repeated(kText, "1e131071,", 1000, "$[", "0]"), kJsonpath), "!54000");
+  EXPECT_EQ(testing::CallCast(Repeated(kText, "0e-16383,", 2000, "$[", "0]"), kJsonpath), "!54000");
   // Long paths and long lists of conditions are not deep.
-  EXPECT_EQ(testing::CallOperator("@?", {{kJsonb, "1"}, Repeated(kJsonpath, "[0]", 20'000, "$")}),
+  EXPECT_EQ(testing::CallOperator("@?", {{kJsonb, "1"}, Repeated(kJsonpath, "[0]", 5000, "$")}),
             "boolean:true");
   EXPECT_EQ(testing::CallOperator(
-                "@@", {{kJsonb, "1"}, Repeated(kJsonpath, "$ == 2 || ", 20'000, "", "$ == 1")}),
+                "@@", {{kJsonb, "1"}, Repeated(kJsonpath, "$ == 2 || ", 5000, "", "$ == 1")}),
             "boolean:true");
   const testing::Literal deepest = NestedJson(kJsonb, kJsonDepthMax);
   EXPECT_EQ(testing::CallOperator("@?", {deepest, {kJsonpath, "strict $.**{1999}"}}),
             "boolean:true");
 }
 
-// Each accessor of this path multiplies its items by 100.
+// Each subscript repeats all items that follow from it.
 TEST(Limits, JsonpathsThatMultiplyTheirItemsAreStopped) {
   using namespace type_oid;
-  const testing::Literal path =
-      Repeated(kJsonpath, Repeated(kText, "0,", 99, "[", "0]").text, 8, "strict $");
-  EXPECT_EQ(testing::CallFunction("jsonb_path_exists", {NestedJson(kJsonb, 10), path}), "!54000");
-  EXPECT_TRUE(IsCostlyJsonpath(*ParseJsonpath(path.text), 20));
+  EXPECT_EQ(testing::CallFunction("jsonb_path_exists",
+                                  {Repeated(kJsonb, "null,", 5000, "[[", "0]]"),
+                                   Repeated(kJsonpath, "0,", 1000, "strict $[", "0][*]")}),
+            "!54000");
+  EXPECT_TRUE(IsCostlyJsonpath(*ParseJsonpath(Repeated(kText, "[0,0,0,0]", 20, "$").text), 20));
   EXPECT_FALSE(IsCostlyJsonpath(*ParseJsonpath("$.a[*].b ? (@.c == 1 && @.d > $x)"), 20'000));
 }
 

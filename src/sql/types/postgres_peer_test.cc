@@ -442,6 +442,8 @@ bool IsMeant(const Question& question, const std::string& theirs) {
     return true;
   }
   if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
+  // A literal there is a bytea, as it was before there were bit strings.
+  if (question.about == "get_bit" && !about("::\"bit\"") && !about("::\"bytea\"")) return true;
   if (question.about == "pg_column_size") return true;  // Values are stored in another way.
   if (question.about == "right" && about("-2147483648")) return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.

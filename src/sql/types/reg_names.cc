@@ -4,6 +4,7 @@
 #include "sql/types/enums.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/function_versions.h"
+#include "sql/types/missing_types.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
 #include "sql/types/search/configuration.h"
@@ -111,7 +112,11 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
     if (!missing || style.names == nullptr) return function;
   }
   if (style.names != nullptr) {
-    return Then(style.names->Find(reg_type, name), [](Oid oid) { return Integer(oid); });
+    const SqlResult<Oid> found = style.names->Find(reg_type, name);
+    for (const MissingType& type : kMissingTypes) {
+      if (!found && reg_type == type_oid::kRegtype && type.name == name) return Integer(type.oid);
+    }
+    return Then(found, [](Oid oid) { return Integer(oid); });
   }
   if (IsSearchRegType(reg_type))
     return Then(FindBuiltInSearchObject(reg_type, name), [](Oid oid) { return Integer(oid); });
@@ -131,6 +136,9 @@ std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style)
   if (IsExtensionMember(oid) && style.names != nullptr) name = style.names->NameOf(reg_type, oid);
   if (!name.empty()) return name;
   if (reg_type == type_oid::kRegtype && FindType(oid) != nullptr) return FormatType(oid, -1);
+  for (const MissingType& type : kMissingTypes) {
+    if (reg_type == type_oid::kRegtype && type.oid == oid) return std::string(type.name);
+  }
   if (reg_type == type_oid::kRegproc) name = NameOfFunction(oid, false);
   if (reg_type == type_oid::kRegprocedure) name = NameOfFunction(oid, true);
   if (name.empty() && style.names != nullptr) name = style.names->NameOf(reg_type, oid);

@@ -265,13 +265,13 @@ struct JsonpathCost {
   void Add(JsonpathNode node, bool repeated) {
     using enum JsonpathKind;
     const JsonpathKind kind = node.kind();
-    int count = 0, literals = 0;
+    int count = 0, constants = 0;
     for (JsonpathNode operand = node.first(); operand; operand = operand.next()) {
       Add(operand, repeated || kind == kFilter || kind == kSubscripts);
       ++count;
-      literals += static_cast<int>(operand.kind() == kLiteral);
+      constants += static_cast<int>(operand.kind() == kLiteral || operand.kind() == kVariable);
     }
-    const bool compares_sequences = kind >= kEqual && kind <= kGreaterOrEqual && literals == 0;
+    const bool compares_sequences = kind >= kEqual && kind <= kGreaterOrEqual && constants == 0;
     const bool starts_again = repeated && kind == kPath && node.first().kind() != kCurrent;
     const bool descends_again = kind == kDescendants && std::exchange(descends, true);
     degree += static_cast<int>(compares_sequences || starts_again || descends_again);
