@@ -127,7 +127,7 @@ TEST_F(Collations, AreRefusedWhereTheyWouldBeIgnored) {
   for (const std::string_view statement :
        {"SELECT t FROM t ORDER BY t", "SELECT DISTINCT ROW(loose) FROM t",
         "SELECT a = b FROM t a, t b", "SELECT array_remove(ARRAY[loose], 'a') FROM t",
-        "SELECT bttextcmp(de, 'a') FROM t", "SELECT de COLLATE \"en_US.utf8\" FROM t",
+        "SELECT text_larger(de, 'a') FROM t", "SELECT de COLLATE \"en_US.utf8\" FROM t",
         "CREATE COLLATION c (locale = 'de_DE')",
         "WITH RECURSIVE r AS (SELECT loose FROM t UNION SELECT loose FROM r) TABLE r",
         "CREATE TABLE p (w text COLLATE ci UNIQUE) PARTITION BY LIST (w COLLATE \"C\")",

@@ -5,6 +5,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
+#include "sql/catalog/collations.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/types/collation/collated.h"
@@ -259,12 +260,17 @@ SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, Expr
   // A table's columns follow from its primary key.
   for (const Source& source : level_->sources) {
     const catalog::Index* const primary =
-        source.table == nullptr ? nullptr : source.table->primary();
+        source.table == nullptr ? nullptr : ImmediatePrimaryKey(*source.table);
     if (primary == nullptr) continue;
     const bool whole = std::ranges::all_of(primary->parts(), [&](const catalog::IndexPart& part) {
       const int place = source.places.first + static_cast<int>(part.column()) - 1;
       const auto key = std::ranges::find_if(groups.keys, [&](const ExprPtr& one) {
-        return one->kind == Kind::kSlot && one->place == Place{.depth = 0, .slot = place};
+        // Under another collation, a group may hold several rows of the table.
+        const bool is_own =
+            !IsSortKey(*one) || DerivationOf(*one->arguments[0]).oid == part.collation();
+        const Expr& value = *WithoutSortKey(one);
+        return is_own && value.kind == Kind::kSlot &&
+               value.place == Place{.depth = 0, .slot = place};
       });
       const auto at = static_cast<std::size_t>(key - groups.keys.begin());
       return key != groups.keys.end() &&

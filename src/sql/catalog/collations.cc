@@ -163,4 +163,11 @@ SqlStatus SetCollatorVersions(catalog::Index* index) {
   return {};
 }
 
+const catalog::Index* ImmediatePrimaryKey(const Table& table) {
+  for (const catalog::Index& index : table.stored.indexes()) {
+    if (index.primary() || (index.deferrable_primary() && !index.deferrable())) return &index;
+  }
+  return nullptr;
+}
+
 }  // namespace coterie::sql

@@ -57,5 +57,8 @@ SqlStatus CheckCollatorVersions(const Table& table, const catalog::Index& index)
 SqlStatus CheckCollatorVersions(const Table& table);
 /// Notes this node's versions, for an index that has no entries yet.
 SqlStatus SetCollatorVersions(catalog::Index* index);
+/// The primary key that is not deferrable, also if its collation has it stored like a unique index.
+/// Null: there is none.
+const catalog::Index* ImmediatePrimaryKey(const Table& table);
 
 }  // namespace coterie::sql
