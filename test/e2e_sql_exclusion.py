@@ -28,8 +28,8 @@ def racing_writers_never_overlap(demo):
                 text = f"INSERT INTO booking VALUES ({row[0]}, {row[1]}, {row[2]}, {minutes(row[1], row[2])})"
                 level = draw.choice((*LEVELS, None))
                 outcome = ask(connection, f"BEGIN ISOLATION LEVEL {level}; SELECT count(*) FROM other; {text}; COMMIT" if level else text)
-                allowed = ([], "23P01", "40001") if level == "SERIALIZABLE" else ([], "23P01")
-                claim(outcome in allowed, f"an insert at {level} commits or is refused", outcome)
+                # At any level, a change of leaders can lose a transaction's locks.
+                claim(outcome in ([], "23P01", "40001"), f"an insert at {level} commits or is refused", outcome)
                 if outcome == []:
                     committed.append(row)
                     continue
@@ -59,9 +59,9 @@ def large_and_prepared_writers_are_waited_for(demo):
         # So little memory makes the transaction flush its writes.
         expect(first, "BEGIN", "SET LOCAL work_mem = '64kB'",
                "INSERT INTO lone SELECT g, int4range(10 * g, 10 * g + 5) FROM generate_series(1, 1500) g")
-        expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "55P03"))
+        expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "55P03"), "RESET lock_timeout")
         expect(first, "COMMIT", "BEGIN", "INSERT INTO lone VALUES (-1, '[-20,-10)')", "PREPARE TRANSACTION 'booked'")
-        expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "23P01"), "RESET lock_timeout")
+        expect(second, ("INSERT INTO lone VALUES (0, '[12,13)')", "23P01"))
         with ThreadPoolExecutor(1) as pool:
             waiting = pool.submit(ask, second, "INSERT INTO lone VALUES (0, '[-100,-15)')")
             expect(first, "COMMIT PREPARED 'booked'")
