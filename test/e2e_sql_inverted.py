@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Inverted indexes on three nodes: rows with very many keys, and writers beside a rebuild."""
+"""Inverted indexes on three nodes: rows with very many keys, writers beside a rebuild, and keys whose entries span shards."""
 
 import threading
 
 import psycopg2
 
-from demo_cluster import claim, main, run, wait_for
+from demo_cluster import claim, does, main, run, wait_for
 from e2e_sql import SqlCluster
 
 
@@ -63,5 +63,22 @@ def writers_go_on_during_a_rebuild(demo):
     claim(rows(builder, "SELECT count(*) FROM pg_indexes WHERE tablename = 'note'") == [(2,)], "the copy is gone")
 
 
+def entries_of_a_key_span_shards(demo):
+    writer, reader = cursor_at(demo, "n2"), cursor_at(demo, "n3")
+    writer.execute("CREATE TABLE tagged (id int PRIMARY KEY, tags int[], n int); CREATE INDEX ON tagged USING gin (tags)")
+    writer.execute("CREATE INDEX ON tagged USING brin (n)")
+    writer.execute("INSERT INTO tagged SELECT g, ARRAY[0, 10 + g % 2, 20 + g % 7, 100 + g % 97], -g FROM generate_series(1, 2000) g")
+    does(demo, "shard", "limit", "postgres", "--split-bytes", "64KiB", "--merge", "no")
+    wait_for("the entries are in several shards", lambda: len(does(demo, "shard", "list", "postgres").splitlines()) >= 10)
+    does(demo, "shard", "limit", "postgres", "--split-bytes", "64MiB")  # for the tests that follow
+    for condition, holds in {"tags @> '{0}'": lambda n: True,
+                             "tags @> '{0, 11, 23}'": lambda n: n % 14 == 3,
+                             "tags @> '{0, 105}' OR tags @> '{10, 20}'": lambda n: n % 97 == 5 or n % 14 == 0,
+                             "tags && '{11, 20, 196}'": lambda n: n % 2 == 1 or n % 7 == 0 or n % 97 == 96,
+                             "n BETWEEN -1900 AND -100": lambda n: 100 <= n <= 1900}.items():
+        found = rows(reader, f"SELECT id FROM tagged WHERE {condition} ORDER BY id")
+        claim(found == [(n,) for n in range(1, 2001) if holds(n)], f"the rows with {condition}", len(found))
+
+
 if __name__ == "__main__":
-    main(a_row_has_100000_keys, writers_go_on_during_a_rebuild, cluster=SqlCluster())
+    main(entries_of_a_key_span_shards, a_row_has_100000_keys, writers_go_on_during_a_rebuild, cluster=SqlCluster())
