@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/parser.h"
@@ -61,7 +62,8 @@ std::string ViewRuleAction(const Table& view, SessionState& session) {
 }
 
 bool NeedsPrimaryKey(const Table& view, const Table& table, SessionState& session) {
-  if (table.primary() == nullptr || !view.stored.query().contains("GROUP BY")) return false;
+  if (ImmediatePrimaryKey(table) == nullptr || !view.stored.query().contains("GROUP BY"))
+    return false;
   const std::string text = ShownViewQuery(view, session);
   catalog::Relation keyless = table.stored;
   keyless.clear_indexes();
