@@ -68,8 +68,8 @@ SqlResult<std::vector<TablePtr>> ReindexedTables(Definer& definer, const PgQuery
       return out;
     }
     if (named == nullptr && definer.FindIndex(*s.relation).index != nullptr) {
-      return Refuse("42809", fmt::format("\"{}\" is not a table or materialized view",
-                                         s.relation->relname));
+      return Refuse("42809",
+                    fmt::format("\"{}\" is not a table or materialized view", s.relation->relname));
     }
     COT_ASSIGN(const TablePtr table, definer.Find(*s.relation, "rm"));
     COT_TRY(CheckOwner(definer.session(), *table));
