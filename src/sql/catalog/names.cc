@@ -15,6 +15,7 @@
 #include "sql/catalog/routines.h"
 #include "sql/catalog/search_objects.h"
 #include "sql/catalog/system_tables.h"
+#include "sql/catalog/triggers.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/types/arrays.h"
 #include "sql/types/enums.h"
@@ -252,6 +253,9 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
     return schema + Quoted(name.name) + (NamedTypeOf(object) != object ? "[]" : "");
   }
   if (reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure) {
+    for (const auto& [oid, name] : kBuiltInTriggers) {
+      if (oid == object) return std::string(name) + (reg_type == type_oid::kRegproc ? "" : "()");
+    }
     const FunctionPtr function = catalog_->FindFunction(object);
     if (function == nullptr) return NameOfListedFunction(object, reg_type != type_oid::kRegproc);
     if (!IsRoutine(*function)) return {};

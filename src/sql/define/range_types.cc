@@ -142,7 +142,8 @@ SqlStatus AddRangeConstructor(Definer& definer, const catalog::Object& type, std
   catalog::Function function;
   function.set_oid(definer.current().NewOid());
   function.set_name(type.name());
-  function.set_schema(type.schema());
+  // As in PostgreSQL, a multirange's constructors are in the range's schema.
+  function.set_schema(definer.current().FindObject(RangeOf(type.oid()))->schema());
   function.set_result(type.oid());
   function.set_language("internal");
   function.set_body(std::move(body));

@@ -255,6 +255,11 @@ SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const O
     return FunctionCall{
         .cast = true, .arguments = {arguments.begin(), arguments.end()}, .result = type};
   }
+  // PostgreSQL takes this literal for a bit string, but stored definitions mean a bytea.
+  if (name == "get_bit" && !arguments.empty() && arguments[0] == kUnknown) {
+    if (auto call = ResolveAsVersion10(candidates, candidates, arguments, names))
+      return std::move(*call);
+  }
   Select(candidates, arguments, names);
   if (candidates.size() == 1) return Complete(std::move(candidates[0]), arguments, names);
   if (auto call = ResolveAsVersion10(CandidatesOf(name, arguments.size(), gathered), candidates,

@@ -9,6 +9,6 @@ CREATE TYPE spans.words AS RANGE (subtype = text, collation = "C");
 COMMENT ON TYPE spans.timerange IS 'within a day';
 CREATE TABLE spans.visit (
     day date, hours spans.timerange DEFAULT spans.timerange('09:00', '10:00'), bands span_sets.bands, words spans.words[], free int4multirange,
-    CONSTRAINT one_visitor EXCLUDE USING gist (daterange(day, day, '[]') WITH =, hours WITH &&) WHERE (day > '2020-01-01') DEFERRABLE,
+    CONSTRAINT one_visitor EXCLUDE USING gist (daterange(day, NULL::date) WITH =, hours WITH &&) WHERE (words IS NOT NULL) DEFERRABLE,
     EXCLUDE (free WITH =) INCLUDE (day) WITH (fillfactor = 70));
 INSERT INTO spans.visit VALUES ('2024-01-01', DEFAULT, '{[low,high)}', ARRAY[spans.words('a b', NULL)], '{[1,2],[5,9)}');
