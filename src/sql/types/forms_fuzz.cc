@@ -29,7 +29,7 @@ void EvaluateFuzzedPath(std::string_view path) {
       R"({"a": [1, -2.5, "2020-01-02", {"b": null}], "b": true})";
   if (IsCostlyJsonpath(path, kDocument.size())) return;
   const CallContext context;
-  JsonpathEvaluator evaluator(path, kDocument, kDocument, true, context);
+  JsonpathEvaluator evaluator(path, kDocument, kDocument, true, true, context);
   JsonpathItems items;
   evaluator.Query(items);
 }

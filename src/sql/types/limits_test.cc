@@ -219,6 +219,8 @@ TEST(Limits, DeepAndHugeJsonpathsAreRefused) {
         << level;
   EXPECT_EQ(testing::CallCast(Repeated(kText, ".a", 300'000, "$"), kJsonpath), "!54000");
   EXPECT_EQ(testing::CallCast(Repeated(kText, "0e-16383,", 2000, "$[", "0]"), kJsonpath), "!54000");
+  EXPECT_EQ(testing::CallOperator("@?", {{kJsonb, "1"}, Repeated(kJsonpath, ".**", 5000, "$")}),
+            "!54001");
   // Long paths and long lists of conditions are not deep.
   EXPECT_EQ(testing::CallOperator("@?", {{kJsonb, "1"}, Repeated(kJsonpath, "[0]", 5000, "$")}),
             "boolean:true");

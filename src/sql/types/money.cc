@@ -48,10 +48,12 @@ __int128 TakeCents(TextCursor& in) {
     if (c != ',') add(c);
   }
   const bool has_point = in.Take('.');
+  const auto skip_commas = [&] { in.TakeWhile([](char c) { return c == ','; }); };
   for (int i = 0; i < 2; ++i) {
+    skip_commas();
     add(has_point && ascii::IsDigit(in.Peek()) ? in.TakeBytes(1)[0] : '0');
-    in.TakeWhile([](char c) { return c == ','; });
   }
+  skip_commas();
   const std::string_view rest = in.TakeDigits();
   return cents + (!rest.empty() && rest[0] >= '5' ? 1 : 0);
 }

@@ -444,6 +444,25 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
   // A literal there is a bytea, as it was before there were bit strings.
   if (question.about == "get_bit" && !about("::\"bit\"") && !about("::\"bytea\"")) return true;
+  // Only the sign of a three-way comparison is defined.
+  const auto sign = [](std::string_view answer) {
+    return answer.starts_with("integer:-")  ? "-"
+           : answer == "integer:0"          ? "0"
+           : answer.starts_with("integer:") ? "+"
+                                            : answer;
+  };
+  if (question.about.ends_with("cmp") && sign(question.ours) == sign(theirs)) return true;
+  // It cannot negate the least bigint.
+  if (theirs == "!22003" && question.ours.starts_with("inet:") && about("-9223372036854775808"))
+    return true;
+  // The catalog parses qualified names, and there is none here.
+  if (question.ours == "!42704" &&
+      (theirs == "!42602" || theirs == "!3F000" || theirs == "!42601" || theirs == "!0A000"))
+    return true;
+  // The literal of another type may have several faults.
+  if (question.about == "::" && question.ours.starts_with("!220") && theirs.starts_with("!22") &&
+      (about("::\"oid\"") || about("::\"time")))
+    return true;
   if (question.about == "pg_column_size") return true;  // Values are stored in another way.
   if (question.about == "right" && about("-2147483648")) return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
@@ -458,7 +477,8 @@ bool IsMeant(const Question& question, const std::string& theirs) {
       return question.expression.rfind(field) - question.expression.find(field) >= field.size();
     };
     // PostgreSQL compares a repeated field with the first value after it has scaled that.
-    if (question.about == "to_timestamp" && (twice("MS") || twice("YYY"))) return true;
+    if (question.about == "to_timestamp" && (twice("MS") || twice("YYY") || twice("FF2")))
+      return true;
     // It rejects some zones after a time that has a fraction and no colons.
     if (question.styled && about("'040506.5 ")) return true;
   }

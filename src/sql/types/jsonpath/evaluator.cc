@@ -37,7 +37,7 @@ bool IsPartOfJson(std::string_view part, std::string_view whole) {
 
 JsonpathEvaluator::JsonpathEvaluator(std::string_view path, std::string_view document,
                                      std::optional<std::string_view> variables, bool uses_time_zone,
-                                     const CallContext& context)
+                                     bool silent, const CallContext& context)
     : root_(JsonpathNode::RootOf(path)),
       lax_(!IsStrictJsonpath(path)),
       document_(document),
@@ -46,6 +46,7 @@ JsonpathEvaluator::JsonpathEvaluator(std::string_view path, std::string_view doc
       context_(context),
       current_{document},
       ignores_structure_(lax_),
+      suppresses_(silent),
       steps_max_(kJsonpathStepsMax + (kJsonpathStepsPerByte * document.size())) {}
 
 JsonpathFault JsonpathEvaluator::Suppressible(SqlError error) {
@@ -175,12 +176,22 @@ JsonpathFault JsonpathEvaluator::Variable(std::string_view name, Items& out) {
 }
 
 JsonpathFault JsonpathEvaluator::Path(JsonpathNode path, Items& out) {
-  Items items, next;
-  Fault first = Evaluate(path.first(), items);
+  Items items;
+  Fault earlier = Evaluate(path.first(), items);
+  Fault fault = Steps(path.first().next(), std::move(items), out);
+  return fault != nullptr ? std::move(fault) : std::move(earlier);
+}
+
+JsonpathFault JsonpathEvaluator::Steps(JsonpathNode step, Items items, Items& out) {
+  Items next;
+  Fault first;
   const bool ignored_before = ignores_structure_;
-  for (JsonpathNode step = path.first().next(); step && !items.empty(); step = step.next()) {
+  for (; step && !items.empty(); step = step.next()) {
+    const bool descends = step.kind() == JsonpathKind::kDescendants;
+    const bool takes_rest = descends && suppresses_ && step.next();
+    ignores_structure_ = ignores_structure_ || descends;
     for (const Item item : items) {
-      Fault fault = Access(step, item, lax_, next);
+      Fault fault = takes_rest ? DescendQuietly(step, item, out) : Access(step, item, lax_, next);
       if (fault == nullptr) continue;
       // These items all come before the fault of an earlier step.
       first = std::move(fault);
@@ -188,11 +199,29 @@ JsonpathFault JsonpathEvaluator::Path(JsonpathNode path, Items& out) {
     }
     items.swap(next);
     next.clear();
-    ignores_structure_ = ignores_structure_ || step.kind() == JsonpathKind::kDescendants;
   }
   ignores_structure_ = ignored_before;
   out.insert(out.end(), items.begin(), items.end());
   return first;
+}
+
+/// Where errors are suppressed, PostgreSQL forgets one that the accessors after .** have on the
+/// container itself, and goes on with its contents.
+JsonpathFault JsonpathEvaluator::DescendQuietly(JsonpathNode step, Item item, Items& out) {
+  if (descents_ >= kJsonpathDepthMax)
+    return Fatal({.state = state::kTooDeep, .message = "stack depth limit exceeded"});
+  Items items;
+  if (Fault fault = Access(step, item, lax_, items)) return fault;
+  ++descents_;
+  Fault fault;
+  if (!items.empty() && items[0].json.data() == item.json.data() &&
+      (item.kind() == '[' || item.kind() == '{')) {
+    items.erase(items.begin());
+    fault = Steps(step.next(), {item}, out);
+  }
+  if (fault == nullptr || fault->suppressible) fault = Steps(step.next(), std::move(items), out);
+  --descents_;
+  return fault != nullptr ? std::move(fault) : CheckLimits(out);
 }
 
 JsonpathFault JsonpathEvaluator::Access(JsonpathNode step, Item item, bool unwraps, Items& out) {

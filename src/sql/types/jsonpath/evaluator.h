@@ -48,7 +48,7 @@ class JsonpathEvaluator {
  public:
   /// `variables`: a jsonb object; nullopt: every variable is null. All arguments outlive this.
   JsonpathEvaluator(std::string_view path, std::string_view document,
-                    std::optional<std::string_view> variables, bool uses_time_zone,
+                    std::optional<std::string_view> variables, bool uses_time_zone, bool silent,
                     const CallContext& context);
 
   /// Errors: those of SQL/JSON (2203x) and of arithmetic; 42704; 0A000; 54000, too much work.
@@ -86,6 +86,9 @@ class JsonpathEvaluator {
   Fault EvaluateUnwrapped(JsonpathNode node, Items& out);
   Fault Variable(std::string_view name, Items& out);
   Fault Path(JsonpathNode path, Items& out);
+  /// Applies `step` and the accessors after it.
+  Fault Steps(JsonpathNode step, Items items, Items& out);
+  Fault DescendQuietly(JsonpathNode step, Item item, Items& out);
   Fault Access(JsonpathNode step, Item item, bool unwraps, Items& out);
   Fault Key(std::string_view key, Item item, Items& out);
   Fault Subscripts(JsonpathNode step, Item item, Items& out);
@@ -127,6 +130,8 @@ class JsonpathEvaluator {
   Item current_;
   std::int64_t last_ = -1;  ///< of the innermost array with subscripts
   bool ignores_structure_;
+  bool suppresses_;  ///< the caller is silent, or a predicate is being tested
+  int descents_ = 0;
   const std::size_t steps_max_;
   std::size_t steps_ = 0;
 

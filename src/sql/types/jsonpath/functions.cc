@@ -30,7 +30,7 @@ class JsonpathCall {
         silent_(caller == JsonpathCaller::kOperator || (a.size() > 3 && a[3].boolean())),
         evaluator_(a[1].text(), a[0].text(),
                    caller == JsonpathCaller::kOperator ? std::nullopt : std::optional(variables_),
-                   caller == JsonpathCaller::kFunctionWithZone, context) {}
+                   caller == JsonpathCaller::kFunctionWithZone, silent_, context) {}
 
   SqlResult<Datum> Exists() {
     COT_TRY(CheckVariables());

@@ -1,5 +1,6 @@
 // The predicates of jsonpath, which are true, false or unknown.
 #include <algorithm>
+#include <utility>
 
 #include "sql/types/jsonpath/evaluator.h"
 
@@ -51,6 +52,7 @@ JsonpathFault JsonpathEvaluator::Test(JsonpathNode predicate, Truth& out) {
     return nullptr;
   }
   Fault fault;
+  const bool suppressed_before = std::exchange(suppresses_, true);
   if (kind == kExists) {
     bool exists = false;
     fault = Exists(predicate.first(), exists);
@@ -58,6 +60,7 @@ JsonpathFault JsonpathEvaluator::Test(JsonpathNode predicate, Truth& out) {
   } else {
     fault = TestPairs(predicate, out);
   }
+  suppresses_ = suppressed_before;
   if (fault == nullptr || !fault->suppressible) return fault;
   out = Truth::kUnknown;
   return nullptr;
