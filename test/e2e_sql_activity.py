@@ -4,7 +4,6 @@
 import contextlib
 import socket
 import struct
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
@@ -85,70 +84,81 @@ def waits_name_their_blockers(demo):
             claim(metric(demo, "n3", "coterie_sql_lock_waits") == 1, "the wait is in the metrics")
             expect(holder, "COMMIT")
             claim(isinstance(waiting.result(), list), "the waiter goes on", waiting.result())
-        expect(observer, ("SELECT count(*) FROM pg_locks WHERE pid <> pg_backend_pid()", [(0,)]))
+        expect(holder, "BEGIN; SELECT FROM account FOR UPDATE")
+        expect(waiter, "BEGIN; INSERT INTO account VALUES (2, 0)")
+        waiting = pool.submit(ask, holder, "INSERT INTO account VALUES (2, 0)")
+        wait_for_event(observer, holder, "transactionid")
+        outcomes = [ask(waiter, "DELETE FROM account WHERE id = 1"), waiting.result()]
+        claim(outcomes.count("40001") == 1, "a deadlock aborts one of them", outcomes)
+        for one in (holder, waiter):
+            expect(one, "ROLLBACK")
+        expect(observer, ("SELECT count(*) FROM pg_locks WHERE pid <> pg_backend_pid()", [(0,)]),
+               ("SELECT deadlocks FROM pg_stat_database WHERE datname = 'postgres'", [(1,)]))
 
 
-class StalledInput:
-    """COPY data that stops after a number of rows, until the event `resume` is set."""
+class RawClient:
+    """For what a driver hides: the key of a cancel request, the last error, and a COPY that stops halfway."""
 
-    def __init__(self, rows, resume):
-        self.parts, self.resume = [b"".join(b"%d\t0\n" % n for n in rows)], resume
+    def __init__(self, demo, node):
+        self.socket = socket.create_connection((demo.nodes[node]["address"], 5432), timeout=120)
+        self.stream = self.socket.makefile("rb")
+        self.socket.sendall(struct.pack("!ii", 23, 3 << 16) + b"user\0postgres\0\0")
+        self.process, self.key = struct.unpack("!iI", self.receive(b"Z")[b"K"])
 
-    def read(self, _):
-        if self.parts:
-            return self.parts.pop()
-        self.resume.wait()
-        return b""
+    def close(self):
+        self.stream.close()
+        self.socket.close()
+
+    def send(self, text, copied=b""):
+        for kind, body in ((b"Q", text.encode() + b"\0"), (b"d", copied)):
+            self.socket.sendall(kind + struct.pack("!i", 4 + len(body)) + body if body else b"")
+
+    def receive(self, last):
+        messages = {}
+        while last not in messages:
+            kind, length = struct.unpack("!ci", self.stream.read(5))
+            messages[kind] = self.stream.read(length - 4)
+        return messages
 
 
-def terminated_sessions_roll_back(demo):
-    with sessions(demo, "n1", "n2", "n3", "n2") as (pool, observer, idle, running, copying):
-        expect(observer, "CREATE TABLE doomed (id int PRIMARY KEY, total int)", "SELECT pg_stat_reset()")
-        expect(idle, "BEGIN; INSERT INTO doomed VALUES (0, 0); SELECT pg_advisory_lock(1)")
-        asleep = pool.submit(ask, running, SLEEP)
-        resume = threading.Event()
-        copied = pool.submit(copying.cursor().copy_expert, "COPY doomed FROM STDIN", StalledInput(range(1, 3001), resume))
-        try:
-            wait_for_event(observer, running, "PgSleep")
-            wait_until(observer, "SELECT relid::regclass::text, command, tuples_processed >= 2000 FROM pg_stat_progress_copy",
-                       [("doomed", "COPY FROM", True)])
-            for one in (idle, running, copying):
-                expect(observer, (f"SELECT pg_terminate_backend({one.info.backend_pid}, 60000)", [(True,)]))
-        finally:
-            resume.set()
-        claim(asleep.result() == ask(idle, "COMMIT") == "closed" and copied.exception(), "their connections have ended")
-        expect(observer, "SELECT pg_advisory_xact_lock(1)", ("TABLE doomed", []),
-               ("SELECT sessions_killed FROM pg_stat_database WHERE datname = current_database()", [(3,)]),
+def ended_sessions_roll_back(demo):
+    with session(demo) as observer:
+        expect(observer, "CREATE TABLE doomed (id int PRIMARY KEY)", "SELECT pg_stat_reset()")
+        rows = b"".join(b"%d\n" % n for n in range(2500))
+        copying = "pg_stat_progress_copy WHERE relid = 'doomed'::regclass AND command = 'COPY FROM' AND tuples_processed >= 2000"
+        for node, text, copied, shown, terminates in (
+                ("n2", "BEGIN; INSERT INTO doomed VALUES (0); SELECT pg_advisory_lock(1)", b"",
+                 "pg_stat_activity WHERE state = 'idle in transaction'", True),
+                ("n3", f"INSERT INTO doomed VALUES (0); {SLEEP}", b"", "pg_stat_activity WHERE wait_event = 'PgSleep'", True),
+                ("n2", "COPY doomed FROM STDIN", rows, copying, True), ("n3", "COPY doomed FROM STDIN", rows, copying, False)):
+            with contextlib.closing(RawClient(demo, node)) as client:
+                client.send(text, copied)
+                wait_until(observer, f"SELECT pid FROM {shown}", [(client.process,)])
+                if terminates:
+                    expect(observer, (f"SELECT pg_terminate_backend({client.process}, 60000)", [(True,)]))
+                    claim(b"SFATAL\0VFATAL\0C57P01" in client.receive(b"E")[b"E"], "the client is told why")
+            wait_until(observer, f"SELECT state FROM pg_stat_activity WHERE pid = {client.process}", [])
+            expect(observer, "SELECT pg_advisory_xact_lock(1)", ("TABLE doomed", []))
+        expect(observer, ("SELECT sessions_killed, sessions_abandoned FROM pg_stat_database WHERE datname = 'postgres'", [(3, 1)]),
                ("SELECT pg_terminate_backend(pg_backend_pid())", "closed"))
 
 
 def cancel_requests_reach_any_node(demo):
-    def receive(stream, last):
-        messages = {}
-        while last not in messages:
-            kind, length = struct.unpack("!ci", stream.read(5))
-            messages[kind] = stream.read(length - 4)
-        return messages
-
     def cancel(node, process, key):
-        with socket.create_connection((demo.nodes[node]["address"], 5432), timeout=60) as request:
+        with socket.create_connection((demo.nodes[node]["address"], 5432), timeout=120) as request:
             request.sendall(struct.pack("!iiiI", 16, 80877102, process, key))
             claim(request.recv(1) == b"", "the request gets no answer")
 
-    with session(demo) as observer, socket.create_connection((demo.nodes["n2"]["address"], 5432), timeout=60) as client:
-        stream = client.makefile("rb")
-        client.sendall(struct.pack("!ii", 23, 3 << 16) + b"user\0postgres\0\0")
-        process, key = struct.unpack("!iI", receive(stream, b"Z")[b"K"])
-        state = f"SELECT wait_event FROM pg_stat_activity WHERE pid = {process}"
+    with session(demo) as observer, contextlib.closing(RawClient(demo, "n2")) as client:
         for node in ("n1", "n2", "n2", "n3"):
-            client.sendall(b"Q" + struct.pack("!i", 5 + len(SLEEP)) + SLEEP.encode() + b"\0")
-            wait_until(observer, state, [("PgSleep",)])
+            client.send(SLEEP)
+            wait_until(observer, f"SELECT wait_event FROM pg_stat_activity WHERE pid = {client.process}", [("PgSleep",)])
             signals = metric(demo, "n2", "coterie_sql_signals_total")
-            cancel(node, process, key ^ 1)
-            cancel(node, -process, key)
+            cancel(node, client.process, client.key ^ 1)
+            cancel(node, -client.process, client.key)
             claim(metric(demo, "n2", "coterie_sql_signals_total") == signals, "a wrong key has no effect")
-            cancel(node, process, key)
-            claim(b"C57014" in receive(stream, b"Z")[b"E"], f"a request to {node} cancels the statement")
+            cancel(node, client.process, client.key)
+            claim(b"C57014" in client.receive(b"Z")[b"E"], f"a request to {node} cancels the statement")
 
 
 def counters_are_summed_over_the_nodes(demo):
@@ -278,6 +288,6 @@ def users_see_and_stop_only_their_own(demo):
 
 
 if __name__ == "__main__":
-    main(sessions_of_all_nodes_are_listed, waits_name_their_blockers, terminated_sessions_roll_back, cancel_requests_reach_any_node,
+    main(sessions_of_all_nodes_are_listed, waits_name_their_blockers, ended_sessions_roll_back, cancel_requests_reach_any_node,
          counters_are_summed_over_the_nodes, sizes_and_progress, transaction_ids_order_an_outbox, a_silent_node_is_reported,
          users_see_and_stop_only_their_own, cluster=SqlCluster())

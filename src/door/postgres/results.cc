@@ -12,6 +12,7 @@
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
 #include "sql/state/node_memory.h"
+#include "sql/types/encodings/encoding.h"
 
 namespace coterie::door::postgres {
 
@@ -96,7 +97,9 @@ Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
     if (limit > 0 && sent == limit) co_return Ran::kSuspended;
     if (open->ended) break;
     const bool taken = co_await GiveWay();
-    if (!taken) co_return Ran::kFailed;
+    if (taken) continue;
+    session_->Fail();
+    co_return Ran::kFailed;
   }
   // Rows of this turn alone are counted.
   const bool counts =
@@ -137,7 +140,9 @@ Task<bool> Connection::CopyOut(OpenPortal* open) {
       break;
     }
     const bool taken = co_await GiveWay();
-    if (!taken) co_return false;
+    if (taken) continue;
+    session_->Fail();
+    co_return false;
   }
   writer.End(wire_.out().bytes());
   AppendMessage(wire_.out().bytes(), 'c');
