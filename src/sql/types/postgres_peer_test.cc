@@ -452,6 +452,9 @@ bool IsMeant(const Question& question, const std::string& theirs) {
                                             : answer;
   };
   if (question.about.ends_with("cmp") && sign(question.ours) == sign(theirs)) return true;
+  // Its division traps, and it takes the separator of a macaddr for a sign.
+  if (question.ours == "!22003" && theirs == "!22P01") return true;
+  if (question.about == "macaddr" && question.ours == "!22P02" && theirs == "!22003") return true;
   // It cannot negate the least bigint.
   if (theirs == "!22003" && question.ours.starts_with("inet:") && about("-9223372036854775808"))
     return true;
@@ -493,16 +496,16 @@ bool IsMeant(const Question& question, const std::string& theirs) {
 TEST(PostgresPeer, AnswersAreTheSame) {
   const char* const more = std::getenv("COTERIE_PEER_ROUNDS");
   const int rounds = more != nullptr ? std::atoi(more) : 1;
-  Random random(static_cast<std::uint64_t>(rounds));  // More rounds ask other questions.
+  const std::pair<void (*)(Random&, int, std::vector<Question>&), int> askers[] = {
+      {AskFunctions, 6},        {AskOperators, 8},         {AskCasts, 2},
+      {AskTimeLiterals, 300},   {AskStructuredCalls, 150}, {AskExtensionFunctions, 6},
+      {AskScalarLiterals, 150}, {AskJsonpaths, 1200}};
   std::vector<Question> questions;
-  AskFunctions(random, 6 * rounds, questions);
-  AskOperators(random, 8 * rounds, questions);
-  AskCasts(random, 2 * rounds, questions);
-  AskTimeLiterals(random, 300 * rounds, questions);
-  AskStructuredCalls(random, 150 * rounds, questions);
-  AskExtensionFunctions(random, 6 * rounds, questions);
-  AskScalarLiterals(random, 150 * rounds, questions);
-  AskJsonpaths(random, 1200 * rounds, questions);
+  for (const auto& [ask, count] : askers) {
+    // More rounds ask other questions. A new function does not change those of the other kinds.
+    Random random(static_cast<std::uint64_t>(rounds));
+    ask(random, count * rounds, questions);
+  }
   const auto answers = AskPostgres(questions);
   ASSERT_EQ(answers.size(), questions.size());
   std::map<std::string_view, int> shown;
