@@ -109,10 +109,21 @@ TEST(Extensions, ServeInlineViews) {
 TEST(Extensions, BoundPasswordHashes) {
   testing::Bed db;
   db.Ask("CREATE EXTENSION pgcrypto");
-  constexpr std::string_view kHash = "SELECT length(crypt('a', '$2a$04$abcdefghijklmnopqrstuv'))";
-  EXPECT_EQ(db.Line(kHash), "60");
-  db.session().Cancel();
-  EXPECT_EQ(db.Ask(kHash).state, "57014");
+  ASSERT_EQ(db.Ask("CREATE DOMAIN d AS text CHECK (crypt(VALUE, 'xy') <> '');"
+                   "CREATE TABLE t (p text PRIMARY KEY); CREATE TABLE indexed (p text);"
+                   "CREATE INDEX ON indexed (crypt(p, 'xy'))")
+                .error,
+            "");
+  for (const char* const statement :
+       {"SELECT crypt('a', 'xy')", "SELECT 'a'::d", "SELECT * FROM t WHERE p = crypt('a', 'xy')",
+        "INSERT INTO indexed VALUES ('a')"}) {
+    EXPECT_EQ(db.Ask(statement).error, "") << statement;
+    db.session().Cancel();
+    EXPECT_EQ(db.Ask(statement).state, "57014") << statement;
+  }
+  EXPECT_EQ(
+      db.Ask("CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT p, crypt(p, 'xy') FROM t").state,
+      "0A000");
   EXPECT_EQ(db.Ask("SELECT crypt('a', gen_salt('bf', 17))").state, "54000");
   EXPECT_EQ(db.Ask("SELECT crypt(repeat('a', 512), gen_salt('md5'))").state, "54000");
   EXPECT_EQ(db.Ask("SELECT pgp_sym_encrypt('a', 'b')").state, "0A000");

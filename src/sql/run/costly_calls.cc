@@ -115,6 +115,16 @@ SqlResult<Datum> Apply(const Expr& e, std::span<const Datum> arguments,
   return function.call(gathered, e.call.arguments, context);
 }
 
+bool IsSlowCall(const Expr& e) {
+  return e.kind == Expr::Kind::kCall && e.call.function != nullptr &&
+         e.call.function->oid == kCryptFunction;
+}
+
+bool HasSlowCall(const Expr& e) {
+  return IsSlowCall(e) ||
+         std::ranges::any_of(e.arguments, [](const ExprPtr& one) { return HasSlowCall(*one); });
+}
+
 bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
   std::size_t total = 0, largest = 0, second = 0;
   for (const Datum& argument : arguments) {
@@ -126,7 +136,7 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
   if (e.kind == Expr::Kind::kCast) return total >= kCostlyValueBytes.value();
   const Function& function = *e.call.function;
   if (function.volatility == 'v') return false;
-  if (function.oid == kCryptFunction) return true;
+  if (IsSlowCall(e)) return true;
   if (function.arguments.size() > 1 && function.arguments[1] == type_oid::kJsonpath &&
       arguments[1].is_text() && IsCostlyJsonpath(arguments[1].text(), total)) {
     return true;
