@@ -15,7 +15,7 @@ constexpr std::size_t kTidBytes = 6;
 /// False: `text` is no number from `least` to `most`.
 bool AppendTidPart(std::string_view text, std::int64_t least, std::int64_t most, int bytes,
                    std::string& out) {
-  text = Trimmed(text);
+  while (text.starts_with(' ')) text.remove_prefix(1);
   std::int64_t number = 0;
   const char* const end = text.data() + text.size();
   const auto read = std::from_chars(text.data(), end, number);
