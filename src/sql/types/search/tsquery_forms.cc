@@ -218,6 +218,8 @@ COT_SQL_TYPE(kTsqueryMethods, "tsquery"){.from_text = fts::QueryOfText,
                                          .from_sort_key = fts::QueryOfSortKey,
                                          .is_exact_in_key = fts::IsQueryExactInKey};
 
+COT_SQL(TsqueryInput, "tsqueryin") { return FromText(type_oid::kTsquery, -1, a[0].text(), {}); }
+COT_SQL(TsqueryOutput, "tsqueryout") { return Datum(ToText(type_oid::kTsquery, a[0], {})); }
 COT_SQL(TsquerySend, "tsquerysend") { return Datum(fts::BinaryOfQuery(0, a[0].text())); }
 
 }  // namespace functions

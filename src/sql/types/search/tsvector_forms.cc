@@ -157,6 +157,8 @@ COT_SQL_TYPE(kTsvectorMethods, "tsvector"){.from_text = fts::VectorOfText,
                                            .sort_key = fts::SortKeyOfVector,
                                            .from_sort_key = fts::VectorOfSortKey};
 
+COT_SQL(TsvectorInput, "tsvectorin") { return FromText(type_oid::kTsvector, -1, a[0].text(), {}); }
+COT_SQL(TsvectorOutput, "tsvectorout") { return Datum(ToText(type_oid::kTsvector, a[0], {})); }
 COT_SQL(TsvectorSend, "tsvectorsend") { return Datum(fts::BinaryOfVector(0, a[0].text())); }
 
 }  // namespace functions
