@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/object_descriptions.h"
@@ -68,8 +69,10 @@ class Losses {
   bool HasLostPrimaryKey(Oid table) const {
     const TablePtr was = before_.Find(table);
     const TablePtr is = now_.Find(table);
-    return was != nullptr && is != nullptr && was->primary() != nullptr &&
-           (is->primary() == nullptr || is->primary()->oid() != was->primary()->oid());
+    if (was == nullptr || is == nullptr) return false;
+    const catalog::Index* const old_key = ImmediatePrimaryKey(*was);
+    const catalog::Index* const key = ImmediatePrimaryKey(*is);
+    return old_key != nullptr && (key == nullptr || key->oid() != old_key->oid());
   }
 
  private:

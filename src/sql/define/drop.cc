@@ -199,6 +199,8 @@ SqlStatus Definer::DropMember(Oid oid, bool cascade) {
   if (catalog_->tables().contains(oid)) return DropRelation(oid, cascade);
   if (const catalog::Extension* const extension = catalog_->extensions().Get(oid))
     return DropExtension(std::string(extension->name()), false);
+  // A range cannot stay without its multirange, which may be in another schema.
+  if (IsUserMultirange(oid)) COT_TRY(DropMember(RangeOf(oid), cascade));
   return HasObject(*catalog_, oid) ? Forget(oid) : SqlStatus();
 }
 

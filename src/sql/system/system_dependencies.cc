@@ -3,6 +3,7 @@
 #include <set>
 #include <vector>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/dependencies.h"
 #include "sql/catalog/extension_members.h"
@@ -244,7 +245,7 @@ class DependencyRows {
     for (const catalog::Bindings::Name& name : bound.names()) {
       const TablePtr table = catalog_.Find(name.oid());
       if (table != nullptr && NeedsPrimaryKey(view, *table, session_))
-        Add(rule, {kPgConstraint, table->primary()->constraint_oid()});
+        Add(rule, {kPgConstraint, ImmediatePrimaryKey(*table)->constraint_oid()});
     }
   }
 
