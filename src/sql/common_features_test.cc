@@ -85,6 +85,8 @@ TEST(StoredQueries, NewSystemNamesCaptureNothing) {
   EXPECT_EQ(db.Line("INSERT INTO pg_timezone_names VALUES (7) RETURNING own"), "7");
   EXPECT_EQ(db.Line("SELECT numeric_precision, udt_name, last FROM v"), "32,int4,last");
   EXPECT_EQ(db.Ask("TABLE v").columns.size(), 25U);
+  EXPECT_EQ(db.Ask("CREATE VIEW w AS TABLE information_schema.columns; TABLE w").columns.size(),
+            44U);
 }
 
 // Claim: CREATE TABLE AS takes the parameters of the extended protocol.

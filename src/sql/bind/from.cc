@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "sql/bind/binder.h"
 #include "sql/bind/collations.h"
 #include "sql/bind/index_entry.h"
@@ -50,7 +51,13 @@ std::vector<std::string> CommonColumnNames(std::span<const VisibleColumn> visibl
   return names;
 }
 
-/// Has `*` leave out the columns that version 10 lacks, of the view that was entered last.
+bool MayExpandSystemColumns(const Table& view) {
+  const std::string& text = view.stored.query();
+  return text.contains('*') &&
+         (text.contains("information_schema") || text.contains("pg_statio_all_tables"));
+}
+
+/// Has `*` leave out the columns that version 10 lacks, of the relation that was entered last.
 void SkipLaterColumns(const Table& view, QueryLevel* level) {
   std::vector<VisibleColumn>& columns = level->sources.back().columns;
   const std::span visible = std::span(level->visible).last(columns.size());
@@ -222,10 +229,9 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   }
   if (table->kind() == 'c')
     return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
-  // A stored `*` is expanded at each use, and must not get the columns of a later release.
-  const bool skips_later_columns = table->oid() < kFirstUserOid && !is_transition &&
-                                   view_schema_ != kInformationSchema &&
-                                   (session_.scoped_names != nullptr || view_schema_ != 0);
+  const bool skips_later_columns =
+      table->oid() < kFirstUserOid && !is_transition && view_schema_ != kInformationSchema &&
+      (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins));
   if (table->kind() == 'v') {
     COT_ASSIGN(Query view, BindView(*table));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
@@ -295,14 +301,26 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   if (depth_ >= kViewsMax) return Refuse("54001", "views are nested too deep");
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
   const BindingScope scope(session_, BindingsOf(view.stored));
-  Binder inner(session_, view.stored.query(), {});
-  inner.EnterView(view, *this);
-  inner.inlining_ = inlining_;
-  inner.inlined_ = inlined_;
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
-  COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));
-  AddNeeds(inner);
+  const auto bind = [&](bool as_version_10) {
+    Binder inner(session_, view.stored.query(), {});
+    inner.EnterView(view, *this);
+    inner.inlining_ = inlining_;
+    inner.inlined_ = inlined_;
+    inner.SetCommonTypes(!as_version_10);
+    SqlResult<Query> out = inner.BindStatement(parsed.statement);
+    if (out) AddNeeds(inner);
+    return out;
+  };
+  const bool of_user = view.oid() >= kFirstUserOid;
+  SqlResult<Query> bound = bind(of_user && !common_types_);
+  // `*` is expanded at each use, and some system relations had fewer columns in version 10.
+  if (of_user && common_types_ && MayExpandSystemColumns(view) &&
+      (!bound || std::cmp_greater(bound->columns.size(), view.stored.columns_size()))) {
+    if (SqlResult<Query> older = bind(true)) bound = std::move(older);
+  }
+  COT_ASSIGN(Query query, std::move(bound));
   if (std::cmp_less(query.columns.size(), view.stored.columns_size())) {
     return Refuse("42P16",
                   fmt::format("along this search_path, view \"{}\" lacks columns", view.name()));
