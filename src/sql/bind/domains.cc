@@ -10,6 +10,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
+#include "sql/run/costly_calls.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/names.h"
 
@@ -36,7 +37,8 @@ ExprPtr Relabeled(ExprPtr value, Oid type) {
 }
 
 bool MustWait(const TypeChecks::Constraint& constraint) {
-  return HasRoutineCall(*constraint.holds[0]) || IsVolatile(*constraint.holds[0]);
+  const Expr& holds = *constraint.holds[0];
+  return HasRoutineCall(holds) || IsVolatile(holds) || HasSlowCall(holds);
 }
 
 }  // namespace

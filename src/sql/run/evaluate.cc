@@ -45,7 +45,8 @@ Datum Take(SqlResult<Datum> result, Execution& x) {
 /// A function or a cast, which Compute runs off the reactor if it may take long.
 Datum ApplyOrAsk(const Expr& e, std::span<const Datum> arguments, const Frame& frame,
                  Execution& x) {
-  if (!x.may_pause() || !IsCostly(e, arguments)) return Take(Apply(e, arguments, x.call), x);
+  const bool leaves = x.may_pause() ? IsCostly(e, arguments) : x.yields && IsSlowCall(e);
+  if (!leaves) return Take(Apply(e, arguments, x.call), x);
   x.Ask(e, frame, Row(arguments.begin(), arguments.end()));
   return {};
 }

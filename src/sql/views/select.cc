@@ -12,6 +12,7 @@
 #include "sql/logical/properties.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/run/costly_calls.h"
 #include "sql/types/collation/builtin.h"
 #include "sql/types/type.h"
 
@@ -84,6 +85,7 @@ SqlStatus CheckSteady(const Expr& e) {
   if (e.collation.strength == Derivation::Strength::kLocale)
     return Cannot("order, equality or letter case by an ICU collation");
   if (e.kind == Kind::kSession) return Cannot(fmt::format("{}()", e.session->name));
+  if (IsSlowCall(e)) return Cannot(fmt::format("{}()", e.call.function->name));
   const Function* const function = e.call.function;
   const bool called = function != nullptr &&
                       (e.kind == Kind::kCall || e.kind == Kind::kAny || e.kind == Kind::kAll);
