@@ -24,6 +24,15 @@ constexpr std::size_t kRowFieldsMax = 1664;
 /// Unlike a domain over an array, an int2vector or an oidvector, it has no array type of its own.
 bool IsTrueArray(Oid type) { return CategoryOf(type) == 'A' && ArrayTypeOf(type) == 0; }
 
+/// No cast leads from an array to an oidvector or an int2vector, but one does from this text. A
+/// NULL element makes it invalid.
+ExprPtr VectorTextOf(ExprPtr array) {
+  constexpr Oid kArrayToString = 384;
+  return InternalCall(*FindFunction(kArrayToString), type_oid::kText,
+                      {std::move(array), Expr::Constant(type_oid::kText, Datum::Text(" ")),
+                       Expr::Constant(type_oid::kText, Datum::Text("NULL"))});
+}
+
 }  // namespace
 
 SqlResult<std::vector<ExprPtr>> Binder::BindAll(Nodes nodes) {
@@ -277,6 +286,10 @@ SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
   const bool of_array = cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && CategoryOf(base) == 'A';
   COT_ASSIGN(ExprPtr value,
              of_array ? BindArray(*cast.arg->a_array_expr, ElementOf(base)) : Bind(cast.arg));
+  if (of_array && !IsTrueArray(base)) {
+    COT_TRY(RoutineBinder(*this).CheckStorable("a cast of ARRAY to a vector"));
+    value = VectorTextOf(std::move(value));
+  }
   if (to.type == type_oid::kRecord && IsComposite(value->type)) return value;
   const int location = cast.location >= 0 ? cast.location : value->location;
   SqlResult<ExprPtr> done = Coerce(std::move(value), to.type, to.modifier, CastContext::kExplicit);
