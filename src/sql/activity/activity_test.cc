@@ -130,6 +130,7 @@ std::string RowsCommittedLate() {
   db.sim().RunFor(70s);
   db.ranges().down = false;
   const auto reader = db.Connect();
+  db.Ask(*reader, "BEGIN ISOLATION LEVEL READ COMMITTED");
   const std::string xmin = db.Line(*reader, "SELECT txid_snapshot_xmin(txid_current_snapshot())");
   db.Ask("COMMIT");
   return db.Line(*reader, fmt::format("SELECT count(*) FROM t WHERE id < {}", xmin));

@@ -139,6 +139,17 @@ CommandTask RunExecute(SqlSession* session, StatementPtr statement) {
   co_return co_await RunWhole(&session->state(), &portal, inner.get());
 }
 
+SqlResult<ExprPtr> BindExecuteArgument(Binder& binder, const PgQuery__ExecuteStmt& execute,
+                                       std::size_t index, Oid type) {
+  SqlResult<ExprPtr> coerced = binder.BindAlone(execute.params[index], type);
+  if (coerced || coerced.error().state != "42846") return coerced;
+  // If the argument binds by itself, the missing cast is the one to the parameter's type.
+  COT_ASSIGN(const ExprPtr plain, binder.BindAlone(execute.params[index], 0));
+  return Refuse("42804",
+                fmt::format("parameter ${} of type {} cannot be coerced to the expected type {}",
+                            index + 1, FormatType(plain->type, -1), FormatType(type, -1)));
+}
+
 SqlResult<CommandAnswer> RunDeallocate(SqlSession& session, std::string_view name) {
   if (name.empty()) {
     session.prepared.clear();
@@ -281,7 +292,7 @@ Task<SqlResult<Row>> ArgumentsOfExecute(SqlSession* session, StatementPtr statem
   Binder binder(state, statement->text, {});
   std::vector<ExprPtr> values;
   for (std::size_t i = 0; i < s.n_params; ++i) {
-    COT_CO_ASSIGN(ExprPtr value, binder.BindAlone(s.params[i], inner->parameters[i]));
+    COT_CO_ASSIGN(ExprPtr value, BindExecuteArgument(binder, s, i, inner->parameters[i]));
     values.push_back(std::move(value));
   }
   COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));

@@ -243,6 +243,7 @@ Encoding::Encoding(const Definition& definition) : definition_(definition) {
       u"\u00a2\u00a3\u00a5\u00ac\u2016\u203e\u2212\u301c";
   for (const char16_t point : layout == EncodingLayout::kShiftJis ? kOneWayInShiftJis
                               : layout == EncodingLayout::kGbk    ? u"\u20ac"
+                              : layout == EncodingLayout::kEucJp  ? u"\u00a6"
                                                                   : u"") {
     codes_[point] = CodeOfCharacter(encoder.Convert(Utf8OfCodePoint(point)));
     folds_to_ascii_ = folds_to_ascii_ || codes_[point] < 0x80;
