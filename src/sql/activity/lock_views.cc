@@ -193,11 +193,11 @@ std::span<const SystemRowSource> LockRowSources() {
 }
 
 std::span<const SessionFunction> LockFunctions() {
-  static const std::vector<SessionFunction> kAll = {{.name = "pg_blocking_pids",
-                                                     .arguments = {type_oid::kInt4},
-                                                     .result = type_oid::kInt4Array,
-                                                     .ask = BlockingProcesses}};
-  return kAll;
+  static const std::vector<SessionFunction> functions = {{.name = "pg_blocking_pids",
+                                                          .arguments = {type_oid::kInt4},
+                                                          .result = type_oid::kInt4Array,
+                                                          .ask = BlockingProcesses}};
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -106,7 +106,7 @@ std::span<const SystemRowSource> SettingRowSources() {
 
 std::span<const SessionFunction> ServerFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = [] {
+  static const std::vector<SessionFunction> functions = [] {
     std::vector<SessionFunction> all = {{.name = "pg_encoding_to_char",
                                          .arguments = {kInt4},
                                          .result = kName,
@@ -133,7 +133,7 @@ std::span<const SessionFunction> ServerFunctions() {
     }
     return all;
   }();
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -98,14 +98,14 @@ Task<SqlResult<Datum>> TerminateBackend(Row arguments, Execution* x) {
 
 std::span<const SessionFunction> SignalFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_cancel_backend", .arguments = {kInt4}, .result = kBool, .ask = CancelBackend},
       {.name = "pg_terminate_backend",
        .arguments = {kInt4, kInt8},
        .result = kBool,
        .defaults = 1,
        .ask = TerminateBackend}};
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -104,7 +104,7 @@ Task<SqlResult<Datum>> TablespaceSize(Row arguments, Execution* x) {
 
 std::span<const SessionFunction> SizeFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_relation_size",
        .arguments = {kRegclass, kText},
        .result = kInt8,
@@ -126,7 +126,7 @@ std::span<const SessionFunction> SizeFunctions() {
       {.name = "pg_tablespace_size", .arguments = {kOid}, .result = kInt8, .ask = TablespaceSize},
       {.name = "pg_database_size", .arguments = {kName}, .result = kInt8, .ask = DatabaseSize},
       {.name = "pg_database_size", .arguments = {kOid}, .result = kInt8, .ask = DatabaseSize}};
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -104,13 +104,13 @@ std::vector<SessionFunction> StatementReaders(std::string_view list, std::string
 
 // The extension's views call these, since they can name only what pg_catalog has.
 std::span<const SessionFunction> TrackedStatementFunctions() {
-  static const std::vector<SessionFunction> kAll =
+  static const std::vector<SessionFunction> functions =
       StatementReaders("coterie_stat_statements", "coterie_stat_statements_info");
-  return kAll;
+  return functions;
 }
 
 std::span<const SessionFunction> StatStatementsFunctions() {
-  static const std::vector<SessionFunction> kAll = [] {
+  static const std::vector<SessionFunction> functions = [] {
     std::vector<SessionFunction> all =
         StatementReaders("pg_stat_statements", "pg_stat_statements_info");
     all.push_back({.name = "pg_stat_statements_reset",
@@ -119,7 +119,7 @@ std::span<const SessionFunction> StatStatementsFunctions() {
                    .ask = ResetTrackedStatements});
     return all;
   }();
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

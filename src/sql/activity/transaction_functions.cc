@@ -66,7 +66,7 @@ Task<SqlResult<Datum>> CurrentTransactionSnapshot(Row, Execution* x) {
 
 std::span<const SessionFunction> TransactionIdFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_current_xact_id", .arguments = {}, .result = kXid8, .ask = CurrentTransactionId},
       {.name = "txid_current", .arguments = {}, .result = kInt8, .ask = CurrentTransactionId},
       {.name = "pg_current_xact_id_if_assigned",
@@ -87,7 +87,7 @@ std::span<const SessionFunction> TransactionIdFunctions() {
        .arguments = {},
        .result = kTxidSnapshot,
        .ask = CurrentTransactionSnapshot}};
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -262,7 +262,7 @@ std::span<const SystemRowSource> UsageRowSources() {
 
 std::span<const SessionFunction> UsageFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> functions = {
       {.name = "pg_stat_reset", .arguments = {}, .result = kVoid, .ask = ResetUsage},
       {.name = "pg_stat_reset_single_table_counters",
        .arguments = {kOid},
@@ -270,7 +270,7 @@ std::span<const SessionFunction> UsageFunctions() {
        .ask = ResetUsage},
       {.name = "pg_stat_clear_snapshot", .arguments = {}, .result = kVoid, .call = RefreshUsage},
       {.name = "pg_stat_force_next_flush", .arguments = {}, .result = kVoid, .call = RefreshUsage}};
-  return kAll;
+  return functions;
 }
 
 }  // namespace coterie::sql

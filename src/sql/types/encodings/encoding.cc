@@ -182,8 +182,8 @@ void MoveAsciiPrefix(std::string_view& text, std::string& out) {
 
 template <std::size_t kNumber>
 const Encoding* EncodingWithNumber() {
-  static const Encoding kEncoding(kEncodings[kNumber]);
-  return &kEncoding;
+  static const Encoding encoding(kEncodings[kNumber]);
+  return &encoding;
 }
 
 }  // namespace
