@@ -89,6 +89,26 @@ TEST(StoredQueries, NewSystemNamesCaptureNothing) {
             44U);
 }
 
+// Claim: definitions of version 10 still get the client's address as text, and later ones as inet.
+TEST(StoredQueries, OlderOnesGetAddressesAsText) {
+  testing::Bed db;
+  RunAtFormatVersion(db, 10);
+  db.database().host.knows_common_types = [] { return false; };
+  ASSERT_EQ(db.Line(R"(
+      CREATE TABLE t (n int DEFAULT length(inet_client_addr()), CHECK (inet_client_addr() !~ 'x'));
+      CREATE VIEW matching AS SELECT count(*) FROM pg_stat_activity WHERE client_addr LIKE 'x%';
+      CREATE VIEW own AS SELECT inet_client_addr() AS address)"),
+            "");
+  RunAtFormatVersion(db, 11);
+  db.database().host.knows_common_types = [] { return true; };
+  EXPECT_EQ(db.Ask("INSERT INTO t DEFAULT VALUES").state, "");
+  EXPECT_EQ(db.Line("TABLE matching"), "0");
+  EXPECT_EQ(db.Line("SELECT pg_typeof(address) FROM own"), "text");
+  EXPECT_EQ(db.Line("CREATE VIEW later AS SELECT inet_client_addr() AS address; "
+                    "SELECT pg_typeof(address) FROM later"),
+            "inet");
+}
+
 // Claim: CREATE TABLE AS takes the parameters of the extended protocol.
 TEST(CreateTableAs, TakesParameters) {
   testing::Bed db;

@@ -51,19 +51,31 @@ std::vector<std::string> CommonColumnNames(std::span<const VisibleColumn> visibl
   return names;
 }
 
-bool MayExpandSystemColumns(const Table& view) {
+/// Whether it may use a built-in object whose columns or type have changed since version 10.
+bool MayUseChangedBuiltIns(const Table& view) {
   const std::string& text = view.stored.query();
-  return text.contains('*') &&
-         (text.contains("information_schema") || text.contains("pg_statio_all_tables"));
+  if (text.contains("client_addr")) return true;
+  return text.contains('*') && (text.contains("information_schema") || text.contains("pg_stat"));
 }
 
-/// Has `*` leave out the columns that version 10 lacks, of the relation that was entered last.
-void SkipLaterColumns(const Table& view, QueryLevel* level) {
+bool FitsStoredColumns(const Query& query, const Table& view) {
+  return std::ranges::equal(query.columns, view.types, {}, &Column::type);
+}
+
+/// Gives the system relation that was entered last the columns that it had in version 10: `*`
+/// leaves out the later ones, and an address is text.
+void UseColumnsOfVersion10(const Table& relation, QueryLevel* level) {
   std::vector<VisibleColumn>& columns = level->sources.back().columns;
   const std::span visible = std::span(level->visible).last(columns.size());
   for (std::size_t i = 0; i < columns.size(); ++i) {
-    columns[i].skipped_by_star = IsSystemColumnOfVersion11(view, columns[i].value->name);
-    visible[i].skipped_by_star = columns[i].skipped_by_star;
+    ExprPtr& value = columns[i].value;
+    columns[i].skipped_by_star = IsSystemColumnOfVersion11(relation, value->name);
+    if (relation.name() == "pg_stat_activity" && value->type == type_oid::kInet) {
+      value = Expr::Make(Expr::Kind::kCast, type_oid::kText, {value});
+      value->compared = type_oid::kInet;
+      value->context = CastContext::kExplicit;
+    }
+    visible[i] = columns[i];
   }
 }
 
@@ -229,14 +241,14 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   }
   if (table->kind() == 'c')
     return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
-  const bool skips_later_columns =
+  const bool as_version_10 =
       table->oid() < kFirstUserOid && !is_transition && view_schema_ != kInformationSchema &&
       (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins));
   if (table->kind() == 'v') {
     COT_ASSIGN(Query view, BindView(*table));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
     level_->sources.back().row_type = table->stored.row_type();
-    if (skips_later_columns) SkipLaterColumns(*table, level_);
+    if (as_version_10) UseColumnsOfVersion10(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
     return item;
   }
@@ -248,7 +260,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   IncludeDescendants(&source, name.inh && !is_transition);
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
-  if (skips_later_columns) SkipLaterColumns(*table, level_);
+  if (as_version_10) UseColumnsOfVersion10(*table, level_);
   if (!is_transition) COT_TRY(SecureItem(table, name, item.get()));
   return item;
 }
@@ -315,9 +327,9 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   };
   const bool of_user = view.oid() >= kFirstUserOid;
   SqlResult<Query> bound = bind(of_user && !common_types_);
-  // `*` is expanded at each use, and some system relations had fewer columns in version 10.
-  if (of_user && common_types_ && MayExpandSystemColumns(view) &&
-      (!bound || std::cmp_greater(bound->columns.size(), view.stored.columns_size()))) {
+  // Nothing records which version created a view, but an older one no longer fits its columns.
+  if (of_user && common_types_ && MayUseChangedBuiltIns(view) &&
+      (!bound || !FitsStoredColumns(*bound, view))) {
     if (SqlResult<Query> older = bind(true)) bound = std::move(older);
   }
   COT_ASSIGN(Query query, std::move(bound));

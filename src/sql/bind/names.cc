@@ -34,6 +34,7 @@ SqlResult<ExprPtr> TableOidOf(const Source& source) {
   ExprPtr oid = Expr::Constant(type_oid::kOid, Datum(std::int64_t{source.table->oid()}));
   if (!source.nullable) return oid;
   for (const VisibleColumn& column : source.columns) {
+    if (column.value->kind != Expr::Kind::kSlot) continue;
     if (!source.table->stored.columns(column.value->place.slot - source.places.first).not_null())
       continue;
     ExprPtr found = Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool,

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
 #include "sql/types/type.h"
 
@@ -24,6 +26,19 @@ bool SessionFunctionTakes(const SessionFunction& function, std::span<const Oid> 
     }
   }
   return true;
+}
+
+/// inet_client_addr() of version 10, which had no type inet.
+const SessionFunction& ClientAddressAsText() {
+  static const SessionFunction function{
+      .name = "inet_client_addr",
+      .arguments = {},
+      .result = type_oid::kText,
+      .call = [](std::span<const Datum>, Execution& x) -> SqlResult<Datum> {
+        const std::string& address = x.session.start.client_address;
+        return address.empty() ? Datum() : Datum::Text(address);
+      }};
+  return function;
 }
 
 }  // namespace
@@ -54,6 +69,10 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     if (found == nullptr || exact) found = one;
   }
   if (found == nullptr) return ExprPtr();
+  if (name == "inet_client_addr" &&
+      (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins))) {
+    found = &ClientAddressAsText();
+  }
   if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name);
       !storable && IsFunctionOfVersion11(*found)) {
     return std::unexpected(std::move(storable.error()));
