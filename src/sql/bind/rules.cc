@@ -112,6 +112,10 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
   const BindingScope scope(session_, BindingsOf(stored));
   Binder inner(session_, stored.default_text(), {});
   SqlResult<ExprPtr> out = inner.BindDefault(parsed.statement, stored);
+  if (!out && stored.default_text().contains("inet_client_addr")) {  // text in version 10
+    inner.SetCommonTypes(false);
+    out = inner.BindDefault(parsed.statement, stored);
+  }
   AddNeeds(inner);
   return out;
 }
