@@ -37,3 +37,4 @@ coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testi
 coterie_fuzz(sql_types_forms_fuzz SOURCES forms_fuzz.cc DEPS coterie_sql_types)
 coterie_fuzz(sql_types_row_scan_fuzz SOURCES row_scan_fuzz.cc DEPS coterie_sql_fold)
 coterie_fuzz(sql_types_search_fuzz SOURCES search/search_fuzz.cc DEPS coterie_sql_types)
+coterie_fuzz(sql_types_collation_fuzz SOURCES collation/collation_fuzz.cc DEPS coterie_sql_types)
