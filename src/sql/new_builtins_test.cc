@@ -24,6 +24,7 @@ TEST(NewBuiltIns, WaitForTheUpgrade) {
       "CREATE TABLE d AS SELECT network('10.0.0.1/8') AS x",
       "CREATE TABLE e (x jsonb CHECK (x @? '$.a'))",
       "CREATE TABLE f (x text DEFAULT host('10.0.0.1'))",
+      "CREATE VIEW k AS SELECT inet('10.0.0.1') IS NULL AS x",
       "CREATE VIEW g AS SELECT 5::bit(3)::int AS x",
       "CREATE VIEW h AS SELECT to_regproc('now')::oid AS x",
       "CREATE VIEW i AS SELECT jsonb_path_query_first('{}', '$') AS x",
