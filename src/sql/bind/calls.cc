@@ -53,8 +53,9 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (call->cast && IsComposite(types[0]))
     return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
-  if (call->cast) return Coerce(std::move(arguments[0]), call->result, -1, CastContext::kExplicit);
-  return BindResolved(std::move(*call), std::move(arguments), location);
+  if (!call->cast) return BindResolved(std::move(*call), std::move(arguments), location);
+  COT_TRY(CheckTypeVersion(call->result));
+  return Coerce(std::move(arguments[0]), call->result, -1, CastContext::kExplicit);
 }
 
 SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
