@@ -330,7 +330,8 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   // Nothing records which version created a view, but an older one no longer fits its columns.
   if (of_user && common_types_ && MayUseChangedBuiltIns(view) &&
       (!bound || !FitsStoredColumns(*bound, view))) {
-    if (SqlResult<Query> older = bind(true)) bound = std::move(older);
+    SqlResult<Query> older = bind(true);
+    if (older && (!bound || FitsStoredColumns(*older, view))) bound = std::move(older);
   }
   COT_ASSIGN(Query query, std::move(bound));
   if (std::cmp_less(query.columns.size(), view.stored.columns_size())) {
