@@ -19,6 +19,10 @@ namespace {
 constexpr std::size_t kSetsMax = 4096;
 constexpr std::size_t kGroupingMax = 31;
 
+bool HasExplicitCollation(const Expr& e) {
+  return DerivationOf(e).strength == Derivation::Strength::kExplicit;
+}
+
 /// QueryLevel::Has, also looking into the arguments of its set-returning functions.
 bool HasInSets(const QueryLevel& level, const Expr& e, QueryLevel::Computed what) {
   std::set<Place> used;
@@ -201,6 +205,10 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
     const auto value = groups.values.find(i);
     const bool is_collated = value != groups.values.end();
     if ((!is_collated && groups.keys[i]->kind != e->kind) || TextOf(*e) != groups.texts[i])
+      continue;
+    // GROUP BY x COLLATE c leaves x itself ungrouped.
+    if (is_collated && HasExplicitCollation(*groups.keys[i]->arguments[0]) &&
+        !HasExplicitCollation(*e))
       continue;
     ExprPtr key = is_collated ? WithCollation(value->second, DerivationOf(*e))
                               : SlotFor(groups.first_place + static_cast<int>(i), *e);
