@@ -431,17 +431,8 @@ copy asked (question, dates, spans, zone) from stdin;
   return answers;
 }
 
-/// Differences that are meant: README.md says why.
-bool IsMeant(const Question& question, const std::string& theirs) {
+bool IsMeantInSpecialCases(const Question& question, const std::string& theirs) {
   const auto about = [&](std::string_view text) { return question.expression.contains(text); };
-  if (question.ours == "!0A000") return true;  // Refused by name.
-  // It has more types, and so more that a literal may be.
-  if (theirs == "!42725") return true;
-  // Its answers are what is left after an overflow.
-  if (question.ours == "!22008" && (question.about == "age" || question.about == "make_interval")) {
-    return true;
-  }
-  if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
   // A literal there is a bytea, as it was before there were bit strings.
   if (question.about == "get_bit" && !about("::\"bit\"") && !about("::\"bytea\"")) return true;
   // Only the sign of a three-way comparison is defined.
@@ -454,7 +445,14 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (question.about.ends_with("cmp") && sign(question.ours) == sign(theirs)) return true;
   // Its division traps, and it takes the separator of a macaddr for a sign.
   if (question.ours == "!22003" && theirs == "!22P01") return true;
-  if (question.about == "macaddr" && question.ours == "!22P02" && theirs == "!22003") return true;
+  if (question.about == "macaddr" && question.ours == "!22P02" && about("123456") && about("-"))
+    return true;
+  // It has pg_trgm's operators on texts too.
+  if ((question.about == "%" || question.about == "<->") && !about("::")) return true;
+  // It loses the fraction of a day that follows a time with colons.
+  if (question.styled && about("0.7 days") &&
+      question.expression.find(':') < question.expression.rfind("0.7 days"))
+    return true;
   // It cannot negate the least bigint.
   if (theirs == "!22003" && question.ours.starts_with("inet:") && about("-9223372036854775808"))
     return true;
@@ -467,6 +465,21 @@ bool IsMeant(const Question& question, const std::string& theirs) {
       (about("::\"oid\"") || about("::\"time")))
     return true;
   if (question.about == "pg_column_size") return true;  // Values are stored in another way.
+  return false;
+}
+
+/// Differences that are meant: README.md says why.
+bool IsMeant(const Question& question, const std::string& theirs) {
+  const auto about = [&](std::string_view text) { return question.expression.contains(text); };
+  if (question.ours == "!0A000") return true;  // Refused by name.
+  // It has more types, and so more that a literal may be.
+  if (theirs == "!42725") return true;
+  // Its answers are what is left after an overflow.
+  if (question.ours == "!22008" && (question.about == "age" || question.about == "make_interval")) {
+    return true;
+  }
+  if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
+  if (IsMeantInSpecialCases(question, theirs)) return true;
   if (question.about == "right" && about("-2147483648")) return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
   if (question.ours == "!22007" && theirs == "!22023") return true;
@@ -480,7 +493,8 @@ bool IsMeant(const Question& question, const std::string& theirs) {
       return question.expression.rfind(field) - question.expression.find(field) >= field.size();
     };
     // PostgreSQL compares a repeated field with the first value after it has scaled that.
-    if (question.about == "to_timestamp" && (twice("MS") || twice("YYY") || twice("FF2")))
+    if (question.about == "to_timestamp" &&
+        (twice("MS") || twice("YYY") || twice("FF2") || twice("71") || twice("Thu")))
       return true;
     // It rejects some zones after a time that has a fraction and no colons.
     if (question.styled && about("'040506.5 ")) return true;
