@@ -154,10 +154,11 @@ class InvertedTwins {
     for (int i = 0; i < conditions; ++i) {
       if (i % 20 == 0) Run(i % 40 == 0 ? "BEGIN" : "COMMIT");
       if (i % 4 == 0) Change();
-      const std::string rest = fmt::format(" WHERE {} ORDER BY id{}", draw_.Condition(2),
-                                           draw_.Below(4) == 0 ? " LIMIT 3" : "");
+      std::string rest = fmt::format(" WHERE {} ORDER BY id{}", draw_.Condition(2),
+                                     draw_.Below(4) == 0 ? " LIMIT 3" : "");
       const std::string select = draw_.Below(2) == 0 ? "SELECT id FROM " : "SELECT id, n FROM ";
-      if (Run(select + "plain" + rest) != db_.Line(select + "indexed" + rest)) return rest;
+      const std::string expected = Run(fmt::format("{}plain{}", select, rest));
+      if (db_.Line(fmt::format("{}indexed{}", select, rest)) != expected) return rest;
     }
     return "";
   }
