@@ -207,9 +207,7 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
     if ((!is_collated && groups.keys[i]->kind != e->kind) || TextOf(*e) != groups.texts[i])
       continue;
     // GROUP BY x COLLATE c leaves x itself ungrouped.
-    if (is_collated && HasExplicitCollation(*groups.keys[i]->arguments[0]) &&
-        !HasExplicitCollation(*e))
-      continue;
+    if (is_collated && HasExplicitCollation(*value->second) && !HasExplicitCollation(*e)) continue;
     ExprPtr key = is_collated ? WithCollation(value->second, DerivationOf(*e))
                               : SlotFor(groups.first_place + static_cast<int>(i), *e);
     e = std::move(key);
@@ -275,7 +273,8 @@ SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, Expr
       const auto key = std::ranges::find_if(groups.keys, [&](const ExprPtr& one) {
         // Under another collation, a group may hold several rows of the table.
         const bool is_own =
-            !IsSortKey(*one) || DerivationOf(*one->arguments[0]).oid == part.collation();
+            !IsSortKey(*one) ||
+            (part.has_sort_key() && one->arguments[1]->value.text() == part.sort_key().locale());
         const Expr& value = *WithoutSortKey(one);
         return is_own && value.kind == Kind::kSlot &&
                value.place == Place{.depth = 0, .slot = place};
