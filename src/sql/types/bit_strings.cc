@@ -75,9 +75,9 @@ SqlResult<std::string> BitsFromText(Oid /*type*/, std::string_view text, const T
   if (std::ssize(text) * width > kBitsMax) return TooManyBits();
   BitStringBuilder out;
   for (; !text.empty(); text.remove_prefix(1)) {
+    const char c = text.front();
     unsigned digit = 0;
-    if (std::from_chars(text.data(), text.data() + 1, digit, hexadecimal ? 16 : 2).ec !=
-        std::errc{}) {
+    if (std::from_chars(&c, &c + 1, digit, hexadecimal ? 16 : 2).ec != std::errc{}) {
       return Refuse(state::kBadText,
                     fmt::format("\"{}\" is not a valid {} digit", FirstCharacterOf(text),
                                 hexadecimal ? "hexadecimal" : "binary"));

@@ -13,7 +13,7 @@ constexpr int kLsnBytes = 8;
 bool AppendLsnHalf(std::string_view digits, std::string& out) {
   std::uint32_t half = 0;
   const char* const end = digits.data() + digits.size();
-  const auto read = std::from_chars(digits.data(), end, half, 16);
+  const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), half, 16);
   AppendBigEndian(half, kLsnBytes / 2, out);
   return digits.size() <= 8 && read.ec == std::errc{} && read.ptr == end;
 }

@@ -18,7 +18,7 @@ bool AppendTidPart(std::string_view text, std::int64_t least, std::int64_t most,
   while (text.starts_with(' ')) text.remove_prefix(1);
   std::int64_t number = 0;
   const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, number);
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
   AppendBigEndian(static_cast<std::uint64_t>(number), bytes, out);
   return read.ec == std::errc{} && read.ptr == end && number >= least && number <= most;
 }

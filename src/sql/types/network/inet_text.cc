@@ -15,7 +15,7 @@ namespace {
 std::optional<unsigned> AddressNumber(std::string_view digits, unsigned most, int base = 10) {
   unsigned value = 0;
   const char* const end = digits.data() + digits.size();
-  const auto read = std::from_chars(digits.data(), end, value, base);
+  const auto read = std::from_chars(digits.data(), digits.data() + digits.size(), value, base);
   if (read.ec != std::errc{} || read.ptr != end || value > most) return std::nullopt;
   return value;
 }
