@@ -331,7 +331,9 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   if (of_user && common_types_ && MayUseChangedBuiltIns(view) &&
       (!bound || !FitsStoredColumns(*bound, view))) {
     SqlResult<Query> older = bind(true);
-    if (older && (!bound || FitsStoredColumns(*older, view))) bound = std::move(older);
+    // Some columns of information_schema have also changed from one text type to another.
+    const bool expanded = bound && bound->columns.size() != view.types.size();
+    if (older && (!bound || expanded || FitsStoredColumns(*older, view))) bound = std::move(older);
   }
   COT_ASSIGN(Query query, std::move(bound));
   if (std::cmp_less(query.columns.size(), view.stored.columns_size())) {
