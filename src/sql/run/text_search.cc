@@ -57,9 +57,9 @@ Task<SqlStatus> RunArgumentQuery(Execution* x, const ArgumentQuery* query) {
 }
 
 const std::vector<SessionFunction::Output>& LexemeStatisticsOutputs() {
-  static const std::vector<SessionFunction::Output> kOutputs = {
+  static const std::vector<SessionFunction::Output> outputs = {
       {"word", type_oid::kText}, {"ndoc", type_oid::kInt4}, {"nentry", type_oid::kInt4}};
-  return kOutputs;
+  return outputs;
 }
 
 /// The counts of ts_stat.
@@ -150,29 +150,29 @@ SqlResult<Datum> SetSimilarityLimit(std::span<const Datum> arguments, Execution&
 
 std::span<const SessionFunction> SearchQueryFunctions() {
   using namespace type_oid;
-  static const SessionFunction kAll[] = {{.name = "ts_stat",
-                                          .arguments = {kText, kText},
-                                          .result = kRecord,
-                                          .defaults = 1,
-                                          .set = true,
-                                          .runs_queries = true,
-                                          .outputs = LexemeStatisticsOutputs(),
-                                          .ask = CountLexemes},
-                                         {.name = "ts_rewrite",
-                                          .arguments = {kTsquery, kText},
-                                          .result = kTsquery,
-                                          .runs_queries = true,
-                                          .ask = RewriteByQuery}};
-  return kAll;
+  static const SessionFunction all[] = {{.name = "ts_stat",
+                                         .arguments = {kText, kText},
+                                         .result = kRecord,
+                                         .defaults = 1,
+                                         .set = true,
+                                         .runs_queries = true,
+                                         .outputs = LexemeStatisticsOutputs(),
+                                         .ask = CountLexemes},
+                                        {.name = "ts_rewrite",
+                                         .arguments = {kTsquery, kText},
+                                         .result = kTsquery,
+                                         .runs_queries = true,
+                                         .ask = RewriteByQuery}};
+  return all;
 }
 
 std::span<const SessionFunction> TrigramSessionFunctions() {
-  static const SessionFunction kAll[] = {{.name = "set_limit",
-                                          .arguments = {type_oid::kFloat4},
-                                          .result = type_oid::kFloat4,
-                                          .is_volatile = true,
-                                          .call = SetSimilarityLimit}};
-  return kAll;
+  static const SessionFunction all[] = {{.name = "set_limit",
+                                         .arguments = {type_oid::kFloat4},
+                                         .result = type_oid::kFloat4,
+                                         .is_volatile = true,
+                                         .call = SetSimilarityLimit}};
+  return all;
 }
 
 }  // namespace coterie::sql

@@ -136,12 +136,12 @@ std::span<const SessionFunction> SearchCatalogFunctions() {
     return SessionFunction{
         .name = name, .arguments = {type_oid::kOid}, .result = type_oid::kBool, .call = call};
   };
-  static const SessionFunction kAll[] = {
+  static const SessionFunction all[] = {
       of_oid("pg_ts_config_is_visible", CallIsSearchObjectVisible<kConfiguration>),
       of_oid("pg_ts_dict_is_visible", CallIsSearchObjectVisible<kDictionary>),
       of_oid("pg_ts_template_is_visible", CallIsSearchObjectVisible<kTemplate>),
       of_oid("pg_ts_parser_is_visible", CallIsSearchParserVisible)};
-  return kAll;
+  return all;
 }
 
 }  // namespace coterie::sql

@@ -33,15 +33,15 @@ const std::unordered_set<std::string_view>* StopWordsOf(std::string_view languag
   static constexpr std::pair<std::string_view, std::string_view> kLists[] = {
 #include "sql/types/search/stop_words.inc"
   };
-  static const auto kSets = [] {
+  static const auto by_language = [] {
     std::map<std::string_view, std::unordered_set<std::string_view>> sets;
     for (const auto& [name, words] : kLists) {
       for (const auto word : std::views::split(words, ' ')) sets[name].emplace(word);
     }
     return sets;
   }();
-  const auto found = kSets.find(language);
-  return found == kSets.end() ? nullptr : &found->second;
+  const auto found = by_language.find(language);
+  return found == by_language.end() ? nullptr : &found->second;
 }
 
 struct BuiltInSearchTables {
@@ -86,8 +86,8 @@ struct BuiltInSearchTables {
   }
 
   static const BuiltInSearchTables& Get() {
-    static const BuiltInSearchTables kTables;
-    return kTables;
+    static const BuiltInSearchTables tables;
+    return tables;
   }
 };
 
@@ -171,12 +171,12 @@ std::span<const BuiltInSearchObject> BuiltInSearchDictionaries() {
 }
 
 std::span<const BuiltInSearchObject> BuiltInSearchTemplates() {
-  static const BuiltInSearchObject kTemplates[] = {{kSimpleTemplate, "simple"},
-                                                   {kSynonymTemplate, "synonym"},
-                                                   {kIspellTemplate, "ispell"},
-                                                   {kThesaurusTemplate, "thesaurus"},
-                                                   {kSnowballTemplate, "snowball"}};
-  return kTemplates;
+  static const BuiltInSearchObject templates[] = {{kSimpleTemplate, "simple"},
+                                                  {kSynonymTemplate, "synonym"},
+                                                  {kIspellTemplate, "ispell"},
+                                                  {kThesaurusTemplate, "thesaurus"},
+                                                  {kSnowballTemplate, "snowball"}};
+  return templates;
 }
 
 SqlResult<Oid> FindBuiltInSearchObject(Oid reg_type, std::string_view name) {

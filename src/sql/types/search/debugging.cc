@@ -39,27 +39,27 @@ Datum LexemeArray(const SearchDictionary& dictionary, std::string_view word, Lex
 namespace functions {
 
 COT_SQL(SearchTokenTypes, "ts_token_type_byid ts_token_type_byname") {
-  static const RowShape kShape({{.name = "tokid", .type = type_oid::kInt4},
-                                {.name = "alias", .type = type_oid::kText},
-                                {.name = "description", .type = type_oid::kText}});
+  static const RowShape shape({{.name = "tokid", .type = type_oid::kInt4},
+                               {.name = "alias", .type = type_oid::kText},
+                               {.name = "description", .type = type_oid::kText}});
   COT_TRY(fts::CheckParserArgument(a[0]));
   Row rows;
   for (const fts::TokenTypeName& name : fts::TokenTypeNames()) {
-    rows.push_back(kShape.Record(
+    rows.push_back(shape.Record(
         {Integer(std::ssize(rows) + 1), Datum::Text(name.alias), Datum::Text(name.description)}));
   }
   return ArrayOf(type_oid::kRecord, std::move(rows));
 }
 
 COT_SQL(SearchTokens, "ts_parse_byid ts_parse_byname") {
-  static const RowShape kShape(
+  static const RowShape shape(
       {{.name = "tokid", .type = type_oid::kInt4}, {.name = "token", .type = type_oid::kText}});
   COT_TRY(fts::CheckParserArgument(a[0]));
   BoundedElements rows(context);
   fts::Tokenizer tokens(a[1].text());
   while (const std::optional<fts::Token> token = tokens.Next()) {
     const Datum type = Integer(std::to_underlying(token->type));
-    if (!rows.Add(kShape.Record({type, Datum::Text(token->text)}))) break;
+    if (!rows.Add(shape.Record({type, Datum::Text(token->text)}))) break;
   }
   return rows.Finish(type_oid::kRecord);
 }
@@ -74,12 +74,12 @@ COT_SQL(SearchLexize, "ts_lexize") {
 // As in PostgreSQL, it shows a filtering dictionary's output and does not pass that on.
 COT_SQL(SearchDebug, "ts_debug(regconfig,text) ts_debug(text)") {
   using namespace type_oid;
-  static const RowShape kShape({{.name = "alias", .type = kText},
-                                {.name = "description", .type = kText},
-                                {.name = "token", .type = kText},
-                                {.name = "dictionaries", .type = ArrayTypeOf(kRegdictionary)},
-                                {.name = "dictionary", .type = kRegdictionary},
-                                {.name = "lexemes", .type = kTextArray}});
+  static const RowShape shape({{.name = "alias", .type = kText},
+                               {.name = "description", .type = kText},
+                               {.name = "token", .type = kText},
+                               {.name = "dictionaries", .type = ArrayTypeOf(kRegdictionary)},
+                               {.name = "dictionary", .type = kRegdictionary},
+                               {.name = "lexemes", .type = kTextArray}});
   COT_ASSIGN(const SearchConfigurationPtr configuration, TakeSearchConfiguration(a, context));
   BoundedElements rows(context);
   fts::Lexizer lexizer;
@@ -93,9 +93,9 @@ COT_SQL(SearchDebug, "ts_debug(regconfig,text) ts_debug(text)") {
       if (chosen.is_null() && !lexemes.is_null()) chosen = listed.back();
     }
     const fts::TokenTypeName& name = fts::TokenTypeNames()[std::to_underlying(token->type) - 1];
-    if (!rows.Add(kShape.Record({Datum::Text(name.alias), Datum::Text(name.description),
-                                 Datum::Text(token->text),
-                                 ArrayOf(kRegdictionary, std::move(listed)), chosen, lexemes}))) {
+    if (!rows.Add(shape.Record({Datum::Text(name.alias), Datum::Text(name.description),
+                                Datum::Text(token->text),
+                                ArrayOf(kRegdictionary, std::move(listed)), chosen, lexemes}))) {
       break;
     }
   }

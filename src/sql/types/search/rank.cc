@@ -79,7 +79,7 @@ class FrequencyRanker {
     return std::max<std::size_t>(lexeme.count(), 1);
   }
   static float Closeness(int distance) {
-    static const auto kNear = [] {
+    static const auto by_distance = [] {
       std::array<float, 101> near{};
       for (std::size_t i = 0; i < near.size(); ++i) {
         const double decay = std::exp((static_cast<double>(i) / 1.5) - 2);
@@ -87,7 +87,7 @@ class FrequencyRanker {
       }
       return near;
     }();
-    return std::cmp_less(distance, kNear.size()) ? kNear[distance] : 1e-30F;
+    return std::cmp_less(distance, by_distance.size()) ? by_distance[distance] : 1e-30F;
   }
 
   /// The n-th occurrence counts 1/n², except that the heaviest counts fully.

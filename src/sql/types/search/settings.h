@@ -16,8 +16,8 @@ struct SearchSettings {
 };
 
 inline const SearchSettings& SearchSettingsOf(const CallContext& context) {
-  static const SearchSettings kDefaults;
-  return context.search != nullptr ? *context.search : kDefaults;
+  static const SearchSettings defaults;
+  return context.search != nullptr ? *context.search : defaults;
 }
 
 }  // namespace coterie::sql

@@ -148,9 +148,9 @@ COT_SQL(TsvectorOfArray, "array_to_tsvector") {
 }
 
 COT_SQL(TsvectorUnnest, "tsvector_unnest") {
-  static const RowShape kShape({{.name = "lexeme", .type = type_oid::kText},
-                                {.name = "positions", .type = type_oid::kInt2Array},
-                                {.name = "weights", .type = type_oid::kTextArray}});
+  static const RowShape shape({{.name = "lexeme", .type = type_oid::kText},
+                               {.name = "positions", .type = type_oid::kInt2Array},
+                               {.name = "weights", .type = type_oid::kTextArray}});
   const fts::Tsvector vector(a[0].text());
   BoundedElements rows(context);
   for (std::size_t i = 0; i < vector.size(); ++i) {
@@ -164,7 +164,7 @@ COT_SQL(TsvectorUnnest, "tsvector_unnest") {
       row[1] = ArrayOf(type_oid::kInt2, std::move(numbers));
       row[2] = ArrayOf(type_oid::kText, std::move(weights));
     }
-    if (!rows.Add(kShape.Record(std::move(row)))) break;
+    if (!rows.Add(shape.Record(std::move(row)))) break;
   }
   return rows.Finish(type_oid::kRecord);
 }
