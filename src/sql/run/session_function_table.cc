@@ -48,7 +48,7 @@ Array SessionRecordPattern(std::span<const SessionFunction::Output> outputs) {
 }  // namespace
 
 std::span<const SessionFunction* const> AllSessionFunctions() {
-  static const std::vector<const SessionFunction*> kAll = [] {
+  static const std::vector<const SessionFunction*> sorted = [] {
     std::vector<const SessionFunction*> all;
     for (const auto list : {
 #define COT_ROW_SOURCES(name)
@@ -64,7 +64,7 @@ std::span<const SessionFunction* const> AllSessionFunctions() {
                       [](const SessionFunction* one) { return std::pair(one->name, one); });
     return all;
   }();
-  return kAll;
+  return sorted;
 }
 
 std::span<const SessionFunction* const> SessionFunctionsNamed(std::string_view name) {
