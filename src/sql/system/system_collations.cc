@@ -93,19 +93,20 @@ std::span<const SystemRowSource> CollationRowSources() {
 
 std::span<const SessionFunction> CollationFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {{.name = "pg_collation_is_visible",
-                                                     .arguments = {kOid},
-                                                     .result = kBool,
-                                                     .call = IsCollationVisible},
-                                                    {.name = "pg_collation_actual_version",
-                                                     .arguments = {kOid},
-                                                     .result = kText,
-                                                     .call = ActualCollationVersion},
-                                                    {.name = "pg_database_collation_actual_version",
-                                                     .arguments = {kOid},
-                                                     .result = kText,
-                                                     .call = DatabaseCollationVersion}};
-  return kAll;
+  static const std::vector<SessionFunction> functions = {
+      {.name = "pg_collation_is_visible",
+       .arguments = {kOid},
+       .result = kBool,
+       .call = IsCollationVisible},
+      {.name = "pg_collation_actual_version",
+       .arguments = {kOid},
+       .result = kText,
+       .call = ActualCollationVersion},
+      {.name = "pg_database_collation_actual_version",
+       .arguments = {kOid},
+       .result = kText,
+       .call = DatabaseCollationVersion}};
+  return functions;
 }
 
 }  // namespace coterie::sql

@@ -9,7 +9,7 @@
 namespace coterie::sql {
 
 std::span<const BuiltInCollation> BuiltInCollations() {
-  static const std::vector<BuiltInCollation> kAll = [] {
+  static const std::vector<BuiltInCollation> collations = [] {
     std::vector<BuiltInCollation> all = {{kDefaultCollation, "default", 'd', ""},
                                          {kCCollation, "C", 'c', "C"},
                                          {kPosixCollation, "POSIX", 'c', "POSIX"},
@@ -22,7 +22,7 @@ std::span<const BuiltInCollation> BuiltInCollations() {
     }
     return all;
   }();
-  return kAll;
+  return collations;
 }
 
 const BuiltInCollation* FindBuiltInCollation(Oid oid) {
