@@ -15,13 +15,13 @@ void Require(bool holds) {
 }
 
 const Type& FuzzedType(std::size_t number) {
-  static const std::vector<Type> kTypes = [] {
+  static const std::vector<Type> all = [] {
     std::vector<Type> types(AllTypes().begin(), AllTypes().end());
     for (const ExtensionDefinition& extension : AvailableExtensions())
       types.insert(types.end(), extension.types.begin(), extension.types.end());
     return types;
   }();
-  return kTypes[number % kTypes.size()];
+  return all[number % all.size()];
 }
 
 void EvaluateFuzzedPath(std::string_view path) {

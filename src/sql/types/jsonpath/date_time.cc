@@ -90,8 +90,8 @@ SqlResult<JsonpathDateTime> ReadJsonpathDateTime(std::string_view text,
 }
 
 SqlResult<JsonpathDateTime> ReadJsonpathDateTime(std::string_view text) {
-  static const std::vector<std::vector<TimePattern>> kTemplates = IsoTimeTemplates();
-  for (const std::vector<TimePattern>& patterns : kTemplates) {
+  static const std::vector<std::vector<TimePattern>> templates = IsoTimeTemplates();
+  for (const std::vector<TimePattern>& patterns : templates) {
     if (SqlResult<JsonpathDateTime> value = ReadJsonpathDateTime(text, patterns)) return value;
   }
   return std::unexpected(
