@@ -8,6 +8,7 @@
 #include <ranges>
 
 #include "base/status.h"
+#include "base/utf8.h"
 #include "sql/types/extensions/methods.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/patterns.h"
@@ -82,12 +83,12 @@ Labels LabelsOfPath(std::string_view path) {
 
 std::size_t LabelBytes(std::string_view text) {
   std::size_t at = 0;
-  while (at < text.size()) {
+  while (const std::size_t bytes = utf8::CharacterBytes(text.substr(at))) {
     std::size_t next = at;
     UChar32 character = 0;
-    U8_NEXT(text.data(), next, text.size(), character);
+    U8_NEXT_UNSAFE(text.data(), next, character);
     if (character != '_' && !u_isUAlphabetic(character) && !u_isdigit(character)) break;
-    at = next;
+    at += bytes;
   }
   return at;
 }
