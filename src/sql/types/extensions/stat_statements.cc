@@ -7,7 +7,7 @@ namespace coterie::sql {
 
 const std::vector<Field>& StatStatementsColumns() {
   using namespace type_oid;
-  static const std::vector<Field> kColumns = [] {
+  static const std::vector<Field> columns = [] {
     std::vector<Field> all = {{"userid", kOid},
                               {"dbid", kOid},
                               {"toplevel", kBool},
@@ -50,13 +50,13 @@ const std::vector<Field>& StatStatementsColumns() {
     }
     return all;
   }();
-  return kColumns;
+  return columns;
 }
 
 const std::vector<Field>& StatStatementsInfoColumns() {
-  static const std::vector<Field> kColumns = {{"dealloc", type_oid::kInt8},
-                                              {"stats_reset", type_oid::kTimestamptz}};
-  return kColumns;
+  static const std::vector<Field> columns = {{"dealloc", type_oid::kInt8},
+                                             {"stats_reset", type_oid::kTimestamptz}};
+  return columns;
 }
 
 ExtensionDefinition StatStatementsExtension() {
