@@ -69,8 +69,8 @@ std::string NumberInWords(std::uint64_t number) {
   if (number < 20) return std::string(kSmall[number]);
   const bool hundreds = number >= 100;
   const std::uint64_t rest = number % (hundreds ? 100 : 10);
-  const std::string head = hundreds ? fmt::format("{} hundred", kSmall[number / 100])
-                                    : std::string(kTens[(number / 10) - 2]);
+  std::string head = hundreds ? fmt::format("{} hundred", kSmall[number / 100])
+                              : std::string(kTens[(number / 10) - 2]);
   if (rest == 0) return head;
   return head + (hundreds && rest < 20 ? " and " : " ") + NumberInWords(rest);
 }
