@@ -100,6 +100,7 @@ SqlStatus AddExclusion(Definer& definer, const PgQuery__Constraint& c, catalog::
     return RefuseForMethod(*method, "exclusion constraints");
   const Nodes pairs = COT_NODES(&c, exclusions);
   std::vector<const PgQuery__IndexElem*> elements;
+  elements.reserve(pairs.size());
   for (const Node* const pair : pairs) elements.push_back(pair->list->items[0]->index_elem);
   COT_ASSIGN(catalog::Index index, ReadIndexDefinition(definer, *table, c.access_method, elements,
                                                        COT_NODES(&c, options)));

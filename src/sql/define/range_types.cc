@@ -68,6 +68,7 @@ class RangeAttributes {
 SqlStatus CheckRangeOperatorClass(const Definer& definer, Nodes name, Oid subtype) {
   if (name.empty()) return definer.CheckOrdered(subtype);
   std::vector<std::string> words;
+  words.reserve(name.size());
   for (const Node* const word : name) words.emplace_back(WordOf(word));
   const OperatorClass* const named =
       LookUpOperatorClass(definer.names(), method_oid::kBtree, words);

@@ -12,7 +12,7 @@ namespace {
 
 /// What a bound begins with in a sort key. A finite one goes on with its value, and ends with the
 /// side of the value that it cuts at. No byte is zero, which a key would have to escape.
-enum : char { kBoundBelow = 1, kBoundAtValue, kBoundAbove };
+constexpr char kBoundBelow = '\1', kBoundAtValue = '\2', kBoundAbove = '\3';
 
 void AppendBoundKey(Oid subtype, const RangeBound& bound, std::string& out) {
   if (bound.infinite()) {

@@ -1,3 +1,4 @@
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -33,7 +34,8 @@ std::vector<Datum> AllRangesBetween(Oid type, const std::vector<std::string>& va
   for (const std::string& lower : values) {
     for (const std::string& upper : values) {
       for (const std::string_view brackets : {"[)", "(]", "[]", "()"}) {
-        const auto range = FromText(type, -1, brackets[0] + lower + "," + upper + brackets[1], {});
+        const auto range = FromText(
+            type, -1, fmt::format("{}{},{}{}", brackets[0], lower, upper, brackets[1]), {});
         const auto is_same = [&](const Datum& known) { return known.text() == range->text(); };
         if (range && std::ranges::none_of(out, is_same)) out.push_back(*range);
       }
