@@ -28,7 +28,7 @@ inline constexpr Oid kUnaccentTemplate = kUnaccentOids, kUnaccentDictionary = kU
 struct SearchDictionary {
   Oid oid = 0;
   Oid template_oid = kSimpleTemplate;
-  std::string_view language{};  ///< of a stemmer; it ends with a zero byte
+  std::string_view language{};  ///< of a stemmer
   const std::unordered_set<std::string_view>* stop_words = nullptr;
   bool accepts = true;  ///< false: it passes on all but its stop words
 };

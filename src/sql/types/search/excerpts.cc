@@ -128,7 +128,9 @@ Excerpt MarkedDocument::FitToLength(Excerpt cover) {
   };
   while (!is_complete(out.last) && out.last + 1 < size()) ++out.last;
   if (WordsIn(out) >= words_min) return out;
-  while (out.first > 0 && !is_complete(--out.first)) {
+  while (out.first > 0) {
+    --out.first;
+    if (is_complete(out.first)) break;
   }
   return out;
 }

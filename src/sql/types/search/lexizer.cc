@@ -15,7 +15,8 @@ void Lexizer::StemmerDeleter::operator()(sb_stemmer* stemmer) const { sb_stemmer
 std::string_view Lexizer::Stem(std::string_view language, std::string_view word) {
   auto found = std::ranges::find(stemmers_, language, [](const auto& one) { return one.first; });
   if (found == stemmers_.end()) {
-    found = stemmers_.emplace(found, language, sb_stemmer_new(language.data(), "UTF_8"));
+    const std::string name(language);
+    found = stemmers_.emplace(found, language, sb_stemmer_new(name.c_str(), "UTF_8"));
     COT_ASSERT(found->second != nullptr);
   }
   sb_stemmer* const stemmer = found->second.get();

@@ -42,7 +42,7 @@ class Tails {
         after.emplace(b, c);
         const Symbol& first = b == " " ? b : a;
         const bool completes = !first.empty() && !b.empty() && !c.empty() && (b != " " || c != " ");
-        if (completes) keys.insert(BytesOfTrigram(TrigramOf(first + b + c)));
+        if (completes) keys.insert(BytesOfTrigram(TrigramOf(Symbol(first).append(b).append(c))));
         always = always && completes;
       }
     }
