@@ -102,7 +102,7 @@ SqlResult<std::string> TsvectorWriter::Finish() const {
 
 TsvectorBuilder::Occurrence TsvectorBuilder::Keep(std::string_view lexeme) {
   std::uint64_t head = 0;
-  std::copy_n(lexeme.data(), std::min(lexeme.size(), sizeof(head)), reinterpret_cast<char*>(&head));
+  lexeme.copy(reinterpret_cast<char*>(&head), sizeof(head));
   const Occurrence out{.head = std::byteswap(head),
                        .offset = static_cast<std::uint32_t>(texts_.size()),
                        .length = static_cast<std::uint16_t>(lexeme.size()),
