@@ -2,11 +2,11 @@
 #include <unicode/bytestream.h>
 #include <unicode/normalizer2.h>
 #include <unicode/utf16.h>
-#include <unicode/utf8.h>
 
 #include <charconv>
 #include <string>
 
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -36,18 +36,16 @@ template <class Visit>
 SqlStatus ForEachNormalizedPiece(const icu::Normalizer2& normalizer, std::string_view text,
                                  Visit visit) {
   constexpr std::size_t kPieceBytes = 4096;
-  const auto* const bytes = reinterpret_cast<const std::uint8_t*>(text.data());
   std::string normalized;
   for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end) {
     for (int sequence = 0; end < text.size();) {
-      std::size_t next = end;
-      UChar32 character = 0;
-      U8_NEXT_OR_FFFD(bytes, next, text.size(), character);
+      const std::string_view next = FirstCharacterOf(text.substr(end));
+      const auto character = static_cast<UChar32>(CodePointOf(next));
       sequence = normalizer.hasBoundaryBefore(character) != 0 ? 0 : sequence + 1;
       if (sequence == 0 && end - begin >= kPieceBytes) break;
       if (sequence > kCombiningSequenceMax)
         return Refuse(state::kTooLarge, "too many combining characters in a row");
-      end = next;
+      end += next.size();
     }
     const std::string_view piece = text.substr(begin, end - begin);
     normalized.clear();
