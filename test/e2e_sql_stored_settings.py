@@ -61,7 +61,8 @@ def others_settings_need_privileges(demo):
         expect(admin, *((text, "42501") for text in (
             "ALTER ROLE other SET work_mem = '8MB'", "ALTER ROLE postgres RESET ALL", "ALTER ROLE ALL SET work_mem = '8MB'",
             "ALTER DATABASE kept SET work_mem = '8MB'", "ALTER ROLE ALL IN DATABASE kept RESET ALL", "COMMENT ON ROLE other IS ''",
-            "COMMENT ON DATABASE kept IS 'mine'", "ALTER ROLE plain SET session_replication_role = replica")))
+            "COMMENT ON DATABASE kept IS 'mine'", "ALTER ROLE plain SET session_replication_role = replica",
+            "ALTER ROLE plain SET pg_stat_statements.track = 'none'")))
         expect(admin, "SET ROLE keeper", "ALTER DATABASE kept SET work_mem = '8MB'", "COMMENT ON DATABASE kept IS 'mine'")
 
 

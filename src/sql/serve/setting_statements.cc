@@ -52,7 +52,10 @@ SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
     return Refuse("0A000",
                   fmt::format("storing \"{}\" for a role or a database is not supported", s.name));
   }
-  if (change.name == "session_replication_role" && !ClusterActor(session)->administers)
+  // ApplyStoredSettings sets these without asking whether the user may.
+  const bool restricted =
+      change.name == "session_replication_role" || change.name.starts_with("pg_stat_statements.");
+  if (restricted && !ClusterActor(session)->administers)
     return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", change.name));
   if (s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE) {
     COT_ASSIGN(change.value, ValueOfSet(s.name, COT_NODES(&s, args)));

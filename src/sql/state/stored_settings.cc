@@ -18,9 +18,10 @@ void ApplyStoredSettings(SessionState& session) {
     for (const catalog::DatabaseSecurity& record : records) {
       for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
         if (one.role() != role) continue;
-        // An administrator has stored that one, so the user needs no right to set it.
+        // An administrator has stored these, so the user needs no right to set them.
         decltype(settings.check_change) check;
-        const bool allowed = one.name() == "session_replication_role";
+        const bool allowed = one.name() == "session_replication_role" ||
+                             one.name().starts_with("pg_stat_statements.");
         if (allowed) check.swap(settings.check_change);
         SqlStatus done = settings.Set(one.name(), one.value());
         if (allowed) check.swap(settings.check_change);
