@@ -1,11 +1,11 @@
 #include "sql/define/exclusion.h"
-#include "base/contains.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "base/contains.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/routines.h"
