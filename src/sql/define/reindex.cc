@@ -14,6 +14,7 @@
 #include "sql/define/statements.h"
 #include "sql/define/table_commands.h"
 #include "sql/state/rights.h"
+#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
@@ -136,7 +137,12 @@ catalog::Index UnfilledCopyOf(const Definer& definer, const Catalog::Index& orig
 bool IsConcurrentReindex(const Node& statement) {
   if (statement.node_case != COT_NODE(REINDEX_STMT)) return false;
   return std::ranges::any_of(COT_NODES(statement.reindex_stmt, params), [](const Node* node) {
-    return std::string_view(node->def_elem->defname) == "concurrently";
+    const Node* const value = node->def_elem->arg;
+    if (std::string_view(node->def_elem->defname) != "concurrently") return false;
+    if (value == nullptr) return true;
+    if (value->node_case == COT_NODE(INTEGER)) return value->integer->ival != 0;
+    const std::string word = ToLower(WordOf(value));
+    return word != "false" && word != "off";
   });
 }
 

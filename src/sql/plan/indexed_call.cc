@@ -31,6 +31,12 @@ bool IsKeyedValue(const Expr& argument, const KeyedValue& value) {
   return bare.kind == Expr::Kind::kSlot && bare.place.slot == value.column;
 }
 
+std::size_t NodesOfKeyQuery(const KeyQuery& query) {
+  std::size_t nodes = 1;
+  for (const KeyQuery& child : query.children) nodes += NodesOfKeyQuery(child);
+  return nodes;
+}
+
 /// As IndexedOperator::function; "": it has none.
 std::string_view OperatorFunctionOf(const Expr& e) {
   using enum Expr::Kind;
@@ -51,12 +57,15 @@ KeyQuery KeyOperation::QueryFor(const Datum& operand, const CallContext& context
                            .context = context});
   };
   if (!is_any || operand.is_null()) return query_for(operand, operand_type);
-  // The tree of a longer list takes more memory and time than a scan of most tables.
-  constexpr std::size_t kElementsMax = 10'000;
-  if (!operand.is_array() || operand.array().elements.size() > kElementsMax) return KeyQuery::All();
+  if (!operand.is_array()) return KeyQuery::All();
+  // A larger tree takes more memory and time than a scan of most tables.
+  constexpr std::size_t kNodesMax = 50'000;
   std::vector<KeyQuery> each;
-  for (const Datum& element : operand.array().elements)
-    each.push_back(query_for(element, ElementOf(operand_type)));
+  std::size_t nodes = 0;
+  for (const Datum& element : operand.array().elements) {
+    nodes += NodesOfKeyQuery(each.emplace_back(query_for(element, ElementOf(operand_type))));
+    if (nodes > kNodesMax) return KeyQuery::All();
+  }
   return KeyQuery::Or(std::move(each));
 }
 
