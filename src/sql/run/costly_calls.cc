@@ -141,6 +141,9 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
       arguments[1].is_text() && IsCostlyJsonpath(arguments[1].text(), total)) {
     return true;
   }
+  // Its window can pass over a repetitive text once for each trigram, however short the word is.
+  if (IsExtensionMember(function.oid) && function.name.contains("word_similarity"))
+    second = largest;
   if (total >= kCostlyValueBytes.value() || largest * second >= kCostlyBytesProduct)
     return std::ranges::count(kCheapFunctions, function.name) == 0;
   if (e.type == type_oid::kNumeric) return IsCostlyArithmetic(e.call, arguments);
