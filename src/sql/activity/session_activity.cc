@@ -50,11 +50,15 @@ void SessionActivity::BeginQuery(std::string_view text, bool is_whole) {
   is_whole_ = is_whole;
   ChangeState(State::kActive);
   query_started_ = state_changed_;
-  query_.assign(utf8::Prefix(text, kQueryBytesMax));
+  query_.assign(text);
   query_id = 0;
 }
 
 void SessionActivity::EndQuery(Session::Transaction transaction) {
+  // Only current_query needs the whole text. A small buffer is kept for the next statement.
+  constexpr std::size_t kKeptBufferBytesMax = 16 << 10;
+  query_.resize(utf8::Prefix(query_, kQueryBytesMax).size());
+  if (query_.capacity() > kKeptBufferBytesMax) query_.shrink_to_fit();
   is_whole_ = false;
   seen_sessions.reset();
   FlushWrites();

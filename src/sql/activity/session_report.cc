@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/utf8.h"
 #include "sql/activity/progress.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/actor.h"
@@ -165,7 +166,8 @@ void ReportSession(SessionState& session, bool with_query, activity::Session* ou
   out->set_transaction_id(activity.transaction_id);
   out->set_transaction_count(activity.transaction_count());
   out->set_query_id(activity.query_id);
-  if (with_query) out->set_query(std::string(WithoutPassword(activity.query())));
+  const std::string_view query = utf8::Prefix(activity.query(), SessionActivity::kQueryBytesMax);
+  if (with_query) out->set_query(std::string(WithoutPassword(query)));
   const Wait wait = CurrentWait(session);
   ReportHeldLocks(session, wait, out);
   ReportWait(session, wait, out);

@@ -67,6 +67,13 @@ Task<SqlResult<Datum>> RelationSize(Row arguments, Execution* x) {
                                  fork == "main" ? kParts : 0);
 }
 
+bool MaySeeSizeOf(const SessionState& session, const std::string& database) {
+  const ActorPtr actor = ClusterActor(session);
+  const access::Rights* const rights = RightsOf(session, *actor);
+  return rights == nullptr || rights->AllowsSome(database) ||
+         Observer(session).reads_all_statistics();
+}
+
 Task<SqlResult<Datum>> DatabaseSize(Row arguments, Execution* x) {
   const SessionState& session = x->session;
   const Datum& wanted = arguments[0];
@@ -76,10 +83,7 @@ Task<SqlResult<Datum>> DatabaseSize(Row arguments, Execution* x) {
     co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
   }
   // PostgreSQL raises an error, but earlier releases let every user call it.
-  const ActorPtr actor = ClusterActor(session);
-  const access::Rights* const rights = RightsOf(session, *actor);
-  if (rights != nullptr && !rights->AllowsSome(name) && !Observer(session).reads_all_statistics())
-    co_return Datum();
+  if (!MaySeeSizeOf(session, name)) co_return Datum();
   co_return co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1));
 }
 
@@ -92,6 +96,7 @@ Task<SqlResult<Datum>> TablespaceSize(Row arguments, Execution* x) {
   if (!wanted.is_text() && wanted.integer() != kDefaultTablespace) co_return Datum();
   std::int64_t total = 0;
   for (std::string& name : DatabaseNamesFor(x->session)) {
+    if (!MaySeeSizeOf(x->session, name)) continue;
     COT_CO_ASSIGN(const Datum bytes,
                   co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1)));
     if (bytes.is_null()) co_return Datum();
