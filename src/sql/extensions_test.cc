@@ -144,6 +144,8 @@ TEST(Extensions, MatchHardPatterns) {
   EXPECT_EQ(db.Line("SELECT 'a'::ltree @ (repeat('!', 20000) || 'a')::ltxtquery"), "t");
   EXPECT_EQ(db.Line("SELECT 'a'::ltree @ (repeat('b|', 10000) || 'a')::ltxtquery"), "t");
   EXPECT_EQ(db.Ask("SELECT (repeat('b|', 20000) || 'a')::ltxtquery").state, "54001");
+  EXPECT_EQ(db.Ask("SELECT 'a'::ltree ? array_fill(repeat('b', 255)::lquery, '{9000}')").state,
+            "54000");
   EXPECT_EQ(db.Ask("SELECT (repeat(repeat('x', 255) || '.', 999) || 'a')::ltree @"
                    " (repeat(repeat('y', 255) || '%|', 99) || 'a')::ltxtquery")
                 .state,

@@ -79,10 +79,15 @@ class HstoreParser {
   }
 
   std::unexpected<SqlError> Unexpected() const {
-    if (AtEnd()) return Refuse("XX000", "Unexpected end of string");
     const std::string_view rest = text_.substr(at_);
-    return Refuse("XX000", fmt::format("Syntax error near \"{}\" at position {}",
-                                       rest.substr(0, PlaceOf(rest, 1)), at_));
+    SqlError error{.state = "XX000", .message = "Unexpected end of string"};
+    if (!AtEnd()) {
+      error.message = fmt::format("Syntax error near \"{}\" at position {}",
+                                  rest.substr(0, PlaceOf(rest, 1)), at_);
+    }
+    // The input is at fault, so the node must not log it as a fault of its own.
+    error.SetRaisedState("XX000");
+    return std::unexpected(std::move(error));
   }
 
   /// Without quotes it ends at a blank, or at a `stop` that is not its first character.

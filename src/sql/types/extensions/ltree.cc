@@ -1,9 +1,6 @@
 // Label paths, the matching of single labels, and the forms of ltree's three types.
 #include "sql/types/extensions/ltree.h"
 
-#include <unicode/uchar.h>
-#include <unicode/utf8.h>
-
 #include <algorithm>
 #include <ranges>
 
@@ -12,6 +9,7 @@
 #include "sql/types/extensions/methods.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/patterns.h"
+#include "sql/types/search/characters.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -84,10 +82,7 @@ Labels LabelsOfPath(std::string_view path) {
 std::size_t LabelBytes(std::string_view text) {
   std::size_t at = 0;
   while (const std::size_t bytes = utf8::CharacterBytes(text.substr(at))) {
-    std::size_t next = at;
-    UChar32 character = 0;
-    U8_NEXT_UNSAFE(text.data(), next, character);
-    if (character != '_' && !u_isUAlphabetic(character) && !u_isdigit(character)) break;
+    if (text[at] != '_' && !fts::CharacterAt(text, at).is_alphanumeric()) break;
     at += bytes;
   }
   return at;

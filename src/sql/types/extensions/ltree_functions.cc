@@ -15,6 +15,9 @@ namespace {
 
 constexpr Oid kLtreeArray = type_oid::kLtree + 1, kLqueryArray = type_oid::kLquery + 1;
 
+/// All patterns of an array are parsed at once, and then take some tens of times their text.
+constexpr std::size_t kPatternArrayBytesMax = 2U << 20U;
+
 /// The elements of an array, or else the value alone. Errors: 2202E, 22004.
 SqlResult<Arguments> OneOrElements(const Datum& value) {
   if (!value.is_array()) return Arguments(&value, 1);
@@ -51,7 +54,11 @@ template <class Pattern>
 SqlResult<Datum> FirstMatchingPath(Arguments paths, const Datum& patterns) {
   COT_ASSIGN(const Arguments texts, OneOrElements(patterns));
   std::vector<Pattern> parsed;
+  std::size_t bytes = 0;
   for (const Datum& text : texts) {
+    bytes += text.text().size();
+    if (texts.size() > 1 && bytes > kPatternArrayBytesMax)
+      return Refuse(state::kTooLarge, "the array of patterns is too large");
     COT_ASSIGN(parsed.emplace_back(), Pattern::Parse(text.text()));
   }
   MatchBudget budget;

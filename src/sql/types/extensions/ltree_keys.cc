@@ -16,6 +16,9 @@ namespace {
 /// The keys of a path's ancestors take the square of its length.
 constexpr std::size_t kAncestorKeysMax = 256;
 
+/// Of the patterns that narrow one search. Each of their words takes over 100 bytes of a query.
+constexpr std::size_t kSearchedPatternBytesMax = 64U << 10U;
+
 /// It ends with a dot, so that it is a prefix of just its descendants' keys.
 std::string KeyOfPath(std::string_view path) {
   return path.empty() ? "p" : "p" + std::string(path) + ".";
@@ -66,7 +69,8 @@ bool IsFixedLevel(const PathPattern::Level& level) {
 }
 
 KeyQuery KeysOfPathPattern(const Datum& lquery) {
-  const SqlResult<PathPattern> pattern = PathPattern::Parse(lquery.is_null() ? "" : lquery.text());
+  if (lquery.is_null() || lquery.text().size() > kSearchedPatternBytesMax) return KeyQuery::All();
+  const SqlResult<PathPattern> pattern = PathPattern::Parse(lquery.text());
   if (!pattern) return KeyQuery::All();
   std::string beginning = KeyOfPath("");
   auto level = pattern->levels.begin();
@@ -88,7 +92,12 @@ KeyQuery MatchesThePattern(const KeyOperand& operand) { return KeysOfPathPattern
 
 KeyQuery MatchesAnyPattern(const KeyOperand& operand) {
   std::vector<KeyQuery> any;
-  for (const Datum& one : operand.value.array().elements) any.push_back(KeysOfPathPattern(one));
+  std::size_t bytes = 0;
+  for (const Datum& one : operand.value.array().elements) {
+    bytes += one.is_null() ? 1 : one.text().size();
+    if (bytes > kSearchedPatternBytesMax) return KeyQuery::All();
+    any.push_back(KeysOfPathPattern(one));
+  }
   return KeyQuery::Or(std::move(any));
 }
 
