@@ -11,6 +11,7 @@
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
 #include "sql/state/nested.h"
+#include "sql/state/offloader.h"
 #include "sql/types/reals.h"
 #include "sql/types/search/query_rewrite.h"
 #include "sql/types/search/tsquery.h"
@@ -28,7 +29,7 @@ struct ArgumentQuery {
   std::vector<Oid> types;     ///< of the columns that it must have
   std::string_view mismatch;  ///< the error if it has others
   /// Takes a row without NULLs, and returns the work that it took, in rows.
-  std::function<SqlResult<std::size_t>(const Row&)> visit;
+  std::function<Task<SqlResult<std::size_t>>(const Row*)> visit;
 };
 
 Task<SqlStatus> RunArgumentQuery(Execution* x, const ArgumentQuery* query) {
@@ -49,7 +50,7 @@ Task<SqlStatus> RunArgumentQuery(Execution* x, const ArgumentQuery* query) {
     done = batch.done;
     for (const Row& row : batch.rows) {
       if (std::ranges::any_of(row, &Datum::is_null)) continue;
-      COT_CO_ASSIGN(const std::size_t work, query->visit(row));
+      COT_CO_ASSIGN(const std::size_t work, co_await query->visit(&row));
       if (x->Count(work)) COT_CO_TRY(co_await x->Rest());
     }
   }
@@ -113,19 +114,43 @@ class LexemeStatistics {
   std::map<std::string, Counts, std::greater<>> counts_;  // in PostgreSQL's order
 };
 
+Task<SqlResult<std::size_t>> CountLexemesOfRow(LexemeStatistics* statistics, const Row* row) {
+  co_return statistics->Add(*row);
+}
+
 Task<SqlResult<Datum>> CountLexemes(Row arguments, Execution* x) {
   LexemeStatistics statistics(*x, arguments.size() > 1 ? arguments[1].text() : std::string());
   const ArgumentQuery query{.text = arguments[0].text(),
                             .types = {type_oid::kTsvector},
                             .mismatch = "ts_stat query must return one tsvector column",
-                            .visit = std::bind_front(&LexemeStatistics::Add, &statistics)};
+                            .visit = std::bind_front(CountLexemesOfRow, &statistics)};
   COT_CO_TRY(co_await RunArgumentQuery(x, &query));
   co_return statistics.Finish();
 }
 
-SqlResult<std::size_t> ApplyRewriteRule(std::string* query, const Row& rule) {
-  COT_ASSIGN(*query, fts::RewriteQuery(*query, rule[0].text(), rule[1].text()));
-  return 1 + fts::Tsquery(*query).size();
+/// One step of ts_rewrite. Without a rule it only sorts the query.
+struct RewriteStep {
+  std::string query;
+  Row rule;
+
+  SqlResult<std::string> operator()() const {
+    return rule.empty() ? fts::SortedQuery(query)
+                        : fts::RewriteQuery(query, rule[0].text(), rule[1].text());
+  }
+};
+
+Task<SqlResult<std::size_t>> ApplyRewriteRule(Execution* x, std::string* query, const Row* rule) {
+  RewriteStep step{std::move(*query), *rule};
+  // Each lexeme of the query may become a copy of the substitute.
+  const std::size_t copies = rule->empty() ? 0 : fts::Tsquery(step.query).size();
+  std::size_t bytes = step.query.size();
+  if (copies > 0) bytes += (*rule)[0].text().size() + (copies * (*rule)[1].text().size());
+  if (bytes < kCostlyValueBytes.value()) {
+    COT_CO_ASSIGN(*query, step());
+  } else {
+    COT_CO_ASSIGN(*query, co_await x->session.database.offloader->Run(std::move(step)));
+  }
+  co_return 1 + fts::Tsquery(*query).size();
 }
 
 Task<SqlResult<Datum>> RewriteByQuery(Row arguments, Execution* x) {
@@ -134,10 +159,11 @@ Task<SqlResult<Datum>> RewriteByQuery(Row arguments, Execution* x) {
   const ArgumentQuery query{.text = arguments[1].text(),
                             .types = {type_oid::kTsquery, type_oid::kTsquery},
                             .mismatch = "ts_rewrite query must return two tsquery columns",
-                            .visit = std::bind_front(ApplyRewriteRule, &rewritten)};
+                            .visit = std::bind_front(ApplyRewriteRule, x, &rewritten)};
   COT_CO_TRY(co_await RunArgumentQuery(x, &query));
-  COT_CO_ASSIGN(std::string sorted, fts::SortedQuery(rewritten));
-  co_return Datum(std::move(sorted));
+  const Row no_rule;
+  COT_CO_TRY(co_await ApplyRewriteRule(x, &rewritten, &no_rule));
+  co_return Datum(std::move(rewritten));
 }
 
 SqlResult<Datum> SetSimilarityLimit(std::span<const Datum> arguments, Execution& x) {
