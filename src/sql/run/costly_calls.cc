@@ -23,6 +23,8 @@ namespace {
 
 /// Of the two largest arguments, whose product bounds a search or a pattern match.
 constexpr std::size_t kCostlyBytesProduct = 16U << 20;
+/// The search for a query's covers is quadratic in the document's hits, however short the query is.
+constexpr std::size_t kCostlyCoverBytes = 16U << 10U;
 constexpr double kCostlyExponent = 1000;
 
 /// They only copy their arguments, or look at a small part of them.
@@ -141,6 +143,9 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
       arguments[1].is_text() && IsCostlyJsonpath(arguments[1].text(), total)) {
     return true;
   }
+  if (total >= kCostlyCoverBytes &&
+      (function.name == "ts_headline" || function.name == "ts_rank_cd"))
+    return true;
   // Its window can pass over a repetitive text once for each trigram, however short the word is.
   if (IsExtensionMember(function.oid) && function.name.contains("word_similarity"))
     second = largest;
