@@ -227,6 +227,9 @@ TEST(Limits, DeepAndHugeJsonpathsAreRefused) {
   EXPECT_EQ(testing::CallOperator(
                 "@@", {{kJsonb, "1"}, Repeated(kJsonpath, "$ == 2 || ", 5000, "", "$ == 1")}),
             "boolean:true");
+  const SqlResult<std::string> chain =
+      ParseJsonpath(Repeated(kText, "$ == 2 || ", 300, "", "$ == 1").text);
+  EXPECT_EQ(ParseJsonpath(PrintJsonpath(*chain)).value_or(""), *chain);
   const testing::Literal deepest = NestedJson(kJsonb, kJsonDepthMax);
   EXPECT_EQ(testing::CallOperator("@?", {deepest, {kJsonpath, "strict $.**{1999}"}}),
             "boolean:true");

@@ -13,6 +13,8 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::size_t kStepsPerJsonpathItem = 32;
+/// Less than an item takes, so that two sequences of the greatest length fit into the limit.
+constexpr std::size_t kBytesPerHeldItem = 8;
 constexpr std::size_t kRememberedContainerBytes = 1024;
 constexpr std::string_view kBadJsonpathSubscript = "22033", kJsonArrayNotFound = "22039",
                            kJsonMemberNotFound = "2203A";
@@ -191,7 +193,11 @@ JsonpathFault JsonpathEvaluator::Steps(JsonpathNode step, Items items, Items& ou
     const bool takes_rest = descends && suppresses_ && step.next();
     ignores_structure_ = ignores_structure_ || descends;
     for (const Item item : items) {
+      // These stay in memory while a nested path is evaluated.
+      const std::size_t held = kBytesPerHeldItem * (items.size() + next.size());
+      computed_bytes_ += held;
       Fault fault = takes_rest ? DescendQuietly(step, item, out) : Access(step, item, lax_, next);
+      computed_bytes_ -= held;
       if (fault == nullptr) continue;
       // These items all come before the fault of an earlier step.
       first = std::move(fault);
@@ -217,7 +223,9 @@ JsonpathFault JsonpathEvaluator::DescendQuietly(JsonpathNode step, Item item, It
   if (!items.empty() && items[0].json.data() == item.json.data() &&
       (item.kind() == '[' || item.kind() == '{')) {
     items.erase(items.begin());
+    computed_bytes_ += kBytesPerHeldItem * items.size();
     fault = Steps(step.next(), {item}, out);
+    computed_bytes_ -= kBytesPerHeldItem * items.size();
   }
   if (fault == nullptr || fault->suppressible) fault = Steps(step.next(), std::move(items), out);
   --descents_;

@@ -140,6 +140,8 @@ class JsonpathPrinter {
   void PrintPath(JsonpathNode path);
   void PrintAccessor(JsonpathNode node);
   void PrintLevels(std::string_view levels);
+
+  int groups_ = 0;  ///< parentheses within the chains that are being printed
 };
 
 void JsonpathPrinter::Print(JsonpathNode node, bool enclosed) {
@@ -175,17 +177,19 @@ void JsonpathPrinter::PrintOperator(JsonpathNode node) {
   const JsonpathKind kind = node.kind();
   const std::string_view name = JsonpathNameOf(kind);
   if (kind == JsonpathKind::kPlus || kind == JsonpathKind::kMinus) out += name;
-  // a && b && c is written (a && b) && c.
+  // PostgreSQL writes a && b && c as (a && b) && c. A long chain would then be too deep to read.
   int count = 0;
-  for (JsonpathNode operand = node.first(); operand; operand = operand.next()) {
-    if (++count > 2) out += '(';
-  }
+  for (JsonpathNode operand = node.first(); operand; operand = operand.next()) ++count;
+  const int groups = count > 2 && groups_ + count < kJsonpathDepthMax / 2 ? count - 2 : 0;
+  groups_ += groups;
+  out.append(static_cast<std::size_t>(groups), '(');
   PrintOperand(node.first(), kind);
   for (JsonpathNode operand = node.first().next(); operand; operand = operand.next()) {
     out += fmt::format(" {} ", name);
     PrintOperand(operand, kind);
-    if (operand.next()) out += ')';
+    if (groups > 0 && operand.next()) out += ')';
   }
+  groups_ -= groups;
   if (kind != JsonpathKind::kLikeRegex) return;
   out += " like_regex ";
   AppendJsonString(node.text().substr(1), out);
@@ -276,6 +280,7 @@ struct JsonpathCost {
     const bool descends_again = kind == kDescendants && std::exchange(descends, true);
     degree += static_cast<int>(compares_sequences || starts_again || descends_again);
     if (kind == kSubscripts) factor *= count;
+    if (kind == kLikeRegex && node.text().contains('{')) factor *= 1000;  // a large program
     if (kind == kKeyValue) factor *= 3;  // the members of each pair
   }
 };

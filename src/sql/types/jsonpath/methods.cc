@@ -137,6 +137,7 @@ JsonpathFault JsonpathEvaluator::Sign(JsonpathNode node, Items& out) {
 JsonpathFault JsonpathEvaluator::Arithmetic(JsonpathNode node, Items& out) {
   Items left, right;
   if (Fault fault = EvaluateUnwrapped(node.first(), left)) return fault;
+  if (left.size() > 1) left = Items();  // it is an error, and need not stay in memory
   if (Fault fault = EvaluateUnwrapped(node.first().next(), right)) return fault;
   const auto is_number = [](const Items& items) {
     return items.size() == 1 && items[0].kind() == '-';

@@ -84,13 +84,17 @@ JsonpathFault JsonpathEvaluator::TestPairs(JsonpathNode predicate, Truth& out) {
   Items lefts, rights;
   if (Fault fault = EvaluateUnwrapped(predicate.first(), lefts)) return fault;
   const JsonpathNode second = predicate.first().next();
+  // The left items stay in memory while a nested path is evaluated.
+  computed_bytes_ += sizeof(void*) * lefts.size();
+  Fault failed;
   if (!second) {
     rights.push_back({"null"});
-  } else if (Fault fault = predicate.kind() == JsonpathKind::kStartsWith
-                               ? Evaluate(second, rights)
-                               : EvaluateUnwrapped(second, rights)) {
-    return fault;
+  } else {
+    failed = predicate.kind() == JsonpathKind::kStartsWith ? Evaluate(second, rights)
+                                                           : EvaluateUnwrapped(second, rights);
   }
+  computed_bytes_ -= sizeof(void*) * lefts.size();
+  if (failed != nullptr) return failed;
   out = Truth::kFalse;
   for (const Item left : lefts) {
     for (const Item right : rights) {
