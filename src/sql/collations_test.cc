@@ -118,6 +118,7 @@ TEST_F(Collations, WaitForTheUpgrade) {
   EXPECT_EQ(db_.Line("INSERT INTO t VALUES ('É') RETURNING l, lower(w), lower(w COLLATE \"C\")"),
             "é,é,É");
   EXPECT_EQ(db_.Line("SELECT 'a' COLLATE \"C\" < 'b' COLLATE \"POSIX\""), "t");
+  EXPECT_EQ(db_.Line("SELECT substring('abcde', '2', '3')"), "bcd");
 }
 
 // Claim: what cannot honour a collation refuses it, and does not compare bytes.

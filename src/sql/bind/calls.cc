@@ -33,6 +33,19 @@ bool IsLargeObjectFunction(std::string_view name) {
   return std::ranges::find(kNames, name) != std::end(kNames);
 }
 
+/// Earlier releases read the untyped arguments of substring(x, $1, $2) and substring(x, '2', '3')
+/// as positions, and stored definitions rely on that. PostgreSQL reads them as a SIMILAR pattern.
+void KeepSubstringPositions(std::span<const ExprPtr> arguments, std::vector<Oid>* types) {
+  if (arguments.size() != 3) return;
+  const auto may_be_position = [&](std::size_t i) {
+    const Expr& one = *arguments[i];
+    if ((*types)[i] != type_oid::kUnknown) return false;
+    return one.kind != Kind::kConstant || one.value.is_null() ||
+           FromText(type_oid::kInt4, -1, one.value.text(), {}).has_value();
+  };
+  if (may_be_position(1) && may_be_position(2)) (*types)[1] = (*types)[2] = type_oid::kInt4;
+}
+
 /// Error: 42809, the call has a clause that only an aggregate can have.
 SqlStatus CheckNoAggregateClauses(const PgQuery__FuncCall& call) {
   if (!call.agg_star && !call.agg_distinct && call.agg_filter == nullptr && call.n_agg_order == 0)
@@ -48,6 +61,7 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (session != nullptr) return session;
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
+  if (name == "substring") KeepSubstringPositions(arguments, &types);
   auto call = ResolveFunction(name, types, false, context_->names.get());
   if (auto of_catalog = ResolveCatalogSetFunction(name, types)) call = std::move(*of_catalog);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
