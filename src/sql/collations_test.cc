@@ -102,6 +102,7 @@ TEST_F(Collations, WaitForTheUpgrade) {
   db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
   Run("CREATE TABLE t (w text COLLATE \"C\", l text GENERATED ALWAYS AS (lower(w COLLATE \"C\")) "
       "STORED); CREATE INDEX ON t (w COLLATE \"POSIX\")");
+  Run("CREATE UNIQUE INDEX ON t (lower(w COLLATE \"C\"))");
   for (const std::string_view statement :
        {"CREATE COLLATION c FROM \"C\"", "CREATE TABLE u (w text COLLATE \"de-x-icu\")",
         "CREATE INDEX ON t (w COLLATE \"de-x-icu\")",
@@ -118,6 +119,9 @@ TEST_F(Collations, WaitForTheUpgrade) {
   EXPECT_EQ(db_.Line("INSERT INTO t VALUES ('É') RETURNING l, lower(w), lower(w COLLATE \"C\")"),
             "é,é,É");
   EXPECT_EQ(db_.Line("SELECT 'a' COLLATE \"C\" < 'b' COLLATE \"POSIX\""), "t");
+  EXPECT_EQ(db_.Line("INSERT INTO t VALUES ('é') ON CONFLICT (lower(w COLLATE \"C\")) "
+                     "DO UPDATE SET w = t.w RETURNING w"),
+            "É");
   EXPECT_EQ(db_.Line("SELECT substring('abcde', '2', '3')"), "bcd");
 }
 
