@@ -63,6 +63,9 @@ def others_settings_need_privileges(demo):
             "ALTER DATABASE kept SET work_mem = '8MB'", "ALTER ROLE ALL IN DATABASE kept RESET ALL", "COMMENT ON ROLE other IS ''",
             "COMMENT ON DATABASE kept IS 'mine'", "ALTER ROLE plain SET session_replication_role = replica",
             "ALTER ROLE plain SET pg_stat_statements.track = 'none'")))
+        expect(admin, (f"ALTER ROLE plain SET app.large = '{'x' * 9000}'", "54000"),
+               "RESET ROLE", "ALTER ROLE plain SET session_replication_role = local", "SET ROLE plain", "ALTER ROLE plain RESET ALL",
+               ("SELECT rolconfig FROM pg_roles WHERE rolname = 'plain'", [(["session_replication_role=local"],)]))
         expect(admin, "SET ROLE keeper", "ALTER DATABASE kept SET work_mem = '8MB'", "COMMENT ON DATABASE kept IS 'mine'")
 
 

@@ -20,6 +20,29 @@ namespace coterie::sql {
 
 namespace {
 
+/// What a user without the admin permission may store for one role or database, or in one comment.
+/// All users and grants share one record of bounded size, which any login could otherwise fill.
+constexpr std::size_t kStoredSettingBytesMax = 8U << 10U;
+
+/// ApplyStoredSettings sets these without asking whether the user may.
+bool IsAdministratorsSetting(std::string_view name) {
+  return name == "session_replication_role" || name.starts_with("pg_stat_statements.");
+}
+
+/// Of a role in all databases, or of all roles in `database`.
+std::size_t BytesOfStoredSettings(const access::Users& users, std::string_view database,
+                                  RoleId role) {
+  std::size_t bytes = 0;
+  for (const auto& [name, stored] : users.databases) {
+    if (role == kAllRoles && name != database) continue;
+    const catalog::DatabaseSecurity record = DatabaseSecurityIn(users, name);
+    for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
+      if (one.role() == role) bytes += one.ByteSizeLong();
+    }
+  }
+  return bytes;
+}
+
 struct SettingChange {
   std::string name;                    ///< empty: all
   std::optional<std::string> value{};  ///< nullopt: it is removed
@@ -52,10 +75,7 @@ SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
     return Refuse("0A000",
                   fmt::format("storing \"{}\" for a role or a database is not supported", s.name));
   }
-  // ApplyStoredSettings sets these without asking whether the user may.
-  const bool restricted =
-      change.name == "session_replication_role" || change.name.starts_with("pg_stat_statements.");
-  if (restricted && !ClusterActor(session)->administers)
+  if (IsAdministratorsSetting(change.name) && !ClusterActor(session)->administers)
     return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", change.name));
   if (s.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE) {
     COT_ASSIGN(change.value, ValueOfSet(s.name, COT_NODES(&s, args)));
@@ -74,25 +94,30 @@ SqlStatus ChangeStoredSetting(SessionState& session, std::string database, RoleI
   COT_TRY(CheckHasOwnership(session, "a setting of a role or a database"));
   COT_TRY(CheckMayChange(session));
   COT_ASSIGN(SettingChange read, ReadSettingChange(session, s));
-  return TryRoleChange(
-      session, [role, name = std::move(database), change = std::move(read)](access::Users& users) {
-        catalog::DatabaseSecurity record = DatabaseSecurityIn(users, name);
-        auto& all = *record.mutable_settings();
-        const auto is_it = [&](const catalog::DatabaseSecurity::Setting& one) {
-          return one.role() == role && (change.name.empty() || one.name() == change.name);
-        };
-        if (change.value) {
-          const auto found = std::ranges::find_if(all, is_it);
-          catalog::DatabaseSecurity::Setting& one = found != all.end() ? *found : *all.Add();
-          one.set_role(role);
-          one.set_name(change.name);
-          one.set_value(*change.value);
-        } else {
-          all.erase(std::remove_if(all.begin(), all.end(), is_it), all.end());
-        }
-        StoreDatabaseRecord(name, record, &users);
-        return access::Refusal::kNone;
-      });
+  const bool administers = ClusterActor(session)->administers;
+  auto make = [role, administers, name = std::move(database),
+               change = std::move(read)](access::Users& users) {
+    catalog::DatabaseSecurity record = DatabaseSecurityIn(users, name);
+    auto& all = *record.mutable_settings();
+    const auto is_it = [&](const catalog::DatabaseSecurity::Setting& one) {
+      if (!administers && IsAdministratorsSetting(one.name())) return false;
+      return one.role() == role && (change.name.empty() || one.name() == change.name);
+    };
+    if (change.value) {
+      const auto found = std::ranges::find_if(all, is_it);
+      catalog::DatabaseSecurity::Setting& one = found != all.end() ? *found : *all.Add();
+      one.set_role(role);
+      one.set_name(change.name);
+      one.set_value(*change.value);
+    } else {
+      all.erase(std::remove_if(all.begin(), all.end(), is_it), all.end());
+    }
+    StoreDatabaseRecord(name, record, &users);
+    const bool too_large = change.value && !administers &&
+                           BytesOfStoredSettings(users, name, role) > kStoredSettingBytesMax;
+    return too_large ? access::Refusal::kTooMuch : access::Refusal::kNone;
+  };
+  return TryRoleChange(session, std::move(make));
 }
 
 }  // namespace
@@ -119,6 +144,9 @@ SqlStatus AlterDatabaseSetting(SessionState& session, const PgQuery__AlterDataba
 
 SqlStatus CommentOnSharedObject(SessionState& session, const PgQuery__CommentStmt& s) {
   COT_TRY(CheckHasOwnership(session, "a comment on a role or a database"));
+  if (std::string_view(s.comment).size() > kStoredSettingBytesMax &&
+      !ClusterActor(session)->administers)
+    return Refuse("54000", "comment is too long");
   const std::string name(WordOf(s.object));
   std::string database(kAllDatabases);
   RoleId role = kAllRoles;
