@@ -315,7 +315,7 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   const BindingScope scope(session_, BindingsOf(view.stored));
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
-  const auto bind = [&](bool as_version_10) {
+  const auto bind_view = [&](bool as_version_10) {
     Binder inner(session_, view.stored.query(), {});
     inner.EnterView(view, *this);
     inner.inlining_ = inlining_;
@@ -326,11 +326,11 @@ SqlResult<Query> Binder::BindView(const Table& view) {
     return out;
   };
   const bool of_user = view.oid() >= kFirstUserOid;
-  SqlResult<Query> bound = bind(of_user && !common_types_);
+  SqlResult<Query> bound = bind_view(of_user && !common_types_);
   // Nothing records which version created a view, but an older one no longer fits its columns.
   if (of_user && common_types_ && MayUseChangedBuiltIns(view) &&
       (!bound || !FitsStoredColumns(*bound, view))) {
-    SqlResult<Query> older = bind(true);
+    SqlResult<Query> older = bind_view(true);
     // Some columns of information_schema have also changed from one text type to another.
     const bool expanded = bound && bound->columns.size() != view.types.size();
     if (older && (!bound || expanded || FitsStoredColumns(*older, view))) bound = std::move(older);

@@ -136,18 +136,18 @@ SqlResult<FromItemPtr> SystemColumnBinder::BindSample(const PgQuery__RangeTableS
   }
   COT_TRY(RoutineBinder(binder_).CheckStorable("TABLESAMPLE"));
   const ScopedAssign hidden(level.hidden, true);
-  const auto bind = [this](const Node* node, Oid type) -> SqlResult<ExprPtr> {
+  const auto argument = [this](const Node* node, Oid type) -> SqlResult<ExprPtr> {
     COT_ASSIGN(ExprPtr value, binder_.Bind(node));
     if (IsVolatile(*value))
       return Refuse("0A000", "volatile arguments of TABLESAMPLE are not supported");
     return binder_.Coerce(std::move(value), type, -1, CastContext::kAssignment);
   };
   std::vector<ExprPtr> arguments = {TidOf(&level.sources[at])};
-  COT_ASSIGN(arguments.emplace_back(), bind(sample.args[0], type_oid::kFloat4));
+  COT_ASSIGN(arguments.emplace_back(), argument(sample.args[0], type_oid::kFloat4));
   arguments.push_back(
       Expr::Constant(type_oid::kInt4, Datum(std::int64_t{level.sources[at].places.first})));
   if (sample.repeatable != nullptr) {
-    COT_ASSIGN(arguments.emplace_back(), bind(sample.repeatable, type_oid::kFloat8));
+    COT_ASSIGN(arguments.emplace_back(), argument(sample.repeatable, type_oid::kFloat8));
   }
   // Like a policy, it decides which rows the rest of the query sees.
   item->policies.push_back(CallOfRowIdentity(SampleFunction(), std::move(arguments)));
