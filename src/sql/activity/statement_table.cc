@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,17 @@
 #include "runtime/memory_budget.h"
 
 namespace coterie::sql {
+
+namespace {
+
+std::vector<std::uint64_t> SortedStatementKeys(const auto& entries) {
+  const auto unsorted = std::views::keys(entries);
+  std::vector<std::uint64_t> keys(unsorted.begin(), unsorted.end());
+  std::ranges::sort(keys);
+  return keys;
+}
+
+}  // namespace
 
 void StatementTable::Timing::Add(double ms) {
   const double mean_before = count == 0 ? ms : total / static_cast<double>(count);
@@ -50,7 +62,8 @@ void StatementTable::Evict() {
   constexpr double kKeptUsage = 0.99;
   std::vector<std::pair<double, std::uint64_t>> by_usage;
   by_usage.reserve(entries_.size());
-  for (auto& [key, entry] : entries_) by_usage.emplace_back(entry.usage *= kKeptUsage, key);
+  for (const std::uint64_t key : SortedStatementKeys(entries_))
+    by_usage.emplace_back(entries_.at(key).usage *= kKeptUsage, key);
   const auto kept = by_usage.begin() + static_cast<std::ptrdiff_t>((by_usage.size() + 19) / 20);
   std::ranges::nth_element(by_usage, kept);
   for (auto one = by_usage.begin(); one != kept; ++one) entries_.erase(one->second);
@@ -60,7 +73,8 @@ void StatementTable::Evict() {
 
 void StatementTable::Recount() {
   text_bytes_ = 0;
-  for (const auto& [key, entry] : entries_) text_bytes_ += entry.text.size();
+  for (const std::uint64_t key : SortedStatementKeys(entries_))
+    text_bytes_ += entries_.at(key).text.size();
   Charge();
 }
 
@@ -90,7 +104,8 @@ void StatementTable::AddTo(activity::Report* report, bool texts) const {
     to->set_max(from.max);
     to->set_squares(from.squares);
   };
-  for (const auto& [key, entry] : entries_) {
+  for (const std::uint64_t key : SortedStatementKeys(entries_)) {
+    const Entry& entry = entries_.at(key);
     activity::Statement& out = *report->add_statements();
     out.set_database(entry.database);
     out.set_user(entry.user);
