@@ -16,8 +16,8 @@ namespace coterie::sql {
 
 bool IsRegType(Oid type) {
   using namespace type_oid;
-  constexpr Oid kRegTypes[] = {kRegproc,      kRegprocedure, kRegoper,       kRegoperator,
-                               kRegclass,     kRegtype,      kRegrole,       kRegnamespace,
+  constexpr Oid kRegTypes[] = {kRegproc,      kRegprocedure, kRegoper,      kRegoperator,
+                               kRegclass,     kRegtype,      kRegrole,      kRegnamespace,
                                kRegcollation, kRegconfig,    kRegdictionary};
   return std::ranges::count(kRegTypes, type) > 0;
 }
@@ -241,7 +241,8 @@ std::uint64_t Hash(Oid type, const Datum& value) {
       return HashBytes(key);
     }
     case Form::kCustom:
-      return IsExactInKey(type) ? HashBytes(value.text()) : HashBytes(SortKeyOf(type, value.text()));
+      return IsExactInKey(type) ? HashBytes(value.text())
+                                : HashBytes(SortKeyOf(type, value.text()));
     case Form::kArray:
     case Form::kRecord:
       return HashArray(value.array());

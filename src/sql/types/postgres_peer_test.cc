@@ -369,13 +369,12 @@ void AskJsonpaths(Random& random, int rounds, std::vector<Question>& out) {
                        mode + (random.Chance(0.3) ? DrawJsonPredicate(random, 0)
                                                   : DrawJsonExpression(random, 0, false))};
     const std::vector<Literal> call = {
-        {kJsonb,
-         OneOf(
-             {R"({"a": [1, 2.50, -3.5], "b": {"a": "x", "b": [{"a": 0}, null]}})",
-              R"([{"a": 1, "b": 1.0}, {"a": [2, "2.5"]}, [3, [0]], "x\ny", true])",
-              R"({"a": "2021-05-06", "b": ["2021-05-06 00:00:00+02", "10:11:12.5", "2021-05-05T23:00:00"]})",
-              R"({"a": {"b": {}}, "b": []})", "[-1, 10, 0.5]", "2"},
-             random)},
+        {kJsonb, OneOf({R"({"a": [1, 2.50, -3.5], "b": {"a": "x", "b": [{"a": 0}, null]}})",
+                        R"([{"a": 1, "b": 1.0}, {"a": [2, "2.5"]}, [3, [0]], "x\ny", true])",
+                        R"({"a": "2021-05-06", "b": ["2021-05-06 00:00:00+02", )"
+                        R"("10:11:12.5", "2021-05-05T23:00:00"]})",
+                        R"({"a": {"b": {}}, "b": []})", "[-1, 10, 0.5]", "2"},
+                       random)},
         path,
         {kJsonb,
          OneOf({R"({"v": 1})", R"({"v": [1, {"a": "x"}]})", R"({"v": null})", "{}"}, random)},
@@ -396,7 +395,8 @@ std::vector<std::string> AskPostgres(const std::vector<Question>& questions) {
   std::ofstream script(in);
   script << R"(set extra_float_digits = 1; set client_min_messages = error;
 create extension citext; create extension hstore; create extension ltree; create extension pgcrypto;
-create extension pg_trgm; create extension unaccent; create extension btree_gist; create extension btree_gin;
+create extension pg_trgm; create extension unaccent; create extension btree_gist;
+create extension btree_gin;
 create table asked (n serial, question text, dates text, spans text, zone text);
 create function answer(question text, dates text, spans text, zone text)
 returns text language plpgsql as $$

@@ -227,9 +227,13 @@ JsonpathFault JsonpathEvaluator::KeyValue(Item item, Items& out) {
   Members scratch;
   for (const Member& member : MembersOf(item.json, scratch)) {
     if (Fault fault = CheckLimits(out)) return fault;
-    out.push_back(Keep({.json = fmt::format(R"({{"id": {}, "key": {}, "value": {}}})", id,
-                                            member.key, member.value),
-                        .number = ++objects_made_}));
+    // The text of a number is printed as it is, and the key and the value are JSON already.
+    const Json pair{
+        .kind = Json::Kind::kObject,
+        .keys = {"id", "key", "value"},
+        .items = {Json::Number(fmt::format_int(id).str()), Json::Number(std::string(member.key)),
+                  Json::Number(std::string(member.value))}};
+    out.push_back(Keep({.json = PrintJsonb(pair), .number = ++objects_made_}));
   }
   return nullptr;
 }
