@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <utility>
 
 #include "sql/catalog/inverted_layout.h"
@@ -90,7 +91,9 @@ std::size_t KeySample::bytes() const { return counts_.size() * (80 + kSampledKey
 void KeySample::Summarize(SummaryLimits limits, ColumnStatistics* out) const {
   out->sampled = static_cast<double>(all_rows_.taken);
   if (all_rows_.taken == 0) return;
-  std::vector<std::pair<std::string_view, Count>> keys(counts_.begin(), counts_.end());
+  std::vector<std::pair<std::string_view, Count>> keys;
+  std::ranges::copy(counts_, std::back_inserter(keys));
+  // The key comes last in the order, so nothing depends on the order of the hash table.
   std::ranges::sort(keys, {}, [](const auto& one) {
     return std::tuple(one.second.taken < kCommonKeyRowsMin, -one.second.rows, one.first);
   });
