@@ -73,6 +73,29 @@ TEST(Extensions, YieldToUsersFunctions) {
   EXPECT_EQ(db.Ask("DROP FUNCTION digest(text, text)").state, "2BP01");
 }
 
+// Claim: a user's substitute for a function or a system view that format version 10 lacks keeps its
+// name, and the built-in one is reached through pg_catalog.
+TEST(NewBuiltIns, YieldToUsersSubstitutes) {
+  testing::Bed db;
+  const std::pair<std::string_view, std::string_view> substitutes[] = {
+      {"hashtext(text)", "hashtext('a')"},
+      {"txid_current()", "txid_current()"},
+      {"daterange(date, date)", "daterange('2020-01-01', '2020-01-02')"}};
+  for (const auto& [signature, call] : substitutes) {
+    ASSERT_EQ(db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).error,
+              "");
+    EXPECT_EQ(db.Line(fmt::format("SELECT {}", call)), "own") << call;
+    EXPECT_EQ(db.Line(fmt::format("SELECT * FROM {}", call)), "own") << call;
+  }
+  EXPECT_EQ(db.Line("SELECT pg_typeof(pg_catalog.hashtext('a'))"), "integer");
+  ASSERT_EQ(db.Ask("CREATE VIEW pg_available_extensions AS SELECT 'own'::text AS name").error, "");
+  EXPECT_EQ(db.Line("TABLE pg_available_extensions"), "own");
+  EXPECT_EQ(db.Line("SELECT name FROM pg_catalog.pg_available_extensions WHERE name = 'ltree'"),
+            "ltree");
+  EXPECT_EQ(db.Ask("DROP VIEW pg_available_extensions; DROP FUNCTION hashtext(text)").error, "");
+  EXPECT_EQ(db.Line("SELECT pg_typeof(hashtext('a'))"), "integer");
+}
+
 // Claim: other nodes follow an extension's members as it is created, changed, moved and dropped.
 TEST(Extensions, ReachOtherNodes) {
   testing::Bed db;
