@@ -237,7 +237,8 @@ std::string ArrayToText(const Array& array, const TextStyle& style) {
   const auto from_one = [](const Array::Dimension& dimension) { return dimension.lower == 1; };
   if (!std::ranges::all_of(array.dimensions, from_one)) {
     for (const auto& dimension : array.dimensions) {
-      out += fmt::format("[{}:{}]", dimension.lower, dimension.lower + (dimension.length - 1));
+      out += fmt::format("[{}:{}]", dimension.lower,
+                         std::int64_t{dimension.lower} + dimension.length - 1);
     }
     out += '=';
   }

@@ -171,7 +171,7 @@ Datum ReadTimetz(KeyReader& key) {
   const auto utc = static_cast<std::int64_t>(static_cast<std::uint64_t>(key.Unsigned(8)) - kSign64);
   const auto west =
       static_cast<std::int32_t>(static_cast<std::uint32_t>(key.Unsigned(4)) ^ kSign32);
-  if (std::abs(west) >= kSecondsADay || utc < -2 * kMicrosecondsADay ||
+  if (std::abs(std::int64_t{west}) >= kSecondsADay || utc < -2 * kMicrosecondsADay ||
       utc > 3 * kMicrosecondsADay) {
     key.Fail();
   }

@@ -32,6 +32,20 @@ TEST(Types, AreFoundByNumberAndName) {
   EXPECT_EQ(TypeModifier(kNumeric, written), (10 << 16 | 2) + 4);
 }
 
+// A damaged key can give an array a dimension without elements, at any lower bound.
+TEST(Types, ArrayBoundsAreWrittenWithoutOverflow) {
+  const Datum array(Array{.element = kInt4, .dimensions = {{.length = 0, .lower = INT32_MIN}}});
+  EXPECT_EQ(ToText(kInt4Array, array, {}), "[-2147483648:-2147483649]={}");
+}
+
+TEST(Types, KeyWithTheLeastZoneOffsetIsRefused) {
+  std::string key;
+  AppendKey(kTimetz, *FromText(kTimetz, -1, "00:00+00", {}), false, key);
+  key[key.size() - 4] = 0;
+  std::string_view rest = key;
+  EXPECT_FALSE(TakeKey(kTimetz, false, rest));
+}
+
 // Integers stay integers: division cuts off, and what does not fit is refused.
 TEST(Types, IntegersAreExact) {
   EXPECT_EQ(CallOperator("/", {Int4("7"), Int4("-2")}), "integer:-3");
