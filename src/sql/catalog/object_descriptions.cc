@@ -31,7 +31,8 @@ std::string_view RelationKindName(const Table& table) {
 bool HasObject(const Catalog& catalog, Oid object) {
   return catalog.tables().contains(object) || catalog.functions().contains(object) ||
          catalog.enums().contains(object) || catalog.domains().contains(object) ||
-         catalog.objects().contains(object) || catalog.FindRowType(object) != nullptr || catalog.FindIndex(object).index != nullptr;
+         catalog.objects().contains(object) || catalog.FindRowType(object) != nullptr ||
+         catalog.FindIndex(object).index != nullptr;
 }
 
 std::string DescribeObject(Oid object, const Catalog& catalog, const CatalogNames& names) {
