@@ -43,7 +43,7 @@ std::vector<Record> Read(const std::filesystem::path& path) {
     } else if (where == kText && line == "----") {
       where = kAnswer;
     } else if (where == kText) {
-      out.back().text += line + "\n";
+      out.back().text += (out.back().text.empty() ? "" : "\n") + line;
     } else if (where == kAnswer) {
       out.back().expected.push_back(line);
     }
@@ -69,7 +69,7 @@ void Play(const std::filesystem::path& path) {
   db.database().host.access = &users.access;
   for (const Record& record : Read(path)) {
     const std::string where =
-        fmt::format("{}:{}: {}", path.filename().string(), record.line, record.text);
+        fmt::format("{}:{}: {}\n", path.filename().string(), record.line, record.text);
     const Seen seen = db.Ask(record.text);
     const std::string said = seen.state + " " + seen.error;
     if (record.head[0] == "query") {

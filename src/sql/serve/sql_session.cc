@@ -222,6 +222,11 @@ Task<SqlResult<std::unique_ptr<Portal>>> SqlSession::Bind(
   const StatementPtr statement =
       Latest(std::static_pointer_cast<const Statement>(std::move(prepared_statement)));
   COT_CO_TRY(CheckFailed(statement->node()));
+  // A simple query has no values. The extended protocol has counted its values already.
+  if (values.empty() && !statement->parameters.empty()) {
+    co_return Refuse("42P02",
+                     fmt::format("there is no parameter ${}", statement->parameters.size()));
+  }
   if (values.size() != statement->parameters.size()) {
     co_return Refuse(
         "08P01",
