@@ -45,7 +45,7 @@ SqlResult<ExprPtr> BindKeyPart(Binder& binder, const TablePtr& table,
                                const catalog::IndexPart& part) {
   if (part.column() != 0)
     return ColumnSlot(0, table->stored.columns(static_cast<int>(part.column()) - 1));
-  COT_ASSIGN(const ExprPtr value, binder.BindOver(table, part.expression(), 0));
+  COT_ASSIGN(ExprPtr value, binder.BindOver(table, part.expression(), 0));
   if (HasWholeRow(*value))
     return Refuse("0A000", "a whole row in a partition key is not supported");
   if (value->type == type_oid::kRecord)

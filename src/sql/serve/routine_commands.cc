@@ -8,6 +8,7 @@
 
 #include "sql/plpgsql/plpgsql.h"
 #include "sql/run/routine.h"
+#include "sql/state/nested.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
