@@ -27,13 +27,19 @@ std::string Play(const Story& story) {
   Bed db;
   const std::unique_ptr<Session> clients[] = {db.Connect(), db.ConnectElsewhere()};
   std::shared_ptr<std::optional<Seen>> waits;
+  std::string failure;
   for (const Step& step : story) {
     if (!step.text.empty()) waits = db.Start(*clients[step.client], step.text);
     db.sim().RunFor(100ms);
     const std::string seen = waits->has_value() ? LineOf(**waits) : "...";
-    if (seen != step.answer) return fmt::format("{}: {}", step.text, seen);
+    if (seen == step.answer) continue;
+    failure = fmt::format("{}: {}", step.text, seen);
+    break;
   }
-  return "";
+  // A statement that still waits must end before its session does.
+  for (const auto& client : clients) client->Cancel();
+  db.sim().RunFor(1s);
+  return failure;
 }
 
 const Story kIndexed = {
