@@ -79,7 +79,8 @@ constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kSqlRowsSent,        Metric::kMemoryRefusals,      Metric::kMemoryDisconnects,
     Metric::kUserRefusals,
 
-    Metric::kEngineReads,        Metric::kEngineSkipped,       Metric::kEngineWritten};
+    Metric::kEngineReads,        Metric::kEngineSkipped,       Metric::kEngineWritten,
+    Metric::kSqlSignals};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.
