@@ -4,7 +4,7 @@
 usage: bench/sql_search.py [--rows N [N ...]] [--seconds N] [--rounds N] [--binary PATH]
 
 Each row has a text and a jsonb document, each with a key that 10 rows share and one that a tenth of the rows have. One client sends
-prepared statements, each for a random rare key, and fetches the 10 rows. The table is loaded anew for each size, and then indexed.
+prepared statements, each for a random rare key, and fetches the 10 rows. The table is reloaded for each size, and then indexed.
 """
 
 import argparse

@@ -53,8 +53,8 @@ void ReportLock(activity::Lock::Kind kind, Oid table, std::string_view advisory,
   lock.set_waits(waits);
 }
 
-/// A transaction that has written a table takes its lock only at the commit, and only if somebody
-/// has ever locked the table. It is listed from the write on, as in PostgreSQL.
+/// A writer takes a table's lock only at its commit, and only if the table has ever been locked.
+/// The lock is listed from the first write, as in PostgreSQL.
 void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session* out) {
   std::set<std::pair<Oid, TableLockMode>> tables = session.activity.table_locks;
   for (const Work* const work : WorksOfSession(session.activity)) {

@@ -170,7 +170,7 @@ Task<SqlResult<std::uint64_t>> TransactionIds::Assign() {
   StartWriting();
   while (!update->result) std::ignore = co_await update->done.Wait();
   if (!*update->result) {
-    // An ID that nobody has learned of just expires.
+    // If the ID was stored regardless, no session has it, and it expires.
     Error error = update->result->error();
     error.outcome = coterie::Outcome::kNotApplied;
     co_return std::unexpected(ErrorOf(error));
