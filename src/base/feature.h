@@ -101,6 +101,11 @@ enum class Feature : std::uint8_t {
   kSqlExtensions,          ///< extensions that bring types and operators
   kSqlCollations,          ///< ICU collations
   kSqlActivity,            ///< the RPCs that list and stop SQL sessions and statements
+  kSpanCommits,            ///< one log entry ends a large transaction in a shard
+  kSpanIntents,            ///< deletes of a span within a transaction
+  kIngestion,              ///< sorted blocks that bypass the intents
+  kBatchedResolution,      ///< resolutions of intents that ride on other entries
+  kConditionalWrites,      ///< writes that require their key to be absent
   kCount,                  ///< not a feature
 };
 
@@ -203,6 +208,11 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kSqlExtensions, 11},
     {Feature::kSqlCollations, 11},
     {Feature::kSqlActivity, 11},
+    {Feature::kSpanCommits, 11},
+    {Feature::kSpanIntents, 11},
+    {Feature::kIngestion, 11},
+    {Feature::kBatchedResolution, 11},
+    {Feature::kConditionalWrites, 11},
 };
 
 static_assert(
