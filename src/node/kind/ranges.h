@@ -165,6 +165,26 @@ class OpenTransaction : public RangeTransaction {
   /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
   virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
 
+  // Conditional writes and unconfirmed locks: see txn/README.md.
+
+  /// Whether PutIfAbsent may be called: from version 11 on, until the first flush.
+  virtual bool CanPutIfAbsent() const { return false; }
+  /// As Put, without a read or a lock. If the key has a value when the write reaches its shard,
+  /// Commit or the flush fails with kContended, which ends the transaction. Errors: those of Put;
+  /// kContended (the transaction itself has put the key, and may go on); kUnimplemented.
+  virtual Status PutIfAbsent(std::string /*key*/, std::string /*value*/) {
+    return Fail(ErrorCode::kUnimplemented);
+  }
+  /// After kContended: a key of PutIfAbsent that has a value; "": the error had another cause.
+  virtual std::string existing_key() const { return {}; }
+  /// While this is on, a leader may grant a lock for writing without a round of heartbeats. It
+  /// applies to locks that wait, at kReadCommitted, from version 11 on. A deposed leader may then
+  /// return an outdated value, in which case ConfirmLocks and Commit fail with kContended.
+  virtual void DeferLockConfirmation(bool /*defers*/) {}
+  virtual bool has_unconfirmed_locks() const { return false; }
+  /// To be called before a client is shown what depends on the values of such locks. One round.
+  virtual runtime::Task<Status> ConfirmLocks() { co_return Ok(); }
+
   /// What other transactions' Blockers call it; 0: it has no such name.
   virtual std::uint64_t number() const { return 0; }
   /// Whom it waits for. A shard reports a blocker after a wait of up to 200 ms. Unlike the other
