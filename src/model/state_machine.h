@@ -51,6 +51,9 @@ class StateMachine {
   /// those. None at all: it is in the middle of the first, and goes on when it is given again.
   virtual Result<std::vector<std::unique_ptr<Answer>>> Apply(std::span<const Command> commands,
                                                              LogIndex upto, Term upto_term) = 0;
+  /// Whether the command that it is in the middle of waits for work off the reactor, so that giving
+  /// it again at once would be in vain.
+  virtual bool waiting() const { return false; }
 };
 
 }  // namespace coterie::model
