@@ -1,0 +1,38 @@
+#pragma once
+
+#include "base/metrics.h"
+#include "coterie/txn.pb.h"
+
+namespace coterie::node {
+
+/// Counts the requests that a reactor's transactions send to shards, by kind.
+class RequestCounters {
+ public:
+  explicit RequestCounters(Metrics& metrics)
+      : reads_(metrics.counter(Metric::kTransactionRequests, {"read"})),
+        locks_(metrics.counter(Metric::kTransactionRequests, {"lock"})),
+        checks_(metrics.counter(Metric::kTransactionRequests, {"check"})),
+        writes_(metrics.counter(Metric::kTransactionRequests, {"write"})),
+        others_(metrics.counter(Metric::kTransactionRequests, {"other"})) {}
+
+  /// A batch counts once, as its first request.
+  void Count(const txn::Request& request) {
+    const txn::Request& one =
+        request.many().requests().empty() ? request : request.many().requests(0);
+    Counter& counter = one.has_read()                         ? reads_
+                       : one.has_lock()                       ? locks_
+                       : one.has_check() || one.has_refresh() ? checks_
+                       : one.has_write()                      ? writes_
+                                                              : others_;
+    counter.Add();
+  }
+
+ private:
+  Counter& reads_;
+  Counter& locks_;
+  Counter& checks_;
+  Counter& writes_;
+  Counter& others_;
+};
+
+}  // namespace coterie::node
