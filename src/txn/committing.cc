@@ -35,6 +35,7 @@ bool Transaction::CheckGuards() {
 
 void Transaction::Commit(clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen);
+  if (StreamsAtCommit()) BeginStream(writes_.all().begin()->first, now);
   if (streams()) return BeginFlush({}, Stage::kSealing);
   if (placed_) return Record();  // it was announced
   if (writes_.empty()) return locked_.empty() ? End(Fate::kCommitted) : Check();
@@ -52,6 +53,7 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
   mutation.set_key(write.first);
   mutation.set_removed(write.second.removed);
   mutation.set_value(write.second.bytes);
+  mutation.set_if_absent(write.second.if_absent);
   if (options_.coordinator == 0 || COT_TXN_MUTANT(kTrustLocks)) return mutation;
   const bool of_statement =
       options_.isolation == Isolation::kReadCommitted && write.second.since != 0;
@@ -184,6 +186,10 @@ void Transaction::PlaceSome() {
 
 void Transaction::OnWritten(Job job, const Reply& reply) {
   if (stage_ == Stage::kDeciding) return OnDecided(std::move(job), reply);
+  if (reply.result() == Reply::EXISTS) {
+    if (!reply.keys().empty()) existing_key_ = reply.keys(0);
+    return End(Fate::kRestart);
+  }
   if (job.request.write().final()) {
     --needed_;
     // Its keys are in several shards by now, and nothing is written.

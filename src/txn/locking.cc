@@ -76,6 +76,10 @@ void Transaction::LockOn() {
          (end.empty() || locking_.keys[locking_.next] < end)) {
     lock.add_keys(locking_.keys[locking_.next++]);
   }
+  if (MayDeferConfirmation(lock)) {
+    lock.set_unconfirmed(true);
+    unconfirmed_.insert(unconfirmed_.end(), lock.keys().begin(), lock.keys().end());
+  }
   lock_shards_.insert(job.shard);
   Need(std::move(job));
 }
@@ -260,6 +264,7 @@ std::vector<Blocker> Transaction::Blockers() const {
 }
 
 Reply Transaction::OnWaits(const Waits& ask) {
+  wanted_ = true;
   Reply reply;
   if (fate_ != Fate::kOpen) {
     reply.set_state(ABORTED);
@@ -338,7 +343,8 @@ void Transaction::CheckSome() {
 void Transaction::OnChecked(const Reply& reply) {
   --needed_;
   if (reply.result() == Reply::CHANGED) return End(Fate::kRestart);
-  CheckSome();
+  if (stage_ != Stage::kConfirming) return CheckSome();
+  if (needed_ == 0) stage_ = Stage::kOpen;
 }
 
 }  // namespace coterie::txn

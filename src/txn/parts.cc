@@ -13,6 +13,7 @@ namespace {
 
 const Span* SpanOf(const Request& request) {
   if (request.has_read()) return &request.read().span();
+  if (request.has_ingest()) return &request.ingest().span();
   return request.has_refresh() ? &request.refresh().span() : nullptr;
 }
 

@@ -22,11 +22,6 @@ constexpr Knob kSpansUnmergedMax("txn.unmerged_spans", 32);
 constexpr Knob kPageStepsMax("txn.page_steps", 5000, 2);
 constexpr Knob kLongScan("txn.long_scan_items", 100, 2);  // items
 
-bool IsOneKey(const Span& span) {
-  return span.end().size() == span.begin().size() + 1 && span.end().back() == '\0' &&
-         span.end().starts_with(span.begin());
-}
-
 /// The transaction's own writes in a span, from one side on.
 class OwnWalk {
  public:

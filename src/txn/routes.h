@@ -39,6 +39,11 @@ inline std::string_view FirstEnd(std::string_view a, std::string_view b) {
   return a < b ? a : b;
 }
 
+inline bool IsOneKey(const Span& span) {
+  return span.end().size() == span.begin().size() + 1 && span.end().back() == '\0' &&
+         span.end().starts_with(span.begin());
+}
+
 inline bool IsSame(const Id& a, const Id& b) {
   return a.began() == b.began() && a.number() == b.number();
 }

@@ -1,5 +1,6 @@
 #include "txn/transaction.h"
 
+#include <map>
 #include <utility>
 
 #include "base/assert.h"
@@ -37,6 +38,20 @@ Status Transaction::Remove(std::string key) {
   const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
   return writes_.Set(std::move(key),
                      {.bytes = {}, .removed = true, .since = since, .writer = writer_});
+}
+
+Status Transaction::PutIfAbsent(std::string key, std::string value) {
+  COT_ASSERT(stage_ == Stage::kOpen && !streams());
+  if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
+  existing_key_.clear();
+  const auto own = writes_.all().find(key);
+  if (own == writes_.all().end()) {
+    return writes_.Set(std::move(key),
+                       {.bytes = std::move(value), .if_absent = true, .writer = writer_});
+  }
+  if (own->second.removed) return Put(std::move(key), std::move(value));
+  existing_key_ = std::move(key);
+  return Fail(ErrorCode::kContended, "the transaction has put the key already");
 }
 
 void Transaction::Beat() {
@@ -140,11 +155,7 @@ void Transaction::End(Fate fate) {
   jobs_.clear();
   calls_.clear();
   needed_ = 0;
-  for (const ShardId shard : std::exchange(lock_shards_, {})) {
-    Job unlock{.shard = shard};
-    *unlock.request.mutable_unlock()->mutable_id() = id_;
-    Send(std::move(unlock));
-  }
+  UnlockAll();
   if (streams()) {
     EndStream();
   } else if (!placed_ || fate == Fate::kPrepared) {
@@ -153,6 +164,27 @@ void Transaction::End(Fate fate) {
     unsettled_ = true;
   } else {
     ResolveSome();
+  }
+}
+
+void Transaction::UnlockAll() {
+  const bool announces = options_.announces_commit && fate_ == Fate::kCommitted && placed_ &&
+                         !streams() && !IsPrepared(owner_);
+  std::map<ShardId, Job> unlocks;
+  for (const ShardId shard : std::exchange(lock_shards_, {})) unlocks.try_emplace(shard);
+  // Where it holds no lock, the message is worth sending only if intents are being waited for.
+  if (announces && wanted_ && staged_at_ != 0) {
+    for (const auto& [key, value] : writes_.all()) {
+      if (Keeps(key)) continue;
+      unlocks[routes_.ShardOf(key)].request.mutable_unlock()->add_written(key);
+    }
+  }
+  for (auto& [shard, job] : unlocks) {
+    job.shard = shard;
+    Unlock& unlock = *job.request.mutable_unlock();
+    *unlock.mutable_id() = id_;
+    if (announces) unlock.set_committed_at(commit_at_);
+    Send(std::move(job));
   }
 }
 

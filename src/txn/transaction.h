@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -42,6 +43,9 @@ struct Options {
   /// The node that coordinates it. 0: there are nodes that know of no locks, nor of weaker
   /// isolation.
   std::uint64_t coordinator = 0;
+  /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
+  bool announces_commit = false;
+  bool span_commits = false;  ///< the cluster has Feature::kSpanCommits
   /// What is written at once: in a shard for good, and as a piece of something larger.
   struct Sizes {
     std::size_t final_keys = 1000;
@@ -96,9 +100,21 @@ class Transaction {
   /// Those that it has now, in key order, with what they hold; nullopt: others have some, and it
   /// was not to wait.
   std::optional<std::vector<LockedKey>> TakeLocked();
+  /// While it is on, leaders may grant locks for writing without confirming that they lead. Needs
+  /// Feature::kConditionalWrites.
+  void DeferLockConfirmation(bool defers) { defers_confirmation_ = defers; }
+  bool has_unconfirmed_locks() const { return !unconfirmed_.empty(); }
+  /// It restarts unless the present leaders hold those locks.
+  void ConfirmLocks();
   /// Errors: as Writes::Set; kInvalidArgument: it reads the past.
   Status Put(std::string key, std::string value);
   Status Remove(std::string key);
+  /// As Put, but it restarts if the key has a value when the write reaches its shard. Needs
+  /// Feature::kConditionalWrites. Requires: it does not stream. Errors: as Put; kContended: it has
+  /// put the key itself.
+  Status PutIfAbsent(std::string key, std::string value);
+  /// The key for which PutIfAbsent has failed, or has made it restart; else "".
+  const std::string& existing_key() const { return existing_key_; }
   void AllowLargeValues() { writes_.AllowLargeValues(); }
   const Writes& writes() const { return writes_; }
   /// Snapshots, as Writes has them.
@@ -140,6 +156,12 @@ class Transaction {
   /// From then on it must Beat, and cannot be prepared. `numbered` needs version 11. Without it,
   /// existing savepoints are lost, and existing snapshots may see the writes.
   void Flush(Span span, clock::HybridTime now, bool numbered = false);
+  /// Begins a flush of so many keys within `span` that its owner sends as sorted blocks, and
+  /// returns the intent that each is to become (ingesting.cc). Requires: it has not written those
+  /// keys.
+  Intent BeginIngest(const Span& span, std::size_t keys, clock::HybridTime now);
+  /// A shard has stored some of them at `at`.
+  void OnIngested(std::uint64_t at) { commit_at_ = std::max(commit_at_, at); }
   bool streams() const { return owner_.streams(); }
   std::size_t flushed_keys() const { return flushed_keys_; }
   std::size_t locked_keys() const { return locked_.size(); }
@@ -248,6 +270,7 @@ class Transaction {
     kInquiring,
     kLocking,
     kUnlocking,
+    kConfirming,
     kRefreshing,
     kFinal,     ///< all writes are in one shard, and were sent there
     kPlacing,   ///< intents
@@ -324,6 +347,8 @@ class Transaction {
   void Need(Job job);
   bool IsLast() { return --needed_ == 0; }
   void End(Fate fate);
+  /// Releases its locks, and announces its commit.
+  void UnlockAll();
 
   // reading.cc
   bool Meet();
@@ -361,6 +386,9 @@ class Transaction {
   void CheckSome();
   Job CheckJob();
   void OnChecked(const Reply& reply);
+
+  // confirming.cc
+  bool MayDeferConfirmation(const txn::Lock& lock) const;
 
   // unblocking.cc
   void Unblock(Job job, const Reply& reply);
@@ -401,6 +429,9 @@ class Transaction {
   void OnResolved(Job job, const Reply& reply);
 
   // streaming.cc
+  void BeginStream(const std::string& anchor, clock::HybridTime now);
+  /// Whether a transaction that has not flushed is large enough to commit like one that has.
+  bool StreamsAtCommit() const;
   void BeginFlush(Span span, Stage next);
   void FlushSome();
   void OnFlushed(const Job& job, const Reply& reply);
@@ -443,6 +474,7 @@ class Transaction {
   ReadView view_;
   std::uint64_t writer_ = 1;
   std::uint64_t found_writer_ = 0;
+  std::string existing_key_;
   std::vector<Guarded> guards_;
   Verdict verdict_;
 
@@ -471,6 +503,8 @@ class Transaction {
   std::vector<LockUndo> lock_undo_;      // since the first savepoint
   std::vector<std::size_t> lock_marks_;  // of each, how many there were
   std::set<ShardId> lock_shards_;
+  std::vector<std::string> unconfirmed_;  // locked keys
+  bool defers_confirmation_ = false;
   std::string check_from_;  // the first of them that is still to be looked at
   bool checked_all_ = false;
   bool doomed_ = false;  // it is the youngest of a circle

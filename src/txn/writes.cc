@@ -74,6 +74,7 @@ Status Writes::Set(std::string key, Value value) {
 void Writes::Replace(Value& stored, Value value) {
   // The new value may be computed from the old one, so that one's check must remain.
   if (stored.since != 0) value.since = stored.since;
+  value.if_absent = value.if_absent || stored.if_absent;
   value.older = std::exchange(stored.older, {});
   std::vector<Value>& older = value.older;
   for (; !older.empty() && !IsPinned(older.back().number, stored.number); older.pop_back())

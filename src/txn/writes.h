@@ -27,6 +27,7 @@ class Writes {
   struct Value {
     std::string bytes;
     bool removed = false;
+    bool if_absent = false;   ///< the transaction fails if the key has a committed value
     std::uint64_t since = 0;  ///< when its statement began to read; 0: never mind
     std::uint64_t number = 0;
     std::uint64_t writer = 0;    ///< the owner's name for the statement that wrote it
@@ -48,6 +49,8 @@ class Writes {
   /// Pins a number above those of all writes so far, or `pinned` once more if that is not 0.
   std::uint64_t Pin(std::uint64_t pinned = 0);
   void Unpin(std::uint64_t number);
+  /// That of the next write.
+  std::uint64_t number() const { return number_; }
   /// Ascending.
   const std::vector<std::uint64_t>& pins() const { return pins_; }
 

@@ -44,11 +44,13 @@ txn::Span SpanOf(const std::string& key) {
   return span;
 }
 
-/// The write at `at`, without the reads and locks that only the leader checks.
+/// The write at `at`, without the reads, locks and conditions that only the leader checks.
 txn::Write ForTheLog(const txn::Write& write, std::uint64_t at) {
   txn::Write logged;
   *logged.mutable_owner() = write.owner();
   *logged.mutable_mutations() = write.mutations();
+  for (txn::Mutation& mutation : *logged.mutable_mutations()) mutation.clear_if_absent();
+  *logged.mutable_resolves() = write.resolves();
   logged.set_at(at);
   logged.set_may_move(write.may_move());
   logged.set_final(write.final());
@@ -149,6 +151,10 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
       decision.reply.set_next(store_.end());
       return decision;
     }
+    case txn::Request::kIngest:
+      return DecideIngest(request, now);
+    case txn::Request::kBatch:
+      return DecideBatch(request, now);
     case txn::Request::kWaits:
     case txn::Request::kMany:
     case txn::Request::ASK_NOT_SET:
@@ -191,7 +197,10 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
   const std::uint64_t seen = read.seen() == 0 ? now.value : read.seen();
   if (IsUnsettled(read.span(), at)) return Decision{.what = Do::kWait};
   Result<Decision> point;
-  COT_ASSIGN(const bool found, store_.ReadOne(read.span(), at, point->reply));
+  COT_ASSIGN(bool found, store_.ReadOne(read.span(), at, point->reply));
+  if (!found) {
+    COT_ASSIGN(found, ReadCommittedIntent(read, at, point->reply));
+  }
   if (found) {
     point->reply.set_seen(seen);
     read_.Add(read.span(), HybridTime(at), read.id());
@@ -237,8 +246,12 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
   }
   COT_ASSIGN(txn::Reply refusal, store_.Judge(write, wanted));
   if (refusal.result() == txn::Reply::BLOCKED) {
+    COT_ASSIGN(const auto carrying, WithResolves(write));
+    if (carrying && write.resolves().empty()) return Decide(*carrying, now);
     return Decision{.what = Do::kWait, .reply = std::move(refusal)};
   }
+  COT_ASSIGN(std::optional<Decision> unmet, CheckConditions(write));
+  if (unmet) return std::move(*unmet);
   if (refusal.result() == txn::Reply::CHANGED) return Decision{.reply = std::move(refusal)};
   std::uint64_t at = std::max(wanted, refusal.at());
   for (const txn::Mutation& mutation : write.mutations()) {
@@ -333,6 +346,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     std::optional<txn::Intent> intent;
     if (in_the_way == nullptr || lock.owner().streams()) {
       COT_ASSIGN(intent, store_.IntentOn(key));
+      if (intent && commits_.CommitTimeOf(*intent) != 0) intent.reset();
     }
     // Its own intent keeps out all but those who held the key before.
     const bool own = lock.owner().streams() && intent && txn::IsSame(intent->owner().id(), id);
@@ -394,6 +408,7 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
   std::optional<txn::Intent> own;
   if (lock.owner().streams()) {
     COT_ASSIGN(own, store_.IntentOn(key));
+    if (own && !txn::IsSame(own->owner().id(), lock.owner().id())) own.reset();
   }
   if (own && !own->undone()) {
     reply.add_keys();
@@ -404,7 +419,7 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
     return Ok();
   }
   reply.add_keys(own ? "" : GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
-  COT_ASSIGN(item, store_.Newest(key));
+  COT_ASSIGN(item, NewestCommitted(key));
   item.set_own(own.has_value());
   reply.set_at(std::max(reply.at(), item.since() + 1));
   return Ok();
@@ -438,7 +453,8 @@ Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {
   if (COT_TXN_MUTANT(kTrustLocks)) return true;
   COT_ASSIGN(const auto intent, store_.IntentOn(item.key()));
   const bool others = intent && !txn::IsSame(intent->owner().id(), id);
-  if (others && (!item.stays() || intent->removed())) return false;
+  const bool is_newest = others && IsVersionOfLock(*intent, item);
+  if (others && !is_newest && (!item.stays() || intent->removed())) return false;
   // An unchanged key is not enough: another holder may have committed without writing it. The
   // transaction's own intent has kept the others out since its lock was checked.
   if ((!intent || others) && !COT_TXN_MUTANT(kForgiveLostLocks)) {
@@ -446,7 +462,7 @@ Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {
     const bool named = !item.value().empty();  // older coordinators name no grant
     if (!granted || (named && item.value() != GrantOf(*granted))) return false;
   }
-  if (item.stays() && item.absent()) return true;
+  if (is_newest || (item.stays() && item.absent())) return true;
   if (item.stays()) return store_.HasStayed(item.key(), HybridTime(item.since()));
   COT_ASSIGN(const std::uint64_t since, store_.LastWritten(item.key()));
   return item.absent() ? since <= item.since() : since == item.since();
@@ -473,6 +489,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Prove& prove) {
     const bool there =
         intent && txn::IsSame(intent->owner().id(), prove.id()) && intent->at() <= prove.at();
     if (there) continue;
+    COT_ASSIGN(const bool resolved, HasCommitMarker(key, prove.id()));
+    if (resolved) continue;
     // Who would write it now comes after a reader.
     if (prove.bars() && !COT_TXN_MUTANT(kRefuteLoosely)) {
       read_.Add(SpanOf(key), HybridTime(prove.at()), {});
@@ -492,8 +510,10 @@ Gate::Decision Gate::Decide(const txn::Close& close) {
 }
 
 std::vector<std::string> Gate::Unlock(const txn::Unlock& unlock) {
-  if (unlock.kept().empty()) return Unlock(unlock.id());
+  if (unlock.committed_at() != 0) commits_.Add(unlock.id(), unlock.committed_at());
   std::vector<std::string> released;
+  if (unlock.kept().empty()) released = Unlock(unlock.id());
+  released.insert(released.end(), unlock.written().begin(), unlock.written().end());
   for (const txn::Unlock::Kept& kept : unlock.kept()) {
     const bool held = kept.mode() <= static_cast<std::uint32_t>(txn::LockMode::kExclusive);
     locks_.GiveBack(kept.key(), unlock.id(),

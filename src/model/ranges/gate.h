@@ -9,6 +9,7 @@
 
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/commit_cache.h"
 #include "model/ranges/locks.h"
 #include "model/ranges/pending_writes.h"
 #include "model/ranges/store.h"
@@ -54,7 +55,7 @@ class Gate {
   void Settle(std::uint64_t write);
   /// A transaction is over here: answers the keys that it had locked.
   std::vector<std::string> Unlock(const txn::Id& id) { return locks_.Release(id); }
-  /// It goes back to what it had locked before, and how; answers the keys.
+  /// It ends here, or goes back to what it had locked before; answers the keys to wake waiters of.
   std::vector<std::string> Unlock(const txn::Unlock& unlock);
 
   /// Decides to propose a Split or a Freeze. Until that is settled, requests for the keys that it
@@ -99,10 +100,28 @@ class Gate {
   Decision Answered(txn::Reply reply, const txn::Span& span, std::uint64_t at,
                     const txn::Id& reader, bool reverse = false);
 
+  // ingestion.cc
+  Result<Decision> DecideIngest(const txn::Request& request, HybridTime now);
+
+  // gate_commits.cc
+  /// As Store::Newest, where an intent that is known to be committed counts as a version.
+  Result<txn::Item> NewestCommitted(const std::string& key) const;
+  /// As Store::ReadOne, of a key whose intent is known to be committed by `at`.
+  Result<bool> ReadCommittedIntent(const txn::Read& read, std::uint64_t at,
+                                   txn::Reply& reply) const;
+  /// The write with Resolves for the other transactions' intents on its keys. nullopt: there are
+  /// none, or one is not known to be committed.
+  Result<std::optional<txn::Write>> WithResolves(const txn::Write& write) const;
+  Result<bool> HasCommitMarker(const std::string& key, const txn::Id& id) const;
+  /// nullopt: the keys that are to be absent are. Requires: no intent blocks the write.
+  Result<std::optional<Decision>> CheckConditions(const txn::Write& write) const;
+  static Result<Decision> DecideBatch(const txn::Request& request, HybridTime now);
+
   const Store& store_;
   TimestampCache read_;
   Locks locks_;
   PendingWrites pending_;
+  CommitCache commits_;
   std::map<std::uint64_t, std::uint64_t> finals_;  // of those writes: the transactions they end
   std::uint64_t next_write_ = 1;
   std::uint64_t closing_ = 0;  // the write that takes the keys from closed_from_ on away; 0: none

@@ -24,11 +24,13 @@ void PrefetchRecord(const Store& store, const txn::Owner& owner) {
 }  // namespace
 
 void PrefetchRequest(const Store& store, const txn::Request& request) {
+  for (const txn::Request& one : request.batch().requests()) PrefetchRequest(store, one);
   const Lookups::Batched batched = store.Batched(request);
   for (const txn::Mutation& one : request.write().mutations()) PrefetchKey(store, one.key());
   for (const txn::Item& one : request.write().locked()) PrefetchKey(store, one.key());
   for (const std::string& key : request.lock().keys()) PrefetchKey(store, key);
   for (const std::string& key : request.resolve().keys()) PrefetchKey(store, key);
+  for (const std::string& key : request.commit().keys()) PrefetchKey(store, key);
   if (request.has_commit()) PrefetchRecord(store, request.commit().owner());
   if (request.has_beat()) PrefetchRecord(store, request.beat().owner());
   if (request.has_push()) PrefetchRecord(store, request.push().owner());

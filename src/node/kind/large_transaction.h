@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
+#include <vector>
 
 #include "node/kind/ranges.h"
 
@@ -32,6 +34,13 @@ class LargeTransaction {
   /// span and still commit. False: earlier writers are still there, and it should ask again, unless
   /// it `ignores_writers`. The lock can be lost unnoticed, so isolation must not depend on it.
   virtual runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) = 0;
+  /// As Flush, of sorted blocks (txn/sorted_block.h) with disjoint spans, which are sent together.
+  /// Returns the parts that were not written because their spans are not vacant. Requires:
+  /// Ranges::CanIngest, and it has not written those keys. After an error it can only end.
+  virtual runtime::Task<Result<std::vector<std::string>>> Ingest(
+      std::vector<std::string> /*blocks*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
 };
 
 }  // namespace coterie::node

@@ -259,6 +259,37 @@ class Ranges {
                                                       Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
+  /// Whether the cluster's active version allows Ingest and SplitBeforeLoad.
+  virtual bool CanIngest() const { return false; }
+  /// Stores sorted blocks (txn/sorted_block.h) with disjoint spans, outside any transaction and not
+  /// atomically, so it is for keys that nobody else uses yet. Returns the parts whose spans are not
+  /// vacant; an earlier attempt may have stored them. Errors: kNoKeyspace, kDiskFull, kQuota,
+  /// kTimedOut; after each, some of the blocks may be stored.
+  virtual runtime::Task<Result<std::vector<std::string>>> Ingest(
+      std::string /*keyspace*/, std::vector<std::string> /*blocks*/, Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// The size at which its shards split by themselves; 0: they do not. Errors: as HeatOf.
+  virtual runtime::Task<Result<std::uint64_t>> SplitBytesOf(std::string /*keyspace*/,
+                                                            Instant /*deadline*/) {
+    co_return std::uint64_t{0};
+  }
+  /// As ChangeBorder, for keys that are about to be loaded: the shards may merge again soon.
+  virtual runtime::Task<Status> SplitBeforeLoad(std::string /*keyspace*/, std::string /*at*/,
+                                                Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  struct SingleRead {
+    std::optional<std::string> value;
+    clock::HybridTime at;
+  };
+  /// The latest value of one key, as a serializable transaction of this one read would see it, in
+  /// one request and without a coordinator. It neither retries nor resolves intents, so after any
+  /// error the caller reads in a transaction. `keyspace` outlives the call.
+  virtual runtime::Task<Result<SingleRead>> ReadSingle(const std::string* /*keyspace*/,
+                                                       std::string /*key*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
   /// Prepared transactions; null: there are none.
   virtual TwoSteps* two_steps() { return nullptr; }
 };

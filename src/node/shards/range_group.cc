@@ -37,10 +37,16 @@ bool Reads(const txn::Request& request) {
          request.has_prove() || request.has_close();
 }
 
+/// Whether a quorum must confirm the leader before it answers.
+bool NeedsBarrier(const txn::Request& request) {
+  return Reads(request) && !request.lock().unconfirmed();
+}
+
 /// Whether it needs the state and the locks that earlier leaders have left.
 bool NeedsCatchUp(const txn::Request& request) {
   return request.write().read_at() != 0 || request.write().locked_size() > 0 ||
-         request.has_unlock();
+         request.has_unlock() || request.has_lock() || request.has_ingest() ||
+         std::ranges::any_of(request.write().mutations(), &txn::Mutation::if_absent);
 }
 
 /// When what it reads was, or is to stay, so.
@@ -75,6 +81,7 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
              }),
       settled_(world_.executor()) {
   store_.OnReleased([this](const std::string& key) { locks_.Release(key); });
+  store_.OnConcluded([this] { locks_.ReleaseAll(); });  // a run's keys are not released one by one
   store_.SetNeighbours({.new_engine = among_.new_engine,
                         .complete = CompleteRightSide,
                         .moved = [this](const txn::Request& command) { OnMoved(command); }});
@@ -110,6 +117,7 @@ void RangeGroup::Start() {
                                {.kind = runtime::JobKind::kIntentResolution, .subject = subject},
                                [this] { return IntentStep(); }));
   scope_.Spawn(KeepLoop());
+  StartConversion();
 }
 
 void RangeGroup::Stop() {
@@ -189,7 +197,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
                                                    Instant deadline) {
   // Before the gate decides, so that readers need not wait for a delayed write. What ends a
   // transaction is not delayed.
-  if (request.has_write() && storage::WritersMustWait(world_)) {
+  if ((request.has_write() || request.has_ingest()) && storage::WritersMustWait(world_)) {
     COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
   }
   const Instant came = world_.Now();
@@ -197,15 +205,22 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
     swept_by_ = request.refresh().id().number();
     swept_at_ = came;
   }
-  if (!request.has_unlock()) load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
+  if (!request.has_unlock() && !request.has_batch()) {
+    load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
+  }
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
   // The barrier tells a quorum that this time is over, before anything is read at it.
   (void)clock_.Observe(TimeOf(request), world_.WallNow());
-  if (Reads(request) || (NeedsCatchUp(request) && caught_up_ != term)) {
+  if (NeedsBarrier(request) || (caught_up_ != term && NeedsCatchUp(request))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
   }
   auto answer = Answer(std::move(request), term, came, deadline);
   auto reply = co_await std::move(answer);
+  // This refusal is a read that no log entry confirms. A later leader may have removed the key.
+  if (reply && reply->result() == txn::Reply::EXISTS) {
+    COT_CO_TRY(co_await CatchUp(term, deadline));
+    if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
+  }
   co_return reply;
 }
 

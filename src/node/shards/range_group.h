@@ -164,6 +164,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<Result<runtime::JobStep>> IntentStep();
   runtime::Task<Result<runtime::JobStep>> InquireSome();
   runtime::Task<Result<runtime::JobStep>> ResolveSome(Term term);
+  void StartConversion();
+  runtime::Task<Result<runtime::JobStep>> ConvertStep();
 
   const GroupHost& host_;
   runtime::World& world_;

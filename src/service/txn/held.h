@@ -78,6 +78,14 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) override {
     session_->Guard(std::move(span), upto);
   }
+  bool CanPutIfAbsent() const override { return session_->CanPutIfAbsent(); }
+  Status PutIfAbsent(std::string key, std::string value) override {
+    return session_->PutIfAbsent(std::move(key), std::move(value));
+  }
+  std::string existing_key() const override { return session_->existing_key(); }
+  void DeferLockConfirmation(bool defers) override { session_->DeferLockConfirmation(defers); }
+  bool has_unconfirmed_locks() const override { return session_->has_unconfirmed_locks(); }
+  runtime::Task<Status> ConfirmLocks() override { return session_->ConfirmLocks(); }
   std::uint64_t number() const override { return session_->id().number(); }
   std::vector<txn::Blocker> Blockers() const override { return session_->Blockers(); }
   bool deadlocked() const override { return session_->deadlocked(); }
@@ -94,6 +102,9 @@ class Held final : public OpenTransaction, public LargeTransaction {
   }
   runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
     return session_->LockSpan(std::move(span), ignores_writers);
+  }
+  runtime::Task<Result<std::vector<std::string>>> Ingest(std::vector<std::string> blocks) override {
+    return session_->Ingest(std::move(blocks));
   }
 
   Session& session() { return *session_; }

@@ -191,6 +191,20 @@ Status Session::Put(std::string key, std::string value) {
   return core_.Put(std::move(key), std::move(value));
 }
 
+bool Session::AllKnowConditions() const {
+  return HasFeature(owner_.host_.control.map()->active_version, Feature::kConditionalWrites);
+}
+
+Status Session::PutIfAbsent(std::string key, std::string value) {
+  COT_TRY(Usable());
+  if (!CanPutIfAbsent()) {
+    return Fail(ErrorCode::kUnimplemented,
+                "a conditional write after a flush or before version 11");
+  }
+  COT_TRY(memory_.ReserveWrite(key.size() + value.size()));
+  return core_.PutIfAbsent(std::move(key), std::move(value));
+}
+
 Status Session::Remove(std::string key) {
   COT_TRY(Usable());
   COT_TRY(memory_.ReserveWrite(key.size()));
@@ -211,6 +225,13 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   auto taken = core_.TakeLocked();
   if (!taken) co_return Fail(ErrorCode::kLocked);
   co_return std::move(*taken);
+}
+
+runtime::Task<Status> Session::ConfirmLocks() {
+  if (!core_.has_unconfirmed_locks() || core_.fate() == txn::Fate::kCommitted) co_return Ok();
+  COT_CO_TRY(Usable());
+  core_.ConfirmLocks();
+  co_return co_await Drive();
 }
 
 runtime::Task<Status> Session::LockAhead(std::vector<std::string> keys) {
@@ -250,6 +271,8 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   if (!core_.writes().CanGoBack(savepoint)) {
     co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
   }
+  // The commit will not check the locks that are released here.
+  if (core_.has_unconfirmed_locks()) COT_CO_TRY(co_await ConfirmLocks());
   while (!core_.GoBackSome(savepoint, kUndoneAtOnce.value())) {
     co_await runtime::Yield(owner_.host_.world.executor());
     COT_CO_TRY(Usable());
@@ -391,6 +414,13 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
   changed_.NotifyAll();
 }
 
+// A transaction that streams resolves whole pages, and one that has aborted blocks others.
+bool Session::GoesInBatch(const txn::Request& request) const {
+  return (request.has_commit() || request.has_resolve() || request.has_forget()) &&
+         core_.fate() == txn::Fate::kCommitted && !core_.streams() &&
+         HasFeature(owner_.host_.control.map()->active_version, Feature::kBatchedResolution);
+}
+
 runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   runtime::World& world = owner_.host_.world;
   const std::uint64_t number = call.number;
@@ -400,12 +430,13 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const Instant until = once ? deadline_ : world.Now() + kAnswerWithin;
   MarkIfReclaiming(call.request);
   const bool routed = call.coordinator == 0 && !call.request.has_unlock();
-  auto asked = call.coordinator != 0
-                   ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
-               : call.request.has_unlock()
-                   ? owner_.Unlock(&keyspace_, core_.routes().SpanOf(call.shard),
-                                   std::move(call.request), until)
-                   : owner_.AskLeader(call.shard, std::move(call.request), until);
+  auto asked =
+      call.coordinator != 0
+          ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
+      : call.request.has_unlock() ? owner_.Unlock(&keyspace_, core_.routes().SpanOf(call.shard),
+                                                  std::move(call.request), until)
+      : GoesInBatch(call.request) ? owner_.AskInBatch(call.shard, std::move(call.request))
+                                  : owner_.AskLeader(call.shard, std::move(call.request), until);
   auto reply = co_await std::move(asked);
   // Only a request whose keys have moved needs the copy that Ask keeps.
   if (routed && owner_.HasMoved(call.shard, reply)) {
@@ -440,7 +471,6 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
 }
 
 txn::Reply Session::OnWaits(const txn::Waits& ask) {
-  awaited_ = true;
   txn::Reply reply = core_.OnWaits(ask);
   Dispatch();
   changed_.NotifyAll();
@@ -450,7 +480,7 @@ txn::Reply Session::OnWaits(const txn::Waits& ask) {
 runtime::Task<void> Session::SettleSoon() {
   if (std::exchange(settling_, true)) co_return;
   runtime::World& world = owner_.host_.world;
-  if (!core_.wanted() && !awaited_) {
+  if (!core_.wanted()) {
     const Duration since = world.Now().time_since_epoch() % kTogether;
     co_await owner_.settle_.WaitUntil(world.Now() + kTogether - since);
   }

@@ -77,6 +77,14 @@ class Session final : public RangeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) {
     if (Usable()) core_.Guard(std::move(span), upto);
   }
+  bool CanPutIfAbsent() const { return AllKnowConditions() && !core_.streams(); }
+  Status PutIfAbsent(std::string key, std::string value);
+  const std::string& existing_key() const { return core_.existing_key(); }
+  void DeferLockConfirmation(bool defers) {
+    core_.DeferLockConfirmation(defers && AllKnowConditions());
+  }
+  bool has_unconfirmed_locks() const { return core_.has_unconfirmed_locks(); }
+  runtime::Task<Status> ConfirmLocks();
   std::vector<txn::Blocker> Blockers() const { return core_.Blockers(); }
   bool deadlocked() const { return core_.deadlocked(); }
 
@@ -88,6 +96,9 @@ class Session final : public RangeTransaction {
   runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers);
   bool AllStream() const;
   bool FlushLosesSavepoint() const { return core_.writes().has_savepoint() && !AllNumberWrites(); }
+
+  // ingesting.cc
+  runtime::Task<Result<std::vector<std::string>>> Ingest(std::vector<std::string> blocks);
 
   // two_steps.cc
   /// What it has locked for itself is among what it writes from now on.
@@ -119,6 +130,10 @@ class Session final : public RangeTransaction {
   Status Usable() const;
   /// Whether all shards keep the numbers of flushed writes.
   bool AllNumberWrites() const;
+  /// Whether all shards know conditional writes and unconfirmed locks.
+  bool AllKnowConditions() const;
+  /// Whether the request is cleanup after a commit, which may share a log entry with others.
+  bool GoesInBatch(const txn::Request& request) const;
   /// Gives the core a reply, unless there is no memory for it. Then the transaction fails.
   void Step(std::uint64_t call, const txn::Reply& reply);
   /// What LockAhead has found, if it has not written the key since; else null.
@@ -167,7 +182,6 @@ class Session final : public RangeTransaction {
   bool failed_ = false;  // for another reason than that others were faster
   bool settling_ = false;
   bool beats_ = false;
-  bool awaited_ = false;  // somebody waits for it, perhaps since before it was committed
   std::vector<std::string> written_;
   std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;

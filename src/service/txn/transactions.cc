@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "service/txn/held.h"
 #include "service/txn/routes.h"
@@ -41,6 +42,9 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   id.set_began(began);
   id.set_number(NewNumber());
   if (AllKnowLocks()) options.coordinator = host_.self.value;
+  const std::uint32_t version = host_.control.map()->active_version;
+  options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
+  options.span_commits = HasFeature(version, Feature::kSpanCommits);
   return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,
                                    deadline);
 }
@@ -107,6 +111,7 @@ runtime::Task<void> Transactions::CleanUp(std::shared_ptr<Session> session) {
 
 runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Request request,
                                                           Instant deadline) {
+  counters_.Count(request);
   request.set_clock(Tick().value);
   const CallOptions options{
       .deadline = deadline,

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -10,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "clock/hybrid.h"
 #include "clock/hybrid_source.h"
@@ -21,10 +23,12 @@
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
+#include "service/txn/request_counters.h"
 #include "txn/transaction.h"
 
 namespace coterie::node {
 
+class BlockSender;
 class Session;
 
 /// Coordinates transactions over keyspaces that are partitioned by range, on the node that was
@@ -52,6 +56,18 @@ class Transactions final : public Ranges, public TwoSteps {
   Result<std::unique_ptr<OpenTransaction>> Begin(const std::string& keyspace,
                                                  TransactionOptions options,
                                                  Instant deadline) override;
+  // ingesting.cc
+  bool CanIngest() const override;
+  runtime::Task<Result<std::vector<std::string>>> Ingest(std::string keyspace,
+                                                         std::vector<std::string> blocks,
+                                                         Instant deadline) override;
+  runtime::Task<Result<std::uint64_t>> SplitBytesOf(std::string keyspace,
+                                                    Instant deadline) override;
+  runtime::Task<Status> SplitBeforeLoad(std::string keyspace, std::string at,
+                                        Instant deadline) override;
+  // single_read.cc
+  runtime::Task<Result<SingleRead>> ReadSingle(const std::string* keyspace,
+                                               std::string key) override;
   // shards.cc
   runtime::Task<Status> ChangeBorder(std::string keyspace, std::string at, bool merge,
                                      Instant deadline) override;
@@ -75,6 +91,7 @@ class Transactions final : public Ranges, public TwoSteps {
   void PassPrepared(OpenTransaction* transaction, bool passes) override;
 
  private:
+  friend class BlockSender;
   friend class Session;
   friend class Held;
   using RoutesPtr = std::shared_ptr<const txn::Routes>;
@@ -95,6 +112,17 @@ class Transactions final : public Ranges, public TwoSteps {
                                            txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> AskLeader(ShardId shard, txn::Request request,
                                               Instant deadline);
+  // cleanup_batches.cc
+  struct CleanupCall {
+    explicit CleanupCall(runtime::Executor& executor) : reply(executor) {}
+    txn::Request request;
+    runtime::Slot<Result<txn::Reply>> reply;
+  };
+  /// As AskLeader, of a Commit, a Resolve or a Forget, in one log entry with those of other
+  /// transactions. Needs Feature::kBatchedResolution.
+  runtime::Task<Result<txn::Reply>> AskInBatch(ShardId shard, txn::Request request);
+  std::vector<std::shared_ptr<CleanupCall>> TakeBatch(ShardId shard);
+  runtime::Task<void> SendBatches(ShardId shard);
   // coordinators.cc
   /// Asks about a transaction. Who has not answered for some time coordinates none any more.
   runtime::Task<Result<txn::Reply>> AskCoordinator(NodeId node, txn::Request request,
@@ -127,6 +155,7 @@ class Transactions final : public Ranges, public TwoSteps {
   runtime::Task<void> CleanUp(std::shared_ptr<Session> session);
 
   const Host host_;
+  RequestCounters counters_{host_.world.metrics()};
   clock::HybridClock clock_{std::chrono::years(100)};
   clock::HybridSource source_;
   placement::ClusterMapPtr map_;  // that routes_ are made of, by keyspace
@@ -141,6 +170,8 @@ class Transactions final : public Ranges, public TwoSteps {
   std::set<std::pair<ShardId, std::uint64_t>> checked_holders_;
   /// Somebody waits for what transactions leave to be done together.
   runtime::Notification settle_;
+  /// A shard is listed while SendBatches runs for it. A session has at most eight calls here.
+  std::map<ShardId, std::deque<std::weak_ptr<CleanupCall>>> cleanup_calls_;
   runtime::Scope scope_;
 };
 

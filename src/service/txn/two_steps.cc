@@ -102,6 +102,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
   }
   if (session.streams()) co_return Fail(ErrorCode::kTooLarge, "it is too large to be prepared");
   session.SetDeadline(deadline);
+  COT_CO_TRY(co_await session.ConfirmLocks());
   COT_CO_TRY(co_await session.KeepLocked());
   const txn::Writes::Map& writes = session.writes();
   if (!writes.empty() && writes.begin()->first <= name) {
