@@ -154,6 +154,13 @@ Status Raft::Read(ReadId id, Instant now) {
   return core_->Read(id);
 }
 
+void Raft::PreferForReads(NodeId peer, Instant now) {
+  core_->Advance(now);
+  core_->PreferForReads(peer);
+}
+
+NodeId Raft::read_follower() const { return core_->ReadFollower(); }
+
 Status Raft::TransferLeadership(NodeId to, Instant now) {
   core_->Advance(now);
   return core_->TransferLeadership(to);

@@ -63,6 +63,11 @@ class Raft {
   /// Asks for a read index: answered in Output::reads or reads_failed. Errors: kNotLeader,
   /// kOverloaded.
   Status Read(ReadId id, Instant now);
+  /// The next read round goes to `peer` first, if the two are a quorum and it has been heard
+  /// lately. Otherwise, and while a round is in flight, it has no effect.
+  void PreferForReads(NodeId peer, Instant now);
+  /// The one member to which this leader's read rounds go first; 0: there are several, or none.
+  NodeId read_follower() const;
   /// Whether it leads, and every successor will wait for its lease to end (read_lease.h).
   bool MayLease() const;
   /// Whether it has won its term, and waits for its predecessor's lease to end before it leads.

@@ -37,6 +37,29 @@ Status Core::Read(ReadId id) {
   return Ok();
 }
 
+// The hedge still reaches all others, so a bad choice only delays a round.
+void Core::PreferForReads(NodeId preferred) {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr || !leader->reads.under_way.empty() || ReadFollower() == preferred) return;
+  const auto found = leader->peers.find(preferred);
+  if (found == leader->peers.end() || found->second.recovering || !IsActive(found->second)) return;
+  const auto responds = [&](NodeId voter) {
+    return voter == config_.self || voter == preferred ? 1 : 0;
+  };
+  if (QuorumValue(configuration(), 1, responds) == 0) return;
+  for (auto& [node, peer] : leader->peers) peer.in_read_quorum = node == preferred;
+}
+
+NodeId Core::ReadFollower() const {
+  const auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) return {};
+  NodeId only;
+  for (const auto& [node, peer] : leader->peers) {
+    if (peer.in_read_quorum && std::exchange(only, node) != NodeId()) return {};
+  }
+  return only;
+}
+
 // Until an entry of its term is committed, a leader does not know what is committed [thesis §6.4].
 bool Core::CanStartRound(const Leader& leader) const {
   const ReadRounds& reads = leader.reads;

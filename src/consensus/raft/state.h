@@ -162,6 +162,8 @@ class Core {
 
   // read_index.cc
   Status Read(ReadId id);
+  void PreferForReads(NodeId preferred);
+  NodeId ReadFollower() const;
   bool CanStartRound(const Leader& leader) const;
   void StartRound(Leader& leader);
   void HedgeReads(Leader& leader);

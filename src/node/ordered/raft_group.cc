@@ -39,6 +39,7 @@ RaftReplicaOptions OptionsOf(const GroupHost& host, ShardId shard) {
                options.raft.uncommitted_bytes_max);
   options.leader_patience = 3 * config.election_timeout;
   options.log_memory = host.log_memory;
+  options.read_scheduler = host.read_scheduler;
   options.snapshot_every_entries = config.snapshot_every_entries;
   options.wal_bytes_behind_max = 8 * config.wal_segment_bytes;
   return options;

@@ -30,6 +30,7 @@ struct GroupHost {
   LostMemory* lost;
   std::shared_ptr<LogMemory> log_memory;
   std::shared_ptr<kv::KeyCacheMemory> key_cache;
+  std::shared_ptr<ReadScheduler> read_scheduler = std::make_shared<ReadScheduler>(world.executor());
 };
 
 /// How a group begins and who leads it.

@@ -10,6 +10,7 @@ struct RaftMetrics {
       : leaders(metrics.counter(Metric::kRaftLeaderChanges)),
         entries(metrics.counter(Metric::kRaftProposedEntries)),
         bytes(metrics.counter(Metric::kRaftProposedBytes)),
+        read_rounds(metrics.counter(Metric::kRaftReadRounds)),
         snapshots_sent(metrics.counter(Metric::kSnapshotsSent)),
         snapshots_installed(metrics.counter(Metric::kSnapshotsInstalled)),
         proposal(metrics.histogram(Metric::kRaftProposalDuration)),
@@ -18,6 +19,7 @@ struct RaftMetrics {
   Counter& leaders;
   Counter& entries;
   Counter& bytes;
+  Counter& read_rounds;
   Counter& snapshots_sent;
   Counter& snapshots_installed;
   Histogram& proposal;

@@ -401,6 +401,9 @@ void RaftReplica::ApplyCommitted() {
   for (; !taken.empty() && taken.back()->index > machine_.applied(); taken.pop_back()) {
     to_apply_.PutBack(taken.back());
   }
+  // The first command waits for a file that is written off the reactor.
+  if (taken.empty() && machine_.waiting())
+    return world_.executor().Arm(apply_timer_, world_.Now() + 1ms);
   for (std::size_t i = 0; i < answers->size(); ++i) {
     if (commands[i].answer_wanted) proposals_.Resolve(numbers[i], std::move((*answers)[i]));
   }

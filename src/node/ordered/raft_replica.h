@@ -19,6 +19,7 @@
 #include "node/kind/replica.h"
 #include "node/ordered/proposals.h"
 #include "node/ordered/raft_metrics.h"
+#include "node/ordered/read_scheduler.h"
 #include "node/ordered/unapplied.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -44,6 +45,8 @@ struct RaftReplicaOptions {
   Duration leader_patience = 3s;      ///< how long a request waits for a leader that answers
   /// Over its bound applied entries go, whoever lacks them. Never nullptr.
   std::shared_ptr<LogMemory> log_memory = std::make_shared<LogMemory>();
+  /// Shared by the groups of its reactor. Never nullptr.
+  std::shared_ptr<ReadScheduler> read_scheduler;
   /// So much of the log stays in memory though no member is known to lack it: the next leader does
   /// not know yet who does.
   std::size_t log_bytes_kept = 4u << 20;
@@ -261,6 +264,10 @@ class RaftReplica final : public Replica, public AppointedReplica {
   bool IsAlone() const;
 
   runtime::Task<void> RunReadRound(std::shared_ptr<ReadRound> round);
+  /// Whether this replica leads, and a read needs a round of messages.
+  bool NeedsReadRound();
+  /// AskReadIndex for a round that the ReadScheduler has just started.
+  runtime::Task<Result<LogIndex>> AskScheduled(Instant deadline);
   runtime::Task<Result<LogIndex>> AskReadIndex(Instant deadline);
   /// From the lease if that holds, and otherwise from ConfirmReadIndex.
   runtime::Task<Result<LogIndex>> LocalReadIndex(Instant deadline);
@@ -342,6 +349,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
   std::uint64_t malformed_messages_ = 0;
   std::shared_ptr<ReadRound> gathering_;  // read barriers of this turn
   bool round_running_ = false;            // at most one round asks at a time
+  bool quorum_is_near_ = false;           // the last round took less than ReadScheduler::DelayMax
 
   Instant refused_from_ = Instant::max();  // while no leader is known
   runtime::Notification leadership_changed_;

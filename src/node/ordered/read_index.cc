@@ -1,8 +1,9 @@
-// Linearizable reads: the barrier's rounds [Raft-thesis §6.4]. All barriers asked for in one turn
-// share a round; while a round asks, the next one gathers. A round starts only after its callers
-// have called, so the index it learns covers every write acknowledged before them.
+// Linearizable reads: the barrier's rounds [Raft-thesis §6.4]. While a round is in flight, the
+// next one gathers its callers, and at a leader the ReadScheduler starts it. A round starts only
+// after its callers have called, so its index covers every write acknowledged before them.
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -39,6 +40,7 @@ runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Inst
     co_await runtime::Yield(world_.executor());  // who reads page after page lets others in
     co_return Ok();
   }
+  if (leading()) options_.read_scheduler->NoteReader();
   if (!gathering_) {
     gathering_ = std::make_shared<ReadRound>(world_.executor());
     if (!round_running_) {
@@ -80,12 +82,19 @@ runtime::Task<void> RaftReplica::RunReadRound(std::shared_ptr<ReadRound> round) 
     std::shared_ptr<ReadRound>& asked;
   } const ending{*this, round};
   for (;;) {
-    co_await runtime::Yield(world_.executor());  // let this turn's callers in
+    bool scheduled = NeedsReadRound();
+    if (scheduled) {
+      co_await options_.read_scheduler->AwaitStart();
+    } else {
+      co_await runtime::Yield(world_.executor());  // let this turn's callers in
+    }
     COT_ASSERT(round == gathering_);
     gathering_.reset();
     const Instant patience = world_.Now() + options_.leader_patience;
     for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
-      auto index = co_await AskReadIndex(patience);
+      auto asked =
+          std::exchange(scheduled, false) ? AskScheduled(patience) : AskReadIndex(patience);
+      auto index = co_await std::move(asked);
       if (index) {
         round->confirmed = world_.Now();
         round->index = *index;
@@ -108,6 +117,27 @@ runtime::Task<void> RaftReplica::RunReadRound(std::shared_ptr<ReadRound> round) 
     round = gathering_;
     if (!round) co_return;
   }
+}
+
+bool RaftReplica::NeedsReadRound() {
+  return leading() && !IsAppointed() && !IsAlone() && !HoldsReadLease();
+}
+
+// Only groups with a near quorum wait for each other and agree on a follower. The others would gain
+// nothing, and could be led to a distant one.
+runtime::Task<Result<LogIndex>> RaftReplica::AskScheduled(Instant deadline) {
+  ReadScheduler& scheduler = *options_.read_scheduler;
+  const Instant began = world_.Now();
+  std::optional<ReadScheduler::InFlight> in_flight;
+  if (quorum_is_near_ && !frozen_) {
+    in_flight.emplace(scheduler);
+    core_.PreferForReads(scheduler.follower(), began);
+  }
+  auto index = co_await AskReadIndex(deadline);
+  quorum_is_near_ = index && world_.Now() - began < ReadScheduler::DelayMax();
+  if (const NodeId follower = core_.read_follower(); quorum_is_near_ && follower != NodeId())
+    scheduler.set_follower(follower);
+  co_return index;
 }
 
 runtime::Task<Result<LogIndex>> RaftReplica::AskReadIndex(Instant deadline) {
@@ -171,6 +201,7 @@ runtime::Task<Result<LogIndex>> RaftReplica::ConfirmReadIndex(Instant deadline) 
   reads_.emplace(id, &slot);
   CheckLease();
   COT_CO_TRY(core_.Read(id, world_.Now()));
+  if (!IsAppointed() && !IsAlone()) counted_.read_rounds.Add();
   Schedule();
   auto index = co_await slot.WaitUntil(deadline);
   if (!index) co_return Fail(ErrorCode::kTimedOut, "no quorum confirmed the leader");
