@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 
 #include "base/finger_map.h"
 #include "clock/hybrid.h"
@@ -32,16 +33,21 @@ class TimestampCache {
     HybridTime at;
     std::uint64_t reader = 0;
     HybridTime others;  // when anybody else has read there last
+    void Add(HybridTime read_at, std::uint64_t by);
     friend bool operator==(const Mark&, const Mark&) = default;
   };
   /// By where they begin; each holds until the next.
   using Marks = FingerMap<Mark>;
+  /// Marks of single keys, by the key's hash. Keys that collide share one, which only moves their
+  /// writers to a later time.
+  using KeyMarks = std::unordered_map<std::size_t, Mark>;
   static Marks::iterator SplitAt(Marks& marks, const std::string& key);
   static Mark Find(const Marks& marks, std::string_view key);
 
   const std::size_t marks_max_;
   HybridTime low_;
   Marks newer_, older_;
+  KeyMarks newer_keys_, older_keys_;
   HybridTime newest_in_newer_, newest_in_older_;
 };
 
