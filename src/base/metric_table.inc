@@ -71,6 +71,8 @@ COT_METRIC(kEngineBytes, kGauge, "coterie_engine_bytes", "", "Data in the storag
 COT_METRIC(kEngineReads, kCounter, "coterie_engine_reads_total", "", "Point lookups, seeks and iterator steps in the storage engines.")
 COT_METRIC(kEngineSkipped, kCounter, "coterie_engine_skipped_total", "", "Deleted and overwritten entries that reads of the storage engines stepped over.")
 COT_METRIC(kEngineWritten, kCounter, "coterie_engine_written_bytes_total", "", "Bytes of keys and values written to the storage engines, without their compactions.")
+COT_METRIC(kEngineWrittenRecords, kCounter, "coterie_engine_written_records_total", "", "Puts, deletions and merges written to the memtables of the storage engines.")
+COT_METRIC(kEngineIngestedRecords, kCounter, "coterie_engine_ingested_records_total", "", "Records added to the storage engines as sorted files.")
 COT_METRIC(kEngineFlushes, kCounter, "coterie_engine_flushes_total", "", "Memtable flushes.")
 COT_METRIC(kEngineCompactions, kCounter, "coterie_engine_compactions_total", "", "Compactions in the storage engines.")
 COT_METRIC(kEngineStalls, kCounter, "coterie_engine_stalls_total", "", "Write stalls caused by a backlog of compactions or flushes.")

@@ -71,6 +71,10 @@ enum class Mutant {
   kExclusionWithoutLocks,  ///< an exclusion check takes no locks
   kExclusionInSnapshot,    ///< an exclusion check reads only its statement's snapshot
 
+  kPointReadOutlivesLease,  ///< a point select keeps its result though its lease has ended
+  kInsertsBlindly,          ///< a lone INSERT neither looks its keys up nor makes them conditions
+  kShowsUnconfirmed,        ///< a client sees what a deposed leader has returned with a lock
+
   kCommitsExpiredId,  ///< a transaction commits although the lease of its ID has ended
 };
 inline Mutant active_mutant = Mutant::kNone;

@@ -16,6 +16,7 @@ namespace coterie::sql {
 class InlineViews;
 class RowStore;
 class Sorter;
+class TableLoader;
 
 /// Writes a table's rows and all that goes with them, by its rules. Errors: 23502, 23505, 23514,
 /// 23503 and those of expressions. Nothing of a call is written if it fails. It knows nothing of
@@ -33,6 +34,10 @@ class TableWriter {
   /// `rows`: the values of all columns. Generated ones are filled in.
   /// `key`: of the only one, behind the table's prefix; "": each has its own.
   runtime::Task<SqlStatus> Insert(Batch* rows, std::string key = {});
+  /// As Insert, but the rows are written when `loader` finishes (table_loader.cc).
+  runtime::Task<SqlStatus> Load(Batch* rows, TableLoader* loader);
+  /// Whether Check may fail or change the row.
+  bool NeedsCheck(const Row& row) const;
   /// Puts rows that are there into indexes that are new. `rows`: the values of all columns, and
   /// behind them the row's own key. Entries that need no uniqueness check go to `later`, as rows of
   /// key and value (NULL for a removal).

@@ -27,6 +27,7 @@
 
 namespace coterie::sql {
 
+class ConditionalKeys;
 class Fiber;
 class NestedStatements;
 class PlanVariants;
@@ -139,6 +140,8 @@ struct SessionState {
     const Running* outer = nullptr;
     const Snapshot* snapshot = nullptr;  ///< for stable functions; null: it has none
     const TableUses* uses = nullptr;     ///< null: none
+    /// Not null: the commit may check the unique keys of its rows, which are noted there.
+    ConditionalKeys* conditional_keys = nullptr;
   };
   const Running* running = nullptr;
   /// Of the trigger function that is the innermost routine; null: that is none. Its statements see
