@@ -47,6 +47,15 @@ enum class Mutant {
   kCommitsUndone,         ///< an intent that was rolled back becomes a value
   kNoWriteFloor,          ///< a key that an undone intent has guarded is written before its commit
   kIgnoreGuards,          ///< a commit does not check the spans that it relies on
+
+  kHidesCommittedRuns,  ///< a committed run is not read until it is converted
+  kSplitLosesOutcome,   ///< the right side of a split takes a committed run for a pending one
+  kMergeLosesRuns,      ///< a merge takes in the records of runs, but not their outcomes
+
+  kNoCommitMarker,        ///< an intent is resolved before its record, and leaves no proof
+  kGrantOldValue,         ///< a lock that passes a committed intent returns the value below it
+  kIgnoreConditions,      ///< a conditional write replaces a value
+  kCommitsLateDuplicate,  ///< a late duplicate of an intent counts as the committed one
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::txn
