@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <tuple>
 
 #include "node/control/operator_control.h"
 #include "service/txn/testing/ranges_sim.h"
@@ -29,6 +30,42 @@ Task<Status> ReadShards(RangeTransaction* transaction) {
   std::vector<std::string> keys = {"a-0-0", "a-1-0", "f-2-0", "q-4-0", "q-5-0"};
   COT_CO_ASSIGN(const auto values, co_await transaction->GetMany(std::move(keys)));
   co_return std::ranges::count(values, "v") == 5 ? Ok() : Fail(ErrorCode::kCorruptState, "values");
+}
+
+/// Like TPC-B: it locks and writes a key of its own, and the hot key, which may be in another
+/// shard.
+Task<Status> AddToHotKey(Node* node, Transactions* transactions, std::string own) {
+  COT_CO_ASSIGN(const auto transaction,
+                transactions->Begin("bank", {.isolation = txn::Isolation::kReadCommitted},
+                                    node->world().Now() + 30s));
+  std::vector<std::string> keys = {std::move(own), "q-hot"};
+  COT_CO_ASSIGN(const auto locked,
+                co_await transaction->Lock(std::move(keys), txn::LockMode::kNoKeyUpdate,
+                                           txn::IfLocked::kWait));
+  for (const auto& one : locked)
+    COT_CO_TRY(transaction->Put(one.key, one.value.value_or("") + "+"));
+  co_return co_await transaction->Commit();
+}
+
+Task<void> AddToHotKeyOften(Node* node, Transactions* transactions, std::string own, int turns,
+                            int* committed) {
+  for (int turn = 0; turn < turns; ++turn) {
+    const Status done = co_await AddToHotKey(node, transactions, own);
+    EXPECT_TRUE(done.has_value()) << Describe(done.error());
+    ++*committed;
+  }
+}
+
+/// Five clients, whose own keys begin with `prefix`, commit `count` transactions in all.
+Task<Status> ContendForHotKey(Node* node, Transactions* transactions, char prefix, int count) {
+  int committed = 0;
+  runtime::Scope clients;
+  for (int n = 0; n < 5; ++n) {
+    clients.Spawn(AddToHotKeyOften(node, transactions, fmt::format("{}-{}", prefix, n), count / 5,
+                                   &committed));
+  }
+  while (committed < count) co_await runtime::Sleep(node->world().executor(), 1ms);
+  co_return Ok();
 }
 
 class TransactionCostSim : public RangesSim {
@@ -58,16 +95,22 @@ class TransactionCostSim : public RangesSim {
     double entries;  ///< in all logs
     double syncs;    ///< of all disks
     Duration took;   ///< by the simulation's clock: as many rounds as it is long
+    /// Its share of a cleanup, of which there is one every 100 ms.
+    double cleanups() const { return std::chrono::duration<double>(took) / 100ms; }
   };
   /// Of one, on average.
   Cost CostOf(const Turn& body) {
+    return CostOfTurns([&](Node& node, Transactions& transactions) {
+      return RunTurns(&node, &transactions, &body);
+    });
+  }
+  /// The same, of work that runs kTurns transactions.
+  Cost CostOfTurns(const Work& work) {
     constexpr std::string_view kEntries = "coterie_raft_proposed_entries_total";
     constexpr std::string_view kSyncs = "coterie_wal_syncs_total";
     const double entries = Total(kEntries), syncs = Total(kSyncs);
     const Instant began = cluster_.sim().Now();
-    const Status run = Do(NodeId(1), [&](Node& node, Transactions& transactions) {
-      return RunTurns(&node, &transactions, &body);
-    });
+    const Status run = Do(NodeId(1), work);
     EXPECT_TRUE(run.has_value()) << Describe(run.error());
     return {.entries = (Total(kEntries) - entries) / kTurns,
             .syncs = (Total(kSyncs) - syncs) / kTurns,
@@ -81,13 +124,30 @@ TEST_F(TransactionCostSim, DoesNotGrow) {
   EXPECT_NEAR(one.entries, 1, 0.3);
   EXPECT_LE(one.syncs, 3.5);
   const Cost three = CostOf([](RangeTransaction& t, int turn) { return WriteShards(&t, 3, turn); });
-  // Intents and record; then the record's word, the other shards' values, and no record any more.
-  EXPECT_NEAR(three.entries, 3 + 1 + 2 + 1, 0.3);
+  // Intents and record. The four entries of the cleanup are shared by all of 100 ms.
+  EXPECT_GE(three.entries, 3);
+  EXPECT_LE(three.entries, 3.3 + (4 * three.cleanups()));
   EXPECT_LE(three.syncs, 3 * 3.5);
   EXPECT_LT(three.took, one.took * 3 / 2);
   const Cost read = CostOf([](RangeTransaction& t, int) { return ReadShards(&t); });
   EXPECT_LE(read.entries, 0.1);
   EXPECT_LE(read.took, one.took);
+}
+
+// A hot key is held for one round through the log, whether its holders write to one shard or two.
+// Without the announcement of the commit it would be three.
+TEST_F(TransactionCostSim, AHotKeyIsHeldForOneRound) {
+  const auto cost_with = [this](char prefix) {
+    return CostOfTurns([prefix](Node& node, Transactions& transactions) {
+      return ContendForHotKey(&node, &transactions, prefix, kTurns);
+    });
+  };
+  std::ignore = cost_with('a');
+  const Cost one_shard = cost_with('r');
+  const Cost two_shards = cost_with('a');
+  EXPECT_NEAR(one_shard.entries, 1, 0.3);
+  EXPECT_LE(two_shards.entries, 2.3 + (3 * two_shards.cleanups()));
+  EXPECT_LT(two_shards.took, one_shard.took * 2);
 }
 
 /// Three hundred keys in each of three shards.

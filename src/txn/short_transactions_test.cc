@@ -1,0 +1,308 @@
+// Scenarios of coordinators against real leaders: hot keys, commit markers, batches, conditional
+// writes and unconfirmed locks.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "base/assert.h"
+#include "base/random.h"
+#include "model/kv/test_support.h"
+#include "model/ranges/gate.h"
+#include "model/ranges/layout.h"
+#include "txn/mutants.h"
+#include "txn/transaction.h"
+
+namespace coterie::txn {
+namespace {
+
+/// Shard 0 has the keys before "m", and shard 1 the rest. Every request is answered at once.
+class LeaderPair {
+ public:
+  LeaderPair() {
+    for (Shard& shard : shards_) {
+      EXPECT_TRUE(shard.store.Load(shard.engine).has_value());
+      shard.gate.Lead(Tick());
+    }
+  }
+
+  clock::HybridTime Tick() { return clock::HybridTime(now_ += 16); }
+  /// Long enough for a silent coordinator to be presumed dead.
+  void Pause() { now_ += clock::MakeHybridTime(2 * ranges::kLifetimeMs, 0).value; }
+  void ChangeLeader(std::size_t shard) { shards_.at(shard).gate.Lead(Tick()); }
+
+  Transaction& Begin(Isolation isolation = Isolation::kReadCommitted) {
+    Id id;
+    id.set_began(Tick().value);
+    id.set_number(transactions_.size() + 1);
+    return transactions_.emplace_back(
+        id, Routes{{{"", ShardId(0)}, {"m", ShardId(1)}}},
+        Options{.isolation = isolation, .coordinator = 1, .announces_commit = true});
+  }
+  std::string Lock(Transaction& transaction, const std::string& key) {
+    EXPECT_TRUE(transaction.Lock({key}, LockMode::kExclusive, IfLocked::kWait).has_value());
+    Deliver(transaction);
+    const auto locked = transaction.TakeLocked();
+    return locked && !locked->empty() ? locked->front().value.value_or("") : "not locked";
+  }
+  std::string Get(const std::string& key) {
+    Transaction& reader = Begin();
+    reader.Read({.begin = key, .end = key + '\0'});
+    Deliver(reader);
+    const ScanPage page = reader.TakePage();
+    return page.items.empty() ? "" : page.items.front().value();
+  }
+  Fate Commit(Transaction& transaction) {
+    transaction.Commit(Tick());
+    Deliver(transaction);
+    return transaction.fate();
+  }
+  void CleanUp(Transaction& transaction) {
+    transaction.Settle();
+    Deliver(transaction);
+  }
+  /// Locks the keys, appends `element` to each, and commits without the cleanup.
+  Transaction& Append(const std::vector<std::string>& keys, const std::string& element) {
+    Transaction& transaction = Begin();
+    for (const std::string& key : keys) {
+      EXPECT_TRUE(transaction.Put(key, Lock(transaction, key) + element).has_value());
+    }
+    EXPECT_EQ(Commit(transaction), Fate::kCommitted);
+    return transaction;
+  }
+
+  void Deliver(Transaction& transaction) {
+    for (int round = 0; round < 100; ++round) {
+      const std::vector<Transaction::Call> calls = transaction.TakeCalls();
+      if (calls.empty()) return;
+      for (const Transaction::Call& call : calls) {
+        ASSERT_EQ(call.coordinator, 0U);
+        if (call.request.has_write()) last_write = call.request;
+        transaction.Step(call.number, Serve(call.shard.value, call.request));
+      }
+    }
+    FAIL() << "the transaction waits for ever";
+  }
+  Reply Serve(std::size_t number, const Request& request) {
+    Shard& shard = shards_.at(number);
+    const auto decision = shard.gate.Decide(request, Tick());
+    COT_ASSERT(decision.has_value());
+    if (decision->what != ranges::Gate::Decision::Do::kPropose) {
+      waits += decision->what == ranges::Gate::Decision::Do::kWait ? 1 : 0;
+      return decision->reply;
+    }
+    ++entries;
+    const std::string command = decision->command.SerializeAsString();
+    const LogIndex index = shard.store.applied() + 1;
+    const model::StateMachine::Command one{index, Term(1), command, true};
+    const auto answers = shard.store.Apply({&one, 1}, index, Term(1));
+    COT_ASSERT(answers.has_value() && !answers->empty());
+    shard.gate.Settle(decision->write);
+    if (request.write().final()) std::ignore = shard.gate.Unlock(request.write().owner().id());
+    return static_cast<ranges::Answer&>(*answers->front()).reply;
+  }
+  /// Intents, transaction records and commit markers.
+  std::ptrdiff_t Leftovers() const {
+    std::ptrdiff_t count = 0;
+    for (const Shard& shard : shards_) {
+      count += std::ranges::count_if(shard.engine.content(), [](const auto& record) {
+        const char space = record.first.front();
+        return space == ranges::layout::kIntents || space == ranges::layout::kRecords;
+      });
+    }
+    return count;
+  }
+
+  int entries = 0;
+  int waits = 0;
+  Request last_write;
+
+ private:
+  struct Shard {
+    Shard(std::string begin, std::string end) : store(100, std::move(begin), std::move(end)) {}
+    kv::testing::MapEngine engine;
+    ranges::Store store;
+    ranges::Gate gate{store};
+  };
+
+  std::uint64_t now_ = clock::MakeHybridTime(1'700'000'000'000, 0).value;
+  std::array<Shard, 2> shards_{Shard("", "m"), Shard("m", "")};
+  std::deque<Transaction> transactions_;
+};
+
+class ShortTransactions : public ::testing::Test {
+ protected:
+  void TearDown() override { active_mutant = Mutant::kNone; }
+  LeaderPair leaders_;
+};
+
+// Claim: the holders of a hot key follow each other with one entry a shard, and without a wait. The
+// cleanup may come in any order, and leaves nothing.
+TEST_F(ShortTransactions, AHotKeyPassesOnBeforeTheCleanup) {
+  Transaction& first = leaders_.Append({"a", "x"}, "1");
+  Transaction& second = leaders_.Append({"b", "x"}, "2");
+  Transaction& third = leaders_.Append({"a", "x"}, "3");
+  EXPECT_EQ(leaders_.Get("x"), "123");
+  EXPECT_EQ(leaders_.entries, 3 * 2);
+  EXPECT_EQ(leaders_.waits, 0);
+  for (Transaction* transaction : {&second, &third, &first}) leaders_.CleanUp(*transaction);
+  EXPECT_EQ(leaders_.Leftovers(), 0);
+  EXPECT_EQ(leaders_.Get("a") + leaders_.Get("b") + leaders_.Get("x"), "132123");
+}
+
+// Claim: a lock over a committed intent stays good after the leader has forgotten that commit,
+// whether or not its holder writes the key.
+TEST_F(ShortTransactions, ALockOutlastsTheCommitCache) {
+  leaders_.Append({"a", "x"}, "1");
+  Transaction& holder = leaders_.Begin();
+  EXPECT_EQ(leaders_.Lock(holder, "a") + leaders_.Lock(holder, "x"), "11");
+  Request other;
+  other.mutable_unlock()->set_committed_at(1);
+  for (std::uint64_t number = 1000; number < 3000; ++number) {
+    other.mutable_unlock()->mutable_id()->set_number(number);
+    leaders_.Serve(0, other);
+    leaders_.Serve(1, other);
+  }
+  ASSERT_TRUE(holder.Put("x", "12").has_value());
+  EXPECT_EQ(leaders_.Commit(holder), Fate::kCommitted);
+  EXPECT_EQ(leaders_.waits, 0);
+  EXPECT_EQ(leaders_.Get("x"), "12");
+}
+
+// Claim: a transaction stays committed if its coordinator dies after the next writer has resolved
+// one of its intents.
+TEST_F(ShortTransactions, AMarkerProvesAResolvedIntent) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kNoCommitMarker}) {
+    active_mutant = mutant;
+    LeaderPair leaders;
+    Transaction& dies = leaders.Begin(Isolation::kSerializable);
+    leaders.Lock(dies, "x");
+    ASSERT_TRUE(dies.Put("a", "1").has_value() && dies.Put("x", "1").has_value());
+    ASSERT_EQ(leaders.Commit(dies), Fate::kCommitted);
+    leaders.Append({"x"}, "2");
+    leaders.Pause();
+    EXPECT_EQ(leaders.Get("a"), mutant == Mutant::kNone ? "1" : "");
+  }
+}
+
+// Claim: an intent that a late duplicate leaves does not hide the versions since its commit.
+TEST_F(ShortTransactions, ALateDuplicateIsNotTheCommittedIntent) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kCommitsLateDuplicate}) {
+    active_mutant = mutant;
+    LeaderPair leaders;
+    Transaction& first = leaders.Begin(Isolation::kSerializable);
+    leaders.Lock(first, "w");
+    ASSERT_TRUE(first.Put("a", "1").has_value() && first.Put("x", "1").has_value());
+    ASSERT_EQ(leaders.Commit(first), Fate::kCommitted);
+    const Request duplicate = leaders.last_write;
+    leaders.CleanUp(first);
+    leaders.Append({"x"}, "2");
+    ASSERT_EQ(leaders.Serve(1, duplicate).result(), Reply::DONE);
+    leaders.Pause();
+    EXPECT_EQ(leaders.Get("x"), mutant == Mutant::kNone ? "12" : "1");
+  }
+}
+
+// Claim: a batch is one entry, and a part whose keys are elsewhere does not affect the others.
+TEST_F(ShortTransactions, EachPartOfABatchHasItsReply) {
+  Request batch;
+  for (const char* key : {"a", "b"}) {
+    Transaction& transaction = leaders_.Append({key, "x"}, "1");
+    transaction.Settle();
+    batch.mutable_batch()->add_requests()->mutable_resolve()->add_keys("x");
+    *batch.mutable_batch()->add_requests() = transaction.TakeCalls().at(0).request;
+  }
+  leaders_.entries = 0;
+  const Reply reply = leaders_.Serve(0, batch);
+  EXPECT_EQ(leaders_.entries, 1);
+  ASSERT_EQ(reply.replies_size(), 4);
+  for (const int part : {0, 2}) {
+    EXPECT_EQ(reply.replies(part).result(), Reply::MOVED);
+    EXPECT_EQ(reply.replies(part + 1).state(), COMMITTED);
+  }
+}
+
+// Claim: a lock that no quorum has confirmed is no longer good under another leader.
+TEST_F(ShortTransactions, AnUnconfirmedLockIsChecked) {
+  for (const bool deposed : {false, true}) {
+    Transaction& transaction = leaders_.Begin();
+    transaction.DeferLockConfirmation(true);
+    leaders_.Lock(transaction, deposed ? "x" : "y");
+    ASSERT_TRUE(transaction.has_unconfirmed_locks());
+    if (deposed) leaders_.ChangeLeader(1);
+    transaction.ConfirmLocks();
+    leaders_.Deliver(transaction);
+    EXPECT_FALSE(transaction.busy() || transaction.has_unconfirmed_locks());
+    EXPECT_EQ(transaction.fate(), deposed ? Fate::kRestart : Fate::kOpen);
+  }
+  Transaction& snapshot = leaders_.Begin(Isolation::kSnapshot);
+  snapshot.DeferLockConfirmation(true);
+  leaders_.Lock(snapshot, "a");
+  EXPECT_FALSE(snapshot.has_unconfirmed_locks());
+}
+
+using KeyValues = std::map<std::string, std::string>;
+
+/// Runs one transaction of puts, removals and conditional puts, and applies it to `model` too.
+/// False: the two disagree.
+bool RunConditionalWrites(LeaderPair& leaders, Random& random, KeyValues& model, int& refused) {
+  const std::array<std::string, 4> keys = {"a", "b", "x", "y"};
+  Transaction& transaction = leaders.Begin();
+  // These locks have the commit announced, so later conditions meet unresolved intents.
+  leaders.Lock(transaction, "l");
+  leaders.Lock(transaction, "z");
+  KeyValues after = model;
+  std::vector<std::string> existing;
+  for (std::uint64_t left = 1 + random.Below(4); left > 0; --left) {
+    const std::string& key = keys.at(random.Below(keys.size()));
+    const std::string value = std::to_string(random.Below(1000));
+    if (random.Chance(0.4)) {
+      EXPECT_TRUE(transaction.Remove(key).has_value());
+      after.erase(key);
+      continue;
+    }
+    const bool own = transaction.writes().all().contains(key);
+    if (transaction.PutIfAbsent(key, value).has_value() == (own && after.contains(key)))
+      return false;
+    if (!own && after.contains(key)) existing.push_back(key);
+    after.try_emplace(key, value);
+  }
+  if ((leaders.Commit(transaction) == Fate::kCommitted) != existing.empty()) return false;
+  if (existing.empty()) {
+    model = std::move(after);
+  } else {
+    ++refused;
+    if (std::ranges::count(existing, transaction.existing_key()) == 0) return false;
+  }
+  if (random.Chance(0.5)) leaders.CleanUp(transaction);
+  return std::ranges::all_of(keys, [&](const std::string& key) {
+    return leaders.Get(key) == (model.contains(key) ? model.at(key) : "");
+  });
+}
+
+// Claim: a transaction commits exactly if a map lacks the keys of its conditional writes, and
+// otherwise names one that the map has.
+TEST_F(ShortTransactions, ConditionalWritesAgreeWithAMap) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kIgnoreConditions}) {
+    active_mutant = mutant;
+    LeaderPair leaders;
+    Random random(1);
+    KeyValues model;
+    int refused = 0;
+    bool agree = true;
+    for (int turn = 0; turn < 300 && agree; ++turn) {
+      agree = RunConditionalWrites(leaders, random, model, refused);
+    }
+    EXPECT_EQ(agree, mutant == Mutant::kNone);
+    EXPECT_EQ(refused > 30, mutant == Mutant::kNone);
+  }
+}
+
+}  // namespace
+}  // namespace coterie::txn
