@@ -7,7 +7,7 @@ coterie_library(coterie_storage
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
-  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_ingest.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
           rocks_merge.cc rocks_table_file.cc
   DEPS coterie_storage coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.

@@ -2,6 +2,36 @@
 
 namespace coterie::storage {
 
+namespace {
+
+class BatchIngestion final : public Ingestion {
+ public:
+  BatchIngestion(Engine& engine, SortedRecords records)
+      : engine_(engine), records_(std::move(records)) {}
+  Result<bool> Poll() override {
+    COT_TRY(engine_.Write(BatchOf(records_)));
+    return true;
+  }
+
+ private:
+  Engine& engine_;
+  const SortedRecords records_;
+};
+
+}  // namespace
+
+Batch BatchOf(const SortedRecords& records) {
+  Batch batch;
+  records.for_each([&batch](std::string_view key, std::string_view value) {
+    batch.Put(std::string(key), std::string(value));
+  });
+  return batch;
+}
+
+std::unique_ptr<Ingestion> Engine::Ingest(SortedRecords records) {
+  return std::make_unique<BatchIngestion>(*this, std::move(records));
+}
+
 Result<std::optional<Engine::Record>> Engine::FirstVersion(std::string_view prefix) const {
   std::string first(prefix);
   first.append(kVersionBytes, '\0');

@@ -59,6 +59,28 @@ class Batch {
   std::size_t bytes_ = 0;
 };
 
+/// Records for Engine::Ingest.
+struct SortedRecords {
+  using Visitor = std::function<void(std::string_view key, std::string_view value)>;
+  /// Shows at least one record, in strictly ascending order of keys. It may be called several
+  /// times, on another thread and after its Ingestion is gone, so it owns all that it reads.
+  std::function<void(const Visitor& visit)> for_each;
+  std::size_t bytes = 0;  ///< of keys and values, roughly
+  /// False saves a flush, but the records may then survive a crash that earlier batches do not.
+  bool after_earlier_batches = true;
+};
+/// The same records as puts.
+Batch BatchOf(const SortedRecords& records);
+
+/// An Engine::Ingest that is under way. Destroying it early leaves all of the records or none.
+class Ingestion {
+ public:
+  virtual ~Ingestion() = default;
+  /// True: the records are written, and it is not to be polled again. Requires: the Engine exists.
+  /// Errors: as Engine::Write.
+  virtual Result<bool> Poll() = 0;
+};
+
 /// A consistent state of the Engine, unchanged by later writes. Destroy it before the Engine.
 class ReadView {
  public:
@@ -93,6 +115,10 @@ class Engine {
   virtual ~Engine() = default;
   /// Errors (kIo, kDiskFull, kCorruptState) leave the Engine unusable: crash and recover.
   virtual Status Write(Batch batch) = 0;
+  /// Puts many records without passing them through memory, and without blocking. They count as one
+  /// batch that is written at some moment before Poll returns true, so until then nothing else may
+  /// change their keys. Without space it waits for some, and kDiskFull holds meanwhile.
+  virtual std::unique_ptr<Ingestion> Ingest(SortedRecords records);
   /// nullopt: no such key. `view` nullptr: the latest state.
   virtual Result<std::optional<std::string>> Get(std::string_view key,
                                                  const ReadView* view = nullptr) const = 0;

@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -106,12 +108,38 @@ class MapIterator final : public Iterator {
   const std::string* value_ = nullptr;
 };
 
+/// Passes through the states of a file that another thread adds, one at each poll: not there yet,
+/// visible, and reported.
+class MapIngestion final : public Ingestion {
+ public:
+  MapIngestion(VersionMap& map, Counter& ingested, SortedRecords records)
+      : map_(map), ingested_(ingested), records_(std::move(records)) {}
+  Result<bool> Poll() override {
+    if (++polls_ == 2) {
+      Batch batch = BatchOf(records_);
+      COT_ASSERT(std::ranges::adjacent_find(batch.changes(), std::greater_equal(),
+                                            &Batch::Change::key) == batch.changes().end());
+      ingested_.Add(batch.changes().size());
+      map_.Apply(std::move(batch));
+    }
+    return polls_ > 2;
+  }
+
+ private:
+  VersionMap& map_;
+  Counter& ingested_;
+  const SortedRecords records_;
+  int polls_ = 0;
+};
+
 class MemoryEngine final : public Engine {
  public:
   MemoryEngine(World& world, std::string dir)
       : world_(world),
         path_(std::move(dir) + "/state"),
         flushed_(world.executor()),
+        written_(world.metrics().counter(Metric::kEngineWrittenRecords)),
+        ingested_(world.metrics().counter(Metric::kEngineIngestedRecords)),
         told_(world.metrics().AddSource([this](MetricSamples& out) {
           out.Add(Metric::kEngineBytes, map_.bytes());
           out.Add(Metric::kEngineFlushes, flushes_);
@@ -120,8 +148,12 @@ class MemoryEngine final : public Engine {
         })) {}
 
   Status Write(Batch batch) override {
+    written_.Add(batch.changes().size());
     map_.Apply(std::move(batch));
     return Ok();
+  }
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    return std::make_unique<MapIngestion>(map_, ingested_, std::move(records));
   }
   Result<std::optional<std::string>> Get(std::string_view key,
                                          const ReadView* view) const override {
@@ -231,6 +263,8 @@ class MemoryEngine final : public Engine {
   bool flushing_ = false;
   std::uint64_t flushes_ = 0;
   runtime::Notification flushed_;
+  Counter& written_;
+  Counter& ingested_;
   const std::shared_ptr<const Metrics::Source> told_;
 };
 

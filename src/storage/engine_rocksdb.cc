@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "resilience/backoff.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
@@ -31,6 +32,7 @@
 #include "storage/rocks_deletions.h"
 #include "storage/rocks_files.h"
 #include "storage/rocks_garbage.h"
+#include "storage/rocks_ingest.h"
 #include "storage/rocks_memtable.h"
 #include "storage/rocks_merge.h"
 #include "storage/rocks_read_pool.h"
@@ -52,6 +54,8 @@ constexpr std::uint64_t kEarlyMergeBytesMin = 4u << 20;
 constexpr std::uint64_t kSeeksBeforeMerge = 20'000;
 /// Of a value that is written to a file for such, where the Engine has them.
 constexpr std::size_t kLargeValueBytes = 4u << 10;
+/// A smaller file costs more in syncs than its records do in the memtable.
+constexpr Knob kIngestedFileBytesMin("storage.ingested_file_bytes", 512U << 10, 8192);
 
 rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
 
@@ -294,11 +298,17 @@ class RocksEngine final : public Engine {
         pool_(ReadPool::Of(world)),
         garbage_(world, *db_, database_->events->compact_next_flush),
         written_bytes_(world.metrics().counter(Metric::kEngineWritten)),
+        written_records_(world.metrics().counter(Metric::kEngineWrittenRecords)),
+        ingested_records_(world.metrics().counter(Metric::kEngineIngestedRecords)),
         reads_(world, *db_, *pool_, garbage_,
                [this](const rocksdb::Status& status) { return Checked(status); }),
         stalls_(world, *db_, database_->stall_limits,
                 [this] { return !database_->events->error().ok(); }),
-        told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
+        told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })),
+        ingester_(
+            world, *this, std::shared_ptr<rocksdb::DB>(database_, db_),
+            [this](const rocksdb::Status& status) { return Checked(status); },
+            [this](std::uint64_t records, std::size_t bytes) { OnIngested(records, bytes); }) {
     database_->space->Attach(pool_.get());
   }
   ~RocksEngine() override {
@@ -335,8 +345,14 @@ class RocksEngine final : public Engine {
     options.disableWAL = true;
     COT_TRY(Checked(db_->Write(options, &out)));
     written_bytes_.Add(batch.bytes());
+    written_records_.Add(batch.changes().size());
     stalls_.OnWritten(out.GetDataSize());
     return Ok();
+  }
+
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    if (records.bytes < kIngestedFileBytesMin.value()) return Engine::Ingest(std::move(records));
+    return ingester_.Start(std::move(records));
   }
 
   Result<std::optional<std::string>> Get(std::string_view key,
@@ -416,6 +432,12 @@ class RocksEngine final : public Engine {
   }
 
  private:
+  void OnIngested(std::uint64_t records, std::size_t bytes) {
+    reads_.Forget();
+    written_bytes_.Add(bytes);
+    ingested_records_.Add(records);
+    stalls_.OnWritten(bytes);  // the file may have gone to the first level
+  }
   std::uint64_t BytesBetween(std::string_view lower, std::string_view upper) const {
     const std::string end = upper.empty() ? std::string(256, '\xff') : std::string(upper);
     const rocksdb::Range range(SliceOf(lower), end);
@@ -455,11 +477,14 @@ class RocksEngine final : public Engine {
   const std::shared_ptr<ReadPool> pool_;
   mutable RocksGarbage garbage_;
   Counter& written_bytes_;
+  Counter& written_records_;
+  Counter& ingested_records_;
   mutable RocksReads reads_;
   mutable std::uint64_t seeks_ = 0;
   mutable std::uint64_t flushes_seen_ = 0;  // when seeks_ was last looked at
   RocksStalls stalls_;
   const std::shared_ptr<const Metrics::Source> told_;
+  RocksIngester ingester_;  // last, since its tasks use the rest
 };
 
 struct Opening {
@@ -498,6 +523,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
       opening->thrown = Error{code, Outcome::kNotApplied, dir + ": " + error.what()};
     }
     database.db.reset(db);
+    if (db != nullptr) RocksIngester::RemoveLeftovers(*db);
     if (db != nullptr) OpenTables(*db, kTableReadersMax / 2);
     database.space->patient = true;
   };

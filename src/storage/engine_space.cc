@@ -67,6 +67,22 @@ class RegionIterator final : public Iterator {
   const std::unique_ptr<Iterator> all_;
 };
 
+/// Counts as a batch once it is done, so that the next Flush is not skipped.
+class RegionIngestion final : public Ingestion {
+ public:
+  RegionIngestion(std::unique_ptr<Ingestion> all, std::uint64_t& batches)
+      : all_(std::move(all)), batches_(batches) {}
+  Result<bool> Poll() override {
+    COT_ASSIGN(const bool done, all_->Poll());
+    if (done) ++batches_;
+    return done;
+  }
+
+ private:
+  const std::unique_ptr<Ingestion> all_;
+  std::uint64_t& batches_;
+};
+
 }  // namespace
 
 /// One region as an Engine of its own.
@@ -97,6 +113,19 @@ class RegionEngine final : public Engine {
       }
     }
     return space_.Write(std::move(out));
+  }
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    auto own = std::move(records.for_each);
+    records.for_each = [prefix = prefix_,
+                        own = std::move(own)](const SortedRecords::Visitor& visit) {
+      std::string full = prefix;
+      own([&](std::string_view key, std::string_view value) {
+        full.resize(kRegionBytes);
+        visit(full.append(key), value);
+      });
+    };
+    return std::make_unique<RegionIngestion>(space_.engine_->Ingest(std::move(records)),
+                                             space_.written_);
   }
   Result<std::optional<std::string>> Get(std::string_view key,
                                          const ReadView* view) const override {

@@ -284,6 +284,60 @@ TEST_P(EngineConformance, ACrashLeavesAPrefixWithAllThatWasFlushed) {
   }
 }
 
+/// Large enough for a file.
+SortedRecords NumberedRecords(const std::string& value, Model& model) {
+  const auto records = std::make_shared<Model>();
+  for (int n = 10'000; n < 16'000; ++n) (*records)["m" + std::to_string(n)] = value;
+  for (const auto& [key, same] : *records) model[key] = same;
+  const auto for_each = [records](const SortedRecords::Visitor& visit) {
+    for (const auto& [key, same] : *records) visit(key, same);
+  };
+  return {.for_each = for_each, .bytes = records->size() * value.size()};
+}
+
+runtime::Task<Status> IngestAll(runtime::World* world, Engine* engine, SortedRecords records) {
+  const std::unique_ptr<Ingestion> ingestion = engine->Ingest(std::move(records));
+  for (;;) {
+    COT_CO_ASSIGN(const bool done, ingestion->Poll());
+    if (done) co_return Ok();
+    co_await runtime::Sleep(world->executor(), 1ms);
+  }
+}
+
+// Claim: ingested records count as one batch. They replace earlier writes and deletions, yield to
+// later ones, are hidden from earlier views, and survive a crash only with all earlier batches.
+TEST_P(EngineConformance, IngestedRecordsCountAsOneBatch) {
+  std::vector<Model> states(1);
+  const auto write = [&](Batch batch) {
+    states.push_back(states.back());
+    ApplyTo(states.back(), batch);
+    Write(std::move(batch));
+  };
+  for (const char round : {'a', 'b', 'c'}) {
+    Batch before;
+    before.Put("serial", std::string(1, round));
+    if (round == 'b') before.DeleteRange("m11", "m12");
+    if (round == 'b') before.Put("m13000", "replaced");
+    write(std::move(before));
+    auto view = engine_->View();
+    const std::uint64_t written = world_.metrics().counter(Metric::kEngineWrittenRecords).value();
+    states.push_back(states.back());
+    SortedRecords records = NumberedRecords(std::string(100, round), states.back());
+    records.after_earlier_batches = round != 'b';
+    ASSERT_TRUE(world_.Run(IngestAll(&world_, engine_.get(), std::move(records))));
+    EXPECT_EQ(world_.metrics().counter(Metric::kEngineWrittenRecords).value(), written);
+    EXPECT_TRUE(Contents() == states.back());
+    EXPECT_TRUE(Contents(view.get()) == states[states.size() - 2]);
+    view.reset();
+    Batch after;
+    after.Delete("m14000");
+    write(std::move(after));
+    EXPECT_TRUE(Contents() == states.back());
+  }
+  Reopen();
+  EXPECT_NE(std::ranges::find(states, Contents()), states.end());
+}
+
 // Claim: chunks of a snapshot rebuild the state of when the reader was made, from any cursor, while
 // writes go on; a damaged, repeated or skipped chunk is refused and changes nothing.
 TEST_P(EngineConformance, SnapshotChunksRebuildTheState) {
@@ -334,6 +388,9 @@ class InSpace final : public Engine {
   InSpace(std::unique_ptr<EngineSpace> space, std::unique_ptr<Engine> region)
       : space_(std::move(space)), region_(std::move(region)) {}
   Status Write(Batch batch) override { return region_->Write(std::move(batch)); }
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    return region_->Ingest(std::move(records));
+  }
   Result<std::optional<std::string>> Get(std::string_view key,
                                          const ReadView* view) const override {
     return region_->Get(key, view);

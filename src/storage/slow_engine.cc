@@ -123,6 +123,10 @@ class MissingEngine final : public Engine {
     disk_.OnWrite();
     return all_->Write(std::move(batch));
   }
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    disk_.OnWrite();
+    return all_->Ingest(std::move(records));
+  }
   Result<std::optional<std::string>> Get(std::string_view key,
                                          const ReadView* view) const override {
     if (disk_.Misses(key)) return CacheMiss();

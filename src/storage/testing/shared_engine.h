@@ -15,6 +15,9 @@ class SharedEngine final : public Engine {
  public:
   explicit SharedEngine(std::shared_ptr<Engine> of) : all_(std::move(of)), of_(*all_) {}
   Status Write(Batch batch) override { return of_.Write(std::move(batch)); }
+  std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    return of_.Ingest(std::move(records));
+  }
   Result<std::optional<std::string>> Get(std::string_view key,
                                          const ReadView* view) const override {
     return of_.Get(key, view);
