@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "txn/commit_marker.h"
+
 namespace coterie::cli {
 namespace {
 
@@ -141,10 +143,20 @@ void SurvivingRanges::Decide(Transaction& transaction) {
   }
   if (!staged) return;
   for (const std::string& key : staged->keys()) {
-    if (!HasIntent(key, transaction.owner.id(), staged->at())) return;
+    const txn::Id& id = transaction.owner.id();
+    if (!HasIntent(key, id, staged->at()) && !HasCommitMarker(key, id)) return;
   }
   transaction.state = txn::COMMITTED;
   transaction.at = staged->at();
+}
+
+bool SurvivingRanges::HasCommitMarker(const std::string& key, const txn::Id& id) {
+  txn::Request request;
+  *request.mutable_push()->mutable_owner() = txn::CommitMarkerOf(key, id);
+  return std::ranges::any_of(ReplicasOf(key), [&](Replica* replica) {
+    const std::optional<txn::Reply> marker = Send(*replica, request);
+    return marker && marker->state() == txn::COMMITTED;
+  });
 }
 
 bool SurvivingRanges::HasIntent(const std::string& key, const txn::Id& id, std::uint64_t at) {

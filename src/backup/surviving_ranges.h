@@ -62,6 +62,8 @@ class SurvivingRanges {
   Status VisitPage(const txn::Reply& page, const Visit& visit);
   const Transaction& TransactionOf(const std::string& key, const txn::Owner& owner);
   void Decide(Transaction& transaction);
+  /// Whether the transaction's intent on the key has become a version while its record was STAGED.
+  bool HasCommitMarker(const std::string& key, const txn::Id& id);
   bool HasIntent(const std::string& key, const txn::Id& id, std::uint64_t at);
 
   std::vector<Replica> replicas_;
