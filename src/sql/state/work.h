@@ -74,6 +74,19 @@ class Work : public runtime::ListNode {
   /// Error: 54000, there is too much for one transaction.
   SqlStatus Put(std::string key, std::string value);
   SqlStatus Remove(std::string key);
+
+  // work_short.cc: what saves a short transaction a round trip.
+
+  /// Whether the key can be written by PutIfAbsent: the statement stands alone at serializable.
+  bool CanPutIfAbsent(const std::string& key);
+  /// Put, but Commit or Flush fails with 40001 if the key has a value. Requires: CanPutIfAbsent.
+  SqlStatus PutIfAbsent(std::string key, std::string value);
+  /// As OpenTransaction::DeferLockConfirmation.
+  void DeferLockConfirmation(bool defers);
+  bool has_unconfirmed_locks() const;
+  /// Has a quorum confirm them. Error: 40001, a deposed leader has granted one.
+  runtime::Task<SqlStatus> ConfirmLocks();
+
   /// What a key holds; nullopt: nothing.
   runtime::Task<SqlResult<std::optional<std::string>>> Get(std::string key,
                                                            Snapshot* snapshot = nullptr);
