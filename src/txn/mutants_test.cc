@@ -73,7 +73,10 @@ TEST(WorkloadMutant, IsKilled) {
   using Workload = testing::SimulatedRanges::Workload;
   for (const auto& [mutant, workload] : {std::pair(Mutant::kIgnoreGuards, Workload::kGuarded),
                                          {Mutant::kKeepFlushedWrites, Workload::kStreaming},
-                                         {Mutant::kCommitsUndone, Workload::kStreaming}}) {
+                                         {Mutant::kCommitsUndone, Workload::kStreaming},
+                                         {Mutant::kHidesCommittedRuns, Workload::kStreaming},
+                                         {Mutant::kSplitLosesOutcome, Workload::kStreaming},
+                                         {Mutant::kMergeLosesRuns, Workload::kStreaming}}) {
     active_mutant = mutant;
     std::string failure;
     for (std::uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed)

@@ -34,9 +34,9 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
 }
 
 // Claim: the same holds for transactions that flush their writes before they commit, and roll
-// some of them back.
+// some of them back, also if splits and merges come before their runs are converted.
 TEST(TransactionRandom, StreamingIsWhatItsLevelPromises) {
-  std::size_t streamed = 0, rolled_back = 0;
+  std::size_t streamed = 0, rolled_back = 0, outcomes_carried = 0;
   std::uint64_t seeds = 60;
   if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
@@ -44,9 +44,11 @@ TEST(TransactionRandom, StreamingIsWhatItsLevelPromises) {
     ASSERT_EQ(ranges.Run(3000), "") << "seed " << seed;
     streamed += ranges.streamed();
     rolled_back += ranges.rolled_back();
+    outcomes_carried += ranges.outcomes_carried();
   }
   EXPECT_GT(streamed, 10 * seeds);
   EXPECT_GT(rolled_back, 3 * seeds);
+  EXPECT_GT(outcomes_carried, seeds / 4);
 }
 
 // Claim: guards on all that they have read make snapshot transactions serializable.

@@ -14,22 +14,32 @@ namespace coterie::txn {
 
 namespace {
 constexpr Knob kFlushedSpansMax("txn.flushed_spans", 256, 4);
+// From here on, the rounds that streaming adds cost less than resolving each key through the log.
+constexpr Knob kStreamedCommitKeys("txn.streamed_commit_keys", 10'000, 256);
 constexpr auto kNotLocked = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
 }  // namespace
 
 // -- flushing ----------------------------------------------------------------------------
 
+// All its intents must name the same record and the same time, or it could be dead for some.
+void Transaction::BeginStream(const std::string& anchor, clock::HybridTime now) {
+  owner_.set_anchor(anchor);
+  owner_.set_alive(now.value);
+  owner_.set_streams(true);
+  owner_.set_in_runs(options_.span_commits);
+  placed_ = true;
+}
+
+bool Transaction::StreamsAtCommit() const {
+  return options_.span_commits && options_.coordinator != 0 && !placed_ &&
+         writes_.all().size() >= kStreamedCommitKeys.value();
+}
+
 void Transaction::Flush(Span span, clock::HybridTime now, bool numbered) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && (streams() || !placed_));
   const auto first = writes_.all().lower_bound(span.begin());
   if (first == writes_.all().end() || (!span.end().empty() && first->first >= span.end())) return;
-  if (!streams()) {
-    // All its intents must name the same record and the same time, or it could be dead for some.
-    owner_.set_anchor(first->first);
-    owner_.set_alive(now.value);
-    owner_.set_streams(true);
-    placed_ = true;
-  }
+  if (!streams()) BeginStream(first->first, now);
   lock_undo_.clear();
   std::ranges::fill(lock_marks_, std::size_t{0});
   if (!numbered) writes_.LoseSavepoints();
@@ -154,7 +164,9 @@ void Transaction::EndStream() {
 /// Asks the shards where its intents are, page by page, and resolves or undoes each page.
 void Transaction::SweepSome() {
   std::vector<Span>& spans = stage_ == Stage::kUndoing ? undoing_ : flushed_;
-  while (needed_ < options_.sizes.pieces && !spans.empty()) {
+  // The first Resolve in a shard ends all of its runs there, so the other spans then need none.
+  const bool ends_runs = owner_.in_runs() && stage_ != Stage::kUndoing;
+  while (needed_ < (ends_runs ? 1 : options_.sizes.pieces) && !spans.empty()) {
     Span& rest = spans.back();
     Job job{.shard = routes_.ShardOf(rest.begin())};
     Refresh& list = *job.request.mutable_refresh();

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/runs.h"
 #include "model/ranges/store.h"
 #include "txn/mutants.h"
 #include "txn/own_versions.h"
@@ -159,6 +161,10 @@ Result<Reply> Applier::Run(const txn::Write& write) {
     intent.set_at(before ? std::min(before->at(), write.at()) : write.at());
     txn::MergeVersions(before, write, mutation, intent);
     since = std::max(since, intent.at());
+    if (write.owner().in_runs()) {  // so that its conversion need not look
+      COT_ASSIGN(const Last last, NewestOf(mutation.key()));
+      intent.set_replaces(last.at != HybridTime());
+    }
     SetIntent(mutation.key(), &intent);
   }
   if (!write.final()) reply.set_at(since);
@@ -169,6 +175,10 @@ Result<Reply> Applier::Run(const txn::Write& write) {
 // An intent stays even if nothing is left of it: it has taken the place of the key's lock, and its
 // sequence keeps a late duplicate of a flush from bringing the value back.
 Result<Reply> Applier::Undo(const txn::Resolve& resolve) {
+  const auto is_own = [&](const txn::Run& run) {
+    return txn::IsSame(run.owner().id(), resolve.id());
+  };
+  if (std::ranges::any_of(concluded_, is_own)) return Done();  // earlier in the same log entry
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto before, IntentOf(key));
     if (!before || !txn::IsSame(before->owner().id(), resolve.id())) continue;
@@ -184,9 +194,10 @@ Result<Reply> Applier::Undo(const txn::Resolve& resolve) {
 
 Result<Reply> Applier::Run(const txn::Resolve& resolve) {
   if (resolve.undo_from() != 0) return Undo(resolve);
+  ConcludeRuns(resolve, meta_, batch_, concluded_);
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto intent, IntentOf(key));
-    if (!intent || !txn::IsSame(intent->owner().id(), resolve.id())) continue;
+    if (!intent || intent->run() != 0 || !txn::IsSame(intent->owner().id(), resolve.id())) continue;
     // A duplicate of a flush that comes after its key was resolved may have an outdated value.
     const bool streamed = intent->sequence() != 0;
     if (resolve.committed() && intent->undone() && !COT_TXN_MUTANT(kCommitsUndone)) {
@@ -350,7 +361,7 @@ Reply Applier::Run(const txn::Keep& keep) {
 }
 
 // Pages of a leader that did not come to the end lie behind this shard's: nobody sees them.
-Reply Applier::Run(const txn::Absorb& absorb) {
+Result<Reply> Applier::Run(const txn::Absorb& absorb) {
   const bool anew = absorb.page() == 0;
   if (meta_.frozen() || meta_.end().empty()) return Changed();
   if (!anew && (absorb.attempt() != meta_.attempt() || absorb.page() != meta_.pages())) {
@@ -360,6 +371,7 @@ Reply Applier::Run(const txn::Absorb& absorb) {
     for (const layout::Span& span : layout::SpansBehind(meta_.end())) {
       if (!span.by_time()) batch_.DeleteRange(span.begin, span.end);
     }
+    COT_TRY(DropRunRecordsFrom(engine_, meta_.end(), batch_));
   }
   meta_.set_attempt(absorb.attempt());
   meta_.set_pages(absorb.page() + 1);
@@ -376,6 +388,8 @@ Reply Applier::Run(const txn::Absorb& absorb) {
   meta_.set_write_floor(std::max(meta_.write_floor(), last.write_floor()));
   meta_.set_bytes(meta_.bytes() + last.bytes());
   meta_.set_map(std::max(meta_.map(), last.map()));
+  if (!COT_TXN_MUTANT(kMergeLosesRuns)) meta_.mutable_runs()->MergeFrom(last.runs());
+  meta_.set_last_run(std::max(meta_.last_run(), last.last_run()));
   meta_.clear_attempt();
   meta_.clear_pages();
   return Done();
@@ -430,17 +444,35 @@ Result<const txn::Intent*> Applier::IntentOf(const std::string& key) {
   return *known;
 }
 
-void Applier::SetIntent(const std::string& key, const txn::Intent* intent) {
+// An intent stays where it was first written, so a key never has two.
+txn::Run* Applier::RunOf(const std::string& key, const txn::Intent* before,
+                         const txn::Owner& owner) {
+  if (before == nullptr) return RunFor(owner, key, meta_);
+  if (before->run() == 0) return nullptr;
+  const auto run = std::ranges::find_if(*meta_.mutable_runs(), [&](const txn::Run& one) {
+    return one.number() == before->run() && SpanContains(one.bounds(), key);
+  });
+  COT_ASSERT(run != meta_.mutable_runs()->end() && !IsCommitted(*run));
+  return &*run;
+}
+
+void Applier::SetIntent(const std::string& key, txn::Intent* intent) {
+  const txn::Intent*& known = *StateOf(key).intent;
+  ++work_;
+  COT_ASSERT(intent != nullptr || known == nullptr || known->run() == 0);
+  if (txn::Run* const run = intent == nullptr ? nullptr : RunOf(key, known, intent->owner())) {
+    PutInRun(key, known, *intent, *run, batch_);
+    known = intent;
+    return;
+  }
   if (intent) {
     batch_.Put(layout::IntentKey(key), intent->SerializeAsString());
   } else {
     batch_.Delete(layout::IntentKey(key));
   }
-  const txn::Intent*& known = *StateOf(key).intent;
   const std::uint64_t bytes = meta_.bytes() + StreamedBytes(key, intent);
   meta_.set_bytes(bytes - std::min(bytes, StreamedBytes(key, known)));
   known = intent;
-  ++work_;
 }
 
 }  // namespace coterie::ranges

@@ -30,8 +30,8 @@ txn::Reply MovedSince(std::uint64_t map);
 /// the batch that comes of all. The same everywhere: time is what the commands say.
 class Applier {
  public:
-  /// All outlive it; `lookups` are the engine's. `written`: takes the versions that come to be;
-  /// null: nobody wants them.
+  /// All outlive it; `engine` is a RunView, and `lookups` are its. `written`: takes the versions
+  /// that come to be; null: nobody wants them.
   Applier(const storage::Engine& engine, Lookups& lookups, txn::ShardMeta& meta,
           std::vector<Written>* written = nullptr)
       : engine_(engine), lookups_(lookups), meta_(meta), written_(written) {}
@@ -44,6 +44,9 @@ class Applier {
 
   storage::Batch& batch() { return batch_; }
   const std::vector<std::string>& released() const { return released_; }
+  /// The runs that were committed or removed. The engine must get the batch before the next
+  /// command.
+  const std::vector<txn::Run>& concluded() const { return concluded_; }
   /// Records that it has looked at or changed.
   std::size_t work() const { return work_; }
 
@@ -64,7 +67,7 @@ class Applier {
   Result<txn::Reply> Run(const txn::Forget& forget);
   txn::Reply Run(const txn::Keep& keep);
   txn::Reply Run(const txn::Freeze& freeze);
-  txn::Reply Run(const txn::Absorb& absorb);
+  Result<txn::Reply> Run(const txn::Absorb& absorb);
 
   /// What has become of a transaction by now, as far as this log knows.
   Result<State> StateOf(const txn::Owner& owner);
@@ -88,8 +91,11 @@ class Applier {
   Result<Last> NewestOf(const std::string& key);
   /// Null: it has none. Valid as long as this.
   Result<const txn::Intent*> IntentOf(const std::string& key);
-  /// Null removes it. Requires: IntentOf(key) was called, and `intent` is in arena_.
-  void SetIntent(const std::string& key, const txn::Intent* intent);
+  /// Null removes it, which requires that it is in no run. Requires: IntentOf(key) was called, and
+  /// `intent` is in arena_.
+  void SetIntent(const std::string& key, txn::Intent* intent);
+  /// Where the intent that replaces `before` (null: none) goes; null: in no run.
+  txn::Run* RunOf(const std::string& key, const txn::Intent* before, const txn::Owner& owner);
 
   const storage::Engine& engine_;
   Lookups& lookups_;
@@ -103,6 +109,7 @@ class Applier {
   std::pair<const std::string_view, KeyState>* last_key_ = nullptr;
   std::map<std::string, std::optional<txn::Record>> records_;
   std::vector<std::string> released_;
+  std::vector<txn::Run> concluded_;
   std::size_t work_ = 0;
 };
 

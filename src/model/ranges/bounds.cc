@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/runs.h"
 #include "model/ranges/store.h"
 #include "txn/mutants.h"
 
@@ -22,7 +23,7 @@ Result<bool> Store::PrepareSplit(const txn::Split& split) {
     right_.reset();
     COT_ASSIGN(auto engine, neighbours_.new_engine(split));
     if (engine == nullptr) return true;
-    right_ = std::make_unique<RightSide>(*engine_, std::move(engine), split.at());
+    right_ = std::make_unique<RightSide>(*stored_, std::move(engine), split.at());
   }
   return right_->CopySome(records_max_);
 }
@@ -59,12 +60,18 @@ Result<Store::Answers> Store::ApplySplit(const Command& command, const txn::Requ
       // every key: so it is, since the split was proposed after the last read was answered.
       first.set_newest(std::max(first.newest(), request.clock()));
       storage::Batch whole;
+      COT_TRY(ClipRuns(*stored_, first, whole));
+      for (txn::Run& run : *first.mutable_runs()) {
+        if (COT_TXN_MUTANT(kSplitLosesOutcome)) run.clear_committed_at();
+      }
       whole.Put(std::string(1, layout::kMeta), first.SerializeAsString());
       if (neighbours_.complete) neighbours_.complete(split, whole);
       COT_TRY(right->engine().Write(std::move(whole)));
       meta.set_bytes(meta.bytes() - std::min(meta.bytes(), right->bytes()));
     }
     meta.set_end(split.at());
+    COT_TRY(ClipRuns(*stored_, meta, batch));
+    COT_TRY(DropRunRecordsFrom(*stored_, split.at(), batch));
     for (const layout::Span& span : layout::SpansBehind(split.at())) {
       // Garbage that is not its own any more finds nothing to remove, and a tombstone nothing to
       // hide.
@@ -146,7 +153,7 @@ Result<std::optional<txn::Absorb>> Store::PageBehind(const std::string& after) c
   for (const layout::Span& span : layout::SpansBehind(begin())) {
     const std::string from = std::max(span.begin, after + '\0');
     if (from >= span.end) continue;
-    const auto at = engine_->Iterate(from, span.end);
+    const auto at = stored_->Iterate(from, span.end);
     for (at->SeekToFirst(); at->Valid(); at->Next()) {
       if (bytes >= kPageBytesMax || page.records_size() == kPageRecordsMax) return page;
       txn::Item& record = *page.add_records();

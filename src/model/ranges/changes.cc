@@ -17,6 +17,7 @@ constexpr std::size_t kBytesMax = 256u << 10;
 constexpr std::size_t kLookedAtMax = 5000;
 constexpr int kBlockedMax = 100;
 constexpr std::size_t kAbortedOwnersMax = 256;
+constexpr Knob kRecentRunsMax("ranges.recent_runs", 64);
 constexpr std::size_t kPassedSpansMax = 4096;
 constexpr Knob kPassedRunMin("ranges.passed_run", 32);  // intents
 constexpr std::size_t kOverhead = 96;                   // of a key in a set
@@ -63,9 +64,15 @@ Changes::~Changes() { store_.SetFollower(nullptr); }
 
 void Changes::OnReplaced() {
   recent_ = {.from = HybridTime(store_.newest().value + 1)};
+  runs_.clear();
   found_.clear();
   passed_.clear();
   ++state_;
+}
+
+void Changes::OnRunCommitted(const txn::Run& run) {
+  if (runs_.size() >= kRecentRunsMax.value()) return OnReplaced();
+  runs_.push_back(run);
 }
 
 bool Changes::IsAborted(const txn::Owner& owner) const {
@@ -139,7 +146,12 @@ Result<bool> Changes::LookForIntents(const feed::Wanted& wanted, Walk& walk, fee
 
 const ChangeWindow* Changes::WindowOf(const feed::Wanted& wanted) {
   const HybridTime at(wanted.at());
-  if (recent_.from <= at) return &recent_;
+  const auto is_wanted = [&wanted](const txn::Run& run) {
+    return run.committed_at() >= wanted.at() && run.committed_at() < wanted.before() &&
+           run.keys().end() > wanted.begin() &&
+           (wanted.end().empty() || run.keys().begin() < wanted.end());
+  };
+  if (recent_.from <= at && std::ranges::none_of(runs_, is_wanted)) return &recent_;
   const auto found = std::ranges::find_if(found_, [&](const ChangeWindow& one) {
     return one.from <= at && at < one.to && one.begin <= wanted.begin() &&
            txn::FirstEnd(wanted.end(), one.end) == wanted.end();

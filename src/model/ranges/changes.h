@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "coterie/feed.pb.h"
@@ -69,6 +70,7 @@ class Changes final : private Store::Follower {
   static constexpr std::size_t kFoundMax = 3;
 
   void OnWritten(const Written& written) override { recent_.Add(written.at, written.key); }
+  void OnRunCommitted(const txn::Run& run) override;
   void OnIntent(std::string_view key) override;
   void OnReplaced() override;
   bool IsAborted(const txn::Owner& owner) const;
@@ -78,6 +80,7 @@ class Changes final : private Store::Follower {
 
   Store& store_;
   ChangeWindow recent_;
+  std::vector<txn::Run> runs_;      // committed within recent_, which does not list their keys
   std::deque<ChangeWindow> found_;  // the last that was read first
   std::uint64_t state_ = 0;
   std::deque<OwnerKey> aborted_;  // the latest last

@@ -1,5 +1,8 @@
 #include "model/ranges/layout.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/coding.h"
 
 namespace coterie::ranges::layout {
@@ -12,11 +15,17 @@ std::string VersionsEnd(std::string_view end) {
   return end.empty() ? kv::layout::SpaceEnd(kv::layout::kKeys) : kv::layout::KeyPrefix(end);
 }
 
-std::string EncodeVersion(const Version& version) {
+void AppendVersion(std::string& out, const Version& version) {
   const int tags = (version.removed ? 0 : kHasValue) | (version.moved > 0 ? kHasMoved : 0);
-  std::string bytes(1, static_cast<char>(tags));
-  if (version.moved > 0) PutVarint(bytes, version.moved);
-  return bytes.append(version.value);
+  out.push_back(static_cast<char>(tags));
+  if (version.moved > 0) PutVarint(out, version.moved);
+  out.append(version.value);
+}
+
+std::string EncodeVersion(const Version& version) {
+  std::string bytes;
+  AppendVersion(bytes, version);
+  return bytes;
 }
 
 std::optional<Version> ParseVersion(std::string_view bytes) {
@@ -35,6 +44,20 @@ std::optional<Version> ParseVersion(std::string_view bytes) {
 
 std::string IntentsEnd(std::string_view end) {
   return end.empty() ? kv::layout::SpaceEnd(kIntents) : IntentKey(end);
+}
+
+std::string RunKey(std::uint64_t run, std::string_view key) {
+  constexpr std::size_t kRegionBytes = 4;  // that a shared engine puts in front
+  std::string record;
+  record.reserve(kRegionBytes + kRunPrefixBytes + key.size());
+  record.push_back(kRuns);
+  PutBigEndian64(record, run);
+  record.append(key);
+  return record;
+}
+
+std::string RunEnd(std::uint64_t run, std::string_view end) {
+  return RunKey(end.empty() ? run + 1 : run, end);
 }
 
 std::string RecordKey(const txn::Owner& owner) {
@@ -58,7 +81,8 @@ std::vector<Span> SpansBehind(std::string_view key) {
           {std::string(1, kGarbage), kv::layout::SpaceEnd(kGarbage)},
           {IntentKey(key), IntentsEnd({})},
           {kv::layout::KeyPrefix(key), VersionsEnd({})},
-          {RecordsBegin(key), kv::layout::SpaceEnd(kRecords)}};
+          {RecordsBegin(key), kv::layout::SpaceEnd(kRecords)},
+          {std::string(1, kRuns), kv::layout::SpaceEnd(kRuns)}};
 }
 
 bool IsBehind(std::string_view record, std::string_view key) {
@@ -69,7 +93,7 @@ bool IsBehind(std::string_view record, std::string_view key) {
   if (const auto tombstone = ParseTombstone(record)) {
     return tombstone->end.empty() || tombstone->end > key;
   }
-  if (record[0] == kIntents) return record.substr(1) >= key;
+  if (const auto intent = KeyOfIntent(record)) return *intent >= key;
   if (record[0] == kv::layout::kKeys) return record >= kv::layout::KeyPrefix(key);
   return record[0] == kRecords && record >= RecordsBegin(key);
 }
@@ -112,6 +136,26 @@ std::optional<Needless> ParseNeedless(std::string_view value) {
   const auto bytes = GetVarint(value);
   if (!before || !bytes) return std::nullopt;
   return Needless{.before = HybridTime(*before), .itself = itself, .bytes = *bytes};
+}
+
+void KeyList::Add(std::string_view key) {
+  const auto shared = static_cast<std::size_t>(std::ranges::mismatch(key, last_).in1 - key.begin());
+  PutVarint(bytes_, shared);
+  PutLengthPrefixed(bytes_, key.substr(shared));
+  last_ = key;
+}
+
+std::optional<std::vector<std::string>> ParseKeyList(std::string_view bytes) {
+  std::vector<std::string> keys;
+  std::string key;
+  while (!bytes.empty()) {
+    const auto shared = GetVarint(bytes);
+    const auto rest = shared ? GetLengthPrefixed(bytes) : std::nullopt;
+    if (!rest || *shared > key.size()) return std::nullopt;
+    key.resize(*shared);
+    keys.push_back(key.append(*rest));
+  }
+  return keys;
 }
 
 std::optional<Garbage> ParseGarbage(std::string_view record) {

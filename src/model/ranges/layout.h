@@ -22,6 +22,7 @@ inline constexpr char kGarbage = 'g';
 inline constexpr char kIntents = 'i';
 inline constexpr char kMeta = 'm';
 inline constexpr char kRecords = 'r';
+inline constexpr char kRuns = 's';
 
 inline std::string VersionKey(std::string_view key, HybridTime at) {
   return kv::layout::KeyRecord(key, static_cast<kv::Revision>(at.value));
@@ -36,11 +37,23 @@ struct Version {
   std::string_view value{};
 };
 std::string EncodeVersion(const Version& version);
+void AppendVersion(std::string& out, const Version& version);
 std::optional<Version> ParseVersion(std::string_view bytes);
 
 inline std::string IntentKey(std::string_view key) { return std::string(1, kIntents).append(key); }
 /// The end of the intents on the keys before `end`; "": of all.
 std::string IntentsEnd(std::string_view end);
+
+inline constexpr std::size_t kRunPrefixBytes = 9;
+std::string RunKey(std::uint64_t run, std::string_view key);
+/// The end of a run's records on the keys before `end`; "": of all.
+std::string RunEnd(std::uint64_t run, std::string_view end);
+/// The key that an intent is on, be it in a run or not; nullopt: it is another record.
+inline std::optional<std::string_view> KeyOfIntent(std::string_view record) {
+  if (record.starts_with(kIntents)) return record.substr(1);
+  if (!record.starts_with(kRuns) || record.size() < kRunPrefixBytes) return std::nullopt;
+  return record.substr(kRunPrefixBytes);
+}
 
 std::string RecordKey(const txn::Owner& owner);
 
@@ -55,11 +68,13 @@ std::string TombstoneKey(const RangeTombstone& tombstone);
 std::optional<RangeTombstone> ParseTombstone(std::string_view record);
 
 /// Where the records about keys from `key` on are, in ascending order. Among them is all that lies
-/// in the order of time: see IsBehind.
+/// in the order of time, and all runs, which began one after the other: see IsBehind.
 struct Span {
   std::string begin;
   std::string end;
-  bool by_time() const { return begin[0] == kTombstones || begin[0] == kGarbage; }
+  bool by_time() const {
+    return begin[0] == kTombstones || begin[0] == kGarbage || begin[0] == kRuns;
+  }
 };
 std::vector<Span> SpansBehind(std::string_view key);
 /// Whether a record is about `key` or a later one.
@@ -77,6 +92,22 @@ struct Needless {
 };
 std::string EncodeNeedless(const Needless& needless);
 std::optional<Needless> ParseNeedless(std::string_view value);
+
+/// In the place of a space: the garbage record is about all keys that its value lists, and has the
+/// last of them in its own key.
+inline constexpr char kKeyList = 'b';
+/// Ascending keys, each without the prefix that it shares with the one before it.
+class KeyList {
+ public:
+  void Add(std::string_view key);
+  const std::string& bytes() const { return bytes_; }
+  const std::string& last() const { return last_; }
+
+ private:
+  std::string bytes_;
+  std::string last_;
+};
+std::optional<std::vector<std::string>> ParseKeyList(std::string_view bytes);
 
 struct Garbage {
   HybridTime at;

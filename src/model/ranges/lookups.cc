@@ -115,22 +115,24 @@ void Lookups::ForgetIntents() {
 // The gaps between the keys of a large write to one table are too small to be worth keeping.
 void Lookups::RemoveGaps(const Batch& batch) {
   static constexpr Knob kRunMin("ranges.gap_run", 32, 2);
-  constexpr std::size_t kCommonBytes = 7;  // the tag of the record and the prefix of a table
-  std::vector<const std::string*> records;
+  constexpr std::size_t kCommonBytes = 6;  // the prefix of a table
+  std::vector<std::string_view> records;
   for (const Batch::Change& change : batch.changes()) {
-    if (change.kind == Batch::Kind::kPut && change.key[0] == layout::kIntents) {
-      records.push_back(&change.key);
-    }
+    const auto key = layout::KeyOfIntent(change.key);
+    if (key && change.kind == Batch::Kind::kPut) records.push_back(*key);
   }
-  const auto ends_run = [](const std::string* one, const std::string* next) {
-    return *next < *one || one->compare(0, kCommonBytes, *next, 0, kCommonBytes) != 0;
+  const auto ends_run = [](std::string_view one, std::string_view next) {
+    return next < one || one.substr(0, kCommonBytes) != next.substr(0, kCommonBytes);
+  };
+  const auto remove = [this](std::string_view first, std::string_view last) {
+    summary_.RemoveGaps(layout::IntentKey(first), layout::IntentKey(last));
   };
   for (auto first = records.begin(); first != records.end();) {
     const auto last =
         std::min(std::adjacent_find(first, records.end(), ends_run), records.end() - 1);
     if (last - first >= static_cast<std::ptrdiff_t>(kRunMin.value()))
-      summary_.RemoveGaps(**std::exchange(first, last + 1), **last);
-    for (; first <= last; ++first) summary_.RemoveGaps(**first, **first);
+      remove(*std::exchange(first, last + 1), *last);
+    for (; first <= last; ++first) remove(*first, *first);
   }
 }
 
@@ -145,11 +147,12 @@ void Lookups::Follow(const Batch& batch) {
       put ? tombstones_.Add(std::move(*tombstone)) : tombstones_.Remove(*tombstone);
       continue;
     }
-    if (change.key[0] == layout::kIntents && !knows_intents_) {
-      if (put) summary_.AddToFilter(std::string_view(change.key).substr(1));
+    const auto intent = layout::KeyOfIntent(change.key);
+    if (intent && !knows_intents_) {
+      if (put) summary_.AddToFilter(*intent);
       too_many_intents_ = too_many_intents_ && put;
-    } else if (change.key[0] == layout::kIntents) {
-      const std::string_view key = std::string_view(change.key).substr(1);
+    } else if (intent) {
+      const std::string_view key = *intent;
       if (!put) {
         const auto found = intents_.find(key);
         if (found != intents_.end()) intents_.erase(found);
@@ -162,6 +165,18 @@ void Lookups::Follow(const Batch& batch) {
     }
   }
   if (!knows_intents_) RemoveGaps(batch);
+}
+
+Status Lookups::OnRunConcluded(bool committed) {
+  static constexpr Knob kRecheckedMax("ranges.rechecked_intents", 256, 2);
+  if (committed) versions_.Clear();
+  if (knows_intents_ && intents_.size() > kRecheckedMax.value()) ForgetIntents();
+  too_many_intents_ = false;
+  for (auto key = intents_.begin(); key != intents_.end();) {
+    COT_ASSIGN(const auto bytes, engine_->Get(layout::IntentKey(*key)));
+    key = bytes ? std::next(key) : intents_.erase(key);
+  }
+  return Ok();
 }
 
 void Lookups::Drop(std::string_view begin, std::string_view end) {

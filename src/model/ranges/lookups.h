@@ -47,8 +47,11 @@ class Lookups {
 
   /// Begins anew with the state of `engine`, which outlives its use here. Errors: its.
   Status Load(const storage::Engine& engine);
-  /// `batch` is written to the Engine.
+  /// `batch` is written to the Engine, or to the one that it is a RunView of.
   void Follow(const storage::Batch& batch);
+  /// The Engine no longer shows the intents of a run; if `committed`, it shows them as versions.
+  /// Error: the Engine's.
+  Status OnRunConcluded(bool committed);
   /// Finds out where intents are, unless that is known, or they are too many. Error: the Engine's.
   Status FindIntents();
 

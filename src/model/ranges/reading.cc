@@ -202,6 +202,7 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
     way.blocked.set_result(Reply::BLOCKED);
     *way.blocked.mutable_blocker() = intent.owner();
     way.blocked.add_keys(key);
+    if (intent.run() != 0) return way;  // one key ends all of a run
   }
   COT_TRY(at->status());
   return way;
@@ -359,7 +360,11 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
     if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
     bytes += key.size() + at->value().size();
     if (!txn::IsSame(intent.owner().id(), id) || intent.number() < written_from) continue;
+    // One key ends all of a run, so the next page begins there and finds only what is in none.
+    const bool ends_run = written_from == 0 && intent.run() != 0;
+    if (ends_run) reply.set_next(key);
     reply.add_keys(std::move(key));
+    if (ends_run) return reply;
     if (written_from != 0) reply.set_writer(intent.writer());
   }
   COT_TRY(at->status());

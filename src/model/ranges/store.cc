@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "model/ranges/applier.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/runs.h"
+#include "model/ranges/version_sweep.h"
 #include "storage/nonblocking_read.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
@@ -16,10 +19,16 @@ namespace coterie::ranges {
 
 namespace {
 constexpr std::size_t kSearchedMax = 10'000;
+// Each one slows reads down, so beyond these, commands wait for some of the conversion.
+constexpr Knob kUnconvertedRunsMax("ranges.unconverted_runs", 8);
+// Passing a version that a range deletion will cover is so much cheaper than deleting it.
+constexpr std::size_t kSweptForOneDeleted = 16;
 }  // namespace
 
 Status Store::Load(storage::Engine& engine) {
-  engine_ = &engine;
+  stored_ = &engine;
+  view_.Attach(engine, meta_);
+  engine_ = &view_;
   right_.reset();  // it was a copy of another engine
   handover_.reset();
   meta_.Clear();
@@ -35,7 +44,7 @@ Status Store::Load(storage::Engine& engine) {
   purge_from_ = layout::kGarbage;
   swept_upto_.clear();
   searched_.clear();
-  return lookups_.Load(engine);
+  return lookups_.Load(*engine_);
 }
 
 bool Store::Adds(std::string_view command) const {
@@ -65,26 +74,37 @@ Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
     const bool garbage = change.key[0] == layout::kGarbage;
     if (garbage && change.kind == storage::Batch::Kind::kPut && change.key < purge_from_)
       purge_from_ = change.key;
-    if (follower_ != nullptr && change.key[0] == layout::kIntents &&
-        change.kind == storage::Batch::Kind::kPut) {
-      follower_->OnIntent(std::string_view(change.key).substr(1));
-    }
+    if (follower_ == nullptr || change.kind != storage::Batch::Kind::kPut) continue;
+    if (const auto key = layout::KeyOfIntent(change.key)) follower_->OnIntent(*key);
   }
-  if (Status written = engine_->Write(std::move(batch)); !written) {
+  if (Status written = stored_->Write(std::move(batch)); !written) {
     (void)lookups_.Load(*engine_);  // the past can still be read here, as it is
     return written;
   }
-  if (meta.end() != meta_.end()) {
-    searched_.clear();
-    swept_upto_.clear();
-  }
+  const bool moved = meta.end() != meta_.end();
   meta_ = std::move(meta);
+  if (!moved) return Ok();
+  searched_.clear();
+  swept_upto_.clear();
+  // Runs have come or gone with the keys, which the batch does not show.
+  return meta_.last_run() == 0 ? Ok() : lookups_.Load(*engine_);
+}
+
+Status Store::AnnounceRuns(const std::vector<txn::Run>& concluded) {
+  if (concluded.empty()) return Ok();
+  COT_TRY(lookups_.OnRunConcluded(std::ranges::any_of(concluded, IsCommitted)));
+  for (const txn::Run& run : concluded) {
+    if (!IsCommitted(run)) ended_run_bytes_ += run.bytes();
+    if (follower_ != nullptr && IsCommitted(run)) follower_->OnRunCommitted(run);
+  }
+  if (concluded_) concluded_();
   return Ok();
 }
 
 Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     std::span<const Command> commands, LogIndex upto, Term upto_term) {
   COT_ASSERT(engine_ != nullptr && applied() <= upto);
+  if (unconverted().runs > kUnconvertedRunsMax.value()) COT_TRY(ConvertSome(records_max_));
   Answers answers;
   answers.reserve(commands.size());
   const std::pair last(upto, upto_term);
@@ -113,13 +133,14 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     if (request.has_many()) handover_ = Handover{command.index, request};
     // What it has taken in is in the engine only after this batch.
     const bool alone = request.has_absorb() || request.has_freeze() || removes_span;
-    if (applier.work() >= records_max_ || alone) break;
+    if (applier.work() >= records_max_ || alone || !applier.concluded().empty()) break;
   }
   if (answers.size() == commands.size()) std::tie(upto, upto_term) = last;
   meta.set_index(upto.value);
   meta.set_term(upto_term.value);
   const bool moved = meta.frozen() != frozen() || meta.end() != end();
   COT_TRY(Write(std::move(applier.batch()), std::move(meta)));
+  COT_TRY(AnnounceRuns(applier.concluded()));
   if (moved && neighbours_.moved) neighbours_.moved(request);
   if (follower_ != nullptr) {
     for (const Written& one : written) follower_->OnWritten(one);
@@ -149,7 +170,7 @@ Result<std::uint64_t> Store::PurgeVersions(const std::string& key, HybridTime at
   }
   std::uint64_t removed = 0;
   const auto versions =
-      engine_->Iterate(own, kv::layout::AfterVersions(kv::layout::KeyPrefix(key)));
+      stored_->Iterate(own, kv::layout::AfterVersions(kv::layout::KeyPrefix(key)));
   versions->SeekToFirst();
   if (versions->Valid() && versions->key() == own) {
     const auto version = layout::ParseVersion(versions->value());
@@ -169,8 +190,18 @@ Result<std::uint64_t> Store::PurgeVersions(const std::string& key, HybridTime at
   return needless ? needless->bytes : removed;
 }
 
-Status Store::WritePurge(storage::Batch batch, std::uint64_t bytes) {
-  purged_.records += batch.changes().size();
+Status Store::PurgeListed(HybridTime at, std::string_view list, VersionSweep& sweep,
+                          std::size_t& seen) const {
+  auto keys = layout::ParseKeyList(list);
+  if (!keys) return Fail(ErrorCode::kCorruptState, "ranges: garbage record");
+  std::erase_if(*keys, [this](const std::string& key) { return !Has(key); });
+  seen += keys->size();
+  return sweep.DeleteReplaced(*stored_, *keys, at);
+}
+
+Status Store::WritePurge(storage::Batch batch, const VersionSweep& sweep, std::uint64_t bytes) {
+  bytes += sweep.bytes();
+  purged_.records += batch.changes().size() + sweep.writes_saved();
   purged_.bytes += bytes;
   txn::ShardMeta meta = meta_;
   meta.set_bytes(meta.bytes() - std::min(meta.bytes(), bytes));
@@ -215,24 +246,25 @@ Result<bool> Store::PurgeTombstone(std::size_t records_max) {
   if (!unswept) return false;
   const RangeTombstones::One* const oldest = tombstones().Oldest();
   storage::Batch batch;
-  std::uint64_t removed = 0;  // bytes
+  VersionSweep sweep(batch);
   std::size_t seen = 0;
-  const auto at = engine_->Iterate(unswept->first, unswept->second);
-  for (at->SeekToFirst(); at->Valid() && seen < records_max; at->Next(), ++seen) {
+  const auto at = stored_->Iterate(unswept->first, unswept->second);
+  for (at->SeekToFirst(); at->Valid(); at->Next(), ++seen) {
+    if (seen / (sweep.in_long_stretch() ? kSweptForOneDeleted : 1) >= records_max) break;
     const auto version = kv::layout::ParseKeyRecord(at->key());
     if (!version) return Fail(ErrorCode::kCorruptState, "ranges: version");
-    if (HybridTime(static_cast<std::uint64_t>(version->revision)) >= oldest->at) continue;
-    removed += at->key().size() + at->value().size();
-    batch.Delete(std::string(at->key()));
+    const bool hidden = HybridTime(static_cast<std::uint64_t>(version->revision)) < oldest->at;
+    hidden ? sweep.Delete(*at) : sweep.EndStretch();
   }
   COT_TRY(at->status());
+  sweep.EndStretch();
   if (at->Valid()) {
     swept_upto_ = at->key();
   } else {
     swept_upto_.clear();
     batch.Delete(layout::TombstoneKey(*oldest));
   }
-  COT_TRY(WritePurge(std::move(batch), removed));
+  COT_TRY(WritePurge(std::move(batch), sweep, 0));
   return true;
 }
 
@@ -240,8 +272,14 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_ASSERT(engine_ != nullptr && records_max > 0);
   // Another shard's garbage comes before the versions that it is about.
   if (frozen() || meta_.pages() > 0) return false;
+  // Garbage that is due may be about these versions, which would come back if converted later.
+  if (unconverted().oldest < history_begin()) {
+    COT_TRY(ConvertSome(records_max));
+    return true;
+  }
   COT_TRY(lookups_.SkipResolved());
   storage::Batch batch;
+  VersionSweep sweep(batch);
   std::uint64_t removed = 0;  // bytes
   std::size_t seen = 0;
   // What was removed already lies in the engine's way for a while.
@@ -277,7 +315,9 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
       batch.Delete(std::string(at->key()));
       continue;
     }
-    if (Has(key)) {  // else a split took all of it away
+    if (garbage->space == layout::kKeyList) {
+      COT_TRY(PurgeListed(garbage->at, at->value(), sweep, seen));
+    } else if (Has(key)) {  // else a split took all of it away
       COT_ASSIGN(const std::uint64_t bytes,
                  PurgeVersions(key, garbage->at, at->value(), batch, seen));
       removed += bytes;
@@ -287,7 +327,7 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_TRY(at->status());
   const bool more = at->Valid();
   purge_from_ = more ? std::string(at->key()) : end;
-  if (!batch.empty()) COT_TRY(WritePurge(std::move(batch), removed));
+  if (!batch.empty()) COT_TRY(WritePurge(std::move(batch), sweep, removed));
   // In the same step: under load there would always be new garbage before a tombstone's turn.
   return more ? Result<bool>(true) : PurgeTombstone(records_max);
 }

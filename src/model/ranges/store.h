@@ -16,11 +16,14 @@
 #include "coterie/txn.pb.h"
 #include "model/ranges/lookups.h"
 #include "model/ranges/right_side.h"
+#include "model/ranges/run_view.h"
 #include "model/state_machine.h"
 
 namespace coterie::ranges {
 
 using clock::HybridTime;
+
+class VersionSweep;
 
 /// Who coordinates a transaction and says nothing for so long counts as dead, by the clock of the
 /// log that would have its record.
@@ -90,7 +93,7 @@ class Store final : public model::StateMachine {
     return lookups_.VisitIntents(span, visit);
   }
   /// A page of the keys in the span on which a transaction has intents, whose number is
-  /// `written_from` or higher.
+  /// `written_from` or higher. If that is 0, the page ends with the first key in a run.
   Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span,
                                  std::uint64_t written_from = 0) const;
   /// What a key holds, whoever may have an intent there, and since when.
@@ -132,6 +135,20 @@ class Store final : public model::StateMachine {
   /// the log's clock is a history later. Errors: kCorruptState, kIo.
   Result<std::optional<HybridTime>> OldestGarbage() const;
 
+  // Committed runs (conversion.cc).
+
+  /// Turns some of their records into versions, which changes no result. Returns how many it has
+  /// read; 0: there is nothing to do until a command comes. Errors: kCorruptState, kIo, kDiskFull.
+  Result<std::size_t> ConvertSome(std::size_t records_max);
+  struct Unconverted {
+    std::size_t runs = 0;
+    std::uint64_t records = 0;      ///< an estimate
+    HybridTime oldest{UINT64_MAX};  ///< of their commits
+  };
+  Unconverted unconverted() const;
+  /// True once each time that runs of so many bytes have been converted or removed.
+  bool TakeEndedRuns(std::uint64_t bytes_min);
+
   // Where it begins and ends (bounds.cc).
 
   const std::string& begin() const { return meta_.begin(); }
@@ -141,8 +158,8 @@ class Store final : public model::StateMachine {
   bool frozen() const { return meta_.frozen(); }
   /// The version of the cluster map that its bounds are from.
   std::uint64_t map() const { return meta_.map(); }
-  /// Keys and values of all versions, about.
-  std::uint64_t bytes() const { return meta_.bytes(); }
+  /// Keys and values of all versions and streamed intents, about.
+  std::uint64_t bytes() const;
   std::uint64_t records_max() const { return records_max_; }
 
   /// Makes the Engine for what a split cuts off, empty. Null: it is there already, and whole, or
@@ -190,13 +207,15 @@ class Store final : public model::StateMachine {
    public:
     virtual ~Follower() = default;
     virtual void OnWritten(const Written& written) = 0;
+    /// Instead of OnWritten for each of its keys.
+    virtual void OnRunCommitted(const txn::Run& run) = 0;
     virtual void OnIntent(std::string_view key) = 0;
     /// There may be more than was told: a snapshot came, or another shard's keys.
     virtual void OnReplaced() = 0;
   };
   /// Null: nobody is.
   void SetFollower(Follower* follower) { follower_ = follower; }
-  /// Requires: Load.
+  /// Its RunView. Requires: Load.
   const storage::Engine& engine() const { return *engine_; }
   const RangeTombstones& tombstones() const { return lookups_.tombstones(); }
 
@@ -204,6 +223,8 @@ class Store final : public model::StateMachine {
   void OnReleased(std::function<void(const std::string& key)> released) {
     released_ = std::move(released);
   }
+  /// Called instead when any number of intents have gone at once.
+  void OnConcluded(std::function<void()> concluded) { concluded_ = std::move(concluded); }
 
  private:
   /// Read, without the reader's own intents, which are added to `own`.
@@ -214,29 +235,37 @@ class Store final : public model::StateMachine {
   /// The first of `commands`, which changes its bounds and needs several turns, perhaps.
   Result<Answers> ApplySplit(const Command& command, const txn::Request& request);
   Status Write(storage::Batch batch, txn::ShardMeta meta);
+  /// Tells the caches, the follower and the waiters, once the outcome of the runs is written.
+  Status AnnounceRuns(const std::vector<txn::Run>& concluded);
   /// Adds to `batch` what a record of garbage is about, and to `seen` what it had to look at. The
   /// bytes that go.
   Result<std::uint64_t> PurgeVersions(const std::string& key, HybridTime at,
                                       std::string_view garbage, storage::Batch& batch,
                                       std::size_t& seen);
+  /// The same of a garbage record that lists its keys.
+  Status PurgeListed(HybridTime at, std::string_view list, VersionSweep& sweep,
+                     std::size_t& seen) const;
   /// The same of the oldest range tombstone: first what it hides, then itself. False: there is none
   /// that is old enough.
   Result<bool> PurgeTombstone(std::size_t records_max);
   /// The records of the versions that the oldest range tombstone may still hide; nullopt: there is
   /// none that is old enough.
   std::optional<std::pair<std::string, std::string>> UnsweptRecords() const;
-  /// `bytes`: of the versions that `batch` deletes.
-  Status WritePurge(storage::Batch batch, std::uint64_t bytes);
+  /// `bytes`: of the versions that `batch` deletes, beside those of `sweep`.
+  Status WritePurge(storage::Batch batch, const VersionSweep& sweep, std::uint64_t bytes);
 
   const std::size_t records_max_;
   const std::string first_begin_;
   const std::string first_end_;
   std::size_t scan_page_bytes_ = SIZE_MAX;
-  storage::Engine* engine_ = nullptr;
-  mutable Lookups lookups_;  // of it
-  std::string purge_from_;   // no garbage is before this record
-  std::string swept_upto_;   // the oldest range tombstone hides nothing before this record
+  storage::Engine* stored_ = nullptr;  // for writes, and for copies of the state
+  RunView view_;
+  const storage::Engine* engine_ = nullptr;  // view_, once it is attached: for all other reads
+  mutable Lookups lookups_;                  // of it
+  std::string purge_from_;                   // no garbage is before this record
+  std::string swept_upto_;  // the oldest range tombstone hides nothing before this record
   Purged purged_;
+  std::uint64_t ended_run_bytes_ = 0;
   // Hashes of keys that were removed, and had nothing older left when that was purged.
   std::unordered_set<std::size_t> searched_;
   txn::ShardMeta meta_;
@@ -244,6 +273,7 @@ class Store final : public model::StateMachine {
   std::optional<Handover> handover_;
   Neighbours neighbours_;
   std::function<void(const std::string&)> released_;
+  std::function<void()> concluded_;
   Follower* follower_ = nullptr;
 };
 

@@ -1,11 +1,15 @@
 // The job that resolves the intents which ended transactions have left in a range shard, so that
-// no reader has to. It runs at the leader, in rounds: count, inquire, resolve.
+// no reader has to. It runs at the leader, in rounds: count, inquire, resolve. A second job, at
+// every replica, converts committed runs.
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
+#include "base/knob.h"
+#include "model/ranges/layout.h"
 #include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -21,7 +25,44 @@ constexpr Duration kPreparedLookInterval = 30s;
 // Counting a live transaction's intents over and over takes about a thousandth of the time.
 constexpr Duration kRecountAfterIntent = 500us;
 constexpr Duration kResolveTimeout = 5s;
+constexpr Knob kConvertedRecords("ranges.converted_records", 1000, 2);
+constexpr Knob kReclaimedRunBytes("ranges.reclaimed_run_bytes", 64U << 20, 64U << 10);
+constexpr Duration kConversionInterval = 500ms;
+// Nobody waits for a conversion, so it leaves a busy reactor to the clients for a long time.
+constexpr std::uint64_t kUrgentConversionRecords = 20'000'000;
 }  // namespace
+
+void RangeGroup::StartConversion() {
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kIntentResolution,
+                                .subject = fmt::format("runs of range shard {}", shard_.value),
+                                .urgent_backlog = kUrgentConversionRecords},
+                               [this] { return ConvertStep(); }));
+}
+
+runtime::Task<Result<runtime::JobStep>> RangeGroup::ConvertStep() {
+  using runtime::JobStep;
+  const std::uint64_t backlog = store_.unconverted().records;
+  if (backlog > 0 && storage::StallOf(world_) != storage::WriteStall::kNone)
+    co_return JobStep::IdleFor(kConversionInterval, {.backlog = backlog});
+  const auto done = co_await storage::ReadWithoutBlocking(
+      [this] { return store_.ConvertSome(kConvertedRecords.value()); });
+  if (!done) {
+    replica().OnDamage(done.error());
+    co_return JobStep::Finished();
+  }
+  if (*done > 0)
+    co_return JobStep::Continue({.done = *done, .backlog = store_.unconverted().records});
+  if (!store_.TakeEndedRuns(kReclaimedRunBytes.value()))
+    co_return JobStep::IdleUntil(replica().applied_changed(), kConversionInterval);
+  // One range deletion is too small to make the engine compact. A snapshot may replace it
+  // meanwhile.
+  const std::shared_ptr<storage::Engine> engine = replica().shared_engine();
+  COT_CO_TRY(co_await engine->Flush());
+  engine->Reclaim(kv::layout::SpaceBegin(ranges::layout::kRuns),
+                  kv::layout::SpaceEnd(ranges::layout::kRuns));
+  co_return JobStep::IdleFor(kConversionInterval);
+}
 
 runtime::Task<Result<runtime::JobStep>> RangeGroup::IntentStep() {
   using runtime::JobStep;

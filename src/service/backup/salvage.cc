@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "model/files/redundancy.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/run_view.h"
 #include "model/ranges/tombstones.h"
 #include "node/kind/logged_shard.h"
 #include "service/files/fragments.h"
@@ -121,8 +122,10 @@ Result<txn::Reply> ReadAppliedState(const storage::Engine& engine, const txn::Re
     // An unfinished merge leaves records behind the shard's end.
     std::string end = span.end();
     if (end.empty() || (!meta.end().empty() && meta.end() < end)) end = meta.end();
-    COT_TRY(AddNewestVersions(engine, first, end, reply));
-    COT_TRY(AddIntentItems(engine, first, end, reply));
+    ranges::RunView view;
+    view.Attach(engine, meta);
+    COT_TRY(AddNewestVersions(view, first, end, reply));
+    COT_TRY(AddIntentItems(view, first, end, reply));
     if (end != span.end()) reply.set_next(end);
   }
   return reply;

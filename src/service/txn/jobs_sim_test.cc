@@ -41,6 +41,9 @@ class RangeJobs : public testing::RangesSim {
       return store.FirstIntentIn({}).value().empty() ? 0U : 1U;
     });
   }
+  std::uint64_t UnconvertedRuns() {
+    return SumOfStores([](const ranges::Store& store) { return store.unconverted().runs; });
+  }
   double Wakeups() {
     double sum = 0;
     for (std::uint64_t id = 1; id <= testing::RangeCluster::kNodes; ++id) {
@@ -98,8 +101,10 @@ TEST_F(RangeJobs, ALiveTransactionKeepsItsIntentsAndACommittedOneIsFinished) {
       Do(NodeId(1), [](Node& node, Transactions& at) { return StreamSlowly(&node, &at, true); }));
   EXPECT_GT(ReplicasWithIntents(), 0U);
   EXPECT_TRUE(cluster_.nodes().RunUntil([&] { return ReplicasWithIntents() == 0; }));
+  EXPECT_GT(UnconvertedRuns(), 0U);  // at least at the replica that has just applied the outcome
   EXPECT_TRUE(
       Do(NodeId(2), [](Node& node, Transactions& at) { return ExpectKeys(&node, &at, 3000); }));
+  EXPECT_TRUE(cluster_.nodes().RunUntil([&] { return UnconvertedRuns() == 0; }));
 }
 
 Task<Status> FillAndDrop(Node* node, Transactions* transactions) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "model/ranges/runs.h"
 #include "storage/testing/shared_engine.h"
 #include "txn/parts.h"
 #include "txn/testing/simulated_ranges.h"
@@ -55,6 +56,7 @@ void SimulatedRanges::OnMoved(Shard& shard, const Request& command) {
     shard.gate.Widen(taken, Tick(shard.node));
     std::erase_if(routes_.parts, [&](const auto& part) { return part.begin == last.begin(); });
     ++merges_;
+    outcomes_carried_ += std::ranges::any_of(last.runs(), ranges::IsCommitted);
   }
   if (command.has_split()) BeginRight(shard.store, command);
 }
@@ -74,6 +76,7 @@ void SimulatedRanges::BeginRight(ranges::Store& left, const Request& command) {
   const auto next = std::ranges::upper_bound(routes_.parts, split.at(), {}, &Routes::Part::begin);
   routes_.parts.insert(next, {split.at(), ShardId(split.shard())});
   ++splits_;
+  outcomes_carried_ += right.store.unconverted().runs > 0;
 }
 
 /// Once a split is agreed on, others may apply it first, and the right side serves before the left
@@ -166,7 +169,10 @@ void SimulatedRanges::Merge(std::size_t place) {
   COT_ASSERT(merging->replica.Load(merging->engine).has_value());
   const std::size_t lag = std::min<std::size_t>(right.applied.size(), random_.Below(20));
   merging->applied = right.applied.size() - lag;
-  for (std::size_t n = 0; n < merging->applied; ++n) ApplyTo(merging->replica, right.applied[n]);
+  for (std::size_t n = 0; n < merging->applied; ++n) {
+    ConvertAtRandom(merging->replica, merging->engine);
+    ApplyTo(merging->replica, right.applied[n]);
+  }
   TakeIn(merging);
 }
 

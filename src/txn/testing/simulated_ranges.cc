@@ -38,6 +38,7 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
       streams_(workload == Workload::kStreaming),
       numbers_writes_(streams_ && seed % 4 != 0),
       guards_reads_(workload == Workload::kGuarded) {
+  options_.span_commits = streams_ && seed % 4 >= 2;
   calm_ = random_.Chance(0.2) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
@@ -155,7 +156,10 @@ void SimulatedRanges::ApplyOne(Shard& shard) {
 
 Reply SimulatedRanges::Apply(Shard& shard, const std::string& command) {
   shard.applied.push_back(command);
-  return ApplyTo(shard.store, command);
+  ConvertAtRandom(shard.store, shard.engine);
+  Reply reply = ApplyTo(shard.store, command);
+  if (options_.span_commits) shard.replies.push_back(reply.SerializeAsString());
+  return reply;
 }
 
 Reply SimulatedRanges::ApplyTo(ranges::Store& store, const std::string& command) {
@@ -570,6 +574,7 @@ std::string SimulatedRanges::Run(std::int64_t ms) {
   if (!too_long_.empty()) return too_long_;
   if (running->record.outcome != check::Operation::Outcome::kOk) return "everything stands still";
   if (std::string shared = CheckLockExclusion(); !shared.empty()) return shared;
+  if (std::string differs = CheckReplay(); !differs.empty()) return differs;
   const std::array levels = {check::Level::kSerializable, check::Level::kSnapshot,
                              check::Level::kReadCommitted};
   const check::Level level =

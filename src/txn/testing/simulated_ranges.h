@@ -41,6 +41,8 @@ class SimulatedRanges {
   std::size_t prepared() const { return prepared_; }        ///< and decided later
   std::size_t streamed() const { return streamed_; }        ///< and committed
   std::size_t rolled_back() const { return rolled_back_; }  ///< savepoints, after a flush
+  /// Splits and merges that began with a committed run that was not converted yet.
+  std::size_t outcomes_carried() const { return outcomes_carried_; }
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
   std::size_t merges() const { return merges_; }
@@ -74,6 +76,7 @@ class SimulatedRanges {
     /// What a replica needs that lags: the first state, and what was applied since.
     kv::testing::MapEngine::Map first;
     std::vector<std::string> applied;
+    std::vector<std::string> replies;  ///< to those commands
     /// Another replica has applied the split that is next in the log here, which waits until then.
     std::int64_t split_until = 0;
     /// Of a shard that a split makes: its first state, as far as it is there.
@@ -154,6 +157,13 @@ class SimulatedRanges {
   void AskAllOf(const Span& span, const Request& request, std::int64_t until, Answer answer);
   void AskPart(const std::shared_ptr<Asking>& asking);
 
+  // simulated_runs.cc
+  /// Sometimes converts a few records, or restarts the replica.
+  void ConvertAtRandom(ranges::Store& store, storage::Engine& engine);
+  /// Replays each log on a replica that converts at other times. Where its replies differ; "":
+  /// nowhere.
+  std::string CheckReplay();
+
   // simulated_savepoints.cc
   /// False: not this time.
   bool BeginDetour(Running& running);
@@ -228,6 +238,7 @@ class SimulatedRanges {
   const bool numbers_writes_;  // a cluster before version 11 does not
   const bool guards_reads_;
   std::size_t rolled_back_ = 0;
+  std::size_t outcomes_carried_ = 0;
   std::int64_t next_element_ = 1;
   std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0, streamed_ = 0;
   std::vector<std::weak_ptr<Running>> parts_;
