@@ -247,6 +247,17 @@ TEST_F(ShortTransactions, AnUnconfirmedLockIsChecked) {
   EXPECT_FALSE(snapshot.has_unconfirmed_locks());
 }
 
+// Claim: a duplicate is refused at once, although another transaction has locked the key.
+TEST_F(ShortTransactions, AConditionFailsBeforeItWaitsForALock) {
+  leaders_.Append({"a"}, "1");
+  leaders_.Lock(leaders_.Begin(), "a");
+  Transaction& duplicate = leaders_.Begin(Isolation::kSerializable);
+  ASSERT_TRUE(duplicate.PutIfAbsent("a", "2").has_value());
+  EXPECT_EQ(leaders_.Commit(duplicate), Fate::kRestart);
+  EXPECT_EQ(duplicate.existing_key(), "a");
+  EXPECT_EQ(leaders_.waits, 0);
+}
+
 using KeyValues = std::map<std::string, std::string>;
 
 /// Runs one transaction of puts, removals and conditional puts, and applies it to `model` too.

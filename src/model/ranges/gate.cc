@@ -227,6 +227,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
 
 Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
   if (const auto span = txn::RemovedBy(write)) return DecideRemoval(write, *span, now);
+  COT_ASSIGN(std::optional<Decision> unmet, CheckConditions(write));
+  if (unmet) return std::move(*unmet);
   const std::uint64_t wanted = write.at() == 0 ? now.value : write.at();
   for (const txn::Mutation& mutation : write.mutations()) {
     // If it waited it might hold what the span's holder needs to commit, and would be outdated
@@ -250,8 +252,6 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
     if (carrying && write.resolves().empty()) return Decide(*carrying, now);
     return Decision{.what = Do::kWait, .reply = std::move(refusal)};
   }
-  COT_ASSIGN(std::optional<Decision> unmet, CheckConditions(write));
-  if (unmet) return std::move(*unmet);
   if (refusal.result() == txn::Reply::CHANGED) return Decision{.reply = std::move(refusal)};
   std::uint64_t at = std::max(wanted, refusal.at());
   for (const txn::Mutation& mutation : write.mutations()) {

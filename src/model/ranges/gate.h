@@ -113,7 +113,7 @@ class Gate {
   /// none, or one is not known to be committed.
   Result<std::optional<txn::Write>> WithResolves(const txn::Write& write) const;
   Result<bool> HasCommitMarker(const std::string& key, const txn::Id& id) const;
-  /// nullopt: the keys that are to be absent are. Requires: no intent blocks the write.
+  /// nullopt: each key that is to be absent is, or has an intent that blocks the write.
   Result<std::optional<Decision>> CheckConditions(const txn::Write& write) const;
   static Result<Decision> DecideBatch(const txn::Request& request, HybridTime now);
 

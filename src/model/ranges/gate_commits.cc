@@ -78,16 +78,22 @@ Result<bool> Gate::HasCommitMarker(const std::string& key, const txn::Id& id) co
 }
 
 // Nothing can give a key a value between this check and the write: earlier proposals are waited
-// for, and other transactions' intents are resolved by the write itself or have blocked it.
+// for, and other transactions' intents are resolved by the write itself or block it. A lock on a
+// key that has a value does not delay the refusal.
 Result<std::optional<Gate::Decision>> Gate::CheckConditions(const txn::Write& write) const {
   for (const txn::Mutation& mutation : write.mutations()) {
     if (!mutation.if_absent() || COT_TXN_MUTANT(kIgnoreConditions)) continue;
     const std::string& key = mutation.key();
     if (IsUnsettled(key, UINT64_MAX)) return Decision{.what = Decision::Do::kWait};
     COT_ASSIGN(const auto intent, store_.IntentOn(key));
-    COT_ASSIGN(const txn::Item newest, store_.Newest(key));
-    const bool resolved = intent && !txn::IsSame(intent->owner().id(), write.owner().id());
-    if (resolved ? intent->removed() : newest.absent()) continue;
+    if (intent && !txn::IsSame(intent->owner().id(), write.owner().id())) {
+      // WithResolves covers all such intents or none.
+      const bool committed = !write.resolves().empty() || commits_.CommitTimeOf(*intent) != 0;
+      if (!committed || intent->removed()) continue;
+    } else {
+      COT_ASSIGN(const txn::Item newest, store_.Newest(key));
+      if (newest.absent()) continue;
+    }
     Decision refusal;
     refusal.reply.set_result(txn::Reply::EXISTS);
     refusal.reply.add_keys(key);

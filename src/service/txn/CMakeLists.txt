@@ -2,6 +2,6 @@ coterie_library(coterie_node_txn SOURCES cleanup_batches.cc coordinators.cc dele
                     coterie_node_route coterie_node_host coterie_node_control coterie_placement coterie_runtime
                         coterie_proto_coterie)
 # Whole nodes, which stand above this room.
-coterie_test(node_txn_test SOURCES ../../node/control/apply_ranges_test.cc ingest_sim_test.cc jobs_sim_test.cc locks_sim_test.cc promises_sim_test.cc shards_sim_test.cc short_transactions_sim_test.cc
+coterie_test(node_txn_test SOURCES ../../node/control/apply_ranges_test.cc ingest_sim_test.cc jobs_sim_test.cc locks_sim_test.cc promises_sim_test.cc shards_sim_test.cc short_transactions_sim_test.cc single_read_sim_test.cc
                      transactions_sim_test.cc two_steps_sim_test.cc
   DEPS coterie_node_txn coterie_node coterie_check coterie_runtime_sim)
