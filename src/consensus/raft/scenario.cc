@@ -253,6 +253,8 @@ bool Scenario::ClientCommand(const Words& words) {
     answer(At(words[1]).raft->Propose(words[2], elsewhere));
   } else if (verb == "read") {
     answer(At(words[1]).raft->Read(ReadId(std::stoull(words[2])), now_));
+  } else if (verb == "prefer") {
+    At(words[1]).raft->PreferForReads(NodeId(std::stoull(words[2])), now_);
   } else if (verb == "lease") {
     Say(words[1] + (At(words[1]).raft->MayLease() ? " may use a lease" : " may not use a lease"));
   } else if (verb == "transfer") {

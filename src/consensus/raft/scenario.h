@@ -30,6 +30,7 @@ namespace coterie::raft {
 ///     relays N 4<3 5<3     N has 3 pass its words on to 4 and 5
 ///     timeout N            N's election deadline passes
 ///     heartbeat N          N's heartbeat is due; `notice N`: its word of what is committed
+///     prefer N M           N's next read round is to ask M first
 ///     hedge N              N has waited long enough for the quorum of its last read round
 ///     pass MS              time moves; only due ticks run
 ///     propose N TEXT [elsewhere]   its client waits at another replica
