@@ -1,8 +1,13 @@
 // How often the keyspace is asked: that is what a statement costs over a network.
+#include <fmt/format.h>
 #include <gtest/gtest.h>
+
+#include <array>
+#include <map>
 
 #include "base/status.h"
 #include "sql/mutants.h"
+#include "sql/state/catalog_lease.h"
 #include "sql/testing/bed.h"
 #include "sql/types/type.h"
 
@@ -200,6 +205,190 @@ TEST_F(Requests, FewForManyRows) {
   EXPECT_LT(asked_, 10u);
   EXPECT_EQ(db_.Line("SELECT sum(pay) FROM staff WHERE dept = 3"), "40320");
   EXPECT_EQ(db_.Line("SELECT pay FROM staff WHERE id = ANY (ARRAY[900, 3, 1000, 3])"), "3;900");
+}
+
+/// The same on a busy node, which has a lease on the catalog.
+class LeasedRequests : public Requests {
+ protected:
+  enum class Protocol : std::uint8_t { kSimple, kExtended, kPrepared };
+
+  LeasedRequests() {
+    db_.Ask("CREATE TABLE branch (id int PRIMARY KEY, balance int CHECK (balance < 1000))");
+    db_.Ask("INSERT INTO branch VALUES (1, 0)");
+    db_.AllowLeases();
+    TakeLease();
+  }
+  void TakeLease() {
+    for (int tries = 0; tries < 100; ++tries) {
+      for (int n = 0; n < 10; ++n) db_.Ask(*client_, "SELECT 1");
+      db_.sim().RunFor(std::chrono::milliseconds(50));
+      if (db_.database().lease().Use() != nullptr) break;
+    }
+    db_.Ask(*client_, "SELECT 1");
+  }
+  /// The requests of `run`: r is a read, L a lock, l a lock without a round of heartbeats, c a
+  /// confirmation of such locks, and w a commit that writes.
+  template <class Run>
+  std::string RequestsOf(Run run) {
+    const auto counts = [&all = db_.ranges()] {
+      return std::array{all.scans, all.locks - all.unconfirmed_locks, all.unconfirmed_locks,
+                        all.confirmations, all.commits};
+    };
+    const auto before = counts();
+    run();
+    std::string out;
+    for (std::size_t i = 0; i < before.size(); ++i) out.append(counts()[i] - before[i], "rLlcw"[i]);
+    return out;
+  }
+  std::string RequestsOfText(const std::string& text, std::string_view line) {
+    return RequestsOf([&] { EXPECT_EQ(db_.Line(*client_, text).substr(0, 5), line) << text; });
+  }
+  /// Of each statement, whose $1 is 1.
+  std::string RequestsOfScript(const std::vector<std::string>& script, Protocol protocol) {
+    std::string out;
+    for (std::string text : script) {
+      const std::size_t parameter = text.find("$1");
+      const Row values = parameter == std::string::npos ? Row() : Row{Int(1)};
+      if (protocol == Protocol::kSimple && !values.empty()) text.replace(parameter, 2, "1");
+      if (protocol == Protocol::kPrepared && !prepared_.contains(text))
+        prepared_[text] = Prepare(text);
+      out += RequestsOf([&] {
+        if (protocol == Protocol::kSimple) {
+          EXPECT_EQ(db_.Ask(*client_, text).error, "");
+          return;
+        }
+        const auto statement = protocol == Protocol::kPrepared
+                                   ? prepared_[text]
+                                   : db_.sim().BlockOn(client_->Prepare(text, {})).value();
+        EXPECT_NE(Do(statement, values).tag, "") << text;
+      });
+      out += ';';
+    }
+    return out;
+  }
+
+  std::map<std::string, std::shared_ptr<const Prepared>> prepared_;
+};
+
+// Claim: with each protocol, pgbench's select needs one request and no transaction. TPC-B needs one
+// for each UPDATE, of which only the first waits for a quorum, and one for its commit.
+TEST_F(LeasedRequests, OfEachStatementOfPgbench) {
+  const std::vector<std::string> select = {"SELECT balance FROM account WHERE id = $1"};
+  const std::vector<std::string> tpcb = {"BEGIN",
+                                         "UPDATE account SET balance = balance + 5 WHERE id = $1",
+                                         select[0],
+                                         "UPDATE teller SET balance = balance + 5 WHERE id = $1",
+                                         "UPDATE branch SET balance = balance + 5 WHERE id = $1",
+                                         "INSERT INTO history VALUES ($1, 1, 5)",
+                                         "END"};
+  for (const Protocol protocol : {Protocol::kSimple, Protocol::kExtended, Protocol::kPrepared}) {
+    RequestsOfScript(tpcb, protocol);  // loads the statistics
+    EXPECT_EQ(RequestsOfScript(tpcb, protocol), ";L;;l;l;;w;");
+    const std::size_t single_reads = db_.ranges().single_reads;
+    EXPECT_EQ(RequestsOfScript(select, protocol), "r;");
+    EXPECT_EQ(db_.ranges().single_reads, single_reads + 1);
+  }
+  EXPECT_EQ(db_.Line("SELECT balance FROM branch"), "30");
+}
+
+// Claim: a point read returns what its plan does in a transaction block.
+TEST_F(LeasedRequests, PointReadsAgreeWithTheirPlans) {
+  db_.Ask("CREATE TABLE wide (a int, gone text, b text, c numeric, d int[], PRIMARY KEY (a, b))");
+  db_.Ask("INSERT INTO wide VALUES (1, 'x', 'k', 1.50, '{1,2}'), (2, NULL, 'k', NULL, NULL)");
+  db_.Ask("ALTER TABLE wide DROP gone, ADD e int DEFAULT 7");
+  db_.Ask("INSERT INTO wide VALUES (3, 'k', 3, '{}', NULL)");
+  TakeLease();
+  for (const std::string_view columns : {"*", "e, a, e", "d", "5, c", ""}) {
+    for (const std::string_view rest :
+         {"a = 1 AND b = 'k'", "a = 2 AND b = 'k'", "a = 3 AND b = 'k' LIMIT 1",
+          "a = 4 AND b = 'k'", "a = 1 AND b = 'k' LIMIT 0", "a = 1 AND b = 'k' OFFSET 1",
+          "a = 1 AND b = NULL", "a = 1", "a = 5000000000 AND b = 'k'",
+          "a = 1 AND b = 'k' AND c > 2"}) {
+      const std::string query = fmt::format("SELECT {} FROM wide WHERE {}", columns, rest);
+      const testing::Seen alone = db_.Ask(*client_, query);
+      const testing::Seen within = db_.Ask(*client_, "SELECT 1; " + query);
+      EXPECT_EQ(alone.error, "") << query;
+      EXPECT_EQ(alone.rows, within.rows) << query;
+      EXPECT_EQ(alone.tag, within.tag) << query;
+    }
+  }
+  EXPECT_GE(db_.ranges().single_reads, 15U);
+}
+
+// Claim: a point read that a schema change overtakes reads the new table. A mutant does not.
+TEST_F(LeasedRequests, APointReadNoticesTheEndOfItsLease) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kPointReadOutlivesLease}) {
+    db_.Ask(*client_, "UPDATE account SET balance = 10 WHERE id = 1");
+    TakeLease();
+    active_mutant = mutant;
+    db_.ranges().next_single_read_delay = std::chrono::milliseconds(500);
+    const auto answer = db_.Start(*client_, "SELECT balance FROM account WHERE id = 1");
+    db_.Ask(*other_, "TRUNCATE account; INSERT INTO account VALUES (1, 30)");
+    db_.sim().RunFor(std::chrono::seconds(2));
+    active_mutant = Mutant::kNone;
+    ASSERT_TRUE(answer->has_value());
+    EXPECT_EQ(testing::LineOf(**answer) == "30", mutant == Mutant::kNone);
+  }
+}
+
+// Claim: a lone INSERT needs only its commit, and still names the first duplicate. A mutant
+// overwrites the row.
+TEST_F(LeasedRequests, ALoneInsertIsAConditionalWrite) {
+  db_.Ask("CREATE TABLE member (id serial PRIMARY KEY, mail text UNIQUE)");
+  db_.Ask(*client_, "INSERT INTO member (mail) VALUES ('a')");
+  TakeLease();
+  EXPECT_EQ(RequestsOfText("INSERT INTO member VALUES (10, 'b'), (11, NULL), (12, NULL)", ""), "w");
+  const auto detail = [&](const std::string& rest) {
+    return db_.Ask(*client_, "INSERT INTO member " + rest).detail;
+  };
+  EXPECT_EQ(detail("VALUES (20, 'a'), (11, 'c'), (10, 'd')"), "Key (id)=(11) already exists.");
+  EXPECT_EQ(detail("VALUES (20, 'c'), (21, 'c')"), "Key (mail)=(c) already exists.");
+  EXPECT_EQ(detail("VALUES (10, 'c') RETURNING 1 / (id - 10)"), "Key (id)=(10) already exists.");
+  EXPECT_EQ(detail("(mail) VALUES ('a')"), "Key (mail)=(a) already exists.");
+  EXPECT_EQ(db_.Line(*client_, "INSERT INTO member (mail) VALUES ('e') RETURNING id"), "3");
+  db_.ranges().contended = 1;
+  EXPECT_EQ(db_.Ask(*client_, "INSERT INTO member VALUES (30, 'f')").tag, "INSERT 0 1");
+  EXPECT_EQ(db_.Line("SELECT id FROM member"), "1;3;10;11;12;30");
+  active_mutant = Mutant::kInsertsBlindly;
+  EXPECT_EQ(detail("VALUES (10, 'g')"), "");
+  active_mutant = Mutant::kNone;
+}
+
+// Claim: ON CONFLICT looks up the keys of its rows together, and none twice.
+TEST_F(LeasedRequests, OnConflictLooksUpEachKeyOnce) {
+  const auto upsert = [](std::string_view rows) {
+    return fmt::format("INSERT INTO account {} ON CONFLICT (id) DO UPDATE SET balance = 1", rows);
+  };
+  db_.Ask(*client_, upsert("VALUES (1, 0)"));
+  EXPECT_EQ(RequestsOfText(upsert("VALUES (1, 0)"), ""), "rw");
+  EXPECT_EQ(RequestsOfText(upsert("VALUES (3, 0)"), ""), "rw");
+  EXPECT_EQ(RequestsOfText(upsert("SELECT generate_series(1, 50), 0"), ""), "rw");
+}
+
+// Claim: a client sees nothing of a row that a deposed leader has returned with a lock, apart from
+// "UPDATE 1". A mutant shows it.
+TEST_F(LeasedRequests, UnconfirmedLocksShowNothing) {
+  const std::string changes = "UPDATE branch SET balance = 7 WHERE id = 1";
+  const std::vector<std::vector<std::string>> scripts = {
+      {changes, "SELECT balance FROM branch WHERE id = 1"},
+      {changes, "UPDATE branch SET balance = balance + 1 WHERE id = 1 RETURNING balance"},
+      {"DECLARE c CURSOR FOR SELECT * FROM teller", changes, "FETCH c"},
+      {"UPDATE branch SET balance = 7 WHERE id = 2"},
+      {"UPDATE branch SET balance = balance + 1000 WHERE id = 1"},
+      {"INSERT INTO branch VALUES (1, 0)"}};
+  db_.ranges().deposed = true;
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kShowsUnconfirmed}) {
+    active_mutant = mutant;
+    for (const std::vector<std::string>& script : scripts) {
+      db_.Ask(*client_, "BEGIN");
+      db_.Ask(*client_, "UPDATE account SET balance = 0 WHERE id = 1");
+      std::string state;
+      for (const std::string& text : script) state = db_.Ask(*client_, text).state;
+      EXPECT_EQ(state == "40001", mutant == Mutant::kNone) << script.back() << ": " << state;
+      db_.Ask(*client_, "ROLLBACK");
+    }
+  }
+  active_mutant = Mutant::kNone;
 }
 
 }  // namespace

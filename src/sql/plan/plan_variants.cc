@@ -49,6 +49,7 @@ SqlStatus PlanVariants::Fill(SessionState& session, const Row& parameters, PlanV
   COT_ASSIGN(out->plan, std::move(plan));
   out->begins_by_key = BeginsByKey(*out->plan);
   out->changes_one_table = ChangesOneTable(*out->plan);
+  out->point_read = AsPointRead(*out->plan);
   out->assumptions = estimator.TakeAssumptions();
   return {};
 }

@@ -2,10 +2,12 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "sql/logical/node.h"
 #include "sql/plan/options.h"
+#include "sql/plan/point_read.h"
 #include "sql/stats/assumptions.h"
 
 namespace coterie::sql {
@@ -17,6 +19,7 @@ struct PlanVariant {
   PlanPtr plan{};
   bool begins_by_key = false;      ///< see by_key.h
   bool changes_one_table = false;  ///< see there
+  std::optional<PointRead> point_read{};
   PlannerOptions options{};
   bool generic = false;  ///< it was made without the values of parameters
   Assumptions assumptions{};

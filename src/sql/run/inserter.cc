@@ -25,6 +25,8 @@ Inserter::Inserter(const Insert& plan, Execution& execution, const Frame& frame)
     filled_.push_back(static_cast<int>(i));
     fillers_.push_back(plan.defaults[i]);
   }
+  takes_whole_rows_ = fillers_.empty() && plan.columns.size() == plan.rules->table->types.size() &&
+                      std::ranges::is_sorted(plan.columns);
 }
 
 Task<SqlStatus> Inserter::Begin() {
@@ -44,6 +46,7 @@ Task<SqlStatus> Inserter::Complete(Batch* given) {
       COT_CO_TRY(co_await x_.Compute(&plan_.inputs, Frame{.row = &row}, &values));
       row.swap(values);
     }
+    if (takes_whole_rows_ && row.size() == plan_.columns.size()) continue;
     Row whole(plan_.rules->table->types.size());
     for (std::size_t i = 0; i < plan_.columns.size(); ++i) {
       whole[static_cast<std::size_t>(plan_.columns[i])] = std::move(row[i]);
@@ -83,10 +86,10 @@ Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
 Task<SqlStatus> Inserter::SettleAll(Batch* rows, Batch* out) {
   TableWriter& writer = changer_.root().writer;
   // Inline views move the time that an unlocked write is compared with.
-  if (rows->size() > 1 && !ObservesRows(plan_) && plan_.rules->views.empty() &&
-      !x_.snapshot.has_other_writers()) {
+  if (!ObservesRows(plan_) && plan_.rules->views.empty() && !x_.snapshot.has_other_writers()) {
     const bool updates = plan_.conflict == Insert::Conflict::kUpdate;
-    COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, updates));
+    if (rows->size() == 1) writer.RememberLookups();
+    if (rows->size() > 1) COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, updates));
   }
   for (Row& row : *rows) COT_CO_TRY(co_await Settle(std::move(row), out));
   writer.ForgetPrefetched();

@@ -50,6 +50,7 @@ class Inserter {
   std::map<Oid, TableWriter::Arbiters> partition_arbiters_;
   std::uint64_t count_ = 0;
   bool must_begin_;
+  bool takes_whole_rows_ = false;  // all columns are given, in order
 };
 
 }  // namespace coterie::sql

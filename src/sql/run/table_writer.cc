@@ -232,10 +232,13 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   if (x_.session.postponed_keys != nullptr && records.size() == 1 && key.empty()) {
     COT_CO_ASSIGN(postponed, co_await Postpone(&records.front(), &rows->front()));
   }
-  if (!postponed)
+  const bool conditional = !postponed && key.empty() && MakeConditional(records, *rows);
+  if (!postponed && !conditional)
     COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
   for (std::size_t i = 0; i < records.size(); ++i) {
-    if (MayBeLarge((*rows)[i])) {
+    if (conditional) {
+      COT_CO_TRY(PutIfAbsent((*rows)[i], records[i]));
+    } else if (MayBeLarge((*rows)[i])) {
       COT_CO_TRY(co_await PutLarge(&(*rows)[i], &records[i]));
     } else {
       COT_CO_TRY(Put((*rows)[i], records[i]));

@@ -64,7 +64,12 @@ class TableWriter {
   /// Looks up, in a few requests, what FindConflict and Insert will need for these rows, and Read
   /// too if `reads`. Requires: only this writer changes the table until ForgetPrefetched.
   runtime::Task<SqlStatus> Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads);
-  void ForgetPrefetched() { prefetched_.clear(); }
+  /// Instead of Prefetch, for a single row: no key is looked up twice until ForgetPrefetched.
+  void RememberLookups() { remembers_ = !locks() && !has_deferrable_; }
+  void ForgetPrefetched() {
+    prefetched_.clear();
+    remembers_ = false;
+  }
   /// What the row behind a key has.
   runtime::Task<SqlResult<Row>> Read(std::string key);
 
@@ -126,6 +131,10 @@ class TableWriter {
   runtime::Task<SqlStatus> TakeAll(const std::vector<Record>* records, const Batch* rows);
   /// Leaves the row's keys to the session's PostponedKeys. False: they are still to be checked.
   runtime::Task<SqlResult<bool>> Postpone(const Record* record, const Row* row);
+  /// Leaves the unique keys to the commit (conditional_keys.h), after which the rows must be
+  /// written by PutIfAbsent. False: they are still to be checked.
+  bool MakeConditional(const std::vector<Record>& records, const Batch& rows);
+  SqlStatus PutIfAbsent(const Row& row, const Record& record);
   /// What a key holds; where it is locked first, nobody changes that any more.
   runtime::Task<SqlResult<std::optional<std::string>>> Look(std::string key);
   /// Whether keys are locked before they are written.
@@ -172,6 +181,7 @@ class TableWriter {
   bool has_deferrable_ = false;         // or an exclusion constraint
   bool has_inverted_ = false;
   bool notes_lost_keys_ = true;
+  bool remembers_ = false;  // Look adds to prefetched_
   std::set<std::string>* missing_parents_ = nullptr;
   std::string last_key_;
   std::map<std::string, std::optional<std::string>> prefetched_;  // locked, if locks() was true

@@ -5,10 +5,13 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "base/knob.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/conditional_keys.h"
 #include "sql/run/exclusion.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/postponed_keys.h"
 #include "sql/run/table_writer.h"
@@ -41,7 +44,11 @@ bool TableWriter::locks() const { return x_.work.locks_writes() && !x_.work.IsOw
 
 Task<SqlResult<std::optional<std::string>>> TableWriter::Look(std::string key) {
   if (const auto known = prefetched_.find(key); known != prefetched_.end()) co_return known->second;
-  if (!locks()) co_return co_await x_.work.Get(std::move(key));
+  if (!locks()) {
+    COT_CO_ASSIGN(std::optional<std::string> value, co_await x_.work.Get(key));
+    if (remembers_) prefetched_.emplace(std::move(key), value);
+    co_return value;
+  }
   COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {key}));
   co_return std::move(held[key]);
 }
@@ -95,6 +102,48 @@ Task<SqlResult<bool>> TableWriter::Postpone(const Record* record, const Row* row
   }
   if (keys.empty()) co_return true;
   co_return co_await x_.session.postponed_keys->Take(&rules_.table, row, std::move(keys));
+}
+
+bool TableWriter::MakeConditional(const std::vector<Record>& records, const Batch& rows) {
+  // The rows are kept for an error's detail, and many keys are found faster by one scan.
+  static constexpr Knob kConditionalRows("sql.conditional_rows", 64);
+  const SessionState::Running* const running = x_.session.running;
+  ConditionalKeys* const noted = running == nullptr ? nullptr : running->conditional_keys;
+  if (noted == nullptr || !noted->empty() || x_.session.depth > 0 || views_ != nullptr ||
+      has_deferrable_ || has_inverted_ || rows.size() > kConditionalRows.value() ||
+      std::ranges::any_of(rows, [](const Row& row) { return MayBeLarge(row); })) {
+    return false;
+  }
+  std::vector<ConditionalKeys::Key> keys;
+  for (std::size_t i = 0; table_.primary() != nullptr && i < records.size(); ++i)
+    keys.push_back({.key = records[i].key, .index = table_.primary(), .row = i});
+  for (const TableRules::Entry& rule : rules_.entries) {
+    for (std::size_t i = 0; rule.index->unique() && i < records.size(); ++i) {
+      for (const Entry& entry : records[i].entries) {
+        if (entry.index == rule.index && entry.unique)
+          keys.push_back({.key = entry.key, .index = entry.index, .row = i});
+      }
+    }
+  }
+  if (keys.empty() || x_.work.has_written() || !x_.work.CanPutIfAbsent(table_.prefix)) return false;
+  if (rows.size() > 1) {
+    std::set<std::string_view> distinct;
+    for (const ConditionalKeys::Key& one : keys) distinct.insert(one.key);
+    if (distinct.size() < keys.size()) return false;
+  }
+  noted->Set(rules_.table, rows, std::move(keys));
+  return true;
+}
+
+SqlStatus TableWriter::PutIfAbsent(const Row& row, const Record& record) {
+  const auto put = [this](bool unique, const std::string& key, std::string value) {
+    return unique && !COT_SQL_MUTANT(kInsertsBlindly) ? x_.work.PutIfAbsent(key, std::move(value))
+                                                      : x_.work.Put(key, std::move(value));
+  };
+  COT_TRY(put(table_.primary() != nullptr, record.key,
+              EncodeValues(table_.types, std::span(row).first(table_.types.size()))));
+  for (const Entry& entry : record.entries) COT_TRY(put(entry.unique, entry.key, entry.value));
+  return {};
 }
 
 Task<SqlResult<std::optional<std::size_t>>> TableWriter::FirstTaken(std::vector<std::string> keys) {

@@ -180,6 +180,9 @@ void SqlSession::Close(bool committed) {
 // Triggers are nested statements, so the transaction is still the session's meanwhile.
 Task<SqlStatus> SqlSession::RunBeforeCommit() {
   if (work_->is_unsettled()) COT_CO_TRY(co_await work_->Settle());
+  // Deferred checks may report what they find in locked rows.
+  if (state_.deferred.log != nullptr && work_->has_unconfirmed_locks())
+    COT_CO_TRY(co_await work_->ConfirmLocks());
   COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
   if (state_.temporary.empty()) co_return SqlStatus();
   co_return co_await SettleTemporary(work_.get());

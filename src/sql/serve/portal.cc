@@ -166,7 +166,7 @@ void StatementPortal::Reset() {
 void StatementPortal::StartClock() {
   SessionState& state = session_.state();
   if (std::exchange(clock_runs_, true) || nested_ || state.depth > 0) return;
-  const std::int64_t timeout_ms = Milliseconds(state.settings.Get("statement_timeout")).value_or(0);
+  const std::int64_t timeout_ms = state.settings.frequent().statement_timeout_ms;
   state.deadline.reset();
   if (state.running == nullptr) session_.NoteStatement(*bound_);
   if (timeout_ms > 0)
@@ -203,6 +203,10 @@ Task<SqlStatus> StatementPortal::Start() {
     variant_ = statement_->plans->Find(state, values_);
     if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   }
+  if (at_once && BeginPointRead()) {
+    co_await RunPointRead();
+    if (ended_) co_return SqlStatus();
+  }
   COT_CO_ASSIGN(
       Work* const work,
       co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce : SqlSession::Manner::kAsTold,
@@ -223,6 +227,8 @@ Task<SqlStatus> StatementPortal::Start() {
   // Enter may have found a newer catalog.
   if (!table_locks && NeedsTableLocks(state, *statement_))
     COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
+  ChooseShortcuts(*work);
+  if (!defers_confirmation_ && HasLocksToConfirm()) COT_CO_TRY(co_await work->ConfirmLocks());
   OpenPlan(*work, state.MakeContext());
   co_return SqlStatus();
 }
@@ -342,8 +348,11 @@ Task<SqlStatus> StatementPortal::RunOnce() {
   if (!statement_->has_plan()) co_return co_await RunCommandOnce();
   for (;;) {
     COT_CO_TRY(co_await Start());
+    if (ended_) co_return SqlStatus();
     // What writes has done so when its first row comes; what only reads sees one moment.
     SqlStatus done = co_await Gather(1);
+    if (defers_confirmation_ && EndDeferring(done))
+      COT_CO_TRY(co_await session_.work()->ConfirmLocks());
     if (done || !done.error().Is(Work::kOldCatalog) || session_.state().depth > 0) co_return done;
     Reset();
     session_.state().RetractNotices();
@@ -363,6 +372,11 @@ Task<SqlStatus> StatementPortal::RunAlone() {
       if (statement_->has_plan())
         done = co_await Gather(statement_->writes ? kAllRows : kAllRows - 1);
       if (done && ended_) done = co_await session_.Commit();
+    }
+    if (!done && !conditional_keys_.empty()) {
+      SqlError error =
+          co_await conditional_keys_.Explain(&session_.state(), std::move(done.error()));
+      done = std::unexpected(std::move(error));
     }
     if (done || !done.error().Is("40001") || session_.has_committed() || world.Now() > until)
       co_return done;
@@ -407,6 +421,11 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   }
   running_.outer = state.running;
   const ScopedAssign running(state.running, &running_);
+  // A plan that starts now decides this itself, and a commit checks all locks.
+  const bool resumes =
+      started_ ? !ended_ : !statement_->has_plan() && !statement_->ends_transaction;
+  if (resumes && !nested_ && HasLocksToConfirm())
+    COT_CO_TRY(co_await session_.work()->ConfirmLocks());
   if (!std::exchange(started_, true)) {
     if (statement_->writes && !state.cursors.empty()) COT_CO_TRY(co_await ReadCursorsAhead(&state));
     COT_CO_TRY(co_await RunFirst());

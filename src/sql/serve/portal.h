@@ -7,6 +7,7 @@
 
 #include "sql/activity/progress.h"
 #include "sql/activity/statement_tracker.h"
+#include "sql/run/conditional_keys.h"
 #include "sql/run/execution.h"
 #include "sql/run/inserter.h"
 #include "sql/serve/sql_session.h"
@@ -62,7 +63,7 @@ class StatementPortal final : public Portal {
   runtime::Task<SqlStatus> MakeVariant();
   /// Of statement_timeout, unless it runs.
   void StartClock();
-  /// Finds its transaction and opens its plan.
+  /// Finds its transaction and opens its plan. A point read may have ended when it returns.
   runtime::Task<SqlStatus> Start();
   runtime::Task<SqlStatus> StartNested();
   /// Error: 0A000, it does more than a stable function may.
@@ -78,6 +79,19 @@ class StatementPortal final : public Portal {
   runtime::Task<SqlStatus> RunAlone();
   runtime::Task<SqlStatus> RunOnce();
   runtime::Task<SqlStatus> RunCommandOnce();
+
+  // shortcuts.cc
+  /// Whether it may try RunPointRead, in which case its transaction has begun.
+  bool BeginPointRead();
+  /// It has ended afterwards, unless its plan has to be run after all.
+  runtime::Task<void> RunPointRead();
+  /// Decides on conditional writes and unconfirmed locks, before the plan is opened.
+  void ChooseShortcuts(Work& work);
+  /// After a statement with unconfirmed locks has run: whether its result would show their values.
+  bool EndDeferring(const SqlStatus& done);
+  /// Whether there are locks to confirm before anything is read or shown.
+  bool HasLocksToConfirm() const;
+
   /// Error: 42501, a privilege that it needs was revoked since it started.
   SqlStatus RecheckRights();
   void Reset();
@@ -94,14 +108,16 @@ class StatementPortal final : public Portal {
   std::uint64_t rights_revision_ = 0;  // of the users, when its rights were last checked
   bool started_ = false;
   bool clock_runs_ = false;
-  bool contended_ = false;        // others were faster once
-  std::uint64_t generation_ = 0;  // of the session, when it started
+  bool contended_ = false;            // others were faster once
+  bool defers_confirmation_ = false;  // of its locks
+  std::uint64_t generation_ = 0;      // of the session, when it started
   const Row nothing_{};
   std::optional<Execution> execution_;
   std::unique_ptr<Cursor> cursor_;
   std::unique_ptr<Inserter> inserter_;
+  ConditionalKeys conditional_keys_;
   Batch ready_;                          // rows that were not wanted yet
-  runtime::Reservation command_memory_;  // of those, if a command gave them
+  runtime::Reservation command_memory_;  // of those, if no Execution gave them
   std::size_t ready_at_ = 0;
   bool ended_ = false;
   std::uint64_t given_ = 0;

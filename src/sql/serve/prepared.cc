@@ -62,6 +62,7 @@ SqlStatus SqlSession::MayPrepare(std::string_view gid) const {
 Task<SqlStatus> SqlSession::PrepareWork(std::string gid) {
   Database& database = state_.database;
   if (work_ == nullptr) work_ = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
+  if (work_->has_unconfirmed_locks()) COT_CO_TRY(co_await work_->ConfirmLocks());
   // Deferred triggers may do what cannot be prepared.
   COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
   COT_CO_TRY(MayPrepare(gid));

@@ -11,6 +11,7 @@
 #include "sql/activity/transaction_ids.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/mutants.h"
+#include "sql/run/point_read.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/nested_statements.h"
 #include "sql/serve/portal.h"
@@ -255,6 +256,7 @@ std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::Hybri
 }
 
 SqlResult<clock::HybridTime> SqlSession::AsOf() const {
+  if (!state_.settings.frequent().may_read_past) return clock::HybridTime();
   std::string text = state_.settings.Get("coterie.as_of");
   const std::string& staleness = state_.settings.Get("coterie.max_staleness");
   if (text.empty() && staleness != "0" && state_.settings.IsOn("transaction_read_only"))
@@ -394,6 +396,15 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan)
   work_->StandAlone(manner == Manner::kAtOnce);
   work_->PassPrepared(true);
   co_return work_.get();
+}
+
+bool SqlSession::EnterWithoutWork() {
+  if (!is_alone() || !is_untouched() || state_.settings.frequent().may_read_past ||
+      !HasLeasedCatalog(state_) || !CheckFailed(nullptr)) {
+    return false;
+  }
+  if (work_ == nullptr) NoteBegin();
+  return true;
 }
 
 Task<SqlResult<Work*>> SqlSession::EnterWithin(bool read_only, bool defines) {

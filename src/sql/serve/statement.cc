@@ -94,7 +94,7 @@ bool IsCurrent(const SessionState& session, const Statement& statement) {
   if (!statement.has_plan() && statement.copy == nullptr && statement.call == nullptr) return true;
   return statement.catalog == session.catalog && statement.user == session.CurrentUser() &&
          (statement.stamp == PlanStamp(session) || COT_SQL_MUTANT(kPlanOutlivesRole)) &&
-         (statement.search_path == session.settings.Get("search_path") ||
+         (statement.search_path == session.settings.frequent().search_path ||
           COT_SQL_MUTANT(kOneSearchPath));
 }
 

@@ -62,7 +62,7 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   };
   auto out = std::make_shared<WithPatterns>();
   out->call.patterns = &out->patterns;
-  out->time_zone = settings.Get("TimeZone");
+  out->time_zone = settings.frequent().time_zone;
   out->date_style = settings.Get("DateStyle");
   out->interval_style = settings.Get("IntervalStyle");
   out->names = scoped_names != nullptr ? scoped_names : PathNow().names;
@@ -189,7 +189,7 @@ SqlStatus SessionState::CheckRunning() {
 }
 
 const SessionState::Path& SessionState::PathNow() const {
-  const std::string& text = settings.Get("search_path");
+  const std::string& text = settings.frequent().search_path;
   const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
   const std::uint64_t stamp = PlanStamp(*this);

@@ -435,6 +435,15 @@ const std::string& Settings::Get(std::string_view name) const {
   return own == values_.end() ? kNone : own->second;
 }
 
+void Settings::RefreshFrequent() const {
+  frequent_revision_ = revision_;
+  frequent_ = {
+      .search_path = Get("search_path"),
+      .time_zone = Get("TimeZone"),
+      .statement_timeout_ms = Milliseconds(Get("statement_timeout")).value_or(0),
+      .may_read_past = !Get("coterie.as_of").empty() || Get("coterie.max_staleness") != "0"};
+}
+
 SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
   const SettingInfo* const info = FindInfo(name);
   const std::string key = Lower(name);

@@ -38,6 +38,17 @@ class Settings {
   /// What Reset would give.
   std::string_view ResetValue(const SettingInfo& info) const;
   bool IsOn(std::string_view name) const { return Get(name) == "on"; }
+  /// What every statement needs, looked up once for each revision.
+  struct Frequent {
+    std::string search_path;
+    std::string time_zone;
+    std::int64_t statement_timeout_ms = 0;
+    bool may_read_past = false;  ///< coterie.as_of or coterie.max_staleness is set
+  };
+  const Frequent& frequent() const {
+    if (frequent_revision_ != revision_) RefreshFrequent();
+    return frequent_;
+  }
   /// `local`: until the transaction ends. Errors: 42704, 22023, 55P02.
   SqlStatus Set(std::string_view name, std::string value, bool local = false);
   /// To what it was when the session started.
@@ -79,10 +90,13 @@ class Settings {
   using Values = std::map<std::string, std::string, std::less<>>;
   /// Notes what clients have to be told of it.
   void Replace(Values now);
+  void RefreshFrequent() const;
 
   Values values_;  // of those that differ from what everybody has
   Values initial_;
   std::uint64_t revision_ = 1;
+  mutable Frequent frequent_;
+  mutable std::uint64_t frequent_revision_ = 0;
   bool in_transaction_ = false;
   std::optional<Values> before_;  // the transaction's first change
   std::map<std::string, std::optional<std::string>, std::less<>> after_;  // it, where set locally

@@ -1,6 +1,7 @@
 #include "sql/testing/memory_ranges.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -125,6 +126,11 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys, txn::LockMode mode,
                                          txn::IfLocked if_locked) override {
     ++all_.locks;
+    if (defers_ && isolation_ == txn::Isolation::kReadCommitted &&
+        if_locked == txn::IfLocked::kWait && mode >= txn::LockMode::kNoKeyUpdate) {
+      unconfirmed_ = true;
+      ++all_.unconfirmed_locks;
+    }
     std::ranges::sort(keys);
     if (std::ranges::binary_search(keys, VersionKey())) ++all_.version_requests;
     std::vector<Locked> out;
@@ -206,9 +212,24 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     return Write(std::move(key), std::move(value));
   }
   Status Remove(std::string key) override { return Write(std::move(key), std::nullopt); }
+  bool CanPutIfAbsent() const override { return true; }
+  Status PutIfAbsent(std::string key, std::string value) override {
+    absent_.insert(key);
+    return Write(std::move(key), std::move(value));
+  }
+  void DeferLockConfirmation(bool defers) override { defers_ = defers; }
+  bool has_unconfirmed_locks() const override { return unconfirmed_; }
+  Task<Status> ConfirmLocks() override {
+    ++all_.confirmations;
+    if (unconfirmed_ && all_.deposed) co_return Fail(ErrorCode::kContended);
+    unconfirmed_ = false;
+    co_return Ok();
+  }
 
   Task<Status> Commit() override {
+    if (unconfirmed_ && all_.deposed) co_return Fail(ErrorCode::kContended);
     if (!writes_.empty()) {
+      ++all_.commits;
       if (all_.contended > 0) {
         --all_.contended;
         co_return Fail(ErrorCode::kContended);
@@ -227,6 +248,13 @@ class MemoryRanges::Open final : public node::OpenTransaction {
         const auto versions = all_.versions_.find(key);
         if (versions != all_.versions_.end() && !versions->second.empty() &&
             versions->second.rbegin()->first > since) {
+          co_return Fail(ErrorCode::kContended);
+        }
+      }
+      for (const std::string& key : absent_) {
+        const auto versions = all_.versions_.find(key);
+        if (versions != all_.versions_.end() && !versions->second.empty() &&
+            versions->second.rbegin()->second) {
           co_return Fail(ErrorCode::kContended);
         }
       }
@@ -313,6 +341,9 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   std::uint64_t number_ = 1;
   std::uint64_t writer_ = 1;
   txn::ReadView view_;
+  bool defers_ = false;
+  bool unconfirmed_ = false;
+  std::set<std::string> absent_;  // of PutIfAbsent
   std::vector<std::pair<txn::Span, std::uint64_t>> guards_;
   std::map<std::string, std::uint64_t> locked_;  // when they had been written last
   std::map<std::string, std::uint64_t> since_;   // nobody may have written them later
@@ -346,6 +377,16 @@ Task<Result<clock::HybridTime>> MemoryRanges::Run(std::string, Body body, Instan
                                                         : transaction.at();
     if (done.error().code != ErrorCode::kContended) co_return std::unexpected(done.error());
   }
+}
+
+Task<Result<node::Ranges::SingleRead>> MemoryRanges::ReadSingle(const std::string*,
+                                                                std::string key) {
+  ++single_reads;
+  if (next_single_read_delay != Duration())
+    co_await runtime::Sleep(*executor, std::exchange(next_single_read_delay, {}));
+  Open transaction(*this, txn::Isolation::kSerializable);
+  COT_CO_ASSIGN(std::optional<std::string> value, co_await transaction.Get(std::move(key)));
+  co_return SingleRead{.value = std::move(value), .at = transaction.at()};
 }
 
 std::vector<std::string> MemoryRanges::Keys() const {

@@ -26,6 +26,8 @@ class MemoryRanges final : public node::Ranges {
                                     Instant deadline) override;
   runtime::Task<Result<std::uint64_t>> SizeOf(std::string keyspace, std::string begin,
                                               std::string end, Instant deadline) override;
+  runtime::Task<Result<SingleRead>> ReadSingle(const std::string* keyspace,
+                                               std::string key) override;
   runtime::Task<Status> ChangeBorder(std::string, std::string, bool, Instant) override {
     co_return Fail(ErrorCode::kUnimplemented);
   }
@@ -44,6 +46,9 @@ class MemoryRanges final : public node::Ranges {
   /// as it does on a shard if that write was in progress when the transaction first read there.
   Duration next_scan_delay{};
   Duration next_commit_delay{};
+  Duration next_single_read_delay{};
+  /// Unconfirmed locks turn out to come from a deposed leader.
+  bool deposed = false;
   /// Of one transaction. Less than real ones have, so that portions are tried, too.
   std::size_t mutations_max = 1000;
   bool down = false;                   ///< nobody answers what Run asks
@@ -51,7 +56,11 @@ class MemoryRanges final : public node::Ranges {
   bool runs_programs = true;           ///< as nodes from version 11 on do
   std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
-  std::size_t locks = 0;             ///< requests
+  std::size_t locks = 0;              ///< requests
+  std::size_t unconfirmed_locks = 0;  ///< those of them that needed no quorum
+  std::size_t confirmations = 0;
+  std::size_t commits = 0;           ///< that have writes
+  std::size_t single_reads = 0;      ///< which are among the scans
   std::size_t version_requests = 0;  ///< reads and locks of the catalog's version
   std::size_t passed = 0;            ///< keys that scans came by, and that held nothing any more
   /// Keys that have a value now and begin so.
