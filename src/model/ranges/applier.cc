@@ -367,6 +367,9 @@ Result<Reply> Applier::Run(const txn::Absorb& absorb) {
   if (!anew && (absorb.attempt() != meta_.attempt() || absorb.page() != meta_.pages())) {
     return Changed();
   }
+  // The pages of two replicas could have a key neither among the versions nor in a run.
+  if (!anew && absorb.converted() != meta_.converted()) return Changed();
+  meta_.set_converted(absorb.converted());
   if (anew && meta_.pages() > 0) {
     for (const layout::Span& span : layout::SpansBehind(meta_.end())) {
       if (!span.by_time()) batch_.DeleteRange(span.begin, span.end);
@@ -391,6 +394,7 @@ Result<Reply> Applier::Run(const txn::Absorb& absorb) {
   if (!COT_TXN_MUTANT(kMergeLosesRuns)) meta_.mutable_runs()->MergeFrom(last.runs());
   meta_.set_last_run(std::max(meta_.last_run(), last.last_run()));
   meta_.clear_attempt();
+  meta_.clear_converted();
   meta_.clear_pages();
   return Done();
 }

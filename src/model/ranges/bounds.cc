@@ -149,6 +149,7 @@ std::string Store::MiddleOf(const Survey& walk) {
 Result<std::optional<txn::Absorb>> Store::PageBehind(const std::string& after) const {
   if (!frozen() && !COT_TXN_MUTANT(kMergeBehind)) return std::nullopt;
   txn::Absorb page;
+  page.set_converted(ConversionProgress(meta_));
   std::size_t bytes = 0;
   for (const layout::Span& span : layout::SpansBehind(begin())) {
     const std::string from = std::max(span.begin, after + '\0');

@@ -158,6 +158,16 @@ Status DropRunRecordsFrom(const storage::Engine& stored, std::string_view key,
   return at->status();
 }
 
+std::string ConversionProgress(const txn::ShardMeta& meta) {
+  std::string progress;
+  for (const txn::Run& run : meta.runs()) {
+    if (!IsCommitted(run)) continue;
+    PutVarint(progress, run.number());
+    PutLengthPrefixed(progress, run.keys().begin());
+  }
+  return progress;
+}
+
 bool RunRecord::BecomesVersion(std::uint64_t committed_at) const {
   return at <= committed_at && (!undone || COT_TXN_MUTANT(kCommitsUndone));
 }

@@ -45,6 +45,9 @@ Status ClipRuns(const storage::Engine& stored, txn::ShardMeta& meta, storage::Ba
 Status DropRunRecordsFrom(const storage::Engine& stored, std::string_view key,
                           storage::Batch& batch);
 
+/// Two replicas at one log position have the same result exactly if they have converted the same.
+std::string ConversionProgress(const txn::ShardMeta& meta);
+
 /// The fields of a run's record that decide its version.
 struct RunRecord {
   std::uint64_t at = 0;

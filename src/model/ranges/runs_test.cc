@@ -328,6 +328,34 @@ TEST_F(RunCost, AScanStepsAsOftenBeforeTheConversionAsAfterIt) {
   EXPECT_GT(before.size(), kRows);
 }
 
+TEST_F(RunCost, AMergeRestartsIfItsSourceHasConvertedMore) {
+  Change(1, /*removes=*/false);
+  RunShard& left = shards_[0];
+  RunShard& lagging = shards_[1];
+  RunShard ahead("m", "");
+  ahead.engine.map.mutable_content() = lagging.engine.map.content();
+  ASSERT_TRUE(ahead.store.Load(ahead.engine));
+  ASSERT_TRUE(ahead.store.ConvertSome(kRows / 2));
+  txn::Request freeze;
+  freeze.mutable_freeze();
+  for (RunShard* replica : {&lagging, &ahead}) replica->Apply(freeze, now_);
+  std::string after;
+  const auto copy = [&](const RunShard& from, std::uint32_t page) {
+    txn::Request request;
+    txn::Absorb& absorb = *request.mutable_absorb();
+    absorb = from.store.PageBehind(page == 0 ? "" : after).value().value();
+    absorb.set_page(page);
+    if (!absorb.records().empty()) after = absorb.records().rbegin()->key();
+    return left.Apply(request, ++now_).result();
+  };
+  ASSERT_EQ(copy(lagging, 0), txn::Reply::DONE);
+  EXPECT_EQ(copy(ahead, 1), txn::Reply::CHANGED);
+  for (std::uint32_t page = 0; !left.store.end().empty(); ++page)
+    ASSERT_EQ(copy(ahead, page), txn::Reply::DONE);
+  left.Convert();
+  EXPECT_EQ(left.engine.map.content().size(), (2 * kRows) + 1);
+}
+
 TEST_F(RunCost, AFeedReportsARunWhileItIsConverted) {
   Store& store = shards_[1].store;
   Changes changes(store);
