@@ -79,6 +79,8 @@ class Ingestion {
   /// True: the records are written, and it is not to be polled again. Requires: the Engine exists.
   /// Errors: as Engine::Write.
   virtual Result<bool> Poll() = 0;
+  /// Once it is done: whether it has made all batches before the call of Ingest durable.
+  virtual bool flushed_earlier_batches() const { return false; }
 };
 
 /// A consistent state of the Engine, unchanged by later writes. Destroy it before the Engine.

@@ -77,6 +77,7 @@ class RegionIngestion final : public Ingestion {
     if (done) ++batches_;
     return done;
   }
+  bool flushed_earlier_batches() const override { return all_->flushed_earlier_batches(); }
 
  private:
   const std::unique_ptr<Ingestion> all_;

@@ -51,6 +51,7 @@ class RocksIngester::Handle final : public Ingestion {
     if (!*job_->result) return std::unexpected(job_->result->error());
     return true;
   }
+  bool flushed_earlier_batches() const override { return job_->records.after_earlier_batches; }
 
  private:
   const std::shared_ptr<Job> job_;

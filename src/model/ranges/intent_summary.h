@@ -14,6 +14,8 @@ class IntentSummary {
 
   /// Starts a Bloom filter. Every key that has an intent, now or later, must be added to it.
   void StartFilter();
+  /// Keys get intents that are too many to add.
+  void StopFilter() { filter_ = {}; }
   void AddToFilter(std::string_view key);
   bool MayContain(std::string_view key) const;
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -29,5 +30,12 @@ struct RangeLimits {
   bool merge = true;                      ///< neighbours that are small and seldom asked
   bool operator==(const RangeLimits&) const = default;
 };
+
+/// The size at which shards split, given RangeLimits::split_bytes. A cluster of one node has much
+/// larger shards, unless somebody has said how large they are.
+inline std::uint64_t SplitBytesInCluster(std::uint64_t split_bytes, std::size_t nodes) {
+  constexpr std::uint64_t kAloneFactor = 16;
+  return split_bytes * (nodes == 1 && split_bytes == RangeLimits().split_bytes ? kAloneFactor : 1);
+}
 
 }  // namespace coterie::node

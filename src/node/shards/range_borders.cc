@@ -20,6 +20,7 @@ using placement::Shard;
 
 namespace {
 constexpr Duration kLook = 10ms;
+constexpr Duration kFileLook = 1ms;  // for a file that is written off the reactor
 constexpr Duration kPatience = 2s;
 constexpr Duration kElection = 3s;  // longer than one takes
 }  // namespace
@@ -112,6 +113,10 @@ runtime::Task<Result<bool>> RangeBorders::CopyRightSide(Place place, txn::Split 
     const std::uint64_t before = left->store().split_bytes();
     COT_CO_ASSIGN(const bool copied, left->PrepareSplit(split));
     if (copied) co_return true;
+    if (left->store().waiting()) {
+      co_await runtime::Sleep(host_.world.executor(), kFileLook);
+      continue;
+    }
     // A replica that is not done when the split is applied copies the rest without pause.
     if (!job) {
       job.emplace(host_.world, runtime::JobSpec{.kind = runtime::JobKind::kMove,

@@ -24,8 +24,6 @@ constexpr Duration kTellWithin = 1s;
 constexpr Duration kPatience = 5s;
 /// A border that balances a load stays for so long after that has ceased: it may come back.
 constexpr std::uint64_t kKeptAfterLoadMs = 30 * 60 * 1000;
-/// A cluster of one node has so much larger shards, unless somebody has said how large they are.
-constexpr std::uint64_t kAloneFactor = 16;
 /// Both halves of a shard with one gateway stay on that node, so a split helps only near the
 /// capacity of a reactor. A limit that an operator has set is used as it is.
 constexpr std::uint32_t kGatewayFactor = 32;
@@ -117,9 +115,9 @@ runtime::Task<void> RangeBorders::Decide(std::string name) {
       keyspace->shards, [&told](const placement::Shard& shard) { return told.contains(shard.id); });
   const Status judged = co_await JudgeQuota(name, bytes, all);
   if (!judged) host_.world.log().Info("ranges", "{}: {}", name, Describe(judged.error()));
-  const bool larger = alone && limits.split_bytes == RangeLimits().split_bytes;
+  const std::uint64_t split_bytes = SplitBytesInCluster(limits.split_bytes, map->nodes.size());
   const bool default_rate = limits.split_requests == RangeLimits().split_requests;
-  const placement::RangeRules rules{.split_bytes = limits.split_bytes * (larger ? kAloneFactor : 1),
+  const placement::RangeRules rules{.split_bytes = split_bytes,
                                     .split_requests = limits.split_requests,
                                     .merge = limits.merge,
                                     .gateway_factor = default_rate ? kGatewayFactor : 1};
