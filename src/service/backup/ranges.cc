@@ -8,12 +8,15 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "clock/wall_interval.h"
 #include "node/settings/range_settings.h"
 #include "service/backup/cut.h"
 #include "service/backup/mutants.h"
 #include "service/files/export.h"
+#include "txn/sorted_block.h"
+#include "txn/writes.h"
 
 namespace coterie::node::backup {
 
@@ -186,6 +189,26 @@ Task<Status> PutAll(RangeTransaction* transaction, const std::vector<Item>* item
   co_return Ok();
 }
 
+/// The records as a sorted block; "": they are few, large or not in order. The cluster's own keys
+/// are in use while a keyspace is restored, so they are left out too.
+std::string SortedBlockOf(std::string_view records) {
+  static constexpr Knob kIngestedBytesMin("restore.ingested_bytes", 32U << 10, 64);
+  if (records.size() < kIngestedBytesMin.value() || records.size() > txn::kLargePairBytesMax) {
+    return {};
+  }
+  txn::BlockBuilder block;
+  for (std::string last(kUsers); !records.empty();) {
+    const auto record = storage::NextRecord(records);
+    if (!record || record->kind != BackupKind::kItem) return {};
+    std::string_view value = record->bytes;
+    const auto key = GetLengthPrefixed(value);
+    if (!key || *key <= last) return {};
+    block.Add(*key, value);
+    last = *key;
+  }
+  return block.size() <= txn::kBlockBytesMax ? block.Take() : std::string();
+}
+
 }  // namespace
 
 Task<Result<CutPtr>> CutRanges(Place place, Instant deadline) {
@@ -209,6 +232,13 @@ Task<Status> RestoreRanges(const Place* place, const Returned* returned, Instant
   Ranges* const ranges = place->directory.ranges();
   if (ranges == nullptr) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
   std::string_view rest = returned->block.records;
+  if (std::string block = ranges->CanIngest() ? SortedBlockOf(rest) : ""; !block.empty()) {
+    std::vector<std::string> blocks(1, std::move(block));
+    COT_CO_ASSIGN(const std::vector<std::string> refused,
+                  co_await ranges->Ingest(place->keyspace, std::move(blocks), deadline));
+    // Else the block has come before, at least in part.
+    if (refused.empty()) co_return Ok();
+  }
   while (!rest.empty()) {
     std::vector<Item> items;
     for (const storage::BackupRecord& record : TakeSome(rest)) {
