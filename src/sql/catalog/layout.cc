@@ -96,8 +96,14 @@ std::string ReferenceKey(std::string row_key) {
 }
 
 std::string EncodeValues(std::span<const Oid> types, std::span<const Datum> values) {
+  std::string out;
+  AppendValues(types, values, out);
+  return out;
+}
+
+void AppendValues(std::span<const Oid> types, std::span<const Datum> values, std::string& out) {
   COT_ASSERT(types.size() == values.size());
-  std::string out{kLayout};
+  out += kLayout;
   AppendCount(values.size(), out);
   const std::size_t nulls = out.size();
   out.resize(nulls + (values.size() + 7) / 8);
@@ -108,7 +114,6 @@ std::string EncodeValues(std::span<const Oid> types, std::span<const Datum> valu
       AppendValue(types[i], values[i], out);
     }
   }
-  return out;
 }
 
 SqlResult<StoredValues> OpenValues(std::size_t most, std::string_view bytes) {
@@ -134,11 +139,15 @@ SqlResult<std::size_t> DecodeValues(std::span<const Oid> types, std::string_view
 std::string EncodeEntry(std::string_view row_key, std::string_view values) {
   std::string out;
   out.reserve(row_key.size() + values.size() + 3);
+  AppendEntryHead(row_key, out);
+  out += values;
+  return out;
+}
+
+void AppendEntryHead(std::string_view row_key, std::string& out) {
   out += kLayout;
   AppendCount(row_key.size(), out);
   out += row_key;
-  out += values;
-  return out;
 }
 
 SqlResult<IndexEntry> DecodeEntry(std::string_view bytes) {

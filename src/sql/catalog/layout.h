@@ -63,6 +63,7 @@ std::string ReferenceKey(std::string row_key);
 
 /// Values as rows and index entries keep them: those of the given types, NULLs among them.
 std::string EncodeValues(std::span<const Oid> types, std::span<const Datum> values);
+void AppendValues(std::span<const Oid> types, std::span<const Datum> values, std::string& out);
 /// The same before any of them is looked at. `most`: so many columns there are. Error: XX001.
 SqlResult<StoredValues> OpenValues(std::size_t most, std::string_view bytes);
 /// Reads the first values of `bytes` into `out`, as many as it has room for and there are, and says
@@ -72,6 +73,8 @@ SqlResult<std::size_t> DecodeValues(std::span<const Oid> types, std::string_view
 
 /// An index entry's value: the key of its row, behind the table's StorageKey, and values.
 std::string EncodeEntry(std::string_view row_key, std::string_view values);
+/// What precedes the values.
+void AppendEntryHead(std::string_view row_key, std::string& out);
 struct IndexEntry {
   std::string_view row_key;
   std::string_view values;

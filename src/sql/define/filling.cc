@@ -13,6 +13,7 @@
 #include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
 #include "sql/run/sorter.h"
+#include "sql/run/table_loader.h"
 #include "sql/run/table_writer.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
@@ -21,16 +22,41 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-PlanPtr Definer::ReadAll(const TablePtr& table) {
+namespace {
+
+/// Gives rows of all columns and the row's key, in which only the `wanted` columns have values.
+PlanPtr ScanOfColumns(const TablePtr& table, std::vector<bool> wanted) {
   auto scan = std::make_shared<TableScan>();
   scan->table = table;
   scan->key_place = static_cast<int>(table->types.size());
-  for (int i = 0; i < scan->key_place; ++i) scan->places.push_back(i);
-  scan->outputs.assign(scan->places.size(), true);
+  while (!wanted.empty() && !wanted.back()) wanted.pop_back();
+  for (std::size_t i = 0; i < wanted.size(); ++i)
+    scan->places.push_back(wanted[i] ? static_cast<int>(i) : -1);
+  scan->outputs = std::move(wanted);
   auto level = std::make_shared<Level>();
   level->width = scan->key_place + 1;
   level->inner = std::move(scan);
   return level;
+}
+
+std::vector<bool> IndexedColumns(const TableRules& rules) {
+  std::vector<bool> wanted(rules.table->types.size());
+  const auto want = [&wanted](Place place) {
+    const auto column = static_cast<std::size_t>(place.slot);
+    if (column < wanted.size()) wanted[column] = true;
+  };
+  for (const TableRules::Entry& rule : rules.entries) {
+    for (const ExprPtr& part : rule.parts) ForEachPlace(*part, want);
+    for (const ExprPtr& condition : rule.predicate) ForEachPlace(*condition, want);
+    for (const std::uint32_t column : rule.index->include()) wanted[column - 1] = true;
+  }
+  return wanted;
+}
+
+}  // namespace
+
+PlanPtr Definer::ReadAll(const TablePtr& table) {
+  return ScanOfColumns(table, std::vector<bool>(table->types.size(), true));
 }
 
 Task<SqlStatus> Definer::Place(Relation* table) {
@@ -127,7 +153,9 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   const PlanPtr plan = ReadAll(from);
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(rules, x);
+  const auto loader = TableLoader::OpenIfNew(rules, x, TableLoader::Fills::kTable);
   std::vector<ExprPtr> sources;
+  Row changed;
   for (const auto& [column, value] : values) sources.push_back(value);
   Backfill backfill(session_, *from, "rewrite of");
   backfill.Show(tag_ == "REINDEX" ? Progress::Command::kReindex : Progress::Command::kRewrite);
@@ -137,16 +165,18 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
     co_await backfill.PaceBlocking(rows.size());
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {
-      Row changed;
-      COT_CO_TRY(co_await x.Compute(&sources, Frame{.row = &row}, &changed));
+      if (!x.TryInTurn(sources, Frame{.row = &row}, &changed))
+        COT_CO_TRY(co_await x.Compute(&sources, Frame{.row = &row}, &changed));
       row.pop_back();  // its key
       row.resize(to->types.size());
       for (std::size_t i = 0; i < changed.size(); ++i) {
         row[static_cast<std::size_t>(values[i].first)] = std::move(changed[i]);
       }
     }
-    COT_CO_TRY(co_await writer.Insert(&rows));
+    auto written = loader != nullptr ? writer.Load(&rows, loader.get()) : writer.Insert(&rows);
+    COT_CO_TRY(co_await std::move(written));
   }
+  if (loader != nullptr) COT_CO_TRY(co_await loader->Finish());
   COT_CO_TRY(co_await writer.CheckUnique(/*may_defer=*/false));
   co_return co_await writer.KeepViews();
 }
@@ -161,7 +191,9 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
-  const PlanPtr plan = ReadAll(table);
+  const auto loader = TableLoader::OpenIfNew(rules, x, TableLoader::Fills::kIndexes);
+  const PlanPtr plan =
+      loader != nullptr ? ScanOfColumns(table, IndexedColumns(rules)) : ReadAll(table);
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(rules, x);
   Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
@@ -172,9 +204,11 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
     if (rows.empty()) break;
     co_await backfill.PaceBlocking(rows.size());
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
-    COT_CO_TRY(co_await writer.Index(&rows, &entries));
+    auto indexed = loader != nullptr ? loader->Add(&rows) : writer.Index(&rows, &entries);
+    COT_CO_TRY(co_await std::move(indexed));
   }
   backfill.EndScan();
+  if (loader != nullptr) co_return co_await loader->Finish();
   co_return co_await writer.WriteSorted(&entries);
 }
 

@@ -398,10 +398,12 @@ SqlStatus Work::Remove(std::string key) { return Write(std::move(key), std::null
 
 SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   has_written_ = true;
-  if (OwnStorage* const own = own_.empty() ? nullptr : FindOwn(StorageOf(key));
-      own != nullptr && TakesPortions(*own)) {
-    AddToPortion(std::move(key), std::move(value));
-    return {};
+  if (const auto own = own_.empty() ? own_.end() : own_.find(StorageOf(key)); own != own_.end()) {
+    own->second.written = true;
+    if (isolation_ != txn::Isolation::kSnapshot && TakesPortions(own->second)) {
+      AddToPortion(std::move(key), std::move(value));
+      return {};
+    }
   }
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
   BeginWrite(*transaction);

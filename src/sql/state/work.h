@@ -38,7 +38,7 @@ std::unexpected<SqlError> TableHasChanged();
 /// portions, each committed at once: if the transaction ends without effect, what is left is swept.
 /// Later statements write there as anywhere else, so that snapshots and savepoints hold. There are
 /// no portions at repeatable read, to which they would be what others have written since, nor under
-/// a savepoint that is younger than the storage.
+/// a savepoint that is younger than the storage. Sorted blocks (Ingest) count as portions.
 ///
 /// A session links those that it waits in into SessionActivity::works.
 class Work : public runtime::ListNode {
@@ -184,8 +184,11 @@ class Work : public runtime::ListNode {
 
   /// Rows of a table are about to be written as a catalog says.
   void NoteWriting(Oid table, const CatalogPtr& catalog) {
-    if (written_.try_emplace(table, catalog).second) written_order_.push_back(table);
+    if (written_.try_emplace(table, catalog).second) return written_order_.push_back(table);
+    written_twice_.insert(table);
   }
+  /// Whether NoteWriting has been called for the table more than once.
+  bool HasWrittenTwice(Oid table) const { return written_twice_.contains(table); }
   const std::map<Oid, CatalogPtr>& written() const { return written_; }
 
   struct Savepoint {
@@ -212,6 +215,23 @@ class Work : public runtime::ListNode {
   runtime::Task<SqlStatus> Flush();
   /// It begins to stream when it holds so many bytes of writes, if not before.
   void LimitBuffer(std::size_t bytes) { buffer_bytes_max_ = bytes; }
+
+  // work_ingest.cc: see run/table_loader.h. All need Ranges::CanIngest.
+
+  /// Whether it has begun the storage, and has written nothing there.
+  bool IsUntouched(std::uint32_t storage) const;
+  /// Whether the storage seems to have no committed keys. It is a guess, and not among its reads.
+  runtime::Task<bool> LooksEmpty(std::uint32_t storage);
+  /// Decides how the next write reaches the storage. True: as a portion.
+  bool IngestsOutside(std::uint32_t storage);
+  /// The statement that begins is followed by the commit, so the transaction is never prepared.
+  void NoteSingleStatement() { single_statement_ = true; }
+  /// Whether to stream for a statement that writes so much, and would lock so many of its keys.
+  bool ShouldStream(std::uint64_t bytes, std::uint64_t keys, std::uint64_t locks) const;
+  /// Writes sorted blocks (txn/sorted_block.h) with disjoint spans, in which it has not written.
+  /// Returns the parts that shards have refused because something is in their spans.
+  runtime::Task<SqlResult<std::vector<std::string>>> Ingest(std::uint32_t storage,
+                                                            std::vector<std::string> blocks);
 
   /// A new storage for an object of this transaction's.
   runtime::Task<SqlResult<std::uint32_t>> BeginStorage();
@@ -260,6 +280,7 @@ class Work : public runtime::ListNode {
   friend class Snapshot;
 
   static constexpr Duration kRequestTimeout = 30s;
+  static constexpr Duration kProbeTimeout = 1s;
   static constexpr Knob kKeysAtOnce{"sql.read_keys", 1000};
   static constexpr Knob kPortionKeys{"sql.portion_keys", 500, 4};
   static constexpr Knob kPortionBytes{"sql.portion_bytes", 512u << 10, 256};
@@ -272,6 +293,7 @@ class Work : public runtime::ListNode {
     std::uint64_t filled_by = 0;
     clock::HybridTime portions_at{};  ///< when the last one was committed
     bool buffered = false;            ///< the transaction itself has written there
+    bool written = false;             ///< in any way, at any level
   };
   struct Watch {
     txn::Span span;
@@ -339,6 +361,8 @@ class Work : public runtime::ListNode {
   bool TakesPortions(OwnStorage& own);
   void AddToPortion(std::string key, std::optional<std::string> value);
   runtime::Task<SqlStatus> FlushPortions();
+  /// Commits the record by which the storage is swept if the transaction fails, as a portion.
+  runtime::Task<SqlStatus> NoteStorage(std::uint32_t storage);
   /// Storages that have portions get no more.
   runtime::Task<SqlStatus> EndFilling();
   /// The transaction that reads a storage, which is another one if there are only portions. Null:
@@ -377,6 +401,7 @@ class Work : public runtime::ListNode {
   std::uint64_t filling_from_ = 0;            // the lowest `filled_by` that still gets portions
   bool is_filling_ = false;
   std::set<std::uint32_t> noted_;           // those with a committed portion
+  std::set<std::uint32_t> ingested_;        // of those: it has had blocks since it was noted
   std::vector<std::uint32_t> rolled_back_;  // of those: a savepoint has taken them back
   std::set<std::uint32_t> own_tables_;      // that stay noted
   std::vector<std::uint32_t> ended_;
@@ -406,6 +431,7 @@ class Work : public runtime::ListNode {
   std::size_t known_bytes_ = 0;
   std::map<Oid, CatalogPtr> written_;
   std::vector<Oid> written_order_;
+  std::set<Oid> written_twice_;
   std::set<std::string> wrote_;                               // at repeatable read
   std::vector<std::set<std::string>::iterator> wrote_order_;  // since the first savepoint
   CatalogPtr assumed_;              // null: nothing is, or it was looked up
@@ -425,6 +451,7 @@ class Work : public runtime::ListNode {
   bool trusts_ = false;
   bool statement_trusts_ = false;
   bool alone_ = false;
+  bool single_statement_ = false;
   bool has_written_ = false;
   bool shares_rows_ = false;
   bool passes_ = true;

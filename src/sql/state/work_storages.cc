@@ -104,6 +104,9 @@ Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::uint32_t storage,
 }
 
 Task<SqlStatus> Work::FlushPortions() {
+  // The commit removes this record, and so comes after all blocks, whichever shards have them.
+  for (const std::uint32_t storage : std::exchange(ingested_, {}))
+    COT_CO_TRY(co_await NoteStorage(storage));
   while (!pending_.empty()) {
     auto portion = std::make_shared<Portion>();
     std::set<std::uint32_t> storages;
@@ -156,6 +159,7 @@ void Work::ForgetStoragesFrom(std::size_t ordinal) {
   if (begun_.size() <= ordinal) return;
   for (; begun_.size() > ordinal; begun_.pop_back()) {
     own_.erase(begun_.back());
+    ingested_.erase(begun_.back());
     if (noted_.contains(begun_.back())) rolled_back_.push_back(begun_.back());
   }
   std::erase_if(pending_, [this](const auto& one) { return !HasBegun(StorageOf(one.first)); });
