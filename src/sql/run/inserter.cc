@@ -39,6 +39,11 @@ Task<SqlStatus> Inserter::BeginAndFinish() {
   co_return co_await changer_.Finish();
 }
 
+Task<SqlStatus> Inserter::FinishLoad() {
+  COT_CO_TRY(co_await loader_->Finish());
+  co_return co_await changer_.Finish();
+}
+
 Task<SqlStatus> Inserter::Complete(Batch* given) {
   for (Row& row : *given) {
     Row values;
@@ -76,7 +81,13 @@ Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
   COT_CO_TRY(co_await Complete(&given));
   if (plan_.conflict != Insert::Conflict::kError) co_return co_await SettleAll(&given, out);
   std::vector<Oid> tables;
-  COT_CO_TRY(co_await changer_.Insert(&given, plan_.table_oid_place >= 0 ? &tables : nullptr));
+  if (count_ == 0 && TableLoader::MayInsert(plan_, x_, given)) {
+    COT_CO_ASSIGN(loader_, co_await TableLoader::OpenIfEmpty(plan_.rules.get(), &x_));
+  }
+  auto inserted = loader_ != nullptr
+                      ? changer_.root().writer.Load(&given, loader_.get())
+                      : changer_.Insert(&given, plan_.table_oid_place >= 0 ? &tables : nullptr);
+  COT_CO_TRY(co_await std::move(inserted));
   count_ += given.size();
   for (std::size_t i = 0; !plan_.returning.empty() && i < given.size(); ++i)
     COT_CO_TRY(co_await Return(std::move(given[i]), tables.empty() ? 0 : tables[i], out));

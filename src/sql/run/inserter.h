@@ -1,11 +1,13 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "sql/run/row_changer.h"
+#include "sql/run/table_loader.h"
 
 namespace coterie::sql {
 
@@ -21,11 +23,15 @@ class Inserter {
   /// `given`: rows of the plan's columns. What RETURNING says of those that were inserted or
   /// changed is added to `out`.
   runtime::Task<SqlStatus> Add(Batch given, Batch* out);
-  runtime::Task<SqlStatus> Finish() { return must_begin_ ? BeginAndFinish() : changer_.Finish(); }
+  runtime::Task<SqlStatus> Finish() {
+    if (loader_ != nullptr) return FinishLoad();
+    return must_begin_ ? BeginAndFinish() : changer_.Finish();
+  }
   std::uint64_t count() const { return count_; }
 
  private:
   runtime::Task<SqlStatus> BeginAndFinish();
+  runtime::Task<SqlStatus> FinishLoad();
   runtime::Task<SqlStatus> Complete(Batch* given);
   runtime::Task<SqlStatus> SettleAll(Batch* rows, Batch* out);
   runtime::Task<SqlStatus> Settle(Row row, Batch* out);
@@ -44,9 +50,10 @@ class Inserter {
   Execution& x_;
   const Frame frame_;
   RowChanger changer_;
-  std::vector<int> filled_;        // columns that nobody gives
-  std::vector<ExprPtr> fillers_;   // and what they get
-  std::set<std::string> changed_;  // by ON CONFLICT: a row is changed once
+  std::unique_ptr<TableLoader> loader_;  // null: rows are written as they come
+  std::vector<int> filled_;              // columns that nobody gives
+  std::vector<ExprPtr> fillers_;         // and what they get
+  std::set<std::string> changed_;        // by ON CONFLICT: a row is changed once
   std::map<Oid, TableWriter::Arbiters> partition_arbiters_;
   std::uint64_t count_ = 0;
   bool must_begin_;
