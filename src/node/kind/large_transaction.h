@@ -5,8 +5,14 @@
 #include <vector>
 
 #include "node/kind/ranges.h"
+#include "txn/writes.h"
 
 namespace coterie::node {
+
+// Streaming rules out PREPARE, so it begins shortly before the buffer is full.
+inline constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
+inline constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
+inline constexpr std::size_t kFirstFlushLocks = 100'000;
 
 /// What an OpenTransaction offers for work on whole tables (txn/README.md, "Large transactions").
 /// Errors are those of RangeTransaction.

@@ -5,15 +5,12 @@
 
 #include "base/feature.h"
 #include "base/knob.h"
+#include "node/kind/large_transaction.h"
 #include "service/txn/session.h"
 
 namespace coterie::node {
 
 namespace {
-// Streaming rules out PREPARE, so it begins shortly before the buffer is full.
-constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
-constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
-constexpr std::size_t kFirstFlushLocks = 100'000;
 constexpr Knob kFlushKeys("txn.flush_keys", 4096, 8);
 constexpr Knob kFlushBytes("txn.flush_bytes", 2u << 20, 1024);
 constexpr Knob kShortFlushBytes("txn.short_flush_bytes", 256U << 10,
