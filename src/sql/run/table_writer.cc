@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "sql/catalog/exclusion.h"
-#include "sql/catalog/index_key.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/entry_encoding.h"
 #include "sql/run/exclusion.h"
 #include "sql/run/inverted_writer.h"
 #include "sql/run/large_rows.h"
@@ -28,17 +28,12 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-namespace {
-
-constexpr std::size_t kPendingKeysMax = 1'000'000;
-
-/// Foreign keys are checked when the statement ends, and their values stay in memory until then.
-SqlStatus CheckPendingKeys(std::size_t count) {
+// Foreign keys are checked when the statement ends, and their values stay in memory until then.
+SqlStatus TableWriter::CheckPendingKeys(std::size_t count) {
+  constexpr std::size_t kPendingKeysMax = 1'000'000;
   if (count <= kPendingKeysMax) return {};
   return Refuse("54000", "a statement may have at most 1,000,000 foreign key values to check");
 }
-
-}  // namespace
 
 std::string FailingRowDetail(const SessionState& session, const Table& table, const Row& row) {
   if (IsRowSecurityActive(session, table)) return "";
@@ -136,11 +131,8 @@ Task<SqlStatus> TableWriter::Check(Row* row) {
 
 std::string TableWriter::KeyOf(const Row& row) const {
   std::string key = table_.prefix;
-  const catalog::Index* const primary = table_.primary();
-  if (primary == nullptr) return key + x_.session.NewRowKey();
-  for (const catalog::IndexPart& part : primary->parts()) {
-    AppendKey(table_.types[part.column() - 1], row[part.column() - 1], false, key);
-  }
+  if (table_.primary() == nullptr) return key + x_.session.NewRowKey();
+  AppendPrimaryKey(table_, row, key);
   return key;
 }
 
@@ -166,25 +158,13 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
                              .unique = false});
       continue;
     }
-    Entry entry{.key = StorageKey(rule.index->storage()), .index = rule.index};
-    std::vector<Oid> types;
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      types.push_back(rule.parts[i]->type);
-      const catalog::IndexPart& part = rule.index->parts(static_cast<int>(i));
-      AppendIndexKey(types[i], values[i], part.descending(), part.nulls_reversed(), entry.key);
-    }
-    const bool comparable = rule.index->nulls_not_distinct() ||
-                            std::ranges::none_of(values, &Datum::is_null) ||
-                            COT_SQL_MUTANT(kNullsAreEqual);
-    entry.unique = rule.index->unique() && comparable;
-    if (rule.index->deferrable() && comparable) entry.values_size = entry.key.size();
-    if (!entry.unique) entry.key += row_key;
-    for (const std::uint32_t column : rule.index->include()) {
-      types.push_back(table_.types[column - 1]);
-      values.push_back((*row)[column - 1]);
-    }
-    entry.value = EncodeEntry(row_key, EncodeValues(types, values));
-    out.entries.push_back(std::move(entry));
+    EntryEncoder encoder(table_, rule);
+    encoder.Encode(*row, row_key, values);
+    out.entries.push_back({.key = std::move(encoder.key),
+                           .value = std::move(encoder.value),
+                           .index = rule.index,
+                           .unique = rule.index->unique() && encoder.comparable_bytes != 0,
+                           .values_size = rule.index->deferrable() ? encoder.comparable_bytes : 0});
   }
   co_return out;
 }

@@ -111,6 +111,8 @@ class TableWriter {
 
   runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key);
   std::string KeyOf(const Row& row) const;
+  /// Error: 54000.
+  static SqlStatus CheckPendingKeys(std::size_t count);
   /// Nullopt removes the key.
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlStatus Put(const Row& row, const Record& record);

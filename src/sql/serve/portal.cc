@@ -227,6 +227,7 @@ Task<SqlStatus> StatementPortal::Start() {
   // Enter may have found a newer catalog.
   if (!table_locks && NeedsTableLocks(state, *statement_))
     COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
+  if (statement_->copy_plan != nullptr && session_.is_alone()) work->NoteSingleStatement();
   ChooseShortcuts(*work);
   if (!defers_confirmation_ && HasLocksToConfirm()) COT_CO_TRY(co_await work->ConfirmLocks());
   OpenPlan(*work, state.MakeContext());
