@@ -56,6 +56,17 @@ enum class Mutant {
   kGrantOldValue,         ///< a lock that passes a committed intent returns the value below it
   kIgnoreConditions,      ///< a conditional write replaces a value
   kCommitsLateDuplicate,  ///< a late duplicate of an intent counts as the committed one
+
+  kIngestOverRecords,  ///< a leader ingests into a span that is not vacant
+  kIngestIntoPast,     ///< ingested versions get a time that may have been read
+  kSplitMissesIngest,  ///< the right side does not follow an ingested block
+
+  kSpanIntentAdmitsWriters,  ///< others write the keys that a span intent deletes
+  kSpanIntentInvisible,      ///< readers pass a span intent without pushing it
+  kSpanUnclaimed,            ///< a span is deleted although its keys have changed since the read
+  kTombstoneHidesInserts,    ///< a range deletion takes keys that others inserted before its commit
+  kSpanUndoUnordered,        ///< a late duplicate brings back a span deletion that was rolled back
+  kPageLockIgnoresChanges,   ///< a page is locked although its keys have changed since the read
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::txn

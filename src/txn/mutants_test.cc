@@ -55,7 +55,10 @@ INSTANTIATE_TEST_SUITE_P(
         Case{"NoLocks", Mutant::kNoLocks}, Case{"NoCircles", Mutant::kNoCircles},
         Case{"MixTimes", Mutant::kMixTimes}, Case{"IgnorePushes", Mutant::kIgnorePushes},
         Case{"LeaveStaged", Mutant::kLeaveStaged}, Case{"ResolveFirst", Mutant::kResolveFirst},
-        Case{"TrustPromises", Mutant::kTrustPromises}, Case{"PassBlindly", Mutant::kPassBlindly}),
+        Case{"TrustPromises", Mutant::kTrustPromises}, Case{"PassBlindly", Mutant::kPassBlindly},
+        Case{"NoCommitMarker", Mutant::kNoCommitMarker},
+        Case{"GrantOldValue", Mutant::kGrantOldValue},
+        Case{"IgnoreConditions", Mutant::kIgnoreConditions}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 TEST(LockMutant, ForgiveLostLocksIsKilled) {

@@ -11,6 +11,7 @@ namespace {
 
 TEST(TransactionRandom, IsWhatItsLevelPromises) {
   std::size_t committed = 0, restarted = 0, splits = 0, merges = 0, prepared = 0;
+  std::size_t early_resolves = 0, refused_conditions = 0;
   std::map<Isolation, int> levels;
   std::uint64_t seeds = 100;
   if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
@@ -22,6 +23,8 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
     splits += ranges.splits();
     merges += ranges.merges();
     prepared += ranges.prepared();
+    early_resolves += ranges.early_resolves();
+    refused_conditions += ranges.refused_conditions();
     ++levels[ranges.isolation()];
   }
   // Most get through, and the test is about those that meet others.
@@ -30,6 +33,8 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
   EXPECT_GT(splits, 200u);
   EXPECT_GT(merges, 200u);
   EXPECT_GT(prepared, 200u);
+  EXPECT_GT(early_resolves, 100U);
+  EXPECT_GT(refused_conditions, 20U);
   EXPECT_EQ(levels.size(), 3u);
 }
 

@@ -6,6 +6,7 @@
 #include "model/ranges/layout.h"
 #include "model/ranges/runs.h"
 #include "model/ranges/store.h"
+#include "txn/commit_marker.h"
 #include "txn/mutants.h"
 #include "txn/own_versions.h"
 #include "txn/parts.h"
@@ -58,6 +59,13 @@ Result<Reply> Applier::Run(const txn::Request& command) {
   if (command.has_absorb()) return Run(command.absorb());
   if (command.has_many()) return Done();  // a handover of locks, which are not stored
   if (command.has_keep()) return Run(command.keep());
+  if (command.has_batch()) {  // each part may be MOVED by itself
+    Reply all;
+    for (const txn::Request& one : command.batch().requests()) {
+      COT_ASSIGN(*all.add_replies(), Run(one));
+    }
+    return all;
+  }
   if (meta_.frozen() || !txn::IsWithin(command, meta_.begin(), meta_.end())) {
     return MovedSince(meta_.map());
   }
@@ -98,6 +106,8 @@ Result<Reply> Applier::JudgeRemoval(const txn::Span& span, std::uint64_t at) {
 }
 
 Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
+  // Here, so that the gate judges the same state.
+  for (const txn::Resolve& resolve : write.resolves()) COT_TRY(Run(resolve));
   if (const auto span = txn::RemovedBy(write)) return JudgeRemoval(*span, at);
   if (keys_.empty()) keys_.reserve(static_cast<std::size_t>(write.mutations_size()));
   Reply reply;
@@ -192,12 +202,29 @@ Result<Reply> Applier::Undo(const txn::Resolve& resolve) {
   return Done();
 }
 
+// An ordinary Resolve follows the COMMITTED record, which makes the marker needless. A marker can
+// exist only where the original intent is gone.
+void Applier::KeepCommitMarker(const txn::Resolve& resolve, const std::string& key,
+                               const txn::Intent* own) {
+  const bool original = own != nullptr && own->at() <= resolve.at();
+  if (original != resolve.early() || COT_TXN_MUTANT(kNoCommitMarker)) return;
+  std::string marker = layout::RecordKey(txn::CommitMarkerOf(key, resolve.id()));
+  ++work_;
+  if (!resolve.early()) return batch_.Delete(std::move(marker));
+  txn::Record record;
+  record.set_state(txn::COMMITTED);
+  record.set_at(resolve.at());
+  batch_.Put(std::move(marker), record.SerializeAsString());
+}
+
 Result<Reply> Applier::Run(const txn::Resolve& resolve) {
   if (resolve.undo_from() != 0) return Undo(resolve);
   ConcludeRuns(resolve, meta_, batch_, concluded_);
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto intent, IntentOf(key));
-    if (!intent || intent->run() != 0 || !txn::IsSame(intent->owner().id(), resolve.id())) continue;
+    const bool own = intent && txn::IsSame(intent->owner().id(), resolve.id());
+    if (resolve.committed()) KeepCommitMarker(resolve, key, own ? intent : nullptr);
+    if (!own || intent->run() != 0) continue;
     // A duplicate of a flush that comes after its key was resolved may have an outdated value.
     const bool streamed = intent->sequence() != 0;
     if (resolve.committed() && intent->undone() && !COT_TXN_MUTANT(kCommitsUndone)) {

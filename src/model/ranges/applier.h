@@ -63,6 +63,9 @@ class Applier {
   Result<txn::Reply> Run(const txn::Beat& beat);
   Result<txn::Reply> Run(const txn::Push& push);
   Result<txn::Reply> Run(const txn::Resolve& resolve);
+  /// `own`: the transaction's intent on the key; null: it has none.
+  void KeepCommitMarker(const txn::Resolve& resolve, const std::string& key,
+                        const txn::Intent* own);
   Result<txn::Reply> Undo(const txn::Resolve& resolve);
   Result<txn::Reply> Run(const txn::Forget& forget);
   txn::Reply Run(const txn::Keep& keep);

@@ -35,7 +35,7 @@ Result<std::size_t> Store::ConvertSome(std::size_t records_max) {
   COT_ASSERT(stored_ != nullptr && records_max > 0);
   const HybridTime committed = unconverted().oldest;
   // The pages of a merge must all be of one state.
-  if (frozen() || committed == Unconverted().oldest) return 0;
+  if (frozen() || ingesting_ || committed == Unconverted().oldest) return 0;
   txn::ShardMeta meta = meta_;
   const auto run =
       std::ranges::find(*meta.mutable_runs(), committed.value, &txn::Run::committed_at);

@@ -52,6 +52,8 @@ class Lookups {
   /// The Engine no longer shows the intents of a run; if `committed`, it shows them as versions.
   /// Error: the Engine's.
   Status OnRunConcluded(bool committed);
+  /// Versions or intents within `span` were ingested into the Engine (ingestion.cc).
+  void OnIngested(const txn::Span& span, bool has_intents);
   /// Finds out where intents are, unless that is known, or they are too many. Error: the Engine's.
   Status FindIntents();
 

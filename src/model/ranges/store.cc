@@ -30,6 +30,8 @@ Status Store::Load(storage::Engine& engine) {
   view_.Attach(engine, meta_);
   engine_ = &view_;
   right_.reset();  // it was a copy of another engine
+  ingesting_.reset();
+  only_ingested_ = false;
   handover_.reset();
   meta_.Clear();
   COT_ASSIGN(const auto bytes, engine.Get(std::string(1, layout::kMeta)));
@@ -50,6 +52,7 @@ Status Store::Load(storage::Engine& engine) {
 bool Store::Adds(std::string_view command) const {
   txn::Request request;
   if (!request.ParseFromArray(command.data(), static_cast<int>(command.size()))) return true;
+  if (request.has_ingest()) return true;
   if (!request.has_write()) return false;  // what ends a transaction makes room
   if (request.write().reclaims()) return false;
   for (const txn::Mutation& mutation : request.write().mutations()) {
@@ -67,6 +70,8 @@ Result<txn::Reply> Store::Judge(const txn::Write& write, std::uint64_t at) const
 }
 
 Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
+  COT_ASSERT(!ingesting_);
+  only_ingested_ = false;
   batch.Put(std::string(1, layout::kMeta), meta.SerializeAsString());
   if (right_) COT_TRY(right_->Follow(batch));
   lookups_.Follow(batch);
@@ -104,6 +109,7 @@ Status Store::AnnounceRuns(const std::vector<txn::Run>& concluded) {
 Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     std::span<const Command> commands, LogIndex upto, Term upto_term) {
   COT_ASSERT(engine_ != nullptr && applied() <= upto);
+  if (ingesting_) return FinishIngest();
   if (unconverted().runs > kUnconvertedRunsMax.value()) COT_TRY(ConvertSome(records_max_));
   Answers answers;
   answers.reserve(commands.size());
@@ -118,9 +124,9 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     if (!request.ParseFromArray(command.payload.data(), size)) {
       return Fail(ErrorCode::kCorruptState, "ranges: command");
     }
-    if (request.has_split()) {
-      if (answers.empty()) return ApplySplit(command, request);
-      break;
+    if (request.has_split() || request.has_ingest()) {
+      if (!answers.empty()) break;
+      return request.has_split() ? ApplySplit(command, request) : ApplyIngest(command, request);
     }
     // It goes by what is in the engine, and so do those behind it.
     const bool removes_span = txn::RemovedBy(request.write()).has_value();
@@ -271,7 +277,7 @@ Result<bool> Store::PurgeTombstone(std::size_t records_max) {
 Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_ASSERT(engine_ != nullptr && records_max > 0);
   // Another shard's garbage comes before the versions that it is about.
-  if (frozen() || meta_.pages() > 0) return false;
+  if (frozen() || meta_.pages() > 0 || ingesting_) return false;
   // Garbage that is due may be about these versions, which would come back if converted later.
   if (unconverted().oldest < history_begin()) {
     COT_TRY(ConvertSome(records_max));

@@ -14,6 +14,7 @@
 
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/ingestion.h"
 #include "model/ranges/lookups.h"
 #include "model/ranges/right_side.h"
 #include "model/ranges/run_view.h"
@@ -69,6 +70,7 @@ class Store final : public model::StateMachine {
   Status Load(storage::Engine& engine) override;
   LogIndex applied() const override { return LogIndex(meta_.index()); }
   bool watched() const override { return false; }
+  bool waiting() const override;
   bool Adds(std::string_view command) const override;
   Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Apply(
       std::span<const Command> commands, LogIndex upto, Term upto_term) override;
@@ -234,6 +236,10 @@ class Store final : public model::StateMachine {
   using Answers = std::vector<std::unique_ptr<model::StateMachine::Answer>>;
   /// The first of `commands`, which changes its bounds and needs several turns, perhaps.
   Result<Answers> ApplySplit(const Command& command, const txn::Request& request);
+  /// As ApplySplit, of an Ingest (ingestion.cc). FinishIngest goes on with it while `ingesting_`.
+  Result<Answers> ApplyIngest(const Command& command, const txn::Request& request);
+  Result<Answers> FinishIngest();
+  /// Requires: not `ingesting_`, which holds the next meta.
   Status Write(storage::Batch batch, txn::ShardMeta meta);
   /// Tells the caches, the follower and the waiters, once the outcome of the runs is written.
   Status AnnounceRuns(const std::vector<txn::Run>& concluded);
@@ -270,6 +276,8 @@ class Store final : public model::StateMachine {
   std::unordered_set<std::size_t> searched_;
   txn::ShardMeta meta_;
   std::unique_ptr<RightSide> right_;  // null: no split is being prepared
+  std::optional<PendingIngest> ingesting_;
+  bool only_ingested_ = false;  // since the engine was last flushed for an Ingest
   std::optional<Handover> handover_;
   Neighbours neighbours_;
   std::function<void(const std::string&)> released_;

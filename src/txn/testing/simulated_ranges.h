@@ -43,6 +43,9 @@ class SimulatedRanges {
   std::size_t rolled_back() const { return rolled_back_; }  ///< savepoints, after a flush
   /// Splits and merges that began with a committed run that was not converted yet.
   std::size_t outcomes_carried() const { return outcomes_carried_; }
+  /// Resolves that went with the next write of their key.
+  std::size_t early_resolves() const { return early_resolves_; }
+  std::size_t refused_conditions() const { return refused_conditions_; }
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
   std::size_t merges() const { return merges_; }
@@ -239,6 +242,8 @@ class SimulatedRanges {
   const bool guards_reads_;
   std::size_t rolled_back_ = 0;
   std::size_t outcomes_carried_ = 0;
+  std::size_t early_resolves_ = 0;
+  std::size_t refused_conditions_ = 0;
   std::int64_t next_element_ = 1;
   std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0, streamed_ = 0;
   std::vector<std::weak_ptr<Running>> parts_;
