@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "consensus/raft/configuration.h"
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
 #include "node/host/disk_watch.h"
@@ -564,40 +563,6 @@ runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::s
   place.set_index(index->value);
   Schedule();
   co_return place.SerializeAsString();
-}
-
-runtime::Task<Status> RaftReplica::TransferLeadership(NodeId to, Instant deadline) {
-  COT_CO_TRY(core_.TransferLeadership(to, world_.Now()));
-  Schedule();
-  while (core_.leader() != to) {
-    const bool notified = co_await leadership_changed_.WaitUntil(deadline);
-    if (!notified && core_.leader() != to) co_return FailUnknown(ErrorCode::kTimedOut, "transfer");
-    if (core_.leader() == options_.raft.self && !leading()) continue;
-  }
-  co_return Ok();
-}
-
-bool RaftReplica::ConfigurationSettled() const {
-  const raft::Configuration& newest = core_.configuration();
-  return !raft::IsJoint(newest) && core_.ConfigurationAt(core_.commit_index()) == newest;
-}
-
-runtime::Task<Status> RaftReplica::ChangeMembership(raft::Configuration next, Instant deadline) {
-  if (frozen_ || !leading()) co_return Fail(ErrorCode::kNotLeader);
-  const Term term = core_.term();
-  auto index =
-      core_.ProposeConfiguration(std::move(next.voters), std::move(next.learners), next.leases);
-  if (!index) co_return std::unexpected(std::move(index.error()));
-  Schedule();
-  // The joint phase ends by itself: the leader appends the second configuration.
-  while (core_.commit_index() < *index || !ConfigurationSettled()) {
-    if (core_.term() != term) co_return FailUnknown(ErrorCode::kLeaderChanged, "membership");
-    if (world_.Now() >= deadline) co_return FailUnknown(ErrorCode::kTimedOut, "membership");
-    const Instant look_again = std::min(deadline, world_.Now() + 10ms);
-    co_await applied_changed_.WaitUntil(look_again);
-  }
-  if (core_.term() != term) co_return FailUnknown(ErrorCode::kLeaderChanged, "membership");
-  co_return Ok();
 }
 
 void RaftReplica::Stop() {
