@@ -30,6 +30,10 @@ class RangeTombstones {
   /// The value of the record of a deletion. That of any other tombstone is empty.
   static std::string DeletionValue(HybridTime upto);
 
+  RangeTombstones() = default;
+  RangeTombstones(RangeTombstones&&) = default;
+  RangeTombstones& operator=(RangeTombstones&&) = default;
+
   void Clear();
   /// Replaces all by those of `engine`. Errors: kCorruptState, kIo.
   Status Load(const storage::Engine& engine);
