@@ -68,6 +68,7 @@ std::optional<std::uint64_t> Transaction::KnownWriterOf(std::string_view key,
   if (const auto found = writes_.all().find(key); found != writes_.all().end())
     return found->second.number >= from ? found->second.writer : 0;
   if (newest_flushed_ < from) return 0;
+  if (const std::uint64_t deleter = DeleterOf(key, from); deleter != 0) return deleter;
   return std::nullopt;
 }
 

@@ -17,6 +17,7 @@
 #include "sql/run/subquery_cache.h"
 #include "sql/state/context.h"
 #include "sql/state/snapshot.h"
+#include "txn/options.h"
 
 namespace coterie::sql {
 
@@ -80,6 +81,9 @@ class Execution {
   Profile* profile = nullptr;  ///< of EXPLAIN ANALYZE, which outlives the cursors; null: none
   /// Collects the AFTER events of its writes; null: each write fires its own.
   AfterEvents* after_events = nullptr;
+  /// The scan of a large UPDATE or DELETE that locks the pages that it reads; null: none.
+  const Plan* locking_scan = nullptr;
+  txn::LockMode scan_lock = txn::LockMode::kExclusive;
   SubqueryCache subqueries;
   std::uint64_t sample_seed = 0;  ///< of TABLESAMPLE without REPEATABLE; 0: not drawn yet
 

@@ -84,7 +84,8 @@ class LockCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     // Rows that were found before the transaction stopped locking still have to come.
-    const bool locks = !plan_.words.empty() || x_.work.locks_writes() || at_ < found_.size();
+    const bool locks = !plan_.words.empty() || at_ < found_.size() ||
+                       (x_.work.locks_writes() && x_.locking_scan != plan_.inner.get());
     if (!locks || COT_SQL_MUTANT(kNoRowLocks)) co_return co_await inner_->Next(want);
     if (!std::exchange(begun_, true)) COT_CO_TRY(co_await LockKey());
     for (;;) {

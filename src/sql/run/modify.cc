@@ -5,12 +5,14 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/found_row.h"
 #include "sql/run/inserter.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/range_delete.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
 #include "sql/state/session_state.h"
@@ -120,6 +122,7 @@ class ModifyCursor final : public Cursor {
   ModifyCursor(const Modify& plan, Execution& x, const Frame& frame)
       : plan_(plan),
         x_(x),
+        frame_(frame),
         outer_(frame.outer),
         lock_(dynamic_cast<const LockRows*>(plan.inner.get())),
         inner_(plan.inner->Open(x, frame)),
@@ -135,54 +138,145 @@ class ModifyCursor final : public Cursor {
   }
 
  private:
-  /// Above so many rows a statement that stands alone begins anew, with locks: any write to one of
-  /// them would undo all its work.
-  static constexpr Knob kOptimisticRowsMax{"sql.optimistic_rows", 50'000, 4};
+  /// From so many rows on a statement is large. It may delete by range, or change its rows as it
+  /// finds them. If it stands alone it stops relying on a retry, which would repeat all its work.
+  static constexpr Knob kLargeRows{"sql.large_modify_rows", 10'000, 4};
+  /// What a large statement that stands alone buffers before it streams.
+  static constexpr Knob kFirstFlushBytes{"sql.first_flush_bytes", 64U << 10, 64};
   static constexpr std::size_t kSetEntryBytes = 80;
+
+  /// How far Find has come.
+  enum class Found : std::uint8_t {
+    kAll,
+    kSome,     ///< the rest is to be changed as it is found
+    kDeleted,  ///< by range
+  };
 
   bool is_view() const { return !plan_.rules->table->is_table(); }
 
   Task<SqlStatus> Run() {
     if (ObservesRows(plan_)) COT_CO_TRY(co_await changer_.Begin());
-    COT_CO_TRY(co_await Find());
-    // What the rows become is of the moment in which they were found; what is written with them is
-    // looked up as it is now that they are locked.
-    COT_CO_TRY(co_await AddValues());
-    if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
-    if (SortsEntries()) {
-      entries_ = std::make_unique<Sorter>(x_, std::vector<SortKey>{{.type = type_oid::kBytea}});
-    }
-    while (!spilled_.empty()) {
-      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled_));
-      COT_CO_TRY(co_await ChangeAll(&rows));
-    }
-    COT_CO_TRY(co_await ChangeAll(&found_));
+    COT_CO_ASSIGN(const Found found, co_await Find());
+    if (found != Found::kDeleted) COT_CO_TRY(co_await ChangeRows(found == Found::kSome));
     found_ = {};
     memory_.GiveAll();
-    if (entries_ != nullptr)
-      COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
-    entries_.reset();
     COT_CO_TRY(co_await changer_.Finish());
     if (plan_.counts) x_.changed += count_;
     co_return SqlStatus();
   }
 
+  /// `more`: the input has rows beyond those that were found.
+  Task<SqlStatus> ChangeRows(bool more) {
+    // What the rows become is of the moment in which they were found; what is written with them is
+    // looked up as it is now that they are locked.
+    COT_CO_TRY(co_await AddValues());
+    if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
+    if (SortsEntries(more)) {
+      entries_ = std::make_unique<Sorter>(x_, std::vector<SortKey>{{.type = type_oid::kBytea}});
+    }
+    streams_soon_ = more && x_.work.stands_alone() && !x_.work.streams();
+    if (streams_soon_) x_.work.LimitBuffer(kFirstFlushBytes.value());
+    while (!spilled_.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled_));
+      COT_CO_TRY(co_await ChangeAll(&rows));
+    }
+    COT_CO_TRY(co_await ChangeAll(&found_));
+    if (more) COT_CO_TRY(co_await ChangeRest());
+    found_ = {};
+    memory_.GiveAll();
+    if (entries_ != nullptr)
+      COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
+    entries_.reset();
+    co_return SqlStatus();
+  }
+
+  /// The statement's snapshot hides these changes from the rest of its input.
+  Task<SqlStatus> ChangeRest() {
+    if (x_.work.isolation() == txn::Isolation::kReadCommitted) {
+      x_.locking_scan = lock_->inner.get();
+      x_.scan_lock = lock_->targets.front().mode;
+      x_.work.BeginLargeWrite(x_.work.isolation(), x_.session.catalog);
+      locks_pages_ = true;
+    }
+    for (;;) {
+      memory_.GiveAll();
+      COT_CO_ASSIGN(found_, co_await inner_->Next(kBatchRows.value()));
+      if (found_.empty()) break;
+      count_ += found_.size();
+      COT_CO_TRY(co_await AddValues());
+      COT_CO_TRY(x_.work.BeginStatement());
+      COT_CO_TRY(co_await ChangeAll(&found_));
+    }
+    x_.locking_scan = nullptr;
+    co_return SqlStatus();
+  }
+
   /// A large DELETE removes index entries last and in order, if nothing reads them meanwhile.
-  bool SortsEntries() const {
+  bool SortsEntries(bool more) const {
     static constexpr Knob kRowsMin("sql.sorted_delete_rows", 4096);
-    return plan_.remove && count_ >= kRowsMin.value() && !plan_.rules->entries.empty() &&
+    return plan_.remove && (more || count_ >= kRowsMin.value()) && !plan_.rules->entries.empty() &&
            plan_.rules->views.empty() && plan_.returning.empty() && !ObservesRows(plan_) &&
            !ReadsMore();
   }
 
-  Task<SqlStatus> Find() {
+  bool IsLarge() const {
+    const bool expected = x_.work.stands_alone() &&
+                          plan_.inner->estimated_rows >= static_cast<double>(kLargeRows.value());
+    return (count_ >= kLargeRows.value() || expected) && !is_view() && x_.work.recycles_locks() &&
+           !plan_.calls_writers && !x_.snapshot.has_other_writers() && !ReadsMore();
+  }
+
+  /// Whether a row can be changed before the next is found, with nothing locked but the row.
+  /// Requires: IsLarge.
+  bool ChangesRowsAlone() const {
+    const TableRules& rules = *plan_.rules;
+    const auto compares_rows = [](const TableRules::Entry& entry) {
+      return entry.index->deferrable() || IsExclusion(*entry.index);
+    };
+    return !ObservesRows(plan_) && !plan_.joins && rules.children.empty() && rules.views.empty() &&
+           std::ranges::none_of(rules.entries, compares_rows) && HidesFlushedWrites(x_) &&
+           !x_.work.HasBegun(rules.table->stored.storage());
+  }
+
+  /// A statement that stands alone began at serializable. It goes on at its session's level.
+  void TakeSessionLevel() {
+    if (!plan_.counts || x_.session.depth > 0 || !x_.work.CanWeaken()) return;
+    const std::string& level = x_.session.settings.Get("transaction_isolation");
+    const bool repeatable = level == "repeatable read";
+    // At repeatable read, a large transaction cannot change rows that are referenced.
+    if (level == "serializable" || (repeatable && !ChangesRowsAlone())) return;
+    x_.work.BeginLargeWrite(repeatable ? txn::Isolation::kSnapshot : txn::Isolation::kReadCommitted,
+                            x_.session.catalog);
+    first_locked_ = locked_ = count_;
+  }
+
+  /// To be called once, when IsLarge. True: all rows are deleted, and counted.
+  Task<SqlResult<bool>> BeginLarge() {
+    TakeSessionLevel();
+    changes_rows_alone_ = ChangesRowsAlone();
+    const auto* const scan = dynamic_cast<const TableScan*>(lock_->inner.get());
+    if (scan == nullptr || plan_.joins || ObservesRows(plan_)) co_return false;
+    COT_CO_ASSIGN(const std::optional<std::uint64_t> deleted,
+                  co_await DeleteByRange(&plan_, scan, &x_, frame_, kLargeRows.value()));
+    if (deleted) count_ = *deleted;
+    co_return deleted.has_value();
+  }
+
+  Task<SqlResult<Found>> Find() {
     const bool joins = plan_.joins && !is_view();
     Memory keys_memory(x_);
     std::set<std::string> keys;
-    for (;;) {
+    for (bool is_large = false;;) {
+      if (!is_large && IsLarge()) {
+        is_large = true;
+        COT_CO_ASSIGN(const bool deleted, co_await BeginLarge());
+        if (deleted) co_return Found::kDeleted;
+      }
       const bool locks = x_.work.locks_writes();
+      // Page locks are given up only by flushes, so the transaction must be free to stream.
+      if (changes_rows_alone_ && (!locks || x_.work.stands_alone())) co_return Found::kSome;
       COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows.value()));
-      if (rows.empty()) co_return SqlStatus();
+      if (rows.empty()) co_return Found::kAll;
       for (Row& row : rows) {
         // A row that is joined to several is changed for the first of them.
         if (joins) {
@@ -195,10 +289,6 @@ class ModifyCursor final : public Cursor {
         ++count_;
       }
       if (locks) locked_ = count_;
-      if (count_ > kOptimisticRowsMax.value() && plan_.counts && x_.work.stands_alone() &&
-          x_.work.recycles_locks() && !is_view() && !plan_.calls_writers && !ReadsMore()) {
-        co_return Refuse("40001", "the statement changes too many rows to run without locks");
-      }
       if (!file_.IsDue(memory_.bytes())) continue;
       COT_CO_TRY(co_await AddValues());
       for (const Row& row : found_) {
@@ -233,7 +323,13 @@ class ModifyCursor final : public Cursor {
     Work::Held now;
     for (std::size_t i = 0, looked_upto = 0; i < rows->size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
-      const bool late = !sees_conflicts && changing_++ >= locked_;
+      if (streams_soon_ && x_.work.streams()) {
+        streams_soon_ = false;
+        x_.work.LimitBuffer(WorkMemory(x_.session));
+      }
+      const std::size_t number = changing_++;
+      const bool late = !sees_conflicts && (number < first_locked_ || number >= locked_) &&
+                        !UsesPageLock((*rows)[i]);
       if (late && i >= looked_upto) {
         looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
         COT_CO_ASSIGN(now, co_await LookAgain(std::span(*rows).subspan(i, looked_upto - i)));
@@ -262,6 +358,11 @@ class ModifyCursor final : public Cursor {
     co_return SqlStatus();
   }
 
+  /// Whether the read that found the row has locked it, and it is as it was found.
+  bool UsesPageLock(const Row& row) {
+    return locks_pages_ && x_.work.UsePageLock(WholeKeyOf(plan_, row));
+  }
+
   /// Whether a trigger, a function or another WITH query may have changed a row that was found.
   bool MayBeOvertaken() const { return x_.snapshot.has_other_writers() && !is_view(); }
   Task<SqlResult<bool>> IsUnchanged(const Row& row) {
@@ -277,6 +378,7 @@ class ModifyCursor final : public Cursor {
         plan_.tree != nullptr || (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
     std::vector<std::string> keys;
     for (const Row& row : rows) {
+      if (UsesPageLock(row)) continue;
       keys.push_back(WholeKeyOf(plan_, row));
       if (locks && target.whole) keys.push_back(ReferenceKey(keys.back()));
     }
@@ -345,6 +447,7 @@ class ModifyCursor final : public Cursor {
 
   const Modify& plan_;
   Execution& x_;
+  const Frame frame_;
   const Frame* const outer_;
   const LockRows* const lock_;
   const std::unique_ptr<Cursor> inner_;
@@ -354,11 +457,15 @@ class ModifyCursor final : public Cursor {
   SpillFile::Run spilled_;           // the rows that were found first
   Batch found_;                      // the rest
   std::size_t count_ = 0;            // of both, without those that turned out not to be wanted
-  std::size_t locked_ = 0;           // so many of the first ones were locked when they were found
+  std::size_t first_locked_ = 0;     // the rows from this number on were locked when they were found,
+  std::size_t locked_ = 0;           // up to this one
   std::size_t changing_ = 0;         // the number of the row that is changed next
   std::unique_ptr<Sorter> entries_;  // null unless SortsEntries
   std::vector<ExprPtr> sources_;
   Returned returned_;
+  bool changes_rows_alone_ = false;
+  bool streams_soon_ = false;  // the transaction's buffer is limited to kFirstFlushBytes
+  bool locks_pages_ = false;
   bool done_ = false;
 };
 

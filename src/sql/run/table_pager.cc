@@ -92,8 +92,11 @@ std::uint32_t TablePager::SparingLimit(std::size_t want, const PushedScan& pushe
 Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedScan> pushed) {
   const bool may_stop = options_.limited || want < kBatchRows.value();
   const std::uint64_t earned = may_stop ? rows_read_ / kRowsPerScanPart.value() : UINT64_MAX;
+  const bool locks =
+      lock_ && !options_.reverse && pushed->program != nullptr && pushed->residual.empty();
+  const std::size_t width = locks ? 1 : kScanPartsAtOnce.value();
   COT_CO_ASSIGN(const std::vector<std::size_t> chosen,
-                ChooseParts(std::clamp<std::uint64_t>(earned, 1, kScanPartsAtOnce.value())));
+                ChooseParts(std::clamp<std::uint64_t>(earned, 1, width)));
   if (chosen.empty()) co_return SqlStatus();
   // The statement waits for its working memory before the transaction reads ahead, since a session
   // that holds much cannot wait.
@@ -102,7 +105,7 @@ Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedS
   const std::uint32_t limit =
       earned == 0 ? SparingLimit(want, *pushed) : static_cast<std::uint32_t>(kScanPageRows.value());
   const bool allows_long =
-      earned > 0 && !options_.reverse && (pushed->program != nullptr || !options_.keys);
+      earned > 0 && !locks && !options_.reverse && (pushed->program != nullptr || !options_.keys);
   std::vector<txn::ScanPart> asked;
   asked.reserve(chosen.size());
   for (const std::size_t i : chosen) {
@@ -112,7 +115,8 @@ Task<SqlStatus> TablePager::Read(std::size_t want, std::shared_ptr<const PushedS
                      .limit = is_long ? txn::kOnlyValues : limit,
                      .reverse = options_.reverse,
                      .program = pushed->program,
-                     .read_ahead = is_long});
+                     .read_ahead = is_long,
+                     .lock = locks ? lock_ : std::nullopt});
   }
   COT_CO_ASSIGN(std::vector<txn::ScanPage> pages,
                 co_await x_.work.ScanMany(std::move(asked), &x_.snapshot));

@@ -41,6 +41,10 @@ class TablePager {
   /// and it is not done(). Errors: as Work::ScanMany.
   runtime::Task<SqlStatus> Read(std::size_t want, std::shared_ptr<const PushedScan> pushed);
 
+  /// From now on it reads one short page at a time, and asks the shard to lock the rows that it
+  /// sends, unless the session has to test them. Work::UsePageLock tells which it has locked.
+  void LockPages(txn::LockMode mode) { lock_ = mode; }
+
   std::uint64_t rows_read() const { return rows_read_; }
   std::uint64_t rows_sent() const { return rows_sent_; }
 
@@ -64,6 +68,7 @@ class TablePager {
   std::vector<KeySpan> spans_;
   std::size_t next_span_ = 0;
   const Options options_;
+  std::optional<txn::LockMode> lock_;
   std::deque<Part> parts_;  // of the spans before that one, in order
   std::size_t buffered_bytes_ = 0;
   BufferMemory memory_;  // those, and the page that was taken last

@@ -83,6 +83,7 @@ Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
       co_return false;
     }
     Push();
+    if (x_.locking_scan == &plan_) pager_->LockPages(x_.scan_lock);
     const std::uint64_t read_before = pager_->rows_read();
     COT_CO_TRY(co_await pager_->Read(want, pushed_));
     CountScan(x_.session, plan_, /*scans=*/0, pager_->rows_read() - read_before);
