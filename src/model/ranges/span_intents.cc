@@ -106,32 +106,30 @@ bool SpanIntents::Conclude(const txn::Resolve& resolve, std::string_view end,
   return found;
 }
 
-void SpanIntents::Cut(const std::string& key, storage::Batch& left, storage::Batch* right) const {
-  // Pieces of overlapping records may coincide. Then the earlier time counts, and undone stays so.
+// Pieces of overlapping records may coincide. Then the earlier time counts, and undone stays so.
+void SpanIntents::PutPieces(const std::string& key, bool right, storage::Batch& batch) const {
   std::map<std::string, txn::DeleteSpan> pieces;
-  const auto add = [&](txn::DeleteSpan piece) {
-    std::string record = SpanIntentRecord(piece);
-    const auto stored = all_.find(record);
-    txn::DeleteSpan& kept =
-        pieces.try_emplace(std::move(record), stored == all_.end() ? piece : stored->second)
-            .first->second;
-    kept.set_at(std::min(kept.at(), piece.at()));
-    kept.set_undone(kept.undone() || piece.undone());
-  };
   for (const auto& [record, deletion] : all_) {
     if (deletion.span().begin() >= key || deletion.span().end() <= key) continue;
-    left.Delete(record);
+    if (!right) batch.Delete(record);
     txn::DeleteSpan piece = deletion;
-    piece.mutable_span()->set_end(key);
-    add(std::move(piece));
-    piece = deletion;
-    piece.mutable_span()->set_begin(key);
-    add(std::move(piece));
+    right ? piece.mutable_span()->set_begin(key) : piece.mutable_span()->set_end(key);
+    const std::string own_record = SpanIntentRecord(piece);
+    const auto stored = all_.find(own_record);
+    txn::DeleteSpan& kept =
+        pieces.try_emplace(own_record, stored == all_.end() ? piece : stored->second).first->second;
+    kept.set_at(std::min(kept.at(), piece.at()));
+    kept.set_undone(kept.undone() || piece.undone());
   }
-  for (const auto& [record, piece] : pieces) {
-    storage::Batch* const side = piece.span().begin() < key ? &left : right;
-    if (side != nullptr) PutSpanIntent(piece, *side);
-  }
+  for (const auto& [record, piece] : pieces) PutSpanIntent(piece, batch);
+}
+
+void SpanIntents::CutLeft(const std::string& key, storage::Batch& batch) const {
+  PutPieces(key, /*right=*/false, batch);
+}
+
+void SpanIntents::CutRight(const std::string& key, storage::Batch& batch) const {
+  if (!COT_TXN_MUTANT(kSplitLosesSpanIntents)) PutPieces(key, /*right=*/true, batch);
 }
 
 const txn::DeleteSpan* SpanIntents::Covering(std::string_view key, HybridTime written) const {

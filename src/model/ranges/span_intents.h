@@ -41,8 +41,9 @@ class SpanIntents {
   /// Turns all those of a transaction before the key `end` into range tombstones, or removes them.
   /// False: it has none.
   bool Conclude(const txn::Resolve& resolve, std::string_view end, storage::Batch& batch) const;
-  /// Divides those that reach over the key of a split. `right` may be null.
-  void Cut(const std::string& key, storage::Batch& left, storage::Batch* right) const;
+  /// Each side of a split gets its part of those that reach over the key.
+  void CutLeft(const std::string& key, storage::Batch& batch) const;
+  void CutRight(const std::string& key, storage::Batch& batch) const;
 
   // What they mean.
 
@@ -62,6 +63,8 @@ class SpanIntents {
   static txn::Reply BlockedBy(const txn::DeleteSpan& deletion, const std::string& key);
 
  private:
+  void PutPieces(const std::string& key, bool right, storage::Batch& batch) const;
+
   std::map<std::string, txn::DeleteSpan, std::less<>> all_;  // by their records
 };
 

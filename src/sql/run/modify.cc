@@ -192,7 +192,8 @@ class ModifyCursor final : public Cursor {
 
   /// The statement's snapshot hides these changes from the rest of its input.
   Task<SqlStatus> ChangeRest() {
-    if (x_.work.isolation() == txn::Isolation::kReadCommitted) {
+    if (x_.work.isolation() == txn::Isolation::kReadCommitted &&
+        x_.session.database.host.has_feature(Feature::kSpanIntents)) {
       x_.locking_scan = lock_->inner.get();
       x_.scan_lock = lock_->targets.front().mode;
       x_.work.BeginLargeWrite(x_.work.isolation(), x_.session.catalog);
