@@ -13,8 +13,8 @@ void Transaction::BeginLargeWrite(Isolation isolation) {
   COT_ASSERT(stage_ == Stage::kOpen);
   pages_.at = 0;
   if (isolation == options_.isolation) return;
-  COT_ASSERT(options_.isolation == Isolation::kSerializable && writes_.empty() &&
-             locked_.empty() && !placed_);
+  COT_ASSERT(options_.isolation == Isolation::kSerializable && writes_.empty() && locked_.empty() &&
+             !placed_);
   options_.isolation = isolation;
   if (isolation != Isolation::kReadCommitted) return;
   // All that it has read is current at this time.

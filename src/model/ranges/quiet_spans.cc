@@ -68,7 +68,8 @@ void QuietSpans::Disturb(std::string_view record) {
   const auto next = spans_.upper_bound(*key);
   if (next == spans_.begin()) return;
   const Quiet& quiet = std::prev(next)->second;
-  if (*key >= quiet.end || static_cast<std::uint64_t>(parsed->revision) <= quiet.since.value) return;
+  if (*key >= quiet.end || static_cast<std::uint64_t>(parsed->revision) <= quiet.since.value)
+    return;
   const std::string begin(*key);
   Forget(begin, begin + '\0');
 }

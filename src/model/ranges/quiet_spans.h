@@ -28,8 +28,9 @@ class QuietSpans {
   void Add(const txn::Span& span, HybridTime since);
 
   /// Shortens `span` from its beginning, or from its end, by the keys that have no version later
-  /// than `since`. It reads at most `records` and lowers that number. So if `records` stays above 0,
-  /// the span is now empty or begins with a key that has such a version. Requires: its end is not
+  /// than `since`. It reads at most `records` and lowers that number. So if `records` stays above
+  /// 0, the span is now empty or begins with a key that has such a version. Requires: its end is
+  /// not
   /// "". Errors: kCorruptState, kIo.
   Status Trim(const storage::Engine& engine, HybridTime since, bool reverse, txn::Span& span,
               std::size_t& records);

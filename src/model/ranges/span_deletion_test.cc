@@ -78,7 +78,8 @@ class DeletingShard {
     return Commit(writer);
   }
   bool Lock(txn::Transaction& transaction, const std::string& key) {
-    COT_ASSERT(transaction.Lock({key}, txn::LockMode::kExclusive, txn::IfLocked::kWait).has_value());
+    COT_ASSERT(
+        transaction.Lock({key}, txn::LockMode::kExclusive, txn::IfLocked::kWait).has_value());
     return Drive(transaction);
   }
   bool Delete(txn::Transaction& transaction, const txn::Span& span) {
@@ -184,7 +185,8 @@ TEST(SpanDeletion, CoversOnlyTheKeysThatItHasRead) {
   EXPECT_FALSE(deleter.TakeLocked()->front().value);
   ASSERT_TRUE(deleter.Put("d", "own").has_value());
   ASSERT_TRUE(shard.Commit(deleter));
-  const KeysAndValues left = {{"c", "again"}, {"d", "own"}, {"e", "after the intent"}, {"x", "old"}};
+  const KeysAndValues left = {
+      {"c", "again"}, {"d", "own"}, {"e", "after the intent"}, {"x", "old"}};
   EXPECT_EQ(shard.Read(), left);
   EXPECT_TRUE(shard.store.span_intents().empty());
   shard.Purge();
@@ -370,10 +372,9 @@ TEST(SpanDeletion, KeepsTheSumInSimulation) {
 TEST(SpanDeletion, MutantsDie) {
   using txn::Mutant;
   using txn::testing::SimulatedRanges;
-  for (const Mutant mutant :
-       {Mutant::kSpanIntentAdmitsWriters, Mutant::kSpanIntentInvisible, Mutant::kSpanUnclaimed,
-        Mutant::kTombstoneHidesInserts, Mutant::kSplitLosesSpanIntents,
-        Mutant::kSpanUndoUnordered}) {
+  for (const Mutant mutant : {Mutant::kSpanIntentAdmitsWriters, Mutant::kSpanIntentInvisible,
+                              Mutant::kSpanUnclaimed, Mutant::kTombstoneHidesInserts,
+                              Mutant::kSplitLosesSpanIntents, Mutant::kSpanUndoUnordered}) {
     txn::active_mutant = mutant;
     std::string wrong;
     for (std::uint64_t seed = 1; seed <= 1000 && wrong.empty(); ++seed) {

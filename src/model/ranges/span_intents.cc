@@ -81,8 +81,9 @@ txn::Reply SpanIntents::Write(const txn::DeleteSpan& deletion, storage::Batch& b
       PutSpanIntent(undone, batch);
     }
     // Its time must not rise, or readers that have to push it would miss it.
-    is_there = is_there || (other.undone() ? !deletion.undone() && !COT_TXN_MUTANT(kSpanUndoUnordered)
-                                           : record == own_record);
+    is_there =
+        is_there || (other.undone() ? !deletion.undone() && !COT_TXN_MUTANT(kSpanUndoUnordered)
+                                    : record == own_record);
   }
   if (!is_there) PutSpanIntent(deletion, batch);
   return reply;

@@ -455,12 +455,12 @@ class ModifyCursor final : public Cursor {
   RowChanger changer_;
   Memory memory_;
   SpillFile file_;
-  SpillFile::Run spilled_;           // the rows that were found first
-  Batch found_;                      // the rest
-  std::size_t count_ = 0;            // of both, without those that turned out not to be wanted
-  std::size_t first_locked_ = 0;     // the rows from this number on were locked when they were found,
-  std::size_t locked_ = 0;           // up to this one
-  std::size_t changing_ = 0;         // the number of the row that is changed next
+  SpillFile::Run spilled_;        // the rows that were found first
+  Batch found_;                   // the rest
+  std::size_t count_ = 0;         // of both, without those that turned out not to be wanted
+  std::size_t first_locked_ = 0;  // the rows from this number on were locked when they were found,
+  std::size_t locked_ = 0;        // up to this one
+  std::size_t changing_ = 0;      // the number of the row that is changed next
   std::unique_ptr<Sorter> entries_;  // null unless SortsEntries
   std::vector<ExprPtr> sources_;
   Returned returned_;

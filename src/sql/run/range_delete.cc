@@ -124,11 +124,13 @@ Task<SqlResult<std::optional<std::uint64_t>>> DeleteByRange(const Modify* plan,
   if (rows.empty() || rows.size() > kDeletedRangesMax) co_return std::nullopt;
   std::ranges::sort(rows, {}, &KeySpan::begin);
   std::vector<txn::Span> spans = SpansToDelete(*scan, rows);
-  const auto is_own = [&work](const txn::Span& one) { return work.HasBegun(StorageOf(one.begin())); };
+  const auto is_own = [&work](const txn::Span& one) {
+    return work.HasBegun(StorageOf(one.begin()));
+  };
   if (!work.CanDeleteSpans(spans) || std::ranges::any_of(spans, is_own)) co_return std::nullopt;
   COT_CO_ASSIGN(const std::optional<std::uint64_t> count, co_await CountAtOneTime(x, scan, &rows));
-  const bool may_be_prepared = !work.stands_alone() && !work.streams() &&
-                               work.isolation() != txn::Isolation::kSerializable;
+  const bool may_be_prepared =
+      !work.stands_alone() && !work.streams() && work.isolation() != txn::Isolation::kSerializable;
   if (!count || *count < (may_be_prepared ? kUnpreparableRows : rows_min)) co_return std::nullopt;
   COT_CO_ASSIGN(const bool deleted, co_await work.DeleteSpans(std::move(spans), &x->snapshot));
   if (!deleted) co_return std::nullopt;

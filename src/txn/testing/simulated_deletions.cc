@@ -53,9 +53,10 @@ void SimulatedRanges::BeginTransfer(std::size_t client) {
   const std::uint64_t choice = random_.Below(10);
   transfer->kind = choice < 3 ? Kind::kAudit : choice < 8 ? Kind::kBetweenKeys : Kind::kFromSpan;
   const std::uint64_t first = transfer->kind == Kind::kAudit ? 0 : random_.Below(kKeys);
-  const std::uint64_t keys = transfer->kind == Kind::kAudit         ? kKeys
-                             : transfer->kind == Kind::kBetweenKeys ? 1
-                                                                    : 1 + random_.Below(kKeys - first);
+  const std::uint64_t keys = transfer->kind == Kind::kAudit ? kKeys
+                             : transfer->kind == Kind::kBetweenKeys
+                                 ? 1
+                                 : 1 + random_.Below(kKeys - first);
   transfer->source.set_begin(KeyAt(first));
   transfer->source.set_end(KeyAt(first + keys));
   const std::uint64_t apart = transfer->kind == Kind::kBetweenKeys ? 1 : 0;
@@ -123,7 +124,8 @@ void SimulatedRanges::DeleteForTransfer(Running& running, const TransferPtr& tra
   ThenIfOpen(running, [this, &running, &transaction, transfer, savepoint] {
     if (!transaction.has_deleted_spans() || random_.Chance(0.2)) {
       transaction.UndoSpanDeletions(savepoint);
-      return ThenIfOpen(running, [this, &running] { running.transaction.Commit(Tick(running.node)); });
+      return ThenIfOpen(running,
+                        [this, &running] { running.transaction.Commit(Tick(running.node)); });
     }
     const bool inside =
         transfer->target >= transfer->source.begin() && transfer->target < transfer->source.end();
