@@ -164,7 +164,7 @@ txn::Intent SpanIntents::IntentOf(const txn::DeleteSpan& deletion) {
   *intent.mutable_owner() = deletion.owner();
   intent.set_at(deletion.at());
   intent.set_removed(true);
-  intent.set_sequence(1);  // it is streamed, and earlier than any flush of its keys
+  intent.set_sequence(UINT64_MAX);  // it is streamed, but part of no flush
   intent.set_number(deletion.number());
   intent.set_writer(deletion.writer());
   intent.set_undone(deletion.undone());
