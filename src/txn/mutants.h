@@ -66,6 +66,7 @@ enum class Mutant {
   kSpanUnclaimed,            ///< a span is deleted although its keys have changed since the read
   kTombstoneHidesInserts,    ///< a range deletion takes keys that others inserted before its commit
   kSpanUndoUnordered,        ///< a late duplicate brings back a span deletion that was rolled back
+  kSplitLosesSpanIntents,    ///< the right side of a split gets no part of a span intent
   kPageLockIgnoresChanges,   ///< a page is locked although its keys have changed since the read
 };
 inline Mutant active_mutant = Mutant::kNone;

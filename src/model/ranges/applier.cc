@@ -83,6 +83,9 @@ Result<Reply> Applier::Run(const txn::Request& command) {
       return Run(command.resolve());
     case txn::Request::kForget:
       return Run(command.forget());
+    case txn::Request::kDeleteSpan:
+      changed_span_intents_ = true;
+      return lookups_.span_intents().Write(command.delete_span(), batch_);
     default:
       return Fail(ErrorCode::kNewerCommand, "a command of a range shard");
   }
@@ -121,6 +124,8 @@ Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
     reply.set_result(Reply::BLOCKED);
     return reply;
   }
+  COT_ASSIGN(auto covered, BlockedBySpanIntent(write));
+  if (covered) return std::move(*covered);
   // A key's versions come into being in the order of their times; and what removed a key may be
   // forgotten before the history begins.
   HybridTime last = std::max(HistoryBegin(meta_), HybridTime(meta_.write_floor()));
@@ -220,6 +225,7 @@ void Applier::KeepCommitMarker(const txn::Resolve& resolve, const std::string& k
 Result<Reply> Applier::Run(const txn::Resolve& resolve) {
   if (resolve.undo_from() != 0) return Undo(resolve);
   ConcludeRuns(resolve, meta_, batch_, concluded_);
+  if (lookups_.span_intents().Conclude(resolve, meta_.end(), batch_)) changed_span_intents_ = true;
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto intent, IntentOf(key));
     const bool own = intent && txn::IsSame(intent->owner().id(), resolve.id());

@@ -47,6 +47,8 @@ class Applier {
   /// The runs that were committed or removed. The engine must get the batch before the next
   /// command.
   const std::vector<txn::Run>& concluded() const { return concluded_; }
+  /// Whether span intents have changed. The engine must then get the batch before the next command.
+  bool changed_span_intents() const { return changed_span_intents_; }
   /// Records that it has looked at or changed.
   std::size_t work() const { return work_; }
 
@@ -59,6 +61,8 @@ class Applier {
 
   Result<txn::Reply> Run(const txn::Write& write);
   Result<txn::Reply> JudgeRemoval(const txn::Span& span, std::uint64_t at);
+  /// nullopt: no other transaction's span intent covers one of its keys (span_deletions.cc).
+  Result<std::optional<txn::Reply>> BlockedBySpanIntent(const txn::Write& write);
   Result<txn::Reply> Run(const txn::Commit& commit);
   Result<txn::Reply> Run(const txn::Beat& beat);
   Result<txn::Reply> Run(const txn::Push& push);
@@ -113,6 +117,7 @@ class Applier {
   std::map<std::string, std::optional<txn::Record>> records_;
   std::vector<std::string> released_;
   std::vector<txn::Run> concluded_;
+  bool changed_span_intents_ = false;
   std::size_t work_ = 0;
 };
 

@@ -64,12 +64,14 @@ Result<Store::Answers> Store::ApplySplit(const Command& command, const txn::Requ
       for (txn::Run& run : *first.mutable_runs()) {
         if (COT_TXN_MUTANT(kSplitLosesOutcome)) run.clear_committed_at();
       }
+      span_intents().CutRight(split.at(), whole);
       whole.Put(std::string(1, layout::kMeta), first.SerializeAsString());
       if (neighbours_.complete) neighbours_.complete(split, whole);
       COT_TRY(right->engine().Write(std::move(whole)));
       meta.set_bytes(meta.bytes() - std::min(meta.bytes(), right->bytes()));
     }
     meta.set_end(split.at());
+    span_intents().CutLeft(split.at(), batch);
     COT_TRY(ClipRuns(*stored_, meta, batch));
     COT_TRY(DropRunRecordsFrom(*stored_, split.at(), batch));
     for (const layout::Span& span : layout::SpansBehind(split.at())) {

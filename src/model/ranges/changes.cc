@@ -104,6 +104,7 @@ void Changes::AddPassed(std::string begin, std::string end) {
 }
 
 Result<bool> Changes::LookForIntents(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked) {
+  if (FindSpanIntent(wanted, walk, blocked)) return true;
   txn::Span span;  // up to the next one that is passed
   span.set_begin(std::max(walk.next, wanted.begin()));
   auto passed = passed_.upper_bound(span.begin());
@@ -178,8 +179,9 @@ Result<bool> Changes::AddValues(storage::Iterator& versions, feed::Change& chang
     const auto record = kv::layout::ParseKeyRecord(versions.key());
     if (!before || !record) return Corrupt("ranges: version");
     const HybridTime written(static_cast<std::uint64_t>(record->revision));
-    const HybridTime removed = store_.tombstones().Last(change.key(), HybridTime(change.at()));
-    if (!before->removed && removed <= written) change.set_before(std::string(before->value));
+    const HybridTime removed =
+        store_.tombstones().RemovedAt(change.key(), written, HybridTime(change.at() - 1));
+    if (!before->removed && removed == HybridTime()) change.set_before(std::string(before->value));
   }
   COT_TRY(versions.status());
   return change.has_before() || change.has_after();
@@ -189,7 +191,9 @@ Result<std::optional<feed::Found>> Changes::Read(const feed::Wanted& wanted) {
   if (HybridTime(wanted.at()) < store_.history_begin()) return Fail(ErrorCode::kFeedBehind);
   const ChangeWindow* const window = WindowOf(wanted);
   if (window == nullptr) return std::nullopt;
-  const std::uint64_t end = std::min(wanted.before(), window->to.value);
+  std::uint64_t end = std::min(wanted.before(), window->to.value);
+  COT_ASSIGN(auto deleted, ReadDeleted(wanted, *window, end));
+  if (deleted) return deleted;
   const std::size_t bytes_max = std::min<std::size_t>(wanted.bytes(), kBytesMax);
   const auto versions = store_.engine().Iterate(kv::layout::SpaceBegin(kv::layout::kKeys),
                                                 kv::layout::SpaceEnd(kv::layout::kKeys));

@@ -78,6 +78,19 @@ class Changes final : private Store::Follower {
   const ChangeWindow* WindowOf(const feed::Wanted& wanted);
   Result<bool> AddValues(storage::Iterator& versions, feed::Change& change) const;
 
+  // deleted_changes.cc
+  /// As LookForIntents, of span intents. True: one is in the way.
+  bool FindSpanIntent(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked) const;
+  /// The page, if a span was deleted at wanted.at(). Otherwise lowers `end` to the next such time.
+  Result<std::optional<feed::Found>> ReadDeleted(const feed::Wanted& wanted,
+                                                 const ChangeWindow& window,
+                                                 std::uint64_t& end) const;
+  /// `last`: the key up to which `deleted` is complete; nullopt: it has all.
+  Result<std::optional<feed::Found>> MergeDeleted(const feed::Wanted& wanted,
+                                                  const ChangeWindow& window,
+                                                  std::vector<feed::Change> deleted,
+                                                  const std::optional<std::string>& last) const;
+
   Store& store_;
   ChangeWindow recent_;
   std::vector<txn::Run> runs_;      // committed within recent_, which does not list their keys

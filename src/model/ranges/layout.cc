@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "model/ranges/span_intents.h"
 
 namespace coterie::ranges::layout {
 
@@ -78,6 +79,7 @@ std::string RecordsBegin(std::string_view anchor) {
 
 std::vector<Span> SpansBehind(std::string_view key) {
   return {{std::string(1, kTombstones), kv::layout::SpaceEnd(kTombstones)},
+          {SpanIntents::RecordsBegin(key), kv::layout::SpaceEnd(SpanIntents::kSpace)},
           {std::string(1, kGarbage), kv::layout::SpaceEnd(kGarbage)},
           {IntentKey(key), IntentsEnd({})},
           {kv::layout::KeyPrefix(key), VersionsEnd({})},
@@ -94,6 +96,7 @@ bool IsBehind(std::string_view record, std::string_view key) {
     return tombstone->end.empty() || tombstone->end > key;
   }
   if (const auto intent = KeyOfIntent(record)) return *intent >= key;
+  if (record[0] == SpanIntents::kSpace) return record >= SpanIntents::RecordsBegin(key);
   if (record[0] == kv::layout::kKeys) return record >= kv::layout::KeyPrefix(key);
   return record[0] == kRecords && record >= RecordsBegin(key);
 }

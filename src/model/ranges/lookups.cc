@@ -49,15 +49,9 @@ Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request)
 Status Lookups::Load(const storage::Engine& engine) {
   engine_ = &engine;
   versions_.Clear();
-  tombstones_.Clear();
-  const auto at = engine.Iterate(std::string(1, layout::kTombstones),
-                                 kv::layout::SpaceEnd(layout::kTombstones));
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    auto tombstone = layout::ParseTombstone(at->key());
-    if (!tombstone) return Corrupt("ranges: range tombstone");
-    tombstones_.Add(std::move(*tombstone));
-  }
-  COT_TRY(at->status());
+  quiet_spans_.Clear();
+  COT_TRY(tombstones_.Load(engine));
+  COT_TRY(span_intents_.Load(engine));
   knows_intents_ = false;
   too_many_intents_ = false;
   summary_ = {};
@@ -138,13 +132,14 @@ void Lookups::RemoveGaps(const Batch& batch) {
 
 void Lookups::Follow(const Batch& batch) {
   for (const Batch::Change& change : batch.changes()) {
+    span_intents_.Follow(change);
     if (change.kind == Batch::Kind::kDeleteRange) {
       Drop(change.key, change.value);
       continue;
     }
     const bool put = change.kind == Batch::Kind::kPut;
     if (auto tombstone = layout::ParseTombstone(change.key)) {
-      put ? tombstones_.Add(std::move(*tombstone)) : tombstones_.Remove(*tombstone);
+      put ? tombstones_.Add(std::move(*tombstone), change.value) : tombstones_.Remove(*tombstone);
       continue;
     }
     const auto intent = layout::KeyOfIntent(change.key);
@@ -162,6 +157,7 @@ void Lookups::Follow(const Batch& batch) {
       }
     } else if (change.key[0] == kv::layout::kKeys) {
       versions_.OnRecord(change.key, change.value);
+      if (put) quiet_spans_.OnRecord(change.key);
     }
   }
   if (!knows_intents_) RemoveGaps(batch);
@@ -170,6 +166,7 @@ void Lookups::Follow(const Batch& batch) {
 Status Lookups::OnRunConcluded(bool committed) {
   static constexpr Knob kRecheckedMax("ranges.rechecked_intents", 256, 2);
   if (committed) versions_.Clear();
+  if (committed) quiet_spans_.Clear();
   if (knows_intents_ && intents_.size() > kRecheckedMax.value()) ForgetIntents();
   too_many_intents_ = false;
   for (auto key = intents_.begin(); key != intents_.end();) {
@@ -193,7 +190,7 @@ void Lookups::Drop(std::string_view begin, std::string_view end) {
 
 Result<const Lookups::Version*> Lookups::Newest(std::string_view key) {
   COT_ASSIGN(const Version* const newest, NewestRecord(key));
-  const clock::HybridTime removed = tombstones_.Last(key);
+  const clock::HybridTime removed = tombstones_.LastWritten(key, newest->at, !newest->removed);
   if (removed <= newest->at) return newest;
   removed_.at = removed;
   return &removed_;

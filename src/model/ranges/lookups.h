@@ -13,7 +13,9 @@
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 #include "model/ranges/intent_summary.h"
+#include "model/ranges/quiet_spans.h"
 #include "model/ranges/read_ahead.h"
+#include "model/ranges/span_intents.h"
 #include "model/ranges/tombstones.h"
 #include "model/ranges/version_cache.h"
 #include "storage/engine.h"
@@ -73,6 +75,8 @@ class Lookups {
   /// A step of FindIntents that is cheap enough to be taken often. Error: the Engine's.
   Status SkipResolved();
   const RangeTombstones& tombstones() const { return tombstones_; }
+  const SpanIntents& span_intents() const { return span_intents_; }
+  QuietSpans& quiet_spans() { return quiet_spans_; }
 
  private:
   /// As its own record says.
@@ -95,6 +99,8 @@ class Lookups {
   Version removed_;  // the same, of one that went with a span
   const Version absent_;
   RangeTombstones tombstones_;
+  SpanIntents span_intents_;
+  QuietSpans quiet_spans_;                      // like versions_, it must hear of every new version
   std::set<std::string, std::less<>> intents_;  // their keys
   bool knows_intents_ = false;
   bool too_many_intents_ = false;  // and none was removed since, so a search would be in vain

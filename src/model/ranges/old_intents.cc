@@ -37,6 +37,7 @@ Result<OldIntents::Page> OldIntents::Count(const Store& store) const {
     ++found->second.intents;
     return true;
   };
+  if (next_.empty()) store.span_intents().Visit(RestOf(store), visit);
   COT_ASSIGN(page.next, store.VisitIntents(RestOf(store), visit));
   return page;
 }
@@ -65,6 +66,7 @@ Result<OldIntents::Page> OldIntents::Resolve(const Store& store) const {
     ++keys;
     return true;
   };
+  if (next_.empty()) store.span_intents().Visit(RestOf(store), visit);
   COT_ASSIGN(page.next, store.VisitIntents(RestOf(store), visit));
   for (auto& [key, command] : commands) {
     page.counted[key].intents = static_cast<std::uint64_t>(command.keys_size());

@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/knob.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/removals.h"
 #include "model/ranges/store.h"
 #include "sql/types/row_scan.h"
 #include "txn/mutants.h"
@@ -159,6 +160,14 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
                        const Reader& reader) {
   Way way{.span = span, .blocked = {}};
   if (COT_TXN_MUTANT(kReadPastIntents)) return way;
+  const txn::DeleteSpan* const deletion = lookups.span_intents().Find(span, [&](const auto& one) {
+    return one.at() <= reader.upto && !reader.Ignores(one.owner().id());
+  });
+  if (deletion != nullptr && !COT_TXN_MUTANT(kSpanIntentInvisible)) {
+    way.blocked =
+        SpanIntents::BlockedBy(*deletion, std::max(deletion->span().begin(), span.begin()));
+    return way;
+  }
   COT_ASSIGN(const std::string first, lookups.FirstIntentIn(span));
   if (first.empty()) return way;
   const bool reverse = reader.reverse;
@@ -233,6 +242,7 @@ class Page {
   /// `walk` outlives it.
   Page(const txn::Read& read, const Walk& walk, std::size_t scan_bytes_max)
       : walk_(walk),
+        locks_(read.has_lock()),
         scan_(read.program().empty() || read.own() ? nullptr : sql::RowScan::Open(read.program())),
         is_long_(read.limit() == txn::kOnlyValues && !read.reverse() &&
                  (scan_ != nullptr || read.program().empty())),
@@ -270,11 +280,16 @@ class Page {
     txn::Item& item = *reply.add_items();
     item.set_key(std::string(txn::kScanned));
     item.set_value(scan_->Take());
+    for (std::string& key : sent_keys_) reply.add_keys(std::move(key));  // for Gate::LockPage
   }
 
  private:
   const Walk& walk_;
-  const std::function<std::string()> key_ = [this] { return walk_.key(); };
+  const bool locks_;
+  std::vector<std::string> sent_keys_;  // if it locks
+  const std::function<std::string()> key_ = [this] {
+    return locks_ ? sent_keys_.emplace_back(walk_.key()) : walk_.key();
+  };
   const std::unique_ptr<sql::RowScan> scan_;  // null: rows are sent as they are
   const bool is_long_;                        // without a program, only values are sent
   const std::size_t limit_;                   // of what is sent
@@ -285,10 +300,6 @@ class Page {
 };
 
 }  // namespace
-
-Result<std::optional<txn::Intent>> Store::IntentOn(const std::string& key) const {
-  return lookups_.IntentOn(key);
-}
 
 Result<txn::Item> Store::Newest(const std::string& key) const {
   txn::Item item;
@@ -304,7 +315,7 @@ Result<txn::Item> Store::Newest(const std::string& key) const {
 }
 
 Result<bool> Store::HasStayed(const std::string& key, HybridTime since) const {
-  if (tombstones().Last(key) > since) return false;
+  if (tombstones().RemovedAt(key, since) != HybridTime()) return false;
   txn::Span span;
   span.set_begin(key);
   span.set_end(key + '\0');
@@ -343,6 +354,16 @@ Result<bool> Store::ReadOne(const txn::Span& span, std::uint64_t at, Reply& repl
 Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
                                  std::uint64_t written_from) const {
   Reply reply;
+  span_intents().Visit(span, [&](std::string_view key, const txn::Intent& intent) {
+    if (written_from == 0 && reply.keys().empty() && txn::IsSame(intent.owner().id(), id))
+      reply.add_keys(std::string(key));
+    return true;
+  });
+  // A split may take a part of the span intent away before the Resolve, so it is listed again.
+  if (!reply.keys().empty()) {
+    reply.set_next(span.begin());
+    return reply;
+  }
   COT_ASSIGN(const std::string first, lookups_.FirstIntentIn(span));
   if (first.empty()) return reply;
   const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
@@ -399,8 +420,9 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), reader));
   if (way.lost) return Unreadable();
   if (!way.blocked.keys().empty()) return way.blocked;
-  Walk walk(*engine_, way.span, HybridTime(upto + meta_.moved()), reverse);
-  const bool some_removed = tombstones().Any(read.span(), HybridTime(), HybridTime(upto));
+  Removals removals(lookups_, read, HybridTime(upto));
+  COT_ASSIGN(const txn::Span walked, removals.Skip(*engine_, way.span));
+  Walk walk(*engine_, walked, HybridTime(upto + meta_.moved()), reverse);
   const auto later = [&read](std::uint64_t at) {
     Reply answer;
     answer.set_result(Reply::LATER);
@@ -420,13 +442,13 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
       version = layout::ParseVersion(walk.value());
     }
     if (!version) return Corrupt("ranges: version");
-    if (!version->removed && some_removed) {
-      const HybridTime removed = tombstones().Last(walk.key(), HybridTime(upto));
+    if (!version->removed && removals.any()) {
+      const HybridTime removed = removals.RemovedAt(walk.key(), walk.time());
       if (removed.value > read.at()) return later(removed.value);
-      if (removed > walk.time()) version = layout::Version{.removed = true};
+      if (removed != HybridTime()) version = layout::Version{.removed = true};
     }
     page.Add(*version, reply);
-    if (!page.IsFull()) continue;
+    if (!page.IsFull() && !removals.ends_page()) continue;
     page.Finish(reply);
     std::string key = walk.key();
     if (!reverse) key.push_back('\0');
@@ -442,6 +464,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
 
 Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
   COT_ASSERT(engine_ != nullptr);
+  if (refresh.purpose() == txn::Refresh::CLAIM) return Claim(refresh);
   Reply reply;
   if (HybridTime(refresh.after()) < history_begin()) {
     reply.set_result(Reply::CHANGED);

@@ -79,6 +79,8 @@ Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
     const bool garbage = change.key[0] == layout::kGarbage;
     if (garbage && change.kind == storage::Batch::Kind::kPut && change.key < purge_from_)
       purge_from_ = change.key;
+    // A deletion that is resolved late may be older than the tombstone that is being swept.
+    if (change.key[0] == layout::kTombstones) swept_upto_.clear();
     if (follower_ == nullptr || change.kind != storage::Batch::Kind::kPut) continue;
     if (const auto key = layout::KeyOfIntent(change.key)) follower_->OnIntent(*key);
   }
@@ -138,7 +140,8 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
                                             : nullptr);
     if (request.has_many()) handover_ = Handover{command.index, request};
     // What it has taken in is in the engine only after this batch.
-    const bool alone = request.has_absorb() || request.has_freeze() || removes_span;
+    const bool alone = request.has_absorb() || request.has_freeze() || removes_span ||
+                       applier.changed_span_intents();
     if (applier.work() >= records_max_ || alone || !applier.concluded().empty()) break;
   }
   if (answers.size() == commands.size()) std::tie(upto, upto_term) = last;
@@ -147,6 +150,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   const bool moved = meta.frozen() != frozen() || meta.end() != end();
   COT_TRY(Write(std::move(applier.batch()), std::move(meta)));
   COT_TRY(AnnounceRuns(applier.concluded()));
+  if (applier.changed_span_intents() && concluded_) concluded_();
   if (moved && neighbours_.moved) neighbours_.moved(request);
   if (follower_ != nullptr) {
     for (const Written& one : written) follower_->OnWritten(one);
@@ -259,7 +263,7 @@ Result<bool> Store::PurgeTombstone(std::size_t records_max) {
     if (seen / (sweep.in_long_stretch() ? kSweptForOneDeleted : 1) >= records_max) break;
     const auto version = kv::layout::ParseKeyRecord(at->key());
     if (!version) return Fail(ErrorCode::kCorruptState, "ranges: version");
-    const bool hidden = HybridTime(static_cast<std::uint64_t>(version->revision)) < oldest->at;
+    const bool hidden = HybridTime(static_cast<std::uint64_t>(version->revision)) <= oldest->upto;
     hidden ? sweep.Delete(*at) : sweep.EndStretch();
   }
   COT_TRY(at->status());

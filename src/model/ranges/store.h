@@ -83,7 +83,7 @@ class Store final : public model::StateMachine {
   void LimitScanPages(std::size_t bytes) { scan_page_bytes_ = bytes; }
   /// As Read: DONE, BLOCKED, or CHANGED.
   Result<txn::Reply> Refresh(const txn::Refresh& refresh) const;
-  /// Errors of both: kCorruptState, kIo.
+  /// Also the one that a span intent stands for. Errors of both: kCorruptState, kIo.
   Result<std::optional<txn::Intent>> IntentOn(const std::string& key) const;
   /// The first key of the span that has an intent; "": none has.
   Result<std::string> FirstIntentIn(const txn::Span& span) const {
@@ -220,6 +220,7 @@ class Store final : public model::StateMachine {
   /// Its RunView. Requires: Load.
   const storage::Engine& engine() const { return *engine_; }
   const RangeTombstones& tombstones() const { return lookups_.tombstones(); }
+  const SpanIntents& span_intents() const { return lookups_.span_intents(); }
 
   /// Called for each key that an intent is taken from, once that is done.
   void OnReleased(std::function<void(const std::string& key)> released) {
@@ -232,6 +233,14 @@ class Store final : public model::StateMachine {
   /// Read, without the reader's own intents, which are added to `own`.
   using OwnIntents = std::vector<std::pair<std::string, txn::Intent>>;
   Result<txn::Reply> ReadVersions(const txn::Read& read, OwnIntents* own) const;
+
+  // span_deletions.cc
+  /// The span intent that covers the key; null: none.
+  Result<const txn::DeleteSpan*> SpanIntentOn(const std::string& key) const;
+  /// Refresh, of a CLAIM.
+  Result<txn::Reply> Claim(const txn::Refresh& claim) const;
+  /// Shortens `span` to as far as it has looked.
+  Result<txn::Reply> ClaimAgainstIntents(const txn::Refresh& claim, txn::Span& span) const;
 
   using Answers = std::vector<std::unique_ptr<model::StateMachine::Answer>>;
   /// The first of `commands`, which changes its bounds and needs several turns, perhaps.

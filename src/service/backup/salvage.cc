@@ -8,6 +8,7 @@
 #include "model/files/redundancy.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/run_view.h"
+#include "model/ranges/span_intents.h"
 #include "model/ranges/tombstones.h"
 #include "node/kind/logged_shard.h"
 #include "service/files/fragments.h"
@@ -36,23 +37,13 @@ Task<Result<T>> WithLoggedShard(const Survivor& survivor, ShardId shard, Work wo
   return survivor.shards.RunAtReplica<T>(shard, survivor.deadline, std::move(there));
 }
 
-Result<ranges::RangeTombstones> LoadRangeTombstones(const storage::Engine& engine) {
-  ranges::RangeTombstones tombstones;
-  const auto at = engine.Iterate(kv::layout::SpaceBegin(ranges::layout::kTombstones),
-                                 kv::layout::SpaceEnd(ranges::layout::kTombstones));
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    auto tombstone = ranges::layout::ParseTombstone(at->key());
-    if (!tombstone) return Fail(ErrorCode::kCorruptState, "ranges: tombstone");
-    tombstones.Add(std::move(*tombstone));
-  }
-  COT_TRY(at->status());
-  return tombstones;
-}
-
 /// Lowers `end` to where the page is full.
 Status AddNewestVersions(const storage::Engine& engine, const std::string& begin, std::string& end,
                          txn::Reply& reply) {
-  COT_ASSIGN(const ranges::RangeTombstones tombstones, LoadRangeTombstones(engine));
+  ranges::RangeTombstones tombstones;
+  COT_TRY(tombstones.Load(engine));
+  ranges::SpanIntents span_intents;
+  COT_TRY(span_intents.Load(engine));
   const auto at = engine.Iterate(kv::layout::KeyPrefix(begin), ranges::layout::VersionsEnd(end));
   std::size_t bytes = 0;
   std::string scratch;
@@ -61,17 +52,27 @@ Status AddNewestVersions(const storage::Engine& engine, const std::string& begin
     const auto key = record ? kv::layout::UserKey(record->prefix, scratch) : std::nullopt;
     const auto version = ranges::layout::ParseVersion(at->value());
     if (!key || !version) return Fail(ErrorCode::kCorruptState, "ranges: version");
-    if (reply.items_size() == kSalvagedKeysMax || bytes >= kSalvagedBytesMax) {
+    if (reply.items_size() >= kSalvagedKeysMax || bytes >= kSalvagedBytesMax) {
       end = *key;
       break;
     }
     const auto written = static_cast<std::uint64_t>(record->revision);
     txn::Item& item = *reply.add_items();
     item.set_key(std::string(*key));
-    item.set_since(std::max(written, tombstones.Last(*key).value));
+    item.set_since(
+        tombstones.LastWritten(*key, clock::HybridTime(written), !version->removed).value);
     item.set_absent(version->removed || item.since() > written);
     if (!item.absent()) item.set_value(std::string(version->value));
     bytes += item.key().size() + item.value().size();
+    // It comes before the key's own intent, which replaces it if both are committed.
+    const txn::DeleteSpan* const deletion =
+        item.absent() ? nullptr : span_intents.Covering(*key, clock::HybridTime(written));
+    if (deletion != nullptr) {
+      txn::Item& intent = *reply.add_items();
+      intent.set_key(std::string(*key));
+      intent.set_value(ranges::SpanIntents::IntentOf(*deletion).SerializeAsString());
+      intent.set_own(true);
+    }
     const std::string after = kv::layout::AfterVersions(record->prefix);
     at->Next();
     if (at->Valid() && at->key() < after) at->Seek(after);

@@ -37,10 +37,11 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
       all_lock_(workload == Workload::kLocking),
       streams_(workload == Workload::kStreaming),
       numbers_writes_(streams_ && seed % 4 != 0),
-      guards_reads_(workload == Workload::kGuarded) {
-  options_.span_commits = streams_ && seed % 4 >= 2;
+      guards_reads_(workload == Workload::kGuarded),
+      deletes_(workload == Workload::kDeleting) {
+  options_.span_commits = deletes_ || (streams_ && seed % 4 >= 2);
   options_.announces_commit = seed % 5 != 0;
-  calm_ = random_.Chance(0.2) || all_lock_;
+  calm_ = (random_.Chance(0.2) && !deletes_) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
   options_.isolation = levels[random_.Below(levels.size())];
@@ -111,6 +112,7 @@ check::ListTransaction SimulatedRanges::Planned(std::size_t client) {
 
 void SimulatedRanges::Begin(std::size_t client) {
   if (stopping_) return;
+  if (deletes_) return BeginTransfer(client);
   check::ListTransaction record = Planned(client);
   std::optional<ScanPart> scan;
   if (random_.Chance(0.1)) {
@@ -475,6 +477,7 @@ std::string SimulatedRanges::Run(std::int64_t ms) {
   if (running->record.outcome != check::Operation::Outcome::kOk) return "everything stands still";
   if (std::string shared = CheckLockExclusion(); !shared.empty()) return shared;
   if (std::string differs = CheckReplay(); !differs.empty()) return differs;
+  if (deletes_) return CheckSum(running->scanned);
   const std::array levels = {check::Level::kSerializable, check::Level::kSnapshot,
                              check::Level::kReadCommitted};
   const check::Level level =

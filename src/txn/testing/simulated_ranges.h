@@ -31,6 +31,7 @@ class SimulatedRanges {
     kLocking,    ///< every step locks, and leaders and borders change, but nothing else goes wrong
     kStreaming,  ///< as kMixed, and transactions flush their writes early and lock spans;
                  ///< with most seeds they also roll flushed writes back
+    kDeleting,   ///< amounts move between keys, also by span deletions, and keep their sum
     kGuarded,    ///< as kMixed at kSnapshot, where guards on all reads must make it serializable
   };
   explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
@@ -46,6 +47,7 @@ class SimulatedRanges {
   /// Resolves that went with the next write of their key.
   std::size_t early_resolves() const { return early_resolves_; }
   std::size_t refused_conditions() const { return refused_conditions_; }
+  std::size_t deleted_spans() const { return deleted_spans_; }  ///< and committed
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
   std::size_t merges() const { return merges_; }
@@ -160,6 +162,16 @@ class SimulatedRanges {
   void AskAllOf(const Span& span, const Request& request, std::int64_t until, Answer answer);
   void AskPart(const std::shared_ptr<Asking>& asking);
 
+  // simulated_deletions.cc
+  struct Transfer;
+  using TransferPtr = std::shared_ptr<Transfer>;
+  void BeginTransfer(std::size_t client);
+  void ScanForTransfer(Running& running, const TransferPtr& transfer, ScanPart part);
+  void MoveAmounts(Running& running, const TransferPtr& transfer);
+  void DeleteForTransfer(Running& running, const TransferPtr& transfer);
+  /// What is wrong with the sum of all keys; "": nothing.
+  static std::string CheckSum(const std::map<std::string, std::string>& amounts);
+
   // simulated_runs.cc
   /// Sometimes converts a few records, or restarts the replica.
   void ConvertAtRandom(ranges::Store& store, storage::Engine& engine);
@@ -240,6 +252,8 @@ class SimulatedRanges {
   const bool streams_;
   const bool numbers_writes_;  // a cluster before version 11 does not
   const bool guards_reads_;
+  const bool deletes_;
+  std::size_t deleted_spans_ = 0;
   std::size_t rolled_back_ = 0;
   std::size_t outcomes_carried_ = 0;
   std::size_t early_resolves_ = 0;
