@@ -208,7 +208,7 @@ void Transaction::OnTold(Job job, const Reply& reply) {
   }
   if (LocksNothing() && job.then->request.has_write()) return End(Fate::kRestart);
   // Who holds nothing is waited for by nobody.
-  if ((locked_.empty() && !placed_) || COT_TXN_MUTANT(kNoCircles)) {
+  if ((locked_.empty() && !placed_ && pages_.asked == 0) || COT_TXN_MUTANT(kNoCircles)) {
     return Send(std::move(*job.then));
   }
   for (const Owner& owner : reply.waits()) {

@@ -67,6 +67,10 @@ struct ScanPart {
   /// The rest of the part will be asked for in the same way, so its next page may be fetched early.
   /// Not in reverse.
   bool read_ahead = false;
+  /// The leader is to lock the keys that `program` sends (Transaction::UsePageLock). It requires
+  /// kReadCommitted, that the keys of the last such page are written by now, and that no other part
+  /// is read together. It needs Feature::kSpanIntents.
+  std::optional<LockMode> lock{};
 };
 
 /// When a statement of a kReadCommitted transaction reads.

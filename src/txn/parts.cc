@@ -14,6 +14,7 @@ namespace {
 const Span* SpanOf(const Request& request) {
   if (request.has_read()) return &request.read().span();
   if (request.has_ingest()) return &request.ingest().span();
+  if (request.has_delete_span()) return &request.delete_span().span();
   return request.has_refresh() ? &request.refresh().span() : nullptr;
 }
 
@@ -84,8 +85,9 @@ std::vector<Part> Divide(const Request& request, const Routes& routes) {
   if (const Span* whole = SpanOf(request)) {
     Part first{{}, request};
     const bool reverse = request.read().reverse();
-    Span& span = request.has_read() ? *first.request.mutable_read()->mutable_span()
-                                    : *first.request.mutable_refresh()->mutable_span();
+    Span& span = request.has_read()          ? *first.request.mutable_read()->mutable_span()
+                 : request.has_delete_span() ? *first.request.mutable_delete_span()->mutable_span()
+                                             : *first.request.mutable_refresh()->mutable_span();
     if (reverse) {
       span.set_begin(std::max(whole->begin(), routes.BeginBefore(whole->end())));
     } else {

@@ -168,6 +168,7 @@ void Transaction::AskFor(std::size_t part) {
   }
   if (own && wanted.limit == kOnlyValues) read.set_limit(0);
   if (!own && wanted.program != nullptr) read.set_program(*wanted.program);
+  if (!own && wanted.lock) AddPageLock(*wanted.lock, job);
   job.read_ahead = wanted.read_ahead && !own;
   read.set_at(at_);
   const auto seen = seen_.find(job.shard);
@@ -192,6 +193,7 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
     later_ = std::max(later_, reply.at());
   } else {
     if (at_ == 0) at_ = statement_at_ = reply.at();
+    if (reply.page_locked()) NoteLockedPage(job.request.read(), reply);
     TakeIn(asked_[job.part], job.request.read().span(), reply);
   }
   if (needed_ > 0) return;

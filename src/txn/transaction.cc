@@ -27,7 +27,7 @@ Transaction::Transaction(Id id, std::shared_ptr<const Routes> routes, Options op
 Status Transaction::Put(std::string key, std::string value) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
-  const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
+  const std::uint64_t since = SinceOf(key);
   return writes_.Set(std::move(key),
                      {.bytes = std::move(value), .since = since, .writer = writer_});
 }
@@ -35,7 +35,7 @@ Status Transaction::Put(std::string key, std::string value) {
 Status Transaction::Remove(std::string key) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
-  const std::uint64_t since = Keeps(key) ? 0 : statement_at_;
+  const std::uint64_t since = SinceOf(key);
   return writes_.Set(std::move(key),
                      {.bytes = {}, .removed = true, .since = since, .writer = writer_});
 }
@@ -112,6 +112,8 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (reply.result() == Reply::BLOCKED) return Unblock(std::move(job), reply);
   job.blocker.reset();
   if (job.prepared) return OnAnchor(std::move(job), reply);
+  if (stage_ == Stage::kDeletingSpans && (ask == Request::kDeleteSpan || ask == Request::kRefresh))
+    return OnSpanDeletionReply(std::move(job), reply);
   switch (ask) {
     case Request::kRead:
       return OnRead(job, reply);

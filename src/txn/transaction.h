@@ -15,6 +15,7 @@
 #include "base/status.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "txn/bulk_writes.h"
 #include "txn/options.h"
 #include "txn/routes.h"
 #include "txn/writes.h"
@@ -172,6 +173,24 @@ class Transaction {
   /// ignores them. The lock may be lost unnoticed: it only makes conflicts rare.
   void LockSpan(const Span& span, IfLocked if_locked);
 
+  // span_deletion.cc and page_locking.cc: see README.md. They need Feature::kSpanIntents.
+
+  /// False: it has written in one of the spans, or has deleted too many.
+  bool CanDeleteSpans(const std::vector<Span>& spans) const;
+  /// Deletes the values that the disjoint spans have at its read time, and streams from then on.
+  /// Nothing is deleted if another transaction has locked or changed one of those keys;
+  /// has_deleted_spans tells. Requires: CanDeleteSpans, and it has a read time.
+  void DeleteSpans(const std::vector<Span>& spans, clock::HybridTime now);
+  bool has_deleted_spans() const { return !deletions_.refused; }
+  /// As UndoFlushed, of those deletions. Their keys are free again.
+  void UndoSpanDeletions(std::uint64_t savepoint);
+  /// Forgets the last locked page, and goes on at `isolation`. If that is another level, it must be
+  /// serializable, and have neither written nor locked. This needs no feature.
+  void BeginLargeWrite(Isolation isolation);
+  /// Whether a key of the last page (ScanPart::lock) is locked, and is as it was read. If so, it
+  /// must be the next one that is used or written.
+  bool UsePageLock(std::string_view key);
+
   // Commit in two steps: see two_steps.h.
 
   /// The first step, of one that is less than serializable: leaves what it writes, later than
@@ -276,6 +295,7 @@ class Transaction {
     kPlacing,   ///< intents
     kFlushing,  ///< intents of one that streams
     kUndoing,   ///< some of those, back to a savepoint
+    kDeletingSpans,
     kFindingWriter,
     kSealing,     ///< its commit time is fixed, and told to the shards
     kChecking,    ///< nobody was faster with what it has only locked
@@ -443,6 +463,19 @@ class Transaction {
   void SweepSome();
   void OnListed(Job job, const Reply& reply);
 
+  // span_deletion.cc
+  void SendSpanDeletion(const DeleteSpan& deletion);
+  void UndoSpanDeletionsFrom(std::uint64_t number);
+  void OnSpanDeletionReply(Job job, const Reply& reply);
+  /// As KnownWriterOf, of span deletions.
+  std::uint64_t DeleterOf(std::string_view key, std::uint64_t from) const;
+
+  // page_locking.cc
+  void AddPageLock(LockMode mode, Job& job);
+  void NoteLockedPage(const txn::Read& read, const Reply& reply);
+  /// For Writes::Value::since.
+  std::uint64_t SinceOf(std::string_view key);
+
   // undoing.cc
   void NoteUndoable(const Write& write);
 
@@ -461,7 +494,7 @@ class Transaction {
   const Id id_;
   const std::shared_ptr<const Routes> held_routes_;
   const Routes& routes_;
-  const Options options_;
+  Options options_;
   Stage stage_ = Stage::kOpen;
   Fate fate_ = Fate::kOpen;
   std::uint64_t at_ = 0;            // what it reads was there then; 0: it has not read
@@ -534,6 +567,8 @@ class Transaction {
   std::vector<Undoable> undoable_;
   std::vector<Span> undoing_;  // what is left of the rollback that is under way
   std::uint64_t undo_from_ = 0;
+  SpanDeletions deletions_;
+  LockedPages pages_;
 
   std::uint64_t next_call_ = 1;
   std::size_t needed_ = 0;

@@ -153,6 +153,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
     }
     case txn::Request::kIngest:
       return DecideIngest(request, now);
+    case txn::Request::kDeleteSpan:
+      return DecideSpanDeletion(request, now);
     case txn::Request::kBatch:
       return DecideBatch(request, now);
     case txn::Request::kWaits:
@@ -210,6 +212,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
   timed.set_at(at);
   timed.set_seen(seen);
   COT_ASSIGN(txn::Reply reply, store_.Read(timed));
+  if (read.has_lock() && reply.result() == txn::Reply::DONE) COT_TRY(LockPage(read, now, reply));
   return Answered(std::move(reply), read.span(), at, read.id(), read.reverse());
 }
 

@@ -103,6 +103,15 @@ class Gate {
   // ingestion.cc
   Result<Decision> DecideIngest(const txn::Request& request, HybridTime now);
 
+  // gate_bulk.cc
+  Result<Decision> DecideSpanDeletion(const txn::Request& request, HybridTime now);
+  /// Whether another transaction may have locked a key that the deletion would cover.
+  Result<bool> HasLockOnCoveredKey(const txn::DeleteSpan& deletion) const;
+  /// Locks the keys that the store has listed in `reply`, and leaves there those that fail.
+  Status LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply);
+  Result<bool> IsFreeForPage(const std::string& key, const txn::PageLock& lock,
+                             HybridTime now) const;
+
   // gate_commits.cc
   /// As Store::Newest, where an intent that is known to be committed counts as a version.
   Result<txn::Item> NewestCommitted(const std::string& key) const;

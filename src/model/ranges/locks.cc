@@ -27,6 +27,7 @@ Locks::Places::iterator Locks::Find(Places& places, const txn::Id& who) {
 
 const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn::LockMode mode,
                                   HybridTime now) const {
+  if (const txn::Owner* const holder = pages_.HolderBut(key, who, mode)) return holder;
   const auto found = keys_.find(key);
   if (found == keys_.end() || COT_TXN_MUTANT(kNoLocks)) return nullptr;
   bool holds = false;
@@ -37,7 +38,8 @@ const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn:
       return holder.who.get();
     }
   }
-  if (holds) return nullptr;  // and may want more of it than those who wait
+  // A holder may want more of the key than those who wait.
+  if (holds || pages_.Holds(key, who)) return nullptr;
   for (const Place& before : found->second.line) {
     if (txn::IsSame(before.who->id(), who)) break;
     const bool waits = clock::PhysicalMs(now) <= clock::PhysicalMs(before.asked) + kInLineMs;
@@ -48,6 +50,7 @@ const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn:
 
 const txn::Owner* Locks::HolderBut(std::string_view key, const txn::Id& who,
                                    txn::LockMode mode) const {
+  if (const txn::Owner* const holder = pages_.HolderBut(key, who, mode)) return holder;
   const auto found = keys_.find(key);
   if (found == keys_.end() || COT_TXN_MUTANT(kNoLocks)) return nullptr;
   for (const Place& holder : found->second.holders) {
@@ -98,6 +101,7 @@ txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& en
     bytes += more;
     for (auto& [grant, lock] : locks) *all.add_requests()->mutable_lock() = std::move(lock);
   }
+  pages_.Export(from, kExportBytesMax, all);
   return all;
 }
 
@@ -205,13 +209,22 @@ const Locks::SpanLock* Locks::SpanInTheWay(std::string_view key, const txn::Owne
 }
 
 bool Locks::HasOthersIn(const txn::Span& span, const txn::Id& who) const {
+  return pages_.HasOthersIn(span, who) || !KeysOfOthersIn(span, who, 1).empty();
+}
+
+std::vector<std::string> Locks::KeysOfOthersIn(const txn::Span& span, const txn::Id& who,
+                                               std::size_t most) const {
   const auto is_other = [&](const Place& holder) { return !txn::IsSame(holder.who->id(), who); };
-  return std::any_of(
-      keys_.lower_bound(span.begin()), keys_.lower_bound(span.end()),
-      [&](const auto& key) { return std::ranges::any_of(key.second.holders, is_other); });
+  std::vector<std::string> keys;
+  for (auto key = keys_.lower_bound(span.begin());
+       key != keys_.end() && key->first < span.end() && keys.size() < most; ++key) {
+    if (std::ranges::any_of(key->second.holders, is_other)) keys.push_back(key->first);
+  }
+  return keys;
 }
 
 std::vector<std::string> Locks::Release(const txn::Id& who) {
+  pages_.Release(who);
   for (const SpanLock& held : spans_) {
     // Waiters are woken by the span's first key.
     if (txn::IsSame(held.who.id(), who)) of_[who.number()].insert(held.span.begin());
@@ -235,6 +248,7 @@ void Locks::Clear() {
   keys_.clear();
   of_.clear();
   spans_.clear();
+  pages_.Clear();
 }
 
 }  // namespace coterie::ranges

@@ -13,6 +13,7 @@
 #include "base/finger_map.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/page_locks.h"
 #include "txn/options.h"
 
 namespace coterie::ranges {
@@ -61,6 +62,12 @@ class Locks {
   /// Whether another transaction holds a lock on a key within the span.
   bool HasOthersIn(const txn::Span& span, const txn::Id& who) const;
 
+  /// At most so many of the keys in the span that others hold, apart from those of pages.
+  std::vector<std::string> KeysOfOthersIn(const txn::Span& span, const txn::Id& who,
+                                          std::size_t most) const;
+  PageLocks& pages() { return pages_; }
+  const PageLocks& pages() const { return pages_; }
+
   /// Its locks and its places in lines; answers the keys.
   std::vector<std::string> Release(const txn::Id& who);
   void Clear();
@@ -85,6 +92,7 @@ class Locks {
   FingerMap<Key> keys_;
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
   std::vector<SpanLock> spans_;
+  PageLocks pages_;
   std::shared_ptr<const txn::Owner> last_owner_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "node/kind/ranges.h"
@@ -40,6 +41,17 @@ class LargeTransaction {
   /// span and still commit. False: earlier writers are still there, and it should ask again, unless
   /// it `ignores_writers`. The lock can be lost unnoticed, so isolation must not depend on it.
   virtual runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) = 0;
+
+  /// Whether DeleteSpans may be called: from version 11 on, if it has not written in the spans.
+  virtual bool CanDeleteSpans(const std::vector<txn::Span>& spans) const = 0;
+  /// Deletes the values that the disjoint spans have at its read time, by one log entry for each
+  /// span and shard. Keys that others insert later stay. False: nothing is deleted, since another
+  /// transaction has locked or changed one of the keys. It streams afterwards in both cases.
+  virtual runtime::Task<Result<bool>> DeleteSpans(std::vector<txn::Span> spans) = 0;
+  /// As txn::Transaction has them.
+  virtual void BeginLargeWrite(txn::Isolation isolation) = 0;
+  virtual bool UsePageLock(std::string_view key) = 0;
+
   /// As Flush, of sorted blocks (txn/sorted_block.h) with disjoint spans, which are sent together.
   /// Returns the parts that were not written because their spans are not vacant. Requires:
   /// Ranges::CanIngest, and it has not written those keys. After an error it can only end.

@@ -46,6 +46,7 @@ bool NeedsBarrier(const txn::Request& request) {
 bool NeedsCatchUp(const txn::Request& request) {
   return request.write().read_at() != 0 || request.write().locked_size() > 0 ||
          request.has_unlock() || request.has_lock() || request.has_ingest() ||
+         request.has_delete_span() ||
          std::ranges::any_of(request.write().mutations(), &txn::Mutation::if_absent);
 }
 

@@ -103,6 +103,14 @@ class Held final : public OpenTransaction, public LargeTransaction {
   runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
     return session_->LockSpan(std::move(span), ignores_writers);
   }
+  bool CanDeleteSpans(const std::vector<txn::Span>& spans) const override {
+    return session_->CanDeleteSpans(spans);
+  }
+  runtime::Task<Result<bool>> DeleteSpans(std::vector<txn::Span> spans) override {
+    return session_->DeleteSpans(std::move(spans));
+  }
+  void BeginLargeWrite(txn::Isolation isolation) override { session_->BeginLargeWrite(isolation); }
+  bool UsePageLock(std::string_view key) override { return session_->UsePageLock(key); }
   runtime::Task<Result<std::vector<std::string>>> Ingest(std::vector<std::string> blocks) override {
     return session_->Ingest(std::move(blocks));
   }

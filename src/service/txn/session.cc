@@ -281,6 +281,8 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
     deadline_ += static_cast<std::int64_t>(core_.flushed_keys()) * kCommitFlushedKey;
     core_.UndoFlushed(savepoint);
     COT_CO_TRY(co_await Drive());
+    core_.UndoSpanDeletions(savepoint);
+    COT_CO_TRY(co_await Drive());
   }
   for (bool done = false; !done;) {
     done = core_.UnlockSome(savepoint);

@@ -97,6 +97,14 @@ class Session final : public RangeTransaction {
   bool AllStream() const;
   bool FlushLosesSavepoint() const { return core_.writes().has_savepoint() && !AllNumberWrites(); }
 
+  // bulk_writes.cc: as LargeTransaction has them.
+  bool CanDeleteSpans(const std::vector<txn::Span>& spans) const;
+  runtime::Task<Result<bool>> DeleteSpans(std::vector<txn::Span> spans);
+  void BeginLargeWrite(txn::Isolation isolation) {
+    if (Usable()) core_.BeginLargeWrite(isolation);
+  }
+  bool UsePageLock(std::string_view key) { return core_.UsePageLock(key); }
+
   // ingesting.cc
   runtime::Task<Result<std::vector<std::string>>> Ingest(std::vector<std::string> blocks);
 
