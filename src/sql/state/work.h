@@ -179,6 +179,17 @@ class Work : public runtime::ListNode {
   /// Whether the key is in a storage that this transaction began, and so needs no lock.
   bool IsOwn(const std::string& key) const;
 
+  // work_large.cc: for large UPDATEs and DELETEs.
+
+  /// Whether it may go on at a weaker level: it stands alone, and has only read.
+  bool CanWeaken() const;
+  /// Forgets the last locked page. `isolation` is its own, or a weaker one if CanWeaken.
+  void BeginLargeWrite(txn::Isolation isolation, const CatalogPtr& catalog);
+  /// These three as LargeTransaction has them. The spans are deleted as `snapshot` sees them.
+  bool UsePageLock(std::string_view key);
+  bool CanDeleteSpans(const std::vector<txn::Span>& spans) const;
+  runtime::Task<SqlResult<bool>> DeleteSpans(std::vector<txn::Span> spans, Snapshot* snapshot);
+
   /// Whether it has written the key. Requires: it is at repeatable read, and does not stream.
   bool HasWritten(const std::string& key) const { return wrote_.contains(key); }
 
