@@ -2,6 +2,7 @@
 messages encoded by hand. Each operation ends in one of three ways: an answer, NotApplied, or Unknown."""
 
 import http.client
+import io
 import os
 import socket
 import threading
@@ -159,6 +160,19 @@ class Sql:
             self.close()
             certain = text != "COMMIT" or error.pgcode not in (None, "40003")
             raise (NotApplied if certain else Unknown)(f"{error.pgcode} {error}") from error
+
+    def count(self, text, lines=None):
+        """As `execute`, but how many rows the statement has changed. `lines`: the input of a COPY."""
+        try:
+            cursor = self.cursor()
+            if lines is None:
+                cursor.execute(text)
+            else:
+                cursor.copy_expert(text, io.StringIO(lines))
+            return cursor.rowcount
+        except psycopg2.Error as error:
+            self.close()
+            raise NotApplied(f"{error.pgcode} {error}") from error
 
     def cursor(self):
         if self.connection is None:

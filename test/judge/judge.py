@@ -21,6 +21,7 @@ one trouble after another comes and goes; then the cluster is healed, the last s
   audits        SQL, every isolation level: a trigger's audit row exists exactly when its transaction has committed
   foreign-keys  SQL, every isolation level: children are inserted while their parents are deleted; none is left an orphan
   backups       SQL: a backup taken during transfers between accounts restores, and holds each transfer whole or not at all
+  streams       SQL, every isolation level: after loads and large UPDATEs and DELETEs, a table, its index and a ledger agree
   deletes       crdt and lww, R=W=2: a key that is written at one node and then removed at another is never seen again
   copies        S3: a copy of an object onto itself never undoes an acknowledged PUT or DELETE
   consul-locks  Consul: nobody acquires a lock within the TTL and the lock-delay of its holder's last renewal
@@ -42,6 +43,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 import checkers
 import demo_cluster
+from bulk_workloads import Streams
 from checkers import INFINITY, Op
 from clients import Etcd, NotApplied, Redis, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
@@ -445,10 +447,10 @@ class Expiry(Class):
 CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
            "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
            "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
-           "row-locks": RowLocks, "audits": Audits, "foreign-keys": ForeignKeys, "backups": Backups,
+           "row-locks": RowLocks, "audits": Audits, "foreign-keys": ForeignKeys, "backups": Backups, "streams": Streams,
            "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders}
 NEED_GRPC = {"watches", "leases"}
-NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups"}
+NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups", "streams"}
 
 
 def serves(demo):
