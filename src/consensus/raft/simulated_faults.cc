@@ -21,6 +21,8 @@ void SimulatedGroup::Propose(Node& node) {
 
 void SimulatedGroup::Read(Node& node) {
   const ReadId id(next_read_++);
+  // Any node may be preferred, also one that is down or no member.
+  if (id.value % 3 == 0) node.raft->PreferForReads(nodes_[id.value / 3 % nodes_.size()]->id, now_);
   // Whatever anybody knows to be committed at this moment, the read has to see.
   if (!node.raft->Read(id, now_)) return;
   node.reads[id] = {invariants_.committed(), node.raft->term(), LeaseClock()};
