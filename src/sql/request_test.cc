@@ -354,6 +354,13 @@ TEST_F(LeasedRequests, ALoneInsertIsAConditionalWrite) {
   active_mutant = Mutant::kNone;
 }
 
+// Claim: an INSERT whose commit may have taken effect does not take its own row for a duplicate.
+TEST_F(LeasedRequests, AnInsertWhoseReplyIsLostIsNoDuplicate) {
+  db_.ranges().loses_next_commit_reply = true;
+  EXPECT_EQ(RequestsOfText("INSERT INTO account VALUES (3, 30)", "40003"), "w");
+  EXPECT_EQ(db_.Line("SELECT balance FROM account WHERE id = 3"), "30");
+}
+
 // Claim: ON CONFLICT looks up the keys of its rows together, and none twice.
 TEST_F(LeasedRequests, OnConflictLooksUpEachKeyOnce) {
   const auto upsert = [](std::string_view rows) {

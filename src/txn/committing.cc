@@ -289,6 +289,7 @@ void Transaction::Retract() {
 
 void Transaction::OnRetracted(Job job, const Reply& reply) {
   if (reply.state() == COMMITTED) {
+    existing_key_.clear();  // a repeated write has found its own value
     at_ = commit_at_ = reply.at();
     recorded_ = true;
     return End(Fate::kCommitted);

@@ -258,6 +258,44 @@ TEST_F(ShortTransactions, AConditionFailsBeforeItWaitsForALock) {
   EXPECT_EQ(leaders_.waits, 0);
 }
 
+// Claim: a repeated conditional write may find its own value, after a reader has proved the commit
+// and resolved the intent. The transaction is then committed, and names no existing key.
+TEST_F(ShortTransactions, AConditionThatMeetsItsOwnCommitIsNoDuplicate) {
+  for (const std::size_t lost : {0U, 1U}) {
+    LeaderPair leaders;
+    Transaction& insert = leaders.Begin(Isolation::kSerializable);
+    ASSERT_TRUE(insert.PutIfAbsent("a", "1").has_value());
+    ASSERT_TRUE(insert.PutIfAbsent("x", "1").has_value());
+    insert.Commit(leaders.Tick());
+    for (const Transaction::Call& call : insert.TakeCalls()) {
+      const Reply reply = leaders.Serve(call.shard.value, call.request);
+      call.shard.value == lost ? insert.Lost(call.number, Outcome::kUnknown)
+                               : insert.Step(call.number, reply);
+    }
+    ASSERT_EQ(leaders.Get("a") + leaders.Get("x"), "11");
+    const Transaction::Call repeated = insert.TakeCalls().at(0);
+    const Reply refusal = leaders.Serve(lost, repeated.request);
+    ASSERT_EQ(refusal.result(), Reply::EXISTS);
+    insert.Step(repeated.number, refusal);
+    EXPECT_TRUE(insert.deciding());  // so a timeout here has an unknown outcome
+    leaders.Deliver(insert);
+    EXPECT_EQ(insert.fate(), Fate::kCommitted);
+    EXPECT_EQ(insert.existing_key(), "");
+  }
+}
+
+// Claim: a conditional write that commits in one phase is not repeated if its reply is lost.
+TEST_F(ShortTransactions, ALostConditionalCommitIsUnknown) {
+  Transaction& insert = leaders_.Begin(Isolation::kSerializable);
+  ASSERT_TRUE(insert.PutIfAbsent("a", "1").has_value());
+  insert.Commit(leaders_.Tick());
+  const Transaction::Call call = insert.TakeCalls().at(0);
+  ASSERT_EQ(leaders_.Serve(0, call.request).result(), Reply::DONE);
+  insert.Lost(call.number, Outcome::kUnknown);
+  EXPECT_EQ(insert.fate(), Fate::kUnknown);
+  EXPECT_TRUE(insert.TakeCalls().empty());
+}
+
 using KeyValues = std::map<std::string, std::string>;
 
 /// Runs one transaction of puts, removals and conditional puts, and applies it to `model` too.

@@ -261,6 +261,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
       at_ = ++all_.now_;
       for (auto& [key, own] : writes_) all_.versions_[key][at_] = own.back().value;
+      if (std::exchange(all_.loses_next_commit_reply, false))
+        co_return FailUnknown(ErrorCode::kTimedOut, "the reply is lost");
     }
     Unlock();
     co_return Ok();

@@ -47,6 +47,8 @@ class MemoryRanges final : public node::Ranges {
   Duration next_scan_delay{};
   Duration next_commit_delay{};
   Duration next_single_read_delay{};
+  /// The next commit that writes takes effect, and reports an unknown outcome.
+  bool loses_next_commit_reply = false;
   /// Unconfirmed locks turn out to come from a deposed leader.
   bool deposed = false;
   /// Of one transaction. Less than real ones have, so that portions are tried, too.
