@@ -6,6 +6,8 @@
 
 #include <map>
 
+#include "txn/commit_marker.h"
+
 namespace coterie::cli {
 namespace {
 
@@ -23,9 +25,14 @@ struct FakeRangeReplica {
   std::string fails_at{};
   std::map<std::string, txn::Intent> intents{};
   txn::Reply record{};
+  std::vector<txn::Owner> markers{};
 
   Result<txn::Reply> operator()(const txn::Request& request) const {
     txn::Reply reply = request.has_push() ? record : txn::Reply();
+    for (const txn::Owner& marker : markers) {
+      if (marker.SerializeAsString() == request.push().owner().SerializeAsString())
+        reply.set_state(txn::COMMITTED);
+    }
     txn::ShardMeta& meta = *reply.mutable_absorbed()->mutable_last();
     meta.set_begin(begin);
     meta.set_end(end);
@@ -150,6 +157,21 @@ TEST_F(SurvivingIntentsTest, AStagedRecordNeedsAllItsIntentsInTime) {
   EXPECT_EQ(Values({left_, right_}, txn::PENDING), "old old ");
   right_.intents.clear();
   EXPECT_EQ(Values({left_, right_}, txn::PENDING), "old old ");
+}
+
+// The next writer of "z" has resolved its intent before the record was marked.
+TEST_F(SurvivingIntentsTest, ACommitMarkerStandsForItsIntent) {
+  left_.record.set_state(txn::STAGED);
+  right_.intents.clear();
+  right_.rows["z"] = "newer";
+  txn::Id id;
+  id.set_number(2);
+  right_.markers.push_back(txn::CommitMarkerOf("z", id));
+  id.set_number(1);
+  right_.markers.push_back(txn::CommitMarkerOf("y", id));
+  EXPECT_EQ(Values({left_, right_}, txn::PENDING), "old newer ");
+  right_.markers.push_back(txn::CommitMarkerOf("z", id));
+  EXPECT_EQ(Values({left_, right_}, txn::COMMITTED), "new newer ");
 }
 
 TEST_F(SurvivingIntentsTest, ALaggingReplicaMayStillHaveTheRecord) {
