@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "txn/mutants.h"
 #include "txn/transaction.h"
 
 namespace coterie::txn {
@@ -57,6 +58,7 @@ bool Transaction::UsePageLock(std::string_view key) {
 // A page lock may be lost unnoticed, so the write checks that its key is as it was read.
 std::uint64_t Transaction::SinceOf(std::string_view key) {
   if (Keeps(key)) return 0;
+  if (COT_TXN_MUTANT(kForgiveLostLocks)) pages_.key_at = 0;
   if (pages_.key_at == 0 || key != pages_.key) return statement_at_;
   return std::exchange(pages_.key_at, 0);
 }

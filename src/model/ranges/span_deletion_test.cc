@@ -156,6 +156,15 @@ class DeletingShard {
     return true;
   }
 
+  /// A new leader takes over, with the locks of the old one.
+  void TransferLeadership() {
+    txn::Request lead;
+    lead.mutable_lead();
+    const std::optional<txn::Request> handover = gate_.HandOver(gate_.Close(lead, Now()).command);
+    gate_.Lead(Now());
+    if (handover) gate_.Inherit(*handover);
+  }
+
   kv::testing::MapEngine engine;
   Store store{1000, {}, {}};
   std::vector<txn::Request> commands;  ///< the requests that went into the log
@@ -245,6 +254,70 @@ TEST(SpanDeletion, CostsNothingForEachKey) {
   ASSERT_TRUE(shard.Put("k12345", "new"));
   EXPECT_LE(requests_of_scan(1, /*reverse=*/false), 6U);
   EXPECT_LE(requests_of_scan(1, /*reverse=*/true), 6U);
+}
+
+// Claim: a feed does not pass a pending deletion within its keys, unless that is known to be dead.
+TEST(SpanDeletion, HoldsUpFeedsWhileItIsPending) {
+  DeletingShard shard(ThreeOldKeys());
+  Changes changes(shard.store);
+  const auto blocker_from = [&](const std::string& begin, HybridTime before) {
+    feed::Wanted wanted;
+    wanted.set_begin(begin);
+    wanted.set_before(before.value);
+    Changes::Walk walk;
+    feed::Found blocked;
+    EXPECT_TRUE(changes.LookForIntents(wanted, walk, blocked).value());
+    EXPECT_EQ(blocked.blocked().empty(), !walk.streaming);
+    return walk.streaming;
+  };
+  txn::Transaction deleter = shard.Begin();
+  shard.Read(deleter);
+  const HybridTime earlier = shard.Now();
+  ASSERT_TRUE(shard.Delete(deleter, SpanBetween("a", "m")));
+  EXPECT_FALSE(blocker_from("a", earlier));
+  EXPECT_FALSE(blocker_from("m", shard.Now()));
+  const std::optional<txn::Owner> blocker = blocker_from("c", shard.Now());
+  ASSERT_TRUE(blocker && txn::IsSame(blocker->id(), deleter.id()));
+  changes.PassAborted(*blocker);
+  EXPECT_FALSE(blocker_from("c", shard.Now()));
+}
+
+// Claim: the job that resolves old intents ends a deletion whose coordinator is gone, either way.
+TEST(SpanDeletion, IsResolvedWithoutItsCoordinator) {
+  for (const txn::State state : {txn::COMMITTED, txn::ABORTED}) {
+    DeletingShard shard(ThreeOldKeys());
+    txn::Transaction deleter = shard.Begin();
+    shard.Read(deleter);
+    ASSERT_TRUE(shard.Delete(deleter, SpanBetween("a", "m")));
+    OldIntents old(shard.Now());
+    ASSERT_TRUE(old.Take(old.Count(shard.store).value()));
+    ASSERT_EQ(old.holders().size(), 1U);
+    old.holders().begin()->second.verdict = {.state = state, .at = shard.Now().value};
+    const OldIntents::Page page = old.Resolve(shard.store).value();
+    ASSERT_EQ(page.commands.size(), 1U);
+    txn::Request request;
+    *request.mutable_resolve() = page.commands.front();
+    shard.Ask(request);
+    EXPECT_TRUE(shard.store.span_intents().empty());
+    EXPECT_EQ(shard.Read().size(), state == txn::COMMITTED ? 1U : 3U);
+  }
+}
+
+// Claim: a statement learns that a nested one has deleted its row by range, until that is undone.
+TEST(SpanDeletion, NamesItsStatement) {
+  DeletingShard shard(ThreeOldKeys());
+  txn::Transaction transaction = shard.Begin();
+  shard.Read(transaction);
+  const std::uint64_t outer = transaction.Pin();
+  const std::uint64_t savepoint = transaction.Mark();
+  transaction.SetWriter(7);
+  ASSERT_TRUE(shard.Delete(transaction, SpanBetween("a", "m")));
+  EXPECT_EQ(transaction.KnownWriterOf("d", outer), 7U);
+  EXPECT_NE(transaction.KnownWriterOf("x", outer), 7U);
+  EXPECT_EQ(transaction.KnownWriterOf("d", transaction.Pin()), 0U);
+  transaction.UndoSpanDeletions(savepoint);
+  ASSERT_TRUE(shard.Drive(transaction));
+  EXPECT_NE(transaction.KnownWriterOf("d", outer), 7U);
 }
 
 /// A transaction that deletes spans among its other writes, beside copies of a map.
@@ -353,8 +426,8 @@ TEST(SpanDeletion, IsLikeAMap) {
   EXPECT_GT(deletions, 300U);
 }
 
-// Claim: amounts that move by span deletions keep their sum, at every level, under lost and late
-// messages, crashes, leader changes, splits and merges.
+// Claim: amounts that move by span deletions or under page locks keep their sum, at every level,
+// under lost and late messages, crashes, leader changes, splits and merges.
 TEST(SpanDeletion, KeepsTheSumInSimulation) {
   using txn::testing::SimulatedRanges;
   std::size_t deleted = 0;
@@ -372,9 +445,10 @@ TEST(SpanDeletion, KeepsTheSumInSimulation) {
 TEST(SpanDeletion, MutantsDie) {
   using txn::Mutant;
   using txn::testing::SimulatedRanges;
-  for (const Mutant mutant : {Mutant::kSpanIntentAdmitsWriters, Mutant::kSpanIntentInvisible,
-                              Mutant::kSpanUnclaimed, Mutant::kTombstoneHidesInserts,
-                              Mutant::kSplitLosesSpanIntents, Mutant::kSpanUndoUnordered}) {
+  for (const Mutant mutant :
+       {Mutant::kSpanIntentAdmitsWriters, Mutant::kSpanIntentInvisible, Mutant::kSpanUnclaimed,
+        Mutant::kTombstoneHidesInserts, Mutant::kSplitLosesSpanIntents, Mutant::kSpanUndoUnordered,
+        Mutant::kForgiveLostLocks}) {
     txn::active_mutant = mutant;
     std::string wrong;
     for (std::uint64_t seed = 1; seed <= 1000 && wrong.empty(); ++seed) {
@@ -422,6 +496,20 @@ TEST(PageLock, NamesTheKeysThatItCannotVouchFor) {
     ASSERT_TRUE(shard.Lock(large, "c"));
     EXPECT_EQ(large.TakeLocked()->front().value, "2");
   }
+}
+
+// Claim: a page stays locked when the leader hands over, and is free once its transaction ends.
+TEST(PageLock, IsHandedOver) {
+  DeletingShard shard({{"b", "1"}, {"c", "1"}});
+  txn::Transaction large = shard.Begin();
+  ASSERT_EQ(LockPageOf(shard, large, "a", "z", "cb"), "cb");
+  shard.TransferLeadership();
+  EXPECT_FALSE(shard.Put("b", "waits"));
+  EXPECT_FALSE(shard.Put("c", "waits"));
+  ASSERT_TRUE(large.Remove("b").has_value());
+  ASSERT_TRUE(shard.Commit(large));
+  EXPECT_TRUE(shard.Put("c", "2"));
+  EXPECT_EQ(shard.Read(), (KeysAndValues{{"c", "2"}}));
 }
 
 // Claim: a page is unlocked once a flush has passed it, and a write under a lost lock is checked.

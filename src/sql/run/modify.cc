@@ -253,6 +253,7 @@ class ModifyCursor final : public Cursor {
 
   /// To be called once, when IsLarge. True: all rows are deleted, and counted.
   Task<SqlResult<bool>> BeginLarge() {
+    if (x_.work.assumes()) COT_CO_TRY(co_await x_.work.LookUpCatalog());
     TakeSessionLevel();
     changes_rows_alone_ = ChangesRowsAlone();
     const auto* const scan = dynamic_cast<const TableScan*>(lock_->inner.get());

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "coterie/pushdown.pb.h"
 #include "txn/testing/simulated_ranges.h"
 
 namespace coterie::txn::testing {
@@ -38,6 +39,27 @@ void ThenIfOpen(Client& running, std::function<void()> step) {
   running.next = [&running, step = std::move(step)] {
     if (running.transaction.fate() == Fate::kOpen) step();
   };
+}
+
+/// Writes a key that it has read at `read_at` as a large UPDATE does: after its statement has taken
+/// a new time, so that only the page's time is checked. `end` commits.
+template <class Client>
+void SetUnderPageLock(Client& running, const Span& key, std::int64_t amount,
+                      clock::HybridTime read_at, std::function<void()> end) {
+  pushdown::Program program;
+  program.set_keys(true);
+  running.transaction.Read(
+      {.begin = key.begin(),
+       .end = key.end(),
+       .program = std::make_shared<const std::string>(program.SerializeAsString()),
+       .lock = LockMode::kExclusive});
+  ThenIfOpen(running,
+             [&transaction = running.transaction, key, amount, read_at, end = std::move(end)] {
+               if (transaction.at() == read_at && transaction.UsePageLock(key.begin()))
+                 transaction.BeginStatement();
+               SetAmount(transaction, key.begin(), amount);
+               end();
+             });
 }
 
 }  // namespace
@@ -111,8 +133,13 @@ void SimulatedRanges::MoveAmounts(Running& running, const TransferPtr& transfer)
     too_long_ = CheckSum(transfer->found);
   if (transfer->kind == Kind::kBetweenKeys) {
     const std::int64_t amount = random_.Between(1, 1'000'000);
-    SetAmount(transaction, transfer->source.begin(), SumOfAmounts(transfer->found) - amount);
+    const std::int64_t left = SumOfAmounts(transfer->found) - amount;
     SetAmount(transaction, transfer->target, transfer->target_amount + amount);
+    if (is_of_one_time && options_.isolation == Isolation::kReadCommitted) {
+      return SetUnderPageLock(running, transfer->source, left, transfer->read_at,
+                              [this, &running] { running.transaction.Commit(Tick(running.node)); });
+    }
+    SetAmount(transaction, transfer->source.begin(), left);
   }
   transaction.Commit(Tick(running.node));
 }
