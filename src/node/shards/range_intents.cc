@@ -10,6 +10,7 @@
 
 #include "base/knob.h"
 #include "model/ranges/layout.h"
+#include "node/host/disk_watch.h"
 #include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -43,7 +44,9 @@ void RangeGroup::StartConversion() {
 runtime::Task<Result<runtime::JobStep>> RangeGroup::ConvertStep() {
   using runtime::JobStep;
   const std::uint64_t backlog = store_.unconverted().records;
-  if (backlog > 0 && storage::StallOf(world_) != storage::WriteStall::kNone)
+  // A conversion copies the run, and a full disk keeps its reserve for the log and for deletions.
+  if (backlog > 0 &&
+      (storage::StallOf(world_) != storage::WriteStall::kNone || !CheckDiskSpace(world_)))
     co_return JobStep::IdleFor(kConversionInterval, {.backlog = backlog});
   const auto done = co_await storage::ReadWithoutBlocking(
       [this] { return store_.ConvertSome(kConvertedRecords.value()); });
