@@ -9,6 +9,7 @@
 #include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/removals.h"
+#include "model/ranges/runs.h"
 #include "model/ranges/store.h"
 #include "sql/types/row_scan.h"
 #include "txn/mutants.h"
@@ -417,7 +418,9 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   const bool reverse = read.reverse();
   const std::size_t own_max = read.limit() == 0 ? kItemsMax.value() : read.limit();
   const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max, read.own_before()};
-  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), reader));
+  COT_ASSIGN(const txn::Span reach,
+             LimitUndoneRecords(*stored_, meta_, read.span(), reverse, kPageRecordsMax.value()));
+  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, reach, reader));
   if (way.lost) return Unreadable();
   if (!way.blocked.keys().empty()) return way.blocked;
   Removals removals(lookups_, read, HybridTime(upto));
@@ -471,7 +474,9 @@ Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
     return reply;
   }
   const Reader reader{refresh.id(), refresh.passed(), refresh.upto()};
-  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, refresh.span(), reader));
+  COT_ASSIGN(const txn::Span reach,
+             LimitUndoneRecords(*stored_, meta_, refresh.span(), /*reverse=*/false, kRecordsMax));
+  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, reach, reader));
   if (!way.blocked.keys().empty()) return way.blocked;
   if (tombstones().Any(refresh.span(), HybridTime(refresh.after()), HybridTime(refresh.upto()))) {
     reply.set_result(Reply::CHANGED);

@@ -158,6 +158,25 @@ Status DropRunRecordsFrom(const storage::Engine& stored, std::string_view key,
   return at->status();
 }
 
+Result<txn::Span> LimitUndoneRecords(const storage::Engine& stored, const txn::ShardMeta& meta,
+                                     txn::Span span, bool reverse, std::size_t records_max) {
+  for (const txn::Run& run : meta.runs()) {
+    if (!IsCommitted(run) || !run.has_undone()) continue;
+    const std::string begin = std::max(span.begin(), run.keys().begin());
+    const std::string end(txn::FirstEnd(span.end(), run.keys().end()));
+    if (begin >= end) continue;
+    const auto at =
+        stored.Iterate(layout::RunKey(run.number(), begin), layout::RunKey(run.number(), end));
+    reverse ? at->SeekToLast() : at->SeekToFirst();
+    for (std::size_t n = 0; n < records_max && at->Valid(); ++n) reverse ? at->Prev() : at->Next();
+    COT_TRY(at->status());
+    if (!at->Valid()) continue;
+    const std::string key(at->key().substr(layout::kRunPrefixBytes));
+    reverse ? span.set_begin(key + '\0') : span.set_end(key);
+  }
+  return span;
+}
+
 std::string ConversionProgress(const txn::ShardMeta& meta) {
   std::string progress;
   for (const txn::Run& run : meta.runs()) {

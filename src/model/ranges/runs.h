@@ -45,6 +45,11 @@ Status ClipRuns(const storage::Engine& stored, txn::ShardMeta& meta, storage::Ba
 Status DropRunRecordsFrom(const storage::Engine& stored, std::string_view key,
                           storage::Batch& batch);
 
+/// The first part of `span`, or its last if `reverse`, with at most `records_max` records of each
+/// committed run that has undone ones. RunView hides those, so a scan cannot count them.
+Result<txn::Span> LimitUndoneRecords(const storage::Engine& stored, const txn::ShardMeta& meta,
+                                     txn::Span span, bool reverse, std::size_t records_max);
+
 /// Two replicas at one log position have the same result exactly if they have converted the same.
 std::string ConversionProgress(const txn::ShardMeta& meta);
 

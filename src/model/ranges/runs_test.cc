@@ -221,6 +221,44 @@ TEST(Runs, AreLikeIntentsThatAreResolvedByKey) {
   }
 }
 
+TEST(Runs, APageStepsOverABoundedNumberOfUndoneRecords) {
+  constexpr std::size_t kKeys = 16'000;
+  RunShard shard;
+  txn::Request flush;
+  txn::Request undo;
+  txn::Write& write = *flush.mutable_write();
+  write.set_at(kRunEpoch);
+  write.set_sequence(1);
+  write.mutable_owner()->set_streams(true);
+  write.mutable_owner()->set_in_runs(true);
+  undo.mutable_resolve()->set_undo_from(1);
+  undo.mutable_resolve()->set_sequence(2);
+  for (std::size_t n = 0; n < kKeys; ++n) {
+    txn::Mutation& mutation = *write.add_mutations();
+    mutation.set_key(fmt::format("{:05}", n));
+    mutation.set_number(1);
+    if (n % 15'000 != 0) undo.mutable_resolve()->add_keys(mutation.key());
+  }
+  txn::Request commit;
+  commit.mutable_resolve()->set_committed(true);
+  commit.mutable_resolve()->set_at(kRunEpoch + 1);
+  for (const txn::Request& request : {flush, undo, commit})
+    ASSERT_EQ(shard.Apply(request, kRunEpoch).result(), txn::Reply::DONE);
+  txn::Read read;
+  read.mutable_span()->set_begin("0");
+  read.mutable_span()->set_end("2");
+  read.set_at(kRunEpoch + 1);
+  read.set_seen(read.at());
+  for (const bool reverse : {false, true}) {
+    read.set_reverse(reverse);
+    ASSERT_TRUE(shard.store.Read(read));  // it finds that there is no intent
+    shard.engine.map.steps = 0;
+    ASSERT_TRUE(shard.store.Read(read));
+    EXPECT_LT(shard.engine.map.steps, 11'000U);
+    EXPECT_EQ(shard.ReadAll(read), reverse ? "15000= 00000= 0" : "00000= 15000= 0");
+  }
+}
+
 /// A coordinator and two shards, with rows in one and their index entries in the other.
 class RunCost : public ::testing::Test {
  protected:
@@ -250,14 +288,15 @@ class RunCost : public ::testing::Test {
     id.set_number(++now_);
     txn::Options options;
     options.coordinator = 1;
-    options.span_commits = true;
+    options.span_commits = in_runs_;
     txn::Transaction transaction(id, txn::Routes{{{"", ShardId(0)}, {"m", ShardId(1)}}}, options);
     for (std::size_t n = 0; n < kRows; n += step) {
       for (const std::string& key : {fmt::format("a{:06}", n), fmt::format("x{:06}", n)})
         ASSERT_TRUE(removes ? transaction.Remove(key) : transaction.Put(key, "value"));
     }
+    if (!commits || !in_runs_) transaction.Flush({}, HybridTime(++now_), /*numbered=*/true);
+    Drive(transaction);
     if (commits) transaction.Commit(HybridTime(++now_));
-    if (!commits) transaction.Flush({}, HybridTime(++now_), /*numbered=*/true);
     Drive(transaction);
     commits ? transaction.Settle() : transaction.Abandon();
     Drive(transaction);
@@ -280,6 +319,7 @@ class RunCost : public ::testing::Test {
 
   std::array<RunShard, 2> shards_{RunShard("", "m"), RunShard("m", "")};
   std::uint64_t now_ = kRunEpoch;
+  bool in_runs_ = true;  // false: as before version 11
   std::size_t write_entries_ = 0;
   std::size_t other_entries_ = 0;
 };
@@ -295,22 +335,35 @@ TEST_F(RunCost, ACommitTakesOneEntryForEachShard) {
 TEST_F(RunCost, AnAbortTakesOneEntryForEachShard) {
   Change(1, /*removes=*/false, /*commits=*/false);
   EXPECT_EQ(other_entries_, 2U + 1U);  // and the record is aborted
-  EXPECT_LT(WritesPerRow(kRows), 2.1);
+  EXPECT_NEAR(WritesPerRow(kRows), 2, 0.1);
   EXPECT_EQ(Records(), 2U);  // the positions of the logs
 }
 
 TEST_F(RunCost, EngineWritesOfARowWithOneIndexEntry) {
   Change(1, /*removes=*/false);
-  EXPECT_LT(WritesPerRow(kRows), 4.1);
+  EXPECT_NEAR(WritesPerRow(kRows), 4, 0.1);
   Change(1, /*removes=*/false);
-  EXPECT_LT(WritesPerRow(kRows), 6.1);
+  EXPECT_NEAR(WritesPerRow(kRows), 6, 0.1);
   Change(2, /*removes=*/true);
-  EXPECT_LT(WritesPerRow(kRows / 2), 8.1);
+  EXPECT_NEAR(WritesPerRow(kRows / 2), 8, 0.1);
   EXPECT_EQ(Records(), kRows + 2);
   Change(1, /*removes=*/true);
-  EXPECT_LT(WritesPerRow(kRows), 4.1);
+  EXPECT_NEAR(WritesPerRow(kRows), 4, 0.1);
   EXPECT_EQ(Records(), 2U);
   EXPECT_EQ(shards_[0].store.bytes(), 0U);
+}
+
+TEST_F(RunCost, IntentsThatAreResolvedByKeyCostMore) {
+  in_runs_ = false;
+  Change(1, /*removes=*/false);
+  EXPECT_GE(other_entries_, 2 * kRows / 1000);
+  EXPECT_NEAR(WritesPerRow(kRows), 6, 0.1);
+  Change(1, /*removes=*/false);
+  EXPECT_NEAR(WritesPerRow(kRows), 12, 0.1);
+  Change(2, /*removes=*/true);
+  EXPECT_NEAR(WritesPerRow(kRows / 2), 14, 0.1);
+  Change(1, /*removes=*/false, /*commits=*/false);
+  EXPECT_NEAR(WritesPerRow(kRows), 4, 0.1);
 }
 
 TEST_F(RunCost, AScanStepsAsOftenBeforeTheConversionAsAfterIt) {
