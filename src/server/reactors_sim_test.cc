@@ -13,6 +13,8 @@
 
 #include "base/random.h"
 #include "node/host/shard_locator.h"
+#include "node/shards/raft_groups.h"
+#include "node/shards/range_group.h"
 #include "runtime/scope.h"
 #include "server/testing/cluster.h"
 
@@ -46,6 +48,28 @@ Task<std::optional<std::int64_t>> AskInteger(World* world, std::uint64_t node, s
   std::int64_t number = 0;
   std::from_chars(replies.data() + kBefore.size(), replies.data() + replies.size(), number);
   co_return number;
+}
+
+/// A command with each of `count` keys of the first range, followed by `value` unless that is
+/// empty.
+std::string CommandOnManyKeys(std::string_view name, std::size_t count, std::string_view value) {
+  std::string command =
+      fmt::format("*{}\r\n${}\r\n{}", 1 + (count * (value.empty() ? 1 : 2)), name.size(), name);
+  for (std::size_t n = 0; n < count; ++n) {
+    command += fmt::format("\r\n$7\r\n{}{:06}", KeyOfRange(0), n);
+    if (!value.empty()) command += fmt::format("\r\n${}\r\n{}", value.size(), value);
+  }
+  return command;
+}
+
+Task<void> ExpectInteger(World* world, std::string command, std::int64_t expected) {
+  const auto value = co_await AskInteger(world, 1, 7, std::move(command));
+  EXPECT_EQ(value, expected);
+}
+
+Task<void> ExpectMove(Server* server, ShardId shard, std::size_t reactor) {
+  const Status moved = co_await server->MoveReplica(shard, reactor);
+  EXPECT_TRUE(moved) << Describe(moved.error());
 }
 
 Task<void> CreateRanges(node::Control* control, World* world) {
@@ -236,6 +260,32 @@ TEST_F(ReactorsTest, PowerLossDuringAMoveLosesNothing) {
     }
   }
   EXPECT_GT(moves_, kSeeds);
+}
+
+TEST_F(ReactorsTest, ACommittedRunMovesBeforeItIsConverted) {
+  constexpr std::size_t kKeys = 10'000;  // so many are streamed
+  Begin(1, {2});
+  const ShardId shard = Range(0);
+  const node::ShardLocator& locator = First().node().locator();
+  const std::size_t from = locator.ReactorOf(shard);
+  const auto unconverted = [&](std::size_t reactor) -> std::uint64_t {
+    const auto* const group =
+        dynamic_cast<node::RangeGroup*>(locator.reactor(reactor).groups->range(shard));
+    return group == nullptr ? 0 : group->store().unconverted().records;
+  };
+  cluster_->Ask([](World& world) {
+    return ExpectInteger(&world, CommandOnManyKeys("MSETNX", kKeys, "v"), 1);
+  });
+  ASSERT_TRUE(cluster_->sim().RunUntil([&] { return unconverted(from) > 0; }, 30s));
+  locator.reactor(0).lane->scope().Spawn(ExpectMove(&First(), shard, 1 - from));
+  ASSERT_TRUE(cluster_->sim().RunUntil([&] { return unconverted(1 - from) > 0; }, 30s));
+  ASSERT_TRUE(cluster_->sim().RunUntil([&] { return unconverted(1 - from) == 0; }, 30s));
+  const auto count = [](World& world) {
+    return ExpectInteger(&world, CommandOnManyKeys("EXISTS", kKeys, ""), kKeys);
+  };
+  cluster_->Ask(count);
+  RestartFirst(2);
+  cluster_->Ask(count);
 }
 
 TEST_F(ReactorsTest, BusyShardsSpreadToReactorsThatARestartHasAdded) {
