@@ -7,6 +7,7 @@
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/first_duplicate.h"
 #include "sql/run/locking.h"
 #include "sql/state/database.h"
 #include "sql/state/session_state.h"
@@ -71,11 +72,16 @@ Task<StorageLoader::Duplicate> StorageLoader::Write(RunMerger* entries, bool ing
   txn::BlockBuilder block;
   bool overlaps = true;
   std::string last;
+  std::uint32_t position = 0;  // of `last`
   COT_CO_TRY(co_await entries->Resume());
   while (entries->valid()) {
     const std::string_view key = entries->key();
-    const std::string_view value = entries->value();
-    if (key == last) co_return std::string(value);
+    std::string_view value = entries->value();
+    if (target_.unique) {
+      if (key == last) co_return co_await FindFirstDuplicate(entries, std::move(last), position);
+      position = LoadPositionOf(value);
+      value = WithoutLoadPosition(value);
+    }
     last = key;
     const bool leaves_overlap = overlaps && key > written_upto_;
     if (leaves_overlap || block.size() + key.size() + value.size() > block_bytes ||
@@ -154,7 +160,11 @@ Task<StorageLoader::Duplicate> StorageLoader::WriteKeys(std::string block, bool 
     }
     if (checks) {
       COT_CO_ASSIGN(const std::optional<std::size_t> taken, co_await Claim(keys));
-      if (taken) co_return std::string(values[*taken]);
+      if (taken) {
+        std::string duplicate(values[*taken]);
+        AppendLoadPosition(0, duplicate);
+        co_return duplicate;
+      }
     }
     for (std::size_t i = 0; i < keys.size(); ++i) {
       COT_CO_TRY(x_.work.Put(std::move(keys[i]), std::string(values[i])));

@@ -9,6 +9,7 @@
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/first_duplicate.h"
 #include "sql/run/inverted_writer.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
@@ -94,7 +95,7 @@ TableLoader::TableLoader(const TableRules& rules, Execution& execution, Fills fi
       sorter_(execution, 1 + rules.entries.size()),
       splits_(execution) {
   const bool has_primary = table_.primary() != nullptr;
-  const bool is_new = AreUntouched(rules, x_.work, fills);
+  const bool is_new = x_.work.IsUntouched(table_.stored.storage());
   storages_.emplace_back(x_, splits_,
                          StorageLoader::Target{.storage = table_.stored.storage(),
                                                .is_new = is_new,
@@ -104,7 +105,7 @@ TableLoader::TableLoader(const TableRules& rules, Execution& execution, Fills fi
     const bool inverted = IsInverted(*rule.index);
     // An earlier row with the same key may have had the same entries (TableWriter::TakeAll).
     const StorageLoader::Target target{.storage = rule.index->storage(),
-                                       .is_new = is_new,
+                                       .is_new = x_.work.IsUntouched(rule.index->storage()),
                                        .unique = rule.index->unique(),
                                        .locked = !inverted && (has_primary || rule.index->unique()),
                                        .follows_rows = inverted && has_primary};
@@ -140,6 +141,7 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
       if (table_.primary() == nullptr) key += x_.session.NewRowKey();
       encoded.clear();
       AppendValues(table_.types, std::span(row).first(table_.types.size()), encoded);
+      if (table_.primary() != nullptr) AppendLoadPosition(keys_ + 1, encoded);
       COT_CO_TRY(AddEntry(kRowStream, key, encoded));
     }
     const std::string_view row_key = std::string_view(key).substr(table_.prefix.size());
@@ -159,6 +161,7 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
         COT_CO_TRY(co_await x_.Compute(&rule.parts, frame, &values));
       EntryEncoder& encoder = encoders_[n];
       encoder.Encode(row, row_key, values);
+      if (rule.index->unique()) AppendLoadPosition(keys_ + 1, encoder.value);
       COT_CO_TRY(AddEntry(n + 1, encoder.key, encoder.value));
     }
     if (sorter_.is_unsettled()) COT_CO_TRY(co_await Settle());
@@ -238,24 +241,33 @@ Task<SqlStatus> TableLoader::Finish() {
 }
 
 Task<SqlStatus> TableLoader::RefuseDuplicate(std::size_t stream, std::string value) {
+  // An earlier row may violate a later index, and programs act on the constraint's name.
+  for (std::size_t other = stream + 1; other < storages_.size(); ++other) {
+    if (!storages_[other].target().unique || LoadPositionOf(value) == 0) continue;
+    COT_CO_ASSIGN(std::vector<SortedRun> runs, co_await sorter_.TakeRuns(other));
+    RunMerger entries(x_, sorter_.file(), std::move(runs));
+    COT_CO_ASSIGN(std::optional<std::string> found, co_await FindFirstDuplicate(&entries, {}, 0));
+    if (!found || LoadPositionOf(*found) >= LoadPositionOf(value)) continue;
+    stream = other;
+    value = std::move(*found);
+  }
   const catalog::Index* const index =
       stream == kRowStream ? table_.primary() : rules_.entries[stream - 1].index;
-  std::optional<std::string> stored;
-  if (stream == kRowStream) {
-    stored = std::move(value);
-  } else {
-    COT_CO_ASSIGN(const IndexEntry entry, DecodeEntry(value));
+  std::optional<std::string> stored(WithoutLoadPosition(value));
+  if (stream != kRowStream) {
+    COT_CO_ASSIGN(const IndexEntry entry, DecodeEntry(WithoutLoadPosition(value)));
     COT_CO_ASSIGN(stored, co_await x_.work.Get(table_.prefix + std::string(entry.row_key)));
   }
   if (stored && IsLargeRow(*stored)) {
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*stored));
     if (!exists) stored.reset();
   }
-  if (!stored || index == nullptr)
-    co_return Refuse("40001", "could not serialize access due to concurrent update");
   Row row(table_.types.size());
-  COT_CO_TRY(ReadRow(table_, *stored, row));
-  co_return std::unexpected(DuplicateKey(x_.session, table_, *index, row));
+  if (stored) COT_CO_TRY(ReadRow(table_, *stored, row));
+  SqlError error = DuplicateKey(x_.session, table_, *index, row);
+  // A repeated primary key has kept the row from being written.
+  if (!stored) error.detail.clear();
+  co_return std::unexpected(std::move(error));
 }
 
 // -- TableWriter's part ------------------------------------------------------------------
