@@ -19,6 +19,7 @@
 #include "keyspace/traits.h"
 #include "resilience/backoff.h"
 #include "runtime/real/real_world.h"
+#include "storage/backup_block_encoder.h"
 
 namespace coterie::cli {
 
@@ -267,6 +268,65 @@ bool IsInternal(const storage::BackupRecord& record) {
   return record.kind == storage::BackupKind::kItem && record.passing;
 }
 
+/// Sleeps until so many bytes since `began` are within the rate; 0: there is no limit.
+void KeepRate(std::uint64_t bytes_per_second, Instant began, std::uint64_t bytes) {
+  if (bytes_per_second == 0) return;
+  const auto due = std::chrono::milliseconds(bytes * 1000 / bytes_per_second);
+  const Duration early = began + due - MonotonicNow();
+  if (early > Duration::zero()) SleepFor(early);
+}
+
+/// Sends several blocks of a range keyspace as one, which is large enough to become a table file.
+class BlockJoiner {
+ public:
+  /// `sender` outlives it.
+  BlockJoiner(BackupCopy copy, const Json& declared, const std::string& name, BlockSender& sender,
+              std::string query)
+      : no_retries_(std::move(copy)),
+        once_(no_retries_, declared, name),
+        sender_(sender),
+        query_(std::move(query)) {
+    no_retries_.retry_for = Duration::zero();
+  }
+
+  Status Add(std::string_view records) {
+    if (records_.size() + records.size() > kJoinedBytesMax) COT_TRY(Flush());
+    records_ += records;
+    sizes_.push_back(records.size());
+    return Ok();
+  }
+
+  // A node that has to write the records one by one may be too slow for so many in one request.
+  Status Flush() {
+    const std::string records = std::exchange(records_, {});
+    const std::vector<std::size_t> sizes = std::exchange(sizes_, {});
+    if (sizes.size() > 1 && failures_ < kFailuresMax) {
+      const bool sent =
+          once_.Send(query_, storage::EncodeBackupBlock({.records = records})).has_value();
+      failures_ = sent ? 0 : failures_ + 1;
+      if (sent) return Ok();
+    }
+    std::string_view rest = records;
+    for (const std::size_t size : sizes) {
+      COT_TRY(sender_.Send(query_, storage::EncodeBackupBlock({.records = rest.substr(0, size)})));
+      rest.remove_prefix(size);
+    }
+    return Ok();
+  }
+
+ private:
+  static constexpr std::size_t kJoinedBytesMax = 2U << 20;
+  static constexpr int kFailuresMax = 3;  // in a row
+
+  BackupCopy no_retries_;
+  BlockSender once_;
+  BlockSender& sender_;
+  const std::string query_;
+  std::string records_;
+  std::vector<std::size_t> sizes_;  // of the blocks in `records_`
+  int failures_ = 0;
+};
+
 }  // namespace
 
 BlockSender::BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name)
@@ -308,12 +368,7 @@ Status BlockSender::SendUsersRecords(const std::string& query, const storage::Ba
   return Ok();
 }
 
-void BlockSender::Throttle() const {
-  if (copy_.bytes_per_second == 0) return;
-  const auto due = std::chrono::milliseconds(sent_ * 1000 / copy_.bytes_per_second);
-  const Duration early = began_ + due - MonotonicNow();
-  if (early > Duration::zero()) SleepFor(early);
-}
+void BlockSender::Throttle() const { KeepRate(copy_.bytes_per_second, began_, sent_); }
 
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, OpenBackup* to,
                                  std::int64_t revision, bool* unreadable) {
@@ -396,9 +451,14 @@ Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace
   BlockSender sender(copy, from.declared, name);
   BackedUpKeyspace done{.name = name, .parts = {}};
   bool compared = false;
+  const Instant began = MonotonicNow();
+  const bool joins = from.declared["partition"].Text() == "range";
   for (const BackupPart& part : from.parts) {
     BackupReader reader(backup, part.file);
     done.parts.push_back({.file = part.file, .moment = part.moment});
+    std::string query = fmt::format("backup={}&revision={}", backup.manifest.id, part.revision);
+    if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
+    BlockJoiner joiner(copy, from.declared, name, sender, query);
     bool last = false;
     for (std::uint64_t number = 0; !last; ++number) {
       COT_ASSIGN(const StoredBlock stored, reader.Next());
@@ -410,24 +470,24 @@ Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace
       }
       const storage::BackupBlock& block = *read;
       last = block.last;
-      std::string query = fmt::format("backup={}&revision={}", backup.manifest.id, part.revision);
-      if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
       bool has_internal = false;
       std::string_view records = block.records;
       while (const auto record = storage::NextRecord(records)) {
         done.parts.back().digest.Add(*record);
         has_internal = has_internal || IsInternal(*record);
       }
+      const bool waits = joins && !has_internal && !last;
+      COT_TRY(waits ? joiner.Add(block.records) : joiner.Flush());
       if (!compared && has_internal && done.digest().records == from.digest().records) {
         COT_TRY(sender.SendUsersRecords(query, block));
         COT_TRY(compare());
         compared = true;
       }
       if (block.last && &part == &from.parts.back()) query += "&last=1";
-      COT_TRY(sender.Send(query, bytes));
+      if (!waits) COT_TRY(sender.Send(query, bytes));
       done.parts.back().bytes += bytes.size();
       if (copy.progress) copy.progress(done);
-      sender.Throttle();
+      KeepRate(copy.bytes_per_second, began, done.bytes());
     }
   }
   return compared ? Ok() : compare();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "storage/backup_block_encoder.h"
 
 namespace coterie::storage {
 namespace {
@@ -68,21 +69,29 @@ std::string BackupBlockWriter::Finish(std::uint64_t number, bool ended) {
     part = std::move(whole_.front());
     whole_.pop_front();
   }
-  std::string block(kMagic);
-  block.reserve(kBackupHeadBytes + part.records.size() + part.first_key.size() +
-                part.last_key.size() + 32);
-  block.resize(kBackupHeadBytes);
-  block.push_back(kVersion);
-  block.push_back(ended && empty() ? kLast : 0);
-  PutVarint(block, number);
-  PutLengthPrefixed(block, part.first_key);
-  PutLengthPrefixed(block, part.last_key);
-  block += part.records;
-  const std::string_view body = std::string_view(block).substr(kBackupHeadBytes);
+  return EncodeBackupBlock({.number = number,
+                            .last = ended && empty(),
+                            .first_key = part.first_key,
+                            .last_key = part.last_key,
+                            .records = part.records});
+}
+
+std::string EncodeBackupBlock(const BackupBlock& block) {
+  std::string bytes(kMagic);
+  bytes.reserve(kBackupHeadBytes + block.records.size() + block.first_key.size() +
+                block.last_key.size() + 32);
+  bytes.resize(kBackupHeadBytes);
+  bytes.push_back(kVersion);
+  bytes.push_back(block.last ? kLast : 0);
+  PutVarint(bytes, block.number);
+  PutLengthPrefixed(bytes, block.first_key);
+  PutLengthPrefixed(bytes, block.last_key);
+  bytes += block.records;
+  const std::string_view body = std::string_view(bytes).substr(kBackupHeadBytes);
   const std::uint32_t checksum = Crc32c(body);
-  StoreFixed32(block.data() + kMagic.size(), static_cast<std::uint32_t>(body.size()));
-  StoreFixed32(block.data() + kMagic.size() + 4, checksum);
-  return block;
+  StoreFixed32(bytes.data() + kMagic.size(), static_cast<std::uint32_t>(body.size()));
+  StoreFixed32(bytes.data() + kMagic.size() + 4, checksum);
+  return bytes;
 }
 
 std::optional<std::size_t> BackupBlockLength(std::string_view head) {

@@ -3,14 +3,17 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "base/coding.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "clock/wall_interval.h"
+#include "node/control/borders.h"
 #include "node/settings/range_settings.h"
 #include "service/backup/cut.h"
 #include "service/backup/mutants.h"
@@ -27,6 +30,7 @@ namespace {
 
 constexpr Duration kReadPatience = 10s;
 constexpr Duration kCheckingMax = 5s;
+constexpr Duration kSplitAheadPatience = 3s;
 constexpr std::size_t kShardsAtOnce = 1000;
 /// What is read is kept for some minutes, and again for some more while there is anybody who reads.
 constexpr std::uint64_t kHeldMs = 10 * 60 * 1000;
@@ -189,24 +193,71 @@ Task<Status> PutAll(RangeTransaction* transaction, const std::vector<Item>* item
   co_return Ok();
 }
 
-/// The records as a sorted block; "": they are few, large or not in order. The cluster's own keys
-/// are in use while a keyspace is restored, so they are left out too.
-std::string SortedBlockOf(std::string_view records) {
+/// Takes the first records off `records` as a sorted block, as far as they are in order; "": they
+/// are too few. The cluster's own keys are in use while a keyspace is restored, so it ends at them.
+std::string TakeSortedBlock(std::string_view& records) {
   static constexpr Knob kIngestedBytesMin("restore.ingested_bytes", 32U << 10, 64);
-  if (records.size() < kIngestedBytesMin.value() || records.size() > txn::kLargePairBytesMax) {
-    return {};
-  }
   txn::BlockBuilder block;
-  for (std::string last(kUsers); !records.empty();) {
-    const auto record = storage::NextRecord(records);
-    if (!record || record->kind != BackupKind::kItem) return {};
+  std::string_view rest = records;
+  for (std::string_view last = kUsers, behind = rest; !rest.empty(); rest = behind) {
+    const auto record = storage::NextRecord(behind);
+    if (!record || record->kind != BackupKind::kItem) break;
     std::string_view value = record->bytes;
     const auto key = GetLengthPrefixed(value);
-    if (!key || *key <= last) return {};
+    if (!key || *key <= last || records.size() - behind.size() > txn::kLargePairBytesMax) break;
     block.Add(*key, value);
     last = *key;
   }
-  return block.size() <= txn::kBlockBytesMax ? block.Take() : std::string();
+  if (block.expanded_bytes() < kIngestedBytesMin.value() || block.size() > txn::kBlockBytesMax) {
+    return {};
+  }
+  records = rest;
+  return block.Take();
+}
+
+/// Begins a new shard at `key` if the block that starts there would nearly fill the old one. Keys
+/// ascend, so that split has nothing to copy. After an error the shard splits later, by its size.
+Task<Status> SplitAheadOfBlock(const Place* place, std::string key, std::uint64_t bytes,
+                               Instant deadline) {
+  Ranges& ranges = *place->directory.ranges();
+  deadline = std::min(deadline, place->world.Now() + kSplitAheadPatience);
+  COT_CO_ASSIGN(const Ranges::Heat heat, co_await ranges.HeatOf(place->keyspace, deadline));
+  const placement::ClusterMapPtr map = place->directory.map();
+  const placement::Keyspace* const keyspace = map->Find(place->keyspace);
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place->keyspace);
+  const placement::Shard& shard = keyspace->ShardOf(key);
+  const auto load = heat.loads.find(shard.id);
+  const std::uint64_t limit = SplitBytesInCluster(heat.limits.split_bytes, map->nodes.size());
+  if (limit == 0 || load == heat.loads.end() || shard.begin == key) co_return Ok();
+  const std::uint64_t held = load->second.bytes();
+  if (held < limit / 4 || held + bytes <= limit / 4 * 3) co_return Ok();
+  co_return co_await ranges.SplitBeforeLoad(place->keyspace, std::move(key), deadline);
+}
+
+/// False: some of its keys have been there before.
+Task<Result<bool>> IngestBlock(const Place* place, std::string block, Instant deadline) {
+  txn::BlockReader first(block);
+  first.Next();
+  std::ignore = co_await SplitAheadOfBlock(place, std::string(first.key()), block.size(), deadline);
+  std::vector<std::string> blocks;
+  blocks.push_back(std::move(block));
+  COT_CO_ASSIGN(
+      const std::vector<std::string> refused,
+      co_await place->directory.ranges()->Ingest(place->keyspace, std::move(blocks), deadline));
+  co_return refused.empty();
+}
+
+/// Takes some records off `records`, and writes them in one transaction.
+Task<Status> PutSome(const Place* place, std::string_view* records, Instant deadline) {
+  std::vector<Item> items;
+  for (const storage::BackupRecord& record : TakeSome(*records)) {
+    auto item = Decode(record);
+    if (!item) co_return Fail(ErrorCode::kMalformed, "a record of another model");
+    items.push_back(std::move(*item));
+  }
+  const auto put = [&items](RangeTransaction& transaction) { return PutAll(&transaction, &items); };
+  COT_CO_TRY(co_await place->directory.ranges()->Run(place->keyspace, put, deadline));
+  co_return Ok();
 }
 
 }  // namespace
@@ -232,24 +283,15 @@ Task<Status> RestoreRanges(const Place* place, const Returned* returned, Instant
   Ranges* const ranges = place->directory.ranges();
   if (ranges == nullptr) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
   std::string_view rest = returned->block.records;
-  if (std::string block = ranges->CanIngest() ? SortedBlockOf(rest) : ""; !block.empty()) {
-    std::vector<std::string> blocks(1, std::move(block));
-    COT_CO_ASSIGN(const std::vector<std::string> refused,
-                  co_await ranges->Ingest(place->keyspace, std::move(blocks), deadline));
-    // Else the block has come before, at least in part.
-    if (refused.empty()) co_return Ok();
-  }
-  while (!rest.empty()) {
-    std::vector<Item> items;
-    for (const storage::BackupRecord& record : TakeSome(rest)) {
-      auto item = Decode(record);
-      if (!item) co_return Fail(ErrorCode::kMalformed, "a record of another model");
-      items.push_back(std::move(*item));
+  for (bool ingests = ranges->CanIngest(); !rest.empty();) {
+    std::string_view behind = rest;
+    if (std::string block = ingests ? TakeSortedBlock(behind) : ""; !block.empty()) {
+      // A refusal means that the request has come before, so the rest is not vacant either.
+      COT_CO_ASSIGN(ingests, co_await IngestBlock(place, std::move(block), deadline));
+      if (ingests) rest = behind;
+    } else {
+      COT_CO_TRY(co_await PutSome(place, &rest, deadline));
     }
-    const auto put = [&items](RangeTransaction& transaction) {
-      return PutAll(&transaction, &items);
-    };
-    COT_CO_TRY(co_await ranges->Run(place->keyspace, put, deadline));
   }
   co_return Ok();
 }

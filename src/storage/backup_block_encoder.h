@@ -1,0 +1,13 @@
+#pragma once
+
+#include <string>
+
+#include "storage/backup_block.h"
+
+namespace coterie::storage {
+
+/// The bytes that ReadBackupBlock reads as `block`, whose `bytes` is ignored. Unlike
+/// BackupBlockWriter, it leaves the block's size to the caller.
+std::string EncodeBackupBlock(const BackupBlock& block);
+
+}  // namespace coterie::storage
