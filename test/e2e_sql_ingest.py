@@ -47,8 +47,8 @@ def shuffled(count):
     return random.Random(count).sample(range(count), count)
 
 
-def records(demo):
-    with urllib.request.urlopen(f"http://{demo.nodes['n1']['address']}:2379/metrics", timeout=60) as response:
+def records(demo, node="n1"):
+    with urllib.request.urlopen(f"http://{demo.nodes[node]['address']}:2379/metrics", timeout=60) as response:
         return {kind: float(value) for kind, value in COUNTER.findall(response.read().decode())}
 
 
@@ -73,7 +73,7 @@ def each_row_is_written_once(demo):
     for text, tag, ingested in (("CREATE TABLE twin AS TABLE fresh", f"SELECT {ROWS}", 1),
                                 ("CREATE UNIQUE INDEX fresh_code ON fresh (code)", "CREATE INDEX", 1),
                                 ("REINDEX INDEX fresh_code", "REINDEX", 1),
-                                ("CREATE INDEX ON twin USING gin ((ARRAY[code, -1 - id % 5]))", "CREATE INDEX", 2),
+                                ("CREATE INDEX ON twin USING gin ((ARRAY[code, -1 - id % 5, code]))", "CREATE INDEX", 2),
                                 ("ALTER TABLE fresh ALTER code TYPE bigint", "ALTER TABLE", 2)):
         costs(demo, text, lambda text=text, tag=tag: a.expect(text, tag), ingested, 0)
     a.expect(f"CREATE TABLE empty {COLUMNS}", "CREATE TABLE")
@@ -81,40 +81,55 @@ def each_row_is_written_once(demo):
     costs(demo, "COPY into an empty table", lambda: claim(copy(a, "empty", lines(range(ROWS))) is None, "COPY"), 1, 1)
     a("SET enable_seqscan = off")
     a.expect("SELECT count(*), sum(id) FROM fresh WHERE code >= 0", [(ROWS, sum(range(ROWS)))])
-    a.expect("SELECT count(*) FROM twin WHERE ARRAY[code, -1 - id % 5] @> '{-3}'", [(ROWS // 5,)])
+    a.expect("SELECT count(*) FROM twin WHERE ARRAY[code, -1 - id % 5, code] @> '{-3}'", [(ROWS // 5,)])
     a.expect("SELECT count(*) FROM (TABLE empty EXCEPT TABLE twin) different", [(0,)])
     a.expect("SELECT count(*) FROM empty", [(ROWS,)])
 
 
-def a_restore_ingests(demo):
+def connect_to(demo, client, database):
+    client.connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname=database)
+    client.connection.autocommit = True
+
+
+def a_restore_ingests_and_splits_ahead(demo):
     a = serving(demo)
     a.expect("CREATE DATABASE saved", "CREATE DATABASE")
-    a.connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname="saved")
-    a.connection.autocommit = True
-    a.expect(f"CREATE TABLE t AS SELECT g AS id FROM generate_series(1, {ROWS}) g", f"SELECT {ROWS}")
+    connect_to(demo, a, "saved")
+    a.expect(f"CREATE TABLE t AS SELECT g AS id, repeat('x', 200) AS body FROM generate_series(1, {ROWS}) g", f"SELECT {ROWS}")
     does(demo, "backup", "create", demo.path / "backup", "--keyspace", "saved")
-    before = records(demo)
-    does(demo, "backup", "restore", demo.path / "backup", "--keyspace", "saved", "--as", "restored")
-    claim(records(demo)["ingested"] > before["ingested"], "some blocks are large enough for files")
-    a.connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname="restored")
+    does(demo, "keyspace", "create", "restored", "--partition", "range")
+    # The table fills more than three quarters of a shard, but no shard becomes large enough to split by itself.
+    does(demo, "shard", "limit", "restored", "--split-bytes", "18MiB", "--merge", "no")
+    shards = len(does(demo, "shard", "list", "restored").splitlines())
+    costs(demo, "a restore", lambda: does(demo, "backup", "restore", demo.path / "backup", "--keyspace", "saved", "--as", "restored"), 1, 0)
+    claim(len(does(demo, "shard", "list", "restored").splitlines()) == shards + 1, "the restore has split its shard")
+    connect_to(demo, a, "restored")
     a.expect("SELECT count(*), sum(id) FROM t", [(ROWS, sum(range(ROWS + 1)))])
     a.connection.close()
 
 
-def duplicates_are_found_in_any_round(demo):
-    """With 64 kB, ordered rows are sent in several rounds, and others are merged from a file."""
+def the_first_duplicate_is_reported(demo):
+    """PostgreSQL 15 gives the same states, constraints and keys. With 64 kB, ordered rows are sent in several rounds, and others are
+    merged from a file."""
     a = serving(demo, "64kB")
-    a.expect(f"CREATE TABLE twice {COLUMNS}; CREATE UNIQUE INDEX twice_code ON twice (code)", "CREATE INDEX")
-    for number, (source, key) in enumerate(((lines([*range(ROWS), 5]), "(id)=(5)"), (lines([*shuffled(ROWS), 5]), "(id)=(5)"),
-                                            (lines(range(FEW)) + "-1\t7919\tx\n", "(code)=(7919)"))):
+    a.expect(f"CREATE TABLE twice {COLUMNS}; CREATE UNIQUE INDEX twice_code ON twice (code); CREATE UNIQUE INDEX twice_note ON twice (note)",
+             "CREATE INDEX")
+    few = lines(shuffled(FEW))
+    same_id, same_code, same_note = "7\t-1\tx\n", "-2\t7919\ty\n", "-3\t-3\tnote number 000000000002\n"
+    for number, (source, constraint, key) in enumerate((
+            (lines([*range(ROWS), 5]), "twice_pkey", "(id)=(5)"), (lines([*shuffled(ROWS), 5]), "twice_pkey", "(id)=(5)"),
+            (few + lines([900, 5, 900, 4000]), "twice_pkey", "(id)=(900)"), (few + same_code, "twice_code", "(code)=(7919)"),
+            (few + same_id + same_code, "twice_pkey", "(id)=(7)"), (few + same_code + same_id, "twice_code", ""),
+            (few + same_note + same_code, "twice_note", "(note)=(note number 000000000002)"))):
         a("BEGIN; TRUNCATE twice" if number % 2 else "BEGIN")
         error = copy(a, "twice", source)
-        claim(error is not None and error.pgcode == "23505" and key in error.pgerror, f"{key} is refused", error)
+        claim(error is not None and (error.pgcode, error.diag.constraint_name, error.diag.table_name, error.diag.schema_name) ==
+              ("23505", constraint, "twice", "public") and key in error.pgerror, f"load {number} violates {constraint} {key}", error)
         a("ROLLBACK")
         a.expect("SELECT count(*) FROM twice", [(0,)])
-    claim(copy(a, "twice", lines([*range(0, ROWS, 2), *range(1, 999, 2)]) + "-1\t\\N\tx\n-2\t\\N\tx\n") is None, "NULLs differ")
+    claim(copy(a, "twice", lines([*range(0, ROWS, 2), *range(1, 999, 2)]) + "-1\t\\N\tx\n-2\t\\N\ty\n") is None, "NULLs differ")
     a.expect("SELECT count(*) FROM twice", [(ROWS // 2 + 499 + 2,)])
-    a.expect("CREATE UNIQUE INDEX ON twice (note)", "23505")
+    a.expect("CREATE UNIQUE INDEX ON twice (left(note, 22))", "23505")
 
 
 def a_load_is_part_of_its_transaction(demo):
@@ -168,8 +183,7 @@ def writers_go_on_beside_a_load(demo):
 def feeds_and_views_get_each_row(demo):
     a = serving(demo)
     a.expect("CREATE DATABASE fed", "CREATE DATABASE")
-    a.connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname="fed")
-    a.connection.autocommit = True
+    connect_to(demo, a, "fed")
     a.expect(f"CREATE TABLE t {COLUMNS}; CREATE TABLE mark (id int)", "CREATE TABLE")
     does(demo, "view", "create", "total", "--from", "fed", "--as", "SELECT id % 2 AS odd, count(*) AS n FROM t GROUP BY 1")
     a.expect("INSERT INTO mark VALUES (1)", "INSERT 0 1")
@@ -190,5 +204,5 @@ def shards_are_split_ahead(demo):
 
 
 if __name__ == "__main__":
-    main(each_row_is_written_once, a_restore_ingests, duplicates_are_found_in_any_round, a_load_is_part_of_its_transaction,
+    main(each_row_is_written_once, a_restore_ingests_and_splits_ahead, the_first_duplicate_is_reported, a_load_is_part_of_its_transaction,
          writers_go_on_beside_a_load, feeds_and_views_get_each_row, shards_are_split_ahead, cluster=SqlCluster(nodes=1))

@@ -1,9 +1,10 @@
-// Claim, on whole nodes that crash, pause and are cut off while shards split, merge and change
-// leaders: sorted blocks that were acknowledged are there, and those of a transaction are there as
-// a whole exactly if it has committed them.
+// Claim, on whole nodes that crash, pause and are cut off while shards split, merge, change
+// leaders and move between nodes: sorted blocks that were acknowledged are there, and those of a
+// transaction are there as a whole exactly if it has committed them.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -30,6 +31,7 @@ struct LoadHistory {
   int stored_blocks = 0;
   int splits = 0;
   int merges = 0;
+  bool changes_borders = true;
   bool stop = false;
 };
 
@@ -118,7 +120,7 @@ Task<void> RunLoads(Node* node, std::uint64_t client, std::shared_ptr<LoadHistor
   runtime::Scope scope;
   for (int number = 0; !history->stop; ++number) {
     const std::string name = fmt::format("{}-{}", client, number);
-    if (scope.empty() && node->control().map()->Find("bank") != nullptr)
+    if (history->changes_borders && scope.empty() && node->control().map()->Find("bank") != nullptr)
       scope.Spawn(DisturbLoad(node, &transactions, name, history));
     co_await runtime::Sleep(node->world().executor(), std::chrono::milliseconds(random.Below(300)));
     const Instant deadline = node->world().Now() + 8s;
@@ -137,12 +139,39 @@ Task<Status> CountLoadedKeys(RangeTransaction* transaction, std::map<std::string
   co_return Ok();
 }
 
+Task<Result<bool>> DrainDuringLoads(Node* node, NodeId id) {
+  COT_CO_TRY(co_await node->control().DrainNode(id, node->world().Now() + 20s));
+  co_return true;
+}
+
 class IngestSim : public testing::TroubledRanges {
  protected:
   void StartClients(NodeId id) override {
     cluster_.On(id, [history = history_, client = next_client_++](Node& node) {
       return RunLoads(&node, client, history);
     });
+  }
+
+  /// The shards of `bank` with a replica on that node, by the map of `observer`.
+  std::ptrdiff_t ShardsOn(NodeId id, NodeId observer) {
+    const placement::ClusterMapPtr map = cluster_.node(observer)->control().map();
+    return std::ranges::count_if(map->Find("bank")->shards, [id](const placement::Shard& shard) {
+      return std::ranges::count(shard.replicas, id, &placement::ShardReplica::node) > 0;
+    });
+  }
+
+  void ExpectLoadsWholeOrGone() {
+    history_->stop = true;
+    cluster_.sim().RunFor(20s);
+    std::map<std::string, int> counts;
+    const auto count = [&counts](RangeTransaction& one) { return CountLoadedKeys(&one, &counts); };
+    const auto done = Run(count);
+    ASSERT_TRUE(done.has_value()) << Describe(done.error());
+    for (const auto& [name, expected] : history_->loads) {
+      using enum LoadHistory::Expected;
+      const bool all = expected == kAll || (expected == kAllOrNothing && counts[name] > 0);
+      if (expected != kAny) EXPECT_EQ(counts[name], all ? kLoadKeys : 0) << name;
+    }
   }
 
   std::shared_ptr<LoadHistory> history_ = std::make_shared<LoadHistory>();
@@ -156,20 +185,35 @@ TEST_P(IngestSim, LoadsAreWholeOrGone) {
     Trouble(random);
     cluster_.sim().RunFor(1s);
   }
-  history_->stop = true;
-  cluster_.sim().RunFor(20s);
-  std::map<std::string, int> counts;
-  const auto count = [&counts](RangeTransaction& one) { return CountLoadedKeys(&one, &counts); };
-  const auto done = Run(count);
-  ASSERT_TRUE(done.has_value()) << Describe(done.error());
-  for (const auto& [name, expected] : history_->loads) {
-    using enum LoadHistory::Expected;
-    const bool all = expected == kAll || (expected == kAllOrNothing && counts[name] > 0);
-    if (expected != kAny) EXPECT_EQ(counts[name], all ? kLoadKeys : 0) << name;
-  }
+  ExpectLoadsWholeOrGone();
   EXPECT_GT(history_->stored_blocks, 60);
   EXPECT_GT(history_->splits, 2);
   EXPECT_GT(history_->merges, 0);
+}
+
+// A drained node hands each of its replicas to another node, which starts from a snapshot.
+TEST_P(IngestSim, LoadsSurviveMovesBetweenNodes) {
+  Random random(GetParam());
+  history_->changes_borders = false;
+  for (std::uint64_t id = 1; id <= kNodes; ++id) StartClients(NodeId(id));
+  cluster_.sim().RunFor(1s);
+  const NodeId observer(1);
+  NodeId leaving(2 + random.Below(kNodes - 2));
+  if (ShardsOn(leaving, observer) == 0) leaving = NodeId(kNodes);
+  ASSERT_GT(ShardsOn(leaving, observer), 0);
+  const auto drained = cluster_.Run<bool>(
+      observer, [leaving](Node& node) { return DrainDuringLoads(&node, leaving); });
+  ASSERT_TRUE(drained.has_value()) << Describe(drained.error());
+  const int before = history_->stored_blocks;
+  ASSERT_TRUE(cluster_.RunUntil([&] { return ShardsOn(leaving, observer) == 0; }));
+  EXPECT_GT(history_->stored_blocks, before);
+  // The remaining replicas, the new ones among them, must hold everything after a power cut.
+  for (std::uint64_t id = 1; id <= kNodes; ++id)
+    cluster_.Kill(NodeId(id), runtime::Death::kPowerOff);
+  for (std::uint64_t id = 1; id <= kNodes; ++id) {
+    if (NodeId(id) != leaving) cluster_.Start(NodeId(id));
+  }
+  ExpectLoadsWholeOrGone();
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, IngestSim, ::testing::Range<std::uint64_t>(1, 3));
