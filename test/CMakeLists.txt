@@ -81,6 +81,7 @@ set_tests_properties(cql_jaeger_long PROPERTIES FIXTURES_REQUIRED "cql_clients;j
 coterie_script_test(mesh_rotation_long e2e_mesh_envoy.py LABEL long ARGS ${binary} sidecars certificates ENVIRONMENT ROTATIONS=12)
 set_tests_properties(mesh_rotation_long PROPERTIES FIXTURES_REQUIRED mesh_clients)
 coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)
+coterie_script_test(sql_ingest_faults_long sql_ingest_faults.py LABEL long ARGS ${binary})
 coterie_script_test(sql_drawn_long e2e_sql_drawn.py LABEL long ARGS ${binary} ENVIRONMENT STATEMENTS=100000 SEED=3)
 coterie_script_test(s3_drawn_long e2e_s3_drawn.py LABEL long ARGS ${binary} ENVIRONMENT REQUESTS=3000 SEED=2)
 set_tests_properties(s3_drawn_long PROPERTIES FIXTURES_REQUIRED s3_server)

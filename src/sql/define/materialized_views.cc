@@ -11,6 +11,7 @@
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
+#include "sql/state/actor.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
