@@ -19,8 +19,12 @@ STREAM = "SET LOCAL work_mem = '64kB'; INSERT INTO padding VALUES (repeat('x', 7
 COUNTS = "SELECT (SELECT count(note) FROM item), (SELECT count(*) FROM item WHERE code BETWEEN -1000000 AND 1000000)"
 
 
+def active_version(demo):
+    return json.loads(fetch(demo, "/status"))["active_version"]
+
+
 def serve(demo):
-    wait_for("SQL is served at format version 11", lambda: not refusal(demo) and json.loads(fetch(demo, "/status"))["active_version"] >= 11)
+    wait_for("SQL is served at format version 11", lambda: not refusal(demo) and active_version(demo) >= 11)
 
 
 def fill(connection, rows=ROWS, index="UNIQUE"):
@@ -109,6 +113,12 @@ def observers_get_their_rows(one):
     expect(one, ("WITH gone AS (DELETE FROM item RETURNING id) SELECT count(*) FROM gone", [(ROWS,)]))
 
 
+def an_outer_update_notices_a_nested_delete(one):
+    fill(one)
+    expect(one, "CREATE FUNCTION wipe() RETURNS text LANGUAGE sql AS $$ DELETE FROM item; SELECT '' $$", "BEGIN", STREAM,
+           ("UPDATE item SET note = wipe() WHERE id = 5", "27000"), "ROLLBACK", (COUNTS, [(ROWS, ROWS)]))
+
+
 def a_later_feed_gets_each_row(demo, one):
     fill(one, index=None)
     position = demo.coterie("feed", "postgres", "--from", "start", "--count", "1").out.split("\t")[0]
@@ -132,6 +142,7 @@ def sessions_cannot_tell():
             locked_rows_are_waited_for(one, other)
             own_writes_savepoints_and_cursors(one)
             observers_get_their_rows(one)
+            an_outer_update_notices_a_nested_delete(one)
             fill(one, 1000)
             expect(one, "BEGIN", STREAM)
             changes(one, "DELETE FROM item", 1000)
@@ -174,6 +185,11 @@ def costs_are_low():
             reads = settled_metric(demo, "engine_reads")
             expect(one, (COUNTS, [(0, 0)]))
             claim(metric(demo, "engine_reads") - reads < 3000, "a scan of the emptied table reads little")
+            fill(one, 15_000, index=None)
+            written = settled_metric(demo, "engine_written_records")
+            changes(one, "DELETE FROM item WHERE id > 1000 AND id <= 14000", 13_000)
+            after = settled_metric(demo, "engine_written_records")
+            claim(after - written < 1000, "nor does deleting a range of keys", after - written)
 
 
 if __name__ == "__main__":
