@@ -79,6 +79,21 @@ Status Gate::LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply) 
       !locks_.pages().HasRoom(static_cast<std::size_t>(keys.size()))) {
     return Ok();
   }
+  txn::Span span;
+  span.set_begin(*keys.begin());
+  span.set_end(*keys.rbegin() + '\0');
+  COT_ASSIGN(const std::string first_intent, store_.FirstIntentIn(span));
+  const auto is_in_span_lock = [&](const std::string& key) {
+    return locks_.SpanInTheWay(key, lock.owner()) != nullptr;
+  };
+  reply.set_page_locked(true);
+  // Where nobody else has been since the read time, no key needs a lookup.
+  if (store_.newest().value <= reply.at() && first_intent.empty() &&
+      store_.span_intents().empty() && !IsUnsettled(span, UINT64_MAX) &&
+      !locks_.HasOthersIn(span, lock.owner().id()) && std::ranges::none_of(keys, is_in_span_lock)) {
+    locks_.pages().Take(lock, {keys.begin(), keys.end()});
+    return Ok();
+  }
   // The writes that follow find the versions in the cache.
   const Lookups::Batched batched = store_.Batched(all);
   std::vector<std::string> taken;
@@ -97,7 +112,6 @@ Status Gate::LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply) 
     taken.push_back(key);
   }
   locks_.pages().Take(lock, std::move(taken));
-  reply.set_page_locked(true);
   return Ok();
 }
 
