@@ -79,10 +79,10 @@ class NaiveModel {
       if (best == nullptr || best->at <= version.at) best = &version;
     }
     for (const auto& [key, version] : newest) {
-      if (version->removed) continue;
-      const std::uint64_t removed = RemovedLast(key, upto);
-      if (removed > read.at()) return std::nullopt;
-      if (removed < version->at) seen[key] = version->value;
+      // A second removal changes nothing, so the reader need not know whether it came first.
+      if (version->removed || RemovedLast(key, read.at()) > version->at) continue;
+      if (RemovedLast(key, upto) > read.at()) return std::nullopt;
+      seen[key] = version->value;
     }
     return seen;
   }

@@ -406,6 +406,7 @@ TEST_F(RunCost, AMergeRestartsIfItsSourceHasConvertedMore) {
   for (std::uint32_t page = 0; !left.store.end().empty(); ++page)
     ASSERT_EQ(copy(ahead, page), txn::Reply::DONE);
   left.Convert();
+  left.PurgeAll(now_);
   EXPECT_EQ(left.engine.map.content().size(), (2 * kRows) + 1);
 }
 

@@ -185,16 +185,17 @@ Result<std::uint64_t> Store::PurgeVersions(const std::string& key, HybridTime at
   if (versions->Valid() && versions->key() == own) {
     const auto version = layout::ParseVersion(versions->value());
     if (!version) return Fail(ErrorCode::kCorruptState, "ranges: version");
-    if (version->removed) {
+    if (version->removed && !needless) {
       removed += own.size() + versions->value().size();
       batch.Delete(own);
     }
     versions->Next();
   }
   // As a rule there is one: each later one has its own record of garbage.
+  const std::string deleted = needless ? layout::VersionKey(key, needless->before) : std::string();
   for (; versions->Valid(); versions->Next(), ++seen) {
     removed += versions->key().size() + versions->value().size();
-    batch.Delete(std::string(versions->key()));
+    if (versions->key() != deleted) batch.Delete(std::string(versions->key()));
   }
   COT_TRY(versions->status());
   return needless ? needless->bytes : removed;
