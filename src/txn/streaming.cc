@@ -40,6 +40,8 @@ void Transaction::Flush(Span span, clock::HybridTime now, bool numbered) {
   const auto first = writes_.all().lower_bound(span.begin());
   if (first == writes_.all().end() || (!span.end().empty() && first->first >= span.end())) return;
   if (!streams()) BeginStream(first->first, now);
+  // Intents that are later than all versions of their shard need fewer lookups there.
+  if (owner_.in_runs()) floor_ = std::max(floor_, now.value);
   lock_undo_.clear();
   std::ranges::fill(lock_marks_, std::size_t{0});
   if (!numbered) writes_.LoseSavepoints();

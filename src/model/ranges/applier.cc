@@ -69,7 +69,7 @@ Result<Reply> Applier::Run(const txn::Request& command) {
   if (meta_.frozen() || !txn::IsWithin(command, meta_.begin(), meta_.end())) {
     return MovedSince(meta_.map());
   }
-  const Lookups::Batched batched(lookups_, command);
+  const Lookups::Batched batched(lookups_, command, meta_.newest());
   switch (command.ask_case()) {
     case txn::Request::kWrite:
       return Run(command.write());
@@ -129,7 +129,9 @@ Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
   // A key's versions come into being in the order of their times; and what removed a key may be
   // forgotten before the history begins.
   HybridTime last = std::max(HistoryBegin(meta_), HybridTime(meta_.write_floor()));
+  const bool is_blind = Lookups::IsBlindDeletion(write, meta_.newest());
   for (const txn::Mutation& mutation : write.mutations()) {
+    if (is_blind) break;
     COT_ASSIGN(const Last found, NewestOf(mutation.key()));
     const HybridTime newest = found.at;
     last = std::max(last, newest);
@@ -176,14 +178,17 @@ Result<Reply> Applier::Run(const txn::Write& write) {
     intent.set_at(before ? std::min(before->at(), write.at()) : write.at());
     txn::MergeVersions(before, write, mutation, intent);
     since = std::max(since, intent.at());
-    if (write.owner().in_runs()) {  // so that its conversion need not look
+    if (write.owner().in_runs() && mutation.removed()) {
+      intent.set_replaces(true);           // a rollback may bring a value back
+    } else if (write.owner().in_runs()) {  // so that its conversion need not look
       COT_ASSIGN(const Last last, NewestOf(mutation.key()));
       intent.set_replaces(last.at != HybridTime());
     }
     SetIntent(mutation.key(), &intent);
   }
   if (!write.final()) reply.set_at(since);
-  meta_.set_newest(std::max(meta_.newest(), write.at()));
+  // The commit raises it. Until then the transaction's own flushes leave the shard quiet.
+  if (!write.owner().in_runs()) meta_.set_newest(std::max(meta_.newest(), write.at()));
   return reply;
 }
 

@@ -28,7 +28,16 @@ std::optional<Lookups::Version> Parse(std::string_view record, std::string_view 
 }
 }  // namespace
 
-Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request)
+bool Lookups::IsBlindDeletion(const txn::Write& write, std::uint64_t newest) {
+  const auto holds = [newest](const txn::Mutation& mutation) {
+    return mutation.removed() && !mutation.held() &&
+           (mutation.since() == 0 || mutation.since() >= newest);
+  };
+  return write.owner().in_runs() && write.at() > newest &&
+         std::ranges::all_of(write.mutations(), holds);
+}
+
+Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request, std::uint64_t newest)
     : lookups_(lookups), records_(request) {
   if (records_.empty()) return;
   // The keys of one request usually have the same history, so two of them stand for all.
@@ -39,11 +48,12 @@ Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request)
   } else if (lookups.MayHaveIntent(first) || lookups.MayHaveIntent(last)) {
     records_.ReadIntents(*lookups.engine_);
   }
+  lookups.ahead_ = &records_;
+  if (IsBlindDeletion(request.write(), newest)) return;
   if (!lookups.versions_.Contains(first) || !lookups.versions_.Contains(last)) {
     records_.ReadVersions(*lookups.engine_);
   }
   for (const std::string_view key : records_.keys()) lookups.versions_.Prefetch(key);
-  lookups.ahead_ = &records_;
 }
 
 Status Lookups::Load(const storage::Engine& engine) {

@@ -29,11 +29,16 @@ class Lookups {
  public:
   using Version = NewestVersion;
 
+  /// Whether a flush only deletes, and all its conditions hold in any shard that has no version
+  /// later than `newest`. Then the versions of its keys need not be read.
+  static bool IsBlindDeletion(const txn::Write& write, std::uint64_t newest);
+
   /// While it lives, lookups of a request's keys are answered by a ReadAhead. The Engine is not
   /// written to meanwhile, and there is one at a time.
   class Batched {
    public:
-    Batched(Lookups& lookups, const txn::Request& request);
+    /// `newest`: the shard has no later version.
+    Batched(Lookups& lookups, const txn::Request& request, std::uint64_t newest = UINT64_MAX);
     Batched(const Batched&) = delete;
     Batched& operator=(const Batched&) = delete;
     ~Batched() { lookups_.ahead_ = nullptr; }

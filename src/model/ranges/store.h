@@ -108,7 +108,9 @@ class Store final : public model::StateMachine {
   /// Whether a key has had a value ever since; it may have been another.
   Result<bool> HasStayed(const std::string& key, HybridTime since) const;
   /// Makes the lookups of a request's keys cheaper while the result lives.
-  Lookups::Batched Batched(const txn::Request& request) const { return {lookups_, request}; }
+  Lookups::Batched Batched(const txn::Request& request) const {
+    return {lookups_, request, meta_.newest()};
+  }
   /// What applying it would answer, as things stand: DONE, BLOCKED, LATER or CHANGED.
   Result<txn::Reply> Judge(const txn::Write& write, std::uint64_t at) const;
 
