@@ -53,10 +53,10 @@ def backups_and_recover_go_by_the_outcome():
                 wait_for("the loss is noticed", lambda: demo.coterie("status").code == 6)
                 report = demo.coterie("recover", recovered, "--yes", "--dir", demo.directory)
                 claim("Saved postgres" in report.out, "the database is saved", report)
-        with DemoCluster(nodes=1) as demo:
+        with DemoCluster() as demo:
             serve(demo)
             for source in (backup, recovered):
-                demo.coterie("backup", "restore", source, "--keyspace", "postgres", "--as", source.name)
+                does(demo, "backup", "restore", source, "--keyspace", "postgres", "--as", source.name)
                 answers(demo, "n1", COUNTS, [(ROWS, ROWS)], source.name)
                 answers(demo, "n1", "SELECT id FROM emptied", [(1,)], source.name)
 
