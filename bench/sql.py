@@ -7,7 +7,7 @@ usage: bench/sql.py [--only LINE,...] [--nodes 1,3] [--rounds N] [--no-postgres]
   select, tpcb   pgbench -S and its TPC-B-like transaction, after the standard `pgbench -i`
   leases         those two again with leader leases, on three nodes
   hot            serializable transactions that move an amount between two of 100 rows
-  bulk           all of copy, sort, join, index, delete-half, group and delete, on one node and for each size in --rows
+  bulk           all of copy, sort, join, index, delete-half, group and delete, on one node, for each size in --rows; PostgreSQL gets the first
 
 One line, quickly: bench/sql.py --only index --rows 200000 --rounds 1 --no-postgres
 
@@ -261,15 +261,16 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, directory: 
         system.set_leases("no")
     if "hot" in options.only:
         results["100 hot rows, serializable"] = measure_hot(system, options, directory)
-    for rows in options.rows:
+    # The larger sizes show how Coterie's time grows, which needs no peer.
+    for rows in options.rows if isinstance(system, OneNode) else options.rows[:1]:
         if system.nodes == 1 and bulk_lines(options, rows):
             results.update(measure_bulk(system, rows, options, directory))
     return results
 
 
 def median(rounds: Rounds, kind: type, load: str, figure: str) -> float | None:
-    """None: that system was not measured."""
-    return statistics.median(one[load][figure] for one in rounds[kind.name]) if kind.name in rounds else None
+    """None: that system was not measured with that load."""
+    return statistics.median(one[load][figure] for one in rounds[kind.name]) if load in rounds.get(kind.name, [{}])[0] else None
 
 
 def quotient(over: float | None, under: float | None) -> float | None:
