@@ -506,6 +506,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
     rocksdb::Options db_options = DbOptions(options, cache);
     if (dir.ends_with(kForLargeValues)) KeepLargeValuesApart(db_options);
     database.stall_limits = TakeOverStalls(db_options);
+    RocksIngester::Configure(db_options);
     db_options.env = database.env.get();
     db_options.listeners.push_back(database.events);
     db_options.table_properties_collector_factories.push_back(

@@ -4,7 +4,9 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
+#include <rocksdb/sst_partitioner.h>
 
+#include <atomic>
 #include <cerrno>
 #include <optional>
 #include <string_view>
@@ -30,7 +32,51 @@ bool IsIngestOutOfSpace(const rocksdb::Status& status) {
                                 text.contains(std::generic_category().message(ENOSPC)));
 }
 
+/// Ends a compaction's output file behind one key.
+class CutBehindKey final : public rocksdb::SstPartitioner {
+ public:
+  explicit CutBehindKey(std::shared_ptr<const std::string> key) : key_(std::move(key)) {}
+  const char* Name() const override { return "CutBehindKey"; }
+  rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
+    if (key_ == nullptr || request.current_user_key->compare(*key_) <= 0) {
+      return rocksdb::kNotRequired;
+    }
+    const bool crosses = request.prev_user_key->compare(*key_) <= 0;
+    key_.reset();
+    return crosses ? rocksdb::kRequired : rocksdb::kNotRequired;
+  }
+  bool CanDoTrivialMove(const rocksdb::Slice& /*smallest*/,
+                        const rocksdb::Slice& /*largest*/) override {
+    return true;
+  }
+
+ private:
+  std::shared_ptr<const std::string> key_;  // null: it is passed
+};
+
+/// A file goes to the last level only if no file there spans its keys. A load ascends, so a gap
+/// behind its newest key lets all its further files in.
+class GapBehindIngested final : public rocksdb::SstPartitionerFactory {
+ public:
+  const char* Name() const override { return "GapBehindIngested"; }
+  std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
+      const rocksdb::SstPartitioner::Context& /*context*/) const override {
+    std::shared_ptr<const std::string> key = last_key_.load();
+    return key == nullptr ? nullptr : std::make_unique<CutBehindKey>(std::move(key));
+  }
+  void OnFileWritten(std::string last_key) {
+    last_key_.store(std::make_shared<const std::string>(std::move(last_key)));
+  }
+
+ private:
+  std::atomic<std::shared_ptr<const std::string>> last_key_;
+};
+
 }  // namespace
+
+void RocksIngester::Configure(rocksdb::Options& options) {
+  options.sst_partitioner_factory = std::make_shared<GapBehindIngested>();
+}
 
 /// The other thread uses `records`, `path`, `count` and `step`, and only while the reactor waits.
 struct RocksIngester::Job {
@@ -146,8 +192,13 @@ void RocksIngester::WriteFile(rocksdb::DB& db, Job& job) {
       status = writer.Put({key.data(), key.size()}, {value.data(), value.size()});
       ++count;
     });
-    job.step = status.ok() ? writer.Finish() : status;
-    if (job.step.ok()) job.count = count;
+    rocksdb::ExternalSstFileInfo file;
+    job.step = status.ok() ? writer.Finish(&file) : status;
+    if (job.step.ok()) {
+      job.count = count;
+      static_cast<GapBehindIngested&>(*options.sst_partitioner_factory)
+          .OnFileWritten(std::move(file.largest_key));
+    }
   }
   if (!job.step.ok()) RemoveFile(db, job);
 }

@@ -14,6 +14,7 @@
 namespace rocksdb {
 class DB;
 class Status;
+struct Options;
 }  // namespace rocksdb
 
 namespace coterie::storage {
@@ -34,6 +35,8 @@ class RocksIngester {
   /// As Engine::Ingest.
   std::unique_ptr<Ingestion> Start(SortedRecords records);
 
+  /// To be called on the options of each database that has an ingester, before it is opened.
+  static void Configure(rocksdb::Options& options);
   /// Removes the files that a crash has left half written. Blocks.
   static void RemoveLeftovers(rocksdb::DB& db);
 
