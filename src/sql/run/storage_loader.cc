@@ -6,6 +6,8 @@
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/first_duplicate.h"
 #include "sql/run/locking.h"
@@ -24,10 +26,42 @@ namespace {
 constexpr Knob kIngestBlockBytes("sql.ingest_block_bytes", 2U << 20, 512);
 constexpr Knob kIngestBlocks("sql.ingest_blocks", 3);
 constexpr std::size_t kPressedIngestBlockBytes = 256U << 10;
-/// A block in flight is also a request and a log entry.
-constexpr std::size_t kIngestBlockCopies = 3;
+/// A block in flight is also a request and a log entry, and its successor is being built.
+constexpr std::size_t kIngestBlockCopies = 4;
 constexpr Knob kLoadedKeysAtOnce("sql.loaded_keys", 500, 2);
 constexpr Duration kLoadSplitTimeout = 10s;
+
+/// Lets some blocks travel to their shards while the next ones are built.
+class BlocksInFlight {
+ public:
+  using Duplicate = SqlResult<std::optional<std::string>>;
+  explicit BlocksInFlight(runtime::Executor& executor) : executor_(executor) {}
+
+  /// Runs `send` up to its first wait. Requires: the one before is finished.
+  void Start(Task<Duplicate> send) {
+    result_.emplace(executor_);
+    scope_.Spawn(Run(std::move(send)));
+  }
+  /// Returns what `send` returns, or no duplicate if nothing is in flight.
+  Task<Duplicate> Finish() {
+    if (!result_) co_return std::nullopt;
+    Duplicate found = co_await result_->Wait();
+    result_.reset();
+    co_return found;
+  }
+
+ private:
+  Task<void> Run(Task<Duplicate> send) {
+    Duplicate found = co_await std::move(send);
+    result_->Set(std::move(found));
+  }
+
+  runtime::Executor& executor_;
+  std::optional<runtime::Slot<Duplicate>> result_;
+  runtime::Scope scope_;
+};
+
+bool EndsLoad(const BlocksInFlight::Duplicate& found) { return !found || found->has_value(); }
 
 }  // namespace
 
@@ -69,16 +103,21 @@ Task<StorageLoader::Duplicate> StorageLoader::Write(RunMerger* entries, bool ing
   if (ingests && !memory.Resize(block_bytes * blocks_max_ * kIngestBlockCopies)) {
     COT_CO_TRY(co_await x_.Reserve(0));
   }
+  BlocksInFlight in_flight(x_.world.executor());
   txn::BlockBuilder block;
   bool overlaps = true;
   std::string last;
   std::uint32_t position = 0;  // of `last`
-  COT_CO_TRY(co_await entries->Resume());
-  while (entries->valid()) {
+  Duplicate found;
+  SqlStatus resumed = co_await entries->Resume();
+  while (resumed && entries->valid()) {
     const std::string_view key = entries->key();
     std::string_view value = entries->value();
+    if (target_.unique && key == last) {
+      found = co_await FindFirstDuplicate(entries, last, position);
+      break;
+    }
     if (target_.unique) {
-      if (key == last) co_return co_await FindFirstDuplicate(entries, std::move(last), position);
       position = LoadPositionOf(value);
       value = WithoutLoadPosition(value);
     }
@@ -86,16 +125,27 @@ Task<StorageLoader::Duplicate> StorageLoader::Write(RunMerger* entries, bool ing
     const bool leaves_overlap = overlaps && key > written_upto_;
     if (leaves_overlap || block.size() + key.size() + value.size() > block_bytes ||
         block.expanded_bytes() > 4 * block_bytes) {
-      Duplicate found = co_await Deliver(&block, ingests, overlaps);
-      if (!found || *found) co_return found;
+      // Keys that overlap come first, so they are never written while blocks are in flight.
+      found = co_await Deliver(&block, ingests, overlaps);
       overlaps = overlaps && !leaves_overlap;
+      if (!EndsLoad(found) && blocks_.size() >= blocks_max_) {
+        found = co_await in_flight.Finish();
+        if (!EndsLoad(found)) in_flight.Start(SendBlocks());
+      }
+      if (EndsLoad(found)) break;
     }
     block.Add(key, value);
-    if (!entries->Next()) COT_CO_TRY(co_await entries->Resume());
+    if (!entries->Next()) resumed = co_await entries->Resume();
   }
+  // Also after an error: a transaction that abandons its blocks cannot return to a savepoint.
+  Duplicate earlier = co_await in_flight.Finish();
+  if (!earlier) co_return earlier;
+  COT_CO_TRY(resumed);
+  if (EndsLoad(found)) co_return found;
+  if (EndsLoad(earlier)) co_return earlier;
   if (last > written_upto_) written_upto_ = std::move(last);
-  Duplicate found = co_await Deliver(&block, ingests, overlaps);
-  if (!found || *found) co_return found;
+  found = co_await Deliver(&block, ingests, overlaps);
+  if (EndsLoad(found)) co_return found;
   co_return co_await SendBlocks();
 }
 
@@ -110,19 +160,19 @@ Task<StorageLoader::Duplicate> StorageLoader::Deliver(txn::BlockBuilder* block, 
   txn::BlockReader first(blocks_.back());
   first.Next();
   co_await splits_.BeforeBlock(std::string(first.key()), stored_bytes);
-  if (blocks_.size() < blocks_max_) co_return std::nullopt;
-  co_return co_await SendBlocks();
+  co_return std::nullopt;
 }
 
 Task<StorageLoader::Duplicate> StorageLoader::SendBlocks() {
   if (blocks_.empty()) co_return std::nullopt;
+  std::vector<std::string> blocks = std::exchange(blocks_, {});
   COT_CO_TRY(x_.session.CheckRunning());
   COT_CO_ASSIGN(std::vector<std::string> refused,
-                co_await x_.work.Ingest(target_.storage, std::exchange(blocks_, {})));
+                co_await x_.work.Ingest(target_.storage, std::move(blocks)));
   // In a new storage, only an earlier attempt of the same block can be in the way.
   for (std::string& block : refused) {
     Duplicate found = co_await WriteKeys(std::move(block), !target_.is_new);
-    if (!found || *found) co_return found;
+    if (EndsLoad(found)) co_return found;
   }
   co_return std::nullopt;
 }

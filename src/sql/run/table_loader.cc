@@ -132,16 +132,17 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
   std::string key = table_.prefix;
   std::string encoded;
   Row values;
+  const bool has_primary = table_.primary() != nullptr;
   for (const Row& row : *rows) {
     key.resize(table_.prefix.size());
     if (fills_ == Fills::kIndexes) {
       key += row.back().text();
     } else {
-      if (table_.primary() != nullptr) AppendPrimaryKey(table_, row, key);
-      if (table_.primary() == nullptr) key += x_.session.NewRowKey();
+      if (has_primary) AppendPrimaryKey(table_, row, key);
+      if (!has_primary) key += x_.session.NewRowKey();
       encoded.clear();
       AppendValues(table_.types, std::span(row).first(table_.types.size()), encoded);
-      if (table_.primary() != nullptr) AppendLoadPosition(keys_ + 1, encoded);
+      if (has_primary) AppendLoadPosition(keys_ + 1, encoded);
       COT_CO_TRY(AddEntry(kRowStream, key, encoded));
     }
     const std::string_view row_key = std::string_view(key).substr(table_.prefix.size());
