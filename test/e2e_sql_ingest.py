@@ -97,7 +97,7 @@ def a_restore_ingests_and_splits_ahead(demo):
     connect_to(demo, a, "saved")
     a.expect(f"CREATE TABLE t AS SELECT g AS id, repeat('x', 200) AS body FROM generate_series(1, {ROWS}) g", f"SELECT {ROWS}")
     does(demo, "backup", "create", demo.path / "backup", "--keyspace", "saved")
-    does(demo, "keyspace", "create", "restored", "--partition", "range")
+    does(demo, "keyspace", "create", "restored", "--replication", "raft", "--partition", "range")
     # The table fills more than three quarters of a shard, but no shard becomes large enough to split by itself.
     does(demo, "shard", "limit", "restored", "--split-bytes", "18MiB", "--merge", "no")
     shards = len(does(demo, "shard", "list", "restored").splitlines())
@@ -112,8 +112,8 @@ def the_first_duplicate_is_reported(demo):
     """PostgreSQL 15 gives the same states, constraints and keys. With 64 kB, ordered rows are sent in several rounds, and others are
     merged from a file."""
     a = serving(demo, "64kB")
-    a.expect(f"CREATE TABLE twice {COLUMNS}; CREATE UNIQUE INDEX twice_code ON twice (code); CREATE UNIQUE INDEX twice_note ON twice (note)",
-             "CREATE INDEX")
+    a.expect(f"CREATE TABLE twice {COLUMNS}; CREATE UNIQUE INDEX twice_code ON twice (code)", "CREATE INDEX")
+    a.expect("CREATE UNIQUE INDEX twice_note ON twice (note)", "CREATE INDEX")
     few = lines(shuffled(FEW))
     same_id, same_code, same_note = "7\t-1\tx\n", "-2\t7919\ty\n", "-3\t-3\tnote number 000000000002\n"
     for number, (source, constraint, key) in enumerate((

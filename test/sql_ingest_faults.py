@@ -100,7 +100,7 @@ def fetch(demo, node, port_and_path):
 
 
 def replicas_are_killed_and_catch_up():
-    with SqlCluster(nodes=3, environment={"COTERIE_SNAPSHOT_EVERY_ENTRIES": "50"}) as demo:
+    with SqlCluster(nodes=3, environment={"COTERIE_WAL_SEGMENT_BYTES": "1MiB"}) as demo:
         client = serving(demo)
         for victim in ("n2", "n3"):
             create(connect(demo), victim)
@@ -111,10 +111,11 @@ def replicas_are_killed_and_catch_up():
         does(demo, "fault", "kill", "n3")
         wait_for("a write without n3", lambda: client("CREATE TABLE IF NOT EXISTS ticks (n int)") == "CREATE TABLE")
         claim(copy(client, "missed", lines(range(ROWS))) is None, "COPY without n3")
-        for _ in range(500):
-            client("INSERT INTO ticks VALUES (1)")
+        for number in range(4):  # a log is kept for eight segments
+            client.expect(f"CREATE TABLE filler{number} AS SELECT repeat('x', 1000) FROM generate_series(1, 6000)", "SELECT 6000")
         does(demo, "fault", "restart", "n3")
-        wait_for("n3 installs a snapshot", lambda: re.search(r"^coterie_snapshots_installed_total [1-9]", fetch(demo, "n3", "2379/metrics"), re.M))
+        installed = re.compile(r"^coterie_snapshots_installed_total [1-9]", re.M)
+        wait_for("n3 installs a snapshot", lambda: installed.search(fetch(demo, "n3", "2379/metrics")), seconds=45)
         does(demo, "status", "--wait", "healthy", "--patience", "150s")
         before = records(demo, "n3")["ingested"]
         client.expect("CREATE TABLE later AS TABLE missed; CREATE INDEX ON later (code); INSERT INTO ticks VALUES (2)", "INSERT 0 1")
@@ -145,7 +146,8 @@ def a_disk_fills_during_a_load():
 
             client = serving(demo)
             create(client, "refused")
-            error = copy(client, "refused", InterruptedRows(lines(range(ROWS)), connect(demo), lambda: fill_disks(demo, disks.values(), 40)))
+            rows = InterruptedRows(lines(range(ROWS)), connect(demo), lambda: fill_disks(demo, disks.values(), 40))
+            error = copy(client, "refused", rows)
             claim(error is not None and error.pgcode == "53100", "a load is refused within the reserve", error)
             claim(contents(demo, "refused") == NOTHING, "nothing of it is left")
             free()
