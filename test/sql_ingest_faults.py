@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Bulk loads by sorted blocks while nodes are killed, a replica lags, a disk is full, and the cluster is at version 10."""
+"""Bulk loads by sorted blocks while nodes are killed, a replica lags, a disk is full, and the cluster is at version 10;
+and drawn loads against a model."""
 
 import contextlib
 import io
+import random
 import re
 import shutil
 import tempfile
@@ -184,6 +186,45 @@ def a_file_waits_for_space():
             claim(copy(client, "t", lines(range(ROWS))) is None and contents(demo, "t") == WHOLE, "the next load succeeds")
 
 
+def first_violation(rows):
+    seen = set()
+    for row in rows:
+        for constraint, value in (("t_pkey", row[0]), ("t_code_key", row[1])):
+            if value is not None and (constraint, value) in seen:
+                return constraint
+            seen.add((constraint, value))
+    return None
+
+
+def drawn_loads_agree_with_a_model():
+    """Tiny knobs make many runs, blocks and files of a few hundred rows."""
+    for seed in (1, 2, 3):
+        draw = random.Random(seed)
+        with SqlCluster(nodes=1, environment={"COTERIE_KNOB_SEED": str(seed)}) as demo:
+            client = serving(demo)
+            for number in range(25):
+                count = draw.randrange(50, 600)
+                rows = list(zip(draw.sample(range(5000), count), draw.sample(range(5000), count), strict=True))
+                rows = [(key, None if draw.random() < 0.1 else code) for key, code in (sorted(rows) if draw.random() < 0.3 else rows)]
+                for extra in range(draw.choice((0, 0, 1, 3))):
+                    key, code = draw.choice(rows)
+                    rows.insert(draw.randrange(count), draw.choice(((key, 5000 + extra), (5000 + extra, code), (key, code))))
+                client("DROP TABLE IF EXISTS t")
+                define = "CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE); CREATE INDEX ON t ((code % 7))"
+                client(draw.choice((f"BEGIN; {define}", f"BEGIN; {define}; SAVEPOINT s", f"BEGIN; {define}; COMMIT; BEGIN; SAVEPOINT s",
+                                    f"BEGIN ISOLATION LEVEL REPEATABLE READ; {define}")))
+                error = copy(client, "t", "".join(f"{key}\t{code}\n" for key, code in rows).replace("None", "\\N"))
+                wanted = first_violation(rows)
+                claim((error and error.diag.constraint_name) == wanted, f"load {number} of seed {seed} violates {wanted}", error)
+                client.expect("COMMIT", "ROLLBACK" if error else "COMMIT")
+                if not error:
+                    client.expect("SELECT * FROM t ORDER BY id", sorted(rows))
+                    coded = sorted((row for row in rows if row[1] is not None), key=lambda row: row[1])
+                    client.expect("SET enable_seqscan = off; SELECT * FROM t WHERE code >= 0 ORDER BY code", coded)
+                    client.expect("SELECT count(*) FROM t WHERE code % 7 = 3", [(sum(code % 7 == 3 for _, code in coded),)])
+            claim(records(demo)["ingested"] > 0, "files were ingested")
+
+
 class StoredCluster(SqlCluster):
     def __init__(self):
         self.nodes = {f"n{number}": {"address": f"127.0.0.{number}"} for number in (1, 2, 3)}
@@ -209,4 +250,4 @@ def version_10_sends_no_blocks():
 if __name__ == "__main__":
     isolate()
     main(one_node_is_killed_during_and_after_loads, replicas_are_killed_and_catch_up, a_disk_fills_during_a_load, a_file_waits_for_space,
-         version_10_sends_no_blocks)
+         drawn_loads_agree_with_a_model, version_10_sends_no_blocks)

@@ -97,6 +97,44 @@ runtime::Task<void> CountLiveReads(runtime::World* world, std::string dir) {
 // A lookup, a seek and a step count once each, and live entries never count as skipped.
 TEST(RocksCosts, ReadsAreCountedExactly) { RunInTemporaryDirectory(CountLiveReads); }
 
+std::vector<std::filesystem::path> TableFilesIn(const std::string& dir) {
+  std::vector<std::filesystem::path> files;
+  for (const auto& entry : std::filesystem::directory_iterator(dir)) {
+    if (entry.path().extension() == ".sst") files.push_back(entry.path());
+  }
+  return files;
+}
+
+runtime::Task<void> IngestCostKey(runtime::World* world, Engine* engine, int number) {
+  const auto for_each = [number](const SortedRecords::Visitor& visit) {
+    visit(CostKey(number), "v");
+  };
+  const auto ingestion =
+      engine->Ingest({.for_each = for_each, .bytes = 1U << 20, .after_earlier_batches = false});
+  while (!ingestion->Poll().value()) co_await runtime::Sleep(world->executor(), 1ms);
+}
+
+runtime::Task<void> IngestBetweenOtherKeys(runtime::World* world, std::string dir) {
+  constexpr int kFiles = 40;  // more than the first level holds before it is merged
+  auto engine = co_await RocksEngineFactory()(*world, dir);
+  COT_ASSERT(engine.has_value());
+  co_await IngestCostKey(world, engine->get(), 1);
+  const std::filesystem::path first = TableFilesIn(dir).at(0);
+  PutCostKeys(**engine, 0, 1);
+  PutCostKeys(**engine, 1000, 1001);
+  const Status flushed = co_await (*engine)->Flush();
+  EXPECT_TRUE(flushed);
+  (*engine)->Reclaim("", "");
+  const Instant deadline = world->Now() + 120s;
+  while (std::filesystem::exists(first) && world->Now() < deadline)
+    co_await runtime::Sleep(world->executor(), 5ms);
+  for (int n = 0; n < kFiles; ++n) co_await IngestCostKey(world, engine->get(), 2 + n);
+  EXPECT_GT(TableFilesIn(dir).size(), std::size_t{kFiles});
+}
+
+// After one compaction, the files of an ascending load are not merged with the keys around them.
+TEST(RocksCosts, IngestedFilesAreNotRewritten) { RunInTemporaryDirectory(IngestBetweenOtherKeys); }
+
 /// Deletes the head of a queue of keys, and seeks its first live one until that is cheap again.
 template <bool kByRange>
 runtime::Task<void> ReadBehindDeletions(runtime::World* world, std::string dir) {

@@ -216,7 +216,7 @@ TEST_P(IngestSim, LoadsSurviveMovesBetweenNodes) {
   ExpectLoadsWholeOrGone();
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, IngestSim, ::testing::Range<std::uint64_t>(1, 3));
+INSTANTIATE_TEST_SUITE_P(Seeds, IngestSim, ::testing::Range<std::uint64_t>(1, 5));
 
 }  // namespace
 }  // namespace coterie::node
