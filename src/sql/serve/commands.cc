@@ -363,6 +363,10 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
 
 CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row parameters, bool atomic) {
   const Node* const node = statement->node();
+  if (node->node_case == COT_NODE(TRANSACTION_STMT)) {  // first, as by far the most frequent
+    COT_CO_ASSIGN(std::string tag, co_await session->Transact(node->transaction_stmt));
+    co_return CommandAnswer{.tag = std::move(tag)};
+  }
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);
   if (IsConcurrentReindex(*node)) co_return co_await ReindexOnline(session, statement);
@@ -375,10 +379,6 @@ CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row paramete
   }
   if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
-    case COT_NODE(TRANSACTION_STMT): {
-      COT_CO_ASSIGN(std::string tag, co_await session->Transact(node->transaction_stmt));
-      co_return CommandAnswer{.tag = std::move(tag)};
-    }
     case COT_NODE(VARIABLE_SET_STMT):
       COT_CO_TRY(RunSet(*session, *node->variable_set_stmt));
       co_return CommandAnswer{.tag = *node->variable_set_stmt->name == '\0' ||

@@ -262,10 +262,13 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   };
   ShareLeases(database.get(), name);
   database->offloader = offloader_;
-  database->host.dropped = [this, name, identity] {
+  database->host.dropped = [this, name, identity, seen = std::uint64_t{0}]() mutable {
     const placement::ClusterMapPtr map = directory_.map();
+    if (seen != 0 && map->version == seen) return false;  // each request asks
     const placement::Keyspace* const now = map->Find(name);
-    return now == nullptr || now->shards.front().id != identity;
+    if (now == nullptr || now->shards.front().id != identity) return true;
+    seen = map->version;
+    return false;
   };
   database->host.being_restored = [this, name] { return control_.IsBeingRestored(name); };
   database->host.databases = [this] { return DatabaseNames(); };
