@@ -376,7 +376,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
   COT_CO_TRY(x_.work.Remove(old.key));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
-    const bool now = later == nullptr || entry.unique;
+    const bool now = later == nullptr || (entry.unique && locks());
     COT_CO_TRY(now ? x_.work.Remove(entry.key) : later->Add({Datum::Text(entry.key), Datum()}));
   }
   const IndexedRow was{.row = &row, .key = key};
