@@ -10,6 +10,7 @@
 
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "sql/activity/scan_counts.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
@@ -80,17 +81,21 @@ namespace {
 class LockCursor final : public Cursor {
  public:
   LockCursor(const LockRows& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), frame_(frame), by_key_(FoundByKey(plan)) {
+    if (by_key_ == nullptr || x.profile != nullptr) inner_ = plan.inner->Open(x, frame);
+  }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
+    if (ended_) co_return Batch();
     // Rows that were found before the transaction stopped locking still have to come.
     const bool locks = !plan_.words.empty() || at_ < found_.size() ||
                        (x_.work.locks_writes() && x_.locking_scan != plan_.inner.get());
-    if (!locks || COT_SQL_MUTANT(kNoRowLocks)) co_return co_await inner_->Next(want);
+    if (!locks || COT_SQL_MUTANT(kNoRowLocks)) co_return co_await Inner().Next(want);
     if (!std::exchange(begun_, true)) COT_CO_TRY(co_await LockKey());
+    if (ended_) co_return std::move(found_);
     for (;;) {
       if (at_ == found_.size()) {
-        COT_CO_ASSIGN(found_, co_await inner_->Next(want));
+        COT_CO_ASSIGN(found_, co_await Inner().Next(want));
         at_ = 0;
         if (found_.empty()) co_return Batch();
       }
@@ -106,12 +111,16 @@ class LockCursor final : public Cursor {
   }
 
  private:
+  Cursor& Inner() {
+    if (inner_ == nullptr) inner_ = plan_.inner->Open(x_, frame_);
+    return *inner_;
+  }
+
   /// Who knows the key locks that first, and has the row with it. Is there none, the key is locked.
   Task<SqlStatus> LockKey() {
     // Other parts of the statement must go on seeing the row as of their snapshot.
     const bool is_only_writer = !x_.snapshot.has_other_writers();
-    const TableScan* const scan =
-        x_.work.locks_writes() && is_only_writer ? FoundByKey(plan_) : nullptr;
+    const TableScan* const scan = x_.work.locks_writes() && is_only_writer ? by_key_ : nullptr;
     if (scan == nullptr) co_return SqlStatus();
     const std::optional<std::string> key = KeyFoundBy(*scan, x_, frame_);
     if (!key) co_return SqlStatus();
@@ -119,8 +128,28 @@ class LockCursor final : public Cursor {
     if (plan_.targets.front().whole) keys.push_back(ReferenceKey(*key));
     COT_CO_ASSIGN(Work::Held held,
                   co_await LockKeys(&x_, std::move(keys), plan_.targets.front().mode));
-    if (!held[*key]) NoteMissing(*scan->table);
-    co_return SqlStatus();
+    const std::optional<std::string>& stored = held[*key];
+    if (!stored) NoteMissing(*scan->table);
+    co_return TakeLockedRow(*key, stored);
+  }
+
+  /// A write by key needs no scan: the lock has returned the row that it is to change.
+  SqlStatus TakeLockedRow(std::string_view key, const std::optional<std::string>& stored) {
+    const LockRows::Target& target = plan_.targets.front();
+    if (!stored || IsLargeRow(*stored) || inner_ != nullptr || !plan_.words.empty() ||
+        target.tree != nullptr || x_.snapshot.has_later_writes()) {
+      return {};
+    }
+    Row row = *frame_.row;
+    COT_TRY(ReadRow(*target.table, *stored,
+                    std::span(row).subspan(static_cast<std::size_t>(target.places.first),
+                                           static_cast<std::size_t>(target.places.count))));
+    row[static_cast<std::size_t>(target.key_place)] =
+        Datum::Text(key.substr(target.table->prefix.size()));
+    CountScan(x_.session, *by_key_, /*scans=*/1, /*records=*/1);
+    found_.push_back(std::move(row));
+    ended_ = true;
+    return {};
   }
 
   /// The row may have moved with its table instead of being deleted. The commit finds that out.
@@ -258,8 +287,10 @@ class LockCursor final : public Cursor {
   const LockRows& plan_;
   Execution& x_;
   const Frame frame_;
-  const std::unique_ptr<Cursor> inner_;
+  const TableScan* const by_key_;  // null unless FoundByKey
+  std::unique_ptr<Cursor> inner_;  // null as long as TakeLockedRow may make it needless
   bool begun_ = false;
+  bool ended_ = false;  // by TakeLockedRow
   Batch found_;
   std::size_t at_ = 0;  // the first of them that is not locked yet
 };
