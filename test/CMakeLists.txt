@@ -84,6 +84,7 @@ coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 100000
 coterie_script_test(sql_ingest_faults_long sql_ingest_faults.py LABEL long ARGS ${binary})
 coterie_script_test(sql_large_writes_drawn_long sql_large_writes_drawn.py LABEL long ARGS ${binary})
 coterie_script_test(sql_delete_operations_long sql_delete_operations.py LABEL long ARGS ${binary})
+coterie_script_test(sql_short_operations_long sql_short_operations.py LABEL long ARGS ${binary})
 coterie_script_test(judge_streams_long judge/judge.py LABEL long ARGS ${binary} --only streams --seconds 120 --seed 3
                     ENVIRONMENT COTERIE_KNOB_SEED=5)
 coterie_script_test(sql_drawn_long e2e_sql_drawn.py LABEL long ARGS ${binary} ENVIRONMENT STATEMENTS=100000 SEED=3)
