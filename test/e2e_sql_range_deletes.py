@@ -2,6 +2,7 @@
 """Large DELETEs and UPDATEs: what deleting by range and locking pages cost, and that no session can tell them from the slow way."""
 
 import json
+import os
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +15,7 @@ from e2e_sql_sessions import expect, refusal, session
 
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
 ROWS = 100  # large, with tiny knobs
+TURNS = int(os.environ.get("TURNS", "3"))
 # A transaction block deletes few rows by range only if it cannot be prepared anyway.
 STREAM = "SET LOCAL work_mem = '64kB'; INSERT INTO padding VALUES (repeat('x', 70000))"
 COUNTS = "SELECT (SELECT count(note) FROM item), (SELECT count(*) FROM item WHERE code BETWEEN -1000000 AND 1000000)"
@@ -91,6 +93,23 @@ def locked_rows_are_waited_for(one, other):
         expect(one, (COUNTS, [(left, left)]))
 
 
+def no_update_is_lost(demo, one):
+    def add(node, conditions):
+        with session(demo, node) as connection, connection.cursor() as cursor:
+            added = 0
+            for condition in conditions:
+                cursor.execute(f"UPDATE item SET code = code + 1 WHERE {condition}")
+                added += cursor.rowcount
+            return added
+
+    fill(one, index="")
+    expect(one, "UPDATE item SET code = 0")
+    with ThreadPoolExecutor() as pool:
+        added = sum(pool.map(add, ("n1", "n2", "n3"),
+                             (["true"] * TURNS, ["mod(id, 2) = 0"] * TURNS, [f"id = {n * 7 % ROWS}" for n in range(20 * TURNS)])))
+    expect(one, ("SELECT sum(code), (SELECT sum(code) FROM item WHERE code BETWEEN 0 AND 1000) FROM item", [(added, added)]))
+
+
 def own_writes_savepoints_and_cursors(one):
     for level in LEVELS:
         fill(one)
@@ -111,6 +130,18 @@ def observers_get_their_rows(one):
            "DELETE FROM item", ("SELECT count(*) FROM kept", [(0,)]))
     fill(one)
     expect(one, ("WITH gone AS (DELETE FROM item RETURNING id) SELECT count(*) FROM gone", [(ROWS,)]))
+
+
+def a_view_follows(demo, one):
+    def count():
+        return demo.coterie("view", "get", "counted", "1", "--after", "now").out
+
+    fill(one, index=None)
+    expect(one, "UPDATE item SET code = 1")
+    does(demo, "view", "create", "counted", "--from", "postgres", "--as", "SELECT code, count(*) AS n FROM item GROUP BY code")
+    wait_for("a view counts the rows", lambda: f'"n":{ROWS}' in count(), evidence=count)
+    changes(one, "DELETE FROM item WHERE id > 7", ROWS - 7)
+    wait_for("it follows a deletion", lambda: '"n":7' in count(), evidence=count)
 
 
 def an_outer_update_notices_a_nested_delete(one):
@@ -140,6 +171,7 @@ def sessions_cannot_tell():
             inserts_go_on_and_writers_wait(one, other)
             snapshots_decide_what_is_deleted(one, other)
             locked_rows_are_waited_for(one, other)
+            no_update_is_lost(demo, one)
             own_writes_savepoints_and_cursors(one)
             observers_get_their_rows(one)
             an_outer_update_notices_a_nested_delete(one)
@@ -151,6 +183,7 @@ def sessions_cannot_tell():
             wait_for("shards split under the span intents", lambda: shards(demo) >= before + 4)
             expect(one, "COMMIT")
             expect(other, (COUNTS, [(0, 0)]))
+            a_view_follows(demo, one)
 
 
 def settled_metric(demo, name):

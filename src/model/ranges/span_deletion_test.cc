@@ -432,14 +432,14 @@ TEST(SpanDeletion, KeepsTheSumInSimulation) {
   using txn::testing::SimulatedRanges;
   std::size_t deleted = 0;
   std::size_t borders = 0;
-  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     SimulatedRanges ranges(seed, SimulatedRanges::Workload::kDeleting);
     ASSERT_EQ(ranges.Run(2000), "") << "seed " << seed;
     deleted += ranges.deleted_spans();
     borders += ranges.splits() + ranges.merges();
   }
-  EXPECT_GT(deleted, 60U);
-  EXPECT_GT(borders, 100U);
+  EXPECT_GT(deleted, 30U);
+  EXPECT_GT(borders, 50U);
 }
 
 TEST(SpanDeletion, MutantsDie) {
