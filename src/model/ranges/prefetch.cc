@@ -9,12 +9,12 @@
 namespace coterie::ranges {
 namespace {
 
-void PrefetchKey(const Store& store, const std::string& key) {
+void PrefetchKey(const Store& store, const std::string& key, bool with_version = true) {
   // An attempt that can start no more fetches would only waste CPU on the remaining keys.
   const storage::ReadAttempts* const attempts = storage::ReadAttempts::Current();
   if (attempts == nullptr || !attempts->may_fetch()) return;
   std::ignore = store.IntentOn(key);
-  std::ignore = store.Newest(key);
+  if (with_version) std::ignore = store.Newest(key);
 }
 
 void PrefetchRecord(const Store& store, const txn::Owner& owner) {
@@ -26,7 +26,9 @@ void PrefetchRecord(const Store& store, const txn::Owner& owner) {
 void PrefetchRequest(const Store& store, const txn::Request& request) {
   for (const txn::Request& one : request.batch().requests()) PrefetchRequest(store, one);
   const Lookups::Batched batched = store.Batched(request);
-  for (const txn::Mutation& one : request.write().mutations()) PrefetchKey(store, one.key());
+  const bool is_blind = Lookups::IsBlindDeletion(request.write(), store.newest().value);
+  for (const txn::Mutation& one : request.write().mutations())
+    PrefetchKey(store, one.key(), !is_blind);
   for (const txn::Item& one : request.write().locked()) PrefetchKey(store, one.key());
   for (const std::string& key : request.lock().keys()) PrefetchKey(store, key);
   for (const std::string& key : request.resolve().keys()) PrefetchKey(store, key);
