@@ -199,7 +199,7 @@ def settled_metric(demo, name):
 
 def costs_are_low():
     rows = 40_000
-    with SqlCluster() as demo:
+    with SqlCluster(nodes=1) as demo:
         serve(demo)
         with session(demo) as one:
             fill(one, rows, index="")
