@@ -6,6 +6,7 @@
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/removed_entries.h"
 #include "sql/run/sorter.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
@@ -42,8 +43,14 @@ bool AreStoredAlike(Oid type, const Datum& a, const Datum& b) {
 class InvertedChange {
  public:
   InvertedChange(Execution& x, const Table& table, const TableRules::Entry& rule, IndexedRow before,
-                 IndexedRow after, Sorter* later)
-      : x_(x), table_(table), rule_(rule), before_(before), after_(after), later_(later) {}
+                 IndexedRow after, Sorter* added, RemovedEntries* removed)
+      : x_(x),
+        table_(table),
+        rule_(rule),
+        before_(before),
+        after_(after),
+        added_(added),
+        removed_(removed) {}
 
   Task<SqlStatus> Run() {
     if (!rule_.predicate.empty()) {
@@ -119,15 +126,18 @@ class InvertedChange {
     for (const std::string& key : *keys) {
       std::string entry = PostingPrefix(*rule_.index, static_cast<char>(part) + key);
       entry += row_key;
-      if (later_ != nullptr) {
-        COT_CO_TRY(later_->Add({Datum(std::move(entry)), value}));
+      if (value.is_null() && removed_ != nullptr) {
+        removed_->Add(entry);
+        if (removed_->is_unsettled()) COT_CO_TRY(co_await removed_->Settle());
+      } else if (!value.is_null() && added_ != nullptr) {
+        COT_CO_TRY(added_->Add({Datum(std::move(entry)), value}));
       } else {
         COT_CO_TRY(value.is_null() ? x_.work.Remove(std::move(entry))
                                    : x_.work.Put(std::move(entry), value.text()));
         if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
       }
       if (!x_.Count(1)) continue;
-      if (later_ != nullptr) COT_CO_TRY(co_await later_->Write());
+      if (added_ != nullptr) COT_CO_TRY(co_await added_->Write());
       COT_CO_TRY(co_await x_.Rest());
     }
     co_return SqlStatus();
@@ -138,7 +148,8 @@ class InvertedChange {
   const TableRules::Entry& rule_;
   IndexedRow before_;
   IndexedRow after_;
-  Sorter* const later_;
+  Sorter* const added_;
+  RemovedEntries* const removed_;
 };
 
 }  // namespace
@@ -153,10 +164,11 @@ Task<SqlResult<SortedKeys>> KeysOfValue(Execution* execution, const KeyScheme* s
 }
 
 Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
-                                     IndexedRow before, IndexedRow after, Sorter* later) {
+                                     IndexedRow before, IndexedRow after, Sorter* added,
+                                     RemovedEntries* removed) {
   for (const TableRules::Entry& rule : rules->entries) {
     if (!IsInverted(*rule.index)) continue;
-    InvertedChange change(*execution, *rules->table, rule, before, after, later);
+    InvertedChange change(*execution, *rules->table, rule, before, after, added, removed);
     COT_CO_TRY(co_await change.Run());
   }
   co_return SqlStatus();

@@ -10,6 +10,7 @@
 
 namespace coterie::sql {
 
+class RemovedEntries;
 class Sorter;
 
 /// The keys of a value, sorted, distinct and shortened as an index stores them. A NULL has none,
@@ -26,9 +27,11 @@ struct IndexedRow {
 
 /// Writes and removes those entries of a table's inverted indexes that differ between two versions
 /// of a row, and flushes the transaction as needed. It takes no locks: only the holder of a row's
-/// lock writes its entries. With `later`, they go there as in TableWriter::Index.
+/// lock writes its entries. If they are given, `added` takes the new ones as in TableWriter::Index,
+/// and `removed` the old ones.
 runtime::Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
                                               IndexedRow before, IndexedRow after,
-                                              Sorter* later = nullptr);
+                                              Sorter* added = nullptr,
+                                              RemovedEntries* removed = nullptr);
 
 }  // namespace coterie::sql

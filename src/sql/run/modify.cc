@@ -13,7 +13,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/range_delete.h"
-#include "sql/run/sorter.h"
+#include "sql/run/removed_entries.h"
 #include "sql/run/spill_file.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -171,9 +171,7 @@ class ModifyCursor final : public Cursor {
     // looked up as it is now that they are locked.
     COT_CO_TRY(co_await AddValues());
     if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
-    if (SortsEntries(more)) {
-      entries_ = std::make_unique<Sorter>(x_, std::vector<SortKey>{{.type = type_oid::kBytea}});
-    }
+    if (SortsEntries(more)) entries_ = std::make_unique<RemovedEntries>(x_);
     streams_soon_ = more && x_.work.stands_alone() && !x_.work.streams();
     if (streams_soon_) x_.work.LimitBuffer(kFirstFlushBytes.value());
     while (!spilled_.empty()) {
@@ -184,8 +182,7 @@ class ModifyCursor final : public Cursor {
     if (more) COT_CO_TRY(co_await ChangeRest());
     found_ = {};
     memory_.GiveAll();
-    if (entries_ != nullptr)
-      COT_CO_TRY(co_await changer_.root().writer.WriteSorted(entries_.get()));
+    if (entries_ != nullptr) COT_CO_TRY(co_await entries_->Write());
     entries_.reset();
     co_return SqlStatus();
   }
@@ -462,7 +459,7 @@ class ModifyCursor final : public Cursor {
   std::size_t first_locked_ = 0;  // the rows from this number on were locked when they were found,
   std::size_t locked_ = 0;        // up to this one
   std::size_t changing_ = 0;      // the number of the row that is changed next
-  std::unique_ptr<Sorter> entries_;  // null unless SortsEntries
+  std::unique_ptr<RemovedEntries> entries_;  // null unless SortsEntries
   std::vector<ExprPtr> sources_;
   Returned returned_;
   bool changes_rows_alone_ = false;

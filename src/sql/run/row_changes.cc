@@ -41,7 +41,7 @@ Task<SqlStatus> RowChanger::Update(Found found, Row* after, bool may_move) {
   return root_.writer.Update(std::move(found.key), std::move(found.row), after);
 }
 
-Task<SqlStatus> RowChanger::Remove(Found found, Sorter* later) {
+Task<SqlStatus> RowChanger::Remove(Found found, RemovedEntries* later) {
   if (observed_) return RemoveObserved(std::move(found));
   changed_table_ = found.table;
   return root_.writer.Remove(std::move(found.key), std::move(found.row), later);

@@ -15,6 +15,7 @@
 #include "sql/run/inverted_writer.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/removed_entries.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/triggers.h"
@@ -272,8 +273,7 @@ Task<SqlStatus> TableWriter::WriteSorted(Sorter* entries) {
     COT_CO_ASSIGN(const Batch pairs, co_await entries->Next(kBatchRows.value()));
     if (pairs.empty()) co_return co_await CheckUnique(/*may_defer=*/false);
     for (const Row& pair : pairs) {
-      COT_CO_TRY(pair[1].is_null() ? x_.work.Remove(pair[0].text())
-                                   : x_.work.Put(pair[0].text(), pair[1].text()));
+      COT_CO_TRY(x_.work.Put(pair[0].text(), pair[1].text()));
       if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
     }
   }
@@ -362,7 +362,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
+Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later) {
   COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key));
   if (locks()) {
     std::vector<Claim> claims;
@@ -376,12 +376,16 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
   COT_CO_TRY(x_.work.Remove(old.key));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
-    const bool now = later == nullptr || (entry.unique && locks());
-    COT_CO_TRY(now ? x_.work.Remove(entry.key) : later->Add({Datum::Text(entry.key), Datum()}));
+    if (later == nullptr || (entry.unique && locks())) {
+      COT_CO_TRY(x_.work.Remove(entry.key));
+    } else {
+      later->Add(entry.key);
+    }
   }
   const IndexedRow was{.row = &row, .key = key};
-  if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, later));
-  if (later != nullptr) COT_CO_TRY(co_await later->Write());
+  if (has_inverted_)
+    COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, nullptr, later));
+  if (later != nullptr && later->is_unsettled()) COT_CO_TRY(co_await later->Settle());
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = row};
     COT_CO_TRY(co_await views_->Take(std::move(went)));

@@ -15,6 +15,7 @@ namespace coterie::sql {
 
 class InlineViews;
 class RowStore;
+class RemovedEntries;
 class Sorter;
 class TableLoader;
 
@@ -40,7 +41,7 @@ class TableWriter {
   bool NeedsCheck(const Row& row) const;
   /// Puts rows that are there into indexes that are new. `rows`: the values of all columns, and
   /// behind them the row's own key. Entries that need no uniqueness check go to `later`, as rows of
-  /// key and value (NULL for a removal).
+  /// key and value.
   runtime::Task<SqlStatus> Index(const Batch* rows, Sorter* later);
   /// Writes those entries. A shard checks and stores neighbouring keys several times as fast.
   runtime::Task<SqlStatus> WriteSorted(Sorter* entries);
@@ -48,8 +49,8 @@ class TableWriter {
   runtime::Task<SqlStatus> IndexAgain(const Batch* rows);
   /// `key`: of the row, behind the table's prefix.
   runtime::Task<SqlStatus> Update(std::string key, Row before, Row* after);
-  /// With `later`, as in Index, the indexes must not be read before WriteSorted.
-  runtime::Task<SqlStatus> Remove(std::string key, Row row, Sorter* later = nullptr);
+  /// Index entries that it does not lock go to `later`, if that is given.
+  runtime::Task<SqlStatus> Remove(std::string key, Row row, RemovedEntries* later = nullptr);
   /// Whichever of the three it takes, in a table without a primary key.
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);
