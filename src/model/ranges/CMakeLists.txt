@@ -17,4 +17,5 @@ coterie_test(txn_test
 coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${CMAKE_SOURCE_DIR}/src/txn/numbered_writes_test.cc span_deletion_test.cc
   ${CMAKE_SOURCE_DIR}/src/txn/short_transactions_test.cc ingestion_test.cc
   ${simulation}
+  LONG SpanDeletion.MutantsDie
   DEPS coterie_txn coterie_model_ranges coterie_check)
