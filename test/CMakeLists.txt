@@ -19,7 +19,7 @@ set(binary $<TARGET_FILE:coterie>)
 
 file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
 list(REMOVE_ITEM scripts e2e_upgrade.py)  # it needs an older binary: `make upgrade`
-list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py e2e_sql_leases.py)  # they have other labels, below
+list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py e2e_sql_leases.py e2e_sql_runs.py)  # they have other labels, below
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
   coterie_script_test(${name} ${script} ARGS ${binary})
@@ -84,6 +84,7 @@ coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 100000
 coterie_script_test(sql_ingest_faults_long sql_ingest_faults.py LABEL long ARGS ${binary})
 coterie_script_test(sql_large_writes_drawn_long sql_large_writes_drawn.py LABEL long ARGS ${binary})
 coterie_script_test(sql_delete_operations_long sql_delete_operations.py LABEL long ARGS ${binary})
+coterie_script_test(sql_runs_long e2e_sql_runs.py LABEL long ARGS ${binary})
 coterie_script_test(sql_short_operations_long sql_short_operations.py LABEL long ARGS ${binary})
 coterie_script_test(judge_streams_long judge/judge.py LABEL long ARGS ${binary} --only streams --seconds 120 --seed 3
                     ENVIRONMENT COTERIE_KNOB_SEED=5)
