@@ -1,5 +1,6 @@
 #include "model/ranges/prefetch.h"
 
+#include <algorithm>
 #include <string>
 #include <tuple>
 
@@ -24,12 +25,17 @@ void PrefetchRecord(const Store& store, const txn::Owner& owner) {
 }  // namespace
 
 void PrefetchRequest(const Store& store, const txn::Request& request) {
-  for (const txn::Request& one : request.batch().requests()) PrefetchRequest(store, one);
+  // A batch cleans up what was written moments ago, and is still in memory.
+  if (request.has_batch()) return;
   const Lookups::Batched batched = store.Batched(request);
   const bool is_blind = Lookups::IsBlindDeletion(request.write(), store.newest().value);
   for (const txn::Mutation& one : request.write().mutations())
     PrefetchKey(store, one.key(), !is_blind);
-  for (const txn::Item& one : request.write().locked()) PrefetchKey(store, one.key());
+  const auto& mutations = request.write().mutations();
+  for (const txn::Item& one : request.write().locked()) {
+    if (is_blind || !std::ranges::binary_search(mutations, one.key(), {}, &txn::Mutation::key))
+      PrefetchKey(store, one.key());
+  }
   for (const std::string& key : request.lock().keys()) PrefetchKey(store, key);
   for (const std::string& key : request.resolve().keys()) PrefetchKey(store, key);
   for (const std::string& key : request.commit().keys()) PrefetchKey(store, key);
