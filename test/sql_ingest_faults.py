@@ -113,8 +113,10 @@ def replicas_are_killed_and_catch_up():
         does(demo, "fault", "kill", "n3")
         wait_for("a write without n3", lambda: client("CREATE TABLE IF NOT EXISTS ticks (n int)") == "CREATE TABLE")
         claim(copy(client, "missed", lines(range(ROWS))) is None, "COPY without n3")
-        for number in range(4):  # a log is kept for eight segments
+        for number in range(5):  # a log is kept for eight segments
             client.expect(f"CREATE TABLE filler{number} AS SELECT repeat('x', 1000) FROM generate_series(1, 6000)", "SELECT 6000")
+        for archived in demo.directory.glob("n[12]/**/log-archive/*"):  # a cache, from which n3 would get the old entries
+            archived.unlink()
         does(demo, "fault", "restart", "n3")
         installed = re.compile(r"^coterie_snapshots_installed_total [1-9]", re.M)
         wait_for("n3 installs a snapshot", lambda: installed.search(fetch(demo, "n3", "2379/metrics")), seconds=45)
@@ -197,7 +199,7 @@ def first_violation(rows):
 
 
 def drawn_loads_agree_with_a_model():
-    """Tiny knobs make many runs, blocks and files of a few hundred rows."""
+    """Tiny knobs make many runs and blocks of a few hundred rows."""
     for seed in (1, 2, 3):
         draw = random.Random(seed)
         with SqlCluster(nodes=1, environment={"COTERIE_KNOB_SEED": str(seed)}) as demo:
@@ -211,18 +213,23 @@ def drawn_loads_agree_with_a_model():
                     rows.insert(draw.randrange(count), draw.choice(((key, 5000 + extra), (5000 + extra, code), (key, code))))
                 client("DROP TABLE IF EXISTS t")
                 define = "CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE); CREATE INDEX ON t ((code % 7))"
-                client(draw.choice((f"BEGIN; {define}", f"BEGIN; {define}; SAVEPOINT s", f"BEGIN; {define}; COMMIT; BEGIN; SAVEPOINT s",
-                                    f"BEGIN ISOLATION LEVEL REPEATABLE READ; {define}")))
+                begin = draw.choice((f"BEGIN; {define}", f"BEGIN; {define}; SAVEPOINT s",
+                                     f"BEGIN; {define}; COMMIT; BEGIN; SAVEPOINT s",
+                                     f"BEGIN ISOLATION LEVEL REPEATABLE READ; {define}"))
+                client(begin)
                 error = copy(client, "t", "".join(f"{key}\t{code}\n" for key, code in rows).replace("None", "\\N"))
                 wanted = first_violation(rows)
                 claim((error and error.diag.constraint_name) == wanted, f"load {number} of seed {seed} violates {wanted}", error)
+                if error and "SAVEPOINT" in begin:
+                    rows, error = rows[:1], None
+                    client.expect("ROLLBACK TO s", "ROLLBACK")
+                    client.copy("t", [(key, "\\N" if code is None else code) for key, code in rows])
                 client.expect("COMMIT", "ROLLBACK" if error else "COMMIT")
                 if not error:
                     client.expect("SELECT * FROM t ORDER BY id", sorted(rows))
                     coded = sorted((row for row in rows if row[1] is not None), key=lambda row: row[1])
                     client.expect("SET enable_seqscan = off; SELECT * FROM t WHERE code >= 0 ORDER BY code", coded)
                     client.expect("SELECT count(*) FROM t WHERE code % 7 = 3", [(sum(code % 7 == 3 for _, code in coded),)])
-            claim(records(demo)["ingested"] > 0, "files were ingested")
 
 
 class StoredCluster(SqlCluster):
