@@ -39,12 +39,12 @@ coterie_library(coterie_sql
           run/found_row.cc run/function_scan.cc run/group.cc run/group_input.cc run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc
           run/inverted_scan.cc run/inverted_writer.cc run/join_key.cc run/join_table.cc run/key_intervals.cc run/key_spans.cc run/large_rows.cc run/locking.cc
           run/lookup_join.cc run/loop_join.cc run/memoize.cc run/merge.cc run/modify.cc run/point_read.cc run/posting_merge.cc run/posting_reader.cc run/postponed_keys.cc
-          run/profile.cc run/pushed_expression.cc run/pushed_scan.cc run/range_delete.cc run/routine.cc run/routing.cc run/row_changer.cc run/row_changes.cc
-          run/row_fetcher.cc run/row_identity.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_function_table.cc
-          run/session_functions.cc run/set_constraints.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorted_group.cc
-          run/sorter.cc run/span_reader.cc run/spill_file.cc run/sql_function.cc run/statement_budget.cc run/storage_loader.cc run/stream_scan.cc run/subquery_cache.cc
-          run/table_loader.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/text_search.cc run/transition_table.cc run/triggers.cc
-          run/tsvector_trigger.cc run/type_checks.cc run/uniqueness.cc run/user_aggregate_state.cc run/value_set.cc run/window.cc
+          run/profile.cc run/pushed_expression.cc run/pushed_scan.cc run/range_delete.cc run/removed_entries.cc run/routine.cc run/routing.cc run/row_changer.cc
+          run/row_changes.cc run/row_fetcher.cc run/row_identity.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc
+          run/session_function_table.cc run/session_functions.cc run/set_constraints.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc
+          run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/span_reader.cc run/spill_file.cc run/sql_function.cc run/statement_budget.cc run/storage_loader.cc
+          run/stream_scan.cc run/subquery_cache.cc run/table_loader.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/text_search.cc
+          run/transition_table.cc run/triggers.cc run/tsvector_trigger.cc run/type_checks.cc run/uniqueness.cc run/user_aggregate_state.cc run/value_set.cc run/window.cc
           plpgsql/assignment.cc plpgsql/binding.cc plpgsql/compiler.cc plpgsql/conditions.cc plpgsql/control.cc plpgsql/declarations.cc plpgsql/interpreter.cc
           plpgsql/messages.cc plpgsql/plpgsql.cc plpgsql/program.cc plpgsql/queries.cc plpgsql/session_cache.cc plpgsql/shortcuts.cc plpgsql/statements.cc
           plpgsql/tokens.cc
