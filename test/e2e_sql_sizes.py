@@ -202,6 +202,7 @@ def index_entries_are_sorted_on_disk(demo):
     a.copy("sorted", [(n, code, r"\N" if one is None else one) for n, code, one in rows])
     a.expect("CREATE UNIQUE INDEX ON sorted (code)", "23505")
     a.expect("CREATE INDEX ON sorted (code); CREATE UNIQUE INDEX ON sorted (one)", "CREATE INDEX")
+    a.expect("ANALYZE sorted", "ANALYZE")
     query = f"SELECT * FROM sorted WHERE code IN ({', '.join(map(str, range(0, 5000, 49)))})"
     claim("sorted_code_idx" in str(a(f"EXPLAIN {query}")), "the query uses the index")
     found = [row for row in rows if row[1] % 49 == 0]
