@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <system_error>
@@ -52,6 +53,8 @@ constexpr int kTableReadersMax = 512;
 /// Less garbage is not worth a compaction.
 constexpr std::uint64_t kEarlyMergeBytesMin = 4u << 20;
 constexpr std::uint64_t kSeeksBeforeMerge = 20'000;
+/// A compaction rewrites about this many bytes in the time that a seek spends on one file.
+constexpr std::uint64_t kMergedBytesPerSeek = 32;
 /// Of a value that is written to a file for such, where the Engine has them.
 constexpr std::size_t kLargeValueBytes = 4u << 10;
 /// A smaller file costs more in syncs than its records do in the memtable.
@@ -104,6 +107,19 @@ ErrorCode OpenCodeOf(const rocksdb::Status& status) {
   if (status.IsIOError() && text.find("lock") != std::string::npos) return ErrorCode::kDataDirInUse;
   const bool missing = text.find("No such file") != std::string::npos;
   return status.IsIOError() && !missing ? ErrorCode::kIo : ErrorCode::kCorruptState;
+}
+
+/// A flushed file spans nearly all keys, so the first level is merged with all of the next one.
+std::uint64_t BytesOfFirstLevelMerge(const std::vector<rocksdb::LiveFileMetaData>& files) {
+  int next = std::numeric_limits<int>::max();
+  for (const auto& file : files) {
+    if (file.level > 0) next = std::min(next, file.level);
+  }
+  std::uint64_t bytes = 0;
+  for (const auto& file : files) {
+    if (file.level <= next) bytes += file.size;
+  }
+  return bytes;
 }
 
 /// A record's key without its version: what the filters of FirstVersion are made of.
@@ -457,8 +473,10 @@ class RocksEngine final : public Engine {
     if (std::exchange(flushes_seen_, flushes) != flushes) return;
     std::vector<rocksdb::LiveFileMetaData> files;
     db_->GetLiveFilesMetaData(&files);
+    const std::uint64_t bytes = BytesOfFirstLevelMerge(files);
     std::erase_if(files, [](const auto& file) { return file.level != 0 || file.being_compacted; });
-    if (files.size() < 2) return;
+    files_sought_ = files.size() < 2 ? 0 : files_sought_ + (kSeeksBeforeMerge * files.size());
+    if (files_sought_ * kMergedBytesPerSeek <= bytes) return;
     const rocksdb::Slice key(files.front().largestkey);
     std::ignore = rocksdb::experimental::SuggestCompactRange(db_, &key, &key);
   }
@@ -481,6 +499,7 @@ class RocksEngine final : public Engine {
   Counter& ingested_records_;
   mutable RocksReads reads_;
   mutable std::uint64_t seeks_ = 0;
+  mutable std::uint64_t files_sought_ = 0;  // in the first level, since it was last merged
   mutable std::uint64_t flushes_seen_ = 0;  // when seeks_ was last looked at
   RocksStalls stalls_;
   const std::shared_ptr<const Metrics::Source> told_;

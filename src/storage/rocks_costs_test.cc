@@ -135,6 +135,31 @@ runtime::Task<void> IngestBetweenOtherKeys(runtime::World* world, std::string di
 // After one compaction, the files of an ascending load are not merged with the keys around them.
 TEST(RocksCosts, IngestedFilesAreNotRewritten) { RunInTemporaryDirectory(IngestBetweenOtherKeys); }
 
+runtime::Task<void> SeekBesideLargeFile(runtime::World* world, std::string dir) {
+  auto engine = co_await RocksEngineFactory()(*world, dir);
+  COT_ASSERT(engine.has_value());
+  for (const int keys : {1500, 1}) {
+    Batch batch;
+    for (int i = 0; i < keys; ++i) batch.Put(CostKey(i), std::string(4000, 'v'));
+    EXPECT_TRUE((*engine)->Write(std::move(batch)));
+    const Status flushed = co_await (*engine)->Flush();
+    EXPECT_TRUE(flushed);
+  }
+  const std::filesystem::path file = TableFilesIn(dir).at(0);
+  int seeks = 0;
+  for (; std::filesystem::exists(file) && seeks < 20'000'000; seeks += 20'000) {
+    for (int i = 0; i < 20'000; ++i) EXPECT_TRUE((*engine)->FirstVersion("absent"));
+    co_await runtime::Sleep(world->executor(), 100ms);
+  }
+  EXPECT_GE(seeks, 100'000);
+  EXPECT_FALSE(std::filesystem::exists(file));
+}
+
+// Seeks have the first level merged, but only after they have cost as much as the merge does.
+TEST(RocksCosts, SeeksPayForTheMergeOfTheFirstLevel) {
+  RunInTemporaryDirectory(SeekBesideLargeFile);
+}
+
 /// Deletes the head of a queue of keys, and seeks its first live one until that is cheap again.
 template <bool kByRange>
 runtime::Task<void> ReadBehindDeletions(runtime::World* world, std::string dir) {
