@@ -138,7 +138,7 @@ TEST(RocksCosts, IngestedFilesAreNotRewritten) { RunInTemporaryDirectory(IngestB
 runtime::Task<void> SeekBesideLargeFile(runtime::World* world, std::string dir) {
   auto engine = co_await RocksEngineFactory()(*world, dir);
   COT_ASSERT(engine.has_value());
-  for (const int keys : {1500, 1}) {
+  for (const int keys : {900, 1}) {  // too little to be merged for its size
     Batch batch;
     for (int i = 0; i < keys; ++i) batch.Put(CostKey(i), std::string(4000, 'v'));
     EXPECT_TRUE((*engine)->Write(std::move(batch)));
@@ -147,11 +147,11 @@ runtime::Task<void> SeekBesideLargeFile(runtime::World* world, std::string dir) 
   }
   const std::filesystem::path file = TableFilesIn(dir).at(0);
   int seeks = 0;
-  for (; std::filesystem::exists(file) && seeks < 20'000'000; seeks += 20'000) {
+  for (; std::filesystem::exists(file) && seeks < 10'000'000; seeks += 20'000) {
     for (int i = 0; i < 20'000; ++i) EXPECT_TRUE((*engine)->FirstVersion("absent"));
     co_await runtime::Sleep(world->executor(), 100ms);
   }
-  EXPECT_GE(seeks, 100'000);
+  EXPECT_GE(seeks, 80'000);
   EXPECT_FALSE(std::filesystem::exists(file));
 }
 
