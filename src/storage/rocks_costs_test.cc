@@ -138,6 +138,8 @@ TEST(RocksCosts, IngestedFilesAreNotRewritten) { RunInTemporaryDirectory(IngestB
 runtime::Task<void> SeekBesideLargeFile(runtime::World* world, std::string dir) {
   auto engine = co_await RocksEngineFactory()(*world, dir);
   COT_ASSERT(engine.has_value());
+  co_await IngestCostKey(world, engine->get(),
+                         1);         // RocksDB never compacts its only level on request
   for (const int keys : {900, 1}) {  // too little to be merged for its size
     Batch batch;
     for (int i = 0; i < keys; ++i) batch.Put(CostKey(i), std::string(4000, 'v'));
