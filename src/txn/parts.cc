@@ -34,6 +34,23 @@ const Owner* OwnerOf(const Request& request) {
   }
 }
 
+Part FirstPartOfSpan(const Request& request, const Span& whole, const Routes& routes) {
+  Part first{{}, request};
+  const bool reverse = request.read().reverse();
+  Span& span = request.has_read()          ? *first.request.mutable_read()->mutable_span()
+               : request.has_delete_span() ? *first.request.mutable_delete_span()->mutable_span()
+                                           : *first.request.mutable_refresh()->mutable_span();
+  if (reverse) {
+    span.set_begin(std::max(whole.begin(), routes.BeginBefore(whole.end())));
+  } else {
+    span.set_end(std::string(FirstEnd(whole.end(), routes.EndOf(whole.begin()))));
+  }
+  first.shard = routes.ShardOf(span.begin());
+  // What one leader has seen says nothing about another's clock.
+  if (request.has_read()) first.request.mutable_read()->set_seen(0);
+  return first;
+}
+
 }  // namespace
 
 bool IsWithin(const Request& request, std::string_view begin, std::string_view end) {
@@ -82,22 +99,7 @@ std::vector<Part> Divide(const Request& request, const Routes& routes) {
     }
     return {std::move(only)};
   }
-  if (const Span* whole = SpanOf(request)) {
-    Part first{{}, request};
-    const bool reverse = request.read().reverse();
-    Span& span = request.has_read()          ? *first.request.mutable_read()->mutable_span()
-                 : request.has_delete_span() ? *first.request.mutable_delete_span()->mutable_span()
-                                             : *first.request.mutable_refresh()->mutable_span();
-    if (reverse) {
-      span.set_begin(std::max(whole->begin(), routes.BeginBefore(whole->end())));
-    } else {
-      span.set_end(std::string(FirstEnd(whole->end(), routes.EndOf(whole->begin()))));
-    }
-    first.shard = routes.ShardOf(span.begin());
-    // What one leader has seen says nothing about another's clock.
-    if (request.has_read()) first.request.mutable_read()->set_seen(0);
-    return {std::move(first)};
-  }
+  if (const Span* whole = SpanOf(request)) return {FirstPartOfSpan(request, *whole, routes)};
   Request without = request;
   if (request.has_write()) {
     without.mutable_write()->clear_mutations();
