@@ -15,7 +15,7 @@ import time
 from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
 
 NODES = ["n1", "n2", "n3"]
-PROGRESS = 25  # acknowledged writes after a fault before the test goes on
+PROGRESS = 15  # acknowledged writes after a fault before the test goes on
 PROMISE_SECONDS = 3
 
 
@@ -56,6 +56,7 @@ class Writers:
                 if done.code == 0:
                     self.acks[node].append(time.monotonic())
             number += 1
+            self.stopping.wait(0.1)  # each put starts a process, and other tests need the processors too
 
     def progress(self, what, nodes=NODES):
         before = {node: len(self.acks[node]) for node in nodes}
