@@ -12,6 +12,7 @@
 #include "model/ranges/runs.h"
 #include "model/ranges/store.h"
 #include "sql/types/row_scan.h"
+#include "storage/nonblocking_read.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
 #include "txn/own_versions.h"
@@ -87,6 +88,8 @@ class Walk {
   }
   Status status() const { return sound_ ? at_->status() : Corrupt("ranges: version"); }
   std::size_t work() const { return work_; }
+  /// Grows whenever key() may have changed.
+  std::size_t positions() const { return positions_; }
 
  private:
   static HybridTime TimeOf(const kv::layout::ParsedKeyRecord& record) {
@@ -98,6 +101,7 @@ class Walk {
     const auto record = kv::layout::ParseKeyRecord(key);
     valid_ = sound_ = record.has_value();
     if (!record) return false;
+    ++positions_;
     // Neighbours mostly have keys of one length, and then this is no more than the copy.
     if (prefix_.size() != record->prefix.size()) prefix_.resize(record->prefix.size());
     std::ranges::copy(record->prefix, prefix_.data());
@@ -131,6 +135,7 @@ class Walk {
   std::string prefix_;
   HybridTime time_;
   std::size_t work_ = 0;
+  std::size_t positions_ = 0;
   bool valid_ = false;
   bool sound_ = true;
   bool passed_ = false;  // it stands at the next key already
@@ -270,6 +275,7 @@ class Page {
     item.set_key(walk_.key());
     item.set_value(std::string(version.value));
   }
+  bool is_long() const { return is_long_; }
   bool IsFull() const {
     if (items_ >= items_max_ || bytes_ >= bytes_max_) return true;
     if (walk_.work() + (is_long_ ? removed_ : 0) >= work_max_) return true;
@@ -434,6 +440,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     return answer;
   };
   Page page(read, walk, scan_page_bytes_);
+  std::size_t added = 0;  // the position of the last key in the page; 0: the page is empty or void
   for (; walk.Valid(); walk.Next()) {
     auto version = layout::ParseVersion(walk.value());
     while (version && walk.time().value > read.at()) {
@@ -451,11 +458,19 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
       if (removed != HybridTime()) version = layout::Version{.removed = true};
     }
     page.Add(*version, reply);
+    added = storage::CacheMissed() ? 0 : walk.positions();
     if (!page.IsFull() && !removals.ends_page()) continue;
     page.Finish(reply);
     std::string key = walk.key();
     if (!reverse) key.push_back('\0');
     if (key != read.span().begin()) reply.set_next(std::move(key));
+    return reply;
+  }
+  if (added != 0 && page.is_long() && storage::CacheMissed()) {
+    // A scan that began its page again after each miss would read cold rows several times.
+    storage::ReadAttempts::Current()->ForgiveMiss();
+    page.Finish(reply);
+    reply.set_next(walk.positions() == added ? walk.key() + '\0' : walk.key());
     return reply;
   }
   COT_TRY(walk.status());
