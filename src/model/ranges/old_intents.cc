@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/ranges/runs.h"
 
 namespace coterie::ranges {
 
@@ -13,6 +14,18 @@ constexpr Knob kOldIntentsResolved("ranges.old_intents_resolved", 2000, 2);
 constexpr Knob kOldIntentBytes("ranges.old_intent_bytes", 512U << 10, 128);
 // Further owners are left to a later walk.
 constexpr std::size_t kIntentHoldersMax = 10'000;
+
+/// A run knows its size, so its intents need not be read. It is as old as its transaction.
+void CountRuns(const Store& store, HybridTime before, OldIntents::Page& page) {
+  for (const txn::Run& run : store.runs()) {
+    if (IsCommitted(run)) continue;
+    ++page.seen;
+    if (HybridTime(run.owner().id().began()) >= before) continue;
+    OldIntents::Holder& holder = page.counted[OwnerKey(run.owner())];
+    holder.owner = run.owner();
+    holder.intents += std::max<std::uint64_t>(run.records(), 1);
+  }
+}
 }  // namespace
 
 txn::Span OldIntents::RestOf(const Store& store) const {
@@ -27,7 +40,10 @@ txn::Span OldIntents::RestOf(const Store& store) const {
 Result<OldIntents::Page> OldIntents::Count(const Store& store) const {
   Page page;
   std::size_t bytes = 0;
+  std::uint64_t run = 0;  // in which the walk has stopped
   const auto visit = [&](std::string_view key, const txn::Intent& intent) {
+    run = intent.run();
+    if (run != 0) return false;
     if (page.seen >= kOldIntentsSeen.value() || bytes >= 8 * kOldIntentBytes.value()) return false;
     ++page.seen;
     bytes += key.size() + intent.value().size();
@@ -37,8 +53,17 @@ Result<OldIntents::Page> OldIntents::Count(const Store& store) const {
     ++found->second.intents;
     return true;
   };
-  if (next_.empty()) store.span_intents().Visit(RestOf(store), visit);
+  if (next_.empty()) {
+    store.span_intents().Visit(RestOf(store), visit);
+    CountRuns(store, before_, page);
+  }
   COT_ASSIGN(page.next, store.VisitIntents(RestOf(store), visit));
+  // Other intents among a run's keys wait until it has ended, or until a reader meets them.
+  for (const txn::Run& passed : store.runs()) {
+    if (passed.number() != run || !SpanContains(passed.keys(), page.next)) continue;
+    page.next = passed.keys().end();
+    break;
+  }
   return page;
 }
 

@@ -89,6 +89,8 @@ class Store final : public model::StateMachine {
   Result<std::string> FirstIntentIn(const txn::Span& span) const {
     return lookups_.FirstIntentIn(span);
   }
+  /// The pending runs, and the committed ones that this replica has not converted.
+  const auto& runs() const { return meta_.runs(); }
   /// As Lookups::VisitIntents.
   Result<std::string> VisitIntents(const txn::Span& span,
                                    const Lookups::IntentVisitor& visit) const {
