@@ -18,7 +18,7 @@ namespace coterie::kv::testing {
 
 /// The plainest Engine that can be right: a map, copied when it is written to while somebody
 /// iterates.
-class MapEngine final : public storage::Engine {
+class MapEngine : public storage::Engine {
  public:
   using Map = std::map<std::string, std::string, std::less<>>;
 

@@ -4,16 +4,61 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "model/kv/test_support.h"
 #include "model/ranges/changes.h"
 #include "model/ranges/old_intents.h"
+#include "storage/nonblocking_read.h"
+#include "txn/only_values.h"
 #include "txn/range_removal.h"
 
 namespace coterie::ranges {
 namespace {
+
+/// Fails as a cache miss at the step that counts `steps_left` down to 0.
+class MissingIterator final : public storage::Iterator {
+ public:
+  MissingIterator(std::unique_ptr<storage::Iterator> at, int& steps_left)
+      : at_(std::move(at)), steps_left_(steps_left) {}
+  bool Valid() const override { return !missed_ && at_->Valid(); }
+  void Seek(std::string_view key) override { Step().Seek(key); }
+  void SeekForPrev(std::string_view key) override { Step().SeekForPrev(key); }
+  void SeekToFirst() override { Step().SeekToFirst(); }
+  void SeekToLast() override { Step().SeekToLast(); }
+  void Next() override { Step().Next(); }
+  void Prev() override { Step().Prev(); }
+  std::string_view key() const override { return at_->key(); }
+  std::string_view value() const override { return at_->value(); }
+  Status status() const override { return missed_ ? storage::CacheMiss() : at_->status(); }
+
+ private:
+  storage::Iterator& Step() {
+    if (steps_left_ > 0 && --steps_left_ == 0) {
+      missed_ = true;
+      storage::ReadAttempts::Current()->Miss(0, nullptr);
+    }
+    return *at_;
+  }
+
+  std::unique_ptr<storage::Iterator> at_;
+  int& steps_left_;
+  bool missed_ = false;
+};
+
+class MissingEngine final : public kv::testing::MapEngine {
+ public:
+  std::unique_ptr<storage::Iterator> Iterate(std::string lower, std::string upper,
+                                             const storage::ReadView* view) const override {
+    return std::make_unique<MissingIterator>(
+        MapEngine::Iterate(std::move(lower), std::move(upper), view), steps_until_miss);
+  }
+  mutable int steps_until_miss = 0;
+};
 
 class ShardCost : public ::testing::Test {
  protected:
@@ -81,7 +126,7 @@ class ShardCost : public ::testing::Test {
     return {found.blocked().begin(), found.blocked().end()};
   }
 
-  kv::testing::MapEngine engine_;
+  MissingEngine engine_;
   Store store_;
   std::uint64_t now_ = 1000 * kSecond;
 };
@@ -169,6 +214,50 @@ TEST_F(ShardCost, OldIntentsOfEndedTransactionsAreResolvedInBatches) {
   EXPECT_EQ(store_.FirstIntentIn({}).value(), KeyOf(9010));
   EXPECT_TRUE(store_.Newest(KeyOf(8999)).value().absent());
   EXPECT_EQ(store_.Newest(KeyOf(9000)).value().value(), "value");
+}
+
+TEST_F(ShardCost, TheIntentsOfARunAreCountedWithoutReadingThem) {
+  txn::Owner owner = Streaming(1);
+  owner.set_in_runs(true);
+  const txn::Owner other = Streaming(2);
+  Write(0, 9000, &owner);
+  Write(9000, 9010, &other);
+  OldIntents old{HybridTime(now_ + 1)};
+  const std::size_t before = EngineReads();
+  while (!old.Take(old.Count(store_).value())) {
+  }
+  EXPECT_LE(EngineReads() - before, 50U);
+  EXPECT_EQ(old.holders().at(OwnerKey(owner)).intents, 9000U);
+  EXPECT_EQ(old.holders().at(OwnerKey(other)).intents, 10U);
+}
+
+TEST_F(ShardCost, AScanResumesAtACacheMiss) {
+  Write(0, 20);
+  Write(5, 12);
+  const std::uint64_t at = now_;
+  Write(10, 25);  // too new, so the scan seeks past these versions
+  const auto scan = [&](int steps_until_miss) {
+    engine_.steps_until_miss = steps_until_miss;
+    txn::Read read;
+    read.mutable_span()->set_begin(KeyOf(0));
+    read.mutable_span()->set_end(KeyOf(30));
+    read.set_at(at);
+    read.set_seen(at);
+    read.set_limit(txn::kOnlyValues);
+    const std::size_t before = EngineReads();
+    std::uint64_t rows = 0;
+    while (!read.span().begin().empty()) {
+      storage::ReadAttempts attempts;
+      const auto reply = attempts.Run([&] { return store_.Read(read); });
+      if (attempts.missed()) continue;
+      for (const txn::Item& item : reply.value().items()) rows += txn::CountRows(item).read;
+      read.mutable_span()->set_begin(reply->next());
+    }
+    EXPECT_EQ(rows, 20U) << steps_until_miss;
+    return static_cast<int>(EngineReads() - before);
+  };
+  const int steps = scan(0);
+  for (int miss = 1; miss <= steps; ++miss) EXPECT_LE(scan(miss), steps + 5) << miss;
 }
 
 TEST_F(ShardCost, AFeedStepsOverAbortedIntentsOnceAndStillMeetsOthers) {
