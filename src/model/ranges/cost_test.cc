@@ -38,7 +38,8 @@ class MissingIterator final : public storage::Iterator {
 
  private:
   storage::Iterator& Step() {
-    if (steps_left_ > 0 && --steps_left_ == 0) {
+    --steps_left_;
+    if (steps_left_ == 0) {
       missed_ = true;
       storage::ReadAttempts::Current()->Miss(0, nullptr);
     }

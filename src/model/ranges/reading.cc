@@ -306,6 +306,15 @@ class Page {
   std::size_t bytes_ = 0, items_ = 0, removed_ = 0;
 };
 
+/// A scan that began its page again after each cache miss would read cold rows several times.
+/// `added` is the walk's position at the last key of the page.
+Reply EndPageAtMiss(const Walk& walk, std::size_t added, Page& page, Reply reply) {
+  storage::ReadAttempts::Current()->ForgiveMiss();
+  page.Finish(reply);
+  reply.set_next(walk.positions() == added ? walk.key() + '\0' : walk.key());
+  return reply;
+}
+
 }  // namespace
 
 Result<txn::Item> Store::Newest(const std::string& key) const {
@@ -466,13 +475,8 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     if (key != read.span().begin()) reply.set_next(std::move(key));
     return reply;
   }
-  if (added != 0 && page.is_long() && storage::CacheMissed()) {
-    // A scan that began its page again after each miss would read cold rows several times.
-    storage::ReadAttempts::Current()->ForgiveMiss();
-    page.Finish(reply);
-    reply.set_next(walk.positions() == added ? walk.key() + '\0' : walk.key());
-    return reply;
-  }
+  if (added != 0 && page.is_long() && storage::CacheMissed())
+    return EndPageAtMiss(walk, added, page, std::move(reply));
   COT_TRY(walk.status());
   page.Finish(reply);
   const std::string& reached = reverse ? way.span.begin() : way.span.end();
