@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/status.h"
 #include "sql/catalog/object_names.h"
 #include "sql/plan/expression.h"
 #include "sql/types/collation/collated.h"
