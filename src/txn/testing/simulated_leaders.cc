@@ -13,7 +13,7 @@ void SimulatedRanges::Serve(Shard& shard, Request request, std::int64_t until, A
   COT_ASSERT(decision.has_value());
   switch (decision->what) {
     case ranges::Gate::Decision::Do::kPropose:
-      return Propose(shard, std::move(*decision), std::move(request), until, std::move(answer));
+      return Propose(shard, *decision, std::move(request), until, std::move(answer));
     case ranges::Gate::Decision::Do::kWait:
       if (decision->reply.keys().empty() || now_us_ < until) {
         const bool streamed = decision->reply.blocker().streams();
@@ -37,7 +37,7 @@ void SimulatedRanges::Serve(Shard& shard, Request request, std::int64_t until, A
   if (!decision->released.empty()) Wake(shard);
 }
 
-void SimulatedRanges::Propose(Shard& shard, ranges::Gate::Decision decision, Request request,
+void SimulatedRanges::Propose(Shard& shard, const ranges::Gate::Decision& decision, Request request,
                               std::int64_t until, Answer answer) {
   early_resolves_ += static_cast<std::size_t>(decision.command.write().resolves_size());
   Entry entry{.command = decision.command.SerializeAsString(), .write = decision.write, .done = {}};

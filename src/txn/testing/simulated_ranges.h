@@ -134,8 +134,8 @@ class SimulatedRanges {
   void Hear(std::size_t node, clock::HybridTime seen);
 
   void Serve(Shard& shard, Request request, std::int64_t until, Answer answer);
-  void Propose(Shard& shard, ranges::Gate::Decision decision, Request request, std::int64_t until,
-               Answer answer);
+  void Propose(Shard& shard, const ranges::Gate::Decision& decision, Request request,
+               std::int64_t until, Answer answer);
   void ApplyOne(Shard& shard);
   void Wake(Shard& shard);
   void ChangeLeader(Shard& shard);
