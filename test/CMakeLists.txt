@@ -19,7 +19,7 @@ set(binary $<TARGET_FILE:coterie>)
 
 file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
 list(REMOVE_ITEM scripts e2e_upgrade.py)  # it needs an older binary: `make upgrade`
-list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py e2e_sql_leases.py e2e_sql_runs.py)  # they have other labels, below
+list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py e2e_cql_peer.py e2e_sql_leases.py e2e_sql_runs.py)  # they have other labels, below
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
   coterie_script_test(${name} ${script} ARGS ${binary})
@@ -44,7 +44,6 @@ coterie_client_packages(kafka_clients "^e2e_(kafka|sqs|defaults)")
 coterie_client_packages(s3_server "^e2e_(backup_s3|s3_drawn)")
 coterie_client_packages(kurrent_clients "^e2e_(events|operation_grants|production)")
 coterie_client_packages(cql_clients "^e2e_(backup_live|cql|full_disk|production)")
-coterie_client_packages(cassandra "^e2e_cql_peer")
 coterie_client_packages(file_clients "^e2e_(backup_live|files|production|s3)")
 coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|permissions|rules|tls)|console|production)")
 
@@ -70,6 +69,9 @@ set_tests_properties(flyway_packages PROPERTIES FIXTURES_SETUP flyway)
 set_tests_properties(flyway_long PROPERTIES FIXTURES_REQUIRED flyway)
 coterie_script_test(redis_large_long e2e_redis_large.py LABEL long ARGS ${binary} ENVIRONMENT MEMBERS=1000000 JOBS=100000)
 set_tests_properties(redis_large_long PROPERTIES FIXTURES_REQUIRED redis_software)
+coterie_script_test(cassandra_packages redis_software/packages.py LABEL long
+                    ARGS ${CMAKE_BINARY_DIR}/cassandra ${CMAKE_CURRENT_SOURCE_DIR}/cassandra)
+set_tests_properties(cassandra_packages PROPERTIES FIXTURES_SETUP cassandra)
 coterie_script_test(cql_peer_long e2e_cql_peer.py LABEL long ARGS ${binary} ENVIRONMENT STATEMENTS=100000 SEED=2)
 set_tests_properties(cql_peer_long PROPERTIES FIXTURES_REQUIRED "cql_clients;cassandra" TIMEOUT 7200)
 coterie_script_test(cql_large_long e2e_cql.py LABEL long ARGS ${binary} compression large_partition ENVIRONMENT ROWS=1000000)
