@@ -94,7 +94,6 @@ class Writers:
                     self.failed.append((name, key, str(error)))
                 time.sleep(0.02)
             number += 1
-            self.stopping.wait(0.003)  # other tests need the processors too
 
     def __enter__(self):
         for thread in self.threads:
