@@ -113,7 +113,7 @@ Result<std::optional<feed::Found>> Changes::ReadDeleted(const feed::Wanted& want
   return MergeDeleted(wanted, window, std::move(deleted.changes), deleted.last);
 }
 
-// The transaction's other writes have the same time, and all changes are told in key order.
+// The transaction's other writes have the same timestamp, and a feed reports them in key order.
 Result<std::optional<feed::Found>> Changes::MergeDeleted(
     const feed::Wanted& wanted, const ChangeWindow& window, std::vector<feed::Change> deleted,
     const std::optional<std::string>& last) const {

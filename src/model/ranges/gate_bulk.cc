@@ -29,15 +29,15 @@ Result<bool> Gate::HasLockOnCoveredKey(const txn::DeleteSpan& deletion) const {
   return false;
 }
 
-// It never waits: whoever holds one of its keys would lose that lock, so the deleter has to go row
-// by row. Requests for locks wait while it is pending, and then find the intent.
+// A span deletion never waits. It would take away other transactions' locks in the span, so the
+// caller then deletes row by row. Lock requests wait while it is pending, and then find the intent.
 Result<Gate::Decision> Gate::DecideSpanDeletion(const txn::Request& request, HybridTime now) {
   const txn::DeleteSpan& deletion = request.delete_span();
   const txn::Span& span = deletion.span();
   if (span.begin().empty() || span.begin() >= span.end() || !deletion.owner().streams())
     return Fail(ErrorCode::kMalformed, "the deletion of a span");
   Decision decision{.what = Decision::Do::kPropose, .command = request};
-  // Nobody has read here later than now.
+  // No read of this shard has a timestamp later than `now`.
   const std::uint64_t at = std::max(now.value, deletion.upto() + 1);
   decision.command.set_clock(now.value);
   decision.command.mutable_delete_span()->set_at(at);
@@ -87,7 +87,7 @@ Status Gate::LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply) 
     return locks_.SpanInTheWay(key, lock.owner()) != nullptr;
   };
   reply.set_page_locked(true);
-  // Where nobody else has been since the read time, no key needs a lookup.
+  // Without newer versions, intents or conflicting locks, no key needs a lookup.
   if (store_.newest().value <= reply.at() && first_intent.empty() &&
       store_.span_intents().empty() && !IsUnsettled(span, UINT64_MAX) &&
       !locks_.HasOthersIn(span, lock.owner().id()) && std::ranges::none_of(keys, is_in_span_lock)) {

@@ -140,7 +140,8 @@ Result<Gate::Decision> Gate::DecideIngest(const txn::Request& request, HybridTim
       locks_.HasOthersIn(span, owner.id()) || locks_.SpanInTheWay(span.begin(), owner) != nullptr) {
     return Decision{.reply = IngestReply(txn::Reply::CHANGED)};
   }
-  // Nobody has read here later. Until it is settled, it holds up the same requests as a removal.
+  // No read of this shard has a later timestamp. Until the command is applied, it blocks the same
+  // requests as a range deletion.
   txn::Write pending = txn::RemovalOf(span);
   pending.set_at(COT_TXN_MUTANT(kIngestIntoPast) ? sent.value : now.value);
   Decision decision{.what = Decision::Do::kPropose, .write = next_write_++};

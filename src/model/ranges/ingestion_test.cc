@@ -95,7 +95,7 @@ IngestedRows RowsOfStore(const Store& store, std::uint64_t at) {
   }
 }
 
-/// A leader, its log, and a follower that applies it when it is told to.
+/// A leader, its log, and a follower that applies the log on the test's request.
 class IngestShard {
  public:
   IngestShard() {

@@ -20,7 +20,7 @@ class PageLocks {
   bool empty() const { return pages_.empty(); }
   /// Whether so many keys may still be locked.
   bool HasRoom(std::size_t keys) const;
-  /// Requires: `keys` ascend, and nobody else holds one of them in a conflicting mode.
+  /// Requires: `keys` ascend, and no other transaction has a conflicting lock on one of them.
   void Take(const txn::PageLock& lock, std::vector<std::string> keys);
   /// Releases the pages of a transaction whose number is below `before`.
   void Release(const txn::Id& who, std::uint64_t before = UINT64_MAX);

@@ -110,7 +110,7 @@ void ConcludeRuns(const txn::Resolve& resolve, txn::ShardMeta& meta, storage::Ba
   }
 }
 
-// Nobody would ever meet, and so conclude, a pending run without records.
+// A pending run without records is removed, since no reader would encounter and resolve it.
 Status ClipRuns(const storage::Engine& stored, txn::ShardMeta& meta, storage::Batch& batch) {
   const auto bytes_of = [&stored](const txn::Run& run) {
     return 1 + static_cast<double>(

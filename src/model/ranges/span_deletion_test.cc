@@ -203,7 +203,7 @@ TEST(SpanDeletion, CoversOnlyTheKeysThatItHasRead) {
   EXPECT_EQ(shard.Read(), left);
 }
 
-// Claim: it deletes nothing, and holds nobody up, if another transaction has one of its keys.
+// Claim: a span deletion has no effect if another transaction has locked or changed a key in it.
 TEST(SpanDeletion, YieldsToLocksChangesAndOtherDeletions) {
   for (int obstacle = 0; obstacle < 4; ++obstacle) {
     DeletingShard shard(ThreeOldKeys());

@@ -29,7 +29,7 @@ constexpr Duration kResolveTimeout = 5s;
 constexpr Knob kConvertedRecords("ranges.converted_records", 1000, 2);
 constexpr Knob kReclaimedRunBytes("ranges.reclaimed_run_bytes", 64U << 20, 64U << 10);
 constexpr Duration kConversionInterval = 500ms;
-// Nobody waits for a conversion, so it leaves a busy reactor to the clients for a long time.
+// No request waits for a conversion, so only a large backlog raises its share of a busy reactor.
 constexpr std::uint64_t kUrgentConversionRecords = 20'000'000;
 }  // namespace
 
