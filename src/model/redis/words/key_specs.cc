@@ -1,7 +1,6 @@
 #include "model/redis/words/key_specs.h"
 
 #include <algorithm>
-#include <array>
 
 #include "model/redis/reply/text.h"
 
@@ -9,7 +8,7 @@ namespace coterie::redis {
 namespace {
 
 constexpr int kCounted = KeySpec::kCounted;
-constexpr std::array kSpecs = {
+constexpr KeySpec kSpecs[] = {
 #define COT_KEYS(command, ...) KeySpec{CommandId::command, __VA_ARGS__},
 #include "model/redis/words/key_specs.inc"
 #undef COT_KEYS
@@ -78,7 +77,7 @@ std::string_view KeyFlags(CommandId command, Words words, std::size_t place) {
     int last = spec.last < 0 ? size + spec.last : begin + spec.last;
     if (spec.last == kCounted) {
       const auto count = ParseInteger(words[static_cast<std::size_t>(begin)]).value_or(0);
-      last = begin + static_cast<int>(std::clamp<std::int64_t>(count, 0, size));
+      last = begin + (spec.step * static_cast<int>(std::clamp<std::int64_t>(count, 0, size)));
       ++begin;
     }
     if (spec.limit > 1) last = begin + (size - begin) / spec.limit - 1;

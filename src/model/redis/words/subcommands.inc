@@ -1,5 +1,4 @@
-// Subcommands of Redis 7.0, and of 7.2 those that clients send at once, of the commands that the
-// connection itself or every keyspace serves:
+// Subcommands of the commands that the connection itself or every keyspace serves:
 // COT_SUBCOMMAND(command, subcommand, arity of the whole).
 COT_SUBCOMMAND(kClient, "caching", 3)
 COT_SUBCOMMAND(kClient, "getname", 2)
@@ -34,8 +33,8 @@ COT_SUBCOMMAND(kAcl, "users", 2)
 COT_SUBCOMMAND(kAcl, "whoami", 2)
 COT_SUBCOMMAND(kCommand, "count", 2)
 COT_SUBCOMMAND(kCommand, "docs", -2)
-COT_SUBCOMMAND(kCommand, "getkeys", -4)
-COT_SUBCOMMAND(kCommand, "getkeysandflags", -4)
+COT_SUBCOMMAND(kCommand, "getkeys", -3)
+COT_SUBCOMMAND(kCommand, "getkeysandflags", -3)
 COT_SUBCOMMAND(kCommand, "help", 2)
 COT_SUBCOMMAND(kCommand, "info", -2)
 COT_SUBCOMMAND(kCommand, "list", -2)
