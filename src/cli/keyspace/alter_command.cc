@@ -68,6 +68,7 @@ std::vector<std::string> Unaware(const AlterOptions& options, const Json& altere
   for (std::size_t i = 0; i < answers.size(); ++i) {
     const bool knows = answers[i] &&
                        (*answers[i])["promise"].ToText() == altered["promise"].ToText() &&
+                       (*answers[i])["partition"].ToText() == altered["partition"].ToText() &&
                        (*answers[i])["read_level"].ToText() == altered["read_level"].ToText();
     if (!knows) unaware.push_back((*members)[i].first);
   }
@@ -147,6 +148,7 @@ void TakeAlteration(Command& command, AlterOptions& options) {
   part("replicas", "the number of replicas (N); data moves automatically");
   part("redis_database",
        "the number that Redis clients SELECT, or none; closes connections to the old number");
+  part("model", "redis: convert a plain raft keyspace to the Redis model; it cannot be undone");
   for (const char* kept : {"replication", "conflict", "shards", "partition"}) {
     part(kept, "cannot be changed; the error explains why");
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/default_keyspace.h"
 #include "keyspace/alteration.h"
+#include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
@@ -45,20 +47,26 @@ Task<Status> SetReadLevel(Call* call, std::string name, std::string level) {
                                     call->deadline);
 }
 
-/// Error kUnimplemented if the cluster's version does not allow Redis databases to change or to be
-/// absent. It waits briefly, since the nodes of a new cluster have yet to report their versions.
-Task<Status> AwaitOptionalRedisDatabases(Call* call) {
+/// Error kUnimplemented if the cluster's version lacks `feature`, which `action` needs. It waits
+/// briefly, since the nodes of a new cluster have yet to report their versions.
+Task<Status> AwaitFeatureFor(Call* call, Feature feature, std::string_view action) {
   const Instant give_up =
       std::min(call->deadline, call->node.world().Now() + std::chrono::seconds(3));
-  while (!HasFeature(call->parts.control->map()->active_version, Feature::kOptionalRedisDatabase)) {
+  while (!HasFeature(call->parts.control->map()->active_version, feature)) {
     const bool notified = co_await call->parts.control->changed().WaitUntil(give_up);
     if (!notified) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "Changing or omitting a Redis database number needs cluster version 10. "
-                     "`coterie status` names the nodes to upgrade.");
+      co_return Fail(
+          ErrorCode::kUnimplemented,
+          fmt::format("{} needs cluster version {}. `coterie status` names the nodes to upgrade.",
+                      action, MinVersionOf(feature)));
     }
   }
   co_return Ok();
+}
+
+Task<Status> AwaitOptionalRedisDatabases(Call* call) {
+  return AwaitFeatureFor(call, Feature::kOptionalRedisDatabase,
+                         "Changing or omitting a Redis database number");
 }
 
 }  // namespace
@@ -147,6 +155,9 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (to->redis_database != before.redis_database) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
+  if (keyspace::ConvertsToRedis(before, *to)) {
+    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kRedisModel, "The Redis model"));
+  }
   if (name != keyspace::kRedisKeyspace && MayTakeFromDefault(*call, to->redis_database)) {
     COT_CO_TRY(co_await AlterToDatabaseZero(call, *to));
   } else if (*to != before) {
@@ -180,7 +191,8 @@ AsyncResponse TransferLeader(Call* call) {
   const auto node =
       std::ranges::find_if(map->nodes, [&](const auto& one) { return one.second.name == wanted; });
   if (node == map->nodes.end()) co_return Fail(ErrorCode::kNoNode, wanted);
-  if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kKv) {
+  if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kKv ||
+      keyspace->shards.size() > 1) {
     co_return Fail(ErrorCode::kUnimplemented,
                    fmt::format("'{}' has no leader that could be chosen: raft keyspaces of one "
                                "shard and primary ones have.",
