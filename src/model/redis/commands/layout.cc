@@ -5,15 +5,12 @@
 
 #include "base/coding.h"
 #include "base/ordered_double.h"
-#include "base/prefix_end.h"
 
 namespace coterie::redis::ordered {
 namespace {
 
-constexpr std::string_view kReserved("\0redis/", 7);
-
 std::string Reserved(char kind) {
-  std::string out(kReserved);
+  std::string out(kReservedPrefix);
   out += kind;
   out += '/';
   return out;
@@ -23,14 +20,14 @@ std::string Reserved(char kind) {
 std::string Owned(char kind, std::string_view key) {
   constexpr std::size_t kRoom = 48;  // for what most of them have behind it
   std::string out;
-  out.reserve(kReserved.size() + 2 + 8 + key.size() + kRoom);
+  out.reserve(kReservedPrefix.size() + 2 + 8 + key.size() + kRoom);
   out += Reserved(kind);
   PutBigEndian64(out, key.size());
   out += key;
   return out;
 }
 
-constexpr std::size_t kPrefixBytes = kReserved.size() + 2;
+constexpr std::size_t kPrefixBytes = kReservedPrefix.size() + 2;
 constexpr std::uint64_t kLastMs = std::numeric_limits<std::int64_t>::max();
 
 std::string OfGroup(char kind, std::string_view key, std::string_view group) {
@@ -74,29 +71,6 @@ std::optional<ListEnds> DecodeEnds(std::string_view& value, std::uint64_t count)
 }
 
 }  // namespace
-
-KeyRange WithPrefix(std::string prefix) {
-  std::string end = PrefixEnd(prefix);
-  if (end.empty()) end.push_back('\0');
-  return {std::move(prefix), std::move(end)};
-}
-
-std::string StringRecord(std::string_view key) {
-  if (!key.empty() && key.front() != '\0') return std::string(key);
-  return Reserved('k').append(key);
-}
-
-std::optional<std::string> KeyOfString(std::string_view record) {
-  if (record.empty()) return std::nullopt;
-  if (record.front() != '\0') return std::string(record);
-  if (!record.starts_with(Reserved('k'))) return std::nullopt;
-  const std::string_view key = record.substr(kPrefixBytes);
-  if (!key.empty() && key.front() != '\0') return std::nullopt;  // it would be plain
-  return std::string(key);
-}
-
-KeyRange PlainStrings() { return {std::string(1, '\1'), std::string(1, '\0')}; }
-KeyRange EscapedStrings() { return WithPrefix(Reserved('k')); }
 
 std::string HeaderRecord(std::string_view key) { return Reserved('h').append(key); }
 KeyRange Headers() { return WithPrefix(Reserved('h')); }
@@ -238,19 +212,19 @@ Due DueOf(std::string_view key, std::string_view record) {
 }
 
 std::string ScriptRecord(std::string_view sha1) {
-  return std::string(kReserved).append("script/").append(sha1);
+  return std::string(kReservedPrefix).append("script/").append(sha1);
 }
 KeyRange Scripts() { return WithPrefix(ScriptRecord("")); }
 std::string LibraryRecord(std::string_view name) {
-  return std::string(kReserved).append("library/").append(name);
+  return std::string(kReservedPrefix).append("library/").append(name);
 }
 KeyRange Libraries() { return WithPrefix(LibraryRecord("")); }
 std::string FunctionRecord(std::string_view name) {
-  return std::string(kReserved).append("function/").append(name);
+  return std::string(kReservedPrefix).append("function/").append(name);
 }
 KeyRange Functions() { return WithPrefix(FunctionRecord("")); }
 std::string SettingRecord(std::string_view name) {
-  return std::string(kReserved).append("setting/").append(name);
+  return std::string(kReservedPrefix).append("setting/").append(name);
 }
 std::vector<KeyRange> KeptByFlush() {
   return {Functions(), Libraries(), Scripts(), WithPrefix(SettingRecord(""))};

@@ -7,27 +7,12 @@
 #include <vector>
 
 #include "model/redis/commands/stream_id.h"
+#include "model/redis/keys/key_record.h"
 #include "model/redis/types/object_type.h"
 
 // How Redis objects lie in the kv store of a raft keyspace. A string is stored raw under its own
 // key, so that etcd clients see it; everything else lies below one reserved prefix.
 namespace coterie::redis::ordered {
-
-/// A range of kv keys, `end` exclusive; "\0" stands for the end of the keyspace, as in etcd.
-struct KeyRange {
-  std::string begin;
-  std::string end;
-  friend bool operator==(const KeyRange&, const KeyRange&) = default;
-};
-
-/// Where the string `key` is. Those that kv could not take, the empty one and those that begin with
-/// a zero byte, lie below the reserved prefix.
-std::string StringRecord(std::string_view key);
-/// The Redis key that StringRecord maps to `record`; nullopt if no key does.
-std::optional<std::string> KeyOfString(std::string_view record);
-/// What the strings with a key of their own span, and the others.
-KeyRange PlainStrings();
-KeyRange EscapedStrings();
 
 /// Where the elements of a list are: each has a position, a number in whose order they come.
 struct ListEnds {
@@ -138,8 +123,5 @@ struct Expiry {
 std::string EncodeExpiry(const Expiry& expiry);
 /// nullopt: no EncodeExpiry made it.
 std::optional<Expiry> DecodeExpiry(std::string_view value);
-
-/// Everything with these first bytes.
-KeyRange WithPrefix(std::string prefix);
 
 }  // namespace coterie::redis::ordered
