@@ -6,6 +6,7 @@
 
 #include "door/redis/door_state.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/commands/cache_settings.h"
 #include "model/redis/commands/notifications.h"
 #include "model/redis/reply/text.h"
 
@@ -33,6 +34,7 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"key-load-delay", "0"},
     {"latency-monitor-threshold", "0"},
     {"latency-tracking", "no"},
+    {"lazyfree-lazy-eviction", "no"},
     {"lazyfree-lazy-expire", "no"},
     {"lazyfree-lazy-server-del", "no"},
     {"lazyfree-lazy-user-del", "no"},
@@ -42,6 +44,7 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"list-max-ziplist-size", "-2"},
     {"loglevel", "notice"},
     {"lua-time-limit", "5000"},
+    {"maxmemory-eviction-tenacity", "10"},
     {"rdb-key-save-delay", "0"},
     {"rdbcompression", "yes"},
     {"sanitize-dump-payload", "no"},
@@ -71,7 +74,6 @@ constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
     {"masterauth", ""},
     {"masteruser", ""},
     {"maxmemory-clients", "0"},
-    {"maxmemory-samples", "5"},
     {"min-replicas-max-lag", "10"},
     {"min-replicas-to-write", "0"},
     {"min-slaves-to-write", "0"},
@@ -134,8 +136,10 @@ std::string SlowerThan(const runtime::SlowOperations& slow) {
 }
 
 std::string_view WhyFixed(std::string_view name) {
-  if (name == "maxmemory") return "each keyspace has its own: coterie set bytes_max --keyspace";
-  if (name == "maxmemory-policy") return "nothing that was acknowledged is evicted";
+  if (ordered::IsCacheSetting(name)) {
+    return "only a keyspace with the Redis model evicts keys; convert a raft keyspace with "
+           "`coterie keyspace alter NAME --model redis`";
+  }
   if (name == ordered::kEventsSetting)
     return "only keyspaces with one order of changes tell of them: SELECT a raft keyspace";
   return "it is fixed by the node's own configuration";
@@ -185,8 +189,6 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
       {"save", ""},
       {"databases", ""},
       {"maxclients", ""},
-      {"maxmemory", "0"},
-      {"maxmemory-policy", "noeviction"},
       {"proto-max-bulk-len", Number(limits.bulk_bytes_max)},
       {"client-query-buffer-limit", Number(4 * limits.bulk_bytes_max)},
       {"timeout", "0"},
@@ -199,6 +201,9 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
       {"io-threads", "1"}};
   for (const auto& [name, value] : kHints) config.emplace(name, value);
   for (const auto& [name, value] : kFixed) config.emplace(name, value);
+  for (const std::string_view name : ordered::kCacheSettingNames) {
+    config.emplace(name, ordered::CacheSettings().Get(name));
+  }
   return config;
 }
 

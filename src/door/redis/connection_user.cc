@@ -220,6 +220,13 @@ bool ConnectionUser::MayRead(std::string_view keyspace, std::string_view key) {
   return rights != nullptr && rights->AllowsKey(access::kRead, keyspace, key);
 }
 
+bool ConnectionUser::MayWriteSome(std::string_view keyspace) {
+  if (!IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  if (rights == nullptr || !door_.options.access->Current()) return false;
+  return rights->root() || rights->AllowsSome(access::kWrite, keyspace);
+}
+
 std::string ConnectionUser::Recheck(const Command& command, Words words) {
   if (!IsAsked()) return "";
   const access::Rights* const rights = CurrentRights();

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -30,6 +31,16 @@ std::size_t Transaction::BytesOf(Words words) {
   std::size_t bytes = sizeof(ordered::QueuedCommand);
   for (const std::string_view word : words) bytes += sizeof(std::string) + word.size();
   return bytes;
+}
+
+std::string Transaction::Limits::ErrorText() const {
+  return fmt::format("ERR a transaction may have {} commands and {} bytes", commands, bytes);
+}
+
+Transaction::Limits Transaction::LimitsOf(const Context& context) {
+  const bool large = context.keyspace != nullptr && KindOf(context.keyspace->promise) == kKv &&
+                     HasFeature(context.map->active_version, Feature::kStagedTxns);
+  return large ? Limits{kLargeCommandsMax, kLargeBytesMax} : Limits{};
 }
 
 bool Transaction::State::Begin(const Context& context, Words words, Reply& reply) {
@@ -79,13 +90,10 @@ void Transaction::State::Queue(const Context& context, Words words, Reply& reply
     return reply.Error(
         fmt::format("ERR {} is not served inside MULTI", ToUpper(context.command->name)));
   }
-  const bool large = HasFeature(context.map->active_version, Feature::kStagedTxns) &&
-                     KindOf(context.keyspace->promise) == kKv;
-  const std::size_t bytes_max = large ? kLargeBytesMax : kBytesMax;
-  if (queued.size() == kCommandsMax || bytes + size > bytes_max) {
+  const Limits limits = LimitsOf(context);
+  if (queued.size() >= limits.commands || bytes + size > limits.bytes) {
     aborted = true;
-    return reply.Error(fmt::format("ERR a transaction may have {} commands and {} bytes",
-                                   kCommandsMax, bytes_max));
+    return reply.Error(limits.ErrorText());
   }
   bytes += size;
   memory_bytes += BytesOf(words);
@@ -102,6 +110,7 @@ bool DecodeCommand(std::string_view& bytes, Job& job) {
   const auto size = GetVarint(bytes);
   if (!size || *size == 0) return false;
   QueuedCommand queued;
+  queued.words.reserve(std::min<std::uint64_t>(*size, bytes.size()));
   for (std::uint64_t i = 0; i < *size; ++i) {
     const auto word = GetLengthPrefixed(bytes);
     if (!word) return false;

@@ -1,12 +1,10 @@
-// What tools ask of a keyspace: how much a key takes, and which changes are told.
-#include <fmt/format.h>
-
+// What tools ask of a keyspace: how much a key takes, and its settings.
 #include <algorithm>
 #include <string>
 #include <utility>
 
 #include "model/redis/commands/objects.h"
-#include "model/redis/commands/sliced_run.h"
+#include "model/redis/commands/settings.h"
 #include "model/redis/reply/text.h"
 
 namespace coterie::redis::ordered {
@@ -63,63 +61,6 @@ void Memory(const Call& call) {
   call.reply.Error("ERR only MEMORY USAGE is about a keyspace");
 }
 
-void GetEvents(const Call& call) {
-  const auto record = call.objects().kv().Get(SettingRecord(kEventsSetting));
-  const auto classes = record ? ParseEventClasses(record->value) : std::nullopt;
-  call.reply.Map(1);
-  call.reply.Bulk(kEventsSetting);
-  call.reply.Bulk(ToText(classes.value_or(0)));
-}
-
-void SetEvents(const Call& call) {
-  const auto classes = ParseEventClasses(call[3]);
-  if (!classes)
-    return call.reply.Error(
-        fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - Invalid event "
-                    "class character. Use 'Ag$lshzxeKEtdn'.",
-                    call[2]));
-  const std::string record = SettingRecord(kEventsSetting);
-  if (*classes == 0) {
-    call.objects().kv().Erase(record);
-  } else {
-    std::string text = ToText(*classes);
-    const EventClasses new_keys = *ParseEventClasses("n");  // which "A" does not tell
-    if (text.starts_with('A') && (*classes & new_keys) != 0) text += 'n';
-    call.objects().kv().Put(record, std::move(text));
-  }
-  call.reply.Ok();
-}
-
-void GetScriptCpuLimit(const Call& call) {
-  call.reply.Map(1);
-  call.reply.Bulk(kScriptCpuSetting);
-  call.reply.Bulk(std::to_string(ScriptCpuLimitMs(call.objects().kv())));
-}
-
-void SetScriptCpuLimit(const Call& call) {
-  const std::int64_t ms = ParseInteger(call[3]).value_or(0);
-  if (ms < 1 || ms > kScriptCpuMsMax) {
-    return call.reply.Error(
-        fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - argument must be "
-                    "between 1 and {} inclusive",
-                    kScriptCpuSetting, kScriptCpuMsMax));
-  }
-  call.objects().kv().Put(SettingRecord(kScriptCpuSetting), std::to_string(ms));
-  call.reply.Ok();
-}
-
-/// CONFIG GET and SET of the settings that a keyspace has.
-void Config(const Call& call) {
-  if (call.size() > 2 && IsWord(call[2], kScriptCpuSetting)) {
-    if (call.size() == 3 && IsWord(call[1], "get")) return GetScriptCpuLimit(call);
-    if (call.size() == 4 && IsWord(call[1], "set")) return SetScriptCpuLimit(call);
-  }
-  const bool of_events = call.size() > 2 && IsWord(call[2], kEventsSetting);
-  if (of_events && call.size() == 3 && IsWord(call[1], "get")) return GetEvents(call);
-  if (of_events && call.size() == 4 && IsWord(call[1], "set")) return SetEvents(call);
-  call.reply.Error("ERR a keyspace has the settings notify-keyspace-events and script-cpu-limit");
-}
-
 }  // namespace
 
 Handler ToolHandler(CommandId id) {
@@ -127,7 +68,7 @@ Handler ToolHandler(CommandId id) {
     case CommandId::kMemory:
       return Memory;
     case CommandId::kConfig:
-      return Config;
+      return ConfigureKeyspace;
     default:
       return nullptr;
   }
