@@ -17,6 +17,7 @@
 #include "node/node.h"
 #include "node/settings/live_settings.h"
 #include "node/settings/read_default.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -94,11 +95,21 @@ void MirrorSubscribers(const LaneDoors* doors, Topic topic, std::string_view nam
   }
 }
 
-/// Whether it is a key-value keyspace whose replica is on the door's lane, or would be.
-bool IsSweptBy(const DoorState& door, const placement::Keyspace* keyspace) {
-  if (keyspace == nullptr || KindOf(keyspace->promise) != kKv) return false;
+/// Keyspaces by name, each with a shard as in Context::shard.
+using SweptShards = std::set<std::pair<std::string, ShardId>>;
+
+/// The shards of key-value keyspaces whose replicas are on the door's reactor, or would be.
+SweptShards ShardsSweptBy(const DoorState& door, const placement::ClusterMap& map) {
   const node::ShardLocator* const locator = door.directory.locator();
-  return locator == nullptr || locator->ReactorOf(keyspace->shards.front().id) == locator->index();
+  SweptShards swept;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    if (KindOf(keyspace.promise) != kKv) continue;
+    for (const placement::Shard& shard : keyspace.shards) {
+      if (locator != nullptr && locator->ReactorOf(shard.id) != locator->index()) continue;
+      swept.emplace(name, IsSharded(keyspace) ? shard.id : ShardId());
+    }
+  }
+  return swept;
 }
 
 }  // namespace
@@ -154,7 +165,9 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
            .on_reactor = [first = options.place ? options.place->first().state
                                                 : this](std::size_t reactor) -> OrderedCommands& {
              return first->lanes->at(reactor)->state->ordered;
-           }}),
+           },
+           .kv_shard = [this](ShardId shard) { return directory.Local(&node::Kind::kv, shard); },
+           .connected = [this](NodeId node) { return options.router->IsConnected(node); }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),
@@ -205,20 +218,20 @@ void DoorState::Tell(MetricSamples& out) const {
 }
 
 runtime::Task<void> DoorState::SweepKeyspaces() {
-  std::set<std::string, std::less<>> swept;
+  SweptShards swept;
   placement::ClusterMapPtr before = directory.map();
   for (;;) {
     const placement::ClusterMapPtr map = directory.map();
     CloseRenumbered(*this, *before, *map);
     before = map;
-    for (const auto& [name, keyspace] : map->keyspaces) {
-      if (IsSweptBy(*this, &keyspace) && swept.insert(name).second) ordered.SweepExpired(name);
+    SweptShards wanted = ShardsSweptBy(*this, *map);
+    for (const auto& one : swept) {
+      if (!wanted.contains(one)) ordered.EndSweep(one.first, one.second);
     }
-    std::erase_if(swept, [&](const std::string& name) {
-      if (IsSweptBy(*this, map->Find(name))) return false;
-      ordered.EndSweep(name);
-      return true;
-    });
+    for (const auto& one : wanted) {
+      if (!swept.contains(one)) ordered.SweepExpired(one.first, one.second);
+    }
+    swept = std::move(wanted);
     co_await directory.changed().Wait();
   }
 }

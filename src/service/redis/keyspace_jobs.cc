@@ -5,34 +5,49 @@
 #include "node/route/directory.h"
 #include "runtime/jobs.h"
 #include "service/redis/commands_state.h"
+#include "service/redis/leader_balance.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::redis {
 
 runtime::Task<Result<runtime::JobStep>> OrderedCommands::State::RunJobStep(std::string keyspace,
+                                                                           ShardId shard,
                                                                            JobStepOf step) {
   if (parts.directory != nullptr && parts.directory->control().IsBeingRestored(keyspace)) {
     co_return runtime::JobStep::IdleFor(ordered::kIdleCheckInterval);
   }
   // No client of this node may have used the keyspace yet.
   const placement::ClusterMapPtr map = parts.map ? parts.map() : nullptr;
-  if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, *found);
-  co_return co_await (Jobs(keyspace).*step)();
+  const placement::Keyspace* const found = map ? map->Find(keyspace) : nullptr;
+  const bool current = found != nullptr &&
+                       (shard == ShardId() ? !IsSharded(*found) : map->KeyspaceOf(shard) == found);
+  if (current) Jobs(*map, *found, shard);
+  co_return co_await (Jobs(keyspace, shard).*step)();
 }
 
-void OrderedCommands::SweepExpired(std::string keyspace) {
+void OrderedCommands::SweepExpired(std::string keyspace, ShardId shard) {
   State* const state = state_.get();
+  runtime::Scope& scope = state->sweeps[{keyspace, shard}];
   const auto start = [&](runtime::JobSpec spec, State::JobStepOf step) {
-    state->sweeps[keyspace].Spawn(runtime::RunJob(
+    scope.Spawn(runtime::RunJob(
         &state->world, std::move(spec),
-        [state, keyspace, step] { return state->RunJobStep(keyspace, step); },
+        [state, keyspace, shard, step] { return state->RunJobStep(keyspace, shard, step); },
         ordered::kIdleCheckInterval));
   };
   runtime::JobSpec expiry = ordered::ExpiryJobOf(keyspace);
+  if (shard != ShardId()) expiry.subject += " shard " + std::to_string(shard.value);
   start({.kind = runtime::JobKind::kPurge, .subject = expiry.subject},
         &ordered::RaftJobs::PurgeSome);
   start(std::move(expiry), &ordered::RaftJobs::ExpireSome);
+  const Parts& parts = state->parts;
+  if (shard != ShardId() && parts.connected) {
+    scope.Spawn(
+        BalanceShardLeader(&state->world, shard, parts.map, parts.kv_shard, parts.connected));
+  }
 }
 
-void OrderedCommands::EndSweep(const std::string& keyspace) { state_->sweeps.erase(keyspace); }
+void OrderedCommands::EndSweep(const std::string& keyspace, ShardId shard) {
+  state_->sweeps.erase({keyspace, shard});
+}
 
 }  // namespace coterie::redis
