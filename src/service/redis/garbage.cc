@@ -41,7 +41,7 @@ Result<std::size_t> EraseSomeGarbage(const kv::Store& store, const std::string& 
   // Creating the key again erases the garbage record, and so makes this transaction fail.
   kv.Get(GarbageRecord(key));
   if (!kv.Get(HeaderRecord(key))) {  // only an etcd client can have put both
-    for (const KeyRange& range : {Elements(key), Scores(key)}) {
+    for (const KeyRange& range : OwnedRanges(Identity::OfName(key))) {
       std::size_t records = 0;
       COT_ASSIGN(const auto part, FirstGarbagePart(store, range, records));
       if (!part) continue;

@@ -165,7 +165,7 @@ TEST_F(Lists, PositionsEnd) {
   const ordered::ListEnds at{~std::uint64_t{0} - ordered::ListEnds::kEdge,
                              ~std::uint64_t{0} - ordered::ListEnds::kEdge, 1};
   PutAsEtcd(ordered::HeaderRecord("l"), ordered::EncodeHeader({ObjectType::kList, 1, at}));
-  PutAsEtcd(ordered::ElementRecord("l", ordered::EncodePosition(at.first)), "v");
+  PutAsEtcd(ordered::ElementRecord(ordered::Identity::OfName("l"), ordered::EncodePosition(at.first)), "v");
   Expect(R"(
     RPUSH l w -> -COT COT-3004 ...
     RPOPLPUSH l l -> "v"

@@ -53,9 +53,10 @@ struct Expected {
     }
     const auto found = std::ranges::find(kElements, queued.command->id, &NamedElements::id);
     if (found == std::end(kElements)) return;
+    const Identity owner = Identity::OfName(words[1]);
     for (std::size_t i = found->first; i < words.size(); i += found->step) {
-      elements.push_back(ElementRecord(words[1], words[i]));
-      if (queued.command->group == "hash") deadlines.push_back(DeadlineRecord(words[1], words[i]));
+      elements.push_back(ElementRecord(owner, words[i]));
+      if (queued.command->group == "hash") deadlines.push_back(DeadlineRecord(owner, words[i]));
       if (found->step == 0) return;
     }
   }

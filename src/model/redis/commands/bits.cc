@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/coding.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/view.h"
 #include "model/redis/reply/text.h"
@@ -30,7 +31,8 @@ void GetBit(const Call& call) {
   const auto offset = ParseOffset(call, call[2]);
   if (!offset) return;
   const auto& object = call.view.Find(call[1]);
-  if (call.Accepts(object, ObjectType::kString)) call.reply.Integer(BitOf(object.value, *offset));
+  if (!call.Accepts(object, ObjectType::kString)) return;
+  call.reply.Integer(BitOf(call.view.PartOf(call[1], *offset / 8, 1), *offset % 8));
 }
 
 void SetBit(const Call& call) {
@@ -45,15 +47,15 @@ void SetBit(const Call& call) {
   if (at >= call.view.string_bytes_max()) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
-  std::string value = object.value;
-  const unsigned old = BitOf(value, *offset);
+  std::string value = call.view.PartOf(call[1], at, 1);
+  const unsigned old = BitOf(value, *offset % 8);
   call.reply.Integer(old);
-  if (at < value.size() && (old != 0) == (call[3] == "1")) return;
-  value.resize(std::max(value.size(), at + 1));
+  if (!value.empty() && (old != 0) == (call[3] == "1")) return;
+  value.resize(1);
   const auto mask = static_cast<unsigned char>(1u << (7 - *offset % 8));
-  const auto byte = static_cast<unsigned char>(value[at]);
-  value[at] = static_cast<char>(call[3] == "1" ? byte | mask : byte & ~mask);
-  call.view.PutString(call[1], std::move(value), object.expires_at_ms);
+  const auto byte = static_cast<unsigned char>(value[0]);
+  value[0] = static_cast<char>(call[3] == "1" ? byte | mask : byte & ~mask);
+  call.view.PatchAt(call[1], at, value);
 }
 
 /// Bits from `first` up to before `end`.
@@ -81,32 +83,57 @@ std::optional<BitRange> ParseRange(const Call& call, std::size_t at, std::size_t
   return BitRange{first * unit, (last + 1) * unit};
 }
 
+/// Calls `visit` for successive parts of a range of words[1], until it returns false. It gets the
+/// part's bytes, the range within them, and the offset of their first bit.
+template <class Visit>
+void ForParts(const Call& call, BitRange range, Visit visit) {
+  constexpr std::int64_t kPartBytesMax = 1 << 20;
+  for (std::int64_t bytes = 4096; range.first < range.end;
+       bytes = std::min(4 * bytes, kPartBytesMax)) {
+    const std::int64_t base = range.first / 8 * 8;
+    const std::int64_t end = std::min(range.end, base + (8 * bytes));
+    const std::string part = call.view.PartOf(call[1], static_cast<std::size_t>(base / 8),
+                                              static_cast<std::size_t>((end - base + 7) / 8));
+    if (!visit(part, BitRange{range.first - base, end - base}, base)) return;
+    range.first = end;
+  }
+}
+
+std::int64_t CountBits(std::string_view value, BitRange range) {
+  std::int64_t count = 0;
+  for (std::int64_t bit = range.first; bit < range.end;) {
+    const auto at = static_cast<std::size_t>(bit);
+    if (bit % 8 == 0 && bit + 64 <= range.end) {
+      count += std::popcount(LoadFixed64(&value[at / 8]));
+      bit += 64;
+    } else {
+      count += BitOf(value, at);
+      ++bit;
+    }
+  }
+  return count;
+}
+
 void BitCount(const Call& call) {
   const auto& object = call.view.Find(call[1]);
   if (object.type == ObjectType::kNone) return call.reply.Integer(0);
   if (!call.Accepts(object, ObjectType::kString)) return;
   if (call.size() != 2 && call.size() != 4 && call.size() != 5) return call.SyntaxError();
-  BitRange range{0, static_cast<std::int64_t>(object.value.size()) * 8};
+  BitRange range{0, static_cast<std::int64_t>(object.length()) * 8};
   if (call.size() > 2) {
     // Before the unit is looked at, as in Redis.
     const auto start = ParseInteger(call[2]), stop = ParseInteger(call[3]);
     if (!start || !stop) return call.NotInteger();
     if (*start < 0 && *stop < 0 && *start > *stop) return call.reply.Integer(0);
-    const auto given = ParseRange(call, 2, object.value.size());
+    const auto given = ParseRange(call, 2, object.length());
     if (!given) return;
     range = *given;
   }
   std::int64_t count = 0;
-  for (std::int64_t bit = range.first; bit < range.end;) {
-    const auto at = static_cast<std::size_t>(bit);
-    if (bit % 8 == 0 && bit + 8 <= range.end) {
-      count += std::popcount(static_cast<unsigned char>(object.value[at / 8]));
-      bit += 8;
-    } else {
-      count += BitOf(object.value, at);
-      ++bit;
-    }
-  }
+  ForParts(call, range, [&count](std::string_view part, BitRange within, std::int64_t) {
+    count += CountBits(part, within);
+    return true;
+  });
   call.reply.Integer(count);
 }
 
@@ -134,14 +161,19 @@ void BitPos(const Call& call) {
   if (object.type == ObjectType::kNone) return call.reply.Integer(*bit == 1 ? -1 : 0);
   if (!call.Accepts(object, ObjectType::kString)) return;
   if (call.size() > 6) return call.SyntaxError();
-  const auto size = static_cast<std::int64_t>(object.value.size());
+  const auto size = static_cast<std::int64_t>(object.length());
   BitRange range{0, size * 8};
   if (call.size() > 3) {
-    const auto given = ParseRange(call, 3, object.value.size());
+    const auto given = ParseRange(call, 3, object.length());
     if (!given) return;
     range = *given;
   }
-  const std::int64_t found = FindBit(object.value, range, static_cast<unsigned>(*bit));
+  std::int64_t found = -1;
+  ForParts(call, range, [&](std::string_view part, BitRange within, std::int64_t base) {
+    const std::int64_t at = FindBit(part, within, static_cast<unsigned>(*bit));
+    if (at >= 0) found = base + at;
+    return at < 0;
+  });
   // Behind a string without an end there are zeros.
   const bool behind = found < 0 && *bit == 0 && call.size() < 5 && range.first < range.end;
   call.reply.Integer(behind ? range.end : found);
@@ -165,15 +197,15 @@ void BitOp(const Call& call) {
   for (const std::string_view key : call.words.subspan(3)) {
     const auto& object = call.view.Find(key);
     if (!call.Accepts(object, ObjectType::kString)) return;
-    size = std::max(size, object.value.size());
+    size = std::max(size, object.length());
   }
-  std::string out = call.view.Find(call[3]).value;
+  std::string out(call.view.BytesOf(call[3]));
   out.resize(size);
   if (operation == Operation::kNot) {
     for (char& c : out) c = static_cast<char>(~c);
   }
   for (const std::string_view key : call.words.subspan(4)) {
-    const std::string& value = call.view.Find(key).value;
+    const std::string_view value = call.view.BytesOf(key);
     for (std::size_t i = 0; i < size; ++i) {
       const char c = i < value.size() ? value[i] : '\0';
       if (operation == Operation::kAnd) out[i] = static_cast<char>(out[i] & c);

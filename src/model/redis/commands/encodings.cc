@@ -42,8 +42,8 @@ std::string_view EncodingOf(const Call& call, const View::Object& object) {
     case ObjectType::kStream:
       return "stream";
     default:
-      if (ParseInteger(object.value)) return "int";
-      return object.value.size() <= kEmbeddedMax ? "embstr" : "raw";
+      if (object.length() > kEmbeddedMax) return "raw";
+      return ParseInteger(call.view.BytesOf(call[2])) ? "int" : "embstr";
   }
 }
 

@@ -14,15 +14,16 @@ namespace coterie::redis::ordered {
 
 std::uint64_t Objects::FieldExpiry(std::string_view key, std::string_view field) {
   if (Find(key).fields_due_ms == 0) return 0;
-  const auto found = kv_.Peek(DeadlineRecord(key, field));
+  const auto found = kv_.Peek(DeadlineRecord(Find(key).identity, field));
   return found ? std::min(DecodePosition(found->value), rdb::kDeadlineMax) : 0;
 }
 
 bool Objects::EraseDeadline(std::string_view key, std::string_view field) {
   const std::uint64_t at_ms = FieldExpiry(key, field);
   if (at_ms == 0) return false;
-  kv_.Erase(DeadlineRecord(key, field));
-  kv_.Erase(DueRecord(key, at_ms, field));
+  const Identity& owner = Find(key).identity;
+  kv_.Erase(DeadlineRecord(owner, field));
+  kv_.Erase(DueRecord(owner, at_ms, field));
   return true;
 }
 
@@ -33,8 +34,8 @@ void Objects::SetFieldExpiry(std::string_view key, std::string_view field, std::
   if (!EraseDeadline(key, field) && at_ms == 0) return;
   Touch(key, object);
   if (at_ms != 0) {
-    kv_.Put(DeadlineRecord(key, field), EncodePosition(at_ms));
-    kv_.Put(DueRecord(key, at_ms, field), "");
+    kv_.Put(DeadlineRecord(object.identity, field), EncodePosition(at_ms));
+    kv_.Put(DueRecord(object.identity, at_ms, field), "");
   }
   if (at_ms != 0 && (object.fields_due_ms == 0 || at_ms < object.fields_due_ms)) {
     object.fields_due_ms = at_ms;
@@ -51,17 +52,19 @@ void Objects::RemoveDueFields(const std::string& key, Object& object) {
   const std::int64_t count = object.count;
   const std::uint64_t due_ms = object.fields_due_ms;
   const auto has_room = [&] { return expired_fields_ < kRemovedMax && expired_bytes_ < kBytesMax; };
-  KeyRange range = Dues(key, object.fields_due_ms);
+  ElementRecords records(kv_, object, false);
+  KeyRange range = Dues(object.identity, object.fields_due_ms);
   for (std::size_t step = kFewest; Past(object.fields_due_ms) && has_room(); step *= 4) {
     const auto dues = kv_.Scan(range, std::min(step, kRemovedMax));
     if (dues.empty()) object.fields_due_ms = 0;
     for (const auto& entry : dues) {
-      const Due due = DueOf(key, entry.record);
+      const Due due = DueOf(object.identity, entry.record);
       object.fields_due_ms = std::max<std::uint64_t>(due.at_ms, 1);
       if (!Past(object.fields_due_ms) || !has_room()) break;
       kv_.Erase(entry.record);
-      kv_.Erase(DeadlineRecord(key, due.field));
-      kv_.Erase(ElementRecord(key, due.field));
+      const std::string field = records.FullName(std::string(due.field));
+      kv_.Erase(DeadlineRecord(object.identity, field));
+      records.Erase(field);
       range.begin = entry.record + '\0';
       ++expired_fields_;
       expired_bytes_ += entry.record.size();
@@ -109,7 +112,7 @@ void ForFields(const Call& call, std::size_t first, Answer answer) {
   Objects& objects = call.objects();
   call.reply.Array(call.size() - first);
   for (const std::string_view field : call.words.subspan(first)) {
-    const bool there = objects.Get(call[1], field).has_value();
+    const bool there = objects.Contains(call[1], field);
     call.reply.Integer(there ? answer(field, objects.FieldExpiry(call[1], field)) : kNoField);
   }
 }

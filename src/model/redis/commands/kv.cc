@@ -545,7 +545,7 @@ std::string EncodeBlindSet(const std::string& key, const std::string& value,
     AddErase(*removals.mutable_failure(), expiry, "");
   }
   AddErase(*removals.mutable_failure(), header, "");
-  for (const KeyRange& range : {Elements(key), Scores(key)}) {
+  for (const KeyRange& range : OwnedRanges(Identity::OfName(key))) {
     AddErase(*removals.mutable_failure(), range.begin, range.end);
   }
   return kv::EncodeTxn(request.SerializeAsString());

@@ -31,7 +31,7 @@ std::int64_t IndexIn(std::int64_t size, std::int64_t index) {
 bool HasRoom(const Call& call, const List& list, End end, std::size_t n) {
   if (list.HasRoom(end, n)) return true;
   call.reply.Error(Error{ErrorCode::kTooLarge, Outcome::kNotApplied,
-                         "the list has no positions left at that end: RENAME it"});
+                         "the list has no positions left at that end: COPY it"});
   return false;
 }
 

@@ -65,26 +65,33 @@ std::vector<KvTransaction::Entry> Objects::RecordsAt(const KeyRange& range, std:
   return entries;
 }
 
-std::vector<Scored> Objects::Scores(std::string_view key, std::string from, std::string to,
-                                    std::size_t max, From side) {
+std::vector<Scored> Objects::ScoredIn(std::string_view key,
+                                      const std::vector<KvTransaction::Entry>& entries) {
+  const ElementRecords records = RecordsOf(key);
   std::vector<Scored> out;
-  if (Find(key).count == 0) return out;
-  KeyRange range = ordered::Scores(key);
-  if (!from.empty()) range.begin = std::move(from);
-  if (!to.empty()) range.end = std::move(to);
-  if (range.begin >= range.end) return out;
-  const auto entries = kv_.Scan(range, max, side);
   out.reserve(entries.size());
   for (const auto& entry : entries) {
     kv_.Tick();
-    out.push_back(ScoredOf(key, entry.record));
+    Scored& scored = out.emplace_back(ScoredOf(records.owner(), entry.record));
+    scored.member = records.FullName(std::move(scored.member));
   }
   return out;
 }
 
+std::vector<Scored> Objects::Scores(std::string_view key, std::string from, std::string to,
+                                    std::size_t max, From side) {
+  const Object& object = Find(key);
+  if (object.count == 0) return {};
+  KeyRange range = ordered::Scores(object.identity);
+  if (!from.empty()) range.begin = std::move(from);
+  if (!to.empty()) range.end = std::move(to);
+  if (range.begin >= range.end) return {};
+  return ScoredIn(key, kv_.Scan(range, max, side));
+}
+
 std::int64_t Objects::CountScores(std::string_view key, std::string from, std::string to) {
   const std::int64_t count = Find(key).count;
-  const KeyRange all = ordered::Scores(key);
+  const KeyRange all = ordered::Scores(Find(key).identity);
   const KeyRange range{from.empty() ? all.begin : std::move(from),
                        to.empty() ? all.end : std::move(to)};
   if (count == 0 || range.begin >= range.end) return 0;
@@ -95,15 +102,15 @@ std::int64_t Objects::CountScores(std::string_view key, std::string from, std::s
 }
 
 std::vector<Scored> Objects::ScoresAt(std::string_view key, std::int64_t first, std::int64_t max) {
-  std::vector<Scored> out;
-  for (const auto& entry : RecordsAt(ordered::Scores(key), Find(key).count, first, max)) {
-    out.push_back(ScoredOf(key, entry.record));
-  }
-  return out;
+  const Object& object = Find(key);
+  if (object.count == 0) return {};
+  return ScoredIn(key, RecordsAt(ordered::Scores(object.identity), object.count, first, max));
 }
 
 std::int64_t Objects::Rank(std::string_view key, double score, std::string_view member) {
-  return CountBefore(ordered::Scores(key), Find(key).count, ScoreRecord(key, score, member));
+  const Object& object = Find(key);
+  return CountBefore(ordered::Scores(object.identity), object.count,
+                     ScoreRecord(object.identity, score, member));
 }
 
 }  // namespace coterie::redis::ordered

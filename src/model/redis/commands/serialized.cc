@@ -17,8 +17,8 @@ namespace {
 rdb::StreamId ToRdb(StreamId id) { return {id.ms, id.sequence}; }
 StreamId FromRdb(rdb::StreamId id) { return {id.ms, id.sequence}; }
 
-rdb::Stream::Group GroupIn(KvTransaction& kv, std::string_view key, const std::string& name) {
-  const StreamGroup group(kv, key, name);
+rdb::Stream::Group GroupIn(Objects& objects, std::string_view key, const std::string& name) {
+  const StreamGroup group(objects, key, name);
   const auto state = group.state().value_or(StreamGroup::State{});
   rdb::Stream::Group out{
       .name = name, .last = ToRdb(state.last), .read = state.read, .consumers = {}};
@@ -46,8 +46,8 @@ rdb::Stream StreamIn(Objects& objects, std::string_view key) {
     const auto words = WordsOf(entry);
     out.entries.push_back({ToRdb(entry.id), {words.begin(), words.end()}});
   }
-  for (const auto& name : StreamGroup::NamesOf(objects.kv(), key)) {
-    out.groups.push_back(GroupIn(objects.kv(), key, name));
+  for (const auto& name : StreamGroup::NamesOf(objects, key)) {
+    out.groups.push_back(GroupIn(objects, key, name));
   }
   return out;
 }
@@ -65,7 +65,7 @@ void PutStream(Objects& objects, std::string_view key, const rdb::Stream& value)
   state.added = value.added;
   stream.SetState(state);
   for (const auto& one : value.groups) {
-    StreamGroup group(objects.kv(), key, one.name);
+    StreamGroup group(objects, key, one.name);
     group.SetState({FromRdb(one.last), one.read});
     for (const auto& consumer : one.consumers) {
       group.See(consumer.name, consumer.seen_ms);
@@ -80,11 +80,12 @@ void PutStream(Objects& objects, std::string_view key, const rdb::Stream& value)
 /// As rdb::Value has them, of all fields of a hash and their values.
 std::vector<std::uint64_t> DeadlinesOf(Objects& objects, std::string_view key,
                                        const std::vector<std::string>& elements) {
-  const auto dues = objects.kv().Scan(Dues(key, objects.Find(key).fields_due_ms), 0);
-  std::map<std::string_view, std::uint64_t> by_field;
+  const ElementRecords records = objects.RecordsOf(key);
+  const auto dues = objects.kv().Scan(Dues(records.owner(), objects.Find(key).fields_due_ms), 0);
+  std::map<std::string, std::uint64_t> by_field;
   for (const auto& entry : dues) {
-    const Due due = DueOf(key, entry.record);
-    by_field[due.field] = due.at_ms;
+    const Due due = DueOf(records.owner(), entry.record);
+    by_field[records.FullName(std::string(due.field))] = due.at_ms;
   }
   std::vector<std::uint64_t> deadlines;
   for (std::size_t i = 0; i < elements.size() && !dues.empty(); i += 2) {
@@ -194,7 +195,7 @@ rdb::Value ValueOf(Objects& objects, std::string_view key) {
       out.stream = StreamIn(objects, key);
       break;
     default:
-      out.string = object.value;
+      out.string = objects.BytesOf(key);
   }
   return out;
 }

@@ -45,7 +45,6 @@ class Stream {
   std::optional<Entry> Find(StreamId id) const;
 
  private:
-  std::string Record(StreamId id) const { return ElementRecord(key_, EncodeStreamId(id)); }
   /// After entries at the head have gone.
   void PutShorter(std::int64_t size, StreamState state);
 

@@ -30,7 +30,7 @@ View::Object StreamOf(const Call& call, const StreamGroup& group) {
 
 /// The group that words[2] names in the stream at words[1]; nullopt with the error written.
 std::optional<StreamGroup> FindGroup(const Call& call) {
-  StreamGroup group(call.objects().kv(), call[1], call[2]);
+  StreamGroup group(call.objects(), call[1], call[2]);
   if (!IsStream(call, StreamOf(call, group))) return std::nullopt;
   if (group.exists()) return group;
   call.reply.Error(
@@ -39,7 +39,7 @@ std::optional<StreamGroup> FindGroup(const Call& call) {
 }
 
 void XAck(const Call& call) {
-  StreamGroup group(call.objects().kv(), call[1], call[2]);
+  StreamGroup group(call.objects(), call[1], call[2]);
   if (!IsStream(call, StreamOf(call, group))) return;
   if (!group.exists()) return call.reply.Integer(0);
   std::vector<StreamId> ids;

@@ -47,10 +47,12 @@ std::string_view Behind(const KeyRange& range, std::string_view record) {
 
 }  // namespace
 
-std::vector<std::string> StreamGroup::NamesOf(KvTransaction& kv, std::string_view key) {
+std::vector<std::string> StreamGroup::NamesOf(Objects& objects, std::string_view key) {
+  KvTransaction& kv = objects.kv();
+  const Identity owner = objects.IdentityOf(key);
   std::vector<std::string> names;
   kv.GuardScans(true);
-  for (const auto& entry : kv.Scan(Groups(key), 0)) names.push_back(GroupOf(key, entry.record));
+  for (const auto& entry : kv.Scan(Groups(owner), 0)) names.push_back(GroupOf(owner, entry.record));
   kv.GuardScans(false);
   return names;
 }
@@ -64,7 +66,7 @@ std::vector<KvTransaction::Entry> StreamGroup::Scan(const KeyRange& range, std::
 }
 
 std::optional<StreamGroup::State> StreamGroup::state() const {
-  const std::string record = GroupRecord(key_, name_);
+  const std::string record = GroupRecord(owner_, name_);
   const auto found = COT_ORDERED_MUTANT(kGroupUnguarded) ? kv_.Peek(record) : kv_.Get(record);
   if (!found) return std::nullopt;
   std::string_view bytes = found->value;
@@ -75,23 +77,25 @@ std::optional<StreamGroup::State> StreamGroup::state() const {
   return State{*last, static_cast<std::int64_t>(read.value_or(0)) - 1};
 }
 
-void StreamGroup::SetState(const State& state) { kv_.Put(GroupRecord(key_, name_), Encode(state)); }
+void StreamGroup::SetState(const State& state) {
+  kv_.Put(GroupRecord(owner_, name_), Encode(state));
+}
 
 void StreamGroup::Destroy() {
-  kv_.Erase(GroupRecord(key_, name_));
-  kv_.Erase(ordered::Consumers(key_, name_));
-  kv_.Erase(ordered::Pending(key_, name_));
+  kv_.Erase(GroupRecord(owner_, name_));
+  kv_.Erase(ordered::Consumers(owner_, name_));
+  kv_.Erase(ordered::Pending(owner_, name_));
 }
 
 std::optional<StreamGroup::Consumer> StreamGroup::Find(std::string_view consumer) const {
-  const auto found = kv_.Get(ConsumerRecord(key_, name_, consumer));
+  const auto found = kv_.Get(ConsumerRecord(owner_, name_, consumer));
   if (!found) return std::nullopt;
   return DecodeConsumer(found->value);
 }
 
 std::vector<std::pair<std::string, StreamGroup::Consumer>> StreamGroup::Consumers() const {
   std::vector<std::pair<std::string, Consumer>> out;
-  const KeyRange range = ordered::Consumers(key_, name_);
+  const KeyRange range = ordered::Consumers(owner_, name_);
   for (const auto& entry : Scan(range, 0)) {
     out.emplace_back(Behind(range, entry.record), DecodeConsumer(entry.value));
   }
@@ -102,7 +106,7 @@ void StreamGroup::Put(std::string_view consumer, const Consumer& state) {
   std::string bytes;
   PutVarint(bytes, static_cast<std::uint64_t>(state.seen_ms));
   PutVarint(bytes, state.pending);
-  kv_.Put(ConsumerRecord(key_, name_, consumer), std::move(bytes));
+  kv_.Put(ConsumerRecord(owner_, name_, consumer), std::move(bytes));
 }
 
 bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms) {
@@ -122,14 +126,14 @@ std::uint64_t StreamGroup::Remove(std::string_view consumer) {
   const auto found = Find(consumer);
   if (!found) return 0;
   for (const auto& [id, delivery] : Of(consumer, {}, kLastStreamId, 0)) {
-    kv_.Erase(PendingRecord(key_, name_, id));
+    kv_.Erase(PendingRecord(owner_, name_, id));
   }
-  kv_.Erase(ConsumerRecord(key_, name_, consumer));
+  kv_.Erase(ConsumerRecord(owner_, name_, consumer));
   return found->pending;
 }
 
 std::optional<Delivery> StreamGroup::Find(StreamId id) const {
-  const auto found = kv_.Get(PendingRecord(key_, name_, id));
+  const auto found = kv_.Get(PendingRecord(owner_, name_, id));
   if (!found) return std::nullopt;
   return DecodeDelivery(found->value);
 }
@@ -137,8 +141,9 @@ std::optional<Delivery> StreamGroup::Find(StreamId id) const {
 StreamGroup::Pending StreamGroup::Between(StreamId first, StreamId last, std::size_t max) const {
   Pending out;
   if (first > last) return out;
-  const std::size_t prefix = ordered::Pending(key_, name_).begin.size();
-  const KeyRange range{PendingRecord(key_, name_, first), PendingRecord(key_, name_, last) + '\0'};
+  const std::size_t prefix = ordered::Pending(owner_, name_).begin.size();
+  const KeyRange range{PendingRecord(owner_, name_, first),
+                       PendingRecord(owner_, name_, last) + '\0'};
   for (const auto& entry : Scan(range, max)) {
     const auto id = DecodeStreamId(std::string_view(entry.record).substr(prefix));
     if (id) out.emplace_back(*id, DecodeDelivery(entry.value));
@@ -164,7 +169,7 @@ StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, 
 }
 
 std::optional<StreamId> StreamGroup::LastPending() const {
-  const KeyRange range = ordered::Pending(key_, name_);
+  const KeyRange range = ordered::Pending(owner_, name_);
   const auto found = Scan(range, 1, KvTransaction::From::kLast);
   if (found.empty()) return std::nullopt;
   return DecodeStreamId(Behind(range, found.front().record));
@@ -176,13 +181,13 @@ void StreamGroup::Deliver(StreamId id, const Delivery& delivery) {
     if (before) Count(before->consumer, -1);
     Count(delivery.consumer, 1);
   }
-  kv_.Put(PendingRecord(key_, name_, id), Encode(delivery));
+  kv_.Put(PendingRecord(owner_, name_, id), Encode(delivery));
 }
 
 bool StreamGroup::Release(StreamId id) {
   const auto before = Find(id);
   if (!before) return false;
-  kv_.Erase(PendingRecord(key_, name_, id));
+  kv_.Erase(PendingRecord(owner_, name_, id));
   Count(before->consumer, -1);
   return true;
 }

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "model/redis/commands/kv.h"
+#include "model/redis/commands/objects.h"
 #include "model/redis/commands/stream_id.h"
 
 namespace coterie::redis::ordered {
@@ -34,13 +34,13 @@ class StreamGroup {
   };
 
   /// Of the stream at `key`, with that name. What it refers to outlives it.
-  StreamGroup(KvTransaction& kv, std::string_view key, std::string_view name)
-      : kv_(kv), key_(key), name_(name) {}
+  StreamGroup(Objects& objects, std::string_view key, std::string_view name)
+      : kv_(objects.kv()), owner_(objects.IdentityOf(key)), name_(name) {}
   /// Those of a stream, by name.
-  static std::vector<std::string> NamesOf(KvTransaction& kv, std::string_view key);
+  static std::vector<std::string> NamesOf(Objects& objects, std::string_view key);
 
   /// Not guarded, unlike all else.
-  bool exists() const { return kv_.Peek(GroupRecord(key_, name_)).has_value(); }
+  bool exists() const { return kv_.Peek(GroupRecord(owner_, name_)).has_value(); }
   /// nullopt: there is no such group.
   std::optional<State> state() const;
   void SetState(const State& state);
@@ -76,7 +76,8 @@ class StreamGroup {
   void Count(std::string_view consumer, std::int64_t more);
 
   KvTransaction& kv_;
-  const std::string_view key_, name_;
+  const Identity owner_;
+  const std::string_view name_;
 };
 
 /// How many entries had been added when the one with this id was, itself included; kUnknown where

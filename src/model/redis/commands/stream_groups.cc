@@ -115,7 +115,7 @@ void XGroup(const Call& call) {
         "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to "
         "use the MKSTREAM option to create an empty stream automatically.");
   }
-  StreamGroup group(call.objects().kv(), call[2], call[3]);
+  StreamGroup group(call.objects(), call[2], call[3]);
   const bool create = IsWord(call[1], "create"), destroy = IsWord(call[1], "destroy");
   if (!create && !destroy && !group.state()) {
     return call.reply.Error(

@@ -51,12 +51,11 @@ std::uint64_t PendingOf(const StreamGroup& group) {
 }
 
 void ReplyGroups(const Call& call, const View::Object& stream) {
-  KvTransaction& kv = call.objects().kv();
-  const auto names = StreamGroup::NamesOf(kv, call[2]);
+  const auto names = StreamGroup::NamesOf(call.objects(), call[2]);
   Reply& reply = call.reply;
   reply.Array(names.size());
   for (const std::string& name : names) {
-    const StreamGroup group(kv, call[2], name);
+    const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
     reply.Map(6);
     reply.Bulk("name");
@@ -70,7 +69,7 @@ void ReplyGroups(const Call& call, const View::Object& stream) {
 }
 
 void ReplyConsumers(const Call& call) {
-  const StreamGroup group(call.objects().kv(), call[2], call[3]);
+  const StreamGroup group(call.objects(), call[2], call[3]);
   if (!group.state()) {
     return call.reply.Error(
         fmt::format("NOGROUP No such consumer group '{}' for key name '{}'", call[3], call[2]));
@@ -103,13 +102,12 @@ void ReplyPending(const Call& call, const StreamGroup& group, std::optional<std:
 }
 
 void ReplyFullGroups(const Call& call, const View::Object& stream, std::size_t count) {
-  KvTransaction& kv = call.objects().kv();
-  const auto names = StreamGroup::NamesOf(kv, call[2]);
+  const auto names = StreamGroup::NamesOf(call.objects(), call[2]);
   Reply& reply = call.reply;
   reply.Bulk("groups");
   reply.Array(names.size());
   for (const std::string& name : names) {
-    const StreamGroup group(kv, call[2], name);
+    const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
     reply.Map(7);
     reply.Bulk("name");
@@ -170,7 +168,7 @@ void ReplyStream(const Call& call, const View::Object& stream) {
                             .Between({}, kLastStreamId, static_cast<std::size_t>(count)));
     return ReplyFullGroups(call, stream, static_cast<std::size_t>(count));
   }
-  Number(reply, "groups", std::ssize(StreamGroup::NamesOf(call.objects().kv(), call[2])));
+  Number(reply, "groups", std::ssize(StreamGroup::NamesOf(call.objects(), call[2])));
   ReplyEdge(call, "first-entry", Stream::Order::kOldestFirst);
   ReplyEdge(call, "last-entry", Stream::Order::kNewestFirst);
 }

@@ -122,7 +122,7 @@ std::optional<Source> Find(const Call& call, const Request& request, std::size_t
   source.stream = glance ? call.objects().Glance(source.key) : call.view.Find(source.key);
   if (!IsStream(call, source.stream)) return std::nullopt;
   if (request.grouped) {
-    const StreamGroup group(call.objects().kv(), source.key, request.group);
+    const StreamGroup group(call.objects(), source.key, request.group);
     if (source.stream.type == ObjectType::kStream) source.group = group.state();
     if (!source.group) {
       call.reply.Error(
@@ -177,7 +177,7 @@ void ReplyKey(const Call& call, std::string_view key) {
 
 /// Whether there was something for the client.
 bool ReplyToGroup(const Call& call, const Request& request, const Source& source) {
-  StreamGroup group(call.objects().kv(), source.key, request.group);
+  StreamGroup group(call.objects(), source.key, request.group);
   const std::int64_t now_ms = call.view.now_ms();
   if (source.after != kNew) {
     ReplyKey(call, source.key);

@@ -26,8 +26,9 @@ std::int64_t BytesOfElements(Objects& objects, std::string_view key, const View:
   if (elements.empty()) return 0;
   std::int64_t bytes = 0;
   for (const auto& [name, value] : elements) {
-    bytes += BytesOf(ElementRecord(key, name), value.size());
-    if (object.type == ObjectType::kSortedSet) bytes += BytesOf(ScoreRecord(key, 0, name), 0);
+    bytes += BytesOf(ElementRecord(object.identity, name), value.size());
+    if (object.type == ObjectType::kSortedSet)
+      bytes += BytesOf(ScoreRecord(object.identity, 0, name), 0);
   }
   const auto looked_at = static_cast<std::int64_t>(elements.size());
   return bytes / looked_at * object.count + bytes % looked_at;
@@ -48,7 +49,7 @@ void MemoryUsage(const Call& call) {
   if (object.type == ObjectType::kNone) return call.reply.Null();
   std::int64_t bytes = object.expires_at_ms == 0 ? 0 : BytesOf(ExpiryRecord(key), 16);
   if (object.type == ObjectType::kString || call.view.objects() == nullptr) {
-    bytes += BytesOf(StringRecord(key), object.value.size());
+    bytes += BytesOf(StringRecord(key), object.length());
   } else {
     bytes += BytesOf(HeaderRecord(key), 16);
     bytes += BytesOfElements(call.objects(), key, object, samples);

@@ -8,7 +8,7 @@ namespace {
 
 void RefuseForeign(const View::Object& object, Reply& reply) {
   reply.Error(coterie::Error{ErrorCode::kForeignRecord, Outcome::kNotApplied,
-                             fmt::format("{} bytes", object.value.size())});
+                             fmt::format("{} bytes", object.length())});
 }
 
 }  // namespace

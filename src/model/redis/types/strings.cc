@@ -121,7 +121,8 @@ void GetEx(const KeyCall& call) {
 }
 
 void Strlen(const KeyCall& call) {
-  if (ExpectString(call)) call.reply.Integer(std::ssize(call.keys.StringOf(call[1]).value_or("")));
+  if (ExpectString(call))
+    call.reply.Integer(static_cast<std::int64_t>(call.keys.LengthOf(call[1])));
 }
 
 void GetRange(const KeyCall& call) {
@@ -129,16 +130,15 @@ void GetRange(const KeyCall& call) {
   const auto last = ParseInteger(call[3]);
   if (!first || !last) return call.NotInteger();
   if (!ExpectString(call)) return;
-  const std::string_view value = call.keys.StringOf(call[1]).value_or("");
-  const std::int64_t size = std::ssize(value);
+  const auto size = static_cast<std::int64_t>(call.keys.LengthOf(call[1]));
   std::int64_t begin = *first, end = *last;
   if (begin < 0 && end < 0 && begin > end) return call.reply.Bulk("");
   if (begin < 0) begin = std::max<std::int64_t>(begin + size, 0);
   if (end < 0) end = std::max<std::int64_t>(end + size, 0);
   end = std::min(end, size - 1);
   if (begin > end) return call.reply.Bulk("");
-  call.reply.Bulk(
-      value.substr(static_cast<std::size_t>(begin), static_cast<std::size_t>(end - begin + 1)));
+  call.reply.Bulk(call.keys.PartOf(call[1], static_cast<std::size_t>(begin),
+                                   static_cast<std::size_t>(end - begin + 1)));
 }
 
 void Add(const KeyCall& call) {

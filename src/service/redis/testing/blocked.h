@@ -38,7 +38,7 @@ class BlockedTest : public OrderedTest {
   /// A list of one element, as if another node had pushed it.
   void PushElsewhere(const std::string& key, const std::string& value) {
     constexpr std::uint64_t kAt = ordered::ListEnds::kMiddle;
-    PutAsEtcd(ordered::ElementRecord(key, ordered::EncodePosition(kAt)), value);
+    PutAsEtcd(ordered::ElementRecord(ordered::Identity::OfName(key), ordered::EncodePosition(kAt)), value);
     PutAsEtcd(ordered::HeaderRecord(key),
               ordered::EncodeHeader({ObjectType::kList, 1, {kAt, kAt, 0}}));
     world.executor().Settle();
