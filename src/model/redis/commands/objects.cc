@@ -52,6 +52,7 @@ const View::Object* Objects::Loaded(std::string_view key) const {
 void Objects::ForgetObjects() {
   objects_.clear();
   whole_strings_.clear();
+  own_counts_.clear();
   last_ = nullptr;
 }
 
@@ -118,6 +119,7 @@ std::vector<Objects::Touched> Objects::TakeTouched() {
 
 void Objects::Erase(std::string_view key, const Object& object) {
   ForgetString(key);
+  if (!own_counts_.empty()) own_counts_.erase(ordered::Scores(object.identity).begin);
   if (HasKeyRecord(key)) {
     DropIdentity(object);
     return WriteKeyRecord(key, {});
@@ -281,7 +283,7 @@ bool Objects::PutScore(std::string_view key, std::string_view member, double sco
   const auto old = Score(key, member);
   if (old && *old == score) return false;
   const Identity& owner = FindIdentified(key).identity;
-  if (old) kv_.Erase(ScoreRecord(owner, *old, member));
+  if (old) WriteScore(owner, ScoreRecord(owner, *old, member), false);
   if (IsLongName(owner, member)) {
     // Their digests would order two such members, instead of their bytes.
     KeyRange alike = WithPrefix(ScoreRecord(owner, score, member.substr(0, kLongElementBytes)));
@@ -292,14 +294,15 @@ bool Objects::PutScore(std::string_view key, std::string_view member, double sco
                   std::to_string(kLongElementBytes) + " bytes"});
     }
   }
-  kv_.PutNew(ScoreRecord(owner, score, member), "");
+  WriteScore(owner, ScoreRecord(owner, score, member), true);
   return Put(key, ObjectType::kSortedSet, member, EncodeScore(score));
 }
 
 bool Objects::RemoveMember(std::string_view key, std::string_view member) {
   const auto old = Score(key, member);
   if (!old) return false;
-  kv_.Erase(ScoreRecord(Find(key).identity, *old, member));
+  const Identity& owner = Find(key).identity;
+  WriteScore(owner, ScoreRecord(owner, *old, member), false);
   return Remove(key, member);
 }
 

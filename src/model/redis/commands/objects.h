@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -11,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/redis/commands/counted_range.h"
 #include "model/redis/commands/element_records.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/view.h"
@@ -227,6 +229,11 @@ class Objects final : public View {
   void FindDueShared(const std::string& first, const std::string& last, std::set<std::string>& due);
   std::vector<Scored> ScoredIn(std::string_view key,
                                const std::vector<KvTransaction::Entry>& entries);
+  /// A large transaction's own count of a sorted set, which includes its writes. Null: scan
+  /// instead.
+  const CountedRange* OwnCount(const KeyRange& range, std::int64_t count);
+  /// Creates or erases a ScoreRecord.
+  void WriteScore(const Identity& owner, const std::string& record, bool creates);
   /// Records of `range` in front of `record`.
   std::int64_t CountBefore(const KeyRange& range, std::int64_t count, const std::string& record);
   /// Records of `range`, each of which is `prefix` and a key, behind `after` up to that of `last`.
@@ -239,6 +246,8 @@ class Objects final : public View {
   std::optional<std::uint64_t> next_identity_;
   std::unordered_map<std::string, Object, KeyHash, std::equal_to<>> objects_;  // never iterated
   std::map<std::string, std::string, std::less<>> whole_strings_;  // read from their chunks
+  /// By the range's first record; null after the first query.
+  std::map<std::string, std::unique_ptr<CountedRange>> own_counts_;
   std::pair<const std::string, Object>* last_ = nullptr;  ///< found last, and likely to be next
   std::size_t expired_fields_ = 0;                        ///< that it has removed
   std::size_t expired_bytes_ = 0;                         ///< of their names
