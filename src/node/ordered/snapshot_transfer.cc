@@ -126,6 +126,10 @@ runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
 
 /// `leader`: on whose behalf; it ends when another leads.
 runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId leader) {
+  if (const Status written = replica_.machine_.Checkpoint(); !written) {
+    replica_.OnDamage(written.error());
+    co_return std::unexpected(written.error());
+  }
   const LogIndex index = sending_.at(to) = replica_.machine_.applied();
   const auto term = replica_.core_.TermAt(index);
   COT_ASSERT(term.has_value());

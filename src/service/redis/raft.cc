@@ -18,6 +18,16 @@ namespace {
 using runtime::Task;
 using runtime::Waits;
 
+/// As Objects::Version::header: the key was absent at the revision in `string`. Replicas of the
+/// Redis model remember different deletions, so the revision of the last one cannot be compared.
+constexpr std::int64_t kAbsentAtRevision = -2;
+
+bool IsUnchanged(const Objects::Version& watched, const Objects::Version& now) {
+  if (watched.header != kAbsentAtRevision) return now == watched;
+  return !now.exists && std::min(now.string, now.header) >= 0 &&
+         std::max(now.string, now.header) <= watched.string;
+}
+
 Error NoReplica() {
   return {ErrorCode::kNotReplica, Outcome::kNotApplied, "the keyspace has no replica here"};
 }
@@ -88,8 +98,14 @@ std::string RunCommands(Objects& objects, const Job& job) {
   if (job.exec) Reply(out, job.protocol).Array(job.commands.size());
   KvTransaction& kv = objects.kv();
   kv.interruptible = true;
+  if (kv.may_grow && job.commands.size() > kTransactionOperationsMax) kv.Outgrow();
   try {
+    if (job.work) {
+      job.work(objects);
+      Reply(out, job.protocol).Ok();
+    }
     for (const QueuedCommand& queued : job.commands) {
+      kv.Tick();
       kv.GuardScans(job.guards_keys && KeyspaceHandler(queued.command->id) != nullptr);
       Run(objects, queued, job.protocol, out);
       if (ExceedsReplyLimit(out)) kv.Refuse(ReplyTooLarge());
@@ -115,6 +131,7 @@ bool RaftJobs::ServeLog(ShardId log) {
   no_garbage_at_ = 0;
   counts_.Clear();
   writers_.clear();
+  cache_.reset();
   ForgetSettings();
   return true;
 }
@@ -155,7 +172,7 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
   for (const Watched& watched : job.watched) {
     Objects::Version version = objects.VersionOf(watched.key);
     if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
-    if (version == watched.version) continue;
+    if (IsUnchanged(watched.version, version)) continue;
     Reply(out, job.protocol).NullArray();
     return out;
   }
@@ -216,7 +233,11 @@ void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   kv.revisions_recur = revisions_recur;
   if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
   if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
+  kv.options.stored = kv::HasRedisModel(store);
   objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
+  objects.chunks_elements = chunks_elements;
+  objects.redis8 = redis8;
+  objects.slots = slots;
   objects.chunks_strings = large_jobs;
   objects.leading_term = LeadingTerm();
 }
@@ -282,6 +303,10 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   }
   if (!answer) co_return std::unexpected(std::move(answer.error()));
   const auto succeeded = Succeeded(**answer);
+  if (!objects.kv().options.stored && !succeeded.value_or(false) && HasRedisModel()) {
+    happened.outcome = Happened::kDropped;  // the store was switched before it
+    co_return happened;
+  }
   if (!succeeded) co_return std::unexpected(succeeded.error());
   happened.outcome = *succeeded ? Happened::kYes : Happened::kLost;
   if (COT_ORDERED_MUTANT(kBelieveTheLost)) happened.outcome = Happened::kYes;
@@ -368,8 +393,13 @@ Task<std::string> RaftJobs::Read(Job job) {
   co_return std::move(replies->front());
 }
 
+bool RaftJobs::HasRedisModel() const {
+  node::KvKeyspace* const keyspace = keyspace_();
+  return keyspace != nullptr && kv::HasRedisModel(keyspace->store());
+}
+
 std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job& job) {
-  if (job.exec || job.commands.size() != 1 || Events() != 0) return std::nullopt;
+  if (job.exec || job.commands.size() != 1 || HasRedisModel() || Events() != 0) return std::nullopt;
   const QueuedCommand& queued = job.commands.front();
   const CommandId id = queued.command->id;
   const bool set = id == CommandId::kSet || id == CommandId::kSetex || id == CommandId::kPsetex;
@@ -404,18 +434,20 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   return std::pair(std::move(command), std::move(reply[0]));
 }
 
-Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, Job job) {
+Task<std::optional<std::string>> RaftJobs::SetBlindly(std::string command, std::string reply,
+                                                      const Job* job) {
   const std::shared_ptr<const int> under_way = blind_;
   node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr) co_return Encoded(NoReplica(), job.protocol);
+  if (keyspace == nullptr) co_return Encoded(NoReplica(), job->protocol);
   const std::size_t bytes = command.size();
-  auto answer = co_await keyspace->replica().Propose(std::move(command), job.deadline);
-  if (!answer) co_return FailureReply(job, answer.error());
+  auto answer = co_await keyspace->replica().Propose(std::move(command), job->deadline);
+  if (!answer) co_return FailureReply(*job, answer.error());
   const auto happened = Succeeded(**answer);
-  if (!happened) co_return Encoded(happened.error(), job.protocol);
+  if (!happened && HasRedisModel()) co_return std::nullopt;
+  if (!happened) co_return Encoded(happened.error(), job->protocol);
   if (!*happened) co_return std::string(kJobNotRun);  // only a forwarded job is bound to a term
   history_.OnChange(bytes);
-  NoteWriters(**answer, {&job}, 1);
+  NoteWriters(**answer, {job}, 1);
   co_return reply;
 }
 
@@ -456,6 +488,10 @@ Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys
   std::vector<Watched> watched;
   for (std::string& key : keys) {
     Objects::Version version = objects.VersionOf(key);
+    const bool absent = !version.exists && std::min(version.string, version.header) >= 0;
+    if (absent && objects.redis_model()) {
+      version = {.string = keyspace->store().revision(), .header = kAbsentAtRevision};
+    }
     version.term = objects.term;
     watched.push_back({std::move(key), version});
   }
@@ -479,6 +515,7 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
       answer.error().outcome = Outcome::kNotApplied;
       co_return std::unexpected(std::move(answer.error()));
     }
+    if (!objects.kv().options.stored && !Succeeded(**answer) && HasRedisModel()) continue;
     COT_CO_ASSIGN(const bool happened, Succeeded(**answer));
     if (!happened) continue;
     history_.OnChange();

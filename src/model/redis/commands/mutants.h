@@ -30,6 +30,7 @@ enum class Mutant {
   kKeepOldChunks,    ///< a shorter value leaves chunks of the longer one behind
   kLayoutUnguarded,  ///< a write in the shared layout commits after its key was converted
   kKeepStrayExpiry,  ///< the conversion leaves the expiry record of a key that no longer exists
+  kIgnoreInFlight,   ///< a batch reads the store without the writes of the batches before it
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::redis::ordered

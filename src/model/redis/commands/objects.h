@@ -48,7 +48,7 @@ class Objects final : public View {
 
   // The layout.
   /// Whether the records are those of a store of the Redis model, which may still be converting.
-  bool redis_model() const { return kv_.on_store(); }
+  bool redis_model() const { return kv_.records().redis_model(); }
   /// Which keys have key records. None has unless redis_model().
   const KeyLayout& layout();
   bool HasKeyRecord(std::string_view key) { return layout().HasKeyRecord(key); }
