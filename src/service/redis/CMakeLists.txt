@@ -4,6 +4,7 @@ coterie_library(coterie_node_redis
           range_keys.cc range_lines.cc read_records.cc register_view.cc submit.cc transaction.cc user_registers.cc waiting.cc
           other_reactor.cc expiry.cc expiry_passes.cc keyspace_jobs.cc
           across_shards.cc followed_keyspace.cc leader_balance.cc shard_routing.cc
+          access_reports.cc cache.cc deadline_expiry.cc eviction.cc memory_use.cc victim_picker.cc
   DEPS coterie_model_redis_commands coterie_node_route fmt::fmt)
 
 coterie_test(node_redis_mutants_test SOURCES mutants_test.cc

@@ -173,6 +173,7 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
                                                            : Feature::kMinitransactions);
   found.events_together = HasFeature(map.active_version, Feature::kEventsTogether);
   found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
+  found.shards = std::max<std::size_t>(served.shards.size(), 1);
   found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
   if (!found.call_node && parts.call_at &&
       HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {

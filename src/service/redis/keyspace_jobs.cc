@@ -9,6 +9,18 @@
 #include "service/redis/shard_routing.h"
 
 namespace coterie::redis {
+namespace {
+
+runtime::Task<Result<runtime::JobStep>> CountEvictions(
+    runtime::World* world, std::string keyspace, runtime::Task<Result<runtime::JobStep>> evict) {
+  Result<runtime::JobStep> step = co_await std::move(evict);
+  if (step && step->progress.done > 0) {
+    world->metrics().counter(Metric::kRedisEvictedKeys, {keyspace}).Add(step->progress.done);
+  }
+  co_return step;
+}
+
+}  // namespace
 
 runtime::Task<Result<runtime::JobStep>> OrderedCommands::State::RunJobStep(std::string keyspace,
                                                                            ShardId shard,
@@ -36,9 +48,17 @@ void OrderedCommands::SweepExpired(std::string keyspace, ShardId shard) {
   };
   runtime::JobSpec expiry = ordered::ExpiryJobOf(keyspace);
   if (shard != ShardId()) expiry.subject += " shard " + std::to_string(shard.value);
+  runtime::JobSpec eviction{.kind = runtime::JobKind::kExpiry,
+                            .subject = "eviction in " + expiry.subject,
+                            .urgent_backlog = 100};
   start({.kind = runtime::JobKind::kPurge, .subject = expiry.subject},
         &ordered::RaftJobs::PurgeSome);
   start(std::move(expiry), &ordered::RaftJobs::ExpireSome);
+  // Writers wait for this job, so it starts at once.
+  scope.Spawn(runtime::RunJob(&state->world, std::move(eviction), [state, keyspace, shard] {
+    return CountEvictions(&state->world, keyspace,
+                          state->RunJobStep(keyspace, shard, &ordered::RaftJobs::EvictSome));
+  }));
   const Parts& parts = state->parts;
   if (shard != ShardId() && parts.connected) {
     scope.Spawn(

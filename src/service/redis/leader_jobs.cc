@@ -9,6 +9,7 @@
 
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/raft.h"
 
@@ -19,6 +20,8 @@ using runtime::Task;
 
 /// A larger request would hold up the heartbeats on its connection.
 constexpr std::size_t kForwardedBytesMax = 32U << 20;
+/// A larger one may be an EXEC of so many commands that decoding it would hold up the reactor.
+constexpr std::size_t kDecodedInlineBytesMax = 1U << 20;
 constexpr std::size_t kSentScriptsMax = 1000;
 // The origin asks whether its leader still leads once a request has taken this long.
 constexpr Duration kProbeAfter = 200ms;
@@ -36,6 +39,15 @@ bool MayForward(const std::vector<Job>& jobs) {
     }
   }
   return bytes <= kForwardedBytesMax;
+}
+
+Task<std::optional<ForwardedJobs>> DecodeOffReactor(runtime::World* world, std::string encoded) {
+  const auto decoded = std::make_shared<std::optional<ForwardedJobs>>();
+  std::function<void()> decode = [decoded, bytes = std::move(encoded), now = world->Now()] {
+    *decoded = DecodeForwardedJobs(bytes, now);
+  };
+  co_await world->Offload(std::move(decode));
+  co_return std::move(*decoded);
 }
 
 }  // namespace
@@ -229,6 +241,9 @@ Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> job
   }
   // Without a leader to ask, the guards of a transaction keep it correct wherever it is decided.
   jobs.erase(jobs.begin(), jobs.begin() + std::ssize(done.replies));
+  if (std::ranges::any_of(jobs, [this](const Job& job) { return cache().AsksForAccesses(job); })) {
+    co_await cache().reports().Collect();
+  }
   if (jobs.size() == 1) {
     std::string reply = co_await Change(std::move(key), std::move(jobs.front()));
     done.replies.push_back(std::move(reply));
@@ -236,12 +251,21 @@ Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> job
     std::vector<std::string> rest = co_await ChangeInOrder(std::move(key), std::move(jobs));
     std::ranges::move(rest, std::back_inserter(done.replies));
   }
+  if (cache().IsBehind()) co_await cache().AwaitRoom();
   co_return done;
 }
 
 Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount memory) {
-  auto request = DecodeForwardedJobs(encoded, world_.Now());
-  encoded = std::string();
+  if (AccessReports::IsRequest(encoded)) {
+    cache().Refresh();  // the policy decides how accesses count
+    co_return co_await cache().reports().Serve(std::move(encoded));
+  }
+  std::optional<ForwardedJobs> request;
+  if (encoded.size() <= kDecodedInlineBytesMax) {
+    request = DecodeForwardedJobs(std::exchange(encoded, {}), world_.Now());
+  } else {
+    request = co_await DecodeOffReactor(&world_, std::move(encoded));
+  }
   if (!request) co_return Encoded({ErrorCode::kMalformed, Outcome::kNotApplied, "jobs"}, 2);
   if (request->jobs.front().origin->term != LeadingTerm()) {
     co_return Encoded({ErrorCode::kNotLeader, Outcome::kNotApplied, {}}, 2);

@@ -8,6 +8,7 @@
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/types/gather.h"
+#include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/register_view.h"
 #include "storage/nonblocking_read.h"
@@ -41,6 +42,20 @@ void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out
   if (!queued.command->AcceptsWords(words.size())) return call.WrongArity();
   handler(call);
   if (view.objects() != nullptr) TellChanges(*view.objects(), *queued.command, words);
+  if (view.cache() != nullptr) view.cache()->NoteCommand(*view.objects(), *queued.command, words);
+}
+
+/// The reply to a job that a full database refuses; "": it may run.
+std::string RefusalWhenFull(const Job& job) {
+  const bool adds = std::ranges::any_of(job.commands, [](const QueuedCommand& queued) {
+    const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
+    return AddsData(*queued.command, words);
+  });
+  std::string out;
+  if (!adds) return out;
+  const std::string prefix = job.exec ? "EXECABORT Transaction discarded because of: " : "";
+  Reply(out, job.protocol).Error(prefix + std::string(kOutOfMemory));
+  return out;
 }
 
 bool IsThere(Objects& objects, const Awaited& awaited) {
@@ -131,19 +146,22 @@ bool RaftJobs::ServeLog(ShardId log) {
   no_garbage_at_ = 0;
   counts_.Clear();
   writers_.clear();
-  cache_.reset();
+  cache().Reset();
   ForgetSettings();
   return true;
 }
 
 View::Surroundings RaftJobs::surroundings() {
+  CacheState* const state = cache().Refresh();
   return {DateMilliseconds(world_),
           database,
           world_.random(),
           cursors_,
           &scripting_,
           Events(),
-          &counts_};
+          &counts_,
+          state,
+          state != nullptr && state->out_of_memory};
 }
 
 EventClasses RaftJobs::Events() {
@@ -168,7 +186,8 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
   if (job.pipeline_bytes && *job.pipeline_bytes > kPipelineReplyBytesMax) {
     return Encoded(PipelineTooLarge(), job.protocol);
   }
-  std::string out;
+  std::string out = objects.out_of_memory() ? RefusalWhenFull(job) : "";
+  if (!out.empty()) return out;
   for (const Watched& watched : job.watched) {
     Objects::Version version = objects.VersionOf(watched.key);
     if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
@@ -383,6 +402,7 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
 }
 
 Task<std::string> RaftJobs::Read(Job job) {
+  if (cache().AsksForAccesses(job)) co_await cache().reports().Collect();
   if (ReadsMuch(job)) {
     auto reply = co_await ReadInSteps(&job);
     if (reply) co_return std::move(*reply);
@@ -453,6 +473,9 @@ Task<std::optional<std::string>> RaftJobs::SetBlindly(std::string command, std::
 
 Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
   if (jobs.empty()) co_return std::vector<std::string>();
+  if (std::ranges::any_of(jobs, [this](const Job& job) { return cache().AsksForAccesses(job); })) {
+    co_await cache().reports().Collect();
+  }
   PipelineReplies replies(world_, jobs.front().memory);
   while (replies.size() < jobs.size()) {
     if (replies.RefuseIfFull()) continue;

@@ -206,6 +206,8 @@ class RaftJobs {
   runtime::Task<Result<runtime::JobStep>> PurgeSome();
   /// One step of the job that gives keys their key records while this node leads.
   runtime::Task<Result<runtime::JobStep>> ConvertKeysSome();
+  /// One step of the job that evicts keys while this node leads.
+  runtime::Task<Result<runtime::JobStep>> EvictSome();
   Cache& cache();
 
  private:

@@ -1,8 +1,11 @@
 // OBJECT: how Redis would keep a value that was made as it is now.
 #include <algorithm>
+#include <string>
 #include <string_view>
 
+#include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/settings.h"
 #include "model/redis/commands/stream_words.h"
 #include "model/redis/reply/text.h"
 
@@ -68,6 +71,24 @@ void Help(const Call& call) {
   for (const std::string_view line : kLines) call.reply.Simple(line);
 }
 
+/// FREQ or IDLETIME. Only the Redis model records accesses.
+void ReplyAccesses(const Call& call, bool frequency) {
+  const CacheState* const cache = call.view.cache();
+  const bool counts = cache != nullptr && ReadCacheSettings(call.objects().kv()).policy.order ==
+                                              EvictionOrder::kLeastFrequentlyUsed;
+  if (frequency != counts) {
+    return call.reply.Error(
+        std::string(counts ? "ERR An LFU maxmemory policy is selected, idle time"
+                           : "ERR An LFU maxmemory policy is not selected, access frequency") +
+        " not tracked. Please note that when switching between policies at runtime LRU and LFU "
+        "data will take some time to adjust.");
+  }
+  if (cache == nullptr) return call.reply.Integer(0);
+  const AccessTable::Hash hash = AccessTable::HashOf(call[2]);
+  call.reply.Integer(frequency ? cache->accesses.Frequency(hash)
+                               : cache->accesses.IdleTime(hash) / Duration(1s));
+}
+
 void ObjectCommand(const Call& call) {
   if (call.size() == 2 && IsWord(call[1], "help")) return Help(call);
   const bool encoding = IsWord(call[1], "encoding"), frequency = IsWord(call[1], "freq");
@@ -78,13 +99,8 @@ void ObjectCommand(const Call& call) {
   if (object.type == ObjectType::kNone) return call.reply.Null();
   if (!call.IsOurs(object)) return;
   if (encoding) return call.reply.Bulk(EncodingOf(call, object));
-  if (frequency) {
-    return call.reply.Error(
-        "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
-        "that when switching between policies at runtime LRU and LFU data will take some time to "
-        "adjust.");
-  }
-  call.reply.Integer(IsWord(call[1], "refcount") ? 1 : 0);
+  if (IsWord(call[1], "refcount")) return call.reply.Integer(1);
+  ReplyAccesses(call, frequency);
 }
 
 }  // namespace

@@ -211,6 +211,8 @@ std::string ToText(EventClasses classes) {
 
 void TellExpired(View& view, std::string_view key) { Tell(view, kExpired, "expired", key); }
 
+void TellEvicted(View& view, std::string_view key) { Tell(view, ClassOf('e'), "evicted", key); }
+
 void TellFieldsExpired(View& view, std::string_view key, bool last) {
   Tell(view, ClassOf('h'), "hexpired", key);
   if (last) Tell(view, kGeneric, "del", key);

@@ -26,6 +26,7 @@ std::string ToText(EventClasses classes);
 /// Tells that a key has expired, if that is asked for. Like all of a view's messages it goes out
 /// once what happens in the view has happened.
 void TellExpired(View& view, std::string_view key);
+void TellEvicted(View& view, std::string_view key);
 /// The same of fields of a hash; `last`: it has gone with them.
 void TellFieldsExpired(View& view, std::string_view key, bool last);
 /// Tells what `command` did to the keys that it changed, by the names that Redis has for it.

@@ -11,6 +11,7 @@
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "model/redis/commands/blocking_arguments.h"
+#include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/sliced_run.h"
@@ -42,8 +43,8 @@ std::int64_t NextDate(View& view) {
 /// The commands that one script calls.
 class Caller final : public scripts::Host {
  public:
-  Caller(const ordered::Call& script, Words keys, bool reads_only)
-      : view_(script.view), keys_(keys), reads_only_(reads_only) {}
+  Caller(const ordered::Call& script, Words keys, bool reads_only, bool may_add)
+      : view_(script.view), keys_(keys), reads_only_(reads_only), may_add_(may_add) {}
 
   bool Call(Words words, int protocol, std::string& out) override;
   void Log(int level, std::string_view text) override;
@@ -64,6 +65,7 @@ class Caller final : public scripts::Host {
   View& view_;
   const Words keys_;
   const bool reads_only_;
+  bool may_add_;  // a script that has begun to write is not stopped halfway for lack of memory
   std::optional<std::int64_t> date_us_;  // once it has asked
   std::optional<Error> refusal_;
   std::optional<NotRead> lacks_;
@@ -132,12 +134,15 @@ void Caller::Run(const Command& row, Words words, Reply& reply) {
     return reply.Error(
         fmt::format("ERR {} command is not allowed with BLOCK option from scripts", words[0]));
   }
+  if (!may_add_ && AddsData(row, words)) return reply.Error(kOutOfMemory);
+  may_add_ = may_add_ || MayChange(row);
   if ((row.flags & kRead) != 0) view_.script_read = true;
   // Nobody knows yet whether the script will change anything.
   view_.objects()->kv().GuardScans(KeyspaceHandler(row.id) != nullptr);
   handler(call);
   view_.objects()->kv().GuardScans(false);
   TellChanges(*view_.objects(), row, words);
+  if (view_.cache() != nullptr) view_.cache()->NoteCommand(*view_.objects(), row, words);
 }
 
 bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
@@ -234,7 +239,8 @@ void Eval(const Call& call) {
              .function = "",
              .keys = call.words.subspan(3, keys),
              .arguments = call.words.subspan(3 + keys)},
-            reads_only || !declared.writes);
+            reads_only || !declared.writes,
+            declared.any ? std::optional(declared.allows_oom) : std::nullopt);
 }
 
 void LoadScript(const Call& call) {
@@ -282,9 +288,12 @@ std::int64_t Scripting::NextDate() {
   return last_date_;
 }
 
-void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only) {
+void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only,
+               std::optional<bool> allows_oom) {
   View& view = call.view;
-  Caller caller(call, run.keys, reads_only);
+  const bool may_add = !view.out_of_memory() || allows_oom.value_or(false);
+  if (!may_add && allows_oom.has_value() && !reads_only) return call.reply.Error(kOutOfMemory);
+  Caller caller(call, run.keys, reads_only, may_add);
   scripts::Interpreter* interpreter = &view.scripting()->interpreter;
   const bool may_grow = view.objects() != nullptr && view.objects()->kv().may_grow;
   std::uint64_t steps_max = may_grow ? kInlineStepsMax : scripts::kStepsMax;

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/sliced_run.h"
 #include "model/redis/reply/text.h"
@@ -82,6 +83,7 @@ void SetSettings(const Call& call) {
   for (auto& [record, stored] : records) {
     stored ? kv.Put(record, std::move(*stored)) : kv.Erase(record);
   }
+  if (call.view.cache() != nullptr) call.view.cache()->settings_written = true;
   call.reply.Ok();
 }
 

@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "model/redis/commands/cache_state.h"
+#include "model/redis/commands/memory_usage.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/settings.h"
 #include "model/redis/reply/text.h"
@@ -10,11 +12,8 @@
 namespace coterie::redis::ordered {
 namespace {
 
-/// Of each record, besides its key and value: revisions, and where it is found.
-constexpr std::int64_t kRecordBytes = 48;
-
 std::int64_t BytesOf(const std::string& record, std::size_t value) {
-  return static_cast<std::int64_t>(record.size() + value) + kRecordBytes;
+  return static_cast<std::int64_t>(record.size() + value) + kStoredRecordBytes;
 }
 
 /// What the elements take on average of those that are looked at, times how many there are.
@@ -44,25 +43,49 @@ void MemoryUsage(const Call& call) {
     if (*given < 0) return call.SyntaxError();
     samples = *given;
   }
-  const std::string_view key = call[2];
-  const View::Object& object = call.view.Find(key);
-  if (object.type == ObjectType::kNone) return call.reply.Null();
-  std::int64_t bytes = object.expires_at_ms == 0 ? 0 : BytesOf(ExpiryRecord(key), 16);
-  if (object.type == ObjectType::kString || call.view.objects() == nullptr) {
-    bytes += BytesOf(StringRecord(key), object.length());
-  } else {
-    bytes += BytesOf(HeaderRecord(key), 16);
-    bytes += BytesOfElements(call.objects(), key, object, samples);
-  }
-  call.reply.Integer(bytes);
+  if (call.view.Find(call[2]).type == ObjectType::kNone) return call.reply.Null();
+  call.reply.Integer(EstimateBytes(call.view, call[2], samples));
+}
+
+std::int64_t EvictedKeys(KvTransaction& kv) {
+  const auto record = kv.Get(SettingRecord(kEvictedKeysSetting));
+  return record ? ParseInteger(record->value).value_or(0) : 0;
+}
+
+/// What MeasureMemory asks of a shard. The MEMORY STATS of a client does not come here.
+void MemoryStats(const Call& call) {
+  KvTransaction& kv = call.objects().kv();
+  const CacheState* const state = call.view.cache();
+  const CacheSettings settings = ReadCacheSettings(kv);
+  call.reply.Array(4);
+  call.reply.Integer(state != nullptr ? static_cast<std::int64_t>(state->used_bytes) : 0);
+  call.reply.Integer(EvictedKeys(kv));
+  call.reply.Bulk(std::to_string(settings.maxmemory));
+  call.reply.Bulk(settings.policy.name);
 }
 
 void Memory(const Call& call) {
   if (call.size() >= 3 && IsWord(call[1], "usage")) return MemoryUsage(call);
+  if (IsWord(call[1], "stats") && call.view.objects() != nullptr) return MemoryStats(call);
   call.reply.Error("ERR only MEMORY USAGE is about a keyspace");
 }
 
 }  // namespace
+
+std::int64_t EstimateBytes(View& view, std::string_view key, std::int64_t samples) {
+  const View::Object& object = view.Find(key);
+  std::int64_t bytes = object.expires_at_ms == 0 ? 0 : BytesOf(ExpiryRecord(key), 16);
+  if (object.type == ObjectType::kString || view.objects() == nullptr) {
+    return bytes + BytesOf(StringRecord(key), object.length());
+  }
+  bytes += BytesOf(HeaderRecord(key), 16);
+  return bytes + BytesOfElements(*view.objects(), key, object, samples);
+}
+
+void AddEvictedKeys(KvTransaction& kv, std::uint64_t keys) {
+  const std::uint64_t sum = static_cast<std::uint64_t>(EvictedKeys(kv)) + keys;
+  kv.Put(SettingRecord(kEvictedKeysSetting), std::to_string(sum));
+}
 
 Handler ToolHandler(CommandId id) {
   switch (id) {
