@@ -119,7 +119,7 @@ AsyncResponse CreateKeyspace(Call* call) {
   }
   const std::string name = promise->name;
   if (takes_default) {
-    COT_CO_TRY(co_await CreateWithDatabaseZero(call, std::move(*promise)));
+    COT_CO_TRY(co_await CreateWithDefaultDatabase(call, std::move(*promise)));
   } else {
     COT_CO_TRY(co_await call->parts.control->CreateKeyspace(std::move(*promise), call->deadline));
   }
@@ -158,8 +158,9 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (keyspace::ConvertsToRedis(before, *to)) {
     COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kRedisModel, "The Redis model"));
   }
-  if (name != keyspace::kRedisKeyspace && MayTakeFromDefault(*call, to->redis_database)) {
-    COT_CO_TRY(co_await AlterToDatabaseZero(call, *to));
+  if (name != keyspace::DefaultKeyspaceOf(to->redis_database) &&
+      MayTakeFromDefault(*call, to->redis_database)) {
+    COT_CO_TRY(co_await AlterToDefaultDatabase(call, *to));
   } else if (*to != before) {
     COT_CO_TRY(co_await node::AlterKeyspace(call->parts.control, &call->node.operators(), *to,
                                             call->deadline));
