@@ -262,6 +262,8 @@ Result<std::unique_ptr<RangeReader>> RangeReader::Open(const Store& store, Range
                                                        RangeReaderOptions options) {
   const layout::Meta& meta = store.state_->meta;
   COT_TRY(CheckRevision(request.revision(), meta.revision, meta.compacted));
+  if (options.importing && store.state_->import.running())
+    request.set_revision(std::numeric_limits<Revision>::max() - 1);
   auto state = std::make_unique<State>(*store.state_, std::move(request), options);
   COT_ASSERT(!options.unmeasured || !state->ordered);
   state->measured = options.unmeasured;
