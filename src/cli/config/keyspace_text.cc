@@ -117,8 +117,10 @@ void AddProductionKeyspaces(node::NodeConfig& config) {
   if (config.listen.contains("redis") && !has_zero && !lists(keyspace::kRedisKeyspace)) {
     const auto replicas =
         static_cast<std::uint32_t>(std::clamp<std::size_t>(config.members.size(), 1, 3));
-    all.push_back(
-        {.name = keyspace::kRedisKeyspace, .replicas = replicas, .default_replicas = true});
+    all.push_back({.name = keyspace::kRedisKeyspace,
+                   .replicas = replicas,
+                   .partition = keyspace::Partition::kBySlot,
+                   .default_replicas = true});
   }
   if (!lists(kEtcdKeyspaceName)) {
     all.push_back({.name = kEtcdKeyspaceName, .redis_database = keyspace::kNoRedisDatabase});
