@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
 
@@ -123,6 +124,7 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
   std::optional<std::string> address;
   std::optional<bool> subscribers;
   std::optional<std::string> user;
+  std::int64_t age_seconds = 0;
   bool skip_me = true;
   bool nobody = false;
   if (words.size() % 2 != 0) return reply.Error(kSyntax);
@@ -140,6 +142,11 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
       const bool served = IsWord(value, "normal") || IsWord(value, "pubsub");
       if (!served) nobody = true;
       subscribers = IsWord(value, "pubsub");
+    } else if (IsWord(words[i], "maxage")) {
+      const auto seconds = ParseInteger(value);
+      if (!seconds) return reply.Error("ERR maxage is not an integer or out of range");
+      if (*seconds < 1) return reply.Error("ERR maxage should be greater than 0");
+      age_seconds = *seconds;
     } else if (IsWord(words[i], "laddr")) {
       nobody = true;  // addresses of ours are not kept
     } else if (IsWord(words[i], "user")) {
@@ -159,6 +166,7 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
     if (address && client->peer != *address) continue;
     if (subscribers && client->subscribed() != *subscribers) continue;
     if (user && client->user().name() != *user) continue;
+    if (Seconds(door.world.Now() - client->since) < age_seconds) continue;
     if (client == &self && skip_me) continue;
     End(self, *client);
     ++killed;
@@ -299,7 +307,7 @@ void RunHello(DoorState& door, Connection& connection, Words words, Reply& reply
   answer.Bulk("server");
   answer.Bulk("redis");
   answer.Bulk("version");
-  answer.Bulk(door.options.version);
+  answer.Bulk(ReportedVersion(*door.directory.map()));
   answer.Bulk("proto");
   answer.Integer(protocol);
   answer.Bulk("id");

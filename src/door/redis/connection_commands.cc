@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/knob.h"
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
@@ -16,6 +17,7 @@
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/range_kind.h"
+#include "model/redis/words/redis8.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -381,6 +383,11 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   Executor* executor = door_.ExecutorOf(row, kind, words);
   if (executor == nullptr) {
     reply.Error(RefusalOf(row, kind, door_.HintFor(row, *context_.map)));
+    Refused(row);
+    return false;
+  }
+  if ((row.flags & kSince8) != 0 && !HasFeature(context_.map->active_version, Feature::kRedis8)) {
+    reply.Error(NeedsRedis8(ToUpper(row.name)));
     Refused(row);
     return false;
   }

@@ -209,7 +209,7 @@ bool ConnectionUser::MayListen() {
 }
 
 bool ConnectionUser::MaySee(std::string_view channel, std::string_view message) {
-  if (!channel.starts_with("__key") || !IsAsked()) return true;
+  if (!channel.starts_with("__") || !IsAsked()) return true;
   const access::Rights* const rights = CurrentRights();
   return rights != nullptr && MaySeeMessage(*rights, *door_.directory.map(), channel, message);
 }

@@ -9,6 +9,7 @@
 #include "clock/hybrid.h"
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/range_kind.h"
@@ -159,8 +160,8 @@ std::string ServerLines(DoorState& door) {
       "redis_version:{}\r\nredis_mode:standalone\r\nserver_name:coterie\r\nnode_id:{}\r\n"
       "arch_bits:64\r\nmultiplexing_api:epoll\r\nrun_id:{:040x}\r\nserver_time_usec:{}\r\n"
       "uptime_in_seconds:{}\r\nuptime_in_days:{}\r\nhz:10\r\nio_threads_active:0\r\n",
-      door.options.version, door.directory.self().value, door.directory.self().value,
-      clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
+      ReportedVersion(*door.directory.map()), door.directory.self().value,
+      door.directory.self().value, clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
 }
 
 std::string ClientLines(DoorState& door) {

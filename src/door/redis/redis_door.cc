@@ -44,10 +44,13 @@ std::vector<NodeId> NodesOf(const node::Directory& directory) {
 
 /// Whether the command decides by what is there: SETNX and its like, SET with NX, XX or GET.
 bool IsConditional(const Command& command, Words words) {
+  // Without a condition it deletes hashes too, which are no registers.
+  if (command.id == CommandId::kDelex) return words.size() > 2;
   if (command.id != CommandId::kSet) return command.refusal == Refusal::kDecides;
-  return words.size() > 3 && std::ranges::any_of(words.subspan(3), [](std::string_view word) {
-           return IsWord(word, "nx") || IsWord(word, "xx") || IsWord(word, "get");
-         });
+  static constexpr std::string_view kOptions[] = {"nx",   "xx",    "get",  "ifeq",
+                                                  "ifne", "ifdeq", "ifdne"};
+  const Words options = words.subspan(std::min<std::size_t>(3, words.size()));
+  return std::ranges::find_first_of(options, kOptions, IsWord) != options.end();
 }
 
 /// Closes the connections that selected a number which their keyspace has given up. The number may
@@ -205,7 +208,8 @@ void DoorState::EnforceUserChanges() {
   });
   subscribers.may_list = [this](std::uint64_t id, std::string_view channel) {
     const auto found = connections.find(id);
-    const bool names_key = channel.starts_with("__keyspace@");
+    const bool names_key =
+        channel.starts_with("__keyspace@") || channel.starts_with("__subkeyspace");
     return found != connections.end() && (!names_key || found->second->user().MaySee(channel, ""));
   };
 }

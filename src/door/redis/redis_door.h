@@ -65,7 +65,6 @@ struct RedisDoorOptions {
   /// The leader of the control keyspace, or 0. Empty: this node never counts as cut off.
   std::function<NodeId()> leader;
   ordered::HistoryBound history;
-  std::string version = "7.0.15";  ///< of Redis, as INFO and HELLO tell it: clients switch by it
 };
 
 /// What the door has done since it was made.

@@ -4,6 +4,7 @@
 
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "model/redis/reply/text.h"
 #include "node/control/control.h"
 
@@ -108,7 +109,7 @@ void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id) 
     case CommandId::kDebug:
       return RunDebug(words, reply);
     case CommandId::kLolwut:
-      return reply.Verbatim(fmt::format("Redis ver. {}\n", door.options.version));
+      return reply.Verbatim(fmt::format("Redis ver. {}\n", ReportedVersion(*door.directory.map())));
     default:
       return reply.Error(fmt::format("ERR {} is not served here", ToUpper(words[0])));
   }

@@ -84,8 +84,8 @@ COT_COMMAND(kTouch, "touch", -2, kRead | kFast, 1, -1, 1, "generic", kAll, kPlai
 COT_COMMAND(kTtl, "ttl", 2, kRead | kFast, 1, 1, 1, "generic", kAll, kPlain)
 COT_COMMAND(kType, "type", 2, kRead | kFast, 1, 1, 1, "generic", kAll, kPlain)
 COT_COMMAND(kUnlink, "unlink", -2, kWrite | kFast, 1, -1, 1, "generic", kAll, kPlain)
-COT_COMMAND(kWait, "wait", 3, kNoScript, 0, 0, 0, "generic", kDoor, kPlain)
-COT_COMMAND(kWaitaof, "waitaof", 4, kNoScript, 0, 0, 0, "generic", kDoor, kPlain)
+COT_COMMAND(kWait, "wait", 3, 0, 0, 0, 0, "generic", kDoor, kPlain)
+COT_COMMAND(kWaitaof, "waitaof", 4, 0, 0, 0, 0, "generic", kDoor, kPlain)
 
 // -- string
 COT_COMMAND(kAppend, "append", 3, kWrite | kOom | kFast, 1, 1, 1, "string", kOrdered, kComputes)
@@ -174,9 +174,9 @@ COT_COMMAND(kSunionstore, "sunionstore", -3, kWrite | kOom, 1, -1, 1, "set", kKv
 // -- sorted-set
 COT_COMMAND(kBzmpop, "bzmpop", -5, kWrite | kBlocking | kMovable, 0, 0, 0, "sorted-set", kKv,
             kGivesOut)
-COT_COMMAND(kBzpopmax, "bzpopmax", -3, kWrite | kFast | kBlocking | kNoScript, 1, -2, 1,
+COT_COMMAND(kBzpopmax, "bzpopmax", -3, kWrite | kFast | kBlocking, 1, -2, 1,
             "sorted-set", kKv, kGivesOut)
-COT_COMMAND(kBzpopmin, "bzpopmin", -3, kWrite | kFast | kBlocking | kNoScript, 1, -2, 1,
+COT_COMMAND(kBzpopmin, "bzpopmin", -3, kWrite | kFast | kBlocking, 1, -2, 1,
             "sorted-set", kKv, kGivesOut)
 COT_COMMAND(kZadd, "zadd", -4, kWrite | kOom | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZcard, "zcard", 2, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
@@ -254,12 +254,12 @@ COT_COMMAND(kXsetid, "xsetid", -3, kWrite | kOom | kFast, 1, 1, 1, "stream", kKv
 COT_COMMAND(kXtrim, "xtrim", -4, kWrite, 1, 1, 1, "stream", kKv, kOneOrder)
 
 // -- list
-COT_COMMAND(kBlmove, "blmove", 6, kWrite | kOom | kBlocking | kNoScript, 1, 2, 1, "list", kKv,
+COT_COMMAND(kBlmove, "blmove", 6, kWrite | kOom | kBlocking, 1, 2, 1, "list", kKv,
             kOneOrder)
 COT_COMMAND(kBlmpop, "blmpop", -5, kWrite | kBlocking | kMovable, 0, 0, 0, "list", kKv, kOneOrder)
-COT_COMMAND(kBlpop, "blpop", -3, kWrite | kBlocking | kNoScript, 1, -2, 1, "list", kKv, kOneOrder)
-COT_COMMAND(kBrpop, "brpop", -3, kWrite | kBlocking | kNoScript, 1, -2, 1, "list", kKv, kOneOrder)
-COT_COMMAND(kBrpoplpush, "brpoplpush", 4, kWrite | kOom | kBlocking | kNoScript, 1, 2, 1, "list",
+COT_COMMAND(kBlpop, "blpop", -3, kWrite | kBlocking, 1, -2, 1, "list", kKv, kOneOrder)
+COT_COMMAND(kBrpop, "brpop", -3, kWrite | kBlocking, 1, -2, 1, "list", kKv, kOneOrder)
+COT_COMMAND(kBrpoplpush, "brpoplpush", 4, kWrite | kOom | kBlocking, 1, 2, 1, "list",
             kKv, kOneOrder)
 COT_COMMAND(kLindex, "lindex", 3, kRead, 1, 1, 1, "list", kKv, kOneOrder)
 COT_COMMAND(kLinsert, "linsert", 5, kWrite | kOom, 1, 1, 1, "list", kKv, kOneOrder)

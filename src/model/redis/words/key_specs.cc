@@ -41,7 +41,11 @@ std::string_view FlagsByWords(CommandId command, Words words, std::size_t place)
   const bool makes = words.size() > 1 && ToLower(words[1]).starts_with("create");
   switch (command) {
     case CommandId::kSet:
-      return has(3, "get") ? "" : "OW update";
+      if (has(3, "get")) return "";
+      return has(3, "ifeq") || has(3, "ifne") || has(3, "ifdeq") || has(3, "ifdne") ? "RW update"
+                                                                                    : "OW update";
+    case CommandId::kDelex:
+      return words.size() == 2 ? "RM delete" : "";
     case CommandId::kBitfield:
       return OnlyGets(words) ? "RO access" : "";
     case CommandId::kSort:
