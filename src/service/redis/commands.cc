@@ -174,6 +174,8 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   found.events_together = HasFeature(map.active_version, Feature::kEventsTogether);
   found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
   found.shards = std::max<std::size_t>(served.shards.size(), 1);
+  found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
+  found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
   found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
   if (!found.call_node && parts.call_at &&
       HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {
@@ -192,6 +194,7 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
       return parts.directory != nullptr && parts.directory->control().IsBeingRestored(name);
     };
   }
+  slot->redis8 = HasFeature(context.map->active_version, Feature::kRedis8);
   slot->database = keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database);
   return *slot;
 }

@@ -255,7 +255,8 @@ bool IsOfStrings(CommandId id) {
   return types::StringHandler(id) != nullptr || types::ExistenceHandler(id) != nullptr ||
          StringHandler(id) != nullptr || RenameHandler(id) != nullptr ||
          BitHandler(id) != nullptr || ToolHandler(id) != nullptr ||
-         BitFieldHandler(id) != nullptr || EncodingHandler(id) != nullptr;
+         BitFieldHandler(id) != nullptr || ExpiringStringHandler(id) != nullptr ||
+         EncodingHandler(id) != nullptr;
 }
 
 Task<std::string> RunOnOneKey(Round* round) {

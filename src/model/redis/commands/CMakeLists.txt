@@ -5,5 +5,6 @@ coterie_library(coterie_model_redis_commands
           sorting.cc stream.cc stream_claims.cc stream_group.cc stream_groups.cc stream_id.cc stream_info.cc stream_reads.cc
           stream_words.cc streams.cc string_chunks.cc strings.cc tools.cc uncommitted_records.cc view.cc view_keys.cc view_ranges.cc
           access_table.cc cache_settings.cc cache_state.cc settings.cc
-  DEPS coterie_model_redis_keys coterie_model_redis_rdb coterie_model_redis_types coterie_model_redis_scripts coterie_clock coterie_security coterie_model_kv coterie_runtime_fiber fmt::fmt)
+          array.cc array_searches.cc arrays.cc expiring_strings.cc stream_deletes.cc stream_producers.cc value_matcher.cc
+  DEPS coterie_model_redis_keys coterie_model_redis_rdb coterie_model_redis_types coterie_model_redis_scripts coterie_clock coterie_security coterie_model_kv coterie_runtime_fiber fmt::fmt re2 xxhash)
 coterie_test(model_redis_commands_test SOURCES kv_test.cc DEPS coterie_model_redis_commands coterie_storage)

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "model/redis/commands/cache_state.h"
+#include "model/redis/commands/list.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/settings.h"
 #include "model/redis/commands/stream_words.h"
@@ -30,6 +31,16 @@ bool IsOfIntegers(Objects& objects, std::string_view key, std::int64_t count) {
   });
 }
 
+bool IsShortList(Objects& objects, std::string_view key) {
+  constexpr std::size_t kBytesMax = 8192, kBytesPerElement = 2;
+  std::size_t bytes = 0;
+  List(objects, key).Visit(List::End::kHead, [&bytes](const List::Element& element) {
+    bytes += element.value.size() + kBytesPerElement;
+    return bytes <= kBytesMax;
+  });
+  return bytes <= kBytesMax;
+}
+
 std::string_view EncodingOf(const Call& call, const View::Object& object) {
   constexpr std::size_t kEmbeddedMax = 44;
   switch (object.type) {
@@ -39,9 +50,12 @@ std::string_view EncodingOf(const Call& call, const View::Object& object) {
     case ObjectType::kSortedSet:
       return IsSmall(call.objects(), call[2], object.count, false) ? "listpack" : "skiplist";
     case ObjectType::kSet:
-      return IsOfIntegers(call.objects(), call[2], object.count) ? "intset" : "hashtable";
+      if (IsOfIntegers(call.objects(), call[2], object.count)) return "intset";
+      return IsSmall(call.objects(), call[2], object.count, false) ? "listpack" : "hashtable";
     case ObjectType::kList:
-      return "quicklist";
+      return IsShortList(call.objects(), call[2]) ? "listpack" : "quicklist";
+    case ObjectType::kArray:
+      return "sliced-array";
     case ObjectType::kStream:
       return "stream";
     default:
@@ -66,7 +80,7 @@ void Help(const Call& call) {
       "    Return the number of references of the value associated with the specified",
       "    <key>.",
       "HELP",
-      "    Prints this help."};
+      "    Print this help."};
   call.reply.Array(std::size(kLines));
   for (const std::string_view line : kLines) call.reply.Simple(line);
 }

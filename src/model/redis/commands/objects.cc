@@ -265,6 +265,9 @@ bool Objects::Remove(std::string_view key, std::string_view element) {
   Object& object = FindMutable(key);
   if (!Contains(key, element)) return false;
   Touch(key, object);
+  if (object.type == ObjectType::kHash && NotifiesFields(events())) {
+    touched_.back().removed_fields.emplace_back(element);  // hash commands have one key
+  }
   RecordsOf(key).Erase(element);
   if (object.fields_due_ms != 0) EraseDeadline(key, element);
   --object.count;
@@ -331,6 +334,16 @@ void Objects::PutStream(std::string_view key, std::int64_t count, const StreamSt
   object.count = count;
   object.stream = state;
   WriteHeader(key, object);
+}
+
+void Objects::PutArray(std::string_view key, std::int64_t count) {
+  Object& object = FindIdentified(key);
+  COT_ASSERT(object.type == ObjectType::kNone || object.type == ObjectType::kArray);
+  Touch(key, object);
+  object.type = ObjectType::kArray;
+  object.count = count;
+  WriteHeader(key, object);
+  if (count == 0) object = {};
 }
 
 void Objects::PutList(std::string_view key, std::int64_t count, const ListEnds& ends) {

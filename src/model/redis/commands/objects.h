@@ -123,6 +123,8 @@ class Objects final : public View {
   void PutStream(std::string_view key, std::int64_t count, const StreamState& state);
   /// What a list has become; `list.h` puts and removes its elements. None: it is removed.
   void PutList(std::string_view key, std::int64_t count, const ListEnds& ends);
+  /// The same for an array (`array.h`).
+  void PutArray(std::string_view key, std::int64_t count);
 
   // The keyspace as a whole.
   /// Up to `max` keys greater than `after` (nullopt: from the first on), in order; expired ones are
@@ -154,6 +156,7 @@ class Objects final : public View {
     ObjectType type = ObjectType::kNone;
     std::int64_t count = 0;
     std::uint64_t expires_at_ms = 0;
+    std::vector<std::string> removed_fields = {};
   };
   std::vector<Touched> TakeTouched();
   /// Something of `key` is about to change that is no part of its Object, as a stream's groups.

@@ -10,7 +10,6 @@
 
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
-#include "model/redis/commands/blocking_arguments.h"
 #include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
@@ -130,10 +129,6 @@ void Caller::Run(const Command& row, Words words, Reply& reply) {
     return reply.Error("NOTPAXOS a script on a paxos keyspace is about the one key that it names");
   }
   if (handler == nullptr) return reply.Error(RefusalOf(row, kKv, ""));
-  if (ReadsStreams(row) && AsksToWait(row, OwnedWords(words.begin(), words.end()))) {
-    return reply.Error(
-        fmt::format("ERR {} command is not allowed with BLOCK option from scripts", words[0]));
-  }
   if (!may_add_ && AddsData(row, words)) return reply.Error(kOutOfMemory);
   may_add_ = may_add_ || MayChange(row);
   if ((row.flags & kRead) != 0) view_.script_read = true;
@@ -163,6 +158,15 @@ bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
       reply.Array(2);
       reply.Bulk(std::to_string(*date_us_ / kSecond));
       reply.Bulk(std::to_string(*date_us_ % kSecond));
+      return true;
+    // No replica has the writes of a script before it ends.
+    case CommandId::kWait:
+      reply.Integer(0);
+      return true;
+    case CommandId::kWaitaof:
+      reply.Array(2);
+      reply.Integer(0);
+      reply.Integer(0);
       return true;
     case CommandId::kSelect:
       if (ParseInteger(words[1]) == view_.database()) {

@@ -1,14 +1,17 @@
 // Values in Redis's own format: DUMP and RESTORE.
 #include "model/redis/commands/serialized.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "model/redis/commands/array.h"
 #include "model/redis/commands/list.h"
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
+#include "model/redis/commands/stream_producers.h"
 #include "model/redis/reply/text.h"
 
 namespace coterie::redis::ordered {
@@ -26,9 +29,16 @@ rdb::Stream::Group GroupIn(Objects& objects, std::string_view key, const std::st
     auto& made = out.consumers.emplace_back();
     made.name = consumer_name;
     made.seen_ms = consumer.seen_ms;
+    made.active_ms = consumer.active_ms;
     for (const auto& [id, delivery] : group.Of(consumer_name, {}, kLastStreamId, 0)) {
       made.pending.push_back({ToRdb(id), delivery.at_ms, delivery.times});
     }
+  }
+  if (group.CountDisowned() == 0) return out;
+  auto pending = group.Between({}, kLastStreamId, 0);
+  std::ranges::sort(pending, {}, [](const auto& one) { return one.second.released; });
+  for (const auto& [id, delivery] : pending) {
+    if (delivery.released != 0) out.released.push_back({ToRdb(id), 0, delivery.times});
   }
   return out;
 }
@@ -41,7 +51,8 @@ rdb::Stream StreamIn(Objects& objects, std::string_view key) {
                   .first = ToRdb(state.first),
                   .deleted = ToRdb(state.deleted),
                   .added = state.added,
-                  .groups = {}};
+                  .groups = {},
+                  .idempotence = StreamProducers(objects, key).Dump()};
   for (const auto& entry : stream.Between({}, kLastStreamId, 0)) {
     const auto words = WordsOf(entry);
     out.entries.push_back({ToRdb(entry.id), {words.begin(), words.end()}});
@@ -68,13 +79,33 @@ void PutStream(Objects& objects, std::string_view key, const rdb::Stream& value)
     StreamGroup group(objects, key, one.name);
     group.SetState({FromRdb(one.last), one.read});
     for (const auto& consumer : one.consumers) {
-      group.See(consumer.name, consumer.seen_ms);
+      group.Put(consumer.name, {.seen_ms = consumer.seen_ms,
+                                .active_ms = consumer.active_ms.value_or(consumer.seen_ms)});
       for (const auto& pending : consumer.pending) {
-        group.Deliver(FromRdb(pending.id),
-                      {consumer.name, pending.delivered_ms, pending.deliveries});
+        group.Deliver(
+            FromRdb(pending.id),
+            {consumer.name, std::max<std::int64_t>(pending.delivered_ms, 0), pending.deliveries});
       }
     }
+    for (const auto& pending : one.released) group.Disown(FromRdb(pending.id), pending.deliveries);
   }
+  if (value.NeedsRedis8()) StreamProducers(objects, key).Restore(value.idempotence);
+}
+
+rdb::Array ArrayIn(Objects& objects, std::string_view key) {
+  const Array array(objects, key);
+  rdb::Array out{.elements = {}, .next = array.Cursor()};
+  array.Visit(0, Array::kEnd - 1, Array::kEnd, [&out](std::uint64_t index, std::string& value) {
+    out.elements.emplace_back(index, std::move(value));
+    return true;
+  });
+  return out;
+}
+
+void PutArray(Objects& objects, std::string_view key, const rdb::Array& value) {
+  Array array(objects, key);
+  for (const auto& [index, element] : value.elements) array.Set(index, element);
+  if (value.next != 0) array.SetCursor(value.next);
 }
 
 /// As rdb::Value has them, of all fields of a hash and their values.
@@ -149,6 +180,8 @@ void Restore(const Call& call) {
   if (!payload) return call.reply.Error("ERR DUMP payload version or checksum are wrong");
   const auto value = rdb::Decode(*payload, dialect);
   if (!value) return call.reply.Error("ERR Bad data format");
+  const bool newer = value->type == rdb::Value::Type::kArray || value->stream.NeedsRedis8();
+  if (newer && !call.MayStoreRedis8("a value of Redis 8")) return;
   call.reply.Ok();
   call.view.Remove(call[1]);
   const bool relative = *ttl != 0 && !options->absolute;
@@ -194,6 +227,10 @@ rdb::Value ValueOf(Objects& objects, std::string_view key) {
       out.type = rdb::Value::Type::kStream;
       out.stream = StreamIn(objects, key);
       break;
+    case ObjectType::kArray:
+      out.type = rdb::Value::Type::kArray;
+      out.array = ArrayIn(objects, key);
+      break;
     default:
       out.string = objects.BytesOf(key);
   }
@@ -225,6 +262,8 @@ void PutValue(Objects& objects, std::string_view key, const rdb::Value& value) {
       return;
     case rdb::Value::Type::kStream:
       return PutStream(objects, key, value.stream);
+    case rdb::Value::Type::kArray:
+      return PutArray(objects, key, value.array);
   }
 }
 

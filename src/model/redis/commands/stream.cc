@@ -106,9 +106,9 @@ std::vector<std::string_view> WordsOf(const Stream::Entry& entry) {
   return words;
 }
 
-void ReplyEntry(Reply& reply, const Stream::Entry& entry) {
+void ReplyEntry(Reply& reply, const Stream::Entry& entry, std::size_t more) {
   const auto words = WordsOf(entry);
-  reply.Array(2);
+  reply.Array(2 + more);
   reply.Bulk(ToText(entry.id));
   reply.Array(words.size());
   for (const std::string_view word : words) reply.Bulk(word);

@@ -14,6 +14,9 @@ using Delivery = StreamGroup::Delivery;
 /// Pages in which a consumer's entries are looked for among those of others.
 constexpr Knob kPage{"redis.pending_page", 256};
 
+/// Set in the stored time of an entry without a consumer, whose other bits are Delivery::released.
+constexpr std::uint64_t kReleasedBit = std::uint64_t{1} << 63;
+
 std::string Encode(const StreamGroup::State& state) {
   std::string out = EncodeStreamId(state.last);
   PutVarint(out, static_cast<std::uint64_t>(state.read + 1));
@@ -22,7 +25,8 @@ std::string Encode(const StreamGroup::State& state) {
 
 std::string Encode(const Delivery& delivery) {
   std::string out;
-  PutVarint(out, static_cast<std::uint64_t>(delivery.at_ms));
+  PutVarint(out, delivery.released != 0 ? kReleasedBit | delivery.released
+                                        : static_cast<std::uint64_t>(delivery.at_ms));
   PutVarint(out, delivery.times);
   return out.append(delivery.consumer);
 }
@@ -31,6 +35,7 @@ Delivery DecodeDelivery(std::string_view bytes) {
   const auto at_ms = GetVarint(bytes);
   const auto times = at_ms ? GetVarint(bytes) : std::nullopt;
   if (!times) return {};
+  if (*at_ms > kReleasedBit && bytes.empty()) return {"", 0, *times, *at_ms - kReleasedBit};
   return {std::string(bytes), static_cast<std::int64_t>(*at_ms), *times};
 }
 
@@ -38,7 +43,9 @@ StreamGroup::Consumer DecodeConsumer(std::string_view bytes) {
   const auto seen_ms = GetVarint(bytes);
   const auto pending = seen_ms ? GetVarint(bytes) : std::nullopt;
   if (!pending) return {};
-  return {static_cast<std::int64_t>(*seen_ms), *pending};
+  // Version 10 neither writes nor reads the third number. Its time of last sight means the same.
+  const std::uint64_t active_ms = GetVarint(bytes).value_or(*seen_ms + 1) - 1;
+  return {static_cast<std::int64_t>(*seen_ms), *pending, static_cast<std::int64_t>(active_ms)};
 }
 
 std::string_view Behind(const KeyRange& range, std::string_view record) {
@@ -85,6 +92,38 @@ void StreamGroup::Destroy() {
   kv_.Erase(GroupRecord(owner_, name_));
   kv_.Erase(ordered::Consumers(owner_, name_));
   kv_.Erase(ordered::Pending(owner_, name_));
+  if (claim_state().ordered) kv_.Erase(WithPrefix(Prefix('o')));
+  if (kv_.Get(Prefix('x'))) kv_.Erase(Prefix('x'));
+}
+
+std::string StreamGroup::Prefix(char kind) const {
+  std::string prefix = Scores(owner_).begin + kind;
+  PutLengthPrefixed(prefix, name_);
+  return prefix;
+}
+
+std::string StreamGroup::OrderRecord(StreamId id, const Delivery& delivery) const {
+  const auto at_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(delivery.at_ms, 0));
+  return Prefix('o') +
+         EncodePosition(delivery.released != 0 ? delivery.released : kReleasedBit | at_ms) +
+         EncodeStreamId(id);
+}
+
+StreamGroup::ClaimState StreamGroup::claim_state() const {
+  const auto found = kv_.Get(Prefix('x'));
+  if (!found) return {};
+  std::string_view bytes = found->value;
+  return {.ordered = GetVarint(bytes).value_or(0) != 0,
+          .released = GetVarint(bytes).value_or(0),
+          .last_release = GetVarint(bytes).value_or(0)};
+}
+
+void StreamGroup::SetClaimState(const ClaimState& state) {
+  std::string bytes;
+  PutVarint(bytes, state.ordered ? 1 : 0);
+  PutVarint(bytes, state.released);
+  PutVarint(bytes, state.last_release);
+  kv_.Put(Prefix('x'), std::move(bytes));
 }
 
 std::optional<StreamGroup::Consumer> StreamGroup::Find(std::string_view consumer) const {
@@ -106,20 +145,36 @@ void StreamGroup::Put(std::string_view consumer, const Consumer& state) {
   std::string bytes;
   PutVarint(bytes, static_cast<std::uint64_t>(state.seen_ms));
   PutVarint(bytes, state.pending);
+  PutVarint(bytes, static_cast<std::uint64_t>(state.active_ms) + 1);
   kv_.Put(ConsumerRecord(owner_, name_, consumer), std::move(bytes));
 }
 
-bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms) {
+bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms, bool active) {
+  // Without this margin, every poll that finds nothing would be a replicated write.
+  constexpr std::int64_t kSeenPrecisionMs = 50;
   const auto found = Find(consumer);
-  Put(consumer, {now_ms, found ? found->pending : 0});
+  if (found && !active && found->seen_ms > now_ms - kSeenPrecisionMs) return false;
+  Consumer state = found.value_or(Consumer());
+  state.seen_ms = now_ms;
+  if (active) state.active_ms = now_ms;
+  Put(consumer, state);
   return !found;
 }
 
-void StreamGroup::Count(std::string_view consumer, std::int64_t more) {
-  auto found = Find(consumer);
+void StreamGroup::Count(const Delivery& delivery, std::int64_t more) {
+  const auto add = [more](std::uint64_t& count) {
+    if (more > 0 || count > 0) count += static_cast<std::uint64_t>(more);
+  };
+  if (delivery.released != 0) {
+    ClaimState state = claim_state();
+    add(state.released);
+    state.last_release = std::max(state.last_release, delivery.released);
+    return SetClaimState(state);
+  }
+  auto found = Find(delivery.consumer);
   if (!found) return;
-  const auto pending = static_cast<std::int64_t>(found->pending) + more;
-  Put(consumer, {found->seen_ms, static_cast<std::uint64_t>(std::max<std::int64_t>(pending, 0))});
+  add(found->pending);
+  Put(delivery.consumer, *found);
 }
 
 std::uint64_t StreamGroup::Remove(std::string_view consumer) {
@@ -127,6 +182,7 @@ std::uint64_t StreamGroup::Remove(std::string_view consumer) {
   if (!found) return 0;
   for (const auto& [id, delivery] : Of(consumer, {}, kLastStreamId, 0)) {
     kv_.Erase(PendingRecord(owner_, name_, id));
+    if (claim_state().ordered) kv_.Erase(OrderRecord(id, delivery));
   }
   kv_.Erase(ConsumerRecord(owner_, name_, consumer));
   return found->pending;
@@ -161,7 +217,8 @@ StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, 
     auto page = Between(*from, last, kPage.value());
     from = page.size() < kPage.value() ? std::nullopt : Next(page.back().first);
     for (auto& pending : page) {
-      if (pending.second.consumer != consumer || out.size() == wanted) continue;
+      const bool owned = pending.second.released == 0 && pending.second.consumer == consumer;
+      if (!owned || out.size() == wanted) continue;
       out.push_back(std::move(pending));
     }
   }
@@ -177,23 +234,65 @@ std::optional<StreamId> StreamGroup::LastPending() const {
 
 void StreamGroup::Deliver(StreamId id, const Delivery& delivery) {
   const auto before = Find(id);
-  if (!before || before->consumer != delivery.consumer) {
-    if (before) Count(before->consumer, -1);
-    Count(delivery.consumer, 1);
+  if (!before || before->consumer != delivery.consumer || before->released != delivery.released) {
+    if (before) Count(*before, -1);
+    Count(delivery, 1);
   }
   kv_.Put(PendingRecord(owner_, name_, id), Encode(delivery));
+  if (!claim_state().ordered) return;
+  if (before) kv_.Erase(OrderRecord(id, *before));
+  kv_.Put(OrderRecord(id, delivery), "");
 }
 
 bool StreamGroup::Release(StreamId id) {
   const auto before = Find(id);
   if (!before) return false;
   kv_.Erase(PendingRecord(owner_, name_, id));
-  Count(before->consumer, -1);
+  if (claim_state().ordered) kv_.Erase(OrderRecord(id, *before));
+  Count(*before, -1);
   return true;
 }
 
+void StreamGroup::Disown(StreamId id, std::uint64_t times) {
+  Deliver(id, {.consumer = "", .times = times, .released = claim_state().last_release + 1});
+}
+
+StreamGroup::Pending StreamGroup::Idle(std::int64_t until_ms, std::size_t max,
+                                       const std::function<bool(StreamId)>& exists) {
+  if (ClaimState state = claim_state(); !state.ordered) {
+    for (const auto& [id, delivery] : Between({}, kLastStreamId, 0)) {
+      kv_.Put(OrderRecord(id, delivery), "");
+    }
+    state.ordered = true;
+    SetClaimState(state);
+  }
+  Pending out;
+  if (until_ms < 0) return out;
+  KeyRange range{Prefix('o'),
+                 OrderRecord(kLastStreamId, {.consumer = "", .at_ms = until_ms}) + '\0'};
+  const std::size_t id_at = range.begin.size() + sizeof(std::uint64_t);
+  while (out.size() < max) {
+    const std::size_t page = std::max<std::size_t>(max - out.size(), kPage.value() / 16);
+    const auto entries = Scan(range, page);
+    for (std::size_t i = 0; i < entries.size() && out.size() < max; ++i) {
+      const std::string& record = entries[i].record;
+      const auto id =
+          DecodeStreamId(std::string_view(record).substr(std::min(id_at, record.size())));
+      auto delivery = id && exists(*id) ? Find(*id) : std::nullopt;
+      if (delivery) {
+        out.emplace_back(*id, std::move(*delivery));
+      } else {
+        kv_.Erase(record);  // a deleted entry stays pending, but is never claimed
+      }
+    }
+    if (entries.size() < page) break;
+    range.begin = entries.back().record + '\0';
+  }
+  return out;
+}
+
 bool HasGapFrom(const StreamState& stream, std::int64_t size, StreamId id) {
-  if (size == 0 || stream.deleted == StreamId{} || stream.first > stream.deleted) return false;
+  if (size == 0 || stream.deleted == StreamId{}) return false;
   return id <= stream.deleted;
 }
 
@@ -201,6 +300,7 @@ std::int64_t EntriesUpTo(const StreamState& stream, std::int64_t size, StreamId 
   const auto added = static_cast<std::int64_t>(stream.added);
   if (added == 0) return 0;
   if (size == 0 && id <= stream.last) return added;
+  if (id != StreamId{} && id < stream.deleted) return StreamGroup::State::kUnknown;
   if (id == stream.last) return added;
   if (id > stream.last) return StreamGroup::State::kUnknown;
   if (stream.deleted == StreamId{} || stream.deleted < stream.first) {

@@ -172,6 +172,8 @@ struct Call : KeyCall {
   }
   /// Whether Redis commands made `object`; answers the error if not.
   bool IsOurs(const View::Object& object) const;
+  /// Whether every node can read what `what` stores (Feature::kRedis8); writes the error if not.
+  bool MayStoreRedis8(std::string_view what) const;
 };
 
 /// Writes exactly one reply; changes nothing if that is an error. But a script keeps what it
@@ -182,6 +184,8 @@ Handler HandlerOf(CommandId id);
 
 // Families of commands, besides those of KeyHandlerOf.
 Handler StringHandler(CommandId id);
+/// MSETEX, INCREX.
+Handler ExpiringStringHandler(CommandId id);
 /// RENAME, COPY, MOVE.
 Handler RenameHandler(CommandId id);
 Handler BitHandler(CommandId id);
@@ -194,7 +198,7 @@ Handler EncodingHandler(CommandId id);
 Handler SerializedHandler(CommandId id);
 Handler SortHandler(CommandId id);
 Handler HashHandler(CommandId id);
-/// HEXPIRE, HTTL, HPERSIST and their like.
+/// HEXPIRE, HTTL, HGETEX, HSETEX, HGETDEL and their like.
 Handler FieldExpiryHandler(CommandId id);
 Handler SetHandler(CommandId id);
 Handler SortedSetHandler(CommandId id);
@@ -205,6 +209,13 @@ Handler StreamReadHandler(CommandId id);
 Handler StreamClaimHandler(CommandId id);
 Handler StreamGroupHandler(CommandId id);
 Handler StreamInfoHandler(CommandId id);
+/// XDELEX, XACKDEL.
+Handler StreamDeleteHandler(CommandId id);
+/// XCFGSET, XIDMPRECORD.
+Handler StreamProducerHandler(CommandId id);
+Handler ArrayHandler(CommandId id);
+/// ARSCAN, ARGREP, AROP.
+Handler ArraySearchHandler(CommandId id);
 /// Those that take from the first of several keys that has something, and those that may wait.
 Handler PopHandler(CommandId id);
 /// EVAL and its like, and what SCRIPT says of a keyspace.
