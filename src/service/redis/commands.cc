@@ -175,8 +175,8 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
   found.shards = std::max<std::size_t>(served.shards.size(), 1);
   found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
-  found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
   found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
+  found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
   if (!found.call_node && parts.call_at &&
       HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {
     found.call_node = std::bind_front(&State::CallLeader, this, promise.name, shard);

@@ -5,6 +5,7 @@
 #include "node/route/directory.h"
 #include "runtime/jobs.h"
 #include "service/redis/commands_state.h"
+#include "service/redis/key_conversion_job.h"
 #include "service/redis/leader_balance.h"
 #include "service/redis/shard_routing.h"
 
@@ -51,6 +52,12 @@ void OrderedCommands::SweepExpired(std::string keyspace, ShardId shard) {
   runtime::JobSpec eviction{.kind = runtime::JobKind::kExpiry,
                             .subject = "eviction in " + expiry.subject,
                             .urgent_backlog = 100};
+  scope.Spawn(ordered::ConvertKeysWhenNeeded(
+      &state->world, "conversion of " + expiry.subject,
+      [state, keyspace, shard] { return state->ReplicaOf(keyspace, shard); },
+      [state, keyspace, shard] {
+        return state->RunJobStep(keyspace, shard, &ordered::RaftJobs::ConvertKeysSome);
+      }));
   start({.kind = runtime::JobKind::kPurge, .subject = expiry.subject},
         &ordered::RaftJobs::PurgeSome);
   start(std::move(expiry), &ordered::RaftJobs::ExpireSome);

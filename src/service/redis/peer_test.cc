@@ -17,8 +17,13 @@
 namespace coterie::redis {
 namespace {
 
-INSTANTIATE_TEST_SUITE_P(Keyspaces, OrderedPeer, testing::Values(On::kRaft, On::kRanges),
-                         [](const auto& on) { return on.param == On::kRaft ? "Raft" : "Ranges"; });
+std::string KeyspaceName(const testing::TestParamInfo<On>& on) {
+  const char* const names[] = {"Raft", "Ranges", "RedisModel", "Converting"};
+  return names[static_cast<std::size_t>(on.param)];
+}
+INSTANTIATE_TEST_SUITE_P(Keyspaces, OrderedPeer,
+                         testing::Values(On::kRaft, On::kRanges, On::kRedisModel, On::kConverting),
+                         KeyspaceName);
 
 const char* const kOddLines[] = {
     "HSET h f abc",

@@ -134,6 +134,7 @@ class KvTransaction {
   /// From now on Scan and Count promise as well: the transaction will not commit if a record that
   /// they passed changes, goes, or comes to be among them.
   void GuardScans(bool on) { guards_scans_ = on; }
+  bool guards_scans() const { return guards_scans_; }
 
   /// Whether there is anything to commit.
   bool changed() const { return erases_ranges() || writes_ > 0; }

@@ -1,6 +1,7 @@
 #include "model/redis/commands/objects.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/assert.h"
@@ -426,8 +427,28 @@ Objects::Page Objects::Keys(std::optional<std::string> after, std::size_t max) {
   return page;
 }
 
+// The store's totals have no guard but the revision, which only a large transaction compares.
 std::size_t Objects::KeyCount() {
-  return kv_.Count(PlainStrings()) + kv_.Count(EscapedStrings()) + kv_.Count(Headers());
+  constexpr Knob kScannedKeysMax{"redis.dbsize_scanned", 1'000};
+  const std::array ranges = {PlainStrings(), EscapedStrings(), Headers()};
+  const kv::RecordTotals* const totals = kv_.records().totals();
+  std::optional<std::int64_t> count;
+  if (totals != nullptr) count = totals->keys();
+  for (const KeyRange& range : ranges) {
+    const auto changes = count ? kv_.ChangesIn(range) : std::nullopt;
+    count = changes ? std::optional(*count + changes->more) : std::nullopt;
+  }
+  if (count && (kv_.large() || !kv_.guards_scans())) {
+    if (kv_.guards_scans()) kv_.RequireUnchanged();
+    return static_cast<std::size_t>(*count);
+  }
+  if (count && kv_.may_grow && std::cmp_greater(*count, kScannedKeysMax.value())) {
+    kv_.Outgrow();
+    return 0;
+  }
+  std::size_t scanned = 0;
+  for (const KeyRange& range : ranges) scanned += kv_.Count(range);
+  return scanned;
 }
 
 void Objects::Flush() {

@@ -90,7 +90,8 @@ std::string ChunkRecord(const Identity& owner, std::uint64_t index);
 std::string AssembleString(const KeyRecord& record,
                            const std::function<std::string(const std::string&)>& read);
 
-/// The deadline index has one empty record for each key record with a due_ms().
+/// The deadline index has one record for each key record with a due_ms(). Its value is the key's
+/// expires_at_ms, in 8 bytes with the most significant first.
 std::string DeadlineIndexRecord(std::uint64_t due_ms, std::string_view key);
 KeyRange DeadlineIndex();
 struct IndexedDeadline {

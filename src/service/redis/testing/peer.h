@@ -188,20 +188,24 @@ inline int Rounds() {
   return rounds == nullptr ? 1 : std::max(1, std::atoi(rounds));
 }
 
-enum class On : std::uint8_t { kRaft, kRanges };
+enum class On : std::uint8_t { kRaft, kRanges, kRedisModel, kConverting };
 
 class OrderedPeer : public RangeCommandsTest, public testing::WithParamInterface<On> {
  protected:
-  void SetUp() override { self = ConnectHere(); }
+  void SetUp() override {
+    if (GetParam() == On::kRedisModel) UseModel(KeyModel::kRedis);
+    if (GetParam() == On::kConverting) UseModel(KeyModel::kConverting, 60);
+    self = ConnectHere();
+  }
 
   /// Sends random commands of the seeds `first` to `last` to both (peer_test.cc).
   void CompareWithRedis(std::uint64_t first, std::uint64_t last);
 
   std::unique_ptr<Client> ConnectHere() {
-    return GetParam() == On::kRaft ? Connect() : ConnectToRanges();
+    return GetParam() != On::kRanges ? Connect() : ConnectToRanges();
   }
   std::string Ask(Client& client, const OwnedWords& words) {
-    return GetParam() == On::kRaft ? Raw(client, words) : AskRanges(client, words);
+    return GetParam() != On::kRanges ? Raw(client, words) : AskRanges(client, words);
   }
   /// Refused by name: it waits until somebody changes a key, or, within MULTI, is about all keys.
   bool IsRefused(const OwnedWords& words, bool multi = false) const {
