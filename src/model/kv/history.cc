@@ -119,10 +119,12 @@ Status History::ScanOne(std::string_view key, Revision revision, const Visit& vi
     if (dirty->head().live()) visit({key, dirty->head(), dirty->value()});
     return Ok();
   }
-  COT_ASSIGN(const Head head, Newest(key));
+  const KeyCache::Row* row = dirty == nullptr ? cache_.Find(key) : nullptr;
+  COT_ASSIGN(const Head head, row != nullptr ? Result<Head>(row->head) : Newest(key));
   if (head.mod <= revision) {
     if (!head.live()) return Ok();
-    if (const KeyCache::Row* row = cache_.Find(key); row != nullptr && row->has_value()) {
+    if (row == nullptr) row = cache_.Find(key);
+    if (row != nullptr && row->has_value()) {
       visit({key, head, row->value()});
       return Ok();
     }

@@ -233,8 +233,9 @@ runtime::Task<Result<std::string>> SnapshotTransfer::OnChunk(NodeId from, std::s
     progress.set_installed(true);
     co_return progress.SerializeAsString();
   }
+  // A new attempt at the same index may cut its chunks elsewhere, as purging goes on meanwhile.
   const bool same = incoming_ && incoming_->from == from && incoming_->mark.index == mark.index &&
-                    incoming_->mark.term == mark.term;
+                    incoming_->mark.term == mark.term && message.sequence() != 0;
   if (!same) {
     incoming_.reset();
     if (message.sequence() != 0) co_return progress.SerializeAsString();  // from the start, please
