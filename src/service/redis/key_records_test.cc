@@ -201,6 +201,21 @@ TEST_F(KeyRecords, CostsDoNotDependOnACollectionsSize) {
   EXPECT_EQ(Audit(), "");
 }
 
+TEST_F(KeyRecords, CommandsOnManyKeysAreLinear) {
+  UseModel(KeyModel::kRedis);
+  Fill("SADD", "first", 1000);
+  std::string keys;
+  for (int i = 0; i < 200; ++i) {
+    Do(fmt::format("SADD s{} {} other", i, i));
+    keys += fmt::format(" s{}", i);
+  }
+  for (const char* command : {"SDIFF first", "ZDIFF 201 first", "SUNION first", "DEL", "EXISTS"}) {
+    EXPECT_LE(CostOf(command + keys).records, 2000U) << command;
+  }
+  EXPECT_EQ(Do("SDIFFSTORE d first" + keys), "800");
+  EXPECT_EQ(Do("ZDIFFSTORE d 201 first" + keys), "800");
+}
+
 TEST_F(KeyRecords, TheJobRemovesWhatDeletedKeysLeave) {
   UseModel(KeyModel::kRedis);
   Fill("ZADD", "z", 1000);
@@ -313,6 +328,8 @@ TEST_P(LongElements, InHashes) {
   EXPECT_EQ(Send({"HSET", "h", "f", one, "a field with a longer name", one, "empty", ""}),
             ":3\r\n");
   EXPECT_TRUE(Send({"HGET", "h", "f"}) == BulkOf(one));
+  EXPECT_EQ(Do("HSTRLEN h f"), std::to_string(one.size()));
+  EXPECT_LE(CostOf("HEXISTS h f").bytes, 300'000U);
   EXPECT_EQ(Send({"HSET", "h", "f", two}), ":0\r\n");
   Expect("COPY h c -> 1\n RENAME c r -> OK\n HSET h f '' -> 0\n HGET h f -> \"\"");
   EXPECT_TRUE(Send({"HVALS", "r"}) == "*3\r\n" + BulkOf(one) + BulkOf("") + BulkOf(two));

@@ -27,6 +27,18 @@ std::optional<std::string> ElementRecords::Get(std::string_view name) const {
   return value;
 }
 
+std::optional<std::size_t> ElementRecords::Length(std::string_view name) const {
+  const std::string record = ElementRecord(owner(), name);
+  const auto found = kv_.Peek(record);
+  if (!found) return std::nullopt;
+  if (!object_.long_values || !found->value.empty()) return found->value.size();
+  const KeyRange chunks = WithPrefix(ValueChunksPrefix(owner(), ElementOf(owner(), record)));
+  const auto last = kv_.Scan(chunks, 1, KvTransaction::From::kLast);
+  if (last.empty()) return 0;
+  const std::string_view number = std::string_view(last[0].record).substr(chunks.begin.size());
+  return (DecodePosition(number) * kElementChunkBytes) + last[0].value.size();
+}
+
 std::vector<KvTransaction::Entry> ElementRecords::Scan(const KeyRange& range, std::size_t max,
                                                        KvTransaction::From from) const {
   auto entries = kv_.Scan(range, max, from);

@@ -12,7 +12,8 @@
 namespace coterie::redis::ordered {
 
 /// Of an element's name or value. A stream entry has room for a value as long as a string.
-inline constexpr std::size_t kElementBytesMax = kLongStringBytesMax + kLongElementBytes;
+inline constexpr std::size_t kElementBytesMax = 65u << 20;
+static_assert(kElementBytesMax > kLongStringBytesMax);
 
 /// The elements of one collection, including those whose name or value is stored in chunks. It
 /// does not count them: after a change the caller must write the key's header or key record.
@@ -27,6 +28,8 @@ class ElementRecords {
 
   bool Contains(std::string_view name) const;
   std::optional<std::string> Get(std::string_view name) const;
+  /// Of the value. It reads at most one chunk.
+  std::optional<std::size_t> Length(std::string_view name) const;
   /// Scans records of Elements(owner()), and returns their whole values.
   std::vector<KvTransaction::Entry> Scan(
       const KeyRange& range, std::size_t max,

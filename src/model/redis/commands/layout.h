@@ -51,7 +51,7 @@ std::string EncodeHeader(const Header& header);
 std::optional<Header> DecodeHeader(std::string_view value);
 
 /// An element over this size is stored in chunks.
-inline constexpr std::size_t kLongElementBytes = std::size_t{1} << 20;
+inline constexpr std::size_t kLongElementBytes = 1u << 20;
 /// Whether records have only the name's first kLongElementBytes, followed by its SHA-256. Also
 /// true of that stored form. Collections of the shared layout may hold longer names whole.
 inline bool IsLongName(const Identity& owner, std::string_view name) {

@@ -98,6 +98,7 @@ class View : public KeyView {
   std::size_t LengthOf(std::string_view key) final;
   std::int64_t SizeOf(std::string_view key, ObjectType) final { return Find(key).count; }
   std::optional<std::string> FieldOf(std::string_view key, std::string_view field) final;
+  std::optional<std::size_t> FieldLength(std::string_view key, std::string_view field) final;
   bool HasMember(std::string_view key, std::string_view member) final;
   std::optional<double> ScoreOf(std::string_view key, std::string_view member) final;
   void Visit(std::string_view key, ObjectType type, const Visitor& visit) final;

@@ -69,6 +69,11 @@ std::optional<std::string> View::FieldOf(std::string_view key, std::string_view 
   return objects()->Get(key, field);
 }
 
+std::optional<std::size_t> View::FieldLength(std::string_view key, std::string_view field) {
+  if (Find(key).count == 0) return std::nullopt;
+  return objects()->RecordsOf(key).Length(field);
+}
+
 bool View::HasMember(std::string_view key, std::string_view member) {
   return objects()->Contains(key, member);
 }

@@ -53,6 +53,11 @@ class KeyView {
   /// Elements of a collection.
   virtual std::int64_t SizeOf(std::string_view key, ObjectType type) = 0;
   virtual std::optional<std::string> FieldOf(std::string_view key, std::string_view field) = 0;
+  /// The length of a field's value; nullopt: there is no such field.
+  virtual std::optional<std::size_t> FieldLength(std::string_view key, std::string_view field) {
+    const auto value = FieldOf(key, field);
+    return value ? std::optional(value->size()) : std::nullopt;
+  }
   virtual bool HasMember(std::string_view key, std::string_view member) = 0;
   virtual std::optional<double> ScoreOf(std::string_view key, std::string_view member) = 0;
   /// All of a hash, set or sorted set. `visit` may read.

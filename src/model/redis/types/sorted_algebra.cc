@@ -188,9 +188,14 @@ Scores Combine(const KeyCall& call, Request& request) {
   if (request.operation == Operation::kDifference) {
     Scores out = ScoresOf(call, request.sources.front());
     for (std::size_t i = 1; i < request.sources.size(); ++i) {
-      std::erase_if(out, [&](const auto& one) {
-        return ScoreIn(call, request.sources[i], one.first).has_value();
-      });
+      const Source& other = request.sources[i];
+      // With several other sets, each costs at most its own size.
+      if (request.sources.size() > 2 && other.size < std::ssize(out)) {
+        for (const auto& [member, score] : ScoresOf(call, other)) out.erase(member);
+        continue;
+      }
+      std::erase_if(out,
+                    [&](const auto& one) { return ScoreIn(call, other, one.first).has_value(); });
     }
     return out;
   }
