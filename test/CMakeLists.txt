@@ -116,6 +116,11 @@ set_tests_properties(kafka_software_fetch_long PROPERTIES FIXTURES_SETUP kafka_s
 coterie_script_test(kafka_applications_long kafka_applications.py LABEL long ARGS ${binary})
 coterie_script_test(kafka_peer_long kafka_peer.py LABEL long ARGS ${binary})
 set_tests_properties(kafka_applications_long kafka_peer_long PROPERTIES FIXTURES_REQUIRED kafka_software)
+coterie_script_test(redis_cluster_clients_packages redis_software/packages.py LABEL long
+                    ARGS ${CMAKE_BINARY_DIR}/redis_cluster_clients ${CMAKE_CURRENT_SOURCE_DIR}/redis_cluster_clients)
+coterie_script_test(redis_cluster_clients_long redis_cluster_clients.py LABEL long ARGS ${binary})
+set_tests_properties(redis_cluster_clients_packages PROPERTIES FIXTURES_SETUP redis_cluster_clients)
+set_tests_properties(redis_cluster_clients_long PROPERTIES FIXTURES_REQUIRED redis_cluster_clients)
 coterie_script_test(jdbc_software_packages redis_software/packages.py LABEL long
                     ARGS ${CMAKE_BINARY_DIR}/jdbc_software ${CMAKE_CURRENT_SOURCE_DIR}/jdbc_software)
 coterie_script_test(jdbc_software_long jdbc_software.py LABEL long ARGS ${binary})

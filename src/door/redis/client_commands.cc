@@ -49,6 +49,7 @@ std::string FlagsOf(const Connection& client) {
   add(client.subscribed(), 'P');
   add(client.queueing(), 'x');
   add(client.blocked(), 'b');
+  add(client.cluster.reads_anywhere, 'r');
   add(tracking != nullptr, 't');
   add(tracking != nullptr && tracking->broken, 'R');
   add(tracking != nullptr && tracking->broadcast, 'B');
@@ -313,7 +314,7 @@ void RunHello(DoorState& door, Connection& connection, Words words, Reply& reply
   answer.Bulk("id");
   answer.Integer(static_cast<std::int64_t>(connection.id));
   answer.Bulk("mode");
-  answer.Bulk("standalone");
+  answer.Bulk(door.cluster.IsAnnounced() ? "cluster" : "standalone");
   answer.Bulk("role");
   answer.Bulk(door.sentinel.cut_off() ? "replica" : "master");
   answer.Bulk("modules");
@@ -388,6 +389,12 @@ bool RunDoorCommand(DoorState& door, Connection& connection, Words words, Reply&
       return true;
     case CommandId::kCoterie:
       return RunCoterie(door, connection, words, reply);
+    case CommandId::kAsking:
+    case CommandId::kCluster:
+    case CommandId::kReadonly:
+    case CommandId::kReadwrite:
+      door.cluster.Answer(connection, connection.last_command->id, words, reply);
+      return true;
     case CommandId::kMonitor:
       if (!std::exchange(connection.monitors, true)) ++door.monitors;
       door.Recall();

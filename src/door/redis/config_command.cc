@@ -214,6 +214,7 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
 
 void RunConfig(DoorState& door, Words words, Reply& reply) {
   door.config["maxclients"] = Number(door.world.connections().max());
+  door.config["cluster-enabled"] = door.cluster.IsAnnounced() ? "yes" : "no";
   door.config["databases"] = Number(DatabaseCount(*door.directory.map()));
   door.config[std::string(kSlowerThan)] = SlowerThan(door.world.slow());
   if (IsWord(words[1], "get")) return ConfigGet(door, words, reply);

@@ -136,6 +136,9 @@ runtime::Task<std::vector<std::uint64_t>> PublishQueued(DoorState* door, std::sp
 
 Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
   if (row.id == CommandId::kPubsub && AsksSubscribers(words)) return &door_.subscribers;
+  if (row.id == CommandId::kCluster) {
+    return door_.cluster.MustWait(*this, words) ? &door_.cluster : nullptr;
+  }
   if (row.id == CommandId::kSelect) {
     return DatabaseToCreate(*door_.directory.map(), row, words) ? &door_.waiting : nullptr;
   }
@@ -370,6 +373,15 @@ void Connection::InvalidateIfFlushing(const Command& row) {
   if (runs) door_.tracking.InvalidateAll(context_.keyspace->promise.name);
 }
 
+bool Connection::Redirects(const Command& row, Words words, Reply& reply) {
+  if (cluster.reads_anywhere && !MayChange(row)) return false;
+  const std::string moved = door_.slot_masters.Redirect(context_, cluster.mode, words);
+  if (moved.empty()) return false;
+  reply.Error(moved);
+  Refused(row);
+  return true;
+}
+
 bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) {
   RefreshKeyspace();
   if (context_.keyspace == nullptr) {
@@ -390,6 +402,12 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     reply.Error(NeedsRedis8(ToUpper(row.name)));
     Refused(row);
     return false;
+  }
+  if (cluster.redirected()) {
+    if (Redirects(row, words, reply)) return false;
+    if (!queueing() && ClusterCommands::IsSentToEachMaster(cluster, context_)) {
+      executor = &door_.cluster;
+    }
   }
   if (tracking != nullptr && !door_.tracking.OnCommand(*this, row, words, reply)) {
     Refused(row);

@@ -157,11 +157,12 @@ std::string ServerLines(DoorState& door) {
   const auto uptime =
       std::chrono::duration_cast<std::chrono::seconds>(door.world.Now() - door.started).count();
   return fmt::format(
-      "redis_version:{}\r\nredis_mode:standalone\r\nserver_name:coterie\r\nnode_id:{}\r\n"
+      "redis_version:{}\r\nredis_mode:{}\r\nserver_name:coterie\r\nnode_id:{}\r\n"
       "arch_bits:64\r\nmultiplexing_api:epoll\r\nrun_id:{:040x}\r\nserver_time_usec:{}\r\n"
       "uptime_in_seconds:{}\r\nuptime_in_days:{}\r\nhz:10\r\nio_threads_active:0\r\n",
-      ReportedVersion(*door.directory.map()), door.directory.self().value,
-      door.directory.self().value, clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
+      ReportedVersion(*door.directory.map()), door.cluster.IsAnnounced() ? "cluster" : "standalone",
+      door.directory.self().value, door.directory.self().value,
+      clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
 }
 
 std::string ClientLines(DoorState& door) {
@@ -335,7 +336,10 @@ constexpr Section kSections[] = {
     {"errorstats", "Errorstats", true, [](DoorState& door) { return ErrorLines(door); }},
     {"latencystats", "Latencystats", false,
      [](DoorState& door) { return CommandLines(door, true); }},
-    {"cluster", "Cluster", true, [](DoorState&) { return std::string("cluster_enabled:0\r\n"); }},
+    {"cluster", "Cluster", true,
+     [](DoorState& door) {
+       return fmt::format("cluster_enabled:{}\r\n", door.cluster.IsAnnounced() ? 1 : 0);
+     }},
     {"coterie", "Coterie", true, [](DoorState& door) { return ConditionLines(door); }},
     {"keyspace", "Keyspace", true, KeyspaceLines},
 };

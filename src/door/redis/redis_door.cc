@@ -243,6 +243,7 @@ runtime::Task<void> DoorState::SweepKeyspaces() {
 Executor* DoorState::ExecutorOf(const Command& command, std::uint8_t kind, Words words) {
   const bool leaderless = (kind & kCells) != 0;
   if (WaitingCommands::CountsCopies(command)) return &waiting;  // another node asks who leads
+  if (command.id == CommandId::kCluster) return &cluster;       // likewise
   if (command.id == CommandId::kCoterie) return leaderless ? cells.get() : nullptr;
   if (kind == kLww && conditional != nullptr && (command.kinds & kRegisters) != 0 &&
       IsConditional(command, words))
@@ -342,6 +343,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.read_default = [&node = host.node](const std::string& keyspace) {
     return node::ReadDefaultOf(*node.operators().policy(), keyspace);
   };
+  options.policy = [&node = host.node] { return node.operators().policy(); };
   options.leader = [&control = host.control] { return control.leader().node; };
   options.history = {.kept = host.config.redis_history_kept,
                      .revisions_max = host.config.redis_history_revisions};

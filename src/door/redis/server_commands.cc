@@ -101,11 +101,6 @@ void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id) 
     case CommandId::kFunction:
     case CommandId::kScript:
       return Scripts(words, reply);
-    case CommandId::kAsking:
-    case CommandId::kReadonly:
-    case CommandId::kReadwrite:
-    case CommandId::kCluster:
-      return reply.Error("ERR This instance has cluster support disabled");
     case CommandId::kDebug:
       return RunDebug(words, reply);
     case CommandId::kLolwut:

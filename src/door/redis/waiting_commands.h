@@ -29,6 +29,8 @@ class WaitingCommands final : public Executor {
   runtime::Task<std::string> GetConfig(Context context, OwnedWords words);
   runtime::Task<std::string> SetConfig(Context context, OwnedWords words);
   runtime::Task<std::string> CountCopies(Context context, OwnedWords words);  // wait_command.cc
+  /// The fewest copies that any shard has.
+  runtime::Task<std::string> CountCopiesOfShards(Context context, OwnedWords words);
 
   DoorState& door_;
 };

@@ -175,6 +175,9 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
   found.shards = std::max<std::size_t>(served.shards.size(), 1);
   found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
+  if (shard != ShardId()) {
+    found.slots = placement::SlotsOfShard(ShardIndexOf(served, shard), found.shards);
+  }
   found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
   found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
   if (!found.call_node && parts.call_at &&

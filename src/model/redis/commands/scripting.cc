@@ -17,6 +17,7 @@
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/command_keys.h"
+#include "model/redis/words/command_slot.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -37,6 +38,18 @@ std::int64_t NextDate(View& view) {
   if (dates == nullptr) return view.scripting()->NextDate();
   if (objects->dated == dates->size()) dates->push_back(view.scripting()->NextDate());
   return (*dates)[objects->dated++];
+}
+
+/// Why a script on one shard of several may not call the command; "": it may.
+std::string_view ShardError(placement::SlotRange slots, const Command& row, Words words) {
+  if (KeyspaceHandler(row.id) != nullptr) {
+    return "ERR This command uses all shards of the database, and is not allowed from script";
+  }
+  const CommandSlot found = SlotOfCommand(row, words);
+  if (found.slot && !slots.Contains(*found.slot)) {
+    return "ERR Script attempted to access a non local key in a cluster node";
+  }
+  return found.error;
 }
 
 /// The commands that one script calls.
@@ -129,6 +142,10 @@ void Caller::Run(const Command& row, Words words, Reply& reply) {
     return reply.Error("NOTPAXOS a script on a paxos keyspace is about the one key that it names");
   }
   if (handler == nullptr) return reply.Error(RefusalOf(row, kKv, ""));
+  if (!view_.slots.IsAll()) {
+    const std::string_view error = ShardError(view_.slots, row, words);
+    if (!error.empty()) return reply.Error(error);
+  }
   if (!may_add_ && AddsData(row, words)) return reply.Error(kOutOfMemory);
   may_add_ = may_add_ || MayChange(row);
   if ((row.flags & kRead) != 0) view_.script_read = true;
