@@ -7,6 +7,7 @@
 
 #include "base/feature.h"
 #include "door/redis/door_state.h"
+#include "keyspace/data_model.h"
 #include "model/redis/reply/text.h"
 #include "node/control/needed_keyspace.h"
 #include "service/redis/other_database.h"
@@ -18,13 +19,11 @@ using runtime::Task;
 
 constexpr std::int64_t kDefaultDatabases = 16;
 
-std::string KeyspaceNameOf(std::uint32_t database) { return fmt::format("redis{}", database); }
-
 /// Succeeds also if another node has created the database, or an operator has taken the name.
 Task<Status> CreateDatabase(DoorState* door, std::uint32_t database, Instant deadline) {
   node::Control& control = door->directory.control();
   keyspace::Promise promise;
-  promise.name = KeyspaceNameOf(database);
+  promise.name = keyspace::DefaultKeyspaceOf(database);
   promise.partition = keyspace::Partition::kBySlot;
   const Status created = co_await node::MakeNeededKeyspace(&door->world.executor(), &control,
                                                            std::move(promise), deadline, database);
@@ -37,7 +36,7 @@ Task<Status> CreateDatabase(DoorState* door, std::uint32_t database, Instant dea
 /// Returns the error reply, or "" if the database exists now.
 Task<std::string> ProvideDatabase(DoorState* door, Connection* client, std::uint32_t database,
                                   Instant deadline) {
-  const std::string name = KeyspaceNameOf(database);
+  const std::string name = keyspace::DefaultKeyspaceOf(database);
   const bool allowed = client->user().MayWriteSome(name);
   Status status = Ok();
   if (allowed) {

@@ -6,6 +6,7 @@
 #include "model/kv/redis_model.h"
 #include "model/redis/commands/settings.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/cache_mutants.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::redis::ordered {
@@ -99,7 +100,7 @@ void Cache::Measure(const kv::Store& store) {
   revision_ = store.revision();
   keys_ = static_cast<std::uint64_t>(totals.keys());
   deadlines_ = totals.Of(kDeadlineSection).records;
-  has_garbage_ = totals.Of(kDroppedSection).records > 0;
+  has_garbage_ = totals.Of(kDroppedSection).records > 0 && !COT_CACHE_MUTANT(kIgnoreGarbage);
   state_.used_bytes = static_cast<std::uint64_t>(all.bytes + (kStoredRecordBytes * all.records));
 
   const CacheSettings& settings = state_.settings();
@@ -144,6 +145,7 @@ bool Cache::IsBehind() {
   if (limit_ == 0 && !state_.settings_written && world_.Now() >= settings_unsure_until_) {
     return false;
   }
+  if (COT_CACHE_MUTANT(kNoBackpressure)) return false;
   return Refresh() != nullptr && excess_ > tolerated_ && CanFreeMemory();
 }
 

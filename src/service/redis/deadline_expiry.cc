@@ -7,6 +7,7 @@
 #include "base/knob.h"
 #include "model/redis/types/gather.h"
 #include "service/redis/cache.h"
+#include "service/redis/cache_mutants.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -114,7 +115,8 @@ Task<Result<JobStep>> Cache::ExpireSome() {
   const std::size_t batch_keys = kDueBatchKeys.value();
   const std::int64_t before = deadlines_;
   const auto added = static_cast<std::size_t>(std::max<std::int64_t>(before - deadlines_left_, 0));
-  const std::size_t wanted = std::clamp(2 * added, batch_keys, kDueBatchesMax * batch_keys);
+  const std::size_t batches_max = COT_CACHE_MUTANT(kFixedExpiryStep) ? 1 : kDueBatchesMax;
+  const std::size_t wanted = std::clamp(2 * added, batch_keys, batches_max * batch_keys);
   const auto now_ms = static_cast<std::uint64_t>(DateMilliseconds(world_));
   RecordCursor cursor{{DeadlineIndex().begin, DeadlineIndexRecord(now_ms + 1, "")}};
   std::vector<Task<Result<std::size_t>>> batches;

@@ -8,6 +8,7 @@
 #include "model/redis/commands/notifications.h"
 #include "model/redis/commands/settings.h"
 #include "service/redis/cache.h"
+#include "service/redis/cache_mutants.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -74,7 +75,9 @@ struct Cache::Eviction {
     if (used_since) return 0;
     const View::Object& object = objects.Find(victim.key);
     if (object.type == ObjectType::kNone) return 0;
-    if (policy.volatile_only && object.expires_at_ms == 0) return 0;
+    if (policy.volatile_only && object.expires_at_ms == 0 && !COT_CACHE_MUTANT(kTrustPicks)) {
+      return 0;
+    }
     const std::int64_t freed = EstimateBytes(objects, victim.key, kEvictionSizeSamples);
     objects.Remove(victim.key);
     objects.TakeTouched();  // the next command of the batch has not changed it

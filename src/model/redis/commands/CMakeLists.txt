@@ -7,4 +7,4 @@ coterie_library(coterie_model_redis_commands
           access_table.cc cache_settings.cc cache_state.cc settings.cc
           array.cc array_searches.cc arrays.cc expiring_strings.cc stream_deletes.cc stream_producers.cc value_matcher.cc
   DEPS coterie_model_redis_keys coterie_model_redis_rdb coterie_model_redis_types coterie_model_redis_scripts coterie_clock coterie_security coterie_model_kv coterie_runtime_fiber fmt::fmt re2 xxhash)
-coterie_test(model_redis_commands_test SOURCES counted_range_test.cc kv_test.cc DEPS coterie_model_redis_commands coterie_storage)
+coterie_test(model_redis_commands_test SOURCES access_table_test.cc counted_range_test.cc kv_test.cc DEPS coterie_model_redis_commands coterie_storage)
