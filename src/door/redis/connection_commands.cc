@@ -10,6 +10,7 @@
 #include "base/knob.h"
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
+#include "door/redis/info_command.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
 #include "door/redis/new_databases.h"
@@ -143,7 +144,10 @@ Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
     return DatabaseToCreate(*door_.directory.map(), row, words) ? &door_.waiting : nullptr;
   }
   if (row.id == CommandId::kInfo || row.id == CommandId::kConfig) RefreshKeyspace();
-  if (row.id == CommandId::kInfo) return StartKeyCounts(door_, words) ? &door_.waiting : nullptr;
+  if (row.id == CommandId::kInfo) {
+    const bool counts = StartKeyCounts(door_, words);
+    return counts || ReportsKeyspaceMemory(context_.keyspace, words) ? &door_.waiting : nullptr;
+  }
   if (SessionCommands::IsOne(row, words)) {
     RefreshKeyspace();
     return context_.keyspace != nullptr ? &door_.sessions : nullptr;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "door/redis/door_state.h"
+#include "door/redis/info_command.h"
 #include "door/redis/new_databases.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/commands/cache_settings.h"
@@ -83,9 +84,7 @@ Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
   } else if (CountsCopies(*context.command)) {
     reply = co_await CountCopies(std::move(context), std::move(words));
   } else if (id == CommandId::kInfo) {
-    co_await AwaitKeyCounts(&door_);
-    Reply out(reply, context.protocol);
-    RunInfo(door_, ViewsOf(words), out);
+    reply = co_await RunInfoAfterCounting(&door_, std::move(context), std::move(words));
   } else if (id == CommandId::kDebug) {
     reply = co_await Sleep(std::move(words[2]));
   } else if (IsOfScriptCpu(ViewsOf(words))) {
