@@ -54,6 +54,15 @@ set_tests_properties(mesh_peers_packages PROPERTIES FIXTURES_SETUP mesh_peers)
 coterie_script_test(mesh_consul_peers e2e_mesh_peer.py LABEL peers ARGS ${binary})
 coterie_script_test(mesh_consumers_peers mesh_consumers.py LABEL peers ARGS ${binary})
 set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_REQUIRED mesh_peers)
+coterie_script_test(redis_peer_packages redis_software/packages.py LABEL peers
+                    ARGS ${CMAKE_BINARY_DIR}/redis_peer ${CMAKE_CURRENT_SOURCE_DIR}/redis_peer)
+set_tests_properties(redis_peer_packages PROPERTIES FIXTURES_SETUP redis_peer)
+set(redis8 ${CMAKE_BINARY_DIR}/redis_peer/conda/env/bin/redis-server)
+add_test(NAME redis8_peers COMMAND ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/node_redis_peer_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(redis8_peers PROPERTIES LABELS peers TIMEOUT 1500 ENVIRONMENT COTERIE_REDIS8=${redis8})
+coterie_script_test(redis8_import_peers e2e_import_formats.py LABEL peers ARGS ${binary} ENVIRONMENT SERVERS=${redis8})
+set_tests_properties(redis8_peers redis8_import_peers PROPERTIES FIXTURES_REQUIRED redis_peer)
+coterie_test_needs(redis8_peers node_redis_peer_test)
 
 # `make test-long`: longer runs of subjects that also have a short run above, and large third-party programs.
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)

@@ -16,7 +16,7 @@ coterie_test(node_redis_test
           strings_test.cc transaction_test.cc shards_test.cc effects_test.cc
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
-coterie_test(node_redis_peer_test SOURCES peer_test.cc scripts_peer_test.cc ${memory_ranges}
+coterie_test(node_redis_peer_test SOURCES peer_test.cc redis8_test.cc scripts_peer_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_net coterie_placement coterie_sql coterie_storage)
 coterie_test(node_redis_range_commands_test SOURCES cache_test.cc expiry_test.cc field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql coterie_storage)

@@ -52,7 +52,7 @@ TEST_P(ModelLists, Golden) {
     LMPOP 2 none l RIGHT COUNT 5 -> ["l" ["c" "x"]]
     EXISTS l -> 0
     TYPE m -> list
-    OBJECT ENCODING m -> "quicklist"
+    OBJECT ENCODING m -> "listpack"
     EXPIRE m 100 -> 1
     RPOPLPUSH m m -> "B"
     TTL m -> 100
