@@ -45,20 +45,19 @@ Task<Result<JobStep>> StepWithBacklog(const ConversionStep* step, std::uint64_t*
 
 Task<void> ConvertKeysWhenNeeded(runtime::World* world, std::string subject,
                                  std::function<node::KvKeyspace*()> replica, ConversionStep step) {
-  for (;;) {
+  do {
     co_await runtime::Sleep(world->executor(), kIdleCheckInterval);
-    if (!LeadsConversion(replica())) continue;
-    std::uint64_t converted = 0;
-    runtime::JobSpec spec{.kind = runtime::JobKind::kBackfill, .subject = subject};
-    ConversionStep counted = [&step, &converted] { return StepWithBacklog(&step, &converted); };
-    co_await runtime::RunJob(world, std::move(spec), std::move(counted));
-  }
+  } while (!LeadsConversion(replica()));
+  std::uint64_t converted = 0;
+  runtime::JobSpec spec{.kind = runtime::JobKind::kBackfill, .subject = std::move(subject)};
+  ConversionStep counted = [&step, &converted] { return StepWithBacklog(&step, &converted); };
+  co_await runtime::RunJob(world, std::move(spec), std::move(counted));
 }
 
 Task<Result<JobStep>> RaftJobs::ConvertKeysSome() {
   constexpr Knob kKeysPerStep{"redis.conversion_keys", 200};
   node::KvKeyspace* const keyspace = keyspace_();
-  if (!LeadsConversion(keyspace)) co_return JobStep::Finished();
+  if (!LeadsConversion(keyspace)) co_return JobStep::IdleFor(kIdleCheckInterval);
   const kv::RecordTotals* const totals = kv::TotalsOf(keyspace->store());
   const std::int64_t keys = totals == nullptr ? 0 : totals->keys();
   runtime::JobProgress progress{.backlog = static_cast<std::uint64_t>(keys) + 1};

@@ -10,9 +10,9 @@
 
 namespace coterie::redis::ordered {
 
-/// Runs `step`, which is RaftJobs::ConvertKeysSome, as a job whenever `replica` leads a store of
-/// the Redis model that has keys in the shared layout. It never returns, because a restore may
-/// bring such keys.
+/// Runs `step`, which is RaftJobs::ConvertKeysSome, as a job from the moment that `replica` leads a
+/// store of the Redis model with keys in the shared layout. The job never ends, because a restore
+/// may bring such keys.
 runtime::Task<void> ConvertKeysWhenNeeded(
     runtime::World* world, std::string subject, std::function<node::KvKeyspace*()> replica,
     std::function<runtime::Task<Result<runtime::JobStep>>()> step);
