@@ -90,12 +90,7 @@ def drop(*names):
 
 
 def wait_until_converted(name):
-    def converted():
-        jobs = [job for node in CLUSTER.running for job in CLUSTER.admin("GET", "/jobs?all=1", node=node)["jobs"]]
-        jobs = [job for job in jobs if "conversion" in job["subject"] and name in job["subject"].split()]
-        return any(job["done"] > 0 for job in jobs) and all(job["state"] == "idle" and job["backlog"] == 0 for job in jobs)
-
-    wait_for(f"{name} is converted", converted, evidence=lambda: CLUSTER.coterie("jobs", "--all"))
+    does(CLUSTER, "keyspace", "alter", name, "--model", "redis", "--wait", timeout=600)
 
 
 def the_model_is_declared():
@@ -138,6 +133,7 @@ def a_backup_restores_at_every_stage_of_a_conversion():
     pause("/keyspaces/moving/restore?step=begin")  # it stops the conversion too
     does(CLUSTER, "keyspace", "alter", "moving", "--model", "redis")
     restores = [back_up("moving", "before")]
+    claim(CLUSTER.admin("GET", "/keyspaces/moving")["converting"], "an unfinished conversion is reported")
     pause("/keyspaces/moving/restore?step=end")
     restores.append(back_up("moving", "during"))
     wait_until_converted("moving")

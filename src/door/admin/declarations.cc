@@ -17,6 +17,7 @@
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
+#include "model/redis/keys/key_record.h"
 #include "node/control/alter_keyspace.h"
 #include "node/control/default_replicas.h"
 #include "node/kind/replica.h"
@@ -69,13 +70,40 @@ Task<Status> AwaitOptionalRedisDatabases(Call* call) {
                          "Changing or omitting a Redis database number");
 }
 
+/// Whether all keys of this replica are in the layout of the Redis model.
+Task<Result<bool>> IsConverted(const node::KvClient* replica) {
+  COT_CO_ASSIGN(const node::KvStatus status, replica->status());
+  if (!status.redis_model) co_return false;
+  etcdserverpb::RangeRequest request;
+  request.set_key(coterie::redis::ordered::LayoutRecord());
+  COT_CO_ASSIGN(const auto cursor,
+                co_await replica->OpenRange(std::move(request), {.unmeasured = true}));
+  for (;;) {
+    COT_CO_ASSIGN(const auto part, co_await cursor->NextPart());
+    if (!part) co_return false;
+    etcdserverpb::RangeResponse response;
+    if (!response.ParseFromString(*part) || response.kvs().empty()) continue;
+    const auto layout = coterie::redis::ordered::DecodeKeyLayout(response.kvs(0).value());
+    co_return layout && layout->complete;
+  }
+}
+
 }  // namespace
 
 AsyncResponse GetKeyspace(Call* call) {
   const ClusterMapPtr map = call->parts.control->map();
   const Keyspace* const keyspace = map->Find(call->name());
   if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
-  co_return JsonReply(DeclaredJson(*call, *map, *keyspace));
+  json::Object out = DeclaredJson(*call, *map, *keyspace);
+  // Only keyspaces of one shard are ever converted.
+  if (call->parts.directory != nullptr && keyspace::HoldsRedis(keyspace->promise) &&
+      keyspace->shards.size() == 1) {
+    const auto read = [](const node::KvClient& here) { return IsConverted(&here); };
+    const Result<bool> converted = co_await node::RunAtKvReplica<bool>(
+        &call->node.world(), call->parts.directory, call->name(), call->Now() + 250ms, read);
+    if (converted) out.Add("converting", !*converted);
+  }
+  co_return JsonReply(out);
 }
 
 AsyncResponse CreateKeyspace(Call* call) {
