@@ -7,6 +7,7 @@
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/reply_limits.h"
+#include "model/redis/types/commands.h"
 #include "model/redis/types/gather.h"
 #include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
@@ -424,6 +425,8 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   const CommandId id = queued.command->id;
   const bool set = id == CommandId::kSet || id == CommandId::kSetex || id == CommandId::kPsetex;
   if (!set || queued.words.size() < 3 || queued.words.size() > 5) return std::nullopt;
+  // The two trials below cannot tell that a condition such as IFNE depends on the value.
+  if (queued.words.size() == 5 && !types::TimingOf(queued.words[3])) return std::nullopt;
   const auto too_long = [](const std::string& word) { return word.size() > kTransactionBytesMax; };
   if (large_running_ || std::ranges::any_of(queued.words, too_long)) return std::nullopt;
   // Tried on a key that has nothing and on one that has something: if both end alike, then what it

@@ -55,14 +55,14 @@ TEST_P(Redis8Test, ClaimsTheLongestIdleEntriesFirst) {
   Say("XGROUP CREATE s g 0 MKSTREAM");
   for (int i = 1; i <= 5; ++i) Say(fmt::format("XADD s {} f v", i));
   Say("XREADGROUP GROUP g a COUNT 4 STREAMS s >");
-  world.wall_ms += 1000;
+  world.executor().Advance(1000ms);
   Say("XCLAIM s g a 0 1 JUSTID");
   Say("XDEL s 2");
-  world.wall_ms += 1000;
+  world.executor().Advance(1000ms);
   EXPECT_EQ(Say("XREADGROUP GROUP g b CLAIM 1500 COUNT 1 STREAMS s >"),
             R"([["s" [["3-0" ["f" "v"] 2000 1]]]])");
   Say("XACK s g 4");  // now that the group has its index
-  world.wall_ms += 500;
+  world.executor().Advance(500ms);
   EXPECT_EQ(Say("XREADGROUP GROUP g c CLAIM 500 STREAMS s >"),
             R"([["s" [["1-0" ["f" "v"] 1500 1] ["3-0" ["f" "v"] 500 2] ["5-0" ["f" "v"] 0 0]]]])");
   EXPECT_EQ(Say("XREADGROUP GROUP g c CLAIM 1 STREAMS s >"), "(nil array)");
@@ -75,9 +75,9 @@ TEST_P(Redis8Test, TellsIdleConsumersFromInactiveOnes) {
   EXPECT_EQ(Say("XINFO CONSUMERS s g"), R"([["name" "c" "pending" 0 "idle" 0 "inactive" -1]])");
   Say("XADD s 1 f v");
   Say("XREADGROUP GROUP g c STREAMS s >");
-  world.wall_ms += 100;
+  world.executor().Advance(100ms);
   Say("XREADGROUP GROUP g c STREAMS s >");
-  world.wall_ms += 10;
+  world.executor().Advance(10ms);
   const auto revision = node.store().revision();
   Say("XREADGROUP GROUP g c STREAMS s >");
   if (GetParam() != On::kConverting) EXPECT_EQ(node.store().revision(), revision);
@@ -85,11 +85,13 @@ TEST_P(Redis8Test, TellsIdleConsumersFromInactiveOnes) {
 }
 
 TEST_P(Redis8Test, ForgetsIdempotentIdsAfterTheirDuration) {
+  Say("XADD s 1 f v");
+  Say("XCFGSET s IDMP-DURATION 3");
   const std::string first = Say("XADD s IDMP p one * f v");
-  world.wall_ms += 60'000;
+  world.executor().Advance(2000ms);
   const std::string second = Say("XADD s IDMP p two * f v");
   EXPECT_EQ(Say("XADD s IDMP p one * f v"), first);
-  world.wall_ms += 60'000;
+  world.executor().Advance(2000ms);
   EXPECT_TRUE(Say("XINFO STREAM s").contains(R"("pids-tracked" 1 "iids-tracked" 1 )"));
   const std::string third = Say("XADD s IDMP p one * f v");
   EXPECT_NE(third, first);
@@ -173,9 +175,11 @@ TEST_F(Redis8Store, AWaitingClaimGetsReleasedAndIdleEntries) {
 
 TEST_F(Redis8Store, ProducersThatHaveStoppedLeaveNoRecords) {
   UseModel(KeyModel::kRedis);
+  Expect(R"(XADD s 1 f v -> "1-0"
+            XCFGSET s IDMP-DURATION 1 -> OK)");
   for (int i = 0; i < 600; ++i) {
     Do(fmt::format("XADD s IDMP {} one MAXLEN 1 * f v", i * 7919 % 1000));
-    world.wall_ms += 10'000;  // so that ten producers are remembered at a time
+    world.executor().Advance(100ms);  // so that ten producers are remembered at a time
   }
   EXPECT_LT(CountRecords(), 3 * 50u);
 }

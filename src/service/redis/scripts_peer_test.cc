@@ -78,7 +78,7 @@ const PeerScript kScripts[] = {
     {"return redis.sha1hex('x')"},
     {"return redis.sha1hex()"},
     {"return redis.log(redis.LOG_DEBUG, 'x')"},
-    {"return redis.log(9, 'x')"},
+    {"return (pcall(redis.log, 9, 'x'))"},
     {"return redis.log('x', 'y')"},
     {"return redis.log(1)"},
     {"return redis.replicate_commands()"},

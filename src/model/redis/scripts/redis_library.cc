@@ -94,7 +94,7 @@ int Log(lua_State* lua) {
   if (lua_isnumber(lua, 1) == 0)
     return RaiseError(lua, "First argument must be a number (log level).");
   const auto level = static_cast<int>(ToInteger(lua_tonumber(lua, 1)));
-  if (level < 0 || level > kWarning) return RaiseError(lua, "Invalid debug level.");
+  if (level < 0 || level > kWarning) return RaiseError(lua, "Invalid log level.");
   std::string text;
   for (int i = 2; i <= size && text.size() < kLogBytesMax; ++i) {
     if (lua_isstring(lua, i) == 0) continue;
