@@ -3,6 +3,7 @@
 slots, and a database of four shards, also for clients that know nothing of them. redis_cluster_clients.py has more client libraries."""
 
 import contextlib
+import logging
 import random
 import subprocess
 
@@ -171,7 +172,7 @@ def standalone_clients_use_all_shards_at_any_node(demo):
             claim(client("DBSIZE") == 100 and sorted(scan(client)) == sorted(client("KEYS", "*")), "each node has the whole database")
             claim([client("GET", f"key{number}") for number in range(12)] == [b"%d" % number for number in range(12)], "and every key")
         wait_for("INFO counts all shards", lambda: b"db0:keys=100,expires=100" in clients[1]("INFO", "keyspace"))
-        claim(clients[0]("WAIT", 2, 0) == 2, "WAIT counts the copies of all shards")
+        wait_for("WAIT counts the copies of all shards", lambda: clients[0]("WAIT", 2, 0) == 2)
         token = clients[0]("COTERIE", "TOKEN")
         reader = connect(demo, "n3", "COTERIE READ session")
         claim(reader("COTERIE", "TOKEN", token) == "OK" and reader("GET", "key99") == b"99", "a session token covers all shards", token)
@@ -194,7 +195,8 @@ def standalone_clients_use_all_shards_at_any_node(demo):
 
 
 def a_cluster_client_survives_a_master(demo):
-    victim = use_shards(demo)[0]
+    victim = use_shards(demo)[-1]  # redis-py 4.3 cannot reload the slots if the first master is down
+    logging.getLogger("redis.cluster").disabled = True  # it logs every failed attempt
     addresses = [redis.cluster.ClusterNode(node["address"], 6379) for node in demo.nodes.values()]
     client = RedisCluster(startup_nodes=addresses, socket_timeout=60)
     for node in demo.nodes:  # as cluster clients do

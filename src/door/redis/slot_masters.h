@@ -35,13 +35,14 @@ class SlotMasters {
   /// The reply to that question, on the reactor of the context's shard.
   std::string ServeLeader(const Context& context) const;
 
- private:
   using Leader = node::ShardClient::Leader;
+  /// By this node's replica, or else as AwaitLeaders last learned it.
+  Leader LeaderOf(const placement::Shard& shard) const;
 
+ private:
   bool Reaches(NodeId node) const;
   /// Whether a client can be sent there.
   bool Serves(const placement::ClusterMap& map, NodeId node) const;
-  Leader LeaderOf(const placement::Shard& shard) const;
   bool KnowsLeader(const placement::Shard& shard) const;
   SlotMaster MasterOf(const placement::ClusterMap& map, const placement::Shard& shard) const;
   runtime::Task<bool> AskForLeader(Context context, ShardId shard);

@@ -99,6 +99,8 @@ bool WaitingCommands::CountsCopies(const Command& command) {
 Task<std::string> WaitingCommands::CountCopiesOfShards(Context context, OwnedWords words) {
   BlockedClient* const blocked = std::exchange(context.blocked, nullptr);
   const Instant began = door_.world.Now();
+  // Only a leader can count, and this node may have no replica that would know it.
+  co_await door_.slot_masters.AwaitLeaders(context, began + Duration(200ms));
   std::vector<Task<std::string>> counts;
   for (const ShardId shard : RoutesOf(*context.keyspace)) {
     context.shard = shard;
@@ -130,7 +132,10 @@ Task<std::string> WaitingCommands::CountCopies(Context context, OwnedWords words
   };
   const auto here = co_await node::RunAtKvReplica<node::KvStatus>(
       &door_.world, &door_.directory, name, shard, context.deadline, status);
-  const NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
+  NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
+  if (!here && IsSharded(keyspace)) {
+    leader = door_.slot_masters.LeaderOf(keyspace.shards[ShardIndexOf(keyspace, shard)]).node;
+  }
   const Instant began = door_.world.Now();
   const bool bounded = wish->timeout > Duration::zero();
   const Instant until =
