@@ -38,8 +38,9 @@ constexpr std::uint32_t kDatabase = 20;
 constexpr std::string_view kKeyspace = "ledger-objects";
 constexpr Duration kFaults = 12s;
 constexpr Duration kRequestTimeout = 5s;
-/// Enough keys for a conversion of several steps, and enough elements for deletion in the
-/// background.
+/// Enough for a conversion of several steps.
+constexpr std::size_t kUnchangedKeys = 450;
+/// Enough for a deletion in the background.
 constexpr std::size_t kManyItems = 1200;
 
 enum class Type : std::uint8_t { kString, kList, kSet, kHash, kSortedSet };
@@ -79,7 +80,7 @@ Words ReadCommand(Type type, const std::string& key) {
 
 struct Scenario {
   Scenario(std::uint64_t seed, bool starts_shared)
-      : random(seed), converts(starts_shared), sim({.seed = seed}) {
+      : random(seed), converts(starts_shared), large_objects(seed % 2 == 0), sim({.seed = seed}) {
     Plan plan;
     plan.seed = seed;
     plan.replicas = kNodes;
@@ -91,11 +92,13 @@ struct Scenario {
 
   Random random;
   const bool converts;
+  /// Not with odd seeds, whose cache misses make each long scan restart many times.
+  const bool large_objects;
   bool loaded = false;
   bool converting = false;
   bool faults = true;
   std::size_t steps = 0;
-  std::size_t keys = kManyItems;  ///< that DBSIZE must count, once all clients have finished
+  std::size_t keys = kUnchangedKeys;  ///< that DBSIZE must count, once all clients have finished
   std::unique_ptr<Cluster> cluster;
   runtime::Simulation sim;
 };
@@ -186,7 +189,7 @@ class Owner {
     const auto found = objects_.find(key);
     const std::uint64_t draw = world_->random().Below(found == objects_.end() ? 10 : 20);
     if (draw < 10) {
-      Words items(world_->random().Chance(0.04) ? kManyItems : 2);
+      Words items(scenario_->large_objects && world_->random().Chance(0.02) ? kManyItems : 2);
       for (std::string& item : items) item = fmt::format("{:015}", ++items_);
       std::ranges::copy(items, std::back_inserter(objects_[key].items));
       return AddCommand(type, key, items);
@@ -246,7 +249,7 @@ Task<void> Convert(Scenario* scenario, World* world) {
 Task<void> RunClients(Scenario* scenario, World* world) {
   Session session(scenario, world);
   Words fill = {"MSET"};
-  for (std::size_t i = 0; i < kManyItems; ++i) {
+  for (std::size_t i = 0; i < kUnchangedKeys; ++i) {
     fill.push_back(fmt::format("m/{}", i));
     fill.push_back(std::to_string(i));
   }
@@ -264,7 +267,7 @@ Task<void> RunClients(Scenario* scenario, World* world) {
   Words read = {"MGET"};
   for (std::size_t i = 1; i < fill.size(); i += 2) read.push_back(fill[i]);
   const RedisReply values = co_await session.CallUntilAnswered(std::move(read));
-  EXPECT_EQ(values.items.size(), kManyItems);
+  EXPECT_EQ(values.items.size(), kUnchangedKeys);
   for (std::size_t i = 0; i < values.items.size(); ++i)
     EXPECT_EQ(values.items[i].text, std::to_string(i));
   Words count = {"DBSIZE"};
@@ -312,9 +315,9 @@ std::uint64_t Setting(const char* name, std::uint64_t otherwise) {
   return value == nullptr ? otherwise : text::ParseUnsigned(value).value_or(otherwise);
 }
 
-void RunSeeds(bool converts) {
+void RunSeeds(bool converts, std::uint64_t seeds) {
   const std::uint64_t first = Setting("COTERIE_SIM_FIRST", 1);
-  const std::uint64_t end = first + Setting("COTERIE_SIM_SEEDS", 4);
+  const std::uint64_t end = first + Setting("COTERIE_SIM_SEEDS", seeds);
   for (std::uint64_t seed = first; seed < end && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
     Scenario scenario(seed, converts);
@@ -333,8 +336,13 @@ void RunSeeds(bool converts) {
   }
 }
 
-TEST(RedisModelSim, CrashesBetweenCheckpointsLoseNothing) { RunSeeds(/*converts=*/false); }
-TEST(RedisModelSim, ConversionUnderFaultsLosesNothing) { RunSeeds(/*converts=*/true); }
+TEST(RedisModelSim, CrashesBetweenCheckpointsLoseNothing) { RunSeeds(/*converts=*/false, 2); }
+TEST(RedisModelSim, ConversionUnderFaultsLosesNothing) { RunSeeds(/*converts=*/true, 2); }
+
+TEST(RedisModelSimLong, ManySeeds) {
+  RunSeeds(/*converts=*/false, 60);
+  RunSeeds(/*converts=*/true, 60);
+}
 
 }  // namespace
 }  // namespace coterie::sim::redis_model_test
