@@ -9,6 +9,7 @@
 
 #include "base/knob.h"
 #include "model/redis/commands/mutants.h"
+#include "service/redis/testing/blocked.h"
 #include "service/redis/testing/models.h"
 #include "service/redis/testing/random_commands.h"
 #include "service/redis/testing/record_audit.h"
@@ -31,7 +32,7 @@ std::string BulkOf(const std::string& bytes) {
   return fmt::format("${}\r\n{}\r\n", bytes.size(), bytes);
 }
 
-class KeyRecords : public OrderedTest {
+class KeyRecords : public BlockedTest {
  protected:
   void TearDown() override {
     ordered::active_mutant = ordered::Mutant::kNone;
@@ -270,8 +271,7 @@ TEST_F(KeyRecords, TheJobConvertsEveryKindOfKey) {
   PutAsEtcd(ordered::HeaderRecord("foreign"), "text");
   PutAsEtcd(ordered::ExpiryRecord("stray"), ordered::EncodeExpiry({.at_ms = 4'000'000'000'000}));
   UseModel(KeyModel::kRedis);
-  auto waiter = Connect();
-  Begin(*waiter, Split("BLPOP queue 0"));
+  const auto waiter = Wait("BLPOP queue 0");
   RunJobs();
   ASSERT_TRUE(IsConverted());
   EXPECT_EQ(Send({"GET", "medium"}), BulkOf(medium));
@@ -294,7 +294,7 @@ TEST_F(KeyRecords, TheJobConvertsEveryKindOfKey) {
             SADD deleted 7 -> 1
             RPUSH queue job -> 1
             DBSIZE -> 512)");
-  EXPECT_EQ(ReplyText::Of(waiter->reply.value_or("")), R"(["queue" "job"])");
+  EXPECT_EQ(waiter->reply(), R"(["queue" "job"])");
   EXPECT_EQ(Audit(), "");
 }
 
@@ -380,8 +380,8 @@ TEST_F(KeyRecords, MembersAndFieldsMayBeLong) {
   EXPECT_EQ(Send({"ZRANK", "z", b}), ":2\r\n");
   EXPECT_TRUE(Send({"ZPOPMAX", "z"}) == "*2\r\n" + BulkOf(b) + BulkOf("2"));
   EXPECT_TRUE(Send({"ZRANGEBYLEX", "z", "(" + a, "+"}) == "*1\r\n" + BulkOf(c));
-  EXPECT_EQ(Send({"HSET", "h", a, b, c, "v"}), ":2\r\n");
-  EXPECT_EQ(Send({"HPEXPIRE", "h", "5", "FIELDS", "1", c}), "*1\r\n:1\r\n");
+  EXPECT_EQ(Send({"HSET", "h", a, b, b, "v", c, "v"}), ":3\r\n");
+  EXPECT_EQ(Send({"HPEXPIRE", "h", "5", "FIELDS", "2", b, c}), "*2\r\n:1\r\n:1\r\n");
   Do("COPY h g");
   world.executor().Advance(Duration(1s));
   EXPECT_TRUE(Send({"HGETALL", "g"}) == "*2\r\n" + BulkOf(a) + BulkOf(b));

@@ -21,8 +21,11 @@ class Lists : public OrderedTest {
   /// Records of ours in the store.
   std::size_t Records() {
     std::size_t count = 0;
-    const Status visited = node.store().VisitRange(std::string(1, '\0'), std::string(1, '\1'),
-                                                   [&](auto, auto, auto) { return ++count > 0; });
+    const Status visited = node.store().VisitRange(
+        std::string(1, '\0'), std::string(1, '\1'), [&](auto record, auto, auto) {
+          count += record == ordered::LayoutRecord() ? 0 : 1;
+          return true;
+        });
     EXPECT_TRUE(visited.has_value());
     return count;
   }

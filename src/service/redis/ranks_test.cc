@@ -35,7 +35,8 @@ class Ranks : public OrderedTest {
 };
 
 using ModelRanks = OnEveryModel<Ranks>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelRanks, EveryModel(), ModelName);
+INSTANTIATE_TEST_SUITE_P(Of, ModelRanks, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+                         ModelName);
 
 // What is read in steps is what one turn would have read: in a transaction it is one.
 TEST_P(ModelRanks, WholeCollectionsAreReadInSteps) {

@@ -57,7 +57,7 @@ void ElementRecords::LoadValues(std::vector<KvTransaction::Entry>& entries) cons
 std::string ElementRecords::FullName(std::string stored) const {
   if (!IsLongName(owner(), stored)) return stored;
   std::string prefix = NameChunksPrefix(owner(), stored);
-  stored.resize(kLongElementBytes);
+  stored.resize(kLongNameBytes);
   AppendChunks(std::move(prefix), stored);
   return stored;
 }
@@ -67,7 +67,7 @@ void ElementRecords::Insert(std::string_view name, std::string value) {
   const std::string_view stored = ElementOf(owner(), record);
   if (IsLongName(owner(), name)) {
     object_.long_names = true;
-    PutChunks(NameChunksPrefix(owner(), stored), name.substr(kLongElementBytes));
+    PutChunks(NameChunksPrefix(owner(), stored), name.substr(kLongNameBytes));
   }
   kv_.PutNew(record, ChunkIfLong(stored, std::move(value)));
 }

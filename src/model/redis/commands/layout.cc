@@ -24,7 +24,7 @@ std::string Owned(char section, const Identity& owner) {
 }
 
 std::string WithName(std::string record, const Identity& owner, std::string_view name) {
-  record += name.substr(0, IsLongName(owner, name) ? kLongElementBytes : name.size());
+  record += name.substr(0, IsLongName(owner, name) ? kLongNameBytes : name.size());
   if (IsLongName(owner, name)) record += security::Sha256(name);
   return record;
 }
@@ -147,7 +147,7 @@ std::string ValueChunksPrefix(const Identity& owner, std::string_view stored) {
 }
 
 std::string NameChunksPrefix(const Identity& owner, std::string_view stored) {
-  return Owned('n', owner).append(stored.substr(kLongElementBytes));
+  return Owned('n', owner).append(stored.substr(kLongNameBytes));
 }
 
 std::vector<KeyRange> OwnedRanges(const Identity& owner) {

@@ -50,12 +50,14 @@ std::string EncodeHeader(const Header& header);
 /// nullopt: no EncodeHeader made it.
 std::optional<Header> DecodeHeader(std::string_view value);
 
-/// An element over this size is stored in chunks.
+/// A value is stored in chunks if its element is larger than this.
 inline constexpr std::size_t kLongElementBytes = 1u << 20;
-/// Whether records have only the name's first kLongElementBytes, followed by its SHA-256. Also
-/// true of that stored form. Collections of the shared layout may hold longer names whole.
+/// The three records of a field that expires must fit in a transaction that is not a large one.
+inline constexpr std::size_t kLongNameBytes = 256u << 10;
+/// Whether records have only the name's first kLongNameBytes, followed by its SHA-256. Also true of
+/// that stored form. Collections of the shared layout may hold longer names whole.
 inline bool IsLongName(const Identity& owner, std::string_view name) {
-  return name.size() > kLongElementBytes && owner.generated();
+  return name.size() > kLongNameBytes && owner.generated();
 }
 /// Chunks are named by these prefixes and an EncodePosition. `stored` is what ElementOf returns.
 /// Value chunks lie in Scores(owner), behind the byte 'v'. Names of one length up to 16 keep their

@@ -290,12 +290,12 @@ bool Objects::PutScore(std::string_view key, std::string_view member, double sco
   if (old) WriteScore(owner, ScoreRecord(owner, *old, member), false);
   if (IsLongName(owner, member)) {
     // Their digests would order two such members, instead of their bytes.
-    KeyRange alike = WithPrefix(ScoreRecord(owner, score, member.substr(0, kLongElementBytes)));
+    KeyRange alike = WithPrefix(ScoreRecord(owner, score, member.substr(0, kLongNameBytes)));
     alike.begin += '\0';
     if (!kv_.Scan(alike, 1).empty()) {
       Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied,
               "members of a sorted set with the same score must differ in their first " +
-                  std::to_string(kLongElementBytes) + " bytes"});
+                  std::to_string(kLongNameBytes) + " bytes"});
     }
   }
   WriteScore(owner, ScoreRecord(owner, score, member), true);
@@ -469,8 +469,11 @@ Objects::Version Objects::VersionOf(std::string_view key) {
     constexpr std::int64_t kOfKeyRecord = std::int64_t{1} << 62;
     const std::string record = StringRecord(key);
     const std::int64_t revision = kv_.Revision(record);
-    const bool exists = Find(key).type != ObjectType::kNone;
-    return {exists ? revision : kv_.LastChange(record), 0, kOfKeyRecord, exists};
+    if (Find(key).type != ObjectType::kNone) return {revision, 0, kOfKeyRecord, true};
+    // A collection may have come and gone before the conversion passed its name.
+    const std::int64_t removed = kv_.LastChange(record);
+    const bool here = removed == KvTransaction::kWrittenHere;
+    return {removed, here ? 0 : kv_.LastChange(HeaderRecord(key)), kOfKeyRecord, false};
   }
   const Version version{kv_.Revision(StringRecord(key)), kv_.Revision(HeaderRecord(key)),
                         kv_.Revision(ExpiryRecord(key)), true};
