@@ -20,6 +20,7 @@
 #include "service/redis/blocked_clients.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/other_database.h"
 #include "service/redis/paxos.h"
 #include "service/redis/raft.h"
@@ -285,7 +286,9 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
     co_return replies;
   }
   if (context.transaction == nullptr) {
-    if (!ordered::DecodeExec(context.operation, job)) {
+    const bool decoded =
+        co_await ordered::DecodeLongExec(&world, std::exchange(context.operation, {}), &job);
+    if (!decoded) {
       co_return Encoded(context.protocol, {ErrorCode::kMalformed, Outcome::kNotApplied, "EXEC"});
     }
   } else {
@@ -312,7 +315,9 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
     co_return reply;
   }
   if (ReplicaOf(context) == nullptr) {
-    context.operation = ordered::EncodeExec(job.commands, job.watched);
+    const Instant began = world.Now();
+    context.operation = co_await ordered::EncodeLongExec(&world, &job);
+    context.deadline += world.Now() - began;
     reply = co_await PassOn(std::move(context), std::move(words));
     co_return reply;
   }

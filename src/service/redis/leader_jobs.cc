@@ -11,6 +11,7 @@
 #include "model/redis/reply/text.h"
 #include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/raft.h"
 
 namespace coterie::redis::ordered {
@@ -20,8 +21,6 @@ using runtime::Task;
 
 /// A larger request would hold up the heartbeats on its connection.
 constexpr std::size_t kForwardedBytesMax = 32U << 20;
-/// A larger one may be an EXEC of so many commands that decoding it would hold up the reactor.
-constexpr std::size_t kDecodedInlineBytesMax = 1U << 20;
 constexpr std::size_t kSentScriptsMax = 1000;
 // The origin asks whether its leader still leads once a request has taken this long.
 constexpr Duration kProbeAfter = 200ms;
@@ -43,10 +42,14 @@ bool MayForward(const std::vector<Job>& jobs) {
 
 Task<std::optional<ForwardedJobs>> DecodeOffReactor(runtime::World* world, std::string encoded) {
   const auto decoded = std::make_shared<std::optional<ForwardedJobs>>();
-  std::function<void()> decode = [decoded, bytes = std::move(encoded), now = world->Now()] {
-    *decoded = DecodeForwardedJobs(bytes, now);
+  const Instant began = world->Now();
+  std::function<void()> decode = [decoded, bytes = std::move(encoded), began] {
+    *decoded = DecodeForwardedJobs(bytes, began);
   };
   co_await world->Offload(std::move(decode));
+  if (decoded->has_value()) {
+    for (Job& job : (*decoded)->jobs) job.deadline += world->Now() - began;
+  }
   co_return std::move(*decoded);
 }
 
@@ -199,9 +202,16 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
   Forwarding call(*this, *jobs);
   const JobOrigin origin{
       .node = self_, .client = jobs->front().client, .request = call.request, .term = status.term};
-  call.scope.Spawn(call.CallLeader(
-      status.leader, EncodeForwardedJobs(origin, *key, ScriptsForLeader(*jobs, status.term), *jobs,
-                                         world_.Now())));
+  std::vector<std::string> scripts = ScriptsForLeader(*jobs, status.term);
+  std::string request;
+  if (IsLongExec(*jobs)) {
+    request =
+        co_await EncodeForwardedLongExec(&world_, origin, *key, std::move(scripts), &jobs->front());
+    call.leads_until = world_.Now() + kProbeTimeout + kProbeAfter;  // nothing has probed it yet
+  } else {
+    request = EncodeForwardedJobs(origin, *key, scripts, *jobs, world_.Now());
+  }
+  call.scope.Spawn(call.CallLeader(status.leader, std::move(request)));
   if (!call.answered) co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
   if (!call.final) call.scope.Spawn(ProbeLeader(&call));
   while (!call.final) {
