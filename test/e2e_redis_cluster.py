@@ -54,7 +54,7 @@ def use_shards(demo):
         does(demo, "keyspace", "alter", "redis", "--redis-database", 5)
         does(demo, "keyspace", "create", "sharded", "--model", "redis", "--shards", 4, "--redis-database", 0)
     masters = agreed_masters(demo, 4, 4)
-    claim(connect(demo, "n1")("FLUSHDB") == "OK", "FLUSHDB empties all shards")
+    connect(demo, "n1", "FLUSHDB", "SELECT 5", "FLUSHDB")
     return masters
 
 
@@ -157,6 +157,9 @@ def slots_and_their_errors_are_as_in_redis(demo):
         listed = [client("CLUSTER", "GETKEYSINSLOT", 3300, 2000) for client in (ours, theirs)]
         claim(sorted(listed[0]) == sorted(listed[1]) and len(ours("CLUSTER", "GETKEYSINSLOT", 3300, 1001)) == 1001, "and GETKEYSINSLOT")
     claim("not supported" in ours("CLUSTER", "RESET"), "the commands that change a Redis Cluster are refused")
+    ours("ACL", "SETUSER", "narrow", "on", ">secret", "~app:*", "+@all")
+    judged = [ours("ACL", "DRYRUN", "narrow", "CLUSTER", *words.split()) for words in ("SLOTS", "GETKEYSINSLOT 1 1", "COUNTKEYSINSLOT 1")]
+    claim([verdict == "OK" for verdict in judged] == [True, False, False], "a user learns nothing about keys that it cannot read", judged)
 
 
 def standalone_clients_use_all_shards_at_any_node(demo):
@@ -194,6 +197,33 @@ def standalone_clients_use_all_shards_at_any_node(demo):
         set_mode(demo, "sharded", "default", 1)
 
 
+def a_database_is_created_again_with_other_shards(demo):
+    def create(shards):
+        does(demo, "keyspace", "create", "again", "--model", "redis", "--shards", shards)
+        for node in demo.nodes:
+            wait_for("it serves", lambda node=node: Client(demo.nodes[node]["address"])("COTERIE", "USE", "again") == "OK")
+
+    create(2)
+    watcher = connect(demo, "n1", "COTERIE USE again", "HELLO 3", "CLIENT TRACKING ON BCAST")
+    blocked = []
+    for shards, node in ((1, "n2"), (4, "n4")):
+        blocked.append(connect(demo, node, "COTERIE USE again"))
+        blocked[-1].send(("BLPOP", "list", 0))
+        wait_for("a client is blocked", lambda node=node: b"blocked_clients:1" in connect(demo, node)("INFO", "clients"))
+        does(demo, "keyspace", "drop", "again", "--yes")
+        create(shards)
+        writer = connect(demo, "n3", "COTERIE USE again")
+        for key in KEYS:
+            def invalidated(writer=writer, name=f"{{{key}}}{shards}"):
+                writer("SET", name, 1)
+                watcher.send(("PING",))
+                return any(name.encode() in (message[1] or []) for message in list(iter(watcher.read, "PONG")))
+
+            wait_for("a tracking client hears of the new shards", invalidated)
+        claim(writer("DBSIZE") == 4, "the database has only the new keys")
+    claim(all(isinstance(client.read(), Error) for client in blocked), "the clients that waited in the old databases get an error")
+
+
 def a_cluster_client_survives_a_master(demo):
     victim = use_shards(demo)[-1]  # redis-py 4.3 cannot reload the slots if the first master is down
     logging.getLogger("redis.cluster").disabled = True  # it logs every failed attempt
@@ -226,5 +256,6 @@ def a_cluster_client_survives_a_master(demo):
 
 if __name__ == "__main__":
     main(only_cluster_clients_are_redirected_by_default, the_setting_redirects_all_clients_or_none, all_descriptions_of_the_shards_agree,
-         slots_and_their_errors_are_as_in_redis, standalone_clients_use_all_shards_at_any_node, a_cluster_client_survives_a_master,
+         slots_and_their_errors_are_as_in_redis, standalone_clients_use_all_shards_at_any_node,
+         a_database_is_created_again_with_other_shards, a_cluster_client_survives_a_master,
          cluster=DemoCluster(nodes=4, options=["--production-defaults"]))

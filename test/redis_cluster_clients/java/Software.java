@@ -45,7 +45,9 @@ public class Software {
         String[] keys = IntStream.range(0, written).mapToObj(number -> name + ":" + number).toArray(String[]::new);
         claim(client.mget(keys).stream().allMatch(pair -> pair.getKey().equals(name + ":" + pair.getValueOrElse(""))),
               "an acknowledged write is lost");
-        List<String> scanned = ScanIterator.scan(client, ScanArgs.Builder.matches(name + ":*").limit(100)).stream().sorted().toList();
+        List<String> scanned = new ArrayList<>();
+        ScanIterator.scan(client, ScanArgs.Builder.matches(name + ":*").limit(100)).forEachRemaining(scanned::add);
+        scanned.sort(null);
         claim(scanned.equals(List.of(keys).stream().sorted().toList()), "SCAN finds " + scanned.size() + " of " + written + " keys");
         return written + " keys, " + errors.size() + " errors " + errors.stream().limit(1).toList();
     }
