@@ -112,7 +112,7 @@ const PeerScript kScripts[] = {
     {"table.insert(redis, 1)"},
     {"rawset(_G, 'x', 1)"},
     {"print('x')"},
-    {"os.clock()"},
+    {"io.read()"},
     {"return {unpack({1, 2, 3}, 0, 2147483647)}"},
     {"return {unpack({1, 2, 3}, -2, 2147483647)}"},
     {"return {unpack({1, 2, 3}, 2)}"},
