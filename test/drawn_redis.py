@@ -15,7 +15,8 @@ OPTIONS = """nx xx gt lt ch incr get set keepttl ex px exat pxat limit withscore
     byscore rev streams group maxlen minid ~ = * $ - + > [a (b persist type byte bit replace nomkstream mkstream db async left right
     before after rank by store alpha desc fields idx len overflow incrby u8 i64 and not km frommember fromlonlat byradius bybox any
     justid force idle full absttl *->1 # read write token fresh id siblings resolve conflicts explain keyspace
-    ifeq ifdne byint byfloat lbound saturate enx fnx novalues withscore one ids acked delref idmp idmpauto claim fail re glob used""".split()
+    ifeq ifdne byint byfloat lbound saturate enx fnx novalues withscore one ids acked delref idmp idmpauto claim fail re
+    glob used""".split()
 SCRIPTS = ["return redis.call(unpack(ARGV))", "return {KEYS, ARGV}", "return string.rep('x', tonumber(ARGV[1]))", "return redis.pcall()"]
 CONTAINERS = "acl client command config debug function latency memory object pubsub script slowlog xgroup xinfo".split()
 # These change which replies a connection gets, or whether it goes on: each has a connection of its own.
