@@ -25,6 +25,8 @@ constexpr Duration kReclaimInterval = 10s;
 // A record that changes many times in this interval is written once.
 constexpr Duration kCheckpointInterval = 5s;
 constexpr Knob kCheckpointStepRecords("kv_checkpoint_step", 512);
+// A request takes several event-loop iterations, and must not wait for a step in each.
+constexpr Duration kCheckpointPause = 1ms;
 constexpr Duration kSwitchTimeout = 5s;
 constexpr Duration kSwitchLook = 1s;
 }  // namespace
@@ -93,7 +95,7 @@ runtime::Task<void> KvGroup::CheckpointLoop() {
       const Result<bool> step = kv::CheckpointSome(store_, kCheckpointStepRecords.value());
       if (!step) co_return replica.OnDamage(step.error());
       more = *step;
-      if (more) co_await runtime::SleepUntil(world_.executor(), world_.Now());
+      if (more) co_await runtime::Sleep(world_.executor(), kCheckpointPause);
     }
     const std::uint64_t total = kv::CheckpointStatsOf(store_).written_records;
     written.Add(total - std::exchange(counted, total));

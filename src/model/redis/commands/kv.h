@@ -192,6 +192,14 @@ class KvTransaction {
   };
   using Buffer = std::map<std::string, Buffered, std::less<>>;
   class Written;
+  /// Charged beside a record and its value.
+  static constexpr std::size_t kRecordOverheadBytes = 64;
+  static bool IsOpen(const KeyRange& range) {
+    return range.end.size() == 1 && range.end.front() == '\0';
+  }
+  static bool Contains(const KeyRange& range, const std::string& record) {
+    return record >= range.begin && (IsOpen(range) || record < range.end);
+  }
   std::size_t compares() const { return guards_ + passed_.size(); }
   /// Reads stored records in order until `visit` answers false, after about `max` (0: all).
   template <class Visit>
@@ -221,6 +229,9 @@ class KvTransaction {
   std::size_t job_ = 0;
   std::vector<KeyRange> passed_;  ///< nothing in them may be newer than the state that was read
   bool guards_scans_ = false;
+  /// By From, and by the bound at which a scan starts: the bound at which it may start instead,
+  /// because this transaction has written all stored records between the two.
+  std::array<std::map<std::string, std::string>, 2> unwritten_from_;
   kv::KeyRanges erased_;
   std::size_t writes_ = 0;
   std::size_t bytes_ = 0;
