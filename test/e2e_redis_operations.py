@@ -10,8 +10,9 @@ from pathlib import Path
 
 import redis
 
+from claims import skip
 from data_models import ADMIN, request, retried, send
-from demo_cluster import BINARY, claim, does, main, wait_for
+from demo_cluster import BINARY, NETWORK, claim, does, fill_disks, main, run, small_disks, wait_for
 from procedures import Cluster, archiving
 
 READS = {
@@ -276,6 +277,44 @@ def a_feed_shows_strings_through_a_conversion(cluster):
     drop(cluster, "colors", "followed")
 
 
+def a_kafka_topic_has_the_changes(cluster):
+    client = create(cluster, "topic", "--model", "redis")
+    client.set("before", "the history")
+
+    def consume():
+        read = run("kcat", "-b", cluster.host(), "-C", "-t", "__cdc.topic", "-o", "beginning", "-e", "-q", timeout=120)
+        claim(read.code == 0, "kcat reads the topic", read)
+        return [(change["key"], change["after"]) for change in map(json.loads, read.out.splitlines())]
+
+    consume()
+    call_all(client, [("SET", "key", "1"), ("SADD", "set", "member")])
+    wait_for("the topic has the string", lambda: consume() == [("key", "1")], evidence=consume)
+    drop(cluster, "topic")
+
+
+def an_import_reaches_every_shard(cluster):
+    client, host = create(cluster, "imported", "--model", "redis", "--shards", 2), f"{NETWORK}.200"
+    with subprocess.Popen(
+        ["redis-server", "--bind", host, "--dir", cluster.path, "--save", "", "--protected-mode", "no"], stdout=subprocess.DEVNULL
+    ) as server:
+        try:
+            wait_for("Redis serves", redis.Redis(host).ping)
+            source = redis.Redis(host, single_connection_client=True)
+            fill(source)
+            source.save()
+            target = ("--keyspace", "imported", "--to", f"{cluster.host()}:6379")
+            refused(cluster, ("import", "redis", f"{host}:6379", "--follow", "--scratch", cluster.path, *target), "over any keys")
+            does(cluster, "import", "redis", cluster.path / "dump.rdb", *target)
+            sizes = [[(key, len(value[0]), value[1]) for key, value in contents(each).items()] for each in (source, client)]
+            claim(sizes[0] == sizes[1], "all keys are imported", *sizes)
+        finally:
+            server.kill()
+    report = ("--report", cluster.path / "report.html")
+    verified = cluster.coterie("verify", "imported", "--duration", "1s", "--no-faults", *report, timeout=600)
+    claim(verified.code in (0, 7), "verify finds no violation; on a slow machine it has too few operations to decide", verified)
+    drop(cluster, "imported")
+
+
 def a_quota_counts_all_records(cluster):
     client = create(cluster, "bounded", "--model", "redis")
     does(cluster, "set", "keys_max", 100, "--keyspace", "bounded")
@@ -292,6 +331,25 @@ def a_quota_counts_all_records(cluster):
     client.delete("list")
     wait_for("a deletion makes room", accepts)
     drop(cluster, "bounded")
+
+
+def a_full_disk_allows_backups_and_deletions(_):
+    with tempfile.TemporaryDirectory() as home, small_disks(Path(home), ["n1"], 256) as disks:
+        if disks is None:
+            return skip("a Redis database on a full disk, since this user cannot mount a file system")
+        with Cluster(1, Path(home), DISK_RESERVE="64MiB") as cluster:
+            client = connect(cluster, "redis")
+            fill(client)
+            wanted = contents(client)
+            fill_disks(cluster, disks.values(), 48)
+            restore = back_up(cluster, "redis", "full")
+            claim(client.delete("many", "long", "timed1", "hash1") == 4, "keys of all sizes are deleted")
+            client.flushdb()
+            claim(client.dbsize() == 0, "the database is flushed")
+            (disks["n1"] / "filler").unlink()
+            wait_for("there is space again", lambda: "disk_full" not in cluster.conditions("n1"))
+            does(cluster, *restore, "--replace")
+            same(connect(cluster, "redis"), wanted, "the backup has all keys")
 
 
 def a_restarted_survivor_has_what_no_checkpoint_has(cluster):
@@ -331,7 +389,10 @@ main(
     every_shard_is_backed_up_and_restored,
     a_point_in_time_is_restored,
     a_feed_shows_strings_through_a_conversion,
+    a_kafka_topic_has_the_changes,
+    an_import_reaches_every_shard,
     a_quota_counts_all_records,
     a_restarted_survivor_has_what_no_checkpoint_has,  # it ends the cluster
+    a_full_disk_allows_backups_and_deletions,
     cluster=Cluster(3),
 )
