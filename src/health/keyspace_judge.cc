@@ -153,8 +153,7 @@ PlacedKeyspace ParsePlacedKeyspace(const Json& document) {
     }
     keyspace.shards.push_back(std::move(active));
   }
-  const bool one_log = document["partition"].Text() == "slot" && keyspace.shards.size() == 1;
-  keyspace.by_range = !document["partition"].IsNull() && !one_log;
+  keyspace.by_range = !document["partition"].IsNull();
   return keyspace;
 }
 

@@ -5,7 +5,6 @@
 
 #include "base/hint.h"
 #include "door/admin/call.h"
-#include "keyspace/data_model.h"
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
 #include "node/host/transport.h"
@@ -66,8 +65,7 @@ runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
   const std::set<NodeId> reachable = Reachable(call->node);
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (name == "main") continue;
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog ||
-        keyspace::IsShardedRedis(keyspace.promise)) {
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog) {
       COT_CO_TRY(CheckReplicas(*map, keyspace, reachable));
       continue;
     }

@@ -10,7 +10,6 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
 #include "door/admin/reply.h"
-#include "keyspace/data_model.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::door::admin {
@@ -82,10 +81,9 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
     }
     return Ok();
   }
-  if (name == "partition" || name == "model") {
+  if (name == "partition") {
     COT_ASSIGN(const std::string_view text, TextOf(value, name));
-    COT_ASSIGN(promise.partition,
-               name == "model" ? keyspace::ParseDataModel(text) : keyspace::ParsePartition(text));
+    COT_ASSIGN(promise.partition, keyspace::ParsePartition(text));
     return Ok();
   }
   if (name == "ack" || name == "on_timeout") {

@@ -21,8 +21,7 @@ void Connection::ExpectRequest(std::size_t bytes) {
 }
 
 std::size_t Connection::QueuedBytes() const {
-  const std::size_t locals = locals_bytes_ + (kArgumentOverheadBytes * locals_.size());
-  return kQueuedCopies * (transaction_.bytes() + locals);
+  return kQueuedCopies * (transaction_.bytes() + locals_bytes_);
 }
 
 bool Connection::SettleInput() {

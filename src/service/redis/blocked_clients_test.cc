@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "service/redis/testing/blocked.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -19,10 +18,7 @@ runtime::Task<std::string> Refuse() {
   co_return reply;
 }
 
-using ModelBlocked = OnEveryModel<Blocked>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelBlocked, EveryModel(), ModelName);
-
-TEST_P(ModelBlocked, AnswersAsRedisDoes) {
+TEST_F(Blocked, AnswersAsRedisDoes) {
   Do("RPUSH l a b c d e f");
   Do("ZADD z 1 one 2 two 3 three");
   EXPECT_EQ(Wait("BLPOP none l 0")->reply(), R"(["l" "a"])");
@@ -42,7 +38,7 @@ TEST_P(ModelBlocked, AnswersAsRedisDoes) {
   Expect("EXEC -> [(nil array) (nil)]");
 }
 
-TEST_P(ModelBlocked, TimesOut) {
+TEST_F(Blocked, TimesOut) {
   const auto one = Wait("BLPOP a b 0.5"), moves = Wait("BRPOPLPUSH a b 1"),
              endless = Wait("BLPOP a 0");
   const auto modern = Wait("BZPOPMIN a 1", 3);
@@ -60,7 +56,7 @@ TEST_P(ModelBlocked, TimesOut) {
 
 // Who came first is served first, each once; a new client waits behind them, though there is
 // something when it comes.
-TEST_P(ModelBlocked, AreServedInTheirOrder) {
+TEST_F(Blocked, AreServedInTheirOrder) {
   std::vector<std::unique_ptr<Patient>> patients;
   for (int i = 0; i < 6; ++i) patients.push_back(Wait(i % 2 == 0 ? "BLPOP l 0" : "BLPOP k l 0"));
   node.hold_proposals = true;
@@ -81,7 +77,7 @@ TEST_P(ModelBlocked, AreServedInTheirOrder) {
 }
 
 // What was there for a client that has gone is there for the next, also if its turn had come.
-TEST_P(ModelBlocked, WhoHasGoneTakesNothing) {
+TEST_F(Blocked, WhoHasGoneTakesNothing) {
   auto gone = Wait("BLPOP l 0");
   const auto next = Wait("BLPOP l 0");
   gone.reset();
@@ -109,7 +105,7 @@ TEST_F(Blocked, OthersMayBeFaster) {
 }
 
 // One that waits for several keys takes from one of them.
-TEST_P(ModelBlocked, TakesOnce) {
+TEST_F(Blocked, TakesOnce) {
   const auto first = Wait("BLPOP a b c 0"), second = Wait("BLMPOP 0 2 b c LEFT COUNT 2");
   Expect("MULTI -> OK\n RPUSH a 1 -> QUEUED\n RPUSH b 2 -> QUEUED\n RPUSH c 3 -> QUEUED");
   Expect("EXEC -> [1 1 1]");
@@ -119,7 +115,7 @@ TEST_P(ModelBlocked, TakesOnce) {
 }
 
 // A target that is no list is an error, and nothing is taken.
-TEST_P(ModelBlocked, MovesFailWhole) {
+TEST_F(Blocked, MovesFailWhole) {
   const auto patient = Wait("BLMOVE l s LEFT LEFT 0"), next = Wait("BRPOP l 0");
   Do("SET s v");
   Do("RPUSH l a");
@@ -127,7 +123,7 @@ TEST_P(ModelBlocked, MovesFailWhole) {
   EXPECT_EQ(next->reply(), R"(["l" "a"])");
 }
 
-TEST_P(ModelBlocked, AreEnded) {
+TEST_F(Blocked, AreEnded) {
   const auto one = Wait("BLPOP l 0"), two = Wait("BLPOP l 0");
   EXPECT_TRUE(one->blocked.waits);
   one->blocked.End("");
@@ -142,7 +138,7 @@ TEST_P(ModelBlocked, AreEnded) {
 
 // Without a leader nothing was taken, and who has waited waits on; but whoever may have taken
 // something is told.
-TEST_P(ModelBlocked, FailuresThatPassAreWaitedFor) {
+TEST_F(Blocked, FailuresThatPassAreWaitedFor) {
   const auto patient = Wait("BLPOP l 0");
   node.propose_error = Error{ErrorCode::kNoLeader, Outcome::kNotApplied, ""};
   PushElsewhere("l", "a");
@@ -158,7 +154,7 @@ TEST_P(ModelBlocked, FailuresThatPassAreWaitedFor) {
 }
 
 // A node without a replica asks one that has it. When the keyspace is dropped the client is told.
-TEST_P(ModelBlocked, WaitAtNodesWithoutAReplica) {
+TEST_F(Blocked, WaitAtNodesWithoutAReplica) {
   bool dropped = false;
   OrderedCommands elsewhere(world, {[](std::string_view) -> node::KvKeyspace* { return nullptr; },
                                     {},
@@ -192,7 +188,7 @@ TEST_P(ModelBlocked, WaitAtNodesWithoutAReplica) {
 }
 
 // All who read a stream are given what comes, from where each has read.
-TEST_P(ModelBlocked, ReadersOfStreamsAreAllServed) {
+TEST_F(Blocked, ReadersOfStreamsAreAllServed) {
   Do("XADD s 1-1 f a");
   EXPECT_EQ(Wait("XREAD BLOCK 0 STREAMS s 0")->reply(), R"([["s" [["1-1" ["f" "a"]]]]])");
   const auto one = Wait("XREAD BLOCK 0 STREAMS s $"), two = Wait("XREAD BLOCK 0 STREAMS t s $ 1-1"),
@@ -216,7 +212,7 @@ TEST_P(ModelBlocked, ReadersOfStreamsAreAllServed) {
 }
 
 // Of a consumer group each entry is given to one; who waits for a group that goes is told.
-TEST_P(ModelBlocked, ConsumersShareAStream) {
+TEST_F(Blocked, ConsumersShareAStream) {
   Do("XGROUP CREATE s g 0 MKSTREAM");
   Do("XGROUP CREATE s h 0");
   std::vector<std::unique_ptr<Patient>> patients;

@@ -4,7 +4,6 @@
 #include <string>
 
 #include "service/redis/testing/fixture.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -41,11 +40,8 @@ class OrderedCollections : public OrderedTest {
   }
 };
 
-using ModelCollections = OnEveryModel<OrderedCollections>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelCollections, EveryModel(), ModelName);
-
 // Hashes.
-TEST_P(ModelCollections, Hashes) {
+TEST_F(OrderedCollections, Hashes) {
   Expect(R"(
     HSET h a 1 b 2 -> 2
     HSET h a 3 c 4 -> 1
@@ -90,7 +86,7 @@ TEST_P(ModelCollections, Hashes) {
 }
 
 // Sets.
-TEST_P(ModelCollections, Sets) {
+TEST_F(OrderedCollections, Sets) {
   Expect(R"(
     SADD a 1 2 3 2 -> 3
     SADD a 3 4 -> 1
@@ -143,7 +139,7 @@ TEST_P(ModelCollections, Sets) {
 }
 
 // Sorted sets: adding, scores, ranks, pops.
-TEST_P(ModelCollections, SortedSets) {
+TEST_F(OrderedCollections, SortedSets) {
   Expect(R"(
     ZADD z 1 a 2 b 3 c -> 3
     ZADD z NX 9 a 4 d -> 1
@@ -188,7 +184,7 @@ TEST_P(ModelCollections, SortedSets) {
 }
 
 // Ranges of sorted sets, in every form.
-TEST_P(ModelCollections, SortedRanges) {
+TEST_F(OrderedCollections, SortedRanges) {
   Expect(R"(
     ZADD z 1 a 2 b 3 c 4 d 5 e -> 5
     ZRANGE z 1 2 -> ["b" "c"]
@@ -239,7 +235,7 @@ TEST_P(ModelCollections, SortedRanges) {
 }
 
 // One key has one type; what is refused changes nothing.
-TEST_P(ModelCollections, AKeyHasOneType) {
+TEST_F(OrderedCollections, AKeyHasOneType) {
   Expect(R"(
     SET s v -> OK
     HSET h f v -> 1
@@ -268,7 +264,7 @@ TEST_P(ModelCollections, AKeyHasOneType) {
 }
 
 // RENAME and COPY take everything along, expiry included.
-TEST_P(ModelCollections, AreRenamedWhole) {
+TEST_F(OrderedCollections, AreRenamedWhole) {
   Expect(R"(
     RENAME none x -> -ERR no such key
     ZADD z 1 a 2 b -> 2
@@ -295,7 +291,7 @@ TEST_P(ModelCollections, AreRenamedWhole) {
 }
 
 // A collection expires as a whole, and a new one of the same name is not its heir.
-TEST_P(ModelCollections, ExpireWhole) {
+TEST_F(OrderedCollections, ExpireWhole) {
   Expect(R"(
     SADD s a b -> 2
     PEXPIRE s 1000 -> 1
@@ -318,7 +314,7 @@ TEST_P(ModelCollections, ExpireWhole) {
 }
 
 // Scans find everything exactly once, in pages, also with a pattern; cursors are of this node.
-TEST_P(ModelCollections, AreScannedInPages) {
+TEST_F(OrderedCollections, AreScannedInPages) {
   std::multiset<std::string> keys, members;
   for (int i = 0; i < 60; ++i) {
     const std::string name = "k" + std::to_string(i);
@@ -363,7 +359,7 @@ TEST_P(ModelCollections, AreScannedInPages) {
 }
 
 // RESP3 has its own shapes.
-TEST_P(ModelCollections, SpeakResp3) {
+TEST_F(OrderedCollections, SpeakResp3) {
   auto three = Connect("main", 3);
   Expect(*three, R"(
     HSET h f v -> 1
@@ -380,7 +376,7 @@ TEST_P(ModelCollections, SpeakResp3) {
 }
 
 // A change costs its own size: adding to a large set writes three records at most.
-TEST_P(ModelCollections, AChangeCostsItsOwnSize) {
+TEST_F(OrderedCollections, AChangeCostsItsOwnSize) {
   for (int i = 0; i < 50; ++i) {
     OwnedWords words = {"ZADD", "z"};
     for (int j = 0; j < 100; ++j) {
@@ -397,7 +393,7 @@ TEST_P(ModelCollections, AChangeCostsItsOwnSize) {
 }
 
 // Draws from a large collection are members, pops are different ones, and none is forgotten.
-TEST_P(ModelCollections, LargeOnesAreDrawnFrom) {
+TEST_F(OrderedCollections, LargeOnesAreDrawnFrom) {
   constexpr int kMembers = 2000;
   OwnedWords set = {"SADD", "s"}, hash = {"HSET", "h"};
   for (int i = 0; i < kMembers; ++i) {

@@ -11,7 +11,6 @@
 #include "model/redis/commands/layout.h"
 #include "model/redis/commands/list.h"
 #include "service/redis/testing/fixture.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -21,11 +20,8 @@ class Lists : public OrderedTest {
   /// Records of ours in the store.
   std::size_t Records() {
     std::size_t count = 0;
-    const Status visited = node.store().VisitRange(
-        std::string(1, '\0'), std::string(1, '\1'), [&](auto record, auto, auto) {
-          count += record == ordered::LayoutRecord() ? 0 : 1;
-          return true;
-        });
+    const Status visited = node.store().VisitRange(std::string(1, '\0'), std::string(1, '\1'),
+                                                   [&](auto, auto, auto) { return ++count > 0; });
     EXPECT_TRUE(visited.has_value());
     return count;
   }
@@ -36,10 +32,7 @@ std::string Text(const std::vector<std::string>& values) {
   return fmt::format("[\"{}\"]", fmt::join(values, "\" \""));
 }
 
-using ModelLists = OnEveryModel<Lists>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelLists, EveryModel(), ModelName);
-
-TEST_P(ModelLists, Golden) {
+TEST_F(Lists, Golden) {
   Expect(R"(
     RPUSH l b c d -> 3
     LPUSH l a -> 4
@@ -55,7 +48,7 @@ TEST_P(ModelLists, Golden) {
     LMPOP 2 none l RIGHT COUNT 5 -> ["l" ["c" "x"]]
     EXISTS l -> 0
     TYPE m -> list
-    OBJECT ENCODING m -> "listpack"
+    OBJECT ENCODING m -> "quicklist"
     EXPIRE m 100 -> 1
     RPOPLPUSH m m -> "B"
     TTL m -> 100
@@ -74,7 +67,7 @@ TEST_P(ModelLists, Golden) {
 
 // Whatever is pushed, popped, put between others and taken from between them, it is a sequence; and
 // nothing is left of it in the end.
-TEST_P(ModelLists, AreSequences) {
+TEST_F(Lists, AreSequences) {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     Random random(seed);
     std::vector<std::string> model;
@@ -135,7 +128,7 @@ TEST_P(ModelLists, AreSequences) {
 
 // What is done near the ends of a list costs its own size, however long the list is, and so it does
 // again when what LREM has left in the middle was popped.
-TEST_P(ModelLists, EndsCostTheirOwnSize) {
+TEST_F(Lists, EndsCostTheirOwnSize) {
   std::string push = "RPUSH l";
   for (int i = 0; i < 5000; ++i) push += " " + std::to_string(i);
   Do(push);
@@ -172,9 +165,7 @@ TEST_F(Lists, PositionsEnd) {
   const ordered::ListEnds at{~std::uint64_t{0} - ordered::ListEnds::kEdge,
                              ~std::uint64_t{0} - ordered::ListEnds::kEdge, 1};
   PutAsEtcd(ordered::HeaderRecord("l"), ordered::EncodeHeader({ObjectType::kList, 1, at}));
-  PutAsEtcd(
-      ordered::ElementRecord(ordered::Identity::OfName("l"), ordered::EncodePosition(at.first)),
-      "v");
+  PutAsEtcd(ordered::ElementRecord("l", ordered::EncodePosition(at.first)), "v");
   Expect(R"(
     RPUSH l w -> -COT COT-3004 ...
     RPOPLPUSH l l -> "v"
@@ -201,7 +192,7 @@ TEST_F(Lists, LargeChangesAreRefused) {
 }
 
 // Where a value is in a list that is too long to be looked at in one turn.
-TEST_P(ModelLists, AreSearchedHoweverLong) {
+TEST_F(Lists, AreSearchedHoweverLong) {
   Random random(5);
   std::vector<std::string> model;
   OwnedWords push = {"RPUSH", "l"};

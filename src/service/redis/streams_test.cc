@@ -5,16 +5,11 @@
 
 #include "model/redis/commands/stream.h"
 #include "service/redis/testing/groups.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
 
-using ModelGroups = OnEveryModel<GroupsTest>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelGroups, testing::Values(KeyModel::kShared, KeyModel::kRedis),
-                         ModelName);
-
-TEST_P(ModelGroups, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
+TEST_F(GroupsTest, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
 
 // Who adds entries does not undo what consumers elsewhere are doing, but for the first try.
 TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
@@ -37,7 +32,7 @@ TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
 
 // A delivery and an acknowledgement cost the same in a long stream as in a short one, and so does
 // an entry at its end.
-TEST_P(ModelGroups, CostWhatTheyTouch) {
+TEST_F(GroupsTest, CostWhatTheyTouch) {
   Do("XGROUP CREATE s g 0 MKSTREAM");
   ordered::Cursors cursors(world.random());
   const auto cost = [&](std::string_view line) {

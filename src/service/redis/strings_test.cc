@@ -4,7 +4,6 @@
 
 #include "model/kv/command_codec.h"
 #include "service/redis/testing/fixture.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -18,9 +17,6 @@ class OrderedStrings : public OrderedTest {
     return *node.store().Range(request);
   }
 };
-
-using ModelStrings = OnEveryModel<OrderedStrings>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelStrings, EveryModel(), ModelName);
 
 // A Redis string and the etcd key of the same name are one.
 TEST_F(OrderedStrings, AreTheKeysOfEtcd) {
@@ -49,7 +45,7 @@ TEST_F(OrderedStrings, ReachWatchers) {
 }
 
 // SET's options, as Redis documents them.
-TEST_P(ModelStrings, SetTakesEveryOption) {
+TEST_F(OrderedStrings, SetTakesEveryOption) {
   Expect(R"(
     SET k 1 NX -> OK
     SET k 2 NX -> (nil)
@@ -89,7 +85,7 @@ TEST_P(ModelStrings, SetTakesEveryOption) {
 }
 
 // The other commands of strings.
-TEST_P(ModelStrings, FamilyBehavesAsDocumented) {
+TEST_F(OrderedStrings, FamilyBehavesAsDocumented) {
   Expect(R"(
     SETNX a 1 -> 1
     SETNX a 2 -> 0
@@ -139,7 +135,7 @@ TEST_P(ModelStrings, FamilyBehavesAsDocumented) {
 }
 
 // Counters: Redis's integers, its overflows, its floats.
-TEST_P(ModelStrings, CountAsRedisDoes) {
+TEST_F(OrderedStrings, CountAsRedisDoes) {
   Expect(R"(
     INCR n -> 1
     INCRBY n 41 -> 42
@@ -181,7 +177,7 @@ TEST_P(ModelStrings, CountAsRedisDoes) {
 
 // Keys of any bytes are served: the empty one, and those that etcd could not name or that look like
 // our own records.
-TEST_P(ModelStrings, MayBeNamedAnything) {
+TEST_F(OrderedStrings, MayBeNamedAnything) {
   const std::string names[] = {"", std::string("\0", 1), std::string("\0redis/h/x", 10),
                                "\xff\xff"};
   for (const auto& name : names) {
@@ -194,7 +190,7 @@ TEST_P(ModelStrings, MayBeNamedAnything) {
 }
 
 // Expiry, TTL and what changes them.
-TEST_P(ModelStrings, ExpireWhenTheDateHasCome) {
+TEST_F(OrderedStrings, ExpireWhenTheDateHasCome) {
   Expect(R"(
     SET k v PX 1000 -> OK
     EXPIRE none 10 -> 0

@@ -5,19 +5,14 @@
 #include <vector>
 
 #include "service/redis/testing/fixture.h"
-#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
 
 class OrderedTransactions : public OrderedTest {};
 
-using ModelTransactions = OnEveryModel<OrderedTransactions>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelTransactions,
-                         testing::Values(KeyModel::kShared, KeyModel::kRedis), ModelName);
-
 // MULTI queues, EXEC runs everything at one point of the log, DISCARD forgets.
-TEST_P(ModelTransactions, RunTogether) {
+TEST_F(OrderedTransactions, RunTogether) {
   Expect(R"(
     MULTI -> OK
     SET a 1 -> QUEUED
@@ -47,7 +42,7 @@ TEST_P(ModelTransactions, RunTogether) {
 }
 
 // Errors as in Redis: a command that cannot be queued aborts, one that fails does not.
-TEST_P(ModelTransactions, ErrorsAreRediss) {
+TEST_F(OrderedTransactions, ErrorsAreRediss) {
   Expect(R"(
     EXEC -> -ERR EXEC without MULTI
     DISCARD -> -ERR DISCARD without MULTI
@@ -81,7 +76,7 @@ TEST_F(OrderedTransactions, AsLargeAsTheirQueue) {
 }
 
 // RESET ends a transaction. What the connection refuses inside one: connection_test.cc.
-TEST_P(ModelTransactions, ResetEndsThem) {
+TEST_F(OrderedTransactions, ResetEndsThem) {
   EXPECT_EQ(Do("MULTI"), "OK");
   self->transaction.Reset();
   EXPECT_FALSE(self->transaction.queueing());
@@ -89,7 +84,7 @@ TEST_P(ModelTransactions, ResetEndsThem) {
 }
 
 // EXEC answers nil if a watched key, of whatever type, was changed by anybody; and only then.
-TEST_P(ModelTransactions, WatchGuards) {
+TEST_F(OrderedTransactions, WatchGuards) {
   auto other = Connect();
   const auto attempt = [&](std::string_view watched, std::string_view change) {
     EXPECT_EQ(Do("WATCH " + std::string(watched)), "OK");
@@ -125,7 +120,7 @@ TEST_P(ModelTransactions, WatchGuards) {
 
 // A key that was made and removed again since it was watched as absent has changed: its watcher may
 // have read it meanwhile.
-TEST_P(ModelTransactions, WatchSeesWhatCameAndWent) {
+TEST_F(OrderedTransactions, WatchSeesWhatCameAndWent) {
   auto other = Connect();
   for (const std::string_view was : {"", "DEL k"}) {
     if (!was.empty()) Do(was);
@@ -147,7 +142,7 @@ TEST_P(ModelTransactions, WatchSeesWhatCameAndWent) {
 }
 
 // A key that expired since it was watched has changed.
-TEST_P(ModelTransactions, WatchSeesExpiry) {
+TEST_F(OrderedTransactions, WatchSeesExpiry) {
   Expect(R"(
     SET k v PX 1000 -> OK
     WATCH k -> OK
@@ -163,7 +158,7 @@ TEST_P(ModelTransactions, WatchSeesExpiry) {
 
 // The classic use: read, compute, write back, from many connections at once. What was acknowledged
 // is counted, and nothing else.
-TEST_P(ModelTransactions, CompareAndSetCounts) {
+TEST_F(OrderedTransactions, CompareAndSetCounts) {
   Random random(5);
   std::vector<std::unique_ptr<Client>> clients;
   for (int i = 0; i < 8; ++i) clients.push_back(Connect());
@@ -258,7 +253,7 @@ class NaiveRedis {
 };
 
 // Random interleavings of four connections: each reply is the naive model's.
-TEST_P(ModelTransactions, InterleavingsMatchTheModel) {
+TEST_F(OrderedTransactions, InterleavingsMatchTheModel) {
   const std::string keys[] = {"a", "b", "c"};
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Random random(seed);
@@ -303,7 +298,7 @@ TEST_P(ModelTransactions, InterleavingsMatchTheModel) {
 
 // Transactions that begin while others are under way are serial: money moved between accounts at
 // random is neither made nor lost.
-TEST_P(ModelTransactions, ConcurrentTransfersKeepTheSum) {
+TEST_F(OrderedTransactions, ConcurrentTransfersKeepTheSum) {
   Random random(9);
   for (int i = 0; i < 5; ++i) Do("SET account" + std::to_string(i) + " 100");
   std::vector<std::unique_ptr<Client>> clients;
@@ -334,7 +329,7 @@ TEST_P(ModelTransactions, ConcurrentTransfersKeepTheSum) {
 }
 
 // What is about all keys sees what the transaction has written so far, as in Redis.
-TEST_P(ModelTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
+TEST_F(OrderedTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
   Expect(R"(
     MSET a 1 c 3 -> OK
     MULTI -> OK
@@ -356,7 +351,7 @@ TEST_P(ModelTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
 
 // And nothing of what they saw may be otherwise when the transaction comes to its place: it is
 // decided again.
-TEST_P(ModelTransactions, WholeKeyspaceReadsAreGuarded) {
+TEST_F(OrderedTransactions, WholeKeyspaceReadsAreGuarded) {
   auto other = Connect();
   for (const std::string_view change :
        {"SET new 1", "DEL old", "SET old 2", "SADD s x", "FLUSHDB"}) {

@@ -15,19 +15,18 @@ namespace {
 void Corrupt(const Call& call) { call.reply.Error("INVALIDOBJ Corrupted HLL object detected"); }
 
 /// Whether the object is one, or not there; answers the error if not.
-bool IsOne(const Call& call, std::string_view key) {
-  const View::Object& object = call.view.Find(key);
+bool IsOne(const Call& call, const View::Object& object) {
   if (!call.Accepts(object, ObjectType::kString)) return false;
-  if (object.type == ObjectType::kNone || hll::IsOne(call.view.BytesOf(key))) return true;
+  if (object.type == ObjectType::kNone || hll::IsOne(object.value)) return true;
   call.reply.Error("WRONGTYPE Key is not a valid HyperLogLog string value.");
   return false;
 }
 
 void PfAdd(const Call& call) {
   const View::Object& object = call.view.Find(call[1]);
-  if (!IsOne(call, call[1])) return;
+  if (!IsOne(call, object)) return;
   bool changed = object.type == ObjectType::kNone;
-  std::string value = changed ? hll::Empty() : std::string(call.view.BytesOf(call[1]));
+  std::string value = changed ? hll::Empty() : object.value;
   for (const std::string_view element : call.words.subspan(2)) {
     const hll::Change change = hll::Add(value, element);
     if (change == hll::Change::kCorrupt) return Corrupt(call);
@@ -44,10 +43,10 @@ std::unique_ptr<HllRanks> JoinAll(const Call& call, bool& dense) {
   auto ranks = std::make_unique<HllRanks>();
   for (const std::string_view key : call.words.subspan(1)) {
     const View::Object& object = call.view.Find(key);
-    if (!IsOne(call, key)) return nullptr;
+    if (!IsOne(call, object)) return nullptr;
     if (object.type == ObjectType::kNone) continue;
-    dense = dense || hll::EncodingOf(call.view.BytesOf(key)) == hll::Encoding::kDense;
-    if (!hll::Join(*ranks, call.view.BytesOf(key))) return Corrupt(call), nullptr;
+    dense = dense || hll::EncodingOf(object.value) == hll::Encoding::kDense;
+    if (!hll::Join(*ranks, object.value)) return Corrupt(call), nullptr;
   }
   return ranks;
 }
@@ -56,9 +55,9 @@ std::unique_ptr<HllRanks> JoinAll(const Call& call, bool& dense) {
 // a read.
 void PfCount(const Call& call) {
   const View::Object& object = call.view.Find(call[1]);
-  const bool one = object.type == ObjectType::kString && hll::IsOne(call.view.BytesOf(call[1]));
+  const bool one = object.type == ObjectType::kString && hll::IsOne(object.value);
   if (call.size() == 2 && one) {
-    const auto kept = hll::KeptCount(call.view.BytesOf(call[1]));
+    const auto kept = hll::KeptCount(object.value);
     if (kept) return call.reply.Integer(static_cast<std::int64_t>(*kept));
   }
   bool dense = false;
@@ -71,8 +70,7 @@ void PfMerge(const Call& call) {
   const auto ranks = JoinAll(call, dense);
   if (!ranks) return;
   const View::Object& target = call.view.Find(call[1]);
-  std::string value =
-      target.type == ObjectType::kNone ? hll::Empty() : std::string(call.view.BytesOf(call[1]));
+  std::string value = target.type == ObjectType::kNone ? hll::Empty() : target.value;
   if (dense && hll::MakeDense(value) == hll::Change::kCorrupt) return Corrupt(call);
   for (std::size_t i = 0; i < ranks->size(); ++i) {
     if ((*ranks)[i] > 0) hll::Raise(value, i, (*ranks)[i]);
@@ -95,10 +93,10 @@ void PfDebug(const Call& call) {
   if (object.type == ObjectType::kNone) {
     return call.reply.Error("ERR The specified key does not exist");
   }
-  if (!IsOne(call, call[2])) return;
+  if (!IsOne(call, object)) return;
   const bool registers = IsWord(call[1], "getreg"), dense = IsWord(call[1], "todense");
   if (registers || dense) {
-    std::string value(call.view.BytesOf(call[2]));
+    std::string value = object.value;
     const hll::Change change = hll::MakeDense(value);
     if (change == hll::Change::kCorrupt) return Corrupt(call);
     if (registers) ReplyRanks(call, value);
@@ -108,13 +106,13 @@ void PfDebug(const Call& call) {
     }
     return;
   }
-  const bool sparse = hll::EncodingOf(call.view.BytesOf(call[2])) == hll::Encoding::kSparse;
+  const bool sparse = hll::EncodingOf(object.value) == hll::Encoding::kSparse;
   if (IsWord(call[1], "encoding")) return call.reply.Simple(sparse ? "sparse" : "dense");
   if (!IsWord(call[1], "decode")) {
     return call.reply.Error(fmt::format("ERR Unknown PFDEBUG subcommand '{}'", call[1]));
   }
   if (!sparse) return call.reply.Error("ERR HLL encoding is not sparse");
-  call.reply.Bulk(hll::Describe(call.view.BytesOf(call[2])));
+  call.reply.Bulk(hll::Describe(object.value));
 }
 
 }  // namespace

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
@@ -49,12 +48,6 @@ std::optional<StreamId> ParsePlace(const Call& call, const View::Object& stream)
   return ParseId(call, call[4]);
 }
 
-/// A group cannot have read more entries than were added.
-std::int64_t EntriesRead(const Options& options, const View::Object& stream) {
-  const bool too_many = std::cmp_greater(options.read, stream.stream.added);
-  return too_many ? static_cast<std::int64_t>(stream.stream.added) : options.read;
-}
-
 void Create(const Call& call, StreamGroup& group, const Options& options) {
   const View::Object& stream = call.view.Find(call[2]);
   const auto last = ParsePlace(call, stream);
@@ -64,7 +57,7 @@ void Create(const Call& call, StreamGroup& group, const Options& options) {
   }
   call.objects().Touch(call[2]);
   if (stream.type == ObjectType::kNone) Stream(call.objects(), call[2]).SetState({});
-  group.SetState({*last, EntriesRead(options, call.view.Find(call[2]))});
+  group.SetState({*last, options.read});
   call.reply.Ok();
 }
 
@@ -72,7 +65,7 @@ void SetId(const Call& call, StreamGroup& group, const Options& options) {
   const auto last = ParsePlace(call, call.view.Find(call[2]));
   if (!last) return;
   call.objects().Touch(call[2]);
-  group.SetState({*last, EntriesRead(options, call.view.Find(call[2]))});
+  group.SetState({*last, options.read});
   call.reply.Ok();
 }
 
@@ -105,7 +98,7 @@ void Help(const Call& call) {
       "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
       "    Set the current group ID and entries_read counter.",
       "HELP",
-      "    Print this help."};
+      "    Prints this help."};
   call.reply.Array(std::size(kLines));
   for (const std::string_view line : kLines) call.reply.Simple(line);
 }
@@ -122,7 +115,7 @@ void XGroup(const Call& call) {
         "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to "
         "use the MKSTREAM option to create an empty stream automatically.");
   }
-  StreamGroup group(call.objects(), call[2], call[3]);
+  StreamGroup group(call.objects().kv(), call[2], call[3]);
   const bool create = IsWord(call[1], "create"), destroy = IsWord(call[1], "destroy");
   if (!create && !destroy && !group.state()) {
     return call.reply.Error(
