@@ -232,6 +232,51 @@ TEST_F(ShardCost, TheIntentsOfARunAreCountedWithoutReadingThem) {
   EXPECT_EQ(old.holders().at(OwnerKey(other)).intents, 10U);
 }
 
+TEST_F(ShardCost, ARefreshDoesNotRepeatALongScanAndStillFindsChanges) {
+  constexpr int kKeys = 25'000;
+  txn::Span table;
+  table.set_begin(KeyOf(0));
+  table.set_end(KeyOf(kKeys));
+  const auto scan = [&](std::uint64_t at) {
+    txn::Read read;
+    *read.mutable_span() = table;
+    read.set_at(at);
+    read.set_seen(at);
+    read.set_limit(txn::kOnlyValues);
+    while (!read.span().begin().empty())
+      read.mutable_span()->set_begin(store_.Read(read).value().next());
+  };
+  const auto is_unchanged = [&](std::uint64_t after) {
+    txn::Refresh refresh;
+    *refresh.mutable_span() = table;
+    refresh.set_after(after);
+    refresh.set_upto(now_);
+    while (!refresh.span().begin().empty()) {
+      const txn::Reply reply = store_.Refresh(refresh).value();
+      if (reply.result() != txn::Reply::DONE) return false;
+      refresh.mutable_span()->set_begin(reply.next());
+    }
+    return true;
+  };
+  Write(0, kKeys);
+  const std::uint64_t loaded = now_;
+  scan(loaded);
+  Write(kKeys, kKeys + 1);  // in another table
+  const std::size_t before = EngineReads();
+  EXPECT_TRUE(is_unchanged(loaded));
+  EXPECT_LE(EngineReads() - before, 5U);
+  EXPECT_FALSE(is_unchanged(loaded - 1));
+  for (const int key : {kKeys - 1, 10'000, 9'999, 0}) {
+    const std::uint64_t at = now_;
+    scan(at);
+    EXPECT_TRUE(is_unchanged(at)) << key;
+    Write(key, key + 1, nullptr, /*removed=*/key == 0);
+    EXPECT_FALSE(is_unchanged(at)) << key;
+    scan(at);  // passes the later version
+    EXPECT_FALSE(is_unchanged(at)) << key;
+  }
+}
+
 TEST_F(ShardCost, AScanResumesAtACacheMiss) {
   Write(0, 20);
   Write(5, 12);

@@ -13,8 +13,9 @@
 namespace coterie::ranges {
 
 /// Remembers spans in which no key has a version later than some time. Where a range tombstone
-/// hides all versions up to that time, a scan passes such a span without reading it. Only a cache:
-/// whatever adds versions to the Engine must call OnRecord or Clear.
+/// hides all versions up to that time, a scan passes such a span without reading it, and so does a
+/// refresh of reads from that time on. Only a cache: whatever adds versions to the Engine must call
+/// OnRecord, Forget or Clear.
 class QuietSpans {
  public:
   using HybridTime = clock::HybridTime;
@@ -26,6 +27,8 @@ class QuietSpans {
   }
   /// No version in `span`, whose end is not "", is later than `since`.
   void Add(const txn::Span& span, HybridTime since);
+  /// Forgets what is known of [begin, end).
+  void Forget(const std::string& begin, const std::string& end);
 
   /// Shortens `span` from its beginning, or from its end, by the keys that have no version later
   /// than `since`. It reads at most `records` and lowers that number. So if `records` stays above
@@ -34,6 +37,8 @@ class QuietSpans {
   /// "". Errors: kCorruptState, kIo.
   Status Trim(const storage::Engine& engine, HybridTime since, bool reverse, txn::Span& span,
               std::size_t& records);
+  /// The part of Trim that needs no Engine. Returns what may be read next: up to a known span.
+  txn::Span TrimKnown(HybridTime since, bool reverse, txn::Span& span) const;
 
  private:
   struct Quiet {
@@ -41,10 +46,6 @@ class QuietSpans {
     HybridTime since;
   };
   void Disturb(std::string_view record);
-  /// Forgets what is known of [begin, end).
-  void Forget(const std::string& begin, const std::string& end);
-  /// The part of Trim that needs no Engine. Returns what may be read next: up to a known span.
-  txn::Span TrimKnown(HybridTime since, bool reverse, txn::Span& span) const;
 
   std::map<std::string, Quiet, std::less<>> spans_;  // by their begin; they do not overlap
 };

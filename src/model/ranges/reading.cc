@@ -33,6 +33,8 @@ constexpr Knob kValuesMax("ranges.page_values", 10'000, 4);  // where only those
 constexpr Knob kScannedBytesMax("ranges.scanned_bytes", 1u << 20, 128);
 constexpr Knob kStepsBeforeSeek("ranges.steps_before_seek",
                                 8);  // over older versions: a seek looks into every file
+/// After a shorter page, a refresh reads the keys again rather than have each write look them up.
+constexpr Knob kQuietPageKeysMin("ranges.quiet_page_keys", 256, 2);
 constexpr Knob kBlockedKeysMax("ranges.blocked_keys", 100, 2);
 constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be resolved at once
 constexpr std::size_t kListedBytesMax = 256u << 10;
@@ -42,6 +44,15 @@ std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorru
 Reply Unreadable() {
   Reply reply;
   reply.set_result(Reply::CHANGED);
+  return reply;
+}
+
+/// The reader has met a version of the time `at`, which it cannot ignore.
+Reply RetryLater(const txn::Read& read, std::uint64_t at) {
+  Reply reply;
+  reply.set_result(Reply::LATER);
+  reply.set_at(std::max(read.seen(), at));
+  reply.set_seen(read.seen());
   return reply;
 }
 
@@ -315,6 +326,17 @@ Reply EndPageAtMiss(const Walk& walk, std::size_t added, Page& page, Reply reply
   return reply;
 }
 
+/// A long page that has passed no later version spares the reader's refresh a second scan.
+Reply NoteQuietPage(QuietSpans& quiet, const Page& page, const Walk& walk, txn::Span walked,
+                    Reply reply) {
+  if (!reply.next().empty()) walked.set_end(reply.next());
+  if (page.is_long() && walk.work() == 0 && walk.positions() >= kQuietPageKeysMin.value() &&
+      !walked.end().empty() && !storage::CacheMissed()) {
+    quiet.Add(walked, HybridTime(reply.at()));
+  }
+  return reply;
+}
+
 }  // namespace
 
 Result<txn::Item> Store::Newest(const std::string& key) const {
@@ -441,19 +463,15 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   Removals removals(lookups_, read, HybridTime(upto));
   COT_ASSIGN(const txn::Span walked, removals.Skip(*engine_, way.span));
   Walk walk(*engine_, walked, HybridTime(upto + meta_.moved()), reverse);
-  const auto later = [&read](std::uint64_t at) {
-    Reply answer;
-    answer.set_result(Reply::LATER);
-    answer.set_at(std::max(read.seen(), at));
-    answer.set_seen(read.seen());
-    return answer;
-  };
   Page page(read, walk, scan_page_bytes_);
+  const auto done = [&](Reply whole) {
+    return NoteQuietPage(lookups_.quiet_spans(), page, walk, walked, std::move(whole));
+  };
   std::size_t added = 0;  // the position of the last key in the page; 0: the page is empty or void
   for (; walk.Valid(); walk.Next()) {
     auto version = layout::ParseVersion(walk.value());
     while (version && walk.time().value > read.at()) {
-      if (walk.time().value - version->moved <= seen) return later(walk.time().value);
+      if (walk.time().value - version->moved <= seen) return RetryLater(read, walk.time().value);
       if (!walk.Older()) {
         version = layout::Version{.removed = true};
         break;
@@ -463,7 +481,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     if (!version) return Corrupt("ranges: version");
     if (!version->removed && removals.any()) {
       const HybridTime removed = removals.RemovedAt(walk.key(), walk.time());
-      if (removed.value > read.at()) return later(removed.value);
+      if (removed.value > read.at()) return RetryLater(read, removed.value);
       if (removed != HybridTime()) version = layout::Version{.removed = true};
     }
     page.Add(*version, reply);
@@ -473,15 +491,15 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     std::string key = walk.key();
     if (!reverse) key.push_back('\0');
     if (key != read.span().begin()) reply.set_next(std::move(key));
-    return reply;
+    return done(std::move(reply));
   }
   if (added != 0 && page.is_long() && storage::CacheMissed())
-    return EndPageAtMiss(walk, added, page, std::move(reply));
+    return done(EndPageAtMiss(walk, added, page, std::move(reply)));
   COT_TRY(walk.status());
   page.Finish(reply);
   const std::string& reached = reverse ? way.span.begin() : way.span.end();
   if (reached != (reverse ? read.span().begin() : read.span().end())) reply.set_next(reached);
-  return reply;
+  return done(std::move(reply));
 }
 
 Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
@@ -501,11 +519,15 @@ Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
     reply.set_result(Reply::CHANGED);
     return reply;
   }
-  if (meta_.newest() <= refresh.after()) {  // nothing in the whole shard is newer
+  txn::Span rest = way.span;
+  const bool bounded = !rest.end().empty();
+  if (bounded) lookups_.quiet_spans().TrimKnown(HybridTime(refresh.after()), false, rest);
+  // Nothing in the whole shard is newer, or nothing in the span.
+  if (meta_.newest() <= refresh.after() || (bounded && rest.begin() >= rest.end())) {
     if (way.span.end() != refresh.span().end()) reply.set_next(way.span.end());
     return reply;
   }
-  Walk walk(*engine_, way.span, HybridTime(refresh.upto()));
+  Walk walk(*engine_, rest, HybridTime(refresh.upto()));
   for (std::size_t keys = 1; walk.Valid(); walk.Next(), ++keys) {
     if (walk.time().value > refresh.after()) {
       reply.set_result(Reply::CHANGED);
