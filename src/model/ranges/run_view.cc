@@ -109,15 +109,31 @@ class RunSource {
       value_.assign(head_).append(at_->value());
       return true;
     }
-    const auto record = ParseRunRecord(at_->value());
+    const std::string_view bytes = at_->value();
+    if (ShowLikeLast(bytes)) return true;
+    const auto record = ParseRunRecord(bytes);
     if (!record) damaged_ = failed_ = true;
     if (!record || !record->BecomesVersion(committed_at_)) return false;
     value_.clear();
     layout::AppendVersion(value_, {.removed = record->removed, .value = record->value});
+    const std::size_t size = record->value.size();
+    const bool ends_with_value = size > 0 && size < 0x80 && record->value.end() == bytes.end();
+    shown_head_ = bytes.substr(0, ends_with_value ? bytes.size() - size - 1 : 0);
+    version_head_bytes_ = value_.size() - size;
     return true;
   }
 
  private:
+  /// The records of one flush differ only in their last field, so a scan need not parse the others.
+  bool ShowLikeLast(std::string_view bytes) {
+    const std::size_t head = shown_head_.size();
+    if (head == 0 || bytes.size() <= head || !bytes.starts_with(shown_head_)) return false;
+    const std::string_view value = bytes.substr(head + 1);
+    if (value.size() >= 0x80 || static_cast<std::uint8_t>(bytes[head]) != value.size())
+      return false;
+    value_.erase(version_head_bytes_).append(value);
+    return true;
+  }
   std::string RecordAt(std::string_view position) const {
     return layout::RunKey(number_, UserKeyAt(position));
   }
@@ -142,6 +158,8 @@ class RunSource {
   std::uint64_t number_ = 0;  // 0: it is no run
   std::uint64_t committed_at_ = 0;
   std::string head_;
+  std::string shown_head_;              // the last shown record, up to its value's one-byte length
+  std::size_t version_head_bytes_ = 0;  // of `value_`, in front of that value
   std::string_view stored_key_;
   std::string key_;
   std::string value_;

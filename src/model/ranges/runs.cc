@@ -25,6 +25,18 @@ void ClipRunSpan(txn::Span& span, const txn::ShardMeta& meta) {
   if (txn::FirstEnd(span.end(), meta.end()) != span.end()) span.set_end(meta.end());
 }
 
+/// Tags and most lengths take one byte, and a scan of a run reads several for each row.
+bool GetWireVarint(std::string_view& in, std::uint64_t& number) {
+  if (!in.empty() && static_cast<std::uint8_t>(in.front()) < 0x80) {
+    number = static_cast<std::uint8_t>(in.front());
+    in.remove_prefix(1);
+    return true;
+  }
+  const std::optional<std::uint64_t> read = GetVarint(in);
+  number = read.value_or(0);
+  return read.has_value();
+}
+
 /// The payload of the next protobuf field, as a number or as bytes. False: it is damaged.
 bool GetWireField(std::uint64_t tag, std::string_view& in, std::uint64_t& number,
                   std::string_view& bytes) {
@@ -32,15 +44,17 @@ bool GetWireField(std::uint64_t tag, std::string_view& in, std::uint64_t& number
   constexpr std::uint64_t kFixed64 = 1;
   constexpr std::uint64_t kLengthDelimited = 2;
   const std::uint64_t type = tag & 7U;
-  if (type == kLengthDelimited) {
-    const auto found = GetLengthPrefixed(in);
-    bytes = found.value_or(std::string_view());
-    return found.has_value();
+  if (type == kFixed64 && in.size() >= sizeof number) {
+    number = LoadFixed64(in.data());
+    in.remove_prefix(sizeof number);
+    return true;
   }
-  if (type != kVarint && type != kFixed64) return false;
-  const auto found = type == kVarint ? GetVarint(in) : GetFixed64(in);
-  number = found.value_or(0);
-  return found.has_value();
+  if ((type != kVarint && type != kLengthDelimited) || !GetWireVarint(in, number)) return false;
+  if (type == kVarint) return true;
+  if (number > in.size()) return false;
+  bytes = in.substr(0, number);
+  in.remove_prefix(number);
+  return true;
 }
 
 }  // namespace
@@ -194,11 +208,12 @@ bool RunRecord::BecomesVersion(std::uint64_t committed_at) const {
 std::optional<RunRecord> ParseRunRecord(std::string_view bytes) {
   RunRecord record;
   while (!bytes.empty()) {
-    const auto tag = GetVarint(bytes);
+    std::uint64_t tag = 0;
     std::uint64_t number = 0;
     std::string_view payload;
-    if (!tag || !GetWireField(*tag, bytes, number, payload)) return std::nullopt;
-    switch (*tag >> 3U) {
+    if (!GetWireVarint(bytes, tag) || !GetWireField(tag, bytes, number, payload))
+      return std::nullopt;
+    switch (tag >> 3U) {
       case txn::Intent::kAtFieldNumber:
         record.at = number;
         break;
