@@ -9,10 +9,6 @@ namespace coterie::txn {
 namespace {
 
 // Nearly all lengths take one byte, and each entry is read and written several times.
-void PutBlockLength(std::string& out, std::size_t length) {
-  length < 0x80 ? out.push_back(static_cast<char>(length)) : PutVarint(out, length);
-}
-
 bool GetBlockLength(std::string_view& in, std::uint64_t& length) {
   if (!in.empty() && static_cast<std::uint8_t>(in.front()) < 0x80) {
     length = static_cast<std::uint8_t>(in.front());
@@ -24,18 +20,45 @@ bool GetBlockLength(std::string_view& in, std::uint64_t& length) {
   return read.has_value();
 }
 
+struct BlockEntry {
+  std::uint64_t shared = 0;
+  std::string_view key_rest;
+  std::string_view value;
+};
+
+/// Takes an entry off `block`, unless that is empty or malformed.
+bool TakeBlockEntry(std::string_view& block, std::size_t last_key_bytes, BlockEntry& entry) {
+  std::string_view in = block;
+  std::uint64_t key_bytes = 0;
+  std::uint64_t value_bytes = 0;
+  if (in.empty() || !GetBlockLength(in, entry.shared) || !GetBlockLength(in, key_bytes) ||
+      !GetBlockLength(in, value_bytes)) {
+    return false;
+  }
+  if (entry.shared > last_key_bytes || key_bytes > in.size() || value_bytes > in.size() - key_bytes)
+    return false;
+  entry.key_rest = in.substr(0, key_bytes);
+  entry.value = in.substr(key_bytes, value_bytes);
+  block = in.substr(key_bytes + value_bytes);
+  return true;
+}
+
+/// Neighbouring keys mostly have one length, and then this is no more than the copy.
+void ReplaceKeyRest(std::string& key, std::size_t shared, std::string_view rest) {
+  if (key.size() != shared + rest.size()) key.resize(shared + rest.size());
+  std::ranges::copy(rest, key.data() + shared);
+}
+
 }  // namespace
 
 void BlockBuilder::Add(std::string_view key, std::string_view value) {
   const auto shared =
       static_cast<std::size_t>(std::ranges::mismatch(key, last_key_).in1 - key.begin());
   const std::string_view rest = key.substr(shared);
-  PutBlockLength(block_, shared);
-  PutBlockLength(block_, rest.size());
-  PutBlockLength(block_, value.size());
+  for (const std::size_t length : {shared, rest.size(), value.size()})
+    length < 0x80 ? block_.push_back(static_cast<char>(length)) : PutVarint(block_, length);
   block_.append(rest).append(value);
-  last_key_.resize(shared);
-  last_key_.append(rest);
+  ReplaceKeyRest(last_key_, shared, rest);
   expanded_bytes_ += key.size() + value.size();
 }
 
@@ -46,21 +69,10 @@ std::string BlockBuilder::Take() {
 }
 
 bool BlockReader::Next() {
-  std::string_view in = rest_;
-  std::uint64_t shared = 0;
-  std::uint64_t key_bytes = 0;
-  std::uint64_t value_bytes = 0;
-  if (in.empty() || !GetBlockLength(in, shared) || !GetBlockLength(in, key_bytes) ||
-      !GetBlockLength(in, value_bytes)) {
-    return false;
-  }
-  if (shared > key_.size() || key_bytes > in.size() || value_bytes > in.size() - key_bytes) {
-    return false;
-  }
-  key_.resize(shared);
-  key_.append(in.substr(0, key_bytes));
-  value_ = in.substr(key_bytes, value_bytes);
-  rest_ = in.substr(key_bytes + value_bytes);
+  BlockEntry entry;
+  if (!TakeBlockEntry(rest_, key_.size(), entry)) return false;
+  ReplaceKeyRest(key_, entry.shared, entry.key_rest);
+  value_ = entry.value;
   return true;
 }
 
@@ -68,16 +80,18 @@ std::optional<BlockSummary> Summarize(std::string_view block) {
   if (block.empty() || block.size() > kBlockBytesMax) return std::nullopt;
   BlockSummary summary;
   std::string last;
-  BlockReader reader(block);
-  while (reader.Next()) {
-    summary.bytes += reader.key().size() + reader.value().size();
-    if (reader.key() <= last || summary.bytes > kBlockExpandedBytesMax) return std::nullopt;
-    last = reader.key();
-    summary.zeros += static_cast<std::uint64_t>(std::ranges::count(last, '\0'));
+  std::int64_t zeros = 0;  // of `last`
+  for (BlockEntry entry; TakeBlockEntry(block, last.size(), entry);) {
+    const std::string_view replaced = std::string_view(last).substr(entry.shared);
+    summary.bytes += entry.shared + entry.key_rest.size() + entry.value.size();
+    if (entry.key_rest <= replaced || summary.bytes > kBlockExpandedBytesMax) return std::nullopt;
+    zeros += std::ranges::count(entry.key_rest, '\0') - std::ranges::count(replaced, '\0');
+    ReplaceKeyRest(last, entry.shared, entry.key_rest);
+    summary.zeros += static_cast<std::uint64_t>(zeros);
     summary.longest_key = std::max(summary.longest_key, last.size());
     if (summary.keys++ == 0) summary.span.set_begin(last);
   }
-  if (!reader.at_end()) return std::nullopt;
+  if (!block.empty()) return std::nullopt;
   summary.span.set_end(last + '\0');
   return summary;
 }

@@ -23,21 +23,6 @@ enum EventTag : char { kDeleted = 0, kPut = 1 };
 std::uint64_t Bits(std::int64_t v) { return static_cast<std::uint64_t>(v); }
 std::int64_t Signed(std::uint64_t v) { return static_cast<std::int64_t>(v); }
 
-void AppendEscaped(std::string& out, std::string_view key) {
-  const auto zeros = static_cast<std::size_t>(std::ranges::count(key, kEscape));
-  if (zeros == 0) {
-    out.append(key);
-    return;
-  }
-  const std::size_t begin = out.size();
-  out.resize(begin + key.size() + zeros);
-  char* to = out.data() + begin;
-  for (const char c : key) {
-    *to++ = c;
-    if (c == kEscape) *to++ = kEscapedZero;
-  }
-}
-
 void PutBigEndian32(std::string& out, std::uint32_t v) {
   for (int shift = 24; shift >= 0; shift -= 8) out.push_back(static_cast<char>(v >> shift));
 }
@@ -48,10 +33,26 @@ std::string SpaceBegin(char space) { return std::string(1, space); }
 std::string SpaceEnd(char space) { return std::string(1, static_cast<char>(space + 1)); }
 
 void AppendKeyPrefix(std::string& out, std::string_view key) {
-  out.push_back(kKeys);
-  AppendEscaped(out, key);
-  out.push_back(kEscape);
-  out.push_back(kTerminator);
+  const std::size_t begin = out.size();
+  const auto zeros = static_cast<std::size_t>(std::ranges::count(key, kEscape));
+  const std::size_t end = begin + key.size() + zeros + 3;
+  out.resize_and_overwrite(end, [=](char* bytes, std::size_t /*size*/) {
+    char* to = bytes + begin;
+    *to++ = kKeys;
+    if (zeros == 0) {
+      to = std::ranges::copy(key, to).out;
+    } else {
+      // The second byte stays only behind a zero, which saves a branch that keys would mispredict.
+      for (const char c : key) {
+        to[0] = c;
+        to[1] = kEscapedZero;
+        to += c == kEscape ? 2 : 1;
+      }
+    }
+    to[0] = kEscape;
+    to[1] = kTerminator;
+    return end;
+  });
 }
 
 std::string KeyPrefix(std::string_view key) {
@@ -92,12 +93,16 @@ std::optional<std::string_view> UserKey(std::string_view prefix, std::string& sc
   if (prefix.size() < 3) return std::nullopt;
   std::string_view escaped = prefix.substr(1, prefix.size() - 3);
   if (escaped.find(kEscape) == std::string_view::npos) return escaped;
-  scratch.clear();
-  for (std::size_t i = 0; i < escaped.size(); ++i) {
-    scratch.push_back(escaped[i]);
-    if (escaped[i] != kEscape) continue;
-    if (++i == escaped.size() || escaped[i] != kEscapedZero) return std::nullopt;
-  }
+  bool sound = true;
+  scratch.resize_and_overwrite(escaped.size(), [&](char* to, std::size_t /*size*/) {
+    std::size_t size = 0;
+    for (std::size_t i = 0; sound && i < escaped.size(); ++i) {
+      to[size++] = escaped[i];
+      if (escaped[i] == kEscape) sound = ++i < escaped.size() && escaped[i] == kEscapedZero;
+    }
+    return size;
+  });
+  if (!sound) return std::nullopt;
   return scratch;
 }
 
