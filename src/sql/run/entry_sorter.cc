@@ -4,6 +4,7 @@
 #include <array>
 #include <bit>
 #include <iterator>
+#include <numeric>
 #include <utility>
 
 #include "base/coding.h"
@@ -19,12 +20,29 @@ namespace {
 
 constexpr Knob kSortArenaBytes("sql.sort_arena_bytes", 3U << 19, 512);
 constexpr Knob kSortedBlockBytes("sql.sorted_block_bytes", 32U << 10, 64);
-constexpr Knob kMergedRunsMax("sql.merged_runs", 128, 2);
+constexpr Knob kMergedRunsMax("sql.merged_runs", 512, 2);
 constexpr std::size_t kMergedRunsUnderPressure = 16;
 /// Also where SpillFile sets no bound, because the node has no temporary files.
 constexpr std::size_t kSorterBytesMax = 64U << 20;
 /// More than SpillFile leaves to the log and the tables.
 constexpr std::uint64_t kSorterSpareDiskBytes = 768U << 20;
+
+/// A radix sort by `high`, with one pass for each of its bytes in which the slots differ.
+template <class Slot>
+void SortByHighWord(std::vector<Slot>& slots) {
+  std::uint64_t differing = 0;
+  for (const Slot& slot : slots) differing |= slot.high ^ slots.front().high;
+  std::vector<Slot> sorted(slots.size());
+  for (unsigned shift = 0; shift < 64; shift += 8) {
+    if (static_cast<std::uint8_t>(differing >> shift) == 0) continue;
+    std::array<std::uint32_t, 256> places{};
+    for (const Slot& slot : slots) ++places[static_cast<std::uint8_t>(slot.high >> shift)];
+    std::exclusive_scan(places.begin(), places.end(), places.begin(), 0U);
+    for (const Slot& slot : slots)
+      sorted[places[static_cast<std::uint8_t>(slot.high >> shift)]++] = slot;
+    slots.swap(sorted);
+  }
+}
 
 }  // namespace
 
@@ -125,10 +143,16 @@ void EntrySorter::SortSlots(Stream& stream) {
     slot.high = std::byteswap(LoadFixed64(head.data()));
     slot.low = std::byteswap(LoadFixed64(head.data() + 8));
   }
-  std::ranges::sort(stream.slots, [this](const Slot& a, const Slot& b) {
-    if (a.high != b.high) return a.high < b.high;
+  SortByHighWord(stream.slots);
+  const auto is_before = [this](const Slot& a, const Slot& b) {
     return a.low != b.low ? a.low < b.low : KeyOf(a) < KeyOf(b);
-  });
+  };
+  for (auto first = stream.slots.begin(); first != stream.slots.end();) {
+    const auto end = std::find_if(first + 1, stream.slots.end(),
+                                  [first](const Slot& slot) { return slot.high != first->high; });
+    if (end - first > 1) std::sort(first, end, is_before);
+    first = end;
+  }
   stream.runs.emplace_back();
   for (const Slot& slot : stream.slots) {
     Append(stream, KeyOf(slot),
