@@ -50,8 +50,10 @@ void StatisticsRefresher::Wake() {
 Task<void> StatisticsRefresher::Run() {
   runtime::World& world = database_.world();
   if (!job_) {
+    // Rows that are still to be sampled use up nothing, so they are no reason to slow clients down.
     job_.emplace(world, runtime::JobSpec{.kind = runtime::JobKind::kStatistics,
-                                         .subject = "tables of database " + database_.keyspace()});
+                                         .subject = "tables of database " + database_.keyspace(),
+                                         .urgent_backlog = UINT64_MAX});
   }
   for (Next next = Next::kLater; next != Next::kIdle;) {
     if (next == Next::kLater) {
