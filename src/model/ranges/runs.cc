@@ -45,7 +45,7 @@ bool GetWireField(std::uint64_t tag, std::string_view& in, std::uint64_t& number
   constexpr std::uint64_t kLengthDelimited = 2;
   const std::uint64_t type = tag & 7U;
   if (type == kFixed64 && in.size() >= sizeof number) {
-    number = LoadFixed64(in.data());
+    number = LoadFixed64(&in.front());
     in.remove_prefix(sizeof number);
     return true;
   }
