@@ -52,7 +52,7 @@ test-only: test-configure ## the tests whose names match T=
 	@tools/run_tests.py --jobs $(JOBS) only --pattern '$(T)'
 
 test-peers: test-configure ## the tests that start programs from conda-forge; needs micromamba on PATH
-	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik and Prometheus." >&2; exit 1; }
+	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik, Prometheus and Redis 8." >&2; exit 1; }
 	@tools/run_tests.py --jobs $(JOBS) peers
 
 test-long: test-configure ## soak tests, large third-party programs, the search for rare mutants, and the linters on all new files

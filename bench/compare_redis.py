@@ -1,21 +1,26 @@
 #!/usr/bin/env python3
 """Keyspaces and Redis side by side: the same machine, disk, generator and sizes, in turns.
 
-usage: bench/compare_redis.py [--only leaderless|raft|primary] [--rounds N] [--requests N] [--keys K] [--members M]
-       [--binary PATH] [--json FILE]
+usage: bench/compare_redis.py [--only raft|raft-more|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
+       [--keys K] [--members M] [--binary PATH] [--json FILE]
 
-Redis: one primary and two replicas, appendfsync everysec. Coterie: three nodes. SET and GET go to a leaderless keyspace with N=3,
-W=2, R=1 and interval durability; lists, scripts, streams and ranks to a raft keyspace, which has a write on the disks of two nodes
-before it answers. Note what is compared: Redis acknowledges a write that one copy has, in memory. Load comes from Redis's own redis-benchmark, at one node,
-which leads as Redis's primary does;
-where Redis's clients have to say WAIT after each write, from this program, for both. Primary keyspaces are beside a raft one. Processor time is that of the
-three servers together, from /proc. Nothing here passes or fails: machines differ, and their neighbours do too.
+Redis has one primary and two replicas with `appendfsync everysec`, and acknowledges a write that one copy has in memory. Coterie has
+three nodes, and a keyspace for each part:
+
+  raft        The Redis model, which acknowledges from two disks: SET and GET, lists and streams in pipelines, and ranks.
+  raft-more   The same keyspace: leader leases, scripts, and lists and streams without pipelines.
+  leaderless  SET and GET with N=3, W=2, R=1 and interval durability.
+  primary     SET and GET on primary keyspaces, and SET with WAIT.
+
+redis-benchmark sends the load to one node, which leads as Redis's primary does. Where Redis's clients must send WAIT after each write,
+this program sends the load for both. Processor time is that of the three servers together, from /proc. Nothing here passes or fails.
 """
 
 import datetime
 import json
 import os
 import random
+import re
 import selectors
 import shutil
 import socket
@@ -41,12 +46,13 @@ LEADERLESS = [("SET", ["set", f"key:{RANDOM}", VALUE], 1, 1), ("GET", ["get", f"
 EACH = [("LPUSH", ["lpush", f"list:{RANDOM}", VALUE]), ("RPOP", ["rpop", f"list:{RANDOM}"]),
         ("EVAL of a rate limiter", ["eval", LIMITER, "1", f"limit:{RANDOM}", "10", "60000"]),
         ("XADD", ["xadd", "stream", "*", "f", VALUE]), ("XREADGROUP and XACK, in a script", ["eval", WORKER, "1", "stream"])]
-RAFT = [(name + suffix, words, depth, times) for suffix, depth, times in (("", 1, 0.2), (", pipelines of 16", 16, 0.8))
+RAFT = [(name + suffix, words, depth, times) for suffix, depth, times in (("", 1, 0.2), (", pipelines of 16", 16, 2))
         for name, words in EACH]
 # Whose copies a write waits for: keyspaces of Coterie's, and what Redis's clients do for the same.
-PRIMARY = [(f"async primary: {name}", words, depth, times) for name, words, depth, times in LEADERLESS]
 WAITING = [("semi-sync primary: SET", "semi-sync"), ("raft: SET", "raft")]
 WAITING_CLIENTS = 50
+KEYSPACES = {"raft": "--model redis", "async": "--replication primary --ack async", "semi-sync": "--replication primary --ack semi-sync",
+             "leaderless": "--replication leaderless --replicas 3 --read 1 --write 2 --conflict crdt --durability interval"}
 START_SECONDS = 30
 
 
@@ -85,6 +91,9 @@ class Redis:
         wait_until(lambda: all("master_link_status:up" in redis_cli(a, "info", "replication")
                                for a in self.addresses[1:]), "the replicas did not connect")
 
+    def prepare(self, _kind):
+        """One database serves all loads."""
+
     def set_leases(self, _value):
         """A primary always reads without asking its replicas."""
 
@@ -112,25 +121,25 @@ class Coterie:
         out = self.run("demo", "--detach", "--nodes", "3", "--first-address", FIRST_ADDRESS)
         nodes = json.loads(out)["nodes"]
         self.pids, self.endpoint = [node["pid"] for node in nodes], nodes[0]["address"]
-        self.run("keyspace", "create", "bench", "--replication", "leaderless", "--replicas", "3",
-                 "--read", "1", "--write", "2", "--conflict", "crdt", "--durability", "interval")
-        for ack in ("async", "semi-sync"):  # once all nodes are known to have the kind
-            wait_until(lambda: self.makes_primary(ack), "no primary keyspace is made")
-        numbers = {k["name"]: k["redis_database"] for k in json.loads(self.run("keyspace", "list"))}
-        self.databases = {"leaderless": numbers["bench"], "raft": numbers["main"],
-                          "async": numbers["async"], "semi-sync": numbers["semi-sync"]}
-        for database in self.databases.values():
-            wait_until(lambda: redis_cli(self.endpoint, "-n", str(database), "set", "k", "v").strip() == "OK",
-                       "a keyspace does not serve")
-        self.run("keyspace", "lead", "main", nodes[0]["name"])
+        self.first, self.databases = nodes[0]["name"], {}
+
+    def prepare(self, kind):
+        """Creates the keyspace of that kind, unless it exists."""
+        if kind in self.databases:
+            return
+        self.databases[kind] = database = 20 + len(self.databases)
+        create = ("keyspace", "create", kind, *KEYSPACES[kind].split(), "--redis-database", str(database))
+        wait_until(lambda: self.succeeds(*create), f"the keyspace {kind} is not created")
+        wait_until(lambda: redis_cli(self.endpoint, "-n", str(database), "set", "k", "v").strip() == "OK", "a keyspace does not serve")
+        if kind == "raft":
+            wait_until(lambda: self.succeeds("keyspace", "lead", kind, self.first), "the first node does not lead")
 
     def set_leases(self, value):
-        self.run("set", "leader_leases", value, "--keyspace", "main")
+        self.run("set", "leader_leases", value, "--keyspace", "raft")
         time.sleep(1)
 
-    def makes_primary(self, ack):
-        return subprocess.run([self.binary, "keyspace", "create", ack, "--replication", "primary", "--ack", ack, "--dir", self.directory],
-                              capture_output=True, env=self.environment).returncode == 0
+    def succeeds(self, *words):
+        return subprocess.run([self.binary, *words, "--dir", self.directory], capture_output=True, env=self.environment).returncode == 0
 
     def stop(self):
         subprocess.run([self.binary, "demo", "--stop", "--dir", self.directory],
@@ -209,49 +218,85 @@ def fill_sorted_set(system, key, members):
         raise RuntimeError(f"{key} could not be filled: {done.stdout}{done.stderr}")
 
 
-def measure(system, options, _directory):
-    results = {}
+class Round:
+    """The figures of one system in one round."""
 
-    def measure_one(name, kind, words, depth, requests, keys):
+    def __init__(self, system, options):
+        self.system, self.options, self.results = system, options, {}
+
+    def selects(self, name, kind):
+        if not re.search(self.options.load, name):
+            return False
         print(f"  {name}", file=sys.stderr)
-        results[name] = load(system, kind, words, depth, max(int(requests), 100), keys)
+        self.system.prepare(kind)
+        return True
 
+    def command(self, *words):
+        redis_cli(self.system.endpoint, "-n", str(self.system.databases["raft"]), *words)
+
+    def load(self, kind, words, depth, times, keys=None):
+        return load(self.system, kind, words, depth, max(int(self.options.requests * times), 100), keys or self.options.keys)
+
+    def strings(self, kind, prefix, loads=LEADERLESS):
+        warm = False
+        for name, words, depth, times in loads:
+            if not self.selects(prefix + name, kind):
+                continue
+            if not warm:  # most keys are there afterwards
+                warm = load(self.system, kind, LEADERLESS[0][1], 16, self.options.keys * 2, self.options.keys)
+            self.results[prefix + name] = self.load(kind, words, depth, times)
+
+    def collections(self, loads):
+        for name, words, depth, times in loads:
+            if not self.selects(name, "raft"):
+                continue
+            # A load that takes elements finds as many, also when it runs alone.
+            if words[0] == "rpop" and name.replace("RPOP", "LPUSH") not in self.results:
+                self.load("raft", EACH[0][1], 16, times)
+            if WORKER in words:
+                self.command("xgroup", "create", "stream", "g", "0", "mkstream")
+                self.load("raft", EACH[3][1], 16, times)
+            self.results[name] = self.load("raft", words, depth, times)
+
+    def ranks(self, members):
+        name, key = f"ZRANK, {members} members", f"ranks:{members}"
+        if self.selects(name, "raft"):
+            fill_sorted_set(self.system, key, members)
+            self.command("zrank", key, f"m{members // 2:012}")  # counted once
+            self.results[name] = self.load("raft", ["zrank", key, f"m{RANDOM}"], 1, 1, members)
+
+
+def measure(system, options, _directory):
+    run = Round(system, options)
+    main_loads = [one for one in RAFT if one[2] > 1 and one[1][0] != "eval"]
     if options.only in (None, "primary"):
-        load(system, "async", LEADERLESS[0][1], 16, options.keys * 2, options.keys)
-        for name, words, depth, times in PRIMARY:
-            measure_one(name, "async", words, depth, options.requests * times, options.keys)
+        run.strings("async", "async primary: ")
         for name, kind in WAITING:
-            print(f"  {name}", file=sys.stderr)
-            results[name] = load_waiting(system, kind, options.requests // 5, options.keys)
+            if run.selects(name, kind):
+                run.results[name] = load_waiting(system, kind, options.requests // 5, options.keys)
     if options.only in (None, "leaderless"):
-        load(system, "leaderless", LEADERLESS[0][1], 16, options.keys * 2, options.keys)  # warm: most keys are there
-        for name, words, depth, times in LEADERLESS:
-            measure_one(name, "leaderless", words, depth, options.requests * times, options.keys)
+        run.strings("leaderless", "")
     if options.only in (None, "raft"):
-        redis_cli(system.endpoint, "-n", str(system.databases["raft"]), "xgroup", "create", "stream", "g", "0", "mkstream")
-        load(system, "raft", LEADERLESS[0][1], 16, options.keys * 2, options.keys)
-        for name, words, depth, times in LEADERLESS:
-            measure_one(f"Raft keyspace: {name}", "raft", words, depth, options.requests * times, options.keys)
+        run.strings("raft", "Raft keyspace: ")
+        run.collections(main_loads)
+        run.ranks(options.members)
+    if options.only in (None, "raft-more"):
+        system.prepare("raft")
         system.set_leases("yes")
-        for name, words, depth, times in LEADERLESS[1::2]:
-            measure_one(f"Raft keyspace with leader leases: {name}", "raft", words, depth, options.requests * times, options.keys)
+        run.strings("raft", "Raft keyspace with leader leases: ", LEADERLESS[1::2])
         system.set_leases("no")
-        for name, words, depth, times in RAFT:
-            measure_one(name, "raft", words, depth, options.requests * times, options.keys)
-        for members in (SMALL, options.members):
-            key = f"ranks:{members}"
-            fill_sorted_set(system, key, members)
-            redis_cli(system.endpoint, "-n", str(system.databases["raft"]), "zrank", key, f"m{members // 2:012}")  # counted once
-            measure_one(f"ZRANK, {members} members", "raft", ["zrank", key, f"m{RANDOM}"], 1, options.requests * 0.2, members)
-    results["memory of the three servers"] = {"mib": resident_mib(system.pids)}
-    return results
+        run.collections(one for one in RAFT if one not in main_loads)
+        run.ranks(SMALL)
+    run.results["memory of the three servers"] = {"mib": resident_mib(system.pids)}
+    return run.results
 
 
 def main():
     parser = arguments()
     parser.add_argument("--requests", type=int, default=500000)
     parser.add_argument("--members", type=int, default=1000000, help="of the large sorted set")
-    parser.add_argument("--only", choices=["leaderless", "raft", "primary"])
+    parser.add_argument("--only", choices=["raft", "raft-more", "leaderless", "primary"])
+    parser.add_argument("--load", default="", help="a regular expression: run only the loads whose names match it")
     options = parser.parse_args()
     rounds = in_turns((Redis, Coterie), measure, options)
     redis = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout.split(" sha")[0]
@@ -260,7 +305,7 @@ def main():
           "Redis: one primary, two replicas, appendfsync everysec, acknowledges from one copy.\n"
           "Coterie: unless another kind is named, SET and GET leaderless, N=3 W=2 R=1, interval durability, acknowledged from two copies;\n"
           "of primary keyspaces async from one disk, semi-sync from two, as a raft one; Redis with WAIT 1 from two memories;\n"
-          "all else raft, acknowledged from the disks of two nodes.\n"
+          "all else raft with the Redis model, acknowledged from the disks of two nodes.\n"
           "Ratio: above 1 is better than Redis.\n", file=sys.stderr)
     print_table(rounds, "redis", decimals=1)
     return 0

@@ -61,6 +61,7 @@ def timed(pusher, request, answers):
 
 
 def measure(system, options, _directory):
+    system.prepare("raft")
     time.sleep(3)  # for what a new cluster has to do
     alone = core_share(system, options.seconds)
     clients = [connect(system) for _ in range(options.clients)]

@@ -54,6 +54,15 @@ set_tests_properties(mesh_peers_packages PROPERTIES FIXTURES_SETUP mesh_peers)
 coterie_script_test(mesh_consul_peers e2e_mesh_peer.py LABEL peers ARGS ${binary})
 coterie_script_test(mesh_consumers_peers mesh_consumers.py LABEL peers ARGS ${binary})
 set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_REQUIRED mesh_peers)
+coterie_script_test(redis_peer_packages redis_software/packages.py LABEL peers
+                    ARGS ${CMAKE_BINARY_DIR}/redis_peer ${CMAKE_CURRENT_SOURCE_DIR}/redis_peer)
+set_tests_properties(redis_peer_packages PROPERTIES FIXTURES_SETUP redis_peer)
+set(redis8 ${CMAKE_BINARY_DIR}/redis_peer/conda/env/bin/redis-server)
+add_test(NAME redis8_peers COMMAND ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/node_redis_peer_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(redis8_peers PROPERTIES LABELS peers TIMEOUT 1500 ENVIRONMENT COTERIE_REDIS8=${redis8})
+coterie_script_test(redis8_import_peers e2e_import_formats.py LABEL peers ARGS ${binary} ENVIRONMENT SERVERS=${redis8})
+set_tests_properties(redis8_peers redis8_import_peers PROPERTIES FIXTURES_REQUIRED redis_peer)
+coterie_test_needs(redis8_peers node_redis_peer_test)
 
 # `make test-long`: longer runs of subjects that also have a short run above, and large third-party programs.
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)
@@ -69,6 +78,9 @@ set_tests_properties(flyway_packages PROPERTIES FIXTURES_SETUP flyway)
 set_tests_properties(flyway_long PROPERTIES FIXTURES_REQUIRED flyway)
 coterie_script_test(redis_large_long e2e_redis_large.py LABEL long ARGS ${binary} ENVIRONMENT MEMBERS=1000000 JOBS=100000)
 set_tests_properties(redis_large_long PROPERTIES FIXTURES_REQUIRED redis_software)
+coterie_script_test(redis_cache_long e2e_redis_cache.py LABEL long ARGS ${binary} ENVIRONMENT QUEUED=1000000)
+coterie_script_test(redis_level_off_long redis_level_off.py LABEL long ARGS ${binary} ENVIRONMENT LOAD_SECONDS=600)
+set_tests_properties(redis_level_off_long PROPERTIES TIMEOUT 1800 RUN_SERIAL TRUE)
 coterie_script_test(cassandra_packages redis_software/packages.py LABEL long
                     ARGS ${CMAKE_BINARY_DIR}/cassandra ${CMAKE_CURRENT_SOURCE_DIR}/cassandra)
 set_tests_properties(cassandra_packages PROPERTIES FIXTURES_SETUP cassandra)
@@ -116,6 +128,11 @@ set_tests_properties(kafka_software_fetch_long PROPERTIES FIXTURES_SETUP kafka_s
 coterie_script_test(kafka_applications_long kafka_applications.py LABEL long ARGS ${binary})
 coterie_script_test(kafka_peer_long kafka_peer.py LABEL long ARGS ${binary})
 set_tests_properties(kafka_applications_long kafka_peer_long PROPERTIES FIXTURES_REQUIRED kafka_software)
+coterie_script_test(redis_cluster_clients_packages redis_software/packages.py LABEL long
+                    ARGS ${CMAKE_BINARY_DIR}/redis_cluster_clients ${CMAKE_CURRENT_SOURCE_DIR}/redis_cluster_clients)
+coterie_script_test(redis_cluster_clients_long redis_cluster_clients.py LABEL long ARGS ${binary})
+set_tests_properties(redis_cluster_clients_packages PROPERTIES FIXTURES_SETUP redis_cluster_clients)
+set_tests_properties(redis_cluster_clients_long PROPERTIES FIXTURES_REQUIRED redis_cluster_clients)
 coterie_script_test(jdbc_software_packages redis_software/packages.py LABEL long
                     ARGS ${CMAKE_BINARY_DIR}/jdbc_software ${CMAKE_CURRENT_SOURCE_DIR}/jdbc_software)
 coterie_script_test(jdbc_software_long jdbc_software.py LABEL long ARGS ${binary})

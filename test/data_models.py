@@ -150,6 +150,28 @@ class Redis(Client):
             return [(number, value) for number, value in zip(numbers, pipeline.execute(), strict=True) if value is not None]
 
 
+class RedisModel(Redis):
+    """Odd numbers are hashes with a TTL, so that elements and the deadline index are covered too."""
+
+    def __init__(self, database, keyspace, shards):
+        super().__init__(database, "raft", "kKv", "--model", "redis", "--shards", shards, keyspace=keyspace)
+        self.archived = shards == 1
+
+    def put(self, host, number):
+        if number % 2 == 0:
+            return super().put(host, number)
+        with self.connect(host) as client:
+            script = "redis.call('HSET', KEYS[1], 'value', ARGV[1]) redis.call('EXPIRE', KEYS[1], 100000)"
+            client.eval(script, 1, f"key/{number}", self.value(number))
+
+    def read(self, host, numbers):
+        with self.connect(host) as client:
+            pipeline = client.pipeline(transaction=False)
+            for number in numbers:
+                pipeline.execute_command(*(("HGET", f"key/{number}", "value") if number % 2 else ("GET", f"key/{number}")))
+            return [(number, value) for number, value in zip(numbers, pipeline.execute(), strict=True) if value is not None]
+
+
 class Pbft(Redis):
     nodes_min, full_disk_error = 4, None
 
@@ -396,6 +418,8 @@ CLIENTS = [
     Pbft(13),
     Redis(14, "leaderless", "kCells", "--shards", 2),
     Redis(15, "multi-leader", "kCells", "--replicas", 1),
+    RedisModel(16, "redis-model", shards=1),
+    RedisModel(17, "redis-shards", shards=2),
     Sql(),
     Cql(),
     Topic(),

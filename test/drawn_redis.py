@@ -5,16 +5,18 @@ import socket
 from demo_cluster import claim
 from e2e_redis_limits import Client
 
-KEYS = ["string", "number", "hash", "set", "zset", "list", "stream", "none", "{t}a", "{t}b", "", b"\x00\xff"]
+KEYS = ["string", "number", "hash", "set", "zset", "list", "stream", "array", "none", "{t}a", "{t}b", "", b"\x00\xff"]
 SETUP = [("SET", "string", "x" * 5000), ("SET", "number", 7), ("HSET", "hash", "1", "a", "2", "3"), ("SADD", "set", 1, 2, "a"),
          ("ZADD", "zset", 1, "1", 2, "a"), ("RPUSH", "list", 1, 2, "a"), ("XADD", "stream", "*", "a", 1),
-         ("XGROUP", "CREATE", "stream", "1", 0)]
+         ("XGROUP", "CREATE", "stream", "1", 0), ("ARSET", "array", 1, "a", 2)]
 NUMBERS = [0, 1, 1, 1, 2, 2, 3, -1, -2, 100, -1000, 65536, 1_000_000, 2**31, -2**31 - 1, 2**32, 2**53, 2**62, 2**63 - 1, -2**63, 2**63,
            2**64 - 1, "inf", "-inf", "nan", "1e308", "1e-320", "0.5", "(1", "1-1", f"{2**64 - 1}-{2**64 - 1}", "#9999999999"]
 OPTIONS = """nx xx gt lt ch incr get set keepttl ex px exat pxat limit withscores withvalues count match weights aggregate sum min max bylex
     byscore rev streams group maxlen minid ~ = * $ - + > [a (b persist type byte bit replace nomkstream mkstream db async left right
     before after rank by store alpha desc fields idx len overflow incrby u8 i64 and not km frommember fromlonlat byradius bybox any
-    justid force idle full absttl *->1 # read write token fresh id siblings resolve conflicts explain keyspace""".split()
+    justid force idle full absttl *->1 # read write token fresh id siblings resolve conflicts explain keyspace
+    ifeq ifdne byint byfloat lbound saturate enx fnx novalues withscore one ids acked delref idmp idmpauto claim fail re
+    glob used""".split()
 SCRIPTS = ["return redis.call(unpack(ARGV))", "return {KEYS, ARGV}", "return string.rep('x', tonumber(ARGV[1]))", "return redis.pcall()"]
 CONTAINERS = "acl client command config debug function latency memory object pubsub script slowlog xgroup xinfo".split()
 # These change which replies a connection gets, or whether it goes on: each has a connection of its own.

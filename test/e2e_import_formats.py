@@ -33,6 +33,8 @@ FILL = [
     "XREADGROUP GROUP g c STREAMS stream >",
     "XNACK stream g FAIL IDS 1 2-2",
     "XADD once IDMP p i * a b",
+    "ARMSET sparse 0 a 7 1.5 5000 -3",
+    "ARSEEK sparse 9",
 ]
 NEWER = [
     f"HSETEX small PXAT {FAR_MS} FIELDS 1 c 3",
@@ -42,6 +44,7 @@ NEWER = [
     "SET k w IFEQ v",
     "XADD stream KEEPREF MAXLEN 5 3-3 e f",
     "XACKDEL stream g IDS 1 1-1",
+    "ARINSERT sparse b",
     "XCFGSET once IDMP-DURATION 50",
 ]
 
@@ -96,6 +99,7 @@ def contents(client):
         "set": lambda key: sorted(ask("SMEMBERS", key)),
         "zset": lambda key: ask("ZRANGE", key, 0, -1, "WITHSCORES"),
         "hash": lambda key: hash_of(ask, key),
+        "array": lambda key: (ask("ARSCAN", key, 0, 1 << 60), ask("ARNEXT", key)),
         "stream": lambda key: stream_of(ask, key),
     }
     return {

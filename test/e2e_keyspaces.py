@@ -40,7 +40,7 @@ def redis_numbers_change_online():
         claim(replicas == [3, 3], "both have three replicas", replicas)
         demo.done("put", "owner", "etcd")
         wait_for("database 0 serves", lambda: redis_cli(demo, "SET", "owner", "redis") == "OK")
-        for number in (1, 2**32 - 1):
+        for number in (16, 2**32 - 1):
             claim("out of range" in redis_cli(demo, "SELECT", number), f"database {number} leads nowhere")
         by_name = redis.Redis(host=demo.nodes["n1"]["address"], single_connection_client=True, socket_timeout=60)
         by_name.execute_command("COTERIE", "USE", "main")

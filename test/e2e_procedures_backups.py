@@ -1,20 +1,18 @@
 #!/usr/bin/env python3
 """The procedures of docs/operate/backup-and-restore.md and disaster-recovery.md against every data model; see procedures.py."""
 
-import contextlib
 import functools
 import os
 import re
-import subprocess
 import tempfile
 import time
 from datetime import UTC, datetime
 from pathlib import Path
 
 from data_models import Bucket, ConsumerOffsets, Cql, Pbft, retried
-from demo_cluster import BINARY, Running, claim, does, main, wait_for
+from demo_cluster import claim, does, main, wait_for
 from golden import cql
-from procedures import Cluster, Outcome, Table, Write
+from procedures import Cluster, Outcome, Table, Write, archiving
 
 NODES, INCOMPLETE = 4, 8
 LOST, SURVIVORS = ("n1", "n2"), ("n3", "n4")
@@ -48,17 +46,6 @@ def back_up(table, home):
     table.wait_for_writes()
     table.fill("backup")
     return histories
-
-
-@contextlib.contextmanager
-def archiving(cluster, *words):
-    with tempfile.TemporaryFile() as out:
-        environment = {**os.environ, **cluster.environment}
-        with subprocess.Popen([BINARY, "backup", "archive", *words], stdout=out, stderr=out, env=environment) as process:
-            try:
-                yield Running(process, out)
-            finally:
-                process.kill()
 
 
 def archive(table, backup):

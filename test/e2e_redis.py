@@ -262,7 +262,8 @@ def keyspaces_are_declared_listed_explained_and_dropped():
         claim(wrong.code == 4 or wrong.code == 1, "contradictions are refused", wrong)
         claim("crdt" in wrong.err and "raft" in wrong.err, "naming both sides", wrong)
         claim(demo.coterie("keyspace", "drop", "orders", "--yes").code == 0, "dropped")
-        refused(lambda: client(demo, "n1", orders["redis_database"]).get("k"), "DB index is out of range")
+        claim(client(demo, "n1", orders["redis_database"]).get("k") is None, "its number is a new database now")
+        refused(lambda: client(demo, "n1", 16).get("k"), "DB index is out of range")
 
 
 if __name__ == "__main__":

@@ -136,7 +136,10 @@ def long_strings_behave_like_others(demo):
     claim(leader.delete("moved") == 1 and leader.hset("moved", "f", 1) == 1 and leader.hlen("moved") == len(leader.hgetall("moved")),
           "DEL leaves no chunk behind")
     claim("maximum allowed size" in error_of(lambda: leader.setrange("over", 64 << 20, "x")), "a string has at most 64 MiB")
-    claim("COT-3004" in error_of(lambda: leader.hset("over", "f", value[:3 << 20])), "an element has at most 2 MiB")
+    wait_for("format version 11 is active", lambda: all(active_version(node) >= 11 for node in demo.nodes.values()))
+    claim(follower.hset("fields", "f", value) == 1 and leader.hget("fields", "f") == value, "a field's value is as long as a string")
+    claim(leader.rpush("jobs", value) == 1 and follower.lpop("jobs") == value, "so is an element of a list")
+    claim("COT-3004" in error_of(lambda: leader.sadd("over", value[:3 << 20])), "in the etcd model a member has at most 2 MiB")
 
 
 def scripts_have_a_cpu_limit(demo):

@@ -47,12 +47,17 @@ ARGUMENTS = {
     "scan": "0", "select": "0", "wait": "0 1", "waitaof": "0 0 1", "bitfield": "k set u8 0 1", "client tracking": "on bcast",
     "sort by": "k by *", "sort get": "k get *", "copy db": "k k db 1", "coterie conflicts": "", "coterie siblings": "k",
     "coterie resolve": "k 00 v", "coterie delif": "k v", "coterie keyspace": "", "pfmerge": "k k",
+    "msetex": "1 k v",
 }
 # Redis 7.0 lacks these, and has a command that needs the same.
 LIKE = {"delif": "getdel k", "pexpireif": "getdel k", "coterie delif": "getdel k", "coterie resolve": "getdel k",
         "coterie siblings": "get k",
         "hexpire": "expire k 1", "hexpireat": "expire k 1", "hpexpire": "expire k 1", "hpexpireat": "expire k 1", "hpersist": "persist k",
-        "httl": "ttl k", "hpttl": "ttl k", "hexpiretime": "ttl k", "hpexpiretime": "ttl k"}
+        "httl": "ttl k", "hpttl": "ttl k", "hexpiretime": "ttl k", "hpexpiretime": "ttl k",
+        **dict.fromkeys(["hgetdel", "hgetex", "increx"], "getdel k"),
+        **dict.fromkeys("delex msetex hsetex xackdel xcfgset xdelex xidmprecord xnack".split(), "del k"),
+        **dict.fromkeys("ardel ardelrange arinsert armset arring arseek arset".split(), "del k"),
+        **dict.fromkeys("digest arcount arget argetrange argrep arinfo arlastitems arlen armget arnext arop arscan".split(), "get k")}
 
 
 class Cluster(DemoCluster):

@@ -7,14 +7,17 @@ import contextlib
 import dataclasses
 import enum
 import json
+import os
 import random
 import re
+import subprocess
+import tempfile
 import threading
 import time
 
 from claims import HERE, claim, reason, wait_for
 from data_models import ADMIN, CLIENTS, ERRORS, Bucket, Etcd, request, retried
-from demo_cluster import TEST, DemoCluster, does
+from demo_cluster import BINARY, TEST, DemoCluster, Running, does
 
 COLUMNS = {
     "e2e_procedures_nodes.py": ("grow", "add", "remove", "replace", "drain"),
@@ -70,6 +73,17 @@ class Cluster(DemoCluster):
     def kill(self, node):
         does(self, "fault", "kill", node)
         return self.running.pop(node)
+
+
+@contextlib.contextmanager
+def archiving(cluster, *words):
+    with tempfile.TemporaryFile() as out:
+        environment = {**os.environ, **cluster.environment}
+        with subprocess.Popen([BINARY, "backup", "archive", *words], stdout=out, stderr=out, env=environment) as process:
+            try:
+                yield Running(process, out)
+            finally:
+                process.kill()
 
 
 class Outcome(enum.Enum):

@@ -15,6 +15,8 @@ namespace {
 /// store has a revision too, so that alone does not decide it.
 bool HasChangeLog(const BackedUpKeyspace& keyspace) {
   const std::string& partition = keyspace.declared["partition"].Text();
+  // The shards of the Redis model have no common order.
+  if (HasRedisModel(keyspace.declared)) return keyspace.declared["shards"].items().size() == 1;
   if (partition.empty()) return keyspace.moment().revision != 0;
   return partition == "range" && keyspace.name != keyspace::kFilesKeyspace &&
          keyspace.moment().at_ms != 0;
@@ -62,7 +64,8 @@ Result<std::unique_ptr<BackupArchive>> BackupArchive::Of(
       return Fail(
           ErrorCode::kUnimplemented,
           fmt::format(
-              "Keyspace '{}' cannot be archived: only key-value raft and primary keyspaces, and "
+              "Keyspace '{}' cannot be archived: only key-value raft and primary keyspaces of one "
+              "shard, and "
               "range-partitioned keyspaces except that of files, have an ordered change log.",
               keyspace.name));
     }

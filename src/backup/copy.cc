@@ -63,11 +63,26 @@ bool Leads(const NodeView& node, const std::string& keyspace) {
   });
 }
 
+/// Each shard of the Redis model has revisions of its own, and is copied by itself.
+std::vector<Place> SplitByShard(const Json& keyspace, const std::vector<Place>& places) {
+  std::vector<Place> split;
+  const std::vector<Json>& shards = keyspace["shards"].items();
+  for (std::size_t position = 0; position < shards.size(); ++position) {
+    const std::string id = fmt::to_string(shards[position]["id"].Int());
+    const auto holder = std::ranges::find_if(places, [&id](const Place& place) {
+      return fmt::format(",{},", place.shards).contains(fmt::format(",{},", id));
+    });
+    if (holder != places.end()) split.push_back({holder->name, holder->admin, id, position});
+  }
+  return split;
+}
+
 /// Nodes that together have all of the keyspace, as few as will do; those in `avoided` last.
 /// Errors: those of FindNodes, kNotReplica.
 Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace,
                                     const std::set<std::string>& avoided, Duration timeout) {
-  if (!copy.survivors.empty()) return copy.survivors;
+  if (!copy.survivors.empty())
+    return HasRedisModel(keyspace) ? SplitByShard(keyspace, copy.survivors) : copy.survivors;
   COT_ASSIGN(std::vector<NodeView> nodes, FindNodes(copy.cluster, timeout));
   COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", timeout));
   const std::string& name = keyspace["name"].Text();
@@ -88,13 +103,14 @@ Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace
     return std::vector{Place{nodes.front().name, nodes.front().admin, ""}};
   }
   std::vector<std::pair<std::int64_t, std::set<std::int64_t>>> left;  // shards, and who has them
+  Json current;
   for (const Json& each : map["keyspaces"].items()) {
-    if (each["name"].Text() != name) continue;
-    for (const Json& shard : each["shards"].items()) {
-      auto& [id, at] = left.emplace_back(shard["id"].Int(), std::set<std::int64_t>());
-      for (const Json& replica : shard["replicas"].items()) {
-        if (replica["phase"].Text() == "active") at.insert(replica["node"].Int());
-      }
+    if (each["name"].Text() == name) current = each;
+  }
+  for (const Json& shard : current["shards"].items()) {
+    auto& [id, at] = left.emplace_back(shard["id"].Int(), std::set<std::int64_t>());
+    for (const Json& replica : shard["replicas"].items()) {
+      if (replica["phase"].Text() == "active") at.insert(replica["node"].Int());
     }
   }
   const std::string first = fmt::format("{},", left.empty() ? 0 : left.front().first);
@@ -111,6 +127,11 @@ Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace
   if (!left.empty() || places.empty()) {
     return Fail(ErrorCode::kNotReplica,
                 fmt::format("No reachable node has a complete copy of keyspace '{}'.", name));
+  }
+  if (HasRedisModel(current)) {
+    if (current["shards"].items().size() == keyspace["shards"].items().size())
+      return SplitByShard(current, places);
+    return Fail(ErrorCode::kNoKeyspace, fmt::format("'{}' has been created again.", name));
   }
   // Who has the first one has the list of streams, which comes back first.
   std::ranges::partition(
@@ -185,14 +206,18 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
                ObjectAudit* audit, BackedUpKeyspace& keyspace) {
   runtime::RealWorld& world = copy.session.world();
   BackupPart& part = keyspace.parts.back();
-  part = {.file = part.file};
+  part = {.file = part.file, .shard = place.position};
   if (to != nullptr) COT_TRY(to->Begin());
   std::string query = "shards=" + place.shards;
   if (revision != 0) query += fmt::format("&revision={}", revision);
   if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
   if (!copy.survivors.empty()) query += "&alone=1";
+  if (copy.importing) query += "&importing=1";
   if (audit != nullptr) query += "&skip_unreadable=1";
   COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace.name, query));
+  // The keyspace may have been converted since the cluster map was read.
+  if (reader.cut()["redis_model"].Bool() && keyspace.declared["partition"].IsNull())
+    keyspace.declared.Set("partition", ToText(keyspace::Partition::kBySlot));
   part.moment = reader.cut()["moment"].Text();
   part.revision = reader.moment().revision;
   part.at_ms = reader.moment().at_ms;
@@ -225,13 +250,20 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
   return to->End();
 }
 
-Result<BackupMoment> CopyChanges(const BackupCopy& copy, const Place& place,
-                                 const std::string& keyspace, std::uint64_t since,
-                                 const ChangesReader::Take& take) {
+Result<BackupMoment> CopyChanges(const BackupCopy& copy, const Place& place, const Json& declared,
+                                 std::uint64_t since, const ChangesReader::Take& take) {
+  const std::string& keyspace = declared["name"].Text();
   COT_ASSIGN(CutReader reader,
              CutReader::Begin(copy, place, keyspace, fmt::format("since={}", since)));
   if (static_cast<std::uint64_t>(reader.cut()["since"].Int()) != since) {
     return Fail(ErrorCode::kUnimplemented, place.name + " runs an older version.");
+  }
+  if (reader.cut()["redis_model"].Bool() && !HasRedisModel(declared)) {
+    reader.End();
+    return Fail(ErrorCode::kCompacted,
+                fmt::format("Keyspace '{}' was converted to the Redis model after the backup. "
+                            "Create another backup, and archive that one.",
+                            keyspace));
   }
   for (bool last = false; !last;) {
     COT_ASSIGN(const std::string bytes, reader.Next());
@@ -329,11 +361,13 @@ class BlockJoiner {
 
 }  // namespace
 
-BlockSender::BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name)
-    : copy_(copy), target_(Json::Object()), began_(MonotonicNow()) {
+BlockSender::BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name,
+                         std::size_t position)
+    : copy_(copy), target_(Json::Object()), position_(position), began_(MonotonicNow()) {
   target_.Set("name", name)
       .Set("replication", declared["replication"].Text())
-      .Set("partition", declared["partition"]);
+      .Set("partition", declared["partition"])
+      .Set("shards", declared["shards"]);
 }
 
 Result<std::string> BlockSender::Send(const std::string& query, const std::string& bytes) {
@@ -341,6 +375,7 @@ Result<std::string> BlockSender::Send(const std::string& query, const std::strin
   std::string response;
   const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
     for (const Place& place : places) {
+      if (place.position != position_) continue;
       auto taken = copy_.session.Ask(
           Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
           kBlockPatience);
@@ -429,10 +464,9 @@ ChangesReader::ChangesReader(const BackupCopy& copy, const Json& declared)
 ChangesReader::~ChangesReader() = default;
 
 Result<BackupMoment> ChangesReader::Read(std::uint64_t since, const Take& take) {
-  const std::string& name = declared_["name"].Text();
   BackupMoment reached;
   const auto read = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
-    auto read_there = CopyChanges(copy_, places.front(), name, since, take);
+    auto read_there = CopyChanges(copy_, places.front(), declared_, since, take);
     if (!read_there) avoided.insert(places.front().name);
     if (!read_there) return std::unexpected(std::move(read_there.error()));
     reached = *read_there;

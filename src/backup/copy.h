@@ -22,7 +22,8 @@ namespace coterie::cli {
 struct BackupSource {
   std::string name;
   runtime::Address admin;
-  std::string shards;  ///< "17,18"; "": all there is
+  std::string shards;        ///< "17,18"; "": all there is
+  std::size_t position = 0;  ///< of the Redis model, whose sources have one shard each
 };
 
 struct BackupCopy {
@@ -36,6 +37,7 @@ struct BackupCopy {
   std::function<void(const BackedUpKeyspace& keyspace)> progress;
   Duration retry_for = std::chrono::seconds(30);  ///< without a block
   node::backup::ExportFilter filter{};
+  bool importing = false;  ///< of the Redis model: read what an unfinished restore has written
   /// If not null, CopyOut leaves the bytes of all records here.
   std::vector<std::string>* records = nullptr;
 };
@@ -72,8 +74,10 @@ class ChangesReader {
 /// Sends requests to the nodes of a keyspace that is being restored.
 class BlockSender {
  public:
-  /// `copy` outlives it. `declared`: any keyspace of the same model.
-  BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name);
+  /// `copy` outlives it. `declared`: any keyspace of the same model. In the Redis model, requests
+  /// go only to the shard at `position`.
+  BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name,
+              std::size_t position = 0);
 
   /// Returns the last response.
   Result<std::string> Send(const std::string& query, const std::string& bytes);
@@ -85,6 +89,7 @@ class BlockSender {
  private:
   const BackupCopy& copy_;
   Json target_;
+  const std::size_t position_;
   std::optional<std::vector<BackupSource>> known_;  // the nodes that took the last block
   const Instant began_;
   std::uint64_t sent_ = 0;

@@ -19,8 +19,8 @@ namespace {
 
 constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
 constexpr int kFormat = 2;       // frames (frame.h)
-/// The same with unreadable keyspaces or shared blobs. Older releases would restore it wrongly
-/// without a word, so they must refuse it.
+/// The same with unreadable keyspaces, shared blobs or the Redis model. Older releases would
+/// restore it wrongly without a word, so they must refuse it.
 constexpr int kFormatWithUnreadable = 3;
 constexpr std::string_view kManifest = "/manifest.json";
 // The last member: CRC32C of all before it.
@@ -43,6 +43,7 @@ Json ToJson(const BackupPart& part) {
       .Set("records", part.digest.records)
       .Set("passing", part.digest.passing)
       .Set("sum", fmt::format("{:016x}", part.digest.sum));
+  if (part.shard != 0) item.Set("shard", part.shard);
   return item;
 }
 
@@ -57,13 +58,16 @@ BackupPart PartOf(const Json& item) {
           .at_ms = number("at_ms"),
           .bytes = bytes,
           .stored = item["stored"].IsNull() ? bytes : number("stored"),
-          .digest = {number("records"), Number(item["sum"].Text()), number("passing")}};
+          .digest = {number("records"), Number(item["sum"].Text()), number("passing")},
+          .shard = number("shard")};
 }
 
 int FormatOf(const BackupManifest& manifest) {
   const bool shares =
       std::ranges::any_of(manifest.keyspaces, HasSharedBlobs, &BackedUpKeyspace::declared);
-  return manifest.unreadable.empty() && !shares ? kFormat : kFormatWithUnreadable;
+  const bool redis =
+      std::ranges::any_of(manifest.keyspaces, HasRedisModel, &BackedUpKeyspace::declared);
+  return manifest.unreadable.empty() && !shares && !redis ? kFormat : kFormatWithUnreadable;
 }
 
 Json ToJson(const BackupManifest& manifest) {
@@ -165,6 +169,8 @@ Result<Json> ReadDocument(BackupPlaces& places, const std::string& dir) {
 std::string About(std::uint64_t id) { return fmt::format("{:016x}{}", id, kManifest); }
 
 }  // namespace
+
+bool HasRedisModel(const Json& declared) { return declared["partition"].Text() == "slot"; }
 
 storage::BackupDigest BackedUpKeyspace::digest() const {
   storage::BackupDigest sum;

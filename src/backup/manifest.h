@@ -36,7 +36,11 @@ struct BackupPart {
   std::uint64_t bytes = 0;   ///< of its blocks, as nodes gave them
   std::uint64_t stored = 0;  ///< of the file
   storage::BackupDigest digest{};
+  std::size_t shard = 0;  ///< of the Redis model, which has a part for each: the shard's position
 };
+
+/// `declared`: a keyspace as GET /keyspaces/NAME describes it.
+bool HasRedisModel(const Json& declared);
 
 struct BackedUpKeyspace {
   std::string name;

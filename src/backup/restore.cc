@@ -10,10 +10,12 @@
 
 #include "backup/copy.h"
 #include "backup/object_audit.h"
+#include "backup/restore_redis.h"
 #include "backup/selective_restore.h"
 #include "base/feature.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
+#include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "mesh/keys.h"
@@ -50,16 +52,18 @@ Status SetRedisDatabase(const ClusterChoice& cluster, const std::string& name,
   return Ok();
 }
 
-/// Gives a restored keyspace the Redis database that it had. The `redis` keyspace that every new
-/// cluster has gives its number up while it is empty; any other owner makes this fail.
+/// Gives a restored keyspace the Redis database that it had. The default keyspace of that number
+/// gives it up while it is empty; any other owner makes this fail.
 Status ReclaimRedisDatabase(const BackupCopy& copy, const std::string& name, std::uint32_t number) {
-  const Result<Json> stock = DeclaredKeyspace(copy.cluster, keyspace::kRedisKeyspace);
+  const std::string owner = keyspace::DefaultKeyspaceOf(number);
+  const Result<Json> stock = DeclaredKeyspace(copy.cluster, owner);
   if (number != keyspace::kNoRedisDatabase && stock && RedisDatabaseOf(*stock) == number) {
     COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *stock, nullptr));
-    if (held.digest().records + held.digest().passing != 0) return Fail(ErrorCode::kNotEmpty);
-    COT_TRY(SetRedisDatabase(copy.cluster, keyspace::kRedisKeyspace, keyspace::kNoRedisDatabase));
-    fmt::print(stderr, "Note: the empty keyspace '{}' gives Redis database {} to '{}'.\n",
-               keyspace::kRedisKeyspace, number, name);
+    if (held.digest().records != 0 || (held.digest().passing != 0 && !HasRedisModel(*stock)))
+      return Fail(ErrorCode::kNotEmpty);
+    COT_TRY(SetRedisDatabase(copy.cluster, owner, keyspace::kNoRedisDatabase));
+    fmt::print(stderr, "Note: the empty keyspace '{}' gives Redis database {} to '{}'.\n", owner,
+               number, name);
   }
   return SetRedisDatabase(copy.cluster, name, number);
 }
@@ -118,6 +122,10 @@ Result<bool> Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup
                       (*there)["partition"].Text() == from.declared["partition"].Text();
     const bool kv = same && from.parts.front().revision != 0;
     if (!spec.replace || name == "main") {
+      if (HasRedisModel(from.declared) || HasRedisModel(*there)) {
+        COT_TRY(PrepareRedisTarget(copy, from, *there));
+        return false;
+      }
       if (kv) return false;
       COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
       const storage::BackupDigest digest = held.digest();
@@ -152,6 +160,29 @@ Status AwaitSharedBlobs(const RestoreSpec& spec) {
                 "The backup has objects that share their bytes, which needs cluster version 11; "
                 "upgrade all nodes.");
   }
+}
+
+/// Writes `from` into `target`, and compares by `reading`. Returns a line for the operator.
+Result<std::string> CopyAndCompare(const BackupCopy& writing, const BackupCopy& reading,
+                                   OpenBackup& backup, const BackedUpKeyspace& from,
+                                   const Json& target) {
+  const std::string& name = target["name"].Text();
+  const storage::BackupDigest want = from.digest();
+  const auto compare = [&]() -> Status {
+    COT_ASSIGN(const BackedUpKeyspace now,
+               CopyOut(reading, target, nullptr, from.parts.front().revision));
+    if (now.digest().SameAs(want)) return Ok();
+    return Fail(ErrorCode::kDamagedBackup,
+                fmt::format("Restored keyspace '{}' differs from the backup: found {}, expected "
+                            "{}. A client may have written to it during the restore.",
+                            name, now.digest().ToText(), want.ToText()));
+  };
+  COT_TRY(CopyIn(writing, backup, from, name, compare));
+  return fmt::format(
+      "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),
+      want.passing == 0
+          ? ""
+          : fmt::format("; {} expiring or internal records were not compared", want.passing));
 }
 
 std::function<void(const BackedUpKeyspace&)> KeepPaused(BackgroundPause& pause,
@@ -228,19 +259,11 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                            .prefix = prefix,
                            .progress = KeepPaused(spec.pause, name, "Comparing"),
                            .filter = {.with_expired = true}};
-  const storage::BackupDigest want = from.digest();
-  const auto compare = [&]() -> Status {
-    COT_ASSIGN(const BackedUpKeyspace now,
-               CopyOut(reading, declared, nullptr, from.parts.front().revision));
-    if (now.digest().SameAs(want)) return Ok();
-    return Fail(ErrorCode::kDamagedBackup,
-                fmt::format("Restored keyspace '{}' differs from the backup: found {}, expected "
-                            "{}. A client may have written to it during the restore.",
-                            name, now.digest().ToText(), want.ToText()));
-  };
-  const Status copied = CopyIn(copy, backup, from, name, compare);
+  Result<std::string> copied = HasRedisModel(declared)
+                                   ? RestoreRedisShards(spec, copy, reading, backup, from, declared)
+                                   : CopyAndCompare(copy, reading, backup, from, declared);
   EndProgress();
-  COT_TRY(copied);
+  if (!copied) return copied;
   for (const std::string& warning : from.warnings)
     fmt::print(stderr, "Warning: {}: {}\n", from.name, warning);
   const std::uint32_t had = RedisDatabaseOf(from.declared), has = RedisDatabaseOf(declared);
@@ -251,11 +274,7 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                "`coterie keyspace alter {0} --redis-database N` changes that.\n",
                name, keyspace::RedisDatabaseText(had), keyspace::RedisDatabaseText(has));
   }
-  return fmt::format(
-      "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),
-      want.passing == 0
-          ? ""
-          : fmt::format("; {} expiring or internal records were not compared", want.passing));
+  return copied;
 }
 
 }  // namespace coterie::cli

@@ -12,6 +12,16 @@
 
 namespace coterie::cli {
 
+namespace {
+
+std::string MomentText(const BackedUpKeyspace& keyspace) {
+  if (HasRedisModel(keyspace.declared) && keyspace.parts.size() > 1)
+    return fmt::format("{} shards, each at its own revision", keyspace.parts.size());
+  return keyspace.parts.empty() ? "" : keyspace.parts.front().moment;
+}
+
+}  // namespace
+
 Json ToJson(const BackupManifest& manifest, const std::string& dir) {
   Json keyspaces = Json::Array();
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
@@ -20,7 +30,7 @@ Json ToJson(const BackupManifest& manifest, const std::string& dir) {
     Json item = Json::Object();
     item.Set("name", keyspace.name)
         .Set("replication", keyspace.declared["replication"].Text())
-        .Set("moment", keyspace.parts.empty() ? "" : keyspace.parts.front().moment)
+        .Set("moment", MomentText(keyspace))
         .Set("records", keyspace.digest().records)
         .Set("bytes", keyspace.bytes())
         .Set("stored_bytes", keyspace.stored())
@@ -55,11 +65,10 @@ std::string ToText(const BackupManifest& manifest, const std::string& dir) {
   for (const auto& earlier : manifest.since) needed.push_back(earlier.dir);
   if (!needed.empty()) text += fmt::format("  needs {}\n", Listed(needed));
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
-    text +=
-        fmt::format("  {:<16} {:<10} {:>10} records {:>12}, {:>10} on disk  {}\n", keyspace.name,
-                    keyspace.declared["replication"].Text(), keyspace.digest().records,
-                    ByteSizeText(keyspace.bytes()), ByteSizeText(keyspace.stored()),
-                    keyspace.parts.empty() ? "" : keyspace.parts.front().moment);
+    text += fmt::format("  {:<16} {:<10} {:>10} records {:>12}, {:>10} on disk  {}\n",
+                        keyspace.name, keyspace.declared["replication"].Text(),
+                        keyspace.digest().records, ByteSizeText(keyspace.bytes()),
+                        ByteSizeText(keyspace.stored()), MomentText(keyspace));
     for (const std::string& warning : keyspace.warnings) text += fmt::format("    {}\n", warning);
     if (keyspace.archived.at_ms == 0) continue;
     text += fmt::format("  {:<16} archived until {}, revision {}\n", "",

@@ -106,6 +106,9 @@ enum class Feature : std::uint8_t {
   kIngestion,              ///< sorted blocks that bypass the intents
   kBatchedResolution,      ///< resolutions of intents that ride on other entries
   kConditionalWrites,      ///< writes that require their key to be absent
+  kRedisModel,             ///< the state machine, commands and records of `--model redis`
+  kRedisLongElements,      ///< elements of Redis collections that are stored in chunks
+  kRedis8,                 ///< what the commands of Redis 7.2 to 8 store and forward
   kCount,                  ///< not a feature
 };
 
@@ -213,6 +216,9 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kIngestion, 11},
     {Feature::kBatchedResolution, 11},
     {Feature::kConditionalWrites, 11},
+    {Feature::kRedisModel, 11},
+    {Feature::kRedisLongElements, 11},
+    {Feature::kRedis8, 11},
 };
 
 static_assert(

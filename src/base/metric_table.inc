@@ -39,6 +39,8 @@ COT_METRIC(kLeases, kGauge, "coterie_leases", "", "Leases in the Raft keyspaces 
 COT_METRIC(kPassedOn, kCounter, "coterie_passed_on_requests_total", "", "Requests that were forwarded to a node with a replica.")
 COT_METRIC(kRedisPublished, kCounter, "coterie_redis_published_total", "", "Redis PUBLISH messages from local clients and from other nodes.")
 COT_METRIC(kRedisUntaken, kCounter, "coterie_redis_untaken_total", "", "Redis clients that were disconnected because they did not read their output.")
+COT_METRIC(kRedisEvictedKeys, kCounter, "coterie_redis_evicted_keys_total", "keyspace", "Redis keys that this node has evicted to stay within maxmemory.")
+COT_METRIC(kRedisCheckpointRecords, kCounter, "coterie_redis_checkpoint_records_total", "", "Records that checkpoints of Redis databases have written to the storage engine.")
 COT_METRIC(kRedisReceivedBytes, kCounter, "coterie_redis_received_bytes_total", "", "Bytes received from Redis clients.")
 COT_METRIC(kRedisSentBytes, kCounter, "coterie_redis_sent_bytes_total", "", "Bytes sent to Redis clients.")
 

@@ -68,6 +68,7 @@ std::string KeyspaceTable(const Json& keyspaces) {
                                  "shards", "redis", "replicas on");
   for (const Json& keyspace : keyspaces.items()) {
     const Json& promise = keyspace["promise"];
+    const bool redis = keyspace["partition"].Text() == ToText(keyspace::Partition::kBySlot);
     const std::string line =
         fmt::format("{:<12} {:<10} {:>2} {:>2} {:>2}  {:<8} {:<12} {:>6} {:>5}  {}",
                     keyspace["name"].Text(), keyspace["replication"].Text(),
@@ -75,7 +76,8 @@ std::string KeyspaceTable(const Json& keyspaces) {
                     promise["conflict"].Text() == "none" ? "-" : promise["conflict"].Text(),
                     promise["durability"].Text(), keyspace["shards"].items().size(),
                     keyspace::RedisDatabaseText(RedisDatabaseOf(keyspace), "-"),
-                    ReplicasText(keyspace["shards"]) + LeadershipText(keyspace["shards"]));
+                    ReplicasText(keyspace["shards"]) + LeadershipText(keyspace["shards"]) +
+                        (redis ? "; Redis model" : ""));
     text += Wrapped(line, kReplicasColumn) + "\n";
   }
   return text +

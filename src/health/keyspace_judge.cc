@@ -153,7 +153,8 @@ PlacedKeyspace ParsePlacedKeyspace(const Json& document) {
     }
     keyspace.shards.push_back(std::move(active));
   }
-  keyspace.by_range = !document["partition"].IsNull();
+  const bool one_log = document["partition"].Text() == "slot" && keyspace.shards.size() == 1;
+  keyspace.by_range = !document["partition"].IsNull() && !one_log;
   return keyspace;
 }
 

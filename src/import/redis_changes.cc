@@ -62,7 +62,7 @@ std::uint64_t DeadlineOf(std::string_view form, std::string_view amount, std::ui
 bool IsNewerThanTarget(std::string_view name, const RedisChange& change) {
   return change.error.starts_with("-ERR ") &&
          IsAnyOf(name, {"bitop", "hgetdel", "hgetex", "hsetex", "msetex", "set", "xackdel", "xadd",
-                        "xdelex", "xnack", "xtrim"});
+                        "xcfgset", "xdelex", "xidmprecord", "xnack", "xtrim"});
 }
 
 }  // namespace
@@ -71,8 +71,6 @@ Status ChangeSelection::Add(std::span<const std::string_view> words) {
   const std::string name = LowerCase(words.empty() ? "" : words.front());
   // Messages reach the subscribers of the server that they were sent to.
   if (IsAnyOf(name, {"", "ping", "replconf", "publish", "spublish"})) return Ok();
-  // These only concern XADD IDMP, which the target does not have.
-  if (IsAnyOf(name, {"xcfgset", "xidmprecord"})) return Ok();
   if (name == "select" && words.size() == 2) {
     selected_ = words[1] == wanted_;
   } else if (name == "multi" || name == "exec") {
@@ -89,8 +87,10 @@ Status ChangeSelection::Add(std::span<const std::string_view> words) {
   } else if (name == "copy" && words.size() >= 3) {
     AddCopy(words);
   } else if (selected_ || name == "function") {  // functions belong to no database
-    // RESTORE hides deadlines in its payload, and SORT reads keys that it does not name.
-    Push({words.begin(), words.end()}, /*recopy=*/name == "restore" || name == "sort");
+    // SORT reads keys that it does not name. The others set deadlines that StaleKeys does not
+    // parse.
+    const bool recopy = IsAnyOf(name, {"sort", "restore", "hgetex", "hsetex", "msetex"});
+    Push({words.begin(), words.end()}, recopy);
   }
   return Ok();
 }

@@ -114,13 +114,18 @@ class Writer {
 Task<Status> NeedTransactions(RedisTarget* target, std::string keyspace) {
   std::string commands;
   AddCommand(commands, {"MULTI"});
-  AddCommand(commands, {"DISCARD"});
+  // The slots of these keys are in different shards, if there are several.
+  AddCommand(commands, {"EXISTS", "a", "b"});
+  AddCommand(commands, {"EXEC"});
   COT_CO_ASSIGN(const std::vector<std::string> replies,
-                co_await target->AskForGood(std::move(commands), 2));
-  if (!replies.front().starts_with('-')) co_return Ok();
+                co_await target->AskForGood(std::move(commands), 3));
+  const bool sharded = std::ranges::any_of(
+      replies, [](const std::string& reply) { return reply.contains("-CROSSSLOT"); });
+  if (!replies.front().starts_with('-') && !sharded) co_return Ok();
   co_return Fail(
       ErrorCode::kUnimplemented,
-      fmt::format("--follow needs transactions, which keyspace {} does not support.", keyspace));
+      fmt::format("--follow needs transactions over any keys, which keyspace {} does not support.",
+                  keyspace));
 }
 
 /// Replays the server's stream, and copies the keys again that a replay cannot get right.

@@ -54,7 +54,9 @@ void AddElements(Batch& batch, std::string_view command, const std::string& key,
 /// What RESTORE would write for the stream.
 std::size_t RecordsIn(const redis::rdb::Stream& stream) {
   std::size_t records = stream.entries.size() + stream.groups.size();
+  for (const auto& producer : stream.idempotence.producers) records += 2 * producer.added.size();
   for (const auto& group : stream.groups) {
+    records += group.released.size();
     for (const auto& consumer : group.consumers) records += 1 + consumer.pending.size();
   }
   return records;
@@ -87,6 +89,13 @@ void AddValue(Batch& batch, const RdbRecord& record) {
       words.push_back(member);
     }
     AddElements(batch, "ZADD", record.key, words, 2);
+  } else if (value.type == Value::Type::kArray) {
+    std::vector<std::string> words;
+    for (const auto& [index, element] : value.array.elements) {
+      words.insert(words.end(), {std::to_string(index), element});
+    }
+    AddElements(batch, "ARMSET", record.key, words, 2);
+    batch.Add(record.key, {"ARSEEK", record.key, std::to_string(value.array.next)});
   } else if (value.type == Value::Type::kHash) {
     AddElements(batch, "HSET", record.key, value.elements, 2);
     for (std::size_t i = 0; i < value.deadlines.size(); ++i) {

@@ -5,7 +5,9 @@
 #include <tuple>
 #include <utility>
 
+#include "keyspace/data_model.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
 
@@ -23,7 +25,15 @@ Status CheckKept(const Promise& before, const Promise& after) {
   if (after.replication != before.replication) {
     return Stays("replication", ToText(before.replication), ToText(after.replication), kAnew);
   }
-  if (after.partition != before.partition || !after.split_at.empty()) {
+  if (HoldsRedis(before) && !HoldsRedis(after)) {
+    return Stays("partition", ToText(before.partition), ToText(after.partition),
+                 "a keyspace keeps the Redis model; create another keyspace");
+  }
+  if (HoldsRedis(after) && !HoldsRedis(before) && !ConvertsToRedis(before, after)) {
+    return Stays("partition", ToText(before.partition), ToText(after.partition),
+                 "only a plain raft keyspace can be converted to the Redis model");
+  }
+  if ((after.partition != before.partition && !HoldsRedis(after)) || !after.split_at.empty()) {
     return Stays("partition", ToText(before.partition), ToText(after.partition),
                  "range shards are split and merged with `coterie shard`");
   }
@@ -92,6 +102,11 @@ std::vector<std::string> NotesOnAlteration(const Promise& before, const Promise&
   if (after.replicas > before.replicas) {
     notes.push_back(
         "The new replicas count once they have caught up; see `coterie keyspace list`.");
+  }
+  if (ConvertsToRedis(before, after)) {
+    notes.emplace_back(
+        "The keyspace is converted while it serves; `coterie jobs` shows the progress. It no "
+        "longer has leases or reads at earlier revisions, and it cannot be converted back.");
   }
   return notes;
 }

@@ -53,6 +53,25 @@ TEST(Altered, RefusesWhatKeysAreLaidOutBy) {
   }
 }
 
+TEST(Altered, ConvertsOnlyPlainRaftToTheRedisModel) {
+  for (const Promise& before : Kinds()) {
+    Promise after = before;
+    after.partition = Partition::kBySlot;
+    EXPECT_EQ(Altered(before, after).has_value(), before == Completed({}));
+  }
+  Promise plain = Completed({});
+  Promise redis = Completed({.partition = Partition::kBySlot});
+  EXPECT_EQ(NotesOnAlteration(plain, redis).size(), 1U);
+  EXPECT_EQ(Altered(redis, redis), redis);
+  EXPECT_FALSE(Altered(redis, plain).has_value());
+  EXPECT_FALSE(
+      Altered(plain, Completed({.shards = 2, .partition = Partition::kBySlot})).has_value());
+  for (const char* const name : {"main", "coterie-mesh", "event-keys"}) {
+    plain.name = redis.name = name;
+    EXPECT_FALSE(Altered(plain, redis).has_value()) << name;
+  }
+}
+
 // Replicas may change where they may move; R, W and acks where there is a choice, and as Complete
 // allows it.
 TEST(Altered, TakesWhatItsKindLeavesOpen) {

@@ -8,6 +8,7 @@
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/read_consistency.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/tables.h"
@@ -56,7 +57,11 @@ Section ObservedInOrder(const Promise& promise) {
     section.rows.push_back(
         {"on request",
          "serializable reads from one replica: possibly stale, but available without a majority"});
-    section.rows.push_back({"several keys", "one order for the whole keyspace; transactions"});
+    section.rows.push_back(
+        {"several keys", promise.shards == 1
+                             ? "one order for the whole keyspace; transactions"
+                             : "one order for each shard; transactions over the keys of one shard, "
+                               "such as keys with the same {hash tag}"});
   } else {
     section.rows.push_back({"on request", "none"});
     section.rows.push_back(
@@ -440,6 +445,11 @@ Section Losses(const Promise& promise, const Quorums& quorums) {
 std::vector<std::string> NotesOn(const Promise& promise, const Quorums& quorums) {
   std::vector<std::string> notes;
   const bool majority = promise.replication != Replication::kLeaderless;
+  if (HoldsRedis(promise)) {
+    notes.emplace_back(
+        "The Redis model stores only current values: it has no leases and no reads at earlier "
+        "revisions.");
+  }
   if (quorums.replicas == 1) {
     notes.push_back("One replica survives no failure.");
   } else if (majority && quorums.replicas % 2 == 0) {

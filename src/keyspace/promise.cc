@@ -8,8 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/contains.h"
 #include "base/user_text.h"
 #include "base/utf8.h"
+#include "keyspace/data_model.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
@@ -39,9 +41,12 @@ constexpr std::array kAcks = {Word{Ack::kSync, "sync"}, Word{Ack::kSemiSync, "se
 constexpr std::array kOnTimeouts = {Word{OnTimeout::kBlock, "block"},
                                     Word{OnTimeout::kDegrade, "degrade"}};
 constexpr std::array kPartitions = {
-    Word{Partition::kUsual, "usual"}, Word{Partition::kRange, "range"},
+    Word{Partition::kUsual, "usual"},     Word{Partition::kRange, "range"},
     Word{Partition::kByStream, "stream"}, Word{Partition::kByAggregate, "events"},
-    Word{Partition::kByToken, "token"}};
+    Word{Partition::kByToken, "token"},   Word{Partition::kBySlot, "slot"}};
+constexpr std::array kDataModels = {
+    Word{Partition::kByStream, "stream"}, Word{Partition::kByAggregate, "events"},
+    Word{Partition::kByToken, "tables"}, Word{Partition::kBySlot, "redis"}};
 
 std::vector<Word<Replication>> Replications() {
   std::vector<Word<Replication>> words;
@@ -145,6 +150,22 @@ Status CheckAgreed(const Promise& promise) {
   return Ok();
 }
 
+Status CheckRedisModel(const Promise& promise) {
+  if (promise.replication != Replication::kRaft) {
+    return Contradiction(
+        fmt::format("model redis conflicts with replication {}: the Redis model needs raft. Redis "
+                    "clients can use such a keyspace without that model.",
+                    ToText(promise.replication)));
+  }
+  // The keyspaces of etcd clients, of the service mesh and of the keys that encrypt events.
+  constexpr std::array<std::string_view, 3> kReserved = {"main", "coterie-mesh", "event-keys"};
+  if (!RangeContains(kReserved, promise.name)) return Ok();
+  return Contradiction(
+      fmt::format("model redis conflicts with keyspace '{}', whose clients need the etcd model. "
+                  "Create another keyspace for Redis clients.",
+                  promise.name));
+}
+
 /// Who may be partitioned by range, and where. Fills in how many shards that makes.
 Status CheckPartition(Promise& promise) {
   const auto bytes_over = [](const std::string& key) { return key.size() > kSplitKeyBytesMax; };
@@ -163,6 +184,7 @@ Status CheckPartition(Promise& promise) {
         fmt::format("partition token conflicts with replication {}: tables need leaderless.",
                     ToText(promise.replication)));
   }
+  if (HoldsRedis(promise)) COT_TRY(CheckRedisModel(promise));
   if (promise.partition != Partition::kRange) {
     if (promise.split_at.empty()) return Ok();
     return Contradiction("Split keys require partition range.");
@@ -272,6 +294,9 @@ Result<OnTimeout> ParseOnTimeout(std::string_view text) {
 }
 Result<Partition> ParsePartition(std::string_view text) {
   return Parse<Partition>(kPartitions, "partition", text);
+}
+Result<Partition> ParseDataModel(std::string_view name) {
+  return Parse<Partition>(kDataModels, "model", name);
 }
 
 Result<Promise> Complete(Promise promise) {

@@ -59,6 +59,7 @@ enum class Partition : std::uint8_t {
   kByStream = 2,     ///< each shard holds whole partitions of streams (model/streams/)
   kByAggregate = 3,  ///< all events are in one order, each in a stream of its own (model/events/)
   kByToken = 4,      ///< rows of tables, by the token of their partition (model/tables/)
+  kBySlot = 5,       ///< Redis keys, by their hash slot (model/redis/)
 };
 
 /// A keyspace as its owner declares it.

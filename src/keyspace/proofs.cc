@@ -11,6 +11,7 @@
 #include "keyspace/explain.h"
 #include "keyspace/pbft.h"
 #include "keyspace/read_consistency.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/tables.h"
@@ -84,6 +85,11 @@ constexpr Line kOfRanges[] = {
     {"writes survive", kTransactions},
     {"in crashes", kTransactions},
     {"in partitions", kTransactions}};
+
+constexpr Proof kRedisCrashes{"RedisModelSim.CrashesBetweenCheckpointsLoseNothing",
+                              "src/sim/redis_model_test.cc"};
+constexpr Line kOfRedis[] = {
+    {"on disk", kRedisCrashes}, {"in crashes", kRedisCrashes}, {"in partitions", kRedisCrashes}};
 
 constexpr Proof kStreamsModel{"StreamsProperty.IsWhatListsAre",
                               "src/model/streams/property_test.cc"};
@@ -264,6 +270,7 @@ std::vector<Proof> CrashesOf(Durability durability) {
 }
 
 Lines LinesOf(const Promise& promise) {
+  if (HoldsRedis(promise)) return kOfRedis;
   if (HoldsStreams(promise)) return kOfStreams;
   if (HoldsEvents(promise)) return kOfEvents;
   if (HoldsTables(promise)) return kOfTables;
@@ -330,8 +337,8 @@ std::vector<Proof> ProofsOf(const Promise& promise, std::string_view section,
   if (std::ranges::find(kPromising, section) == kPromising.end()) return {};
   if (row.starts_with("a side with ")) row = "a side";
   const Lines own = LinesOf(promise);
-  const bool by_range = promise.partition == Partition::kRange;
-  for (const Lines lines : {own, by_range ? Lines(kOfRaft) : Lines()}) {
+  const bool extends_raft = promise.partition == Partition::kRange || HoldsRedis(promise);
+  for (const Lines lines : {own, extends_raft ? Lines(kOfRaft) : Lines()}) {
     const auto found = std::ranges::find(lines, row, &Line::row);
     if (found != lines.end()) return {found->proof};
   }

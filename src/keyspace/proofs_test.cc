@@ -31,6 +31,7 @@ std::vector<Promise> Promises() {
   add({.partition = Partition::kRange});
   add({.partition = Partition::kByStream});
   add({.partition = Partition::kByAggregate});
+  add({.partition = Partition::kBySlot});
   add({.replication = Replication::kLeaderless, .partition = Partition::kByToken});
   add({.replication = Replication::kPaxos});
   add({.replication = Replication::kPbft, .replicas = 4});

@@ -1,4 +1,5 @@
 #include "keyspace/quota.h"
+#include "keyspace/data_model.h"
 
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
@@ -39,11 +40,14 @@ constexpr Boundable kOfTables{
 constexpr Boundable kProven{.how =
                                 "Its replicas do not trust a node's usage reports; a pbft keyspace "
                                 "has a fixed limit of 64 MiB."};
+constexpr Boundable kShardedRedis{
+    .how = "A Redis database of several shards has no quotas; limit it with CONFIG SET maxmemory."};
 
 }  // namespace
 
 const Boundable& BoundableOf(const Promise& promise) {
   if (promise.replication == Replication::kPbft) return kProven;
+  if (IsShardedRedis(promise)) return kShardedRedis;
   const Model model = TraitsOf(promise).model;
   if (model == Model::kRanges) return kByRange;
   if (model == Model::kTables) return kOfTables;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/tables.h"
@@ -112,6 +113,16 @@ constexpr Traits kOfTables{.replication = Replication::kLeaderless,
                            .has_quorums = true,
                            .counts_domains = false};
 
+constexpr Traits kOfRedis{.replication = Replication::kRaft,
+                          .name = "raft",
+                          .agreement = Agreement::kLog,
+                          .model = Model::kKv,
+                          .sharding = Sharding::kHash,
+                          .membership = Membership::kLog,
+                          .shards_default = 1,
+                          .has_quorums = false,
+                          .counts_domains = false};
+
 // Asked for each command of a client: found without a search.
 constexpr std::size_t PlaceOf(Replication replication) {
   return static_cast<std::size_t>(replication) - 1;
@@ -129,6 +140,7 @@ const Traits& TraitsOf(Replication replication) {
 }
 
 const Traits& TraitsOf(const Promise& promise) {
+  if (HoldsRedis(promise)) return kOfRedis;
   if (HoldsStreams(promise)) return kOfStreams;
   if (HoldsEvents(promise)) return kOfEvents;
   if (HoldsTables(promise)) return kOfTables;

@@ -54,6 +54,14 @@ class StateMachine {
   /// Whether the command that it is in the middle of waits for work off the reactor, so that giving
   /// it again at once would be in vain.
   virtual bool waiting() const { return false; }
+
+  // A state machine may keep changes in memory, and write them to the engine at checkpoints.
+
+  /// The index that Load would find in the engine now. The log must keep all later entries.
+  virtual LogIndex checkpointed() const { return applied(); }
+  /// Writes all that is kept in memory, so that checkpointed() equals applied(). An error means
+  /// that the disk is broken.
+  virtual Status Checkpoint() { return Ok(); }
 };
 
 }  // namespace coterie::model

@@ -45,6 +45,7 @@ constexpr const char* kNoPoliciesYet =
 /// The first version that has such keyspaces: nodes of earlier ones stop at a command that they do
 /// not know.
 std::uint32_t SinceOf(const keyspace::Promise& promise) {
+  if (keyspace::HoldsRedis(promise)) return MinVersionOf(Feature::kRedisModel);
   if (keyspace::HoldsStreams(promise)) return MinVersionOf(Feature::kStreams);
   if (keyspace::HoldsEvents(promise)) return MinVersionOf(Feature::kEvents);
   if (keyspace::HoldsTables(promise)) return MinVersionOf(Feature::kTables);
@@ -77,15 +78,15 @@ control::Command RaiseCommand(const placement::ClusterMap& map, std::uint32_t ve
   return command;
 }
 
-/// Whether a founder has reported a version that cannot apply AddMainEntry. One that is still down
-/// does not count: a majority must be able to start the cluster.
+/// Whether a founder has reported a version without `feature`. One that is still down does not
+/// count: a majority must be able to start the cluster.
 bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
-                     const ControlKeyspace::KnownByAll& known_by_all) {
+                     const ControlKeyspace::KnownByAll& known_by_all, Feature feature) {
   return std::ranges::any_of(founders, [&](const placement::NodeInfo& founder) {
     placement::ClusterMap alone;
     alone.nodes.emplace(founder.id, founder);
     const std::uint32_t version = known_by_all(alone);
-    return version != 0 && !HasFeature(version, Feature::kOptionalRedisDatabase);
+    return version != 0 && !HasFeature(version, feature);
   });
 }
 }  // namespace
@@ -345,15 +346,22 @@ runtime::Task<Status> ControlKeyspace::Advance() {
       ToProto(info, command.mutable_bootstrap()->add_nodes());
     }
     const std::optional<std::uint32_t> main_database = MainEntryOf(config_.default_keyspaces);
-    const bool has_entry = main_database && !HasOlderFounder(founders_, known_by_all_);
+    const bool has_entry = main_database && !HasOlderFounder(founders_, known_by_all_,
+                                                             Feature::kOptionalRedisDatabase);
+    const bool has_redis_model = !HasOlderFounder(founders_, known_by_all_, Feature::kRedisModel);
     if (has_entry) AddMainEntry(*main_database, command.mutable_bootstrap());
     for (keyspace::Promise promise : config_.default_keyspaces) {
       if (promise.name == kMainKeyspace) continue;
-      promise.default_replicas = false;  // RaiseCommand marks it
+      if (!has_redis_model && keyspace::HoldsRedis(promise) && promise.shards <= 1) {
+        world_.log().Warn("control", "{} gets the etcd model: {}", promise.name, kOlderNodes);
+        promise.partition = keyspace::Partition::kUsual;
+      }
+      const bool activates = has_redis_model && keyspace::HoldsRedis(promise);
+      if (!activates) promise.default_replicas = false;  // RaiseCommand marks it
       if (!has_entry && promise.redis_database == keyspace::kNoRedisDatabase) {
         promise.redis_database = 0;
       }
-      if (map->active_version >= SinceOf(promise)) {
+      if (activates || map->active_version >= SinceOf(promise)) {
         ToProto(promise, command.mutable_bootstrap()->add_keyspaces());
       } else {
         world_.log().Warn("control", "{} is not made: {}", promise.name, kOlderNodes);

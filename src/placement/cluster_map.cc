@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "keyspace/redis_database.h"
+#include "placement/hash_slot.h"
 
 namespace coterie::placement {
 
@@ -45,6 +46,7 @@ const Shard& Keyspace::ShardOf(std::string_view key) const {
   const int bits = std::countr_zero(shards.size());
   // A shift by all 64 bits is undefined.
   if (bits == 0) return shards[0];
+  if (keyspace::HoldsRedis(promise)) return shards[ShardIndexOfSlot(HashSlot(key), shards.size())];
   if (promise.partition != keyspace::Partition::kByToken) {
     return shards[KeyHash(HashedPart(key)) >> (64 - bits)];
   }

@@ -16,6 +16,7 @@ coterie_test(sim_cluster_test
           primary_test.cc primary_scenario.cc session_test.cc session_scenario.cc
           quorum_writes_test.cc quorum_writes_scenario.cc read_levels_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd coterie_runtime_sim_traps)
+coterie_test(sim_redis_model_test SOURCES redis_model_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps LONG "RedisModelSimLong.*")
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 # Without the traps, because its PBFT keyspace creates a signing key from real entropy.
 coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)

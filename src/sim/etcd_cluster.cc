@@ -53,7 +53,8 @@ node::DoorAddresses DoorsOn(const std::string& host) {
 /// Whether all nodes must be known to have the kind first.
 bool IsMadeLater(const keyspace::Promise& promise) {
   return keyspace::TraitsOf(promise).appointed || keyspace::IsByzantine(promise) ||
-         keyspace::HasSites(promise) || promise.partition != keyspace::Partition::kUsual;
+         keyspace::HasSites(promise) ||
+         (promise.partition != keyspace::Partition::kUsual && !keyspace::HoldsRedis(promise));
 }
 
 /// As in a demo; databases as in redis_workload.h.
@@ -107,6 +108,12 @@ class EtcdCluster final : public Cluster {
                            .replication = keyspace::Replication::kRaft,
                            .replicas = 3,
                            .redis_database = kFirstLedgerDatabase + n});
+      const std::uint64_t model = varied ? ((plan.seed / 4) + n) % 3 : 0;
+      if (model == 1 && plan.older.empty()) {
+        keyspaces.back().partition = keyspace::Partition::kBySlot;
+      } else if (model != 0) {
+        converted_.push_back(keyspaces.back().name);
+      }
     }
     // With such a keyspace the cluster is founded at a version that spreads the others over
     // reactors.
@@ -514,6 +521,7 @@ class EtcdCluster final : public Cluster {
     scope.Spawn(WakeAtEnd(&server->node(), &wake));
     scope.Spawn(WakeOften(world, &wake));
     scope.Spawn(CreateKeyspaces(&server->node(), later_));
+    if (!converted_.empty()) scope.Spawn(ConvertToRedisModel(&server->node(), converted_));
     if (leases_ && i == 0) scope.Spawn(ToggleLeaderLeases(&server->node()));
     if (configs_[i].reactors > 1) scope.Spawn(MoveReplicas(server.get()));
     while (!server->node().end()) {
@@ -582,6 +590,7 @@ class EtcdCluster final : public Cluster {
   std::vector<node::NodeConfig> configs_;
   std::vector<Machine> machines_;
   std::vector<keyspace::Promise> later_;
+  std::vector<std::string> converted_;  // to the Redis model, during the run
   std::uint64_t asked_ = 0;
   std::optional<Random> storage_random_;  // nullopt: no cache misses and no write stalls
   std::map<ShardId, raft::ClusterInvariants> invariants_;

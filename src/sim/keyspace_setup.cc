@@ -4,6 +4,8 @@
 #include <string>
 
 #include "base/feature.h"
+#include "keyspace/redis_database.h"
+#include "node/control/alter_keyspace.h"
 #include "node/control/control.h"
 #include "node/control/operator_control.h"
 #include "node/settings/leader_leases.h"
@@ -16,6 +18,24 @@ runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Prom
       const Instant deadline = node->world().Now() + 2s;
       (void)co_await node->control().CreateKeyspace(promise, deadline);
       co_await runtime::Sleep(node->world().executor(), 200ms);
+    }
+  }
+}
+
+runtime::Task<void> ConvertToRedisModel(node::Node* node, std::vector<std::string> keyspaces) {
+  runtime::World& world = node->world();
+  for (const std::string& name : keyspaces) {
+    for (;;) {
+      co_await runtime::Sleep(world.executor(),
+                              std::chrono::milliseconds(world.random().Between(200, 8000)));
+      const placement::ClusterMapPtr map = node->control().map();
+      const placement::Keyspace* const found = map->Find(name);
+      if (found == nullptr || !HasFeature(map->active_version, Feature::kRedisModel)) continue;
+      if (keyspace::HoldsRedis(found->promise)) break;
+      keyspace::Promise converted = found->promise;
+      converted.partition = keyspace::Partition::kBySlot;
+      (void)co_await node::AlterKeyspace(&node->control(), &node->operators(), converted,
+                                         world.Now() + 2s);
     }
   }
 }

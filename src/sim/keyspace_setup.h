@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "keyspace/promise.h"
@@ -10,6 +11,10 @@ namespace coterie::sim {
 
 /// Creates the keyspaces through `node`, and retries until its map has them.
 runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces);
+
+/// Converts the keyspaces to the Redis model within a few seconds after the cluster's version
+/// allows it, and retries until the map of `node` shows that.
+runtime::Task<void> ConvertToRedisModel(node::Node* node, std::vector<std::string> keyspaces);
 
 /// Turns `leader_leases` on for all Raft keyspaces, then off for a moment, and on again. Changes
 /// that fail are not retried.

@@ -19,7 +19,7 @@ namespace {
 using runtime::Task;
 using runtime::World;
 
-constexpr std::uint32_t kDatabase = 9;
+constexpr std::uint32_t kDatabase = 19;  // SELECT would create a lower one first
 constexpr Duration kPatience = 4s;
 
 struct Run {

@@ -23,7 +23,7 @@ using runtime::World;
 
 constexpr std::uint32_t kNodes = 4;  // one has no replica
 constexpr std::uint32_t kClients = 4;
-constexpr std::uint32_t kDatabase = 9;
+constexpr std::uint32_t kDatabase = 19;  // SELECT would create a lower one first
 constexpr std::uint64_t kKeys = 3;
 constexpr Duration kPatience = 4s;
 

@@ -12,6 +12,9 @@ one trouble after another comes and goes; then the cluster is healed, the last s
   quorums       the same, one writer a key: a read is not older than what was acknowledged before it began
   convergent    cart (crdt): additions count once, nothing acknowledged is lost, nothing removed comes back
   collections   main: the same of sets and counters there
+  model-registers, model-collections  the same as registers and collections, in a keyspace of the Redis model
+  objects       the Redis model: keys of every type, with RENAME, DEL and TTLs, hold exactly what their one writer has left there
+  conversions   the same while a keyspace is converted from the etcd model
   watches       etcd: every watcher sees every acknowledged put, in order of revision, once
   leases        etcd: a key is there while its lease is renewed, and gone some time after
   sessions      cart, R=W=1: a connection reads its own writes, and never older ones, at any node
@@ -49,6 +52,7 @@ from clients import Etcd, NotApplied, Redis, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
 from overlap_workloads import CRDT, LWW, ConsulLeaders, ConsulLocks, Copies, Deletes
+from redis_workloads import MODEL, Conversions, Objects
 from sql_workloads import Audits, Backups, ForeignKeys, RowLocks, Transactions
 from workload import Class, retry
 
@@ -117,6 +121,10 @@ class Registers(Class):
     def judge(self):
         violations, self.undecided = checkers.registers(self.histories)
         return violations
+
+
+class ModelRegisters(Registers):
+    database = MODEL
 
 
 class Locks(Registers):
@@ -225,6 +233,10 @@ class Collections(Class):
 
     def converge(self):
         pass
+
+
+class ModelCollections(Collections):
+    database = MODEL
 
 
 class Convergent(Collections):
@@ -406,11 +418,11 @@ class Expiry(Class):
 
     def work(self, name, host, draw):
         connections = {(each, database): Redis(node["address"], database)
-                       for each, node in self.demo.nodes.items() for database in (CART, MAIN, LOCK, LWW)}
+                       for each, node in self.demo.nodes.items() for database in (CART, MAIN, LOCK, LWW, MODEL)}
         number = 0
         while not self.stopping.is_set():
             keys = []
-            for database in (CART, MAIN, LOCK, LWW):
+            for database in (CART, MAIN, LOCK, LWW, MODEL):
                 number += 1
                 key, start = f"j/x/{self.number}/{name}/{number}", time.monotonic()
                 try:
@@ -448,7 +460,8 @@ CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals,
            "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
            "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
            "row-locks": RowLocks, "audits": Audits, "foreign-keys": ForeignKeys, "backups": Backups, "streams": Streams,
-           "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders}
+           "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders,
+           "model-registers": ModelRegisters, "model-collections": ModelCollections, "objects": Objects, "conversions": Conversions}
 NEED_GRPC = {"watches", "leases"}
 NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups", "streams"}
 
@@ -456,7 +469,7 @@ NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups"
 def serves(demo):
     """Every node takes a write in every keyspace."""
     for name, node in sorted(demo.nodes.items()):
-        for database in (CART, MAIN, LOCK, LWW, CRDT):
+        for database in (CART, MAIN, LOCK, LWW, CRDT, MODEL):
             connection = Redis(node["address"], database)
             retry(lambda: connection.call("SET", f"j/serves/{name}", "1"))
             connection.close()
@@ -546,6 +559,7 @@ def main():
                 made = demo.coterie("keyspace", "create", name, "--replication", "leaderless", "--conflict", conflict,
                                     "--read", 2, "--write", 2, "--redis-database", database)
                 demo_cluster.claim(made.code == 0, f"the keyspace {name} is made", made)
+            demo_cluster.does(demo, "keyspace", "create", "model", "--model", "redis", "--redis-database", MODEL)
             serves(demo)
             started = time.monotonic()
             while rounds == 0 or time.monotonic() - started < options.seconds:

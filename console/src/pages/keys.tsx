@@ -39,7 +39,7 @@ function Value({ keyspace, name }: { keyspace: string; name: string }) {
 }
 
 export function Keys({ session, query }: PageProps) {
-  const names = keyspaceNames(session, ["usual", "range"], "main");
+  const names = keyspaceNames(session, ["usual", "range", "slot"], "main");
   const { keyspace = names[0], prefix = "", cursor = "0" } = query;
   return (
     <>

@@ -14,6 +14,7 @@
 #include "node/settings/quota.h"
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
+#include "node/settings/redis_cluster.h"
 #include "node/settings/tunables.h"
 
 namespace coterie::cli {
@@ -131,6 +132,9 @@ Json AvailableSettings() {
       "linearizable, sequential, causal, session, bounded(<ms>), bounded(<n>versions), eventual",
       "set by the replication protocol", "consistency level of reads that do not request one");
   add(node::kLeaderLeasesSetting, "Raft keyspace", "yes, no", "no", node::kLeaderLeasesHelp);
+  add(node::kRedisClusterSetting, "key-value keyspace", "yes, no, auto",
+      "auto for the Redis model, but yes for database 0 with several shards; else no",
+      node::kRedisClusterHelp);
   add(node::kHistorySetting, "range keyspace", "1m to 365d", "10m",
       node::HelpOfRangeSetting(node::kHistorySetting));
   add(node::kStrictSetting, "range keyspace", "yes, no", "no",

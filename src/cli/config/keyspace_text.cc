@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "keyspace/data_model.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -36,6 +37,8 @@ Status SetPart(std::string name, std::string_view value, keyspace::Promise& prom
   std::ranges::replace(name, '-', '_');
   if (name == "replication") {
     COT_ASSIGN(promise.replication, keyspace::ParseReplication(value));
+  } else if (name == "model" && value == "redis") {
+    COT_ASSIGN(promise.partition, keyspace::ParseDataModel(value));
   } else if (name == "conflict") {
     COT_ASSIGN(promise.conflict, keyspace::ParseConflict(value));
   } else if (name == "durability") {
@@ -90,6 +93,7 @@ std::string KeyspaceText(const keyspace::Promise& promise) {
     text += fmt::format(":read={}:write={}:conflict={}:durability={}", promise.read, promise.write,
                         ToText(promise.conflict), ToText(promise.durability));
   }
+  if (keyspace::HoldsRedis(promise)) text += ":model=redis";
   return text + fmt::format(":shards={}:redis-database={}", promise.shards,
                             keyspace::RedisDatabaseText(promise.redis_database));
 }
@@ -113,8 +117,10 @@ void AddProductionKeyspaces(node::NodeConfig& config) {
   if (config.listen.contains("redis") && !has_zero && !lists(keyspace::kRedisKeyspace)) {
     const auto replicas =
         static_cast<std::uint32_t>(std::clamp<std::size_t>(config.members.size(), 1, 3));
-    all.push_back(
-        {.name = keyspace::kRedisKeyspace, .replicas = replicas, .default_replicas = true});
+    all.push_back({.name = keyspace::kRedisKeyspace,
+                   .replicas = replicas,
+                   .partition = keyspace::Partition::kBySlot,
+                   .default_replicas = true});
   }
   if (!lists(kEtcdKeyspaceName)) {
     all.push_back({.name = kEtcdKeyspaceName, .redis_database = keyspace::kNoRedisDatabase});

@@ -24,7 +24,7 @@ std::string KeyspaceText(const keyspace::Promise& promise);
 Result<std::uint32_t> ParseRedisDatabase(std::string_view text);
 
 /// Completes the keyspaces of a new cluster, where `default_keyspaces` does not say otherwise:
-/// Redis database 0 is a Raft keyspace of its own, and `main` has no Redis database.
+/// Redis database 0 is a keyspace of the Redis model, and `main` has no Redis database.
 void AddProductionKeyspaces(node::NodeConfig& config);
 
 }  // namespace coterie::cli

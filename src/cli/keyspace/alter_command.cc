@@ -15,6 +15,7 @@
 #include "cli/keyspace/keyspace_request.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
+#include "client/process.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::cli {
@@ -25,6 +26,7 @@ constexpr Duration kAlterTimeout = 2s;
 struct AlterOptions : KeyspaceRequest {
   std::map<std::string, std::string> given;  // by their names in a declaration
   std::string node;
+  bool wait = false;
 };
 
 /// The body of POST /keyspaces/NAME: numbers as such.
@@ -68,13 +70,40 @@ std::vector<std::string> Unaware(const AlterOptions& options, const Json& altere
   for (std::size_t i = 0; i < answers.size(); ++i) {
     const bool knows = answers[i] &&
                        (*answers[i])["promise"].ToText() == altered["promise"].ToText() &&
+                       (*answers[i])["partition"].ToText() == altered["partition"].ToText() &&
                        (*answers[i])["read_level"].ToText() == altered["read_level"].ToText();
     if (!knows) unaware.push_back((*members)[i].first);
   }
   return unaware;
 }
 
+/// Until a replica has applied the end of the conversion. It fails once no node responds.
+Status WaitUntilConverted(const AlterOptions& options) {
+  constexpr Duration kPollInterval = 200ms;
+  for (;; SleepFor(kPollInterval)) {
+    COT_ASSIGN(const auto members,
+               ForMembers(options, {.method = "GET", .path = "/keyspaces/" + options.keyspace}));
+    std::vector<AdminRequest> requests;
+    requests.reserve(members.size());
+    for (const auto& [name, request] : members) requests.push_back(request);
+    const std::vector<Result<Json>> responses = CallAdmin(std::move(requests), kAlterTimeout);
+    if (responses.empty()) return Fail(ErrorCode::kConnectFailed);
+    if (std::ranges::none_of(responses, [](const Result<Json>& one) { return one.has_value(); }))
+      return std::unexpected(responses.front().error());
+    for (const Result<Json>& response : responses) {
+      if (!response) continue;
+      const Json& converting = (*response)["converting"];
+      if ((!converting.IsNull() && !converting.Bool()) || (*response)["shards"].items().size() > 1)
+        return Ok();
+    }
+  }
+}
+
 int Alter(const AlterOptions& options) {
+  if (options.wait && (!options.given.contains("model") || options.given.at("model") != "redis")) {
+    return Complain(
+        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "--wait requires --model redis."});
+  }
   if (options.given.empty()) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
                           "No setting to change was given. --help lists them."});
@@ -83,6 +112,13 @@ int Alter(const AlterOptions& options) {
       .method = "POST", .path = "/keyspaces/" + options.keyspace, .body = BodyOf(options.given)};
   const Result<Json> altered = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!altered) return Complain(altered.error());
+  if (options.wait) {
+    Status converted = WaitUntilConverted(options);
+    if (!converted) {
+      converted.error().outcome = Outcome::kUnknown;
+      return Complain(converted.error());
+    }
+  }
   if (options.format == OutputFormat::kJson) {
     fmt::print("{}\n", altered->ToText());
     return kExitOk;
@@ -147,6 +183,8 @@ void TakeAlteration(Command& command, AlterOptions& options) {
   part("replicas", "the number of replicas (N); data moves automatically");
   part("redis_database",
        "the number that Redis clients SELECT, or none; closes connections to the old number");
+  part("model", "redis: convert a plain raft keyspace to the Redis model; it cannot be undone");
+  command.AddFlag("--wait", options.wait, "with --model redis: wait until all keys are converted");
   for (const char* kept : {"replication", "conflict", "shards", "partition"}) {
     part(kept, "cannot be changed; the error explains why");
   }

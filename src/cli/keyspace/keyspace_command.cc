@@ -25,6 +25,7 @@
 #include "client/keyspace_view.h"
 #include "client/listed.h"
 #include "client/process.h"
+#include "keyspace/data_model.h"
 #include "keyspace/events.h"
 #include "keyspace/proofs.h"
 #include "keyspace/read_consistency.h"
@@ -95,13 +96,17 @@ Result<keyspace::Promise> FromFlags(const KeyspaceOptions& options) {
   if (!options.partition.empty()) {
     COT_ASSIGN(promise.partition, keyspace::ParsePartition(options.partition));
   }
-  if (options.model == "stream") promise.partition = keyspace::Partition::kByStream;
-  if (options.model == "events") promise.partition = keyspace::Partition::kByAggregate;
-  if (options.model == "tables") {
-    if (options.replication.empty()) {
-      promise.replication = keyspace::TablesPromise({}, 0, {}).replication;
-    }
-    promise.partition = keyspace::Partition::kByToken;
+  if (options.model == "redis" && !options.partition.empty() && !keyspace::HoldsRedis(promise)) {
+    return Fail(ErrorCode::kPromiseContradiction,
+                fmt::format("model redis conflicts with partition {}: the Redis model assigns keys "
+                            "to shards by hash slot.",
+                            options.partition));
+  }
+  if (!options.model.empty()) {
+    COT_ASSIGN(promise.partition, keyspace::ParseDataModel(options.model));
+  }
+  if (options.model == "tables" && options.replication.empty()) {
+    promise.replication = keyspace::TablesPromise({}, 0, {}).replication;
   }
   if (options.colocated) promise.write = 1;
   if (!options.redis_database.empty()) {
@@ -213,7 +218,7 @@ int Create(const KeyspaceOptions& options) {
   if (options.replication.empty() && options.model.empty()) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
                           "Pass --replication (raft, paxos, leaderless, primary, multi-leader or "
-                          "pbft), or --model (stream or events)."});
+                          "pbft), or --model (redis, stream, events or tables)."});
   }
   const Result<keyspace::Promise> promise = Declared(options);
   if (!promise) return Complain(promise.error());
@@ -436,7 +441,7 @@ void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
   part("--shards", options.shards, "number of shards, a power of two (default: 16; 1 for raft)");
   part("--partition", options.partition,
        "raft: range for automatic sharding with cross-shard transactions, stream for record "
-       "streams, or events for event streams");
+       "streams, events for event streams, or slot for the Redis model");
   part("--split-at", options.split_at, "with --partition range: keys at which to pre-split shards")
       ->Delimiter(',');
   part("--redis-database", options.redis_database,
@@ -473,9 +478,10 @@ void AddCreateOptions(Command& c, KeyspaceOptions& o) {
   TakeName(c, o);
   AddPromise(c, o, /*declares=*/true);
   c.AddOption("--model", o.model,
-              "data model: stream for Kafka-style record logs, events for an event store "
+              "data model: redis for a Redis database, stream for Kafka-style record logs, events "
+              "for an event store "
               "(`coterie events`), or tables for wide columns (CQL)")
-      ->OneOf({"stream", "events", "tables"});
+      ->OneOf({"redis", "stream", "events", "tables"});
   c.AddOption("--partitions", o.stream.partitions,
               "with --model stream: partitions of the initial stream (default: 1)");
   c.AddOption("--retention", o.retention,
@@ -496,6 +502,7 @@ void AddKeyspace(Command& app, Run& run) {
   command->SetFooter(R"(Examples:
   coterie keyspace list
   coterie keyspace create stock --replication primary --ack semi-sync
+  coterie keyspace create cache --model redis --redis-database 1
   coterie keyspace create readings --model stream --partitions 12 --retention 7d
   coterie keyspace alter stock --ack sync --read-level session
   coterie keyspace explain stock

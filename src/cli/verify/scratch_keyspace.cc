@@ -31,7 +31,7 @@ Status ScratchKeyspace::CreateLike(const std::string& original) {
   if (promise_.partition == keyspace::Partition::kRange) {
     promise_.split_at = {"y"};  // between the workload's keys
     promise_.shards = 0;
-  } else if (promise_.partition != keyspace::Partition::kUsual) {
+  } else if (promise_.partition != keyspace::Partition::kUsual && !keyspace::HoldsRedis(promise_)) {
     return Fail(ErrorCode::kUnimplemented,
                 fmt::format("Keyspace '{}' holds streams, events or wide columns; only keys and "
                             "values can be verified.",

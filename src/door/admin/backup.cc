@@ -128,12 +128,14 @@ AsyncResponse BackUpKeyspace(Call* call) {
                            .alone = call->Query("alone").has_value(),
                            .prefix = std::string(call->Query("prefix").value_or("")),
                            .skip_unreadable = call->Query("skip_unreadable").has_value(),
-                           .filter = std::move(*filter)};
+                           .filter = std::move(*filter),
+                           .importing = call->Query("importing").has_value()};
   COT_CO_ASSIGN(const auto begun, co_await backups.Begin(std::move(what), call->Now() + kPatience));
   co_return JsonReply({{"cut", fmt::to_string(begun.cut)},
                        {"moment", begun.moment},
                        {"revision", begun.revision},
                        {"at_ms", begun.at_ms},
+                       {"redis_model", begun.redis_model},
                        {"since", since.value_or(0)}});
 }
 
@@ -149,7 +151,8 @@ AsyncResponse RestoreKeyspace(Call* call) {
                            .revision = static_cast<std::int64_t>(revision.value_or(0)),
                            .last = call->Query("last").has_value(),
                            .shards = std::move(*shards),
-                           .prefix = std::string(call->Query("prefix").value_or(""))};
+                           .prefix = std::string(call->Query("prefix").value_or("")),
+                           .redis_model = call->Query("model") == "redis"};
   COT_CO_TRY(co_await call->state.backups->Restore(std::move(part), std::move(call->request.body),
                                                    call->Now() + kPatience));
   co_return net::HttpResponse{.body = "ok\n"};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,9 +13,11 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/default_keyspace.h"
 #include "keyspace/alteration.h"
+#include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
+#include "model/redis/keys/key_record.h"
 #include "node/control/alter_keyspace.h"
 #include "node/control/default_replicas.h"
 #include "node/kind/replica.h"
@@ -45,20 +48,44 @@ Task<Status> SetReadLevel(Call* call, std::string name, std::string level) {
                                     call->deadline);
 }
 
-/// Error kUnimplemented if the cluster's version does not allow Redis databases to change or to be
-/// absent. It waits briefly, since the nodes of a new cluster have yet to report their versions.
-Task<Status> AwaitOptionalRedisDatabases(Call* call) {
+/// Error kUnimplemented if the cluster's version lacks `feature`, which `action` needs. It waits
+/// briefly, since the nodes of a new cluster have yet to report their versions.
+Task<Status> AwaitFeatureFor(Call* call, Feature feature, std::string_view action) {
   const Instant give_up =
       std::min(call->deadline, call->node.world().Now() + std::chrono::seconds(3));
-  while (!HasFeature(call->parts.control->map()->active_version, Feature::kOptionalRedisDatabase)) {
+  while (!HasFeature(call->parts.control->map()->active_version, feature)) {
     const bool notified = co_await call->parts.control->changed().WaitUntil(give_up);
     if (!notified) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "Changing or omitting a Redis database number needs cluster version 10. "
-                     "`coterie status` names the nodes to upgrade.");
+      co_return Fail(
+          ErrorCode::kUnimplemented,
+          fmt::format("{} needs cluster version {}. `coterie status` names the nodes to upgrade.",
+                      action, MinVersionOf(feature)));
     }
   }
   co_return Ok();
+}
+
+Task<Status> AwaitOptionalRedisDatabases(Call* call) {
+  return AwaitFeatureFor(call, Feature::kOptionalRedisDatabase,
+                         "Changing or omitting a Redis database number");
+}
+
+/// Whether all keys of this replica are in the layout of the Redis model.
+Task<Result<bool>> IsConverted(const node::KvClient* replica) {
+  COT_CO_ASSIGN(const node::KvStatus status, replica->status());
+  if (!status.redis_model) co_return false;
+  etcdserverpb::RangeRequest request;
+  request.set_key(coterie::redis::ordered::LayoutRecord());
+  COT_CO_ASSIGN(const auto cursor,
+                co_await replica->OpenRange(std::move(request), {.unmeasured = true}));
+  for (;;) {
+    COT_CO_ASSIGN(const auto part, co_await cursor->NextPart());
+    if (!part) co_return false;
+    etcdserverpb::RangeResponse response;
+    if (!response.ParseFromString(*part) || response.kvs().empty()) continue;
+    const auto layout = coterie::redis::ordered::DecodeKeyLayout(response.kvs(0).value());
+    co_return layout && layout->complete;
+  }
 }
 
 }  // namespace
@@ -67,7 +94,16 @@ AsyncResponse GetKeyspace(Call* call) {
   const ClusterMapPtr map = call->parts.control->map();
   const Keyspace* const keyspace = map->Find(call->name());
   if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
-  co_return JsonReply(DeclaredJson(*call, *map, *keyspace));
+  json::Object out = DeclaredJson(*call, *map, *keyspace);
+  // Only keyspaces of one shard are ever converted.
+  if (call->parts.directory != nullptr && keyspace::HoldsRedis(keyspace->promise) &&
+      keyspace->shards.size() == 1) {
+    const auto read = [](const node::KvClient& here) { return IsConverted(&here); };
+    const Result<bool> converted = co_await node::RunAtKvReplica<bool>(
+        &call->node.world(), call->parts.directory, call->name(), call->Now() + 250ms, read);
+    if (converted) out.Add("converting", !*converted);
+  }
+  co_return JsonReply(out);
 }
 
 AsyncResponse CreateKeyspace(Call* call) {
@@ -111,7 +147,7 @@ AsyncResponse CreateKeyspace(Call* call) {
   }
   const std::string name = promise->name;
   if (takes_default) {
-    COT_CO_TRY(co_await CreateWithDatabaseZero(call, std::move(*promise)));
+    COT_CO_TRY(co_await CreateWithDefaultDatabase(call, std::move(*promise)));
   } else {
     COT_CO_TRY(co_await call->parts.control->CreateKeyspace(std::move(*promise), call->deadline));
   }
@@ -147,8 +183,12 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (to->redis_database != before.redis_database) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
-  if (name != keyspace::kRedisKeyspace && MayTakeFromDefault(*call, to->redis_database)) {
-    COT_CO_TRY(co_await AlterToDatabaseZero(call, *to));
+  if (keyspace::ConvertsToRedis(before, *to)) {
+    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kRedisModel, "The Redis model"));
+  }
+  if (name != keyspace::DefaultKeyspaceOf(to->redis_database) &&
+      MayTakeFromDefault(*call, to->redis_database)) {
+    COT_CO_TRY(co_await AlterToDefaultDatabase(call, *to));
   } else if (*to != before) {
     COT_CO_TRY(co_await node::AlterKeyspace(call->parts.control, &call->node.operators(), *to,
                                             call->deadline));
@@ -180,7 +220,8 @@ AsyncResponse TransferLeader(Call* call) {
   const auto node =
       std::ranges::find_if(map->nodes, [&](const auto& one) { return one.second.name == wanted; });
   if (node == map->nodes.end()) co_return Fail(ErrorCode::kNoNode, wanted);
-  if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kKv) {
+  if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kKv ||
+      keyspace->shards.size() > 1) {
     co_return Fail(ErrorCode::kUnimplemented,
                    fmt::format("'{}' has no leader that could be chosen: raft keyspaces of one "
                                "shard and primary ones have.",

@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "door/admin/call.h"
+#include "keyspace/data_model.h"
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
 #include "node/host/transport.h"
@@ -65,7 +66,8 @@ runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
   const std::set<NodeId> reachable = Reachable(call->node);
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (name == "main") continue;
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog) {
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog ||
+        keyspace::IsShardedRedis(keyspace.promise)) {
       COT_CO_TRY(CheckReplicas(*map, keyspace, reachable));
       continue;
     }

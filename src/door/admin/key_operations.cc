@@ -11,6 +11,7 @@
 #include "door/admin/query.h"
 #include "door/admin/removals.h"
 #include "door/admin/reply.h"
+#include "keyspace/data_model.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/streams.h"
@@ -184,11 +185,13 @@ Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise pr
   if (keyspace::HoldsEvents(promise)) {
     co_return refused("holds events, not keys and values. Use `coterie events`");
   }
-  const bool has_store = keyspace::TraitsOf(promise).model == keyspace::Model::kKv;
+  const bool sharded = keyspace::IsShardedRedis(promise);
+  const bool has_store = keyspace::TraitsOf(promise).model == keyspace::Model::kKv && !sharded;
   const std::string one_key = fmt::format(
       "is {}, which supports one get, put, delete or add at a time. Transactions, ordered scans "
-      "and prefix deletion need a raft keyspace; Redis's SCAN lists the keys of this one",
-      ToText(promise.replication));
+      "and prefix deletion need a raft keyspace{}; Redis's SCAN lists the keys of this one",
+      sharded ? "a sharded Redis database" : ToText(promise.replication),
+      sharded ? " of one shard" : "");
   if (removes) {
     if (!has_store) co_return refused(one_key);
     auto remove = [deadline = host.deadline,

@@ -10,6 +10,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
 #include "door/admin/reply.h"
+#include "keyspace/data_model.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::door::admin {
@@ -81,9 +82,10 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
     }
     return Ok();
   }
-  if (name == "partition") {
+  if (name == "partition" || name == "model") {
     COT_ASSIGN(const std::string_view text, TextOf(value, name));
-    COT_ASSIGN(promise.partition, keyspace::ParsePartition(text));
+    COT_ASSIGN(promise.partition,
+               name == "model" ? keyspace::ParseDataModel(text) : keyspace::ParsePartition(text));
     return Ok();
   }
   if (name == "ack" || name == "on_timeout") {

@@ -11,6 +11,7 @@
 #include "node/settings/live_settings.h"
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
+#include "node/settings/redis_cluster.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -46,6 +47,7 @@ json::Array OtherSettingsJson(const node::Policy& policy, const std::string& key
       {node::kHistorySetting, node::HelpOfRangeSetting(node::kHistorySetting)},
       {node::kStrictSetting, node::HelpOfRangeSetting(node::kStrictSetting)},
       {node::kReadLevelSetting, kHelpOfReadLevel},
+      {node::kRedisClusterSetting, node::kRedisClusterHelp},
       {node::kLeaderLeasesSetting, node::kLeaderLeasesHelp}};
   for (const auto& [name, help] : all) {
     const auto set = policy.settings.find({keyspace, std::string(name)});
@@ -93,6 +95,9 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
   const placement::Keyspace* const keyspace = map.Find(of.keyspace);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, of.keyspace);
   if (of.name == node::kReadLevelSetting) return node::CheckedReadLevel(keyspace->promise, value);
+  if (of.name == node::kRedisClusterSetting) {
+    return node::CheckedRedisCluster(map, keyspace->promise, value);
+  }
   if (of.name == node::kLeaderLeasesSetting) {
     return node::CheckedLeaderLeases(map, keyspace->promise, value);
   }

@@ -9,6 +9,7 @@
 #include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "door/common/change_json.h"
+#include "keyspace/data_model.h"
 #include "keyspace/traits.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
@@ -40,6 +41,12 @@ keyspace::Model ModelOf(const node::View& view) {
 
 /// Its changes are numbered by time; else by revision.
 bool IsByTime(const node::View& view) { return ModelOf(view) != keyspace::Model::kKv; }
+
+/// The Redis model stores its changes only on request, and the consumer is about to need them.
+Task<Result<node::KvStatus>> StatusWithHistory(const node::KvClient* replica, Instant deadline) {
+  COT_CO_TRY(co_await replica->KeepHistory(deadline));
+  co_return replica->status();
+}
 
 std::unexpected<Error> ReadOnly() {
   return Fail(ErrorCode::kPermissionDenied, "A keyspace's changes can only be read.");
@@ -108,7 +115,7 @@ node::View ChangeTopics::Followed(std::string_view topic) const {
   const bool lasts = traits.model == keyspace::Model::kRanges ||
                      traits.agreement == keyspace::Agreement::kNone ||
                      (traits.model == keyspace::Model::kKv && !traits.appointed);
-  return lasts ? view : node::View();
+  return lasts && !keyspace::IsShardedRedis(view.keyspace->promise) ? view : node::View();
 }
 
 const node::StreamInfo* ChangeTopics::Find(std::string_view name) const {
@@ -164,8 +171,11 @@ Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partit
     extent.start = merges ? 0 : OffsetAt(now_ms - kHistoryMs);
     extent.end = OffsetAt(now_ms);
   } else {
-    const auto here =
-        co_await node::KvStatusOf(&world_, &directory_, view.keyspace->promise.name, deadline);
+    const auto status = [deadline](const node::KvClient& replica) {
+      return StatusWithHistory(&replica, deadline);
+    };
+    const auto here = co_await node::RunAtKvReplica<node::KvStatus>(
+        &world_, &directory_, view.keyspace->promise.name, deadline, status);
     if (!here) co_return Fail(ErrorCode::kNotLeader);
     const kv::Revision begin = std::max<kv::Revision>(here->compact_revision, 1);
     extent.start = OffsetAt(static_cast<std::uint64_t>(begin));

@@ -3,8 +3,9 @@ coterie_library(coterie_door_redis
           conditional_commands.cc config_command.cc connection.cc connection_commands.cc connection_output.cc connection_user.cc
           connection_input.cc coterie_commands.cc
           help_command.cc in_transaction.cc info_command.cc lanes.cc migration.cc permissions.cc publish.cc redis_door.cc sentinel.cc
-          server_commands.cc
+          new_databases.cc server_commands.cc
           session_commands.cc tool_commands.cc
+          cluster_commands.cc cluster_topology.cc slot_masters.cc
           tracking.cc wait_command.cc waiting_commands.cc
   DEPS coterie_door_common coterie_door_redis_wire coterie_door_redis_convergent coterie_node_redis coterie_keyspace coterie_session coterie_access
        coterie_node coterie_node_access coterie_node_views coterie_security)

@@ -60,9 +60,10 @@ constexpr SubcommandGroup kSubcommandGroups[] = {
     {CommandId::kXinfo, "help", "stream slow"}};
 
 constexpr std::string_view kCategories[] = {
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+    "keyspace",  "read",       "write",       "set",      "sortedset",   "list",
+    "hash",      "string",     "array",       "bitmap",   "hyperloglog", "geo",
+    "stream",    "pubsub",     "admin",       "fast",     "slow",        "blocking",
+    "dangerous", "connection", "transaction", "scripting"};
 
 constexpr std::size_t kRulesMax = 8u << 10;
 constexpr std::size_t kPasswordsMax = 8;

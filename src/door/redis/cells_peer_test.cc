@@ -211,7 +211,6 @@ const char* const kTemplates[] = {
     "XADD stream x M V",
     "XRANGE stream x +",
     "XRANGE stream - + COUNT x",
-    "XREAD STREAMS stream",
     "XREAD COUNT 1",
     "XREAD COUNT 1 GROUP",
     "XREAD STREAMS stream x",
@@ -233,7 +232,6 @@ const char* const kTemplates[] = {
     "PUBSUB NUMPAT",
     "COMMAND GETKEYS MSET K V K V",
     "COMMAND GETKEYS SORT k STORE a STORE b",
-    "COMMAND GETKEYS GET",
     "HELLO 9",
     "CLIENT REPLY FOO",
     "CLUSTER INFO",
@@ -260,7 +258,7 @@ class Generator {
     if (word == "M") return std::string(1, static_cast<char>('a' + random_.Below(6)));
     if (word == "V") return random_.Chance(0.5) ? Integer(-20, 20) : Text();
     if (word == "N") return Integer(-6, 6);
-    if (word == "S") return Integer(-8, 8) + (random_.Chance(0.3) ? ".3" : "");
+    if (word == "S") return Integer(-8, 8) + (random_.Chance(0.3) ? ".25" : "");
     if (word == "T") return "41024448" + Integer(10, 99);
     if (word == "T000") return Draw("T") + "000";
     if (word == "B") {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
 
@@ -48,6 +49,7 @@ std::string FlagsOf(const Connection& client) {
   add(client.subscribed(), 'P');
   add(client.queueing(), 'x');
   add(client.blocked(), 'b');
+  add(client.cluster.reads_anywhere, 'r');
   add(tracking != nullptr, 't');
   add(tracking != nullptr && tracking->broken, 'R');
   add(tracking != nullptr && tracking->broadcast, 'B');
@@ -123,6 +125,7 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
   std::optional<std::string> address;
   std::optional<bool> subscribers;
   std::optional<std::string> user;
+  std::int64_t age_seconds = 0;
   bool skip_me = true;
   bool nobody = false;
   if (words.size() % 2 != 0) return reply.Error(kSyntax);
@@ -140,6 +143,11 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
       const bool served = IsWord(value, "normal") || IsWord(value, "pubsub");
       if (!served) nobody = true;
       subscribers = IsWord(value, "pubsub");
+    } else if (IsWord(words[i], "maxage")) {
+      const auto seconds = ParseInteger(value);
+      if (!seconds) return reply.Error("ERR maxage is not an integer or out of range");
+      if (*seconds < 1) return reply.Error("ERR maxage should be greater than 0");
+      age_seconds = *seconds;
     } else if (IsWord(words[i], "laddr")) {
       nobody = true;  // addresses of ours are not kept
     } else if (IsWord(words[i], "user")) {
@@ -159,6 +167,7 @@ void Kill(DoorState& door, Connection& self, Words words, Reply& reply) {
     if (address && client->peer != *address) continue;
     if (subscribers && client->subscribed() != *subscribers) continue;
     if (user && client->user().name() != *user) continue;
+    if (Seconds(door.world.Now() - client->since) < age_seconds) continue;
     if (client == &self && skip_me) continue;
     End(self, *client);
     ++killed;
@@ -299,13 +308,13 @@ void RunHello(DoorState& door, Connection& connection, Words words, Reply& reply
   answer.Bulk("server");
   answer.Bulk("redis");
   answer.Bulk("version");
-  answer.Bulk(door.options.version);
+  answer.Bulk(ReportedVersion(*door.directory.map()));
   answer.Bulk("proto");
   answer.Integer(protocol);
   answer.Bulk("id");
   answer.Integer(static_cast<std::int64_t>(connection.id));
   answer.Bulk("mode");
-  answer.Bulk("standalone");
+  answer.Bulk(door.cluster.IsAnnounced() ? "cluster" : "standalone");
   answer.Bulk("role");
   answer.Bulk(door.sentinel.cut_off() ? "replica" : "master");
   answer.Bulk("modules");
@@ -380,6 +389,12 @@ bool RunDoorCommand(DoorState& door, Connection& connection, Words words, Reply&
       return true;
     case CommandId::kCoterie:
       return RunCoterie(door, connection, words, reply);
+    case CommandId::kAsking:
+    case CommandId::kCluster:
+    case CommandId::kReadonly:
+    case CommandId::kReadwrite:
+      door.cluster.Answer(connection, connection.last_command->id, words, reply);
+      return true;
     case CommandId::kMonitor:
       if (!std::exchange(connection.monitors, true)) ++door.monitors;
       door.Recall();

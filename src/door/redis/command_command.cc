@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <initializer_list>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -124,22 +125,36 @@ void CommandDocs(const Command& row, Reply& reply) {
 
 bool Served(const Command& row) { return row.kinds != kNobody; }
 
+/// The key flags of a subcommand whose first argument is a key; empty for all other requests.
+std::string_view SubcommandKeyFlags(const Command& row, Words words) {
+  if (words.size() < 3) return "";
+  if (row.id == CommandId::kObject) return "RO";
+  if (row.id == CommandId::kMemory) return IsWord(words[1], "usage") ? "RO" : "";
+  if (row.id == CommandId::kXinfo) return "RO access";
+  if (row.id != CommandId::kXgroup) return "";
+  if (IsWord(words[1], "setid")) return "RW update";
+  return IsWord(words[1], "destroy") || IsWord(words[1], "delconsumer") ? "RW delete" : "RW insert";
+}
+
 void GetKeys(Words words, bool flags, Reply& reply) {
   const Words of = words.subspan(2);
   const Command* row = FindCommand(of[0]);
   if (row == nullptr) return reply.Error("ERR Invalid command specified");
-  if (row->first == 0 && (row->flags & kMovable) == 0)
+  const std::string_view of_subcommand = SubcommandKeyFlags(*row, of);
+  if (row->first == 0 && (row->flags & kMovable) == 0 && of_subcommand.empty())
     return reply.Error("ERR The command has no key arguments");
   if (!row->AcceptsWords(of.size()))
     return reply.Error("ERR Invalid number of arguments specified for command");
   const auto keys = KeyPositions(*row, of);
-  if (!keys || keys->empty()) return reply.Error("ERR Invalid arguments specified for command");
+  if (!keys || (keys->empty() && row->group != "scripting"))
+    return reply.Error("ERR Invalid arguments specified for command");
   reply.Array(keys->size());
   for (const std::size_t key : *keys) {
     if (flags) reply.Array(2);
     reply.Bulk(of[key]);
     if (!flags) continue;
-    const std::string_view known = KeyFlags(row->id, of, key);
+    const std::string_view known =
+        of_subcommand.empty() ? KeyFlags(row->id, of, key) : of_subcommand;
     ReplyKeyFlags(known.empty() ? "RW access" : known, reply);
   }
 }
@@ -151,14 +166,18 @@ void List(Words words, Reply& reply) {
   const bool by_pattern = filtered && IsWord(words[3], "pattern");
   if (words.size() != 2 && !by_module && !by_category && !by_pattern)
     return reply.Error("ERR syntax error");
-  std::vector<std::string_view> names;
+  std::vector<std::string> names;
+  const auto add = [&](std::string name) {
+    if (!by_pattern || GlobMatch(ToLower(words[4]), name)) names.push_back(std::move(name));
+  };
   for (const Command& row : AllCommands()) {
     if (!Served(row) || by_module) continue;
-    if (by_pattern && !GlobMatch(ToLower(words[4]), row.name)) continue;
     const auto categories = by_category ? CategoriesOf(row) : std::vector<std::string_view>();
     if (by_category && std::ranges::find(categories, ToLower(words[4])) == categories.end())
       continue;
-    names.push_back(row.name);
+    add(std::string(row.name));
+    for (const Subcommand& sub : SubcommandsOf(row.id))
+      add(fmt::format("{}|{}", row.name, sub.name));
   }
   reply.Array(names.size());
   for (const std::string_view name : names) reply.Bulk(name);

@@ -6,6 +6,7 @@
 
 #include "door/redis/door_state.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/commands/cache_settings.h"
 #include "model/redis/commands/notifications.h"
 #include "model/redis/reply/text.h"
 
@@ -22,6 +23,9 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"activedefrag", "no"},
     {"activerehashing", "yes"},
     {"appendfsync", "always"},
+    {"array-slice-size", "4096"},
+    {"array-sparse-kmax", "10"},
+    {"array-sparse-kmin", "5"},
     {"auto-aof-rewrite-percentage", "100"},
     {"dynamic-hz", "yes"},
     {"hash-max-listpack-entries", "512"},
@@ -33,6 +37,7 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"key-load-delay", "0"},
     {"latency-monitor-threshold", "0"},
     {"latency-tracking", "no"},
+    {"lazyfree-lazy-eviction", "no"},
     {"lazyfree-lazy-expire", "no"},
     {"lazyfree-lazy-server-del", "no"},
     {"lazyfree-lazy-user-del", "no"},
@@ -42,10 +47,13 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"list-max-ziplist-size", "-2"},
     {"loglevel", "notice"},
     {"lua-time-limit", "5000"},
+    {"maxmemory-eviction-tenacity", "10"},
     {"rdb-key-save-delay", "0"},
     {"rdbcompression", "yes"},
     {"sanitize-dump-payload", "no"},
     {"set-max-intset-entries", "512"},
+    {"set-max-listpack-entries", "128"},
+    {"set-max-listpack-value", "64"},
     {"stream-node-max-bytes", "4096"},
     {"stream-node-max-entries", "100"},
     {"zset-max-listpack-entries", "128"},
@@ -71,7 +79,6 @@ constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
     {"masterauth", ""},
     {"masteruser", ""},
     {"maxmemory-clients", "0"},
-    {"maxmemory-samples", "5"},
     {"min-replicas-max-lag", "10"},
     {"min-replicas-to-write", "0"},
     {"min-slaves-to-write", "0"},
@@ -134,8 +141,10 @@ std::string SlowerThan(const runtime::SlowOperations& slow) {
 }
 
 std::string_view WhyFixed(std::string_view name) {
-  if (name == "maxmemory") return "each keyspace has its own: coterie set bytes_max --keyspace";
-  if (name == "maxmemory-policy") return "nothing that was acknowledged is evicted";
+  if (ordered::IsCacheSetting(name)) {
+    return "only a keyspace with the Redis model evicts keys; convert a raft keyspace with "
+           "`coterie keyspace alter NAME --model redis`";
+  }
   if (name == ordered::kEventsSetting)
     return "only keyspaces with one order of changes tell of them: SELECT a raft keyspace";
   return "it is fixed by the node's own configuration";
@@ -185,8 +194,6 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
       {"save", ""},
       {"databases", ""},
       {"maxclients", ""},
-      {"maxmemory", "0"},
-      {"maxmemory-policy", "noeviction"},
       {"proto-max-bulk-len", Number(limits.bulk_bytes_max)},
       {"client-query-buffer-limit", Number(4 * limits.bulk_bytes_max)},
       {"timeout", "0"},
@@ -199,11 +206,15 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
       {"io-threads", "1"}};
   for (const auto& [name, value] : kHints) config.emplace(name, value);
   for (const auto& [name, value] : kFixed) config.emplace(name, value);
+  for (const std::string_view name : ordered::kCacheSettingNames) {
+    config.emplace(name, ordered::CacheSettings().Get(name));
+  }
   return config;
 }
 
 void RunConfig(DoorState& door, Words words, Reply& reply) {
   door.config["maxclients"] = Number(door.world.connections().max());
+  door.config["cluster-enabled"] = door.cluster.IsAnnounced() ? "yes" : "no";
   door.config["databases"] = Number(DatabaseCount(*door.directory.map()));
   door.config[std::string(kSlowerThan)] = SlowerThan(door.world.slow());
   if (IsWord(words[1], "get")) return ConfigGet(door, words, reply);

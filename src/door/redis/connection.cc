@@ -129,6 +129,7 @@ void Connection::Reset() {
   reply_mode = ReplyMode::kOn;
   database = 0;
   keyspace_name.clear();
+  cluster = {};
   adjusted_.reset();
   EndTransaction();
   user_->Forget();
@@ -145,6 +146,8 @@ void Connection::RefreshKeyspace() {
                                             : context_.map->Find(keyspace_name);
   SetQuorums(context_.read, context_.write);
   if (!reads_chosen_) SetReadLevel(std::nullopt);
+  // Other reactors do not know the settings, but a change of one recalls the connection.
+  if (traveller_ == nullptr) cluster.mode = door_.cluster.ModeOf(*context_.map, context_.keyspace);
 }
 
 void Connection::SetReadLevel(const std::optional<keyspace::ReadConsistency>& read) {
@@ -192,6 +195,7 @@ void Connection::SetQuorums(std::uint32_t read, std::uint32_t write) {
 bool Connection::SelectDatabase(std::uint32_t to) {
   placement::ClusterMapPtr map = door_.directory.map();
   if (map->FindDatabase(to) == nullptr) return false;
+  if (to != database || cluster.by_name) cluster = {};
   database = to;
   keyspace_name.clear();
   context_.keyspace = nullptr;
@@ -207,6 +211,7 @@ bool Connection::UseKeyspace(std::string_view to) {
   if (keyspace == nullptr) return false;
   database = keyspace->promise.redis_database;
   keyspace_name = to;
+  cluster = {.by_name = true};
   context_.keyspace = nullptr;
   context_.read = context_.write = 0;
   session_->read.reset();

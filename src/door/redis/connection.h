@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "door/common/input_buffer.h"
+#include "door/redis/cluster_commands.h"
 #include "door/redis/wire/namespace.h"
 #include "door/redis/wire/request_parser.h"
 #include "net/stream_server.h"
@@ -114,6 +115,7 @@ class Connection final : public net::StreamServer::Connection {
   std::set<std::string, std::less<>> channels, patterns, shard_channels;
   std::unique_ptr<TrackingOptions> tracking;  ///< null: off
   bool monitors = false;                      ///< it is told of all commands
+  ClusterClient cluster;
 
  private:
   /// A reply in out_ that waits: for its acknowledgement, or for how many took a message elsewhere.
@@ -148,6 +150,8 @@ class Connection final : public net::StreamServer::Connection {
   /// The door's own checks: false, and the error in `reply`, if the command is refused.
   bool Admits(const Command* row, Words words, Reply& reply);
   bool BeginOnKeyspace(const Command& row, Words words, Reply& reply);
+  /// Writes MOVED if the command is for another node. Requires: cluster.redirected().
+  bool Redirects(const Command& row, Words words, Reply& reply);
   void InvalidateIfFlushing(const Command& row);
   /// One of the connection's own; true: it must be Run.
   bool BeginOnDoor(const Command& row, Words words, Reply& reply);

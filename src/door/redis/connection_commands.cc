@@ -3,22 +3,30 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <span>
 #include <utility>
 
+#include "base/feature.h"
+#include "base/knob.h"
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
+#include "door/redis/info_command.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
+#include "door/redis/new_databases.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/range_kind.h"
+#include "model/redis/words/redis8.h"
 
 namespace coterie::door::redis {
 namespace {
 
 /// The log is told once in so long of connections that were ended because HTTP came.
 constexpr Duration kHttpPause = 60s;
+/// The connection's own commands of one EXEC that run before other clients are served.
+constexpr Knob kQueuedBatch{"redis.queued_batch", 1000};
 
 /// Redis's answer to a name it does not know, with the beginning of the arguments.
 void UnknownCommand(Words words, Reply& reply) {
@@ -97,11 +105,49 @@ bool AsksSubscribers(Words words) {
   return IsWord(words[1], "numsub") || IsWord(words[1], "shardnumsub");
 }
 
+/// Whether a command that was queued in MULTI may ask other nodes, as it does outside of one.
+bool WaitsWhenQueued(CommandId id) {
+  return id == CommandId::kPubsub || id == CommandId::kConfig || id == CommandId::kInfo;
+}
+
+/// Publishes `queued[first]` and the commands of its name that follow it, and asks the other nodes
+/// about their subscribers once. Returns how many received each message, the last one first.
+template <class Queued>
+runtime::Task<std::vector<std::uint64_t>> PublishQueued(DoorState* door, std::span<Queued> queued,
+                                                        std::size_t first) {
+  constexpr std::size_t kChannelBytesMax = 1U << 20U;
+  const Command* const command = queued[first].command;
+  const bool shard = command->id == CommandId::kSpublish;
+  std::vector<std::string> channels;
+  std::vector<std::uint64_t> receivers;
+  std::size_t bytes = 0;
+  for (const Queued& one : queued.subspan(first)) {
+    const bool full = channels.size() == kQueuedBatch.value() || bytes > kChannelBytesMax;
+    if (full || one.command != command) break;
+    receivers.push_back(door->publisher.Publish(one.words[1], one.words[2], shard));
+    bytes += channels.emplace_back(one.words[1]).size();
+  }
+  const auto elsewhere = co_await door->subscribers.Receivers(std::move(channels), shard);
+  for (std::size_t i = 0; i < receivers.size(); ++i) receivers[i] += elsewhere[i];
+  std::ranges::reverse(receivers);
+  co_return receivers;
+}
+
 }  // namespace
 
 Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
   if (row.id == CommandId::kPubsub && AsksSubscribers(words)) return &door_.subscribers;
-  if (row.id == CommandId::kInfo) return StartKeyCounts(door_, words) ? &door_.waiting : nullptr;
+  if (row.id == CommandId::kCluster) {
+    return door_.cluster.MustWait(*this, words) ? &door_.cluster : nullptr;
+  }
+  if (row.id == CommandId::kSelect) {
+    return DatabaseToCreate(*door_.directory.map(), row, words) ? &door_.waiting : nullptr;
+  }
+  if (row.id == CommandId::kInfo || row.id == CommandId::kConfig) RefreshKeyspace();
+  if (row.id == CommandId::kInfo) {
+    const bool counts = StartKeyCounts(door_, words);
+    return counts || ReportsKeyspaceMemory(context_.keyspace, words) ? &door_.waiting : nullptr;
+  }
   if (SessionCommands::IsOne(row, words)) {
     RefreshKeyspace();
     return context_.keyspace != nullptr ? &door_.sessions : nullptr;
@@ -271,7 +317,7 @@ bool Connection::Discards(const Command& row, Reply& reply) {
 void Connection::EndTransaction() {
   discarding_ = false;
   transaction_.Reset();
-  locals_.clear();
+  locals_ = std::vector<Local>();
   locals_bytes_ = 0;
 }
 
@@ -281,10 +327,10 @@ void Connection::QueueLocal(const Command& row, Words words, Reply& reply) {
     return reply.Error(fmt::format("ERR {} is not served inside MULTI", ToUpper(row.name)));
   }
   for (const std::string_view word : words) locals_bytes_ += word.size();
-  if (locals_.size() == Transaction::kCommandsMax || locals_bytes_ > Transaction::kBytesMax) {
+  const Transaction::Limits limits = Transaction::LimitsOf(context_);
+  if (locals_.size() >= limits.commands || locals_bytes_ > limits.bytes) {
     transaction_.OnRefused();
-    return reply.Error(fmt::format("ERR a transaction may have {} commands and {} bytes",
-                                   Transaction::kCommandsMax, Transaction::kBytesMax));
+    return reply.Error(limits.ErrorText());
   }
   locals_.push_back({transaction_.queued(), &row, OwnedWords(words.begin(), words.end())});
   reply.Simple("QUEUED");
@@ -296,23 +342,27 @@ runtime::Task<std::string> Connection::WithLocals(std::string exec, std::vector<
   std::string out;
   Reply(out, context_.protocol).Array(elements->size() + locals.size());
   std::size_t next = 0;
-  for (const Local& local : locals) {
+  std::vector<std::uint64_t> receivers;  // of the next messages, the last one first
+  for (std::size_t i = 0; i < locals.size(); ++i) {
+    const Local& local = locals[i];
+    const CommandId command = local.command->id;
     for (; next < std::min(local.place, elements->size()); ++next) out += (*elements)[next];
     const std::vector<std::string_view> words(local.words.begin(), local.words.end());
     Reply reply(out, context_.protocol);
-    last_command = local.command;
-    const bool shard = local.command->id == CommandId::kSpublish;
-    if (local.command->id == CommandId::kPublish || shard) {
-      const std::uint64_t here = door_.publisher.Publish(words[1], words[2], shard);
-      std::vector<std::string> channel = {local.words[1]};
-      const auto elsewhere = co_await door_.subscribers.Receivers(std::move(channel), shard);
-      reply.Integer(static_cast<std::int64_t>(here + elsewhere.front()));
-    } else if (local.command->id == CommandId::kPubsub && AsksSubscribers(words)) {
-      const std::string told = co_await door_.subscribers.Run(context_, local.words);
-      out += told;
+    last_command = context_.command = local.command;
+    if (command == CommandId::kPublish || command == CommandId::kSpublish) {
+      if (receivers.empty()) receivers = co_await PublishQueued(&door_, std::span(locals), i);
+      reply.Integer(static_cast<std::int64_t>(receivers.back()));
+      receivers.pop_back();
+    } else if (Executor* const executor =
+                   WaitsWhenQueued(command) ? ExecutorOfDoor(*local.command, words) : nullptr) {
+      context_.deadline = door_.world.Now() + door_.options.RequestTimeout();
+      const std::string answer = co_await executor->Run(context_, local.words);
+      out += answer;
     } else {
       RunDoorCommand(door_, *this, words, reply);
     }
+    if ((i + 1) % kQueuedBatch.value() == 0) co_await runtime::Yield(door_.world.executor());
   }
   for (; next < elements->size(); ++next) out += (*elements)[next];
   co_return out;
@@ -325,6 +375,15 @@ void Connection::InvalidateIfFlushing(const Command& row) {
   const bool runs = queueing ? flush_queued_ && row.id == CommandId::kExec : flush;
   flush_queued_ = queueing && (flush_queued_ || flush);
   if (runs) door_.tracking.InvalidateAll(context_.keyspace->promise.name);
+}
+
+bool Connection::Redirects(const Command& row, Words words, Reply& reply) {
+  if (cluster.reads_anywhere && !MayChange(row)) return false;
+  const std::string moved = door_.slot_masters.Redirect(context_, cluster.mode, words);
+  if (moved.empty()) return false;
+  reply.Error(moved);
+  Refused(row);
+  return true;
 }
 
 bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) {
@@ -342,6 +401,17 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     reply.Error(RefusalOf(row, kind, door_.HintFor(row, *context_.map)));
     Refused(row);
     return false;
+  }
+  if ((row.flags & kSince8) != 0 && !HasFeature(context_.map->active_version, Feature::kRedis8)) {
+    reply.Error(NeedsRedis8(ToUpper(row.name)));
+    Refused(row);
+    return false;
+  }
+  if (cluster.redirected()) {
+    if (Redirects(row, words, reply)) return false;
+    if (!queueing() && ClusterCommands::IsSentToEachMaster(cluster, context_)) {
+      executor = &door_.cluster;
+    }
   }
   if (tracking != nullptr && !door_.tracking.OnCommand(*this, row, words, reply)) {
     Refused(row);
@@ -378,6 +448,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   }
   suspended_in_ =
       traveller_ == nullptr || executor == &door_.ordered ? executor : door_.first_lane.get();
+  if (DatabaseToCreate(*context_.map, row, words)) suspended_in_ = &door_.waiting;
   suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
   suspended_at_.push_back(out_.size());
   return true;

@@ -21,7 +21,8 @@ void Connection::ExpectRequest(std::size_t bytes) {
 }
 
 std::size_t Connection::QueuedBytes() const {
-  return kQueuedCopies * (transaction_.bytes() + locals_bytes_);
+  const std::size_t locals = locals_bytes_ + (kArgumentOverheadBytes * locals_.size());
+  return kQueuedCopies * (transaction_.bytes() + locals);
 }
 
 bool Connection::SettleInput() {

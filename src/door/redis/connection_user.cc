@@ -209,7 +209,7 @@ bool ConnectionUser::MayListen() {
 }
 
 bool ConnectionUser::MaySee(std::string_view channel, std::string_view message) {
-  if (!channel.starts_with("__key") || !IsAsked()) return true;
+  if (!channel.starts_with("__") || !IsAsked()) return true;
   const access::Rights* const rights = CurrentRights();
   return rights != nullptr && MaySeeMessage(*rights, *door_.directory.map(), channel, message);
 }
@@ -218,6 +218,13 @@ bool ConnectionUser::MayRead(std::string_view keyspace, std::string_view key) {
   if (!IsAsked()) return true;
   const access::Rights* const rights = CurrentRights();
   return rights != nullptr && rights->AllowsKey(access::kRead, keyspace, key);
+}
+
+bool ConnectionUser::MayWriteSome(std::string_view keyspace) {
+  if (!IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  if (rights == nullptr || !door_.options.access->Current()) return false;
+  return rights->root() || rights->AllowsSome(access::kWrite, keyspace);
 }
 
 std::string ConnectionUser::Recheck(const Command& command, Words words) {

@@ -35,6 +35,8 @@ class ConnectionUser final : public Executor {
   /// Whether a subscriber may be sent this message, which may name a key.
   bool MaySee(std::string_view channel, std::string_view message);
   bool MayRead(std::string_view keyspace, std::string_view key);
+  /// Whether it may write any key of that keyspace, which need not exist.
+  bool MayWriteSome(std::string_view keyspace);
   /// Why a command that was allowed when it began is not allowed now; "": it still is.
   std::string Recheck(const Command& command, Words words);
   /// Whether it may do anything with the keys of that keyspace at any rate, as far as it is known

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "door/redis/cluster_commands.h"
 #include "door/redis/cluster_subscribers.h"
 #include "door/redis/command_records.h"
 #include "door/redis/conditional_commands.h"
@@ -21,6 +22,7 @@
 #include "door/redis/route/forward.h"
 #include "door/redis/sentinel.h"
 #include "door/redis/session_commands.h"
+#include "door/redis/slot_masters.h"
 #include "door/redis/tracking.h"
 #include "door/redis/waiting_commands.h"
 #include "runtime/scope.h"
@@ -120,6 +122,8 @@ struct DoorState final : net::StreamServer, node::KeyCommands {
   SessionCommands sessions;
   Tracking tracking;
   Sentinel sentinel;
+  SlotMasters slot_masters{world, *options.router, forwarder};
+  ClusterCommands cluster{*this};
   runtime::Notification keys_counted;
   std::map<std::string, KeyCount> key_counts;     // by keyspace
   std::unique_ptr<const LaneDoors> lanes;         // of the first of several

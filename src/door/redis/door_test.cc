@@ -163,7 +163,7 @@ TEST_F(OneNode, RefusalsSayWhere) {
   EXPECT_EQ(client.Ask("GETDEL s"),
             "-NOTCRDT GETDEL decides by what is there, and another replica may decide otherwise at "
             "the same time; use a raft keyspace, as `orders` (SELECT 1)");
-  EXPECT_EQ(client.Ask("SELECT 7"), "-ERR DB index is out of range");
+  EXPECT_EQ(client.Ask("SELECT 16"), "-ERR DB index is out of range");
   EXPECT_TRUE(client.Ask("SET a 1 NX").starts_with("-NOTCRDT SET with NX decides"));
   EXPECT_TRUE(client.Ask("ZADD z GT 1 a").starts_with("-NOTCRDT ZADD with GT decides"));
   EXPECT_EQ(client.Ask("XADD s 1-1 f v"),

@@ -1,4 +1,6 @@
 // INFO: what this node can tell, by the names that tools look for.
+#include "door/redis/info_command.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,11 +11,13 @@
 #include "clock/hybrid.h"
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/range_kind.h"
 #include "node/control/control.h"
 #include "node/kind/lanes.h"
+#include "service/redis/memory_use.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -156,10 +160,11 @@ std::string ServerLines(DoorState& door) {
   const auto uptime =
       std::chrono::duration_cast<std::chrono::seconds>(door.world.Now() - door.started).count();
   return fmt::format(
-      "redis_version:{}\r\nredis_mode:standalone\r\nserver_name:coterie\r\nnode_id:{}\r\n"
+      "redis_version:{}\r\nredis_mode:{}\r\nserver_name:coterie\r\nnode_id:{}\r\n"
       "arch_bits:64\r\nmultiplexing_api:epoll\r\nrun_id:{:040x}\r\nserver_time_usec:{}\r\n"
       "uptime_in_seconds:{}\r\nuptime_in_days:{}\r\nhz:10\r\nio_threads_active:0\r\n",
-      door.options.version, door.directory.self().value, door.directory.self().value,
+      ReportedVersion(*door.directory.map()), door.cluster.IsAnnounced() ? "cluster" : "standalone",
+      door.directory.self().value, door.directory.self().value,
       clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
 }
 
@@ -187,11 +192,25 @@ std::string MemoryLines(DoorState& door) {
     buffers += client->input_capacity() + client->output_bytes();
   const std::uint64_t used = MemoryOf(door);
   return fmt::format(
-      "used_memory:{0}\r\nused_memory_human:{1}\r\nused_memory_rss:{0}\r\n"
-      "used_memory_rss_human:{1}\r\nused_memory_peak:{2}\r\nused_memory_peak_human:{3}\r\n"
-      "client_buffers_bytes:{4}\r\nmem_clients_normal:{4}\r\nmaxmemory:0\r\nmaxmemory_human:0B\r\n"
-      "maxmemory_policy:noeviction\r\nmem_fragmentation_ratio:1.00\r\n",
+      "used_memory_rss:{0}\r\nused_memory_rss_human:{1}\r\nused_memory_peak:{2}\r\n"
+      "used_memory_peak_human:{3}\r\nclient_buffers_bytes:{4}\r\nmem_clients_normal:{4}\r\n"
+      "mem_fragmentation_ratio:1.00\r\n",
       used, Human(used), door.memory_peak, Human(door.memory_peak), buffers);
+}
+
+/// The fields of a section that describe the selected database. Those that are not known are left
+/// out. Tools compare used_memory with maxmemory, so in a cache it is what that limits.
+std::string DatabaseLines(DoorState& door, std::string_view section,
+                          const std::optional<MemoryUse>& use) {
+  if (section == "stats" && use) return fmt::format("evicted_keys:{}\r\n", use->evicted_keys);
+  if (section != "memory") return "";
+  const bool cache = use && (use->maxmemory != 0 || use->policy != MemoryUse().policy);
+  const std::uint64_t used = cache ? use->used_bytes : MemoryOf(door);
+  std::string text = fmt::format("used_memory:{}\r\nused_memory_human:{}\r\n", used, Human(used));
+  if (!use) return text;
+  if (use->used_bytes > 0) text += fmt::format("used_memory_dataset:{}\r\n", use->used_bytes);
+  return text + fmt::format("maxmemory:{}\r\nmaxmemory_human:{}\r\nmaxmemory_policy:{}\r\n",
+                            use->maxmemory, Human(use->maxmemory), use->policy);
 }
 
 /// What was written before an answer is in the log: there is nothing to save.
@@ -224,7 +243,7 @@ std::string StatLines(DoorState& door) {
       "instantaneous_ops_per_sec:{:.0f}\r\ntotal_net_input_bytes:{}\r\n"
       "total_net_output_bytes:{}\r\ninstantaneous_input_kbps:{:.2f}\r\n"
       "instantaneous_output_kbps:{:.2f}\r\nrejected_connections:{}\r\n"
-      "expired_keys:{}\r\nevicted_keys:0\r\n"
+      "expired_keys:{}\r\n"
       "keyspace_hits:{}\r\nkeyspace_misses:{}\r\npubsub_channels:{}\r\npubsub_patterns:{}\r\n"
       "published_messages:{}\r\ntracking_total_keys:{}\r\ntracking_total_items:{}\r\n"
       "tracking_total_prefixes:{}\r\ntotal_error_replies:{}\r\nforwarded_commands:{}\r\n",
@@ -334,7 +353,10 @@ constexpr Section kSections[] = {
     {"errorstats", "Errorstats", true, [](DoorState& door) { return ErrorLines(door); }},
     {"latencystats", "Latencystats", false,
      [](DoorState& door) { return CommandLines(door, true); }},
-    {"cluster", "Cluster", true, [](DoorState&) { return std::string("cluster_enabled:0\r\n"); }},
+    {"cluster", "Cluster", true,
+     [](DoorState& door) {
+       return fmt::format("cluster_enabled:{}\r\n", door.cluster.IsAnnounced() ? 1 : 0);
+     }},
     {"coterie", "Coterie", true, [](DoorState& door) { return ConditionLines(door); }},
     {"keyspace", "Keyspace", true, KeyspaceLines},
 };
@@ -345,6 +367,18 @@ bool IsWanted(const Section& section, Words words) {
            (section.usual && IsWord(word, "default"));
   };
   return words.size() == 1 ? section.usual : std::ranges::any_of(words.subspan(1), asks);
+}
+
+void WriteInfo(DoorState& door, Words words, const std::optional<MemoryUse>& use, Reply& reply) {
+  for (const auto& [id, client] : door.connections) client->HearOfIt();
+  std::string text;
+  for (const Section& section : kSections) {
+    if (!IsWanted(section, words)) continue;
+    if (!text.empty()) text += "\r\n";
+    text += fmt::format("# {}\r\n{}{}", section.title, DatabaseLines(door, section.name, use),
+                        section.lines(door));
+  }
+  reply.Verbatim(text);
 }
 
 }  // namespace
@@ -369,14 +403,28 @@ std::uint64_t MemoryOf(DoorState& door) {
 }
 
 void RunInfo(DoorState& door, Words words, Reply& reply) {
-  for (const auto& [id, client] : door.connections) client->HearOfIt();
-  std::string text;
-  for (const Section& section : kSections) {
-    if (!IsWanted(section, words)) continue;
-    if (!text.empty()) text += "\r\n";
-    text += fmt::format("# {}\r\n{}", section.title, section.lines(door));
+  WriteInfo(door, words, MemoryUse(), reply);
+}
+
+bool ReportsKeyspaceMemory(const placement::Keyspace* keyspace, Words words) {
+  if (keyspace == nullptr || !keyspace::HoldsRedis(keyspace->promise)) return false;
+  return std::ranges::any_of(kSections, [words](const Section& section) {
+    return (section.name == "memory" || section.name == "stats") && IsWanted(section, words);
+  });
+}
+
+runtime::Task<std::string> RunInfoAfterCounting(DoorState* door, Context context,
+                                                OwnedWords words) {
+  const std::vector<std::string_view> views(words.begin(), words.end());
+  std::optional<MemoryUse> use = MemoryUse();
+  if (ReportsKeyspaceMemory(context.keyspace, views)) {
+    use = co_await MeasureMemory(&door->world, &door->ordered, context);
   }
-  reply.Verbatim(text);
+  co_await AwaitKeyCounts(door);
+  std::string out;
+  Reply reply(out, context.protocol);
+  WriteInfo(*door, views, use, reply);
+  co_return out;
 }
 
 }  // namespace coterie::door::redis

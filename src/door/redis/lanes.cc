@@ -33,7 +33,8 @@ std::unique_ptr<const LaneDoors> OpenLaneDoors(const RedisDoorOptions& options, 
     there.peers = beside.peers;
     there.transport = nullptr;
     there.lanes = nullptr;
-    there.access = nullptr;        // clients are asked on the first lane
+    there.access = nullptr;  // clients are asked on the first lane
+    there.policy = nullptr;
     there.read_default = nullptr;  // whoever is there asks its own replicas only
     there.place = std::make_shared<const LanePlace>(LanePlace{i, doors.get(), beside.cell_lanes});
     beside.lane->Post([door = doors->at(i).get(), there = std::move(there)] {

@@ -12,6 +12,7 @@
 #include "keyspace/sites.h"
 #include "model/redis/words/range_kind.h"
 #include "node/route/kv_reactor.h"
+#include "service/redis/shard_routing.h"
 #include "session/seen.h"
 
 namespace coterie::door::redis {
@@ -40,6 +41,23 @@ std::string Encoded(const Context& context, const Error& error) {
   std::string out;
   Reply(out, context.protocol).Error(error);
   return out;
+}
+
+/// The reactor of one of the shards that this node leads, or else of one that it has. The ID of the
+/// connection decides, so that connections are spread like those shards.
+std::size_t ReactorOfSomeShard(const DoorState& door, const placement::Keyspace& keyspace,
+                               std::uint64_t connection) {
+  const node::ShardClient& router = *door.options.router;
+  std::vector<ShardId> held;
+  std::vector<ShardId> led;
+  for (const placement::Shard& shard : keyspace.shards) {
+    if (!router.HasReplica(shard.id)) continue;
+    held.push_back(shard.id);
+    const NodeId leader = router.LeaderOf(shard.id, node::Method::kRedisCommand).node;
+    if (leader == door.directory.self()) led.push_back(shard.id);
+  }
+  const std::vector<ShardId>& shards = led.empty() ? held : led;
+  return shards.empty() ? 0 : door.directory.ReactorOf(shards[connection % shards.size()]);
 }
 
 /// On the first lane, for a connection of it that is on another.
@@ -134,7 +152,9 @@ bool Connection::MayMigrate() {
   if (context_.read != 0) return false;  // its owner has just said what reads ask for
   if (KindOf(keyspace->promise) == kKv) {
     residence.destination =
-        node::OtherKvReactor(door_.directory, keyspace->promise.name).value_or(0);
+        IsSharded(*keyspace)
+            ? ReactorOfSomeShard(door_, *keyspace, id)
+            : node::OtherKvReactor(door_.directory, keyspace->promise.name).value_or(0);
     return !session_->read && door_.lanes->at(residence.destination)->own_reactor;
   }
   const bool leads_site = keyspace::HasSites(keyspace->promise) && HasCellsOnOtherLanes(*keyspace);
@@ -185,7 +205,8 @@ Task<void> Connection::LiveElsewhere() {
                       .slow = door_.world.slow().threshold(),
                       .map_version = context_.map->version,
                       .recalls = recalls,
-                      .seen = seen};
+                      .seen = seen,
+                      .cluster = cluster};
   if (KindOf(context_.keyspace->promise) == kKv)
     traveller.log = context_.keyspace->shards.front().id;
   Result<Traveller> back =
@@ -258,6 +279,7 @@ Task<void> DoorState::FollowUsers() {
 void Connection::Arrive(Traveller traveller) {
   database = traveller.database;
   keyspace_name = traveller.keyspace_name;
+  cluster = traveller.cluster;
   context_.protocol = traveller.protocol;
   context_.fresh_ms = traveller.fresh_ms;
   door_.world.slow().SetThreshold(traveller.slow);
@@ -288,7 +310,9 @@ Traveller Connection::GoBack() {
     const placement::ClusterMapPtr map = door_.directory.map();
     const placement::Keyspace* const keyspace = map->KeyspaceOf(traveller_->log);
     clock::VersionVector& shown = back.revisions[traveller_->log];
-    if (keyspace != nullptr && session_->unnoted.empty()) {
+    if (keyspace != nullptr && IsSharded(*keyspace)) {
+      for (const placement::Shard& shard : keyspace->shards) back.revisions[shard.id] = {};
+    } else if (keyspace != nullptr && session_->unnoted.empty()) {
       const auto status =
           node::KvClient(door_.world, door_.directory, keyspace->promise.name).status();
       if (status) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "door/redis/cluster_commands.h"
 #include "door/redis/command_records.h"
 #include "door/redis/lanes.h"
 #include "node/route/client_session.h"
@@ -48,6 +49,7 @@ struct Traveller {
   std::uint64_t recalls = 0;      ///< that there were by then
   std::shared_ptr<Sighting> seen;
   ShardId log{};  ///< of its keyspace, if that is a key-value one
+  ClusterClient cluster{};
 };
 
 /// Where the connections of a node live. Each comes in on the first lane, and that knows it for as

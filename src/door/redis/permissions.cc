@@ -133,6 +133,11 @@ bool MayAskKeyspace(const Rights& rights, std::string_view keyspace, const Comma
     case CommandId::kDbsize:
     case CommandId::kRandomkey:
       return MayAll(rights, keyspace, kRead);
+    case CommandId::kCluster: {
+      const bool about_keys = words.size() > 1 && (IsWord(words[1], "countkeysinslot") ||
+                                                   IsWord(words[1], "getkeysinslot"));
+      return !about_keys || MayAll(rights, keyspace, kRead);
+    }
     case CommandId::kFlushdb:
     case CommandId::kFlushall:
       return MayAll(rights, keyspace, kWrite);

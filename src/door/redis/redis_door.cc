@@ -17,6 +17,7 @@
 #include "node/node.h"
 #include "node/settings/live_settings.h"
 #include "node/settings/read_default.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -43,10 +44,13 @@ std::vector<NodeId> NodesOf(const node::Directory& directory) {
 
 /// Whether the command decides by what is there: SETNX and its like, SET with NX, XX or GET.
 bool IsConditional(const Command& command, Words words) {
+  // Without a condition it deletes hashes too, which are no registers.
+  if (command.id == CommandId::kDelex) return words.size() > 2;
   if (command.id != CommandId::kSet) return command.refusal == Refusal::kDecides;
-  return words.size() > 3 && std::ranges::any_of(words.subspan(3), [](std::string_view word) {
-           return IsWord(word, "nx") || IsWord(word, "xx") || IsWord(word, "get");
-         });
+  static constexpr std::string_view kOptions[] = {"nx",   "xx",    "get",  "ifeq",
+                                                  "ifne", "ifdeq", "ifdne"};
+  const Words options = words.subspan(std::min<std::size_t>(3, words.size()));
+  return std::ranges::find_first_of(options, kOptions, IsWord) != options.end();
 }
 
 /// Closes the connections that selected a number which their keyspace has given up. The number may
@@ -94,11 +98,21 @@ void MirrorSubscribers(const LaneDoors* doors, Topic topic, std::string_view nam
   }
 }
 
-/// Whether it is a key-value keyspace whose replica is on the door's lane, or would be.
-bool IsSweptBy(const DoorState& door, const placement::Keyspace* keyspace) {
-  if (keyspace == nullptr || KindOf(keyspace->promise) != kKv) return false;
+/// Keyspaces by name, each with a shard as in Context::shard.
+using SweptShards = std::set<std::pair<std::string, ShardId>>;
+
+/// The shards of key-value keyspaces whose replicas are on the door's reactor, or would be.
+SweptShards ShardsSweptBy(const DoorState& door, const placement::ClusterMap& map) {
   const node::ShardLocator* const locator = door.directory.locator();
-  return locator == nullptr || locator->ReactorOf(keyspace->shards.front().id) == locator->index();
+  SweptShards swept;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    if (KindOf(keyspace.promise) != kKv) continue;
+    for (const placement::Shard& shard : keyspace.shards) {
+      if (locator != nullptr && locator->ReactorOf(shard.id) != locator->index()) continue;
+      swept.emplace(name, IsSharded(keyspace) ? shard.id : ShardId());
+    }
+  }
+  return swept;
 }
 
 }  // namespace
@@ -154,7 +168,9 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
            .on_reactor = [first = options.place ? options.place->first().state
                                                 : this](std::size_t reactor) -> OrderedCommands& {
              return first->lanes->at(reactor)->state->ordered;
-           }}),
+           },
+           .kv_shard = [this](ShardId shard) { return directory.Local(&node::Kind::kv, shard); },
+           .connected = [this](NodeId node) { return options.router->IsConnected(node); }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),
@@ -192,7 +208,8 @@ void DoorState::EnforceUserChanges() {
   });
   subscribers.may_list = [this](std::uint64_t id, std::string_view channel) {
     const auto found = connections.find(id);
-    const bool names_key = channel.starts_with("__keyspace@");
+    const bool names_key =
+        channel.starts_with("__keyspace@") || channel.starts_with("__subkeyspace");
     return found != connections.end() && (!names_key || found->second->user().MaySee(channel, ""));
   };
 }
@@ -205,20 +222,20 @@ void DoorState::Tell(MetricSamples& out) const {
 }
 
 runtime::Task<void> DoorState::SweepKeyspaces() {
-  std::set<std::string, std::less<>> swept;
+  SweptShards swept;
   placement::ClusterMapPtr before = directory.map();
   for (;;) {
     const placement::ClusterMapPtr map = directory.map();
     CloseRenumbered(*this, *before, *map);
     before = map;
-    for (const auto& [name, keyspace] : map->keyspaces) {
-      if (IsSweptBy(*this, &keyspace) && swept.insert(name).second) ordered.SweepExpired(name);
+    SweptShards wanted = ShardsSweptBy(*this, *map);
+    for (const auto& one : swept) {
+      if (!wanted.contains(one)) ordered.EndSweep(one.first, one.second);
     }
-    std::erase_if(swept, [&](const std::string& name) {
-      if (IsSweptBy(*this, map->Find(name))) return false;
-      ordered.EndSweep(name);
-      return true;
-    });
+    for (const auto& one : wanted) {
+      if (!swept.contains(one)) ordered.SweepExpired(one.first, one.second);
+    }
+    swept = std::move(wanted);
     co_await directory.changed().Wait();
   }
 }
@@ -226,6 +243,7 @@ runtime::Task<void> DoorState::SweepKeyspaces() {
 Executor* DoorState::ExecutorOf(const Command& command, std::uint8_t kind, Words words) {
   const bool leaderless = (kind & kCells) != 0;
   if (WaitingCommands::CountsCopies(command)) return &waiting;  // another node asks who leads
+  if (command.id == CommandId::kCluster) return &cluster;       // likewise
   if (command.id == CommandId::kCoterie) return leaderless ? cells.get() : nullptr;
   if (kind == kLww && conditional != nullptr && (command.kinds & kRegisters) != 0 &&
       IsConditional(command, words))
@@ -325,6 +343,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.read_default = [&node = host.node](const std::string& keyspace) {
     return node::ReadDefaultOf(*node.operators().policy(), keyspace);
   };
+  options.policy = [&node = host.node] { return node.operators().policy(); };
   options.leader = [&control = host.control] { return control.leader().node; };
   options.history = {.kept = host.config.redis_history_kept,
                      .revisions_max = host.config.redis_history_revisions};

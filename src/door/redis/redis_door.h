@@ -14,6 +14,7 @@
 #include "door/common/door.h"
 #include "door/redis/wire/namespace.h"
 #include "keyspace/read_consistency.h"
+#include "node/control/policy.h"
 #include "node/host/config.h"
 #include "node/kind/key_commands.h"
 #include "runtime/world.h"
@@ -62,10 +63,11 @@ struct RedisDoorOptions {
   }
   /// What reads of a keyspace ask for whose client does not say; empty: what its kind does.
   std::function<std::optional<keyspace::ReadConsistency>(const std::string& keyspace)> read_default;
+  /// The cluster's settings. Empty: all have their defaults.
+  std::function<node::PolicyPtr()> policy = {};
   /// The leader of the control keyspace, or 0. Empty: this node never counts as cut off.
   std::function<NodeId()> leader;
   ordered::HistoryBound history;
-  std::string version = "7.0.15";  ///< of Redis, as INFO and HELLO tell it: clients switch by it
 };
 
 /// What the door has done since it was made.

@@ -22,16 +22,6 @@ constexpr Duration kCutOffAfter = 3s;
 constexpr Duration kDisconnectSubscribersAfter = 15s;
 constexpr Duration kHelloInterval = 1s;
 
-/// The address that a node advertises to Redis clients; nullopt if it does not serve them.
-std::optional<runtime::Address> RedisAddressOf(const placement::ClusterMap& map, NodeId id) {
-  const auto node = map.nodes.find(id);
-  if (node == map.nodes.end()) return std::nullopt;
-  const auto listens = node->second.addresses.find("redis");
-  if (listens == node->second.addresses.end()) return std::nullopt;
-  Result<runtime::Address> address = runtime::ParseAddress(listens->second);
-  return address ? std::optional(std::move(*address)) : std::nullopt;
-}
-
 /// "?" and 0 are what Redis reports for an unknown master.
 runtime::Address RedisAddressOrUnknown(const placement::ClusterMap& map, NodeId id) {
   return RedisAddressOf(map, id).value_or(runtime::Address{"?", 0});
@@ -46,6 +36,15 @@ std::vector<NodeId> RedisNodesExcept(const placement::ClusterMap& map, NodeId ex
 }
 
 }  // namespace
+
+std::optional<runtime::Address> RedisAddressOf(const placement::ClusterMap& map, NodeId id) {
+  const auto node = map.nodes.find(id);
+  if (node == map.nodes.end()) return std::nullopt;
+  const auto listens = node->second.addresses.find("redis");
+  if (listens == node->second.addresses.end()) return std::nullopt;
+  Result<runtime::Address> address = runtime::ParseAddress(listens->second);
+  return address ? std::optional(std::move(*address)) : std::nullopt;
+}
 
 bool Sentinel::Reaches(NodeId node) const {
   if (node == door_.directory.self()) return true;

@@ -1,17 +1,22 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/ids.h"
 #include "base/time.h"
 #include "door/redis/wire/namespace.h"
+#include "runtime/network.h"
 #include "runtime/task.h"
 #include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 
 struct DoorState;
+
+/// The address that a node advertises to Redis clients; nullopt if it does not serve them.
+std::optional<runtime::Address> RedisAddressOf(const placement::ClusterMap& map, NodeId id);
 
 /// Failover for Redis clients. Every node answers the SENTINEL command, and presents the leader of
 /// the control keyspace as the master, so all nodes that reach a majority name the same one. A node

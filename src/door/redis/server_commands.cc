@@ -4,6 +4,7 @@
 
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
+#include "door/redis/version.h"
 #include "model/redis/reply/text.h"
 #include "node/control/control.h"
 
@@ -100,15 +101,10 @@ void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id) 
     case CommandId::kFunction:
     case CommandId::kScript:
       return Scripts(words, reply);
-    case CommandId::kAsking:
-    case CommandId::kReadonly:
-    case CommandId::kReadwrite:
-    case CommandId::kCluster:
-      return reply.Error("ERR This instance has cluster support disabled");
     case CommandId::kDebug:
       return RunDebug(words, reply);
     case CommandId::kLolwut:
-      return reply.Verbatim(fmt::format("Redis ver. {}\n", door.options.version));
+      return reply.Verbatim(fmt::format("Redis ver. {}\n", ReportedVersion(*door.directory.map())));
     default:
       return reply.Error(fmt::format("ERR {} is not served here", ToUpper(words[0])));
   }

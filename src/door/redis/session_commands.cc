@@ -8,6 +8,7 @@
 #include "model/redis/reply/text.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/kind/site_copies.h"
+#include "service/redis/shard_routing.h"
 #include "service/views/views.h"
 #include "session/token.h"
 
@@ -30,9 +31,6 @@ std::string Encoded(const Context& context, const Error& error) {
   Reply(out, context.protocol).Error(error);
   return out;
 }
-
-/// Of a keyspace that has one.
-ShardId LogOf(const Context& context) { return context.keyspace->shards.front().id; }
 
 /// A revision, as etcd's answers have it, says the same of a log as a token; no token begins with a
 /// digit.
@@ -94,15 +92,18 @@ void SessionCommands::SetLevel(const Context& context, const keyspace::ReadConsi
 
 void SessionCommands::NoteLog(const Context& context) {
   node::ClientSession& session = *context.session;
-  const ShardId log = LogOf(context);
-  if (session.unnoted.erase(log) > 0) {
-    session.seen.erase(log);
-    return;
+  for (const ShardId shard : RoutesOf(*context.keyspace)) {
+    const ShardId log = shard != ShardId() ? shard : context.keyspace->shards.front().id;
+    if (session.unnoted.erase(log) > 0) {
+      session.seen.erase(log);
+      continue;
+    }
+    // This node's replica has shown it all that it has seen; without one, nobody has shown
+    // anything.
+    node::KvKeyspace* const here = door_.directory.Local(&node::Kind::kv, log);
+    const std::int64_t revision = here != nullptr ? here->store().revision() : 1;
+    session.seen[log].Join(session::AtRevision(static_cast<std::uint64_t>(revision)));
   }
-  // This node's replica has shown it all that it has seen; without one, nobody has shown anything.
-  node::KvKeyspace* const here = door_.directory.kv(context.keyspace->promise.name);
-  const std::int64_t revision = here != nullptr ? here->store().revision() : 1;
-  session.seen[log].Join(session::AtRevision(static_cast<std::uint64_t>(revision)));
 }
 
 Task<bool> SessionCommands::AskHowFar(const Context* context, std::string* error) {
@@ -120,7 +121,7 @@ Task<bool> SessionCommands::AskHowFar(const Context* context, std::string* error
     *error = std::move(reply);
     co_return false;
   }
-  const ShardId log = LogOf(*context);
+  const ShardId log = ShardIdOf(*context);
   context->session->seen[log] = asked.seen[log];
   context->session->unnoted.erase(log);
   co_return true;
@@ -148,13 +149,16 @@ Task<std::string> SessionCommands::Make(Context context) {
     seen = SeenOfCells(context);
   } else if (AgreementOf(context) == Agreement::kLog) {
     NoteLog(context);
-    const ShardId log = LogOf(context);
-    if (context.session->seen[log].empty()) {
-      std::string error;
-      const bool known = co_await AskHowFar(&context, &error);
-      if (!known) co_return error;
+    for (const ShardId shard : RoutesOf(*context.keyspace)) {
+      context.shard = shard;
+      const ShardId log = ShardIdOf(context);
+      if (context.session->seen[log].empty()) {
+        std::string error;
+        const bool known = co_await AskHowFar(&context, &error);
+        if (!known) co_return error;
+      }
+      seen[log] = context.session->seen[log];
     }
-    seen[log] = context.session->seen[log];
   }
   const auto token = session::ToToken(seen, door_.options.cluster_id);
   if (!token) co_return Encoded(context, token.error());
@@ -175,8 +179,12 @@ Task<std::string> SessionCommands::Take(Context context, std::string token) {
     }
   }
   const auto revision = RevisionIn(token);
+  if (revision && IsSharded(*context.keyspace)) {
+    co_return Encoded(context, {ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+                                "Each shard has its own revisions; use a token."});
+  }
   if (revision && AgreementOf(context) == Agreement::kLog) {
-    seen[LogOf(context)] = session::AtRevision(*revision);
+    seen[ShardIdOf(context)] = session::AtRevision(*revision);
   } else {
     auto read = session::ReadToken(token, door_.options.cluster_id);
     if (!read) co_return Encoded(context, read.error());

@@ -2,13 +2,16 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "door/redis/door_state.h"
 #include "door/redis/waiting_commands.h"
 #include "keyspace/traits.h"
 #include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/kv_reactor.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -93,19 +96,46 @@ bool WaitingCommands::CountsCopies(const Command& command) {
   return command.id == CommandId::kWait || command.id == CommandId::kWaitaof;
 }
 
+Task<std::string> WaitingCommands::CountCopiesOfShards(Context context, OwnedWords words) {
+  BlockedClient* const blocked = std::exchange(context.blocked, nullptr);
+  const Instant began = door_.world.Now();
+  // Only a leader can count, and this node may have no replica that would know it.
+  co_await door_.slot_masters.AwaitLeaders(context, began + Duration(200ms));
+  std::vector<Task<std::string>> counts;
+  for (const ShardId shard : RoutesOf(*context.keyspace)) {
+    context.shard = shard;
+    counts.push_back(CountCopies(context, words));
+  }
+  const std::vector<std::string> replies = co_await All(door_.world.executor(), std::move(counts));
+  if (blocked != nullptr) blocked->waited += door_.world.Now() - began;
+  co_return std::ranges::min(replies, {}, [](std::string_view reply) {
+    const auto both = ElementsOf(reply);  // of WAITAOF
+    return IntegerOf(both && !both->empty() ? both->back() : reply).value_or(-1);
+  });
+}
+
 Task<std::string> WaitingCommands::CountCopies(Context context, OwnedWords words) {
   std::string out;
   Reply reply(out, context.protocol);
   const auto wish = WishOf(std::vector<std::string_view>(words.begin(), words.end()), reply);
   if (!wish) co_return out;
+  if (IsUnrouted(context))
+    co_return co_await CountCopiesOfShards(std::move(context), std::move(words));
+  const ShardId shard = ShardIdOf(context);
   const placement::Keyspace& keyspace = *context.keyspace;
   const std::string& name = keyspace.promise.name;
   const std::int64_t promised = CopiesPromised(keyspace.promise);
   std::int64_t wanted = std::min<std::int64_t>(wish->copies, keyspace.promise.replicas - 1);
   if (wanted <= promised) wanted = 0;  // they have it: how many more do is told at once
-  const auto here =
-      co_await node::KvStatusOf(&door_.world, &door_.directory, name, context.deadline);
-  const NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
+  const auto status = [](const node::KvClient& replica) {
+    return runtime::Ready(replica.status());
+  };
+  const auto here = co_await node::RunAtKvReplica<node::KvStatus>(
+      &door_.world, &door_.directory, name, shard, context.deadline, status);
+  NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
+  if (!here && IsSharded(keyspace)) {
+    leader = door_.slot_masters.LeaderOf(keyspace.shards[ShardIndexOf(keyspace, shard)]).node;
+  }
   const Instant began = door_.world.Now();
   const bool bounded = wish->timeout > Duration::zero();
   const Instant until =
@@ -116,7 +146,7 @@ Task<std::string> WaitingCommands::CountCopies(Context context, OwnedWords words
       return CountHere(&replica, wanted, until);
     };
     const auto counted = co_await node::RunAtKvReplica<std::int64_t>(&door_.world, &door_.directory,
-                                                                     name, until, count);
+                                                                     name, shard, until, count);
     if (counted) copies = *counted;
   } else if (leader != NodeId() && !context.forwarded) {
     std::string told = co_await door_.forwarder.RunAt(leader, context, std::move(words));

@@ -9,9 +9,9 @@ namespace coterie::door::redis {
 
 struct DoorState;
 
-/// Commands of the connection that wait all the same: CONFIG where it concerns
-/// `notify-keyspace-events`, which is the setting of a keyspace and not of a node, DEBUG SLEEP,
-/// WAIT where somebody leads who knows how far each copy is, and INFO while keys are counted.
+/// Commands of the connection that wait all the same: CONFIG where it concerns the settings of a
+/// keyspace and not of a node, DEBUG SLEEP, WAIT where somebody leads who knows how far each copy
+/// is, INFO while keys and memory are counted, and commands that create a database.
 class WaitingCommands final : public Executor {
  public:
   explicit WaitingCommands(DoorState& door) : door_(door) {}
@@ -29,6 +29,8 @@ class WaitingCommands final : public Executor {
   runtime::Task<std::string> GetConfig(Context context, OwnedWords words);
   runtime::Task<std::string> SetConfig(Context context, OwnedWords words);
   runtime::Task<std::string> CountCopies(Context context, OwnedWords words);  // wait_command.cc
+  /// The fewest copies that any shard has.
+  runtime::Task<std::string> CountCopiesOfShards(Context context, OwnedWords words);
 
   DoorState& door_;
 };

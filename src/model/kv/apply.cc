@@ -109,18 +109,24 @@ Result<Applier::Response> Applier::Decode(const model::StateMachine::Command& co
   if (writer_.state().import.running()) return Fail(ErrorCode::kBeingRestored);
   if (const auto put = DecodePut(payload)) {
     if (put->key.empty()) writer_.state().leases.Renew(put->lease, command.index);
+    writer_.history().ShowClientView(true);
     return Apply(*put);
   }
   const CommandOptions options = TakeOptions(payload);
   pausable_ = options.pausable;
   receipt_ = options.receipt;
-  if (options.term != Term() && options.term != command.term) {
-    TxnResponse failed;
-    failed.mutable_header()->set_revision(writer_.current());
-    return failed;
+  if (options.term != Term() && options.term != command.term) return TxnOutcome(false);
+  if (auto response = ApplyRedisCommand(payload)) return std::move(*response);
+  // Redis commands that ran before the switch know nothing of key records.
+  const bool outdated = writer_.state().redis_model() && !options.stored;
+  if (const auto transaction = DecodeMinitransaction(payload)) {
+    return outdated ? TxnOutcome(false) : Apply(*transaction);
   }
-  if (const auto transaction = DecodeMinitransaction(payload)) return Apply(*transaction);
-  if (const auto staged = DecodeStaged(payload)) return Apply(*staged, command.term);
+  if (const auto staged = DecodeStaged(payload)) {
+    if (outdated && staged->kind == StagedCommand::kCommit) return TxnOutcome(false);
+    return Apply(*staged, command.term);
+  }
+  writer_.history().ShowClientView(!options.stored);
   google::protobuf::Arena arena;
   auto* parsed = google::protobuf::Arena::CreateMessage<Command>(&arena);
   if (!parsed->ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
@@ -154,6 +160,13 @@ Result<Applier::Response> Applier::Dispatch(const Command& command, LogIndex ind
   return Fail(ErrorCode::kMalformed, "command without an operation");
 }
 
+Applier::Response Applier::TxnOutcome(bool succeeded) const {
+  TxnResponse response;
+  response.set_succeeded(succeeded);
+  response.mutable_header()->set_revision(writer_.current());
+  return response;
+}
+
 Result<Head> Applier::Old(std::string_view key) {
   return writer_.history().At(key, writer_.state().meta.revision);
 }
@@ -175,6 +188,7 @@ Result<Applier::Response> Applier::Apply(const PutView& put) {
 
 Result<PutResponse> Applier::Put(const PutView& put, const Head& old) {
   COT_ASSERT(!put.key.empty());
+  if (client_view()) return PutString(put, old);
   PutResponse response;
   std::optional<History::Version> replaced;
   if (old.live() && (put.ignore_value || (put.prev_kv && answering()))) {
@@ -195,6 +209,7 @@ Result<PutResponse> Applier::Put(const PutView& put, const Head& old) {
 
 Result<Applier::Response> Applier::Apply(const DeleteRangeRequest& request) {
   COT_TRY(Store::Validate(request));
+  if (client_view()) COT_TRY(CheckClientKeys(request));
   return DeleteRange(request);
 }
 
@@ -206,6 +221,15 @@ void Applier::Pause(DeleteRangeResponse response, std::string next) {
                                           .response = std::move(response),
                                           .next = std::move(next),
                                           .changes = writer_.Pause()};
+}
+
+Status Applier::DeleteAll(const std::vector<std::pair<std::string, Head>>& doomed) {
+  if (client_view()) {
+    COT_ASSIGN(const ClientView view, writer_.OpenClientView());
+    for (const auto& [key, old] : doomed) COT_TRY(CleanUpAfter(view, key, old));
+  }
+  for (const auto& [key, old] : doomed) writer_.Delete(key, old);
+  return Ok();
 }
 
 // It reads the state before the command and leaves out what earlier operations deleted. Reading the
@@ -239,19 +263,19 @@ Result<DeleteRangeResponse> Applier::DeleteRange(const DeleteRangeRequest& reque
   };
   if (!one_key) {
     COT_TRY(writer_.history().Scan(request.key(), request.range_end(), before, visit, stop));
-  } else if (prev_kv) {
+  } else if (prev_kv || client_view()) {
     COT_TRY(writer_.history().Scan(request.key(), {}, before, visit));
   } else {
     COT_ASSIGN(const Head old, Old(request.key()));
     if (old.live()) visit({request.key(), old, {}});
   }
-  for (const auto& [key, old] : doomed) writer_.Delete(key, old);
+  COT_TRY(DeleteAll(doomed));
   response.set_deleted(response.deleted() + static_cast<std::int64_t>(doomed.size()));
   if (!stop.next.empty()) {
     Pause(std::move(response), std::move(stop.next));
     return DeleteRangeResponse();
   }
-  if (std::cmp_greater_equal(response.deleted(), DeadRanges::kKeysMin)) {
+  if (std::cmp_greater_equal(response.deleted(), DeadRanges::kKeysMin) && !client_view()) {
     writer_.state().dead.Add(
         {layout::KeyPrefix(request.key()), layout::KeyRangeEnd(request.range_end())},
         writer_.next());
@@ -266,6 +290,7 @@ Result<Applier::Response> Applier::Apply(const TxnRequest& request) {
   if (!resumed_) {
     // The number of operations is for the door to limit: the limit may differ between replicas.
     COT_TRY(Store::Validate(request, std::numeric_limits<std::size_t>::max()));
+    if (client_view()) COT_TRY(CheckClientKeys(request));
     const layout::Meta& meta = writer_.state().meta;
     COT_ASSIGN(txn_.path, DecidePath(writer_.history(), request, meta.revision));
     COT_TRY(CheckPuts(request, txn_.path));
@@ -288,6 +313,7 @@ Status Applier::CheckPuts(const TxnRequest& request, const TxnPath& path) {
       if (!old.live()) return Fail(ErrorCode::kKeyNotFound, "key not found");
     }
     COT_TRY(CheckLease(put.lease()));
+    if (client_view()) COT_TRY(ReplacedString(put.key()));
   }
   return Ok();
 }
@@ -348,6 +374,7 @@ Result<Applier::Response> Applier::Apply(const etcdserverpb::CompactionRequest& 
     return Fail(ErrorCode::kFutureRevision, std::to_string(meta.revision));
   }
   meta.compacted = request.revision();
+  EndUnusedHistory(writer_.state());
   etcdserverpb::CompactionResponse response;
   response.mutable_header()->set_revision(meta.revision);
   return response;
@@ -355,6 +382,9 @@ Result<Applier::Response> Applier::Apply(const etcdserverpb::CompactionRequest& 
 
 Result<Applier::Response> Applier::Apply(const etcdserverpb::LeaseGrantRequest& request,
                                          LogIndex index) {
+  if (writer_.state().redis_model()) {
+    return Fail(ErrorCode::kUnimplemented, "a keyspace of the Redis model has no leases");
+  }
   if (request.id() == 0) return Fail(ErrorCode::kInvalidArgument, "a lease needs an id");
   if (request.ttl() > kLeaseTtlMaxSeconds) {
     return Fail(ErrorCode::kLeaseTtlTooLarge, "too large lease TTL");

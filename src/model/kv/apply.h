@@ -2,12 +2,16 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "coterie/command.pb.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/import.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/redis_model.h"
 #include "model/kv/staged_txn.h"
 #include "model/kv/txn.h"
 #include "model/kv/writer.h"
@@ -44,6 +48,30 @@ class Applier {
   Status AdvanceStaged(const model::StateMachine::Command& command);
   void DeliverReceipt(const Response& response);  // receipts.cc
 
+  /// The answer of a command that has no other.
+  Response TxnOutcome(bool succeeded) const;
+
+  // redis_model.cc
+  /// nullopt: it is another command.
+  std::optional<Result<Response>> ApplyRedisCommand(std::string_view payload);
+  Result<Response> Apply(const Effects& effects);
+  Status SwitchToRedisModel();
+  void KeepHistory();
+  /// In an empty store, which stays at its first revision.
+  void PutCompleteLayout();
+  /// Makes room for the first part of a backup in an empty store of the Redis model.
+  void EraseLayout();  // import.cc
+
+  // client_view.cc: the commands of clients on a store of the Redis model.
+  bool client_view() { return writer_.history().client_view(); }
+  static Status CheckClientKeys(const etcdserverpb::DeleteRangeRequest& request);
+  static Status CheckClientKeys(const etcdserverpb::TxnRequest& request);
+  /// The value that a put of `key` replaces. Error kInvalidArgument: the put is refused.
+  Result<std::optional<std::string>> ReplacedString(std::string_view key);
+  Result<etcdserverpb::PutResponse> PutString(const PutView& put, const Head& old);
+  /// Changes the other records that go with replacing or deleting the version `old` of `key`.
+  Status CleanUpAfter(const ClientView& view, std::string_view key, const Head& old);
+
   /// The key's newest change before the command under way.
   Result<Head> Old(std::string_view key);
   Status CheckLease(std::int64_t lease) const;
@@ -51,6 +79,7 @@ class Applier {
   /// May stop after enough for one turn, if `txn_.may_pause`: paused().
   Result<etcdserverpb::DeleteRangeResponse> DeleteRange(
       const etcdserverpb::DeleteRangeRequest& request);
+  Status DeleteAll(const std::vector<std::pair<std::string, Head>>& doomed);
   void Pause(etcdserverpb::DeleteRangeResponse response, std::string next);
   /// Whether the answer is still being built.
   bool answering() const { return answer_wanted_ && !budget_.exceeded(); }

@@ -8,6 +8,7 @@
 #include "base/testing/fuzzer.h"
 #include "coterie/command.pb.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/redis_model.h"
 #include "model/kv/test_support.h"
 
 // Any bytes as commands of the log: applying them never fails (but for a later version's), since
@@ -34,8 +35,8 @@ void CheckPut(std::string_view bytes) {
 /// Whether it says what was there before: its proposer has looked, and is believed.
 bool Claims(std::string_view bytes) {
   const auto transaction = DecodeMinitransaction(bytes);
-  if (!transaction) return false;
-  std::string_view rest = transaction->items;
+  std::string_view rest =
+      transaction ? transaction->items : DecodeEffects(bytes).value_or(Effects()).items;
   while (const auto item = NextItem(rest)) {
     if (item->absent) return true;
   }
@@ -58,12 +59,16 @@ void ApplyAll(std::string_view input) {
       if (Claims(*bytes)) continue;
       commands.push_back({++index, Term(1), *bytes, true});
     }
-    const auto applied = kv.store.Apply(commands, index, Term(1));
-    // A later version's command is the one thing that must stop a replica.
-    if (!applied && applied.error().code == ErrorCode::kNewerData) return;
-    COT_ASSERT(applied.has_value());
+    for (std::span rest(commands); !rest.empty();) {
+      const auto applied = kv.store.Apply(rest, index, Term(1));
+      // A later version's command is the one thing that must stop a replica.
+      if (!applied && applied.error().code == ErrorCode::kNewerData) return;
+      COT_ASSERT(applied.has_value() && !applied->empty());
+      rest = rest.subspan(applied->size());
+    }
     COT_ASSERT(kv.store.applied() == index);
   }
+  COT_ASSERT(kv.store.Checkpoint().has_value());
   COT_ASSERT(kv.store.PurgeSome(16).has_value());
   (void)watcher->Poll(1 << 16);
   const auto before = kv.store.HashKv(0);

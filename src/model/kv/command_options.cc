@@ -5,7 +5,9 @@
 namespace coterie::kv {
 namespace {
 
-constexpr char kPausableTag = 10 << 3;
+constexpr char kFlagsTag = 10 << 3;
+constexpr std::uint64_t kPausableFlag = 1;
+constexpr std::uint64_t kStoredFlag = 2;
 constexpr char kTermTag = 11 << 3;
 constexpr char kReceiptTag = 12 << 3 | 2;
 
@@ -21,9 +23,9 @@ std::uint64_t TakeVarintField(std::string_view& fields, char tag) {
 }  // namespace
 
 void AppendOptions(std::string& command, const CommandOptions& options) {
-  if (options.pausable) {
-    command.push_back(kPausableTag);
-    PutVarint(command, 1);
+  if (options.pausable || options.stored) {
+    command.push_back(kFlagsTag);
+    PutVarint(command, (options.pausable ? kPausableFlag : 0) | (options.stored ? kStoredFlag : 0));
   }
   if (options.term != Term()) {
     command.push_back(kTermTag);
@@ -40,7 +42,9 @@ CommandOptions TakeOptions(std::string_view& command) {
   if (!GetVarint(rest) || !GetLengthPrefixed(rest)) return {};
   const std::size_t operation_size = command.size() - rest.size();
   CommandOptions options;
-  options.pausable = TakeVarintField(rest, kPausableTag) != 0;
+  const std::uint64_t flags = TakeVarintField(rest, kFlagsTag);
+  options.pausable = (flags & kPausableFlag) != 0;
+  options.stored = (flags & kStoredFlag) != 0;
   options.term = Term(TakeVarintField(rest, kTermTag));
   if (rest.starts_with(kReceiptTag)) {
     rest.remove_prefix(1);

@@ -18,6 +18,9 @@ struct CommandOptions {
   Term term;
   /// Not stored. Every replica hands it to its ReceiptListeners if the command succeeds.
   std::string_view receipt;
+  /// It was decided on a store of the Redis model, and names the stored records. Without this, such
+  /// a store applies a txn to its ClientView, and lets a minitransaction fail.
+  bool stored = false;
 };
 
 /// Appends `options` to an encoded command that has none.

@@ -1,10 +1,14 @@
 #include "model/kv/history.h"
 
+#include <algorithm>
 #include <limits>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "model/kv/client_view.h"
+#include "model/kv/state.h"
+#include "model/kv/version_iterator.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::kv {
@@ -32,15 +36,29 @@ bool SeekPastDead(Cursor& cursor, DeadRangeScan& dead, std::string_view position
 
 }  // namespace
 
+History::History(StoreState& state, Pending* pending)
+    : state_(state),
+      engine_(*state.engine),
+      cache_(state.cache),
+      dead_(state.dead),
+      pending_(pending) {}
+
+void History::ShowClientView(bool on) { client_view_ = on && state_.redis_model(); }
+
+Cursor History::NewCursor(const std::string& begin, const std::string& end) const {
+  return {IterateVersions(state_, begin, end), pending_, end};
+}
+
 Cursor& History::KeysCursor() {
   if (!keys_) {
-    keys_ = std::make_unique<Cursor>(engine_, pending_, layout::SpaceBegin(layout::kKeys),
-                                     layout::SpaceEnd(layout::kKeys));
+    keys_ = std::make_unique<Cursor>(
+        NewCursor(layout::SpaceBegin(layout::kKeys), layout::SpaceEnd(layout::kKeys)));
   }
   return *keys_;
 }
 
 Result<Head> History::Newest(std::string_view key) {
+  if (const DirtyRecords::Row* const row = state_.dirty.Find(key)) return row->head();
   if (const KeyCache::Row* known = cache_.Find(key)) return known->head;
   if (cache_.has_all()) return Head{};
   // What the pending batch changed is in the cache until it is written.
@@ -61,7 +79,7 @@ Result<Head> History::At(std::string_view key, Revision revision) {
   COT_ASSIGN(const Head newest, Newest(key));
   if (newest.mod <= revision) return newest;
   const std::string prefix = layout::KeyPrefix(key);
-  Cursor cursor(engine_, pending_, prefix, layout::AfterVersions(prefix));
+  Cursor cursor = NewCursor(prefix, layout::AfterVersions(prefix));
   cursor.Seek(layout::KeyRecord(key, revision));
   COT_TRY(cursor.status());
   if (!cursor.Valid()) return Head{};
@@ -74,6 +92,10 @@ Result<Head> History::At(std::string_view key, Revision revision) {
 
 Result<std::optional<History::Version>> History::VersionAt(std::string_view key,
                                                            Revision revision) {
+  const DirtyRecords::Row* const row = state_.dirty.Find(key);
+  if (row != nullptr && row->head().mod == revision) {
+    return Version{.head = row->head(), .value = std::string(row->value())};
+  }
   const std::string record = layout::KeyRecord(key, revision);
   std::optional<std::string> bytes;
   const storage::Batch::Change* change = pending_ != nullptr ? pending_->Find(record) : nullptr;
@@ -91,10 +113,18 @@ Result<std::optional<History::Version>> History::VersionAt(std::string_view key,
 }
 
 Status History::ScanOne(std::string_view key, Revision revision, const Visit& visit) {
-  COT_ASSIGN(const Head head, Newest(key));
+  DirtyRecords::Row* const dirty = state_.dirty.Find(key);
+  if (dirty != nullptr && dirty->head().mod <= revision) {
+    dirty->used = true;
+    if (dirty->head().live()) visit({key, dirty->head(), dirty->value()});
+    return Ok();
+  }
+  const KeyCache::Row* row = dirty == nullptr ? cache_.Find(key) : nullptr;
+  COT_ASSIGN(const Head head, row != nullptr ? Result<Head>(row->head) : Newest(key));
   if (head.mod <= revision) {
     if (!head.live()) return Ok();
-    if (const KeyCache::Row* row = cache_.Find(key); row != nullptr && row->has_value()) {
+    if (row == nullptr) row = cache_.Find(key);
+    if (row != nullptr && row->has_value()) {
       visit({key, head, row->value()});
       return Ok();
     }
@@ -107,13 +137,17 @@ Status History::ScanOne(std::string_view key, Revision revision, const Visit& vi
   const std::string prefix = layout::KeyPrefix(key);
   const std::string end = layout::AfterVersions(prefix);
   if (pending_ != nullptr) return ScanRecords(KeysCursor(), prefix, end, revision, visit);
-  Cursor cursor(engine_, nullptr, prefix, end);
+  Cursor cursor = NewCursor(prefix, end);
   return ScanRecords(cursor, prefix, end, revision, visit);
 }
 
 Status History::Scan(std::string_view key, std::string_view range_end, Revision revision,
                      const Visit& visit) {
-  if (range_end.empty()) return ScanOne(key, revision, visit);
+  if (range_end.empty() && !client_view_) return ScanOne(key, revision, visit);
+  if (range_end.empty()) {
+    return Translated(revision, visit,
+                      [&](const Visit& translate) { return ScanOne(key, revision, translate); });
+  }
   Stop never{.records_max = std::numeric_limits<std::size_t>::max(), .next = {}};
   return Scan(key, range_end, revision, visit, never);
 }
@@ -124,9 +158,43 @@ Status History::Scan(std::string_view key, std::string_view range_end, Revision 
   const std::string end = layout::KeyRangeEnd(range_end);
   stop.next.clear();
   if (begin >= end) return Ok();
-  if (pending_ != nullptr) return ScanRecords(KeysCursor(), begin, end, revision, visit, &stop);
-  Cursor cursor(engine_, nullptr, begin, end);
-  return ScanRecords(cursor, begin, end, revision, visit, &stop);
+  if (pending_ != nullptr) return ScanView(KeysCursor(), begin, end, revision, visit, stop);
+  Cursor cursor = NewCursor(begin, end);
+  return ScanView(cursor, begin, end, revision, visit, stop);
+}
+
+Status History::Translated(Revision revision, const Visit& visit,
+                           const std::function<Status(const Visit&)>& scan) {
+  COT_ASSIGN(ClientView view, ClientView::Open(state_, pending_, revision));
+  Status read = Ok();
+  COT_TRY(scan([&](const VersionView& version) {
+    const auto value = view.ValueOf(version.key, version.value);
+    if (!value) read = std::unexpected(value.error());
+    return value && (!*value || visit({version.key, version.head, **value}));
+  }));
+  return read;
+}
+
+// The client view skips the reserved records with one seek, as they may be most of the store.
+Status History::ScanView(Cursor& cursor, const std::string& begin, const std::string& end,
+                         Revision revision, const Visit& visit, Stop& stop) {
+  if (!client_view_ || revision < state_.redis.since) {
+    return ScanRecords(cursor, begin, end, revision, visit, &stop);
+  }
+  const auto hidden = redis::ordered::WithPrefix(std::string(redis::ordered::kReservedPrefix));
+  const std::string front_end = std::min(end, layout::KeyPrefix(hidden.begin));
+  const std::string back_begin = std::max(begin, layout::KeyPrefix(hidden.end));
+  return Translated(revision, visit, [&](const Visit& translate) -> Status {
+    const std::uint64_t before = scanned_;
+    if (begin < front_end) {
+      COT_TRY(ScanRecords(cursor, begin, front_end, revision, translate, &stop));
+    }
+    if (!stop.next.empty() || back_begin >= end) return Ok();
+    const bool visited = scanned_ != before;
+    Status read = ScanRecords(cursor, back_begin, end, revision, translate, &stop);
+    if (!read && visited && stop.next.empty()) stop.next = back_begin;
+    return read;
+  });
 }
 
 // One forward scan. Of each key's records, newest first: those after `revision` are stepped over,
@@ -207,8 +275,8 @@ Status History::ScanSome(const std::string& begin, const std::string& end, Revis
   COT_ASSERT(pending_ == nullptr);
   if (begin >= end) return Ok();
   const bool missed_before = storage::CacheMissed();
-  Cursor cursor(engine_, nullptr, begin, end);
-  Status scanned = ScanRecords(cursor, begin, end, revision, visit, &stop);
+  Cursor cursor = NewCursor(begin, end);
+  Status scanned = ScanView(cursor, begin, end, revision, visit, stop);
   // Keys that were visited must not be visited again: the step ends at a cache miss. So a step that
   // fails for a miss has visited nothing, and can be repeated.
   if (scanned || stop.next.empty() || missed_before || !storage::CacheMissed()) return scanned;
@@ -225,7 +293,7 @@ std::string AttachmentsEnd(std::int64_t lease) {
 Status History::ScanAttachments(std::int64_t lease, std::string_view from,
                                 const std::function<bool(std::string_view)>& visit) {
   const std::string prefix = layout::AttachmentPrefix(lease);
-  Cursor cursor(engine_, pending_, prefix, AttachmentsEnd(lease));
+  Cursor cursor(engine_.Iterate(prefix, AttachmentsEnd(lease)), pending_, AttachmentsEnd(lease));
   for (cursor.Seek(layout::AttachmentRecord(lease, from)); cursor.Valid(); cursor.Next()) {
     if (!visit(cursor.key().substr(prefix.size()))) break;
   }

@@ -13,6 +13,8 @@
 
 namespace coterie::kv {
 
+struct StoreState;
+
 /// One version of one key. Views are valid during the visit, or as long as what they were read
 /// from.
 struct VersionView {
@@ -29,8 +31,11 @@ std::string AttachmentsEnd(std::int64_t lease);
 class History {
  public:
   /// `pending` nullptr: the Engine alone.
-  History(const storage::Engine& engine, KeyCache& cache, DeadRanges& dead, Pending* pending)
-      : engine_(engine), cache_(cache), dead_(dead), pending_(pending) {}
+  explicit History(StoreState& state, Pending* pending = nullptr);
+
+  /// Whether scans show the ClientView of a store of the Redis model. At and VersionAt never do.
+  void ShowClientView(bool on);
+  bool client_view() const { return client_view_; }
 
   /// The newest change of `key` at or before `revision`, the store's newest or the one before:
   /// beyond it lies only what a command writes that is not over. What it learns goes into the
@@ -74,14 +79,23 @@ class History {
  private:
   Result<Head> Newest(std::string_view key);
   Cursor& KeysCursor();
+  Cursor NewCursor(const std::string& begin, const std::string& end) const;
+  /// Runs `scan` with a visitor that passes the ClientView of each version to `visit`.
+  Status Translated(Revision revision, const Visit& visit,
+                    const std::function<Status(const Visit&)>& scan);
+  /// ScanRecords in the view that is shown.
+  Status ScanView(Cursor& cursor, const std::string& begin, const std::string& end,
+                  Revision revision, const Visit& visit, Stop& stop);
   Status ScanRecords(Cursor& cursor, const std::string& begin, const std::string& end,
                      Revision revision, const Visit& visit, Stop* stop = nullptr);
   Status ScanOne(std::string_view key, Revision revision, const Visit& visit);
 
+  StoreState& state_;
   const storage::Engine& engine_;
   KeyCache& cache_;
   DeadRanges& dead_;
   Pending* pending_;
+  bool client_view_ = false;
   std::uint64_t scanned_ = 0;
   std::unique_ptr<Cursor> keys_;  // over all keys, shared by the reads of one Apply call
 };

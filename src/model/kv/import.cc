@@ -4,6 +4,7 @@
 
 #include "base/coding.h"
 #include "model/kv/apply.h"
+#include "model/redis/keys/key_record.h"
 #include "storage/backup_block.h"
 
 namespace coterie::kv {
@@ -78,13 +79,14 @@ struct Parsed {
   std::vector<mvccpb::KeyValue> keys;
 };
 
-bool IsSound(const mvccpb::KeyValue& kv, Revision revision) {
-  return !kv.key().empty() && kv.create_revision() > kFresh &&
+bool IsSound(const mvccpb::KeyValue& kv, Revision revision, bool redis_model) {
+  const bool from_switch = redis_model && kv.key() == redis::ordered::LayoutRecord();
+  return !kv.key().empty() && kv.create_revision() >= (from_switch ? kFresh : kFresh + 1) &&
          kv.create_revision() <= kv.mod_revision() && kv.mod_revision() <= revision &&
          kv.version() > 0;
 }
 
-std::optional<Parsed> Parse(const ImportPart& part) {
+std::optional<Parsed> Parse(const ImportPart& part, bool redis_model) {
   Parsed parsed;
   for (std::string_view records = part.records; !records.empty();) {
     const auto record = storage::NextRecord(records);
@@ -92,13 +94,14 @@ std::optional<Parsed> Parse(const ImportPart& part) {
     if (record->kind == storage::BackupKind::kLease) {
       const auto lease = ParseImportedLease(record->bytes);
       if (!lease) return std::nullopt;
-      parsed.leases.push_back(*lease);
+      if (!redis_model) parsed.leases.push_back(*lease);
       continue;
     }
     if (record->kind != storage::BackupKind::kKeyValue) return std::nullopt;
     mvccpb::KeyValue& kv = parsed.keys.emplace_back();
     const auto size = static_cast<int>(record->bytes.size());
-    if (!kv.ParseFromArray(record->bytes.data(), size) || !IsSound(kv, part.revision)) {
+    if (!kv.ParseFromArray(record->bytes.data(), size) ||
+        !IsSound(kv, part.revision, redis_model)) {
       return std::nullopt;
     }
   }
@@ -106,6 +109,12 @@ std::optional<Parsed> Parse(const ImportPart& part) {
 }
 
 }  // namespace
+
+void Applier::EraseLayout() {
+  writer_.DeleteRecord(layout::KeyRecord(redis::ordered::LayoutRecord(), kFresh));
+  writer_.state().redis.totals = {};
+  writer_.state().cache.Clear();
+}
 
 /// Errors: kNotEmpty, kBeingRestored (another backup is half in), kMalformed. Giving a part again
 /// does no harm.
@@ -123,8 +132,10 @@ Result<Applier::Response> Applier::Apply(const ImportPart& part, LogIndex index)
   if (state.import.running() && state.import.id != part.id) {
     return Fail(ErrorCode::kBeingRestored, "from another backup");
   }
-  const auto parsed = Parse(part);
+  const auto parsed = Parse(part, state.redis_model());
   if (!parsed) return Fail(ErrorCode::kMalformed, "records of a backup");
+  if (state.redis_model() && !state.import.running()) EraseLayout();
+  const bool repeatable = state.redis_model() && state.import.running();
   state.import = {part.id, part.last};
   for (const ImportedLease& lease : parsed->leases) {
     if (state.leases.Find(lease.id) == nullptr) {
@@ -132,12 +143,19 @@ Result<Applier::Response> Applier::Apply(const ImportPart& part, LogIndex index)
     }
   }
   for (const mvccpb::KeyValue& kv : parsed->keys) {
+    if (repeatable) {  // it must not be counted twice
+      COT_ASSIGN(const auto stored, writer_.history().VersionAt(kv.key(), kv.mod_revision()));
+      if (stored) continue;
+    }
     writer_.Import(kv.key(),
                    {.mod = kv.mod_revision(),
                     .create = kv.create_revision(),
                     .version = kv.version(),
                     .lease = state.leases.Find(kv.lease()) != nullptr ? kv.lease() : 0},
                    kv.value());
+  }
+  if (part.last && state.redis_model() && state.redis.unfinished == RecordTotals()) {
+    PutCompleteLayout();  // the backup is empty
   }
   if (part.last) writer_.EndImport(part.revision, index);
   writer_.NoteImport();

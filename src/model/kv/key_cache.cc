@@ -129,7 +129,8 @@ void KeyCache::Trim() {
   constexpr int kSparedMax = 64;  // of those that were used, in one go
   const auto& ends = memory_->ends_;
   int spared = 0;
-  while (memory_->bytes_ > memory_->bytes_max_) {
+  const std::size_t dirty = std::min(memory_->dirty_bytes(), memory_->dirty_bytes_max());
+  while (memory_->bytes_ + dirty > memory_->bytes_max_) {
     COT_ASSERT(ends.newer != &ends);
     Row& next = static_cast<Row&>(*ends.newer);
     if (next.used_ && spared++ < kSparedMax) {

@@ -19,8 +19,12 @@ class KeyCacheMemory {
   KeyCacheMemory(const KeyCacheMemory&) = delete;
   KeyCacheMemory& operator=(const KeyCacheMemory&) = delete;
   std::size_t bytes() const { return bytes_; }
+  /// DirtyRecords may take so much of the bound, and the caches make room for them.
+  std::size_t dirty_bytes_max() const { return bytes_max_ / 2; }
+  std::size_t dirty_bytes() const { return dirty_bytes_; }
 
  private:
+  friend class DirtyRecords;
   friend class KeyCache;
   struct Links {
     Links* newer = this;
@@ -39,6 +43,7 @@ class KeyCacheMemory {
 
   const std::size_t bytes_max_;
   std::size_t bytes_ = 0;
+  std::size_t dirty_bytes_ = 0;
   // .older is the row that came last, .newer the one that goes next, unless it was used meanwhile:
   // then it comes once more [clock, Corbato 1968]. So a use writes to one row and not to three.
   Links ends_;
@@ -54,6 +59,8 @@ class KeyCache {
   ~KeyCache() { Clear(); }
   KeyCache(const KeyCache&) = delete;
   KeyCache& operator=(const KeyCache&) = delete;
+
+  const std::shared_ptr<KeyCacheMemory>& memory() const { return memory_; }
 
   /// Values over this are left to the Engine.
   static constexpr std::size_t kValueBytesMax = 1024;

@@ -106,17 +106,31 @@ std::optional<std::string_view> UserKey(std::string_view prefix, std::string& sc
   return scratch;
 }
 
+std::string KeyOfBound(std::string_view bound) {
+  std::string key;
+  for (std::size_t i = 1; i < bound.size(); ++i) {
+    const char c = bound[i];
+    if (c == kEscape && (++i == bound.size() || bound[i] != kEscapedZero)) break;
+    key.push_back(c);
+  }
+  return key;
+}
+
 std::string EncodeVersion(const Head& head, std::string_view value) {
-  COT_ASSERT(head.version > 0);
-  COT_ASSERT(head.create > 0 && head.create <= head.mod);
   std::string out;
-  out.reserve(value.size() + 20);
+  out.reserve(head.live() ? value.size() + 20 : 1);
+  AppendVersion(out, head, value);
+  return out;
+}
+
+void AppendVersion(std::string& out, const Head& head, std::string_view value) {
+  if (!head.live()) return out.push_back(kTombstone);
+  COT_ASSERT(head.create > 0 && head.create <= head.mod);
   out.push_back(kVersion);
   PutVarint(out, Bits(head.mod - head.create));
   PutVarint(out, Bits(head.version));
   PutVarint(out, Bits(head.lease));
   out.append(value);
-  return out;
 }
 
 std::string EncodeTombstone() { return std::string(1, kTombstone); }
@@ -136,6 +150,7 @@ std::optional<ParsedVersion> ParseVersion(Revision revision, std::string_view by
   parsed.head.create = revision - Signed(*age);
   parsed.head.version = Signed(*version);
   parsed.head.lease = Signed(*lease);
+  parsed.head.value_bytes = bytes.size();
   parsed.value = bytes;
   return parsed;
 }

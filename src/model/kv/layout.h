@@ -19,8 +19,14 @@ struct Head {
   Revision create = 0;
   std::int64_t version = 0;  ///< 0: deleted (or never put)
   std::int64_t lease = 0;
+  std::size_t value_bytes = 0;  ///< derived from the value, and not compared
   bool live() const { return version > 0; }
-  friend bool operator==(const Head&, const Head&) = default;
+  Head WithValue(std::string_view value) const {
+    return {mod, create, version, lease, value.size()};
+  }
+  friend bool operator==(const Head& a, const Head& b) {
+    return a.mod == b.mod && a.create == b.create && a.version == b.version && a.lease == b.lease;
+  }
 };
 
 namespace layout {
@@ -55,7 +61,12 @@ std::optional<ParsedKeyRecord> ParseKeyRecord(std::string_view record);
 /// The user key of a prefix: a view into it, or into `scratch` when it had to be unescaped.
 std::optional<std::string_view> UserKey(std::string_view prefix, std::string& scratch);
 
+/// The key of a key record, a KeyPrefix or an AfterVersions; "" for the begin of the space.
+std::string KeyOfBound(std::string_view bound);
+
+/// A tombstone if `head` is not live.
 std::string EncodeVersion(const Head& head, std::string_view value);
+void AppendVersion(std::string& out, const Head& head, std::string_view value);
 std::string EncodeTombstone();
 struct ParsedVersion {
   Head head;

@@ -88,14 +88,19 @@ std::optional<MiniItem> NextItem(std::string_view& items) {
 
 Result<Applier::Response> Applier::Apply(const Minitransaction& transaction) {
   std::vector<MiniItem> items;
+  bool writes = false;
   for (std::string_view rest = transaction.items; !rest.empty();) {
     const auto item = NextItem(rest);
     if (!item || (!items.empty() && items.back().key >= item->key)) {
       return Fail(ErrorCode::kMalformed, "minitransaction");
     }
     items.push_back(*item);
-    if (item->fate != MiniItem::kKept) writer_.state().cache.Expect(item->key);
+    if (item->fate == MiniItem::kKept) continue;
+    writer_.state().dirty.Expect(item->key);
+    writer_.state().cache.Expect(item->key);
+    writes = true;
   }
+  writer_.AbsorbReplaced();
   if (transaction.events_together) writer_.PutEventsTogether();
   // A revision is one state, the same on every replica: what was read of it is still so.
   const bool same = transaction.decided_at == writer_.state().meta.revision;
@@ -116,8 +121,12 @@ Result<Applier::Response> Applier::Apply(const Minitransaction& transaction) {
       writer_.Put(item.key, item.value, before[i], 0);
     } else if (item.fate == MiniItem::kDeleted && before[i].live()) {
       writer_.Delete(item.key, before[i]);
+    } else if (item.fate == MiniItem::kDeleted) {
+      writer_.NoteDeletion(item.key);
     }
   }
+  // The leader predicts the revision, and WATCH must notice a key that came and went in it.
+  if (writes && response.succeeded() && writer_.state().redis_model()) writer_.ForceRevision();
   response.mutable_header()->set_revision(writer_.current());
   return response;
 }

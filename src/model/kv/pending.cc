@@ -30,9 +30,8 @@ const storage::Batch::Change* Pending::Find(std::string_view key) {
   return found == order_.end() ? nullptr : &batch_.changes()[*found];
 }
 
-Cursor::Cursor(const storage::Engine& engine, Pending* pending, std::string lower,
-               std::string upper)
-    : upper_(upper), base_(engine.Iterate(std::move(lower), std::move(upper))), pending_(pending) {
+Cursor::Cursor(std::unique_ptr<storage::Iterator> base, Pending* pending, std::string upper)
+    : upper_(std::move(upper)), base_(std::move(base)), pending_(pending) {
   COT_ASSERT(!upper_.empty());
 }
 

@@ -55,8 +55,8 @@ class Pending {
 /// again after the batch has changed. Views are valid until it moves.
 class Cursor {
  public:
-  /// Iterates [lower, upper) of the engine's state at this call.
-  Cursor(const storage::Engine& engine, Pending* pending, std::string lower, std::string upper);
+  /// `base` ends at `upper`.
+  Cursor(std::unique_ptr<storage::Iterator> base, Pending* pending, std::string upper);
 
   void Seek(std::string_view key);
   bool Valid() const { return from_pending_ || base_->Valid(); }

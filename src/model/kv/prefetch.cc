@@ -3,6 +3,8 @@
 #include <tuple>
 
 #include "model/kv/command_codec.h"
+#include "model/kv/minitransaction.h"
+#include "model/kv/redis_model.h"
 #include "model/kv/store.h"
 
 namespace coterie::kv {
@@ -35,6 +37,12 @@ void PrefetchTxn(const Store& store, const etcdserverpb::TxnRequest& txn) {
 
 void PrefetchCommand(const Store& store, std::string_view command) {
   if (const auto put = DecodePut(command)) return PrefetchKeys(store, put->key);
+  if (auto effects = DecodeEffects(command)) {
+    while (const auto item = NextItem(effects->items)) {
+      if (!item->absent) std::ignore = store.LastChange(item->key);
+    }
+    return;
+  }
   Command parsed;
   if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) return;
   PrefetchKeys(store, parsed.put().key());

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "model/kv/range_reader.h"
 #include "model/kv/state.h"
+#include "model/kv/version_iterator.h"
 
 namespace coterie::kv {
 namespace {
@@ -66,7 +67,7 @@ Status ScanBackwards(StoreState& state, Revision revision, std::string_view key,
   const std::string begin = layout::KeyPrefix(key);
   const std::string end = layout::KeyRangeEnd(range_end);
   if (begin >= end) return Ok();
-  const auto at = state.engine->Iterate(begin, end);
+  const auto at = IterateVersions(state, begin, end);
   std::string scratch;
   // TakeKey ignores the puts of an unfinished command, which are about to become visible.
   const bool learns = revision == state.meta.revision && !state.unfinished &&

@@ -118,12 +118,16 @@ struct RangeReader::State {
         ordered(IsOrdered(request)),
         limit(request.limit() > 0 ? request.limit() : std::numeric_limits<std::int64_t>::max()),
         next(begin) {
-    if (IsPage(request)) {
+    if (CountsPages()) {
       known_count = store.pages.Find(request.key(), request.range_end(), at);
     }
   }
   ~State() { store.read_at.erase(pin); }
 
+  /// The counts that the store remembers are those of the client view.
+  bool CountsPages() const {
+    return IsPage(request) && (options.client_view || !store.redis_model());
+  }
   Result<bool> Step(const History::Visit& visit);
   VersionView AsAnswered(const VersionView& version) const {
     return request.keys_only() ? VersionView{version.key, version.head, {}} : version;
@@ -169,7 +173,8 @@ Result<bool> RangeReader::State::Step(const History::Visit& visit) {
   if (loads != store.leases.loads() && at < store.meta.compacted) {
     return Fail(ErrorCode::kCompacted, std::to_string(store.meta.compacted));
   }
-  History history(*store.engine, store.cache, store.dead, nullptr);
+  History history(store);
+  history.ShowClientView(options.client_view);
   History::Stop stop{.records_max = options.records_per_step, .next = {}};
   COT_TRY(history.ScanSome(next, end, at, visit, stop));
   next = std::move(stop.next);
@@ -237,7 +242,7 @@ void RangeReader::State::Finish() {
   measured = true;
   if (ordered) return;
   count = known_count.value_or(count);
-  if (IsPage(request) && taken > limit) {
+  if (CountsPages() && taken > limit) {
     store.pages.Remember(last_key + '\0', request.range_end(), at, count - limit);
   }
   next = begin;
@@ -257,6 +262,8 @@ Result<std::unique_ptr<RangeReader>> RangeReader::Open(const Store& store, Range
                                                        RangeReaderOptions options) {
   const layout::Meta& meta = store.state_->meta;
   COT_TRY(CheckRevision(request.revision(), meta.revision, meta.compacted));
+  if (options.importing && store.state_->import.running())
+    request.set_revision(std::numeric_limits<Revision>::max() - 1);
   auto state = std::make_unique<State>(*store.state_, std::move(request), options);
   COT_ASSERT(!options.unmeasured || !state->ordered);
   state->measured = options.unmeasured;

@@ -27,6 +27,9 @@ struct RangeReaderOptions {
   /// Grows with what is held or ordered. Without memory the answer is read a second time, and an
   /// ordered one is refused with kOverloaded. It outlives the reader; null: nothing is reserved.
   runtime::Reservation* memory = nullptr;
+  bool client_view = false;  ///< see ClientView
+  /// While an import is running, read what it has written instead of the current revision.
+  bool importing = false;
 };
 
 /// One Range at a fixed revision, in steps that are short turns, with bounded memory. First the

@@ -40,7 +40,7 @@ Result<std::vector<Snapshot::Entry>> Snapshot::ReadSome(Range& range, std::size_
   const auto visit = [&](const VersionView& version) {
     return take(version.key, version.value, version.head.mod);
   };
-  History history(*state_.engine, state_.cache, state_.dead, nullptr);
+  History history(state_);
   if (range.end.empty()) {
     COT_TRY(history.Scan(range.begin, {}, revision_, visit));
     state_.cache.Trim();
@@ -60,10 +60,10 @@ Result<std::vector<Snapshot::Entry>> Snapshot::ReadSome(Range& range, std::size_
 
 Result<Revision> Snapshot::LastChange(std::string_view key) const {
   COT_TRY(CheckStore());
-  History history(*state_.engine, state_.cache, state_.dead, nullptr);
+  History history(state_);
   COT_ASSIGN(const Head head, history.At(key, revision_));
   state_.cache.Trim();
-  return head.mod;
+  return LastChangeOf(state_, key, head);
 }
 
 }  // namespace coterie::kv

@@ -8,6 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "model/kv/checkpoint.h"
+#include "model/kv/deletion_log.h"
+#include "model/kv/dirty_records.h"
 #include "model/kv/import.h"
 #include "model/kv/key_cache.h"
 #include "model/kv/key_ranges.h"
@@ -18,6 +21,7 @@
 #include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 #include "model/kv/txn.h"
+#include "model/kv/version_lists.h"
 #include "model/kv/watch_hub.h"
 
 namespace coterie::kv {
@@ -43,13 +47,19 @@ struct Unfinished {
   std::uint32_t changes = 0;
 };
 
-/// What a Store is made of. The Engine holds the truth; the rest is derived from it, or bounded.
+/// What a Store is made of. The Engine and `dirty` hold the truth; the rest is derived, or bounded.
 struct StoreState {
   explicit StoreState(StoreOptions o)
       : options(std::move(o)),
         cache(options.key_cache ? options.key_cache
                                 : std::make_shared<KeyCacheMemory>(options.key_cache_bytes_max)),
+        dirty(cache.memory()),
         hub(options.watch_ring_bytes_max) {}
+
+  bool redis_model() const { return redis.since != 0; }
+  bool keeps_history() const { return !redis_model() || redis.history_renewed != 0; }
+  /// The first revision whose events are in the Engine.
+  Revision events_from() const { return keeps_history() ? meta.compacted : meta.revision + 1; }
 
   StoreOptions options;
   storage::Engine* engine = nullptr;
@@ -60,11 +70,13 @@ struct StoreState {
   std::uint64_t recent_put_bytes = 0;  ///< the sum over about the last kRecentPuts puts
   static constexpr std::uint64_t kRecentPuts = 64;
   std::uint64_t written_bytes = 0;
+  std::uint64_t applied_puts = 0;
   ImportState import;
   std::optional<Unfinished> unfinished;
   StagedTxn staged;
   Revision large_revision = 0;  ///< see LastLargeRevision
   KeyCache cache;
+  DirtyRecords dirty;  ///< hides what `cache` and the Engine have of the same records
   DeadRanges dead;
   PageCounts pages;
   LeaseTable leases;
@@ -72,7 +84,28 @@ struct StoreState {
   WatchHub hub;
   std::vector<std::weak_ptr<const ReceiptListener::Callback>> receipt_listeners;
   const std::shared_ptr<const int> alive = std::make_shared<int>();  ///< for who may outlive it
+
+  layout::Meta checkpointed;  ///< what the Engine has as `meta`
+  Revision loaded_revision = 0;
+  // Of the Redis model:
+  RedisMeta redis;
+  VersionLists lists;
+  DeletionLog deletions;
+  std::optional<PendingCheckpoint> checkpoint;
+  std::optional<PendingCount> count;
+  std::uint64_t written_out = 0;  ///< see CheckpointStats
 };
+
+/// See Store::LastChange; `head` is the key's newest change that the store still has.
+Revision LastChangeOf(const StoreState& state, std::string_view key, const Head& head);
+/// A scan sees nothing of purged keys, although the Engine steps over their tombstones. So a run
+/// of them is recorded while it is visible, and the first scan that passes it learns the whole gap.
+Status RecordDeletedRun(StoreState& state, std::string_view from);
+/// Whether `command` writes to the Engine at once, together with the applied position. It then
+/// needs a complete checkpoint before it.
+bool NeedsWriteThrough(const StoreState& state, const model::StateMachine::Command& command);
+/// After a compaction: ends the history of the Redis model if no reader can still follow it.
+void EndUnusedHistory(StoreState& state);
 
 /// RangeReader::VisitBackwards at any revision that is not purged.
 Status ScanBackwards(StoreState& state, Revision revision, std::string_view key,

@@ -3,12 +3,44 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "model/kv/apply.h"
 #include "model/kv/range.h"
 #include "model/kv/state.h"
 #include "model/kv/txn.h"
 
 namespace coterie::kv {
+
+namespace {
+
+constexpr Knob kCheckpointRecordsMin{"kv.checkpoint_records", 256};
+// Enough that a small store is counted as soon as it is switched.
+constexpr Knob kCountedAtSwitch{"kv.counted_at_switch", 1000};
+
+/// Writes the dirty records, or as many as one turn may. False: some remain.
+Result<bool> WriteAllDirty(StoreState& state) {
+  const std::size_t records_max = state.options.apply_records_max;
+  while (state.checkpoint || !state.dirty.empty()) {
+    COT_TRY(AdvanceCheckpoint(state, records_max == 0 ? SIZE_MAX : records_max, 0));
+    if (records_max > 0) break;
+  }
+  return !state.checkpoint && state.dirty.empty();
+}
+
+/// A checkpoint writes twice as much as commands change meanwhile, so it always ends.
+Status PaceCheckpoint(StoreState& state, std::size_t records, std::size_t bytes) {
+  if (!state.checkpoint && !state.dirty.full()) return Ok();
+  COT_TRY(
+      AdvanceCheckpoint(state, std::max(2 * records, kCheckpointRecordsMin.value()), 2 * bytes));
+  return Ok();
+}
+
+}  // namespace
+
+Revision LastChangeOf(const StoreState& state, std::string_view key, const Head& head) {
+  if (head.live() || !state.redis_model()) return head.mod;
+  return std::max(head.mod, state.deletions.Last(key));
+}
 
 Store::Store(runtime::Executor&, StoreOptions options) : state_(std::make_unique<State>(options)) {}
 Store::~Store() = default;
@@ -45,6 +77,7 @@ Status Store::Load(storage::Engine& engine) {
   state_->staged = *txn;
   state_->large_revision = std::min(state_->large_revision, state_->meta.revision);
   COT_TRY(state_->leases.Load(engine));
+  COT_TRY(LoadRedisModel(*state_));
   state_->hub.OnLoad(before, state_->meta.revision);
   return Ok();
 }
@@ -55,7 +88,7 @@ Revision Store::revision() const { return state_->meta.revision; }
 Revision Store::compact_revision() const { return state_->meta.compacted; }
 std::uint64_t Store::approximate_bytes() const {
   COT_ASSERT(state_->engine != nullptr);
-  return state_->engine->ApproximateBytes({}, {});
+  return state_->engine->ApproximateBytes({}, {}) + state_->dirty.bytes();
 }
 
 std::size_t Store::watchers() const { return state_->hub.watchers(); }
@@ -66,7 +99,15 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   COT_ASSERT(state_->engine != nullptr);
   std::vector<std::unique_ptr<model::StateMachine::Answer>> answers;
   answers.reserve(commands.size());
-  Writer writer(*state_);
+  const bool was_redis = state_->redis_model();
+  const bool write_back =
+      !state_->keeps_history() && (commands.empty() || !NeedsWriteThrough(*state_, commands[0]));
+  if (!write_back) {
+    COT_ASSIGN(const bool written, WriteAllDirty(*state_));
+    if (!written) return answers;
+  }
+  const std::uint64_t bytes_before = state_->written_bytes;
+  Writer writer(*state_, write_back);
   Applier applier(writer);
   LogIndex last = state_->meta.index;
   Term last_term = state_->meta.term;
@@ -84,13 +125,18 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     const std::size_t records_max = state_->options.apply_records_max;
     const std::uint64_t records = writer.history().scanned() + writer.changed();
     const bool enough = writer.ends_batch() || (records_max > 0 && records >= records_max);
-    if (!enough || answers.size() == commands.size()) continue;
+    if (answers.size() == commands.size()) break;
+    if (!enough && !(write_back && NeedsWriteThrough(*state_, commands[answers.size()]))) continue;
     upto = command.index;
     upto_term = command.term;
     break;
   }
   COT_ASSERT(last <= upto);
   COT_TRY(writer.Commit(upto, upto_term));
+  COT_TRY(PaceCheckpoint(*state_, writer.changed(), state_->written_bytes - bytes_before));
+  if (!was_redis && state_->redis_model() && !state_->redis.counted) {
+    COT_TRY(CountSome(*state_, kCountedAtSwitch.value()));
+  }
   return answers;
 }
 
@@ -98,7 +144,8 @@ Result<etcdserverpb::RangeResponse> Store::Range(const etcdserverpb::RangeReques
   COT_ASSERT(state_->engine != nullptr);
   const layout::Meta& meta = state_->meta;
   COT_TRY(CheckRevision(request.revision(), meta.revision, meta.compacted));
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  History history(*state_);
+  history.ShowClientView(true);
   AnswerBudget budget;
   auto response = EvaluateRange(history, request, meta.revision, &state_->pages, budget);
   state_->cache.Trim();
@@ -108,7 +155,7 @@ Result<etcdserverpb::RangeResponse> Store::Range(const etcdserverpb::RangeReques
 Status Store::VisitRange(std::string_view key, std::string_view range_end,
                          const Visit& visit) const {
   COT_ASSERT(state_->engine != nullptr);
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  History history(*state_);
   const Status visited =
       history.Scan(key, range_end, state_->meta.revision, [&](const VersionView& version) {
         return visit(version.key, version.value, version.head.mod);
@@ -119,17 +166,25 @@ Status Store::VisitRange(std::string_view key, std::string_view range_end,
 
 Result<Revision> Store::LastChange(std::string_view key) const {
   COT_ASSERT(state_->engine != nullptr);
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  History history(*state_);
   COT_ASSIGN(const Head head, history.At(key, state_->meta.revision));
   state_->cache.Trim();
-  return head.mod;
+  return LastChangeOf(*state_, key, head);
 }
 
 Status Store::VisitSome(std::string_view key, std::string_view range_end, VisitProgress& progress,
                         std::size_t records_max, const Visit& visit) const {
   COT_ASSERT(state_->engine != nullptr);
-  COT_TRY(CheckRevision(progress.revision, state_->meta.revision, state_->meta.compacted));
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  const bool pinned = state_->redis_model() && progress.revision >= state_->loaded_revision &&
+                      state_->read_at.contains(progress.revision);
+  if (!pinned) {
+    COT_TRY(CheckRevision(progress.revision, state_->meta.revision, state_->meta.compacted));
+  }
+  if (!state_->keeps_history() && !progress.pin && progress.revision == state_->meta.revision) {
+    progress.pin = Pin(*state_);
+  }
+  History history(*state_);
+  history.ShowClientView(progress.client_view);
   const std::string begin = progress.next.empty() ? layout::KeyPrefix(key) : progress.next;
   History::Stop stop{.records_max = std::max(records_max, History::Stop::kRecordsMin), .next = {}};
   COT_TRY(history.ScanSome(
@@ -140,6 +195,7 @@ Status Store::VisitSome(std::string_view key, std::string_view range_end, VisitP
       stop));
   progress.next = std::move(stop.next);
   progress.done = progress.next.empty();
+  if (progress.done) progress.pin.reset();
   return Ok();
 }
 
@@ -147,7 +203,8 @@ Result<etcdserverpb::TxnResponse> Store::ReadTxn(const etcdserverpb::TxnRequest&
   COT_ASSERT(state_->engine != nullptr);
   COT_ASSERT(IsReadOnly(request));
   const layout::Meta& meta = state_->meta;
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  History history(*state_);
+  history.ShowClientView(true);
   auto response = EvaluateReadTxn(history, request, meta.revision, meta.compacted);
   state_->cache.Trim();
   return response;
@@ -169,7 +226,7 @@ std::optional<LeaseInfo> Store::FindLease(std::int64_t id, bool with_keys) const
   if (lease == nullptr) return std::nullopt;
   LeaseInfo info{.id = id, .granted_ttl_seconds = lease->ttl_seconds, .keys = {}};
   if (!with_keys) return info;
-  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  History history(*state_);
   // Damage shows as fewer keys here; whatever reads or revokes the lease's keys reports it.
   (void)history.ScanAttachments(id, "", [&](std::string_view key) {
     info.keys.emplace_back(key);

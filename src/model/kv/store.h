@@ -55,6 +55,10 @@ struct WatchSpec {
   bool prev_kv = false;
   bool no_put = false;
   bool no_delete = false;
+  bool client_view = false;  ///< see ClientView; it needs the history
+  /// A later watcher will start where this one ends, so a store without history keeps filling its
+  /// ring for a while.
+  bool resumed_later = false;
 };
 
 /// One watcher: a cursor into the store's history. Never buffers: it reads the shared ring of
@@ -87,6 +91,9 @@ struct LeaseInfo {
 /// The etcd data model: multi-version keys, transactions, watches and leases with etcd's exact
 /// revision rules. State lives in the Engine; what is in memory is bounded. Reads see the newest
 /// applied state; linearizability is the caller's (node::Replica::ReadBarrier). Single reactor.
+///
+/// After the switch to the Redis model (redis_model.h), Range, ReadTxn and the commands of clients
+/// use the ClientView. All other reads show the stored records unless they ask for that view.
 class Store final : public model::StateMachine {
  public:
   Store(runtime::Executor& executor, StoreOptions options);
@@ -99,6 +106,8 @@ class Store final : public model::StateMachine {
   bool Adds(std::string_view command) const override;
   Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Apply(
       std::span<const Command> commands, LogIndex upto, Term upto_term) override;
+  LogIndex checkpointed() const override;
+  Status Checkpoint() override;
 
   Revision revision() const;
   Revision compact_revision() const;
@@ -125,7 +134,8 @@ class Store final : public model::StateMachine {
       std::function<bool(std::string_view key, std::string_view value, Revision mod_revision)>;
   Status VisitRange(std::string_view key, std::string_view range_end, const Visit& visit) const;
   /// The revision of the newest change of `key`, a deletion included; 0: it was never there, or a
-  /// compaction has forgotten when it was deleted. Error kCorruptState.
+  /// compaction has forgotten when it was deleted. In the Redis model, an upper bound that may
+  /// differ between replicas if the key is absent. Error kCorruptState.
   Result<Revision> LastChange(std::string_view key) const;
   /// The same at one revision in steps of about `records_max` records, so that a large state, or a
   /// long history, does not hold up the others. Errors: kFutureRevision, kCompacted (since the step
@@ -134,6 +144,8 @@ class Store final : public model::StateMachine {
     Revision revision = 0;
     std::string next;  ///< "": from the start
     bool done = false;
+    bool client_view = false;              ///< see ClientView
+    std::shared_ptr<const void> pin = {};  ///< set by a store without history; see PinRevision
   };
   Status VisitSome(std::string_view key, std::string_view range_end, VisitProgress& progress,
                    std::size_t records_max, const Visit& visit) const;

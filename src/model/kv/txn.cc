@@ -57,7 +57,7 @@ Result<bool> Holds(History& history, const Compare& compare, Revision current) {
     holds = Holds(compare, version);
     return holds;
   };
-  if (compare.range_end().empty() && compare.target() != Compare::VALUE) {
+  if (compare.range_end().empty() && compare.target() != Compare::VALUE && !history.client_view()) {
     COT_ASSIGN(const Head head, history.At(compare.key(), current));
     if (head.live()) look({compare.key(), head, {}});
   } else {

@@ -8,6 +8,7 @@
 #include "model/kv/import.h"
 #include "model/kv/key_ranges.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/redis_model.h"
 #include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 
@@ -173,18 +174,24 @@ bool Store::IsReadOnly(const TxnRequest& request) {
 }
 
 namespace {
-bool Puts(const TxnRequest& request) {
+/// In the Redis model, deleting a large value puts an empty DroppedRecord.
+bool IsAddition(std::string_view key, std::string_view value, bool redis_model) {
+  return !redis_model || !value.empty() || SectionOf(key) != 'r';
+}
+bool Puts(const TxnRequest& request, bool redis_model) {
   for (const auto* branch : {&request.success(), &request.failure()}) {
     for (const auto& op : *branch) {
-      if (op.has_request_put() || (op.has_request_txn() && Puts(op.request_txn()))) return true;
+      const auto& put = op.request_put();
+      if (op.has_request_put() && IsAddition(put.key(), put.value(), redis_model)) return true;
+      if (op.has_request_txn() && Puts(op.request_txn(), redis_model)) return true;
     }
   }
   return false;
 }
-bool Puts(const Minitransaction& transaction) {
-  std::string_view rest = transaction.items;
-  while (const auto item = NextItem(rest)) {
-    if (item->fate == MiniItem::kPut) return true;
+bool Puts(std::string_view items, bool redis_model) {
+  while (const auto item = NextItem(items)) {
+    if (item->fate == MiniItem::kPut && IsAddition(item->key, item->value, redis_model))
+      return true;
   }
   return false;
 }
@@ -193,16 +200,18 @@ bool Puts(const Minitransaction& transaction) {
 bool Store::Adds(std::string_view command) const {
   if (const auto put = DecodePut(command)) return !put->key.empty();  // else a lease's renewal
   if (DecodeImport(command)) return true;
-  if (const auto transaction = DecodeMinitransaction(command)) return Puts(*transaction);
+  const bool redis_model = HasRedisModel(*this);
+  if (const auto effects = DecodeEffects(command)) return Puts(effects->items, redis_model);
+  if (const auto mini = DecodeMinitransaction(command)) return Puts(mini->items, redis_model);
   if (auto staged = DecodeStaged(command)) {
     while (const auto items = GetLengthPrefixed(staged->parts)) {
-      if (Puts(Minitransaction{.items = *items})) return true;
+      if (Puts(*items, redis_model)) return true;
     }
     return false;
   }
   kv::Command parsed;
   if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) return false;
-  if (parsed.has_txn()) return Puts(parsed.txn()) && !parsed.reclaims();
+  if (parsed.has_txn()) return Puts(parsed.txn(), redis_model) && !parsed.reclaims();
   return parsed.has_put() || parsed.has_lease_grant();
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "model/kv/client_view.h"
 #include "model/kv/event_reader.h"
 #include "model/kv/history.h"
 #include "model/kv/range.h"
@@ -29,9 +30,14 @@ void WatchHub::Publish(std::vector<RecentEvent> events, Revision revision) {
       by_range_.Stab(event.key, [&](WatchCursor* watcher) { watcher->OnEvent(event); });
     }
     bytes_ += event.bytes();
+    lingering_bytes_ -= std::min(lingering_bytes_, event.bytes());
     recent_.push_back(std::move(event));
   }
   Trim();
+}
+
+void WatchHub::WakeAll() {
+  for (const auto& [id, watcher] : watchers_) watcher->wake_.NotifyAll();
 }
 
 // Only whole revisions go, so that a reader of the ring never sees half of one.
@@ -56,7 +62,7 @@ void WatchHub::OnLoad(Revision revision_before, Revision revision) {
 
 void WatchHub::Add(WatchCursor& watcher, Revision revision) {
   COT_ASSERT(watcher.id_ == 0);
-  if (watchers_.empty()) {
+  if (!recording()) {
     recent_.clear();
     bytes_ = 0;
     recent_from_ = revision + 1;
@@ -75,6 +81,7 @@ void WatchHub::Remove(WatchCursor& watcher) {
   const std::size_t erased = watchers_.erase(watcher.id_);
   COT_ASSERT(erased == 1);
   const WatchSpec& spec = watcher.spec_;
+  if (spec.resumed_later && watcher.state_.redis_model()) lingering_bytes_ = bytes_max_;
   if (!spec.range_end.empty()) return by_range_.Remove(spec.key, watcher.id_);
   const auto found = by_key_.find(spec.key);
   COT_ASSERT(found != by_key_.end());
@@ -87,9 +94,10 @@ WatchCursor::WatchCursor(StoreState& state, WatchSpec spec, runtime::Notificatio
   const Revision revision = state_.meta.revision;
   if (spec_.key.empty()) spec_.key = std::string(1, '\0');
   next_ = spec_.start > 0 ? spec_.start : revision + 1;
-  compacted_ = next_ < state_.meta.compacted;
   pending_ = next_ <= revision;
   state_.hub.Add(*this, revision);
+  // Without history, Poll finds out whether the ring reaches back far enough.
+  compacted_ = state_.keeps_history() && next_ < state_.meta.compacted;
 }
 
 WatchCursor::~WatchCursor() { state_.hub.Remove(*this); }
@@ -125,7 +133,10 @@ std::unexpected<Error> WatchCursor::Compacted() const {
 }
 
 Result<Watcher::Events> WatchCursor::Poll(std::size_t bytes_max) {
-  if (compacted_) return Compacted();
+  // The client view of an event is read from the versions around it.
+  const bool lacks_versions =
+      spec_.client_view && state_.redis_model() && pending_ && next_ < state_.events_from();
+  if (compacted_ || lacks_versions) return Compacted();
   Events out;
   out.revision = state_.meta.revision;
   std::size_t bytes = 0;
@@ -135,7 +146,7 @@ Result<Watcher::Events> WatchCursor::Poll(std::size_t bytes_max) {
     Status read;
     if (next_ >= state_.hub.recent_from()) {
       read = ReadRing(bytes_max, bytes, out);
-    } else if (next_ < state_.meta.compacted) {
+    } else if (next_ < state_.events_from()) {
       compacted_ = true;
       return Compacted();
     } else {
@@ -172,7 +183,7 @@ Status WatchCursor::ReadEngine(std::size_t bytes_max, std::size_t& left, std::si
                                Events& out) {
   const Revision upto = std::min(state_.hub.recent_from(), state_.meta.revision + 1);
   COT_ASSERT(next_ < upto);
-  History history(*state_.engine, state_.cache, state_.dead, nullptr);
+  History history(state_);
   EventReader at(*state_.engine, {next_, std::exchange(sub_, 0)}, upto);
   for (; at.Valid(); at.Next()) {
     const auto [revision, sub] = at.position();
@@ -212,6 +223,9 @@ Status WatchCursor::ReadEngine(std::size_t bytes_max, std::size_t& left, std::si
 // A deletion carries its key and revision only. The previous version is what could be read one
 // revision earlier: nothing on creation, nothing if that is compacted.
 Status WatchCursor::Append(const RecentEvent& event, std::size_t& bytes, Events& out) {
+  if (spec_.client_view && state_.redis_model() && event.revision > state_.redis.since) {
+    return AppendForClient(event, bytes, out);
+  }
   mvccpb::Event& made = out.events.emplace_back();
   made.set_type(event.put ? mvccpb::Event::PUT : mvccpb::Event::DELETE);
   mvccpb::KeyValue& kv = *made.mutable_kv();
@@ -226,11 +240,39 @@ Status WatchCursor::Append(const RecentEvent& event, std::size_t& bytes, Events&
   bytes += event.key.size() + event.value.size() + 32;
   if (!spec_.prev_kv || event.prev_mod == 0 || event.revision - 1 < state_.meta.compacted)
     return Ok();
-  History history(*state_.engine, state_.cache, state_.dead, nullptr);
+  History history(state_);
   COT_ASSIGN(const auto prev, history.VersionAt(event.key, event.prev_mod));
   if (!prev) return Fail(ErrorCode::kCorruptState, "kv: a live version has no record");
   SetKeyValue({event.key, prev->head, prev->value}, *made.mutable_prev_kv());
   bytes += event.key.size() + prev->value.size() + 32;
+  return Ok();
+}
+
+// A string that another type replaces is deleted, as far as a client can see.
+Status WatchCursor::AppendForClient(const RecentEvent& event, std::size_t& bytes, Events& out) {
+  if (event.key.starts_with(redis::ordered::kReservedPrefix)) return Ok();
+  History history(state_);
+  history.ShowClientView(true);
+  mvccpb::Event shown;
+  shown.set_type(mvccpb::Event::DELETE);
+  shown.mutable_kv()->set_key(event.key);
+  shown.mutable_kv()->set_mod_revision(event.revision);
+  const auto take_after = [&shown](const VersionView& version) {
+    shown.set_type(mvccpb::Event::PUT);
+    SetKeyValue(version, *shown.mutable_kv());
+    return false;
+  };
+  const auto take_before = [&shown](const VersionView& version) {
+    SetKeyValue(version, *shown.mutable_prev_kv());
+    return false;
+  };
+  if (event.put) COT_TRY(history.Scan(event.key, {}, event.revision, take_after));
+  if (event.prev_mod != 0) COT_TRY(history.Scan(event.key, {}, event.revision - 1, take_before));
+  state_.cache.Trim();
+  if (shown.type() == mvccpb::Event::DELETE && !shown.has_prev_kv()) return Ok();
+  if (!spec_.prev_kv) shown.clear_prev_kv();
+  bytes += shown.ByteSizeLong();
+  out.events.push_back(std::move(shown));
   return Ok();
 }
 

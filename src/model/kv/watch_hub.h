@@ -48,6 +48,7 @@ class WatchCursor final : public Watcher {
   /// Looks at about `left` records, which it counts down.
   Status ReadEngine(std::size_t bytes_max, std::size_t& left, std::size_t& bytes, Events& out);
   Status Append(const RecentEvent& event, std::size_t& bytes, Events& out);
+  Status AppendForClient(const RecentEvent& event, std::size_t& bytes, Events& out);
 
   StoreState& state_;
   WatchSpec spec_;
@@ -67,6 +68,9 @@ class WatchHub {
   WatchHub& operator=(const WatchHub&) = delete;
 
   bool watched() const { return !watchers_.empty(); }
+  /// Whether Publish must be given the events.
+  bool recording() const { return watched() || lingering_bytes_ > 0; }
+  void WakeAll();
   std::size_t watchers() const { return watchers_.size(); }
   /// Takes the events of one Apply call, whole revisions in order, and wakes who watches their
   /// keys. `revision`: the store's, now.
@@ -87,6 +91,7 @@ class WatchHub {
 
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
+  std::size_t lingering_bytes_ = 0;  // still to be recorded for a watcher that is resumed later
   std::deque<RecentEvent> recent_;
   Revision recent_from_ = 0;
   std::uint64_t next_id_ = 1;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "model/kv/event_reader.h"
+#include "model/kv/mutants.h"
 
 namespace coterie::kv {
 
@@ -14,33 +15,86 @@ void Writer::Put(std::string_view key, std::string_view value, const Head& old,
   const Head head{.mod = next(),
                   .create = old.live() ? old.create : next(),
                   .version = old.version + 1,
-                  .lease = lease};
+                  .lease = lease,
+                  .value_bytes = value.size()};
   if (!old.live()) state_.dead.Revive(key);
   const std::int64_t old_lease = old.live() ? old.lease : 0;
   if (old_lease != lease) {
     if (old_lease != 0) pending_.Delete(layout::AttachmentRecord(old_lease, key));
     if (lease != 0) pending_.Put(layout::AttachmentRecord(lease, key), std::string());
   }
-  pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
+  ++state_.applied_puts;
   Record(key, old, head, value);
 }
 
 void Writer::Delete(std::string_view key, const Head& old) {
   COT_ASSERT(old.live());
   if (old.lease != 0) pending_.Delete(layout::AttachmentRecord(old.lease, key));
-  pending_.Put(layout::KeyRecord(key, next()), layout::EncodeTombstone());
+  NoteDeletion(key);
   Record(key, old, Head{.mod = next()}, {});
+}
+
+void Writer::ForceRevision() {
+  if (changes_ > 0) return;
+  changes_ = 1;
+  forced_revision_ = true;
+}
+
+// Elements, scores and deadlines are most of what is deleted, and WATCH does not ask for them.
+void Writer::NoteDeletion(std::string_view key) {
+  if (!state_.redis_model()) return;
+  const char section = SectionOf(key);
+  if (section != 'e' && section != 's' && section != 'd') state_.deletions.Note(key, next());
+}
+
+void Writer::StoreVersion(std::string_view key, const Head& old, const Head& head,
+                          std::string_view value) {
+  if (!state_.redis_model()) {
+    pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
+    client_here_ ? state_.cache.Set(key, head, value) : state_.cache.Follow(key, head, value);
+    return;
+  }
+  const auto bytes_of = [key](const Head& version) {
+    return version.live() ? static_cast<std::int64_t>(key.size() + version.value_bytes) : 0;
+  };
+  state_.redis.unfinished.Add(key, {.records = (head.live() ? 1 : 0) - (old.live() ? 1 : 0),
+                                    .bytes = bytes_of(head) - bytes_of(old)});
+  if (write_back_) return StoreDirty(key, old, head, value);
+  versions_.Write(key, head, value, old.live() ? old.mod : 0, client_here_);
+}
+
+bool Writer::IsPinned(Revision revision) const {
+  const bool by_reader = !state_.read_at.empty() && revision <= *state_.read_at.rbegin();
+  const bool by_checkpoint = state_.checkpoint && revision <= state_.checkpoint->meta.revision;
+  return !absorbs_ || (by_reader && !COT_KV_MUTANT(kAbsorbPinned)) ||
+         (by_checkpoint && !COT_KV_MUTANT(kAbsorbCheckpointed));
+}
+
+void Writer::StoreDirty(std::string_view key, const Head& old, const Head& head,
+                        std::string_view value) {
+  DirtyRecords::Row* row = state_.dirty.Find(key);
+  if (row == nullptr) {
+    row = &state_.dirty.Add(key);
+    row->stored = old.live() ? old.mod : 0;
+  } else if (IsPinned(row->head().mod)) {
+    versions_.WriteOut(*row);
+  }
+  const bool leaves_nothing = row->stored == 0 || COT_KV_MUTANT(kForgetStoredDeleted);
+  if (!head.live() && leaves_nothing) return state_.dirty.Remove(*row);
+  row->used = row->used || client_here_;
+  state_.dirty.Set(*row, head, value);
 }
 
 void Writer::Record(std::string_view key, const Head& old, const Head& head,
                     std::string_view value) {
   COT_ASSERT(old.mod < head.mod);
   const Revision prev_mod = old.live() ? old.mod : 0;
-  if (events_together_) {
+  StoreVersion(key, old, head, value);
+  if (state_.keeps_history() && events_together_) {
     event_.clear();
     layout::AppendEvent(event_, head.live(), head.mod, prev_mod, key);
     PutLengthPrefixed(events_of_revision_, event_);
-  } else {
+  } else if (state_.keeps_history()) {
     pending_.Put(layout::EventRecord(head.mod, changes_),
                  layout::EncodeEvent(head.live(), head.mod, prev_mod, key));
   }
@@ -50,12 +104,7 @@ void Writer::Record(std::string_view key, const Head& old, const Head& head,
   state_.written_bytes += bytes;
   if (head.live())
     state_.recent_put_bytes += bytes - (state_.recent_put_bytes / StoreState::kRecentPuts);
-  if (client_here_) {
-    state_.cache.Set(key, head, value);
-  } else {
-    state_.cache.Follow(key, head, value);
-  }
-  if (!state_.hub.watched() || resumed_at_) return;
+  if (!state_.hub.recording() || resumed_at_) return;
   events_.push_back({.revision = head.mod,
                      .put = head.live(),
                      .prev_mod = prev_mod,
@@ -81,7 +130,11 @@ void Writer::DetachAll(std::int64_t id) {
 }
 
 void Writer::Import(std::string_view key, const Head& head, std::string_view value) {
-  COT_ASSERT(head.live() && head.mod > state_.meta.revision);
+  COT_ASSERT(head.live() && (head.mod > state_.meta.revision || state_.redis_model()));
+  if (state_.redis_model()) {
+    const auto bytes = static_cast<std::int64_t>(key.size() + value.size());
+    state_.redis.unfinished.Add(key, {.records = 1, .bytes = bytes});
+  }
   state_.dead.Revive(key);
   if (head.lease != 0) pending_.Put(layout::AttachmentRecord(head.lease, key), std::string());
   pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
@@ -92,6 +145,7 @@ void Writer::EndImport(Revision revision, LogIndex index) {
   resumed_at_ = state_.meta.revision;
   state_.meta.revision = std::max(state_.meta.revision, revision);
   state_.meta.compacted = state_.meta.revision;
+  state_.redis.totals.Add(std::exchange(state_.redis.unfinished, {}));
   state_.cache.Clear();
   state_.pages.Clear();
   state_.dead.Clear();
@@ -109,8 +163,10 @@ void Writer::EndCommand() {
   if (!events_of_revision_.empty()) {
     pending_.Put(layout::EventRecord(next(), kTogether), std::exchange(events_of_revision_, {}));
   }
-  if (changes_ > 0) ++state_.meta.revision;
-  changes_ = 0;
+  if (std::exchange(changes_, 0) == 0) return;
+  ++state_.meta.revision;
+  if (state_.redis_model()) state_.redis.totals.Add(std::exchange(state_.redis.unfinished, {}));
+  if (!state_.keeps_history()) state_.meta.compacted = state_.meta.revision;
 }
 
 std::uint32_t Writer::Pause() {
@@ -130,14 +186,22 @@ Status Writer::Commit(LogIndex index, Term term) {
   COT_ASSERT(index >= state_.meta.index);
   state_.meta.index = index;
   state_.meta.term = term;
-  pending_.Put(layout::MetaRecord(), layout::EncodeMeta(state_.meta));
-  COT_TRY(state_.engine->Write(pending_.Take()));
+  versions_.EndList();
+  if (!write_back_) {
+    pending_.Put(layout::MetaRecord(), layout::EncodeMeta(state_.meta));
+    if (state_.redis_model()) {
+      pending_.Put(std::string(kRedisMetaRecord), EncodeRedisMeta(state_.redis));
+    }
+  }
+  if (!pending_.empty()) COT_TRY(state_.engine->Write(pending_.Take()));
+  if (!write_back_) state_.checkpointed = state_.meta;
   state_.cache.Trim();
   if (resumed_at_ && *resumed_at_ < state_.meta.revision) {
     state_.hub.OnLoad(*resumed_at_, state_.meta.revision);
   } else if (!events_.empty()) {
     state_.hub.Publish(std::move(events_), state_.meta.revision);
   }
+  if (forced_revision_) state_.hub.WakeAll();  // some watch only to learn of any revision
   return Ok();
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/kv/client_view.h"
 #include "model/kv/history.h"
 #include "model/kv/state.h"
 
@@ -16,13 +17,22 @@ namespace coterie::kv {
 /// every command read what those before it did.
 class Writer {
  public:
-  explicit Writer(StoreState& state)
-      : state_(state), history_(*state.engine, state.cache, state.dead, &pending_) {}
+  /// With `write_back`, changes become dirty records and the applied position stays in memory.
+  /// Without it, the store must have no dirty records.
+  Writer(StoreState& state, bool write_back)
+      : state_(state),
+        history_(state, &pending_),
+        versions_(state, pending_),
+        write_back_(write_back) {}
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
 
   StoreState& state() { return state_; }
   History& history() { return history_; }
+  /// Of the state before the command under way.
+  Result<ClientView> OpenClientView() {
+    return ClientView::Open(state_, &pending_, state_.meta.revision);
+  }
   /// Changes of keys so far.
   std::uint64_t changed() const { return changed_; }
   /// What the command under way reads: the last revision, or its own once it has changed something.
@@ -34,7 +44,16 @@ class Writer {
   void BeginCommand(bool client_here) {
     client_here_ = client_here;
     events_together_ = false;
+    absorbs_ = false;
+    history_.ShowClientView(false);
   }
+  /// The command under way neither pauses nor reads after its first change, so it may overwrite
+  /// dirty records that no reader has pinned.
+  void AbsorbReplaced() { absorbs_ = true; }
+  /// The command under way creates a revision even if it changes no key.
+  void ForceRevision();
+  /// For LastChange in the Redis model: the command under way deletes `key`, which may be absent.
+  void NoteDeletion(std::string_view key);
   /// The events of the command under way become one record. It does not Pause.
   void PutEventsTogether() { events_together_ = true; }
   /// `old`: the key's newest version. At most one change of a key per command.
@@ -45,7 +64,8 @@ class Writer {
   /// Removes all attachments of a lease in constant time. It ends the batch, and the command may
   /// read nothing afterwards.
   void DetachAll(std::int64_t id);
-  /// A version as it was, in a keyspace that is being restored: of a revision beyond the store's.
+  /// A version as it was, in a keyspace that is being restored: of a revision beyond the store's,
+  /// except for the LayoutRecord of the Redis model. It must not be stored yet.
   void Import(std::string_view key, const Head& head, std::string_view value);
   /// What was imported is visible from now on, as of `revision`, and leases count anew.
   void EndImport(Revision revision, LogIndex index);
@@ -70,10 +90,19 @@ class Writer {
 
  private:
   void Record(std::string_view key, const Head& old, const Head& head, std::string_view value);
+  void StoreVersion(std::string_view key, const Head& old, const Head& head,
+                    std::string_view value);
+  void StoreDirty(std::string_view key, const Head& old, const Head& head, std::string_view value);
+  /// Whether the dirty version of that revision must stay readable when it is replaced.
+  bool IsPinned(Revision revision) const;
 
   StoreState& state_;
   Pending pending_;
   History history_;
+  VersionWriter versions_;
+  const bool write_back_;
+  bool absorbs_ = false;
+  bool forced_revision_ = false;
   bool client_here_ = false;
   bool ends_batch_ = false;
   std::uint32_t changes_ = 0;  // of the command under way

@@ -153,6 +153,8 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
     promise.redis_database = entry->redis_database();
     map.active_version = MinVersionOf(Feature::kOptionalRedisDatabase);
   }
+  if (std::ranges::any_of(command.keyspaces(), DeclaresRedisModel))
+    map.active_version = MinVersionOf(Feature::kRedisModel);
   map.keyspaces.emplace(promise.name, Keyspace{promise, {Shard{kMainShard, Epoch(0), {}}}});
   PlaceVoters(map);
   // One that does not fit this cluster is left out; its owner can declare another.
@@ -539,7 +541,7 @@ bool HasUnknownKinds(const control::Promise& promise) {
          above(promise.durability(), keyspace::Durability::kMemory) ||
          above(promise.ack(), keyspace::Ack::kAsync) ||
          above(promise.on_timeout(), keyspace::OnTimeout::kDegrade) ||
-         above(promise.partition(), keyspace::Partition::kByToken);
+         above(promise.partition(), keyspace::Partition::kBySlot);
 }
 
 }  // namespace
@@ -585,6 +587,10 @@ Status Understands(const control::Command& command, std::uint32_t version) {
             !command.add_node().node().data_center().empty() ||
             holds_tables(command.create_keyspace()) ||
             std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
+  }
+  if (!HasFeature(version, Feature::kRedisModel)) {
+    newer = newer || DeclaresRedisModel(command.create_keyspace()) ||
+            std::ranges::any_of(command.bootstrap().keyspaces(), DeclaresRedisModel);
   }
   if (!HasFeature(version, Feature::kDefaultReplicas))
     newer = newer || command.create_keyspace().default_replicas();

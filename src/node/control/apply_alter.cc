@@ -9,6 +9,7 @@
 
 #include "base/feature.h"
 #include "keyspace/alteration.h"
+#include "keyspace/data_model.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/tables.h"
@@ -55,6 +56,8 @@ constexpr std::string_view kRevision = "as_of";
 constexpr std::string_view kRedisDatabasePart = "redis_database";
 /// Clears Promise::default_replicas, which no keyspace has before version 11.
 constexpr std::string_view kChosenReplicasPart = "chosen_replicas";
+/// Converts the keyspace to the Redis model, from version 11 on.
+constexpr std::string_view kRedisModelPart = "redis_model";
 /// Followed by the name of a data center. No replicas remove it from the keyspace.
 constexpr std::string_view kDataCenterPart = "data_center:";
 
@@ -79,6 +82,8 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
       promise.redis_database = static_cast<std::uint32_t>(value);
     } else if (name == kChosenReplicasPart && HasFeature(version, Feature::kDefaultReplicas)) {
       promise.default_replicas = false;
+    } else if (name == kRedisModelPart && HasFeature(version, Feature::kRedisModel)) {
+      promise.partition = keyspace::Partition::kBySlot;
     } else if (name.starts_with(kDataCenterPart) && keyspace::HoldsTables(promise) &&
                value <= keyspace::kReplicasMax) {
       const std::string data_center(name.substr(kDataCenterPart.size()));
@@ -128,6 +133,7 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
   }
   if (from.redis_database != to.redis_database) add(kRedisDatabasePart, to.redis_database);
   if (from.default_replicas && !to.default_replicas) add(kChosenReplicasPart, 1);
+  if (keyspace::ConvertsToRedis(from, to)) add(kRedisModelPart, 1);
   if (from.data_centers != to.data_centers) {
     auto all = to.data_centers;
     for (const auto& [name, replicas] : from.data_centers) all.try_emplace(name, 0);
@@ -182,7 +188,8 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   }
   Promise renumbered = keyspace.promise;
   renumbered.redis_database = to->redis_database;
-  if (*to == renumbered) {  // no replica or shard is affected
+  renumbered.partition = to->partition;
+  if (*to == renumbered) {  // no replica moves
     keyspace.promise = std::move(renumbered);
     return {.status = Ok(), .node = {}, .changed = true};
   }

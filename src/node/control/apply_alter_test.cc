@@ -50,6 +50,33 @@ class ApplyAlter : public ::testing::Test {
   ControlData data_;
 };
 
+TEST_F(ApplyAlter, TheRedisModelWaitsForItsVersion) {
+  const std::uint32_t since = MinVersionOf(Feature::kRedisModel);
+  Create({.name = "cache"});
+  const placement::Keyspace before = Of("cache");
+  Promise after = before.promise;
+  after.partition = keyspace::Partition::kBySlot;
+  data_.map.active_version = since - 1;
+  EXPECT_FALSE(Alter(before.promise, after).has_value());
+  data_.map.active_version = since;
+  EXPECT_TRUE(Alter(before.promise, after).has_value());
+  EXPECT_EQ(Of("cache").promise, after);
+  EXPECT_EQ(Of("cache").shards.front().replicas, before.shards.front().replicas);
+
+  control::Command create;
+  ToProto(after, create.mutable_create_keyspace());
+  control::Command bootstrap;
+  ToProto(data_.map.nodes.begin()->second, bootstrap.mutable_bootstrap()->add_nodes());
+  ToProto(after, bootstrap.mutable_bootstrap()->add_keyspaces());
+  for (const control::Command& command : {create, bootstrap}) {
+    EXPECT_FALSE(Understands(command, since - 1).has_value());
+    EXPECT_TRUE(Understands(command, since).has_value());
+  }
+  ControlData founded;
+  EXPECT_TRUE(ApplyControl(founded, bootstrap).status.has_value());
+  EXPECT_EQ(founded.map.active_version, since);
+}
+
 // Who works by the old R and W is refused by the epoch; what somebody else has changed meanwhile
 // stays so.
 TEST_F(ApplyAlter, QuorumsComeWithAnEpoch) {

@@ -28,4 +28,10 @@ inline bool IsMainEntry(const control::Promise& entry) {
   return entry.name() == kMainKeyspace && entry.replication() == kMainEntryReplication;
 }
 
+/// A keyspace of the Redis model in a Bootstrap command activates version 11 with the first map, so
+/// that its clients never see the etcd model. An older node stops at the unknown partition.
+inline bool DeclaresRedisModel(const control::Promise& entry) {
+  return entry.partition() == static_cast<std::uint32_t>(keyspace::Partition::kBySlot);
+}
+
 }  // namespace coterie::node

@@ -18,6 +18,8 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kQuietGroupLooks = 10s;
+// A state machine writes its checkpoints by itself, in steps. One that is later is made at once.
+constexpr Duration kCheckpointWaitMax = 15s;
 constexpr int kForgottenMax = 4096;  // entries in one turn
 }  // namespace
 
@@ -130,9 +132,17 @@ runtime::Task<void> RaftReplica::CompactionLoop() {
     unflushed_bytes_ = 0;
     // A snapshot may replace the engine meanwhile: it must outlive its flush.
     std::shared_ptr<storage::Engine> engine = engine_;
+    const auto lacks_checkpoint = [&] {
+      return engine == engine_ && !damaged_ && machine_.checkpointed() < begin.index;
+    };
+    const Instant latest = world_.Now() + kCheckpointWaitMax;
+    while (lacks_checkpoint() && world_.Now() < latest && CheckDiskSpace(world_)) {
+      co_await applied_changed_.WaitUntil(latest);
+    }
+    if (damaged_) co_return;
+    Status durable = lacks_checkpoint() ? machine_.Checkpoint() : Ok();
     co_await snapshots_->replay().Flush();
-    Status durable = Ok();
-    if (!COT_NODE_MUTANT(kCompactBeforeFlush)) durable = co_await engine->Flush();
+    if (durable && !COT_NODE_MUTANT(kCompactBeforeFlush)) durable = co_await engine->Flush();
     const bool replaced = engine != engine_;
     engine.reset();
     if (replaced) continue;

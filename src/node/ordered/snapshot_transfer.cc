@@ -126,6 +126,10 @@ runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
 
 /// `leader`: on whose behalf; it ends when another leads.
 runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId leader) {
+  if (const Status written = replica_.machine_.Checkpoint(); !written) {
+    replica_.OnDamage(written.error());
+    co_return std::unexpected(written.error());
+  }
   const LogIndex index = sending_.at(to) = replica_.machine_.applied();
   const auto term = replica_.core_.TermAt(index);
   COT_ASSERT(term.has_value());
@@ -229,8 +233,9 @@ runtime::Task<Result<std::string>> SnapshotTransfer::OnChunk(NodeId from, std::s
     progress.set_installed(true);
     co_return progress.SerializeAsString();
   }
+  // A new attempt at the same index may cut its chunks elsewhere, as purging goes on meanwhile.
   const bool same = incoming_ && incoming_->from == from && incoming_->mark.index == mark.index &&
-                    incoming_->mark.term == mark.term;
+                    incoming_->mark.term == mark.term && message.sequence() != 0;
   if (!same) {
     incoming_.reset();
     if (message.sequence() != 0) co_return progress.SerializeAsString();  // from the start, please

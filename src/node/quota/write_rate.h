@@ -12,8 +12,8 @@ class WriteRate {
  public:
   /// 0: as many as there are. What was counted stays.
   void Set(std::uint64_t a_second) { a_second_ = a_second; }
-  void Count(Instant now) {
-    if (a_second_ > 0) left_ = Left(now) - 1;
+  void Count(Instant now, std::uint64_t writes = 1) {
+    if (a_second_ > 0) left_ = Left(now) - static_cast<double>(writes);
   }
   /// Error ErrorCode::kWriteRate.
   Status Check(Instant now);

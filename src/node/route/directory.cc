@@ -24,7 +24,8 @@ View Directory::Find(std::string_view name, std::uint32_t read, std::uint32_t wr
 KvKeyspace* Directory::kv(std::string_view name) const {
   const placement::ClusterMapPtr map = control_.map();
   const placement::Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) return nullptr;
+  // A caller that knows only the name must not take one shard for the whole keyspace.
+  if (keyspace == nullptr || keyspace->shards.size() > 1) return nullptr;
   Kind* const kind = kinds_.Of(keyspace->promise);
   return kind == nullptr ? nullptr : kind->kv(keyspace->shards.front().id);
 }

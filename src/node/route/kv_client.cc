@@ -3,6 +3,8 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "model/kv/client_view.h"
+#include "model/kv/redis_model.h"
 #include "node/route/directory.h"
 #include "storage/nonblocking_read.h"
 
@@ -52,7 +54,7 @@ Result<KvStatus> KvClient::status() const {
   COT_ASSIGN(KvKeyspace* const local, Local());
   const kv::Store& store = local->store();
   return KvStatus{local->replica().status(), store.revision(), store.compact_revision(),
-                  reinterpret_cast<std::uintptr_t>(local)};
+                  reinterpret_cast<std::uintptr_t>(local), kv::HasRedisModel(store)};
 }
 
 Result<KvDetails> KvClient::details() const {
@@ -100,6 +102,13 @@ Task<Status> KvClient::ReadBarrier(CallOptions options) const {
   }
 }
 
+Task<Status> KvClient::KeepHistory(Instant deadline) const {
+  COT_CO_ASSIGN(KvKeyspace* const local, Local());
+  if (!kv::NeedsKeepHistory(local->store())) co_return Ok();
+  COT_CO_TRY(co_await Propose(kv::EncodeKeepHistory(), {.deadline = deadline}));
+  co_return Ok();
+}
+
 Task<Status> KvClient::AwaitRead(LogNeed need, Instant deadline) {
   return reads_.Await(need, deadline);
 }
@@ -134,7 +143,7 @@ Task<Result<KvClient::Values>> KvClient::GetMany(std::vector<std::string> keys) 
         found = value;
         return false;
       };
-      COT_TRY(local.store().VisitRange(key, "", take));
+      COT_TRY(kv::VisitClientView(local.store(), key, "", /*backwards=*/false, take));
     }
     return values;
   });
@@ -144,9 +153,7 @@ Task<Result<KvItems>> KvClient::Scan(KvScan scan) const {
   return Run([part = std::move(scan)](KvKeyspace& local) -> Result<KvItems> {
     KvItems items;
     const kv::Store::Visit visit = CollectInto(items, part);
-    const kv::Store& store = local.store();
-    COT_TRY(part.reverse ? kv::RangeReader::VisitBackwards(store, part.key, part.range_end, visit)
-                         : store.VisitRange(part.key, part.range_end, visit));
+    COT_TRY(kv::VisitClientView(local.store(), part.key, part.range_end, part.reverse, visit));
     return items;
   });
 }
@@ -156,6 +163,7 @@ Task<Result<KvClient::ScanStep>> KvClient::ScanSome(KvScan scan, kv::Store::Visi
   return Run([part = std::move(scan), from = std::move(progress),
               records_max](KvKeyspace& local) -> Result<ScanStep> {
     ScanStep step{.items = {}, .progress = from};
+    step.progress.client_view = true;
     COT_TRY(local.store().VisitSome(part.key, part.range_end, step.progress, records_max,
                                     CollectInto(step.items, part)));
     return step;

@@ -27,6 +27,7 @@ struct KvStatus : ReplicaStatus {
   kv::Revision compact_revision = 0;
   /// Changes when the replica is replaced.
   std::uintptr_t instance = 0;
+  bool redis_model = false;  ///< see kv::HasRedisModel
 };
 
 /// The same replica, for operators.
@@ -76,12 +77,15 @@ class KvClient {
   runtime::Task<Result<kv::Answer::Response>> Propose(std::string command,
                                                       CallOptions options) const;
   runtime::Task<Status> ReadBarrier(CallOptions options) const;
+  /// Makes a keyspace of the Redis model keep its history from now on. A reader of the history
+  /// calls it before it chooses its position, and before each later read. It seldom proposes.
+  runtime::Task<Status> KeepHistory(Instant deadline) const;
   /// As LogReads::Await.
   runtime::Task<Status> AwaitRead(LogNeed need, Instant deadline);
   runtime::Task<Status> CatchUp() const;
   runtime::Task<Status> TransferLeadership(NodeId to, Instant deadline) const;
 
-  // Reads. Errors: those of kv::Store.
+  // Reads, in the kv::ClientView unless they take options. Errors: those of kv::Store.
 
   runtime::Task<Result<etcdserverpb::RangeResponse>> Range(
       etcdserverpb::RangeRequest request) const;

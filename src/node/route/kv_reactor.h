@@ -17,10 +17,17 @@ namespace coterie::node {
 
 /// The reactor of this node's replica; nullopt: it is the caller's, or the map places none here.
 std::optional<std::size_t> OtherKvReactor(const Directory& directory, std::string_view keyspace);
+/// The same for one shard of a keyspace that may have several.
+std::optional<std::size_t> OtherKvReactor(const Directory& directory, ShardId shard);
 
 /// On the replica's reactor. Waits briefly for the replica of a keyspace that was just created: the
 /// reactor may have to open its storage engine first.
 runtime::Task<void> AwaitKvReplica(const Reactor* reactor, std::string keyspace);
+runtime::Task<void> AwaitKvReplica(const Reactor* reactor, ShardId shard);
+
+/// A client of this reactor's replica of one shard. `keyspace` names it in errors.
+KvClient KvClientOfShard(runtime::World& world, const Directory& directory, std::string keyspace,
+                         ShardId shard);
 
 namespace internal {
 
@@ -28,6 +35,15 @@ template <class T, class Work>
 runtime::Task<Result<T>> RunWithKvClient(const Reactor* reactor, std::string keyspace, Work work) {
   co_await AwaitKvReplica(reactor, keyspace);
   const KvClient client(reactor->lane->world(), reactor->shards->directory(), keyspace);
+  co_return co_await work(client);
+}
+
+template <class T, class Work>
+runtime::Task<Result<T>> RunWithShardClient(const Reactor* reactor, std::string keyspace,
+                                            ShardId shard, Work work) {
+  co_await AwaitKvReplica(reactor, shard);
+  const KvClient client =
+      KvClientOfShard(reactor->lane->world(), reactor->shards->directory(), keyspace, shard);
   co_return co_await work(client);
 }
 
@@ -47,6 +63,23 @@ runtime::Task<Result<T>> RunAtKvReplica(runtime::World* world, const Directory* 
   }
   auto run = [keyspace, work = std::move(work)](const Reactor& there) mutable {
     return internal::RunWithKvClient<T>(&there, keyspace, std::move(work));
+  };
+  co_return co_await directory->locator()->Ask<T>(*other, deadline + kSlack, std::move(run));
+}
+
+/// The same for one shard of a keyspace that may have several.
+template <class T, class Work>
+runtime::Task<Result<T>> RunAtKvReplica(runtime::World* world, const Directory* directory,
+                                        std::string keyspace, ShardId shard, Instant deadline,
+                                        Work work) {
+  constexpr Duration kSlack = 500ms;
+  const std::optional<std::size_t> other = OtherKvReactor(*directory, shard);
+  if (!other) {
+    const KvClient client = KvClientOfShard(*world, *directory, keyspace, shard);
+    co_return co_await work(client);
+  }
+  auto run = [keyspace, shard, work = std::move(work)](const Reactor& there) mutable {
+    return internal::RunWithShardClient<T>(&there, keyspace, shard, std::move(work));
   };
   co_return co_await directory->locator()->Ask<T>(*other, deadline + kSlack, std::move(run));
 }

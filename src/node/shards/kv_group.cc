@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/knob.h"
 #include "model/kv/prefetch.h"
+#include "model/kv/redis_model.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -20,6 +22,13 @@ constexpr std::uint64_t kReclaimRecords = 50'000;
 constexpr std::uint64_t kReclaimBytesMin = 256U << 10;
 constexpr std::uint64_t kPurgedRecordBytes = 128;
 constexpr Duration kReclaimInterval = 10s;
+// A record that changes many times in this interval is written once.
+constexpr Duration kCheckpointInterval = 5s;
+constexpr Knob kCheckpointStepRecords("kv_checkpoint_step", 512);
+// A request takes several event-loop iterations, and must not wait for a step in each.
+constexpr Duration kCheckpointPause = 1ms;
+constexpr Duration kSwitchTimeout = 5s;
+constexpr Duration kSwitchLook = 1s;
 }  // namespace
 
 KvGroup::KvGroup(const GroupHost& host, std::uint64_t cluster_id, Machines machines)
@@ -51,6 +60,47 @@ void KvGroup::Start() {
                                {.kind = runtime::JobKind::kPurge,
                                 .subject = fmt::format("key-value shard {}", shard_.value)},
                                [this] { return PurgeStep(); }));
+  scope_.Spawn(CheckpointLoop());
+}
+
+void KvGroup::UseRedisModel() {
+  if (std::exchange(uses_redis_model_, true) || kv::HasRedisModel(store_)) return;
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kBackfill,
+                                .subject = fmt::format("conversion of shard {}", shard_.value)},
+                               [this] { return SwitchStep(); }));
+}
+
+runtime::Task<Result<runtime::JobStep>> KvGroup::SwitchStep() {
+  using runtime::JobStep;
+  RaftReplica& replica = group_->replica();
+  if (kv::HasRedisModel(store_)) co_return JobStep::Finished();
+  if (!replica.status().leading) {
+    co_return JobStep::IdleUntil(replica.leadership_changed(), {}, {}, kSwitchLook);
+  }
+  COT_CO_ASSIGN(const auto answer, co_await replica.Propose(kv::EncodeSwitchToRedisModel(),
+                                                            world_.Now() + kSwitchTimeout));
+  COT_CO_TRY(static_cast<const kv::Answer&>(*answer).response);
+  co_return JobStep::Finished();
+}
+
+// It is no job: the log cannot be cut without it, so it must not wait for an idle reactor.
+runtime::Task<void> KvGroup::CheckpointLoop() {
+  RaftReplica& replica = group_->replica();
+  Counter& written = world_.metrics().counter(Metric::kRedisCheckpointRecords);
+  for (std::uint64_t counted = 0;;) {
+    while (store_.checkpointed() == store_.applied()) co_await replica.applied_changed().Wait();
+    co_await runtime::Sleep(world_.executor(), kCheckpointInterval);
+    for (bool more = true; more && storage::StallOf(world_) != storage::WriteStall::kStop;) {
+      const Result<bool> step = kv::CheckpointSome(store_, kCheckpointStepRecords.value());
+      if (!step) co_return replica.OnDamage(step.error());
+      more = *step;
+      if (more) co_await runtime::Sleep(world_.executor(), kCheckpointPause);
+    }
+    const std::uint64_t total = kv::CheckpointStatsOf(store_).written_records;
+    written.Add(total - std::exchange(counted, total));
+    replica.applied_changed().NotifyAll();  // purging and log compaction wait for the checkpoint
+  }
 }
 
 void KvGroup::SetQuota(const std::string& keyspace, const Quota& quota) {

@@ -31,6 +31,8 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
 
   /// What the keyspace may hold and take, from now on.
   void SetQuota(const std::string& keyspace, const Quota& quota);
+  /// From now on this replica proposes the switch to the Redis model whenever it leads without it.
+  void UseRedisModel();
   /// nullopt: it has no quota, or is not counted here.
   std::optional<QuotaUse> quota_use() const;
 
@@ -48,6 +50,9 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
  private:
   KvGroup(const GroupHost& host, std::uint64_t cluster_id, Machines machines);
   runtime::Task<Result<runtime::JobStep>> PurgeStep();
+  runtime::Task<Result<runtime::JobStep>> SwitchStep();
+  /// Writes a checkpoint some seconds after each change that is only in memory.
+  runtime::Task<void> CheckpointLoop();
   /// When the engine should give back the space of what was purged; max: there is too little.
   Instant ReclaimDue() const;
 
@@ -61,6 +66,7 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
   ShardId shard_;
   kv::Store::PurgeProgress reclaimed_;  // when space was last asked for
   Instant reclaimed_at_ = Instant::min();
+  bool uses_redis_model_ = false;
   runtime::Scope scope_;
 };
 

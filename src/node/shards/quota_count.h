@@ -27,6 +27,11 @@ class QuotaCount {
   /// A change after it. False: what it replaced is not told any more, so all has to be counted
   /// anew.
   [[nodiscard]] bool OnEvent(const mvccpb::Event& event, Instant now);
+  /// For a store that counts by itself: what it holds now, and its puts since the last call.
+  void Update(const QuotaUse& use, std::uint64_t puts, Instant now) {
+    use_ = use;
+    rate_.Count(now, puts);
+  }
 
   /// Errors: ErrorCode::kQuota, ErrorCode::kWriteRate.
   Status Check(Instant now);

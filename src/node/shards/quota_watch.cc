@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/kv/redis_model.h"
 #include "node/settings/full.h"
 #include "resilience/backoff.h"
 #include "runtime/jobs.h"
@@ -36,7 +37,10 @@ QuotaWatch::QuotaWatch(runtime::World& world, std::string keyspace, kv::Store& s
           if (used > 0) out.Add(Metric::kQuotaUsed, used, {keyspace_, setting.name});
         }
       })) {
-  replica_.SetAdmission([this] { return count_ ? count_->Check(world_.Now()) : Ok(); });
+  replica_.SetAdmission([this] {
+    ReadTotals();
+    return count_ ? count_->Check(world_.Now()) : Ok();
+  });
   scope_.Spawn(Loop());
 }
 
@@ -76,12 +80,42 @@ runtime::Task<void> QuotaWatch::Loop() {
       co_await replica_.leadership_changed().Wait();
       continue;
     }
-    const Status counted = co_await CountWhileLeading();
+    Status counted = Ok();
+    if (kv::HasRedisModel(store_)) {
+      co_await ReadTotalsWhileLeading();
+    } else {
+      counted = co_await CountWhileLeading();
+    }
     if (count_) backoff.Reset();
     count_.reset();
     Judge();
     // Its past was compacted before it was followed: it is counted anew.
     if (!counted) co_await runtime::Sleep(world_.executor(), backoff.Next());
+  }
+}
+
+void QuotaWatch::ReadTotals() {
+  const kv::RecordTotals* const totals = kv::TotalsOf(store_);
+  if (totals == nullptr || !leading()) return;
+  const std::uint64_t puts = kv::AppliedPuts(store_);
+  if (!count_) {
+    count_.emplace().Set(quota_);
+    puts_ = puts;
+  }
+  const kv::RecordTotals::Sum all = totals->all();
+  // The layout record is not the user's.
+  const QuotaUse use{
+      .bytes = static_cast<std::uint64_t>(all.bytes),
+      .keys = static_cast<std::uint64_t>(std::max<std::int64_t>(all.records - 1, 0))};
+  count_->Update(use, puts - std::min(puts, puts_), world_.Now());
+  puts_ = puts;
+}
+
+runtime::Task<void> QuotaWatch::ReadTotalsWhileLeading() {
+  while (leading()) {
+    ReadTotals();
+    Judge();
+    co_await runtime::Sleep(world_.executor(), kLook);
   }
 }
 
@@ -117,12 +151,14 @@ runtime::Task<Status> QuotaWatch::CountWhileLeading() {
   COT_CO_TRY(co_await CountAll(&count, revision));
   count.Set(quota_);
   count_ = count;
-  while (leading()) {
-    while (watcher->pending()) {
+  puts_ = kv::AppliedPuts(store_);
+  while (leading() && !kv::HasRedisModel(store_)) {
+    while (watcher->pending() && !kv::HasRedisModel(store_)) {
       COT_CO_ASSIGN(const auto polled, watcher->Poll(kBytesPerStep));
       for (const mvccpb::Event& event : polled.events) {
         if (!count_->OnEvent(event, world_.Now())) co_return Fail(ErrorCode::kCompacted);
       }
+      puts_ = kv::AppliedPuts(store_);
       Judge();
       co_await runtime::Yield(world_.executor());
     }

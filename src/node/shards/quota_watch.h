@@ -31,6 +31,9 @@ class QuotaWatch {
  private:
   runtime::Task<void> Loop();
   runtime::Task<Status> CountWhileLeading();
+  /// For the Redis model, whose store keeps totals but no earlier values.
+  runtime::Task<void> ReadTotalsWhileLeading();
+  void ReadTotals();
   runtime::Task<Status> CountAll(QuotaCount* count, kv::Revision revision);
   bool leading() const { return replica_.status().leading; }
   void Judge();
@@ -41,6 +44,7 @@ class QuotaWatch {
   RaftReplica& replica_;
   Quota quota_;
   std::optional<QuotaCount> count_;  // once all is counted
+  std::uint64_t puts_ = 0;           // kv::AppliedPuts, as last read
   runtime::Notification changed_;    // told by the store
   const std::shared_ptr<const Metrics::Source> told_;
   runtime::Scope scope_;

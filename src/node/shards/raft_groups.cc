@@ -5,6 +5,7 @@
 
 #include "base/feature.h"
 #include "keyspace/events.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
@@ -546,9 +547,13 @@ void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
   for (const auto& [name, keyspace] : map.keyspaces) {
     const bool being_restored = HasRestoreMark(*policy, name);
     if (keyspace::TraitsOf(keyspace.promise).model == keyspace::Model::kKv) {
-      KvGroup* const here = kv(keyspace.shards.front().id);
-      if (here != nullptr) here->SetBeingRestored(being_restored);
-      if (here != nullptr) here->SetQuota(name, QuotaOf(*policy, name));
+      for (const placement::Shard& shard : keyspace.shards) {
+        KvGroup* const here = kv(shard.id);
+        if (here == nullptr) continue;
+        here->SetBeingRestored(being_restored);
+        here->SetQuota(name, QuotaOf(*policy, name));
+        if (keyspace::HoldsRedis(keyspace.promise)) here->UseRedisModel();
+      }
       continue;
     }
     const bool full = IsFull(*policy, name);

@@ -5,6 +5,7 @@
 #include "keyspace/traits.h"
 #include "node/host/disk_watch.h"
 #include "node/host/mutants.h"
+#include "node/shards/kv_group.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -34,6 +35,11 @@ Status ReplicaExport::Begin() {
   if (!groups_.CanMove(shard_)) return CannotMoveNow("the shard is being changed");
   group_ = groups_.Find(shard_);
   RaftReplica& replica = group_->group().replica();
+  if (KvGroup* const kv = group_->kv()) {
+    const Status written = kv->store().Checkpoint();
+    if (!written) replica.OnDamage(written.error());
+    COT_TRY(written);
+  }
   applied_ = replica.status().applied;
   replica.KeepLogAfter(applied_);
   engine_ = replica.shared_engine();

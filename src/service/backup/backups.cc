@@ -88,7 +88,8 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
   backup::Operations::Selection selection{.all_shards = backup::AllShardsOf(*view.keyspace),
                                           .shards = std::move(what.shards),
-                                          .revision = what.revision};
+                                          .revision = what.revision,
+                                          .importing = what.importing};
   Result<backup::CutPtr> cut;
   if (what.since) {
     cut = co_await operations.ExportChanges(std::move(place), std::move(selection), *what.since,
@@ -102,7 +103,8 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   Begun begun{.cut = host_.world.random().Next() | 1,
               .moment = (*cut)->moment(),
               .revision = (*cut)->revision(),
-              .at_ms = (*cut)->at_ms()};
+              .at_ms = (*cut)->at_ms(),
+              .redis_model = (*cut)->redis_model()};
   held->cut = std::move(*cut);
   held->asked_at = host_.world.Now();
   held_[begun.cut] = held;
@@ -177,6 +179,7 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   backup::Returned returned{.backup = part.backup,
                             .revision = part.revision,
                             .last = part.last,
+                            .redis_model = part.redis_model,
                             .shards = std::move(part.shards)};
   COT_CO_ASSIGN(returned.block, storage::ReadBackupBlock(bytes));
   const backup::Place place = PlaceOf(std::move(part.keyspace), std::move(part.prefix));

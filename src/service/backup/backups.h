@@ -58,6 +58,7 @@ class Backups {
     std::string moment;         ///< for people
     std::int64_t revision = 0;  ///< of a kv keyspace
     std::uint64_t at_ms = 0;    ///< of one that is partitioned by range
+    bool redis_model = false;
   };
   struct What {
     std::string keyspace;
@@ -69,6 +70,7 @@ class Backups {
     std::string prefix{};          ///< that the names of its streams have here, and not there
     bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
     backup::ExportFilter filter{};
+    bool importing = false;  ///< of the Redis model: also what an unfinished restore has written
   };
   /// Fixes a moment of the keyspace. Errors:
   /// kNoKeyspace, kNotReplica, kOverloaded, kTooFewReplicas, kCompacted, those of a read.
@@ -91,6 +93,7 @@ class Backups {
     bool last = false;            ///< of all that comes into it
     std::vector<ShardId> shards;  ///< those to write here, of a keyspace that is dealt out
     std::string prefix{};         ///< as of What
+    bool redis_model = false;     ///< the target has it, whatever this node's map says
   };
   runtime::Task<Status> Restore(Part part, std::string block, Instant deadline);
 

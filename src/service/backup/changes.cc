@@ -34,12 +34,14 @@ class KvChanges final : public Cut {
         keyspace_(std::move(keyspace)),
         instance_(status.instance),
         revision_(status.revision),
+        redis_model_(status.redis_model),
         wake_(place_.world.executor()),
         watcher_(keyspace_.Watch({.key = kAll, .range_end = kAll, .start = since + 1}, wake_)),
         over_(since >= revision_) {}
 
   std::string moment() const override { return fmt::format("revision {}", revision_); }
   std::int64_t revision() const override { return revision_; }
+  bool redis_model() const override { return redis_model_; }
   bool IsHere() const override {
     const auto status = keyspace_.status();
     return status && status->instance == instance_;
@@ -82,6 +84,7 @@ class KvChanges final : public Cut {
   const KvClient keyspace_;
   const std::uintptr_t instance_;
   const std::int64_t revision_;
+  const bool redis_model_;
   runtime::Notification wake_;
   const std::unique_ptr<kv::Watcher> watcher_;
   std::set<std::int64_t> leases_;  // that were told
@@ -130,6 +133,7 @@ class RangeChanges final : public Cut {
 
 Task<Result<CutPtr>> CutKvChanges(Place place, std::int64_t since, Instant deadline) {
   KvClient keyspace(place.world, place.directory, place.keyspace);
+  COT_CO_TRY(co_await keyspace.KeepHistory(deadline));
   COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = deadline}));
   COT_CO_ASSIGN(const KvStatus status, keyspace.status());
   if (since > status.revision) co_return Fail(ErrorCode::kFutureRevision, fmt::format("{}", since));

@@ -44,6 +44,8 @@ class Cut {
   virtual std::int64_t revision() const { return 0; }
   /// Of one that is partitioned by range: milliseconds since 1970; else 0.
   virtual std::uint64_t at_ms() const { return 0; }
+  /// Whether its records need a store of the Redis model.
+  virtual bool redis_model() const { return false; }
   /// Adds records to `block` until it is full; false: that was all. In short steps of
   /// Place::job. Errors: kNotReplica, and those of reading: after those it goes on where it was,
   /// with the same `block`.
@@ -98,8 +100,9 @@ class IdleAtExit {
 /// Soon, in a new cluster. Error kUnimplemented.
 runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, Instant deadline);
 
-/// `revision` 0: now.
-runtime::Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline);
+/// `revision` 0: now. `importing`: as in Backups::What.
+runtime::Task<Result<CutPtr>> CutKv(Place place, ShardId shard, std::int64_t revision,
+                                    bool importing, Instant deadline);
 runtime::Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant deadline);
 Result<CutPtr> CutRegisters(Place place);
 /// Without a quorum, as Registers::Salvage reads them.
@@ -124,6 +127,7 @@ struct Returned {
   std::uint64_t backup = 0;     ///< which: never 0
   std::int64_t revision = 0;    ///< of a kv keyspace
   bool last = false;            ///< nothing more comes into the keyspace
+  bool redis_model = false;     ///< as in Backups::Part
   std::vector<ShardId> shards;  ///< of which this node is to write; of those that are dealt out
   storage::BackupBlock block;
 };

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/pbft.h"
 #include "keyspace/streams.h"
@@ -136,9 +137,25 @@ Task<Status> ImportOnAllShards(const Place* place, Returned returned, const std:
   co_return co_await RestoreOnReactors(place, std::move(returned), bytes, restore, deadline);
 }
 
+/// Each shard of a key-value keyspace has revisions of its own, so a request is about one shard.
+Result<ShardId> ChooseKvShard(const std::vector<ShardId>& all, const std::vector<ShardId>& named) {
+  if (all.size() == 1) return all.front();
+  if (named.size() != 1) {
+    return Fail(ErrorCode::kInvalidArgument,
+                "A Redis database of several shards is copied shard by shard. Use a `coterie` "
+                "command of this release.");
+  }
+  // The client's permission covers only this keyspace.
+  if (std::ranges::count(all, named.front()) == 0) return Fail(ErrorCode::kNotReplica);
+  return named.front();
+}
+
 class KvOperations final : public CutOperations {
  public:
   Reclamation DescribeReclamation(const Place& place) const override {
+    const View view = place.directory.Find(place.keyspace);
+    if (view.keyspace != nullptr && keyspace::HoldsRedis(view.keyspace->promise))
+      return {"Delete keys with DEL or FLUSHDB. Their space returns in the background."};
     Reclamation reclamation{
         "Delete keys. If etcd clients wrote them, also run `etcdctl compact REVISION` and `etcdctl "
         "defrag`."};
@@ -148,18 +165,25 @@ class KvOperations final : public CutOperations {
     if (kept > 0) reclamation.pending = fmt::format("{} revisions are not compacted", kept);
     return reclamation;
   }
-  SalvageMethod DescribeSalvage(const Place&) const override {
-    return {.source = SalvageSource::kOneNode, .contents = "keys"};
+  SalvageMethod DescribeSalvage(const Place& place) const override {
+    const View view = place.directory.Find(place.keyspace);
+    const bool sharded =
+        view.keyspace != nullptr && keyspace::IsShardedRedis(view.keyspace->promise);
+    return {.source = sharded ? SalvageSource::kEachShard : SalvageSource::kOneNode,
+            .contents = "keys"};
   }
   CutTask Export(Place place, Selection selection, Instant deadline) const override {
-    const auto open = [revision = selection.revision, deadline](Place at,
-                                                                const std::vector<ShardId>&) {
-      return CutKv(std::move(at), revision, deadline);
+    COT_CO_ASSIGN(const ShardId shard, ChooseKvShard(selection.all_shards, selection.shards));
+    const auto open = [shard, revision = selection.revision, importing = selection.importing,
+                       deadline](Place at, const std::vector<ShardId>&) {
+      return CutKv(std::move(at), shard, revision, importing, deadline);
     };
-    return CutOnReactors(std::move(place), std::move(selection.all_shards), open);
+    std::vector<ShardId> shards(1, shard);
+    co_return co_await CutOnReactors(std::move(place), std::move(shards), open);
   }
   CutTask ExportChanges(Place place, Selection selection, std::uint64_t since,
                         Instant deadline) const override {
+    if (selection.all_shards.size() > 1) return RefuseChanges();
     const auto open = [since, deadline](Place at, const std::vector<ShardId>&) {
       return CutKvChanges(std::move(at), static_cast<std::int64_t>(since), deadline);
     };
@@ -167,7 +191,11 @@ class KvOperations final : public CutOperations {
   }
   Task<Status> Import(const Place* place, Returned returned, const std::string* bytes,
                       Instant deadline) const override {
-    return ImportOnAllShards(place, std::move(returned), bytes, RestoreKv, deadline);
+    const View view = place->directory.Find(place->keyspace);
+    if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place->keyspace);
+    COT_CO_ASSIGN(const ShardId shard, ChooseKvShard(AllShardsOf(*view.keyspace), returned.shards));
+    returned.shards.assign(1, shard);
+    co_return co_await RestoreOnReactors(place, std::move(returned), bytes, RestoreKv, deadline);
   }
 };
 

@@ -23,6 +23,7 @@ class Operations {
     std::vector<ShardId> all_shards;
     std::vector<ShardId> shards;  ///< those that the client named; empty: all
     std::int64_t revision = 0;    ///< of a kv keyspace; 0: now
+    bool importing = false;       ///< as in Backups::What
   };
   struct Removal {
     NodeId node;

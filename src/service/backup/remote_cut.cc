@@ -20,6 +20,7 @@ struct CutHolder {
   struct Opened {
     std::string moment;
     std::int64_t revision = 0;
+    bool redis_model = false;
   };
   struct Filled {
     storage::BackupBlockWriter block;
@@ -31,7 +32,7 @@ struct CutHolder {
     place.job = &*job;
     const IdleAtExit step(*job);
     COT_CO_ASSIGN(cut, co_await open_cut(std::move(place), std::move(shards)));
-    co_return Opened{cut->moment(), cut->revision()};
+    co_return Opened{cut->moment(), cut->revision(), cut->redis_model()};
   }
   Task<Result<Filled>> Read(storage::BackupBlockWriter block) {
     const IdleAtExit step(*job);
@@ -62,11 +63,13 @@ class ReactorCuts final : public Cut {
                                                       Instant::max(), std::move(begin)));
     moment_ += (moment_.empty() ? "" : " and ") + opened.moment;
     revision_ = opened.revision;
+    redis_model_ = opened.redis_model;
     co_return Ok();
   }
 
   std::string moment() const override { return moment_; }
   std::int64_t revision() const override { return revision_; }
+  bool redis_model() const override { return redis_model_; }
   bool IsHere() const override {
     return std::ranges::all_of(reactors_, [this](const auto& entry) {
       return IsOnReactor(place_, entry.first, entry.second);
@@ -98,6 +101,7 @@ class ReactorCuts final : public Cut {
   std::map<ShardId, std::size_t> reactors_;
   std::string moment_;
   std::int64_t revision_ = 0;
+  bool redis_model_ = false;
   std::size_t next_ = 0;
   bool reading_ = false;
 };

@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "keyspace/data_model.h"
 #include "keyspace/traits.h"
 #include "node/route/kv_reactor.h"
 #include "runtime/remote.h"
@@ -169,6 +170,12 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
     return std::make_unique<CellsFeed>(
         world_, shards_, keyspace, std::move(cells),
         traits.model == Model::kTables ? render_tables_ : RenderCell);
+  }
+  if (keyspace::IsShardedRedis(view.keyspace->promise)) {
+    return Fail(ErrorCode::kUnimplemented,
+                fmt::format("Keyspace '{}' has no change feed: the shards of a Redis database have "
+                            "no common order of changes.",
+                            keyspace));
   }
   Position from{.shard = view.keyspace->shards.front().id.value};
   if (position == kStart) {

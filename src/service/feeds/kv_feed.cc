@@ -1,6 +1,7 @@
 #include "service/feeds/kv_feed.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/coding.h"
@@ -47,6 +48,8 @@ void KvFeed::Tell(feed::Change change) {
 Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
   if (position_.at == 0) COT_CO_TRY(co_await Begin());
   for (;;) {
+    // If this fails, the history that was kept so far is still served.
+    if (ready_.empty()) std::ignore = co_await keyspace_.KeepHistory(world_.Now() + kLook);
     if (ready_.empty() && position_.scan) COT_CO_TRY(co_await Scan());
     if (ready_.empty() && !position_.scan) COT_CO_TRY(co_await Follow(until));
     if (!ready_.empty() || world_.Now() >= until) break;
@@ -69,6 +72,7 @@ Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
 
 /// Nothing that was acknowledged before is told as a change.
 Task<Status> KvFeed::Begin() {
+  COT_CO_TRY(co_await keyspace_.KeepHistory(world_.Now() + kPatience));
   COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
   COT_CO_ASSIGN(const KvStatus here, keyspace_.status());
   position_.at = static_cast<std::uint64_t>(here.revision);
@@ -117,8 +121,9 @@ Task<Status> KvFeed::Watch() {
   term_ = here.term;
   known_ = position_.mark == 0 || COT_FEED_MUTANT(kTrustPlace);
   used_ = world_.Now();
-  watcher_ =
-      keyspace_.Watch({.key = kNoEnd, .range_end = kNoEnd, .start = at, .prev_kv = true}, wake_);
+  watcher_ = keyspace_.Watch(
+      {.key = kNoEnd, .range_end = kNoEnd, .start = at, .prev_kv = true, .client_view = true},
+      wake_);
   if (scope_.empty()) scope_.Spawn(LetGo());
   co_return Ok();
 }
@@ -140,8 +145,10 @@ Task<Status> KvFeed::Follow(Instant until) {
     if (!here || !Watches(*here)) co_return Ok();
     used_ = world_.Now();
     COT_CO_TRY(Poll(here->compact_revision));
+    if (here->redis_model) SkipHiddenChanges();
     if (!ready_.empty()) co_return Ok();
     if (watcher_->pending()) {
+      if (here->redis_model && world_.Now() >= look + kLook) co_return Ok();
       co_await runtime::Yield(world_.executor());
     } else {
       if (world_.Now() >= look) co_return Ok();
@@ -161,6 +168,13 @@ Status KvFeed::Poll(kv::Revision compacted) {
                         : Status(std::unexpected(Judged(events.error())));
   if (!taken) watcher_.reset();
   return taken;
+}
+
+// Otherwise compaction would pass the position of a consumer that has missed nothing.
+void KvFeed::SkipHiddenChanges() {
+  const auto synced = static_cast<std::uint64_t>(watcher_->synced_to());
+  if (known_ && synced > position_.at)
+    position_ = {.shard = position_.shard, .at = synced, .given = Position::kAll};
 }
 
 // The watch begins with the revision of the last change that was taken.

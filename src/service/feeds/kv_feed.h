@@ -36,6 +36,9 @@ class KvFeed final : public Feed {
   runtime::Task<void> LetGo();
   /// Errors end the watch. `compacted`: before that revision there is no past any more.
   Status Poll(kv::Revision compacted);
+  /// Moves the position past revisions that changed no string, the only type that a feed of the
+  /// Redis model shows.
+  void SkipHiddenChanges();
   /// Those that were not taken yet. Error ErrorCode::kFeedPosition.
   Status Take(const kv::Watcher::Events& events, bool caught_up);
   void Tell(feed::Change change);

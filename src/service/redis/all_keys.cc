@@ -4,6 +4,7 @@
 
 #include "base/knob.h"
 #include "model/kv/command_codec.h"
+#include "model/kv/redis_model.h"
 #include "model/redis/reply/text.h"
 #include "service/redis/raft.h"
 #include "storage/nonblocking_read.h"
@@ -70,9 +71,13 @@ Task<std::set<std::string, std::less<>>> RaftJobs::Gone(std::vector<std::string>
 Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant deadline,
                                WorkingMemory* memory, AllFound* found) {
   const std::string* const reply = &found->encoded;
+  // `revision` is still the store's.
+  const kv::Store& store = keyspace_()->store();
+  const auto pin = kv::PinRevision(store);
+  const KeyLayout layout = Objects(store, surroundings()).layout();
+  const std::int64_t now_ms = DateMilliseconds(world_);
   std::set<std::string, std::less<>> gone;
-  if (found->pattern) {
-    const std::int64_t now_ms = DateMilliseconds(world_);
+  if (found->pattern && !layout.complete) {
     std::vector<std::string> expired;
     COT_CO_TRY(co_await VisitAll(Expiries(), revision, deadline, memory, reply,
                                  [&](auto record, auto value) {
@@ -89,12 +94,21 @@ Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant dead
     ++found->count;
     if (found->pattern) Reply(found->encoded, protocol).Bulk(key);
   };
+  const auto add_record = [&](std::string_view name, std::string_view value) {
+    auto key = KeyOfString(name);
+    if (!key) return;
+    const auto record = layout.HasKeyRecord(*key) ? DecodeKeyRecord(value) : std::nullopt;
+    const bool due =
+        record && record->due_ms() != 0 && std::cmp_less_equal(record->due_ms(), now_ms);
+    if (!found->pattern || !due) return add(*key);
+    if (GlobMatch(*found->pattern, *key)) found->expired.push_back(std::move(*key));
+  };
   for (const KeyRange& range : {EscapedStrings(), PlainStrings()}) {
-    COT_CO_TRY(co_await VisitAll(range, revision, deadline, memory, reply, [&](auto record, auto) {
-      const auto key = KeyOfString(record);
-      if (key) add(*key);
-    }));
+    COT_CO_TRY(co_await VisitAll(range, revision, deadline, memory, reply, add_record));
   }
+  if (!found->expired.empty()) gone.merge(co_await Gone(found->expired, deadline));
+  for (const std::string& key : found->expired) add(key);
+  if (layout.complete) co_return Ok();
   COT_CO_TRY(co_await VisitAll(Headers(), revision, deadline, memory, reply,
                                [&](auto record, auto) { add(KeyOfHeader(record)); }));
   co_return Ok();
@@ -114,7 +128,13 @@ Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int prot
     if (keyspace == nullptr) co_return Encoded(absent, protocol);
     AllFound found{.pattern = pattern};
     const kv::Revision revision = keyspace->store().revision();
-    const Status visited = co_await FindAll(revision, protocol, deadline, &memory, &found);
+    const kv::RecordTotals* const totals = pattern ? nullptr : kv::TotalsOf(keyspace->store());
+    Status visited = Ok();
+    if (totals != nullptr) {
+      found.count = static_cast<std::size_t>(totals->keys());
+    } else {
+      visited = co_await FindAll(revision, protocol, deadline, &memory, &found);
+    }
     if (!visited && visited.error().code == ErrorCode::kCompacted && scans < kScansMax) continue;
     if (!visited) co_return Encoded(visited.error(), protocol);
     std::string out;

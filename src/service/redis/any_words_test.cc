@@ -54,13 +54,13 @@ class OrderedAnyWords : public OrderedTest {
     const std::string records[] = {
         ordered::HeaderRecord(key),
         ordered::HeaderRecord(key),
-        ordered::ElementRecord(key, element),
-        ordered::ElementRecord(key, ordered::EncodePosition(AnyEnds().last)),
-        ordered::ScoreRecord(key, 1, element),
+        ordered::ElementRecord(ordered::Identity::OfName(key), element),
+        ordered::ElementRecord(ordered::Identity::OfName(key), ordered::EncodePosition(AnyEnds().last)),
+        ordered::ScoreRecord(ordered::Identity::OfName(key), 1, element),
         ordered::ExpiryRecord(key),
         ordered::StringRecord(std::string(1, '\0') + key),
         ordered::EscapedStrings().begin + key,
-        ordered::Scores(key).begin + any(8),
+        ordered::Scores(ordered::Identity::OfName(key)).begin + any(8),
         ordered::Headers().begin + any(3),
         std::string(1, '\0') + any(20)};
     const std::string values[] = {

@@ -76,6 +76,14 @@ OwnedWords WithSource(const Command& command, const OwnedWords& words, const std
   return one;
 }
 
+/// How often a waiting XREADGROUP CLAIM tries again; zero for other commands. Entries become idle,
+/// or are released by XNACK, without a change of the stream that would wake it.
+Duration ClaimInterval(const Command& command, const OwnedWords& words) {
+  const auto idle_ms = command.id == CommandId::kXreadgroup ? ClaimOf(words) : std::nullopt;
+  if (!idle_ms) return Duration::zero();
+  return std::chrono::milliseconds(std::clamp<std::int64_t>(*idle_ms / 4, 50, 500));
+}
+
 /// What tells the lines of a stream's consumer groups apart; "": it waits for none.
 std::string GroupOf(const Command& command, const OwnedWords& words) {
   if (command.id != CommandId::kXreadgroup) return "";
@@ -239,19 +247,27 @@ Task<std::string> BlockedClients::Look(Context context, const Waiter* waiter) {
 Task<std::string> BlockedClients::Wait(Context context, Waiter* waiter) {
   const Place place(*this, *waiter, context);
   BlockedClient& client = waiter->client;
+  const Duration interval = ClaimInterval(*context.command, waiter->words);
+  Instant claim_at = interval == Duration::zero() ? Instant::max() : world_.Now() + interval;
+  std::size_t claims = 0;
   std::string out;
   for (;;) {
     const Instant since = world_.Now();
     if (client.ended || (waiter->turn == nullptr && since >= waiter->end)) break;
+    if (waiter->turn == nullptr && since >= claim_at) {  // on each of its streams
+      waiter->turn = lines_.find(waiter->lines[claims++ % waiter->lines.size()])->second.get();
+      if (claims % waiter->lines.size() == 0) claim_at = since + interval;
+    }
     if (waiter->turn != nullptr) {
       out = co_await Try(context, waiter);
       if (!out.empty()) co_return out;
       continue;
     }
-    if (waiter->end == Instant::max()) {
+    const Instant until = std::min(waiter->end, claim_at);
+    if (until == Instant::max()) {
       co_await client.changed.Wait();
     } else {
-      co_await client.changed.WaitUntil(waiter->end);
+      co_await client.changed.WaitUntil(until);
     }
     client.waited += world_.Now() - since;
   }

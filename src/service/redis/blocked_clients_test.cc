@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "service/redis/testing/blocked.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -18,7 +19,10 @@ runtime::Task<std::string> Refuse() {
   co_return reply;
 }
 
-TEST_F(Blocked, AnswersAsRedisDoes) {
+using ModelBlocked = OnEveryModel<Blocked>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelBlocked, EveryModel(), ModelName);
+
+TEST_P(ModelBlocked, AnswersAsRedisDoes) {
   Do("RPUSH l a b c d e f");
   Do("ZADD z 1 one 2 two 3 three");
   EXPECT_EQ(Wait("BLPOP none l 0")->reply(), R"(["l" "a"])");
@@ -38,7 +42,7 @@ TEST_F(Blocked, AnswersAsRedisDoes) {
   Expect("EXEC -> [(nil array) (nil)]");
 }
 
-TEST_F(Blocked, TimesOut) {
+TEST_P(ModelBlocked, TimesOut) {
   const auto one = Wait("BLPOP a b 0.5"), moves = Wait("BRPOPLPUSH a b 1"),
              endless = Wait("BLPOP a 0");
   const auto modern = Wait("BZPOPMIN a 1", 3);
@@ -56,7 +60,7 @@ TEST_F(Blocked, TimesOut) {
 
 // Who came first is served first, each once; a new client waits behind them, though there is
 // something when it comes.
-TEST_F(Blocked, AreServedInTheirOrder) {
+TEST_P(ModelBlocked, AreServedInTheirOrder) {
   std::vector<std::unique_ptr<Patient>> patients;
   for (int i = 0; i < 6; ++i) patients.push_back(Wait(i % 2 == 0 ? "BLPOP l 0" : "BLPOP k l 0"));
   node.hold_proposals = true;
@@ -77,7 +81,7 @@ TEST_F(Blocked, AreServedInTheirOrder) {
 }
 
 // What was there for a client that has gone is there for the next, also if its turn had come.
-TEST_F(Blocked, WhoHasGoneTakesNothing) {
+TEST_P(ModelBlocked, WhoHasGoneTakesNothing) {
   auto gone = Wait("BLPOP l 0");
   const auto next = Wait("BLPOP l 0");
   gone.reset();
@@ -105,7 +109,7 @@ TEST_F(Blocked, OthersMayBeFaster) {
 }
 
 // One that waits for several keys takes from one of them.
-TEST_F(Blocked, TakesOnce) {
+TEST_P(ModelBlocked, TakesOnce) {
   const auto first = Wait("BLPOP a b c 0"), second = Wait("BLMPOP 0 2 b c LEFT COUNT 2");
   Expect("MULTI -> OK\n RPUSH a 1 -> QUEUED\n RPUSH b 2 -> QUEUED\n RPUSH c 3 -> QUEUED");
   Expect("EXEC -> [1 1 1]");
@@ -115,7 +119,7 @@ TEST_F(Blocked, TakesOnce) {
 }
 
 // A target that is no list is an error, and nothing is taken.
-TEST_F(Blocked, MovesFailWhole) {
+TEST_P(ModelBlocked, MovesFailWhole) {
   const auto patient = Wait("BLMOVE l s LEFT LEFT 0"), next = Wait("BRPOP l 0");
   Do("SET s v");
   Do("RPUSH l a");
@@ -123,7 +127,7 @@ TEST_F(Blocked, MovesFailWhole) {
   EXPECT_EQ(next->reply(), R"(["l" "a"])");
 }
 
-TEST_F(Blocked, AreEnded) {
+TEST_P(ModelBlocked, AreEnded) {
   const auto one = Wait("BLPOP l 0"), two = Wait("BLPOP l 0");
   EXPECT_TRUE(one->blocked.waits);
   one->blocked.End("");
@@ -138,7 +142,7 @@ TEST_F(Blocked, AreEnded) {
 
 // Without a leader nothing was taken, and who has waited waits on; but whoever may have taken
 // something is told.
-TEST_F(Blocked, FailuresThatPassAreWaitedFor) {
+TEST_P(ModelBlocked, FailuresThatPassAreWaitedFor) {
   const auto patient = Wait("BLPOP l 0");
   node.propose_error = Error{ErrorCode::kNoLeader, Outcome::kNotApplied, ""};
   PushElsewhere("l", "a");
@@ -154,7 +158,7 @@ TEST_F(Blocked, FailuresThatPassAreWaitedFor) {
 }
 
 // A node without a replica asks one that has it. When the keyspace is dropped the client is told.
-TEST_F(Blocked, WaitAtNodesWithoutAReplica) {
+TEST_P(ModelBlocked, WaitAtNodesWithoutAReplica) {
   bool dropped = false;
   OrderedCommands elsewhere(world, {[](std::string_view) -> node::KvKeyspace* { return nullptr; },
                                     {},
@@ -188,7 +192,7 @@ TEST_F(Blocked, WaitAtNodesWithoutAReplica) {
 }
 
 // All who read a stream are given what comes, from where each has read.
-TEST_F(Blocked, ReadersOfStreamsAreAllServed) {
+TEST_P(ModelBlocked, ReadersOfStreamsAreAllServed) {
   Do("XADD s 1-1 f a");
   EXPECT_EQ(Wait("XREAD BLOCK 0 STREAMS s 0")->reply(), R"([["s" [["1-1" ["f" "a"]]]]])");
   const auto one = Wait("XREAD BLOCK 0 STREAMS s $"), two = Wait("XREAD BLOCK 0 STREAMS t s $ 1-1"),
@@ -212,7 +216,7 @@ TEST_F(Blocked, ReadersOfStreamsAreAllServed) {
 }
 
 // Of a consumer group each entry is given to one; who waits for a group that goes is told.
-TEST_F(Blocked, ConsumersShareAStream) {
+TEST_P(ModelBlocked, ConsumersShareAStream) {
   Do("XGROUP CREATE s g 0 MKSTREAM");
   Do("XGROUP CREATE s h 0");
   std::vector<std::unique_ptr<Patient>> patients;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -40,8 +41,11 @@ class OrderedCollections : public OrderedTest {
   }
 };
 
+using ModelCollections = OnEveryModel<OrderedCollections>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelCollections, EveryModel(), ModelName);
+
 // Hashes.
-TEST_F(OrderedCollections, Hashes) {
+TEST_P(ModelCollections, Hashes) {
   Expect(R"(
     HSET h a 1 b 2 -> 2
     HSET h a 3 c 4 -> 1
@@ -86,7 +90,7 @@ TEST_F(OrderedCollections, Hashes) {
 }
 
 // Sets.
-TEST_F(OrderedCollections, Sets) {
+TEST_P(ModelCollections, Sets) {
   Expect(R"(
     SADD a 1 2 3 2 -> 3
     SADD a 3 4 -> 1
@@ -139,7 +143,7 @@ TEST_F(OrderedCollections, Sets) {
 }
 
 // Sorted sets: adding, scores, ranks, pops.
-TEST_F(OrderedCollections, SortedSets) {
+TEST_P(ModelCollections, SortedSets) {
   Expect(R"(
     ZADD z 1 a 2 b 3 c -> 3
     ZADD z NX 9 a 4 d -> 1
@@ -184,7 +188,7 @@ TEST_F(OrderedCollections, SortedSets) {
 }
 
 // Ranges of sorted sets, in every form.
-TEST_F(OrderedCollections, SortedRanges) {
+TEST_P(ModelCollections, SortedRanges) {
   Expect(R"(
     ZADD z 1 a 2 b 3 c 4 d 5 e -> 5
     ZRANGE z 1 2 -> ["b" "c"]
@@ -235,7 +239,7 @@ TEST_F(OrderedCollections, SortedRanges) {
 }
 
 // One key has one type; what is refused changes nothing.
-TEST_F(OrderedCollections, AKeyHasOneType) {
+TEST_P(ModelCollections, AKeyHasOneType) {
   Expect(R"(
     SET s v -> OK
     HSET h f v -> 1
@@ -264,7 +268,7 @@ TEST_F(OrderedCollections, AKeyHasOneType) {
 }
 
 // RENAME and COPY take everything along, expiry included.
-TEST_F(OrderedCollections, AreRenamedWhole) {
+TEST_P(ModelCollections, AreRenamedWhole) {
   Expect(R"(
     RENAME none x -> -ERR no such key
     ZADD z 1 a 2 b -> 2
@@ -291,7 +295,7 @@ TEST_F(OrderedCollections, AreRenamedWhole) {
 }
 
 // A collection expires as a whole, and a new one of the same name is not its heir.
-TEST_F(OrderedCollections, ExpireWhole) {
+TEST_P(ModelCollections, ExpireWhole) {
   Expect(R"(
     SADD s a b -> 2
     PEXPIRE s 1000 -> 1
@@ -314,7 +318,7 @@ TEST_F(OrderedCollections, ExpireWhole) {
 }
 
 // Scans find everything exactly once, in pages, also with a pattern; cursors are of this node.
-TEST_F(OrderedCollections, AreScannedInPages) {
+TEST_P(ModelCollections, AreScannedInPages) {
   std::multiset<std::string> keys, members;
   for (int i = 0; i < 60; ++i) {
     const std::string name = "k" + std::to_string(i);
@@ -359,7 +363,7 @@ TEST_F(OrderedCollections, AreScannedInPages) {
 }
 
 // RESP3 has its own shapes.
-TEST_F(OrderedCollections, SpeakResp3) {
+TEST_P(ModelCollections, SpeakResp3) {
   auto three = Connect("main", 3);
   Expect(*three, R"(
     HSET h f v -> 1
@@ -376,7 +380,7 @@ TEST_F(OrderedCollections, SpeakResp3) {
 }
 
 // A change costs its own size: adding to a large set writes three records at most.
-TEST_F(OrderedCollections, AChangeCostsItsOwnSize) {
+TEST_P(ModelCollections, AChangeCostsItsOwnSize) {
   for (int i = 0; i < 50; ++i) {
     OwnedWords words = {"ZADD", "z"};
     for (int j = 0; j < 100; ++j) {
@@ -393,7 +397,7 @@ TEST_F(OrderedCollections, AChangeCostsItsOwnSize) {
 }
 
 // Draws from a large collection are members, pops are different ones, and none is forgotten.
-TEST_F(OrderedCollections, LargeOnesAreDrawnFrom) {
+TEST_P(ModelCollections, LargeOnesAreDrawnFrom) {
   constexpr int kMembers = 2000;
   OwnedWords set = {"SADD", "s"}, hash = {"HSET", "h"};
   for (int i = 0; i < kMembers; ++i) {

@@ -16,15 +16,16 @@
 #include "model/redis/words/range_kind.h"
 #include "node/route/client_session.h"
 #include "node/route/directory.h"
-#include "resilience/backoff.h"
-#include "runtime/scope.h"
+#include "service/redis/across_shards.h"
 #include "service/redis/blocked_clients.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/other_database.h"
 #include "service/redis/paxos.h"
 #include "service/redis/raft.h"
 #include "service/redis/range_jobs.h"
+#include "service/redis/shard_routing.h"
 #include "service/redis/transaction_state.h"
 #include "service/redis/user_registers.h"
 #include "service/redis/waiting.h"
@@ -46,9 +47,8 @@ std::string Encoded(int protocol, const Error& error) {
   return out;
 }
 
-/// Who follows changes asks anew after so long, of which the last part is for the replica to find
-/// out whether it would have heard of any.
-constexpr Duration kFollows = 8s;
+/// The last part of a request for changes is for the replica to confirm that it would have heard of
+/// any.
 constexpr Duration kToConfirm = 3s;
 
 const std::string& NameOf(const Context& context) { return context.keyspace->promise.name; }
@@ -61,13 +61,11 @@ bool ReadsAllKeys(const Command& command) {
   return !MayChange(command) && ordered::KeyspaceHandler(command.id) != nullptr;
 }
 
-ShardId LogOf(const Context& context) { return context.keyspace->shards.front().id; }
-
 /// Names the keyspace whose revisions a WATCH remembers. One that is dropped and created again
 /// counts them anew, in another log.
 std::string WatchScopeOf(const Context& context) {
   if (!IsKv(context) || context.keyspace->shards.empty()) return NameOf(context);
-  return fmt::format("{}/{}", NameOf(context), LogOf(context).value);
+  return fmt::format("{}/{}", NameOf(context), context.keyspace->shards.front().id.value);
 }
 
 /// Reads of one client on a log, where it has said what they ask for.
@@ -76,7 +74,7 @@ class SessionReads {
   explicit SessionReads(const Context& context) {
     if (context.session == nullptr || !context.session->read) return;
     session_ = context.session;
-    log_ = LogOf(context);
+    log_ = ShardIdOf(context);
     const auto seen = session_->seen.find(log_);
     const bool known = seen != session_->seen.end() && !session_->unnoted.contains(log_);
     need_ = {*session_->read, known ? session::RevisionOf(seen->second) : 0};
@@ -141,17 +139,18 @@ std::optional<std::string_view> BulkOf(std::string_view reply) {
 
 }  // namespace
 
-RaftJobs& OrderedCommands::State::Jobs(const std::string& keyspace) {
-  auto& slot = jobs[keyspace];
+RaftJobs& OrderedCommands::State::Jobs(const std::string& keyspace, ShardId shard) {
+  auto& slot = shard == ShardId() ? jobs[keyspace] : shard_jobs[shard];
   if (!slot) {
     slot = std::make_unique<RaftJobs>(
-        world, cursors, scripting, [this, keyspace] { return parts.kv(keyspace); }, parts.history);
+        world, cursors, scripting, [this, keyspace, shard] { return ReplicaOf(keyspace, shard); },
+        parts.history);
   }
   return *slot;
 }
 
-BlockedClients& OrderedCommands::State::Blocked(const std::string& keyspace) {
-  auto& slot = blocked[keyspace];
+BlockedClients& OrderedCommands::State::Blocked(const Context& of) {
+  auto& slot = blocked[{NameOf(of), of.shard}];
   if (!slot) {
     slot = std::make_unique<BlockedClients>(world, cursors, [this](Context context, OwnedWords w) {
       return RunOnRaft(std::move(context), std::move(w));
@@ -161,10 +160,12 @@ BlockedClients& OrderedCommands::State::Blocked(const std::string& keyspace) {
 }
 
 RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
-                                       const placement::Keyspace& served) {
+                                       const placement::Keyspace& served, ShardId shard) {
   const keyspace::Promise& promise = served.promise;
-  RaftJobs& found = Jobs(promise.name);
-  if (!served.shards.empty() && !found.ServeLog(served.shards.front().id)) return found;
+  RaftJobs& found = Jobs(promise.name, shard);
+  const ShardId log =
+      shard != ShardId() || served.shards.empty() ? shard : served.shards.front().id;
+  if (!found.ServeLog(log)) return found;
   found.database = keyspace::SignedRedisDatabase(promise.redis_database);
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
@@ -173,10 +174,16 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
                                                            : Feature::kMinitransactions);
   found.events_together = HasFeature(map.active_version, Feature::kEventsTogether);
   found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
+  found.shards = std::max<std::size_t>(served.shards.size(), 1);
+  found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
+  if (shard != ShardId()) {
+    found.slots = placement::SlotsOfShard(ShardIndexOf(served, shard), found.shards);
+  }
   found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
+  found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
   if (!found.call_node && parts.call_at &&
       HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {
-    found.call_node = std::bind_front(&State::CallLeader, this, promise.name);
+    found.call_node = std::bind_front(&State::CallLeader, this, promise.name, shard);
   }
   return found;
 }
@@ -191,6 +198,7 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
       return parts.directory != nullptr && parts.directory->control().IsBeingRestored(name);
     };
   }
+  slot->redis8 = HasFeature(context.map->active_version, Feature::kRedis8);
   slot->database = keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database);
   return *slot;
 }
@@ -215,10 +223,10 @@ Task<std::string> OrderedCommands::State::PassOn(Context context, OwnedWords wor
 /// shown all keys.
 void OrderedCommands::State::NoteHere(const Context& context) {
   if (context.session == nullptr || !context.session->read) return;
-  node::KvKeyspace* const keyspace = parts.kv(NameOf(context));
+  node::KvKeyspace* const keyspace = ReplicaOf(context);
   if (keyspace == nullptr) return;
   const auto revision = static_cast<std::uint64_t>(keyspace->store().revision());
-  context.session->seen[LogOf(context)].Join(session::AtRevision(revision));
+  context.session->seen[ShardIdOf(context)].Join(session::AtRevision(revision));
 }
 
 Task<std::string> OrderedCommands::State::Watch(Context context, OwnedWords words) {
@@ -228,7 +236,7 @@ Task<std::string> OrderedCommands::State::Watch(Context context, OwnedWords word
   std::vector<Watched> watched;
   std::string out;
   const bool by_range = IsByRange(context);
-  if (by_range || parts.kv(NameOf(context)) != nullptr) {
+  if (by_range || ReplicaOf(context) != nullptr) {
     auto watching = by_range ? RangesOf(context).Watch(std::move(keys), context.deadline)
                              : Jobs(context).Watch(std::move(keys), context.deadline);
     auto seen = co_await std::move(watching);
@@ -278,7 +286,9 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
     co_return replies;
   }
   if (context.transaction == nullptr) {
-    if (!ordered::DecodeExec(context.operation, job)) {
+    const bool decoded =
+        co_await ordered::DecodeLongExec(&world, std::exchange(context.operation, {}), &job);
+    if (!decoded) {
       co_return Encoded(context.protocol, {ErrorCode::kMalformed, Outcome::kNotApplied, "EXEC"});
     }
   } else {
@@ -298,12 +308,16 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
     if (!out.empty()) co_return out;
   }
   std::string reply;
+  if (IsUnrouted(context)) reply = co_await RouteExec(&context, &job);
+  if (!reply.empty()) co_return reply;
   if (IsByRange(context)) {
     reply = co_await RangesOf(context).Run(std::move(job));
     co_return reply;
   }
-  if (parts.kv(NameOf(context)) == nullptr) {
-    context.operation = ordered::EncodeExec(job.commands, job.watched);
+  if (ReplicaOf(context) == nullptr) {
+    const Instant began = world.Now();
+    context.operation = co_await ordered::EncodeLongExec(&world, &job);
+    context.deadline += world.Now() - began;
     reply = co_await PassOn(std::move(context), std::move(words));
     co_return reply;
   }
@@ -331,6 +345,10 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
 Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords words) {
   std::string reply;
   const CommandId id = context.command->id;
+  if (IsUnrouted(context) && id != CommandId::kExec &&
+      !ordered::NamesOtherDatabase(context, words)) {
+    co_return co_await RunUnrouted(std::move(context), std::move(words));
+  }
   if (id == CommandId::kWatch) {
     reply = co_await Watch(std::move(context), std::move(words));
     co_return reply;
@@ -341,7 +359,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
   }
   const bool by_range = IsByRange(context);
   if (!by_range && context.blocked != nullptr && ordered::AsksToWait(*context.command, words)) {
-    BlockedClients& clients = Blocked(NameOf(context));
+    BlockedClients& clients = Blocked(context);
     reply = co_await clients.Run(std::move(context), std::move(words));
     co_return reply;
   }
@@ -357,7 +375,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
     reply = co_await jobs_here.RunOne(std::move(context), std::move(words));
     co_return reply;
   }
-  if (parts.kv(NameOf(context)) == nullptr) {
+  if (ReplicaOf(context) == nullptr) {
     reply = co_await PassOn(std::move(context), std::move(words));
     co_return reply;
   }
@@ -400,8 +418,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
 
 Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     std::vector<Request> requests) {
-  const std::string keyspace = NameOf(requests.front().context);
-  if (parts.kv(keyspace) == nullptr) {
+  if (ReplicaOf(requests.front().context) == nullptr) {
     if (const auto other = OtherReactorOf(requests.front().context)) {
       co_return co_await RunOnReactor(*other, std::move(requests));
     }
@@ -477,6 +494,7 @@ bool OrderedCommands::MayJoin(const Context& front, const Command& next) const {
     // On ranges each draw reads more records, and every read runs the whole pipeline again.
     const bool draws = command.id == CommandId::kSpop || command.name.contains("rand");
     if (draws && IsByRange(front)) return false;
+    if (IsSharded(*front.keyspace) && SpansShards(command)) return false;
     const bool alone = command.id == CommandId::kWatch || command.id == CommandId::kExec ||
                        command.id == CommandId::kCopy || command.id == CommandId::kMove ||
                        ordered::MayWait(command);
@@ -490,6 +508,9 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
   const bool one_keyspace = std::ranges::all_of(
       requests, [&](const Request& request) { return NameOf(request.context) == NameOf(front); });
   std::vector<std::string> replies;
+  if (one_keyspace && IsUnrouted(front)) {
+    co_return co_await state_->RunTogetherOnShards(std::move(requests));
+  }
   if (one_keyspace && IsKv(front)) {
     replies = co_await state_->RunTogetherOnRaft(std::move(requests));
     co_return replies;
@@ -519,7 +540,7 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
 }
 
 Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Context context) {
-  const bool here = IsByRange(context) || state_->parts.kv(NameOf(context)) != nullptr;
+  const bool here = IsByRange(context) || state_->ReplicaOf(context) != nullptr;
   if (!here && !HasFeature(context.map->active_version, Feature::kExpiringKeyCounts))
     co_return std::nullopt;
   context.operation = ordered::ExpiringKeys::kOperation;
@@ -528,52 +549,9 @@ Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Contex
   co_return ordered::DecodeExpiring(reply);
 }
 
-Task<void> OrderedCommands::Follow(Context context,
-                                   std::function<void(const ordered::Changes&)> take) {
-  context.keyspace = context.map->Find(NameOf(context));  // that of the map lasts
-  context.command = &RowOf(CommandId::kType);
-  context.transaction = nullptr;
-  context.blocked = nullptr;
-  context.session = nullptr;
-  context.protocol = 2;
-  context.listens = true;
-  if (const auto other = state_->OtherReactorOf(context)) {
-    return state_->FollowOnReactor(*other, std::move(context), std::move(take));
-  }
-  return state_->Follow(std::move(context), 0, std::move(take));
-}
-
-Task<void> OrderedCommands::State::Follow(Context context, std::int64_t since, Take take) {
-  resilience::Backoff backoff(resilience::kBackgroundRetry);
-  for (;;) {
-    context.operation = ordered::EncodeFollows(since);
-    context.deadline = world.Now() + kFollows;
-    OwnedWords words = {"TYPE", ""};
-    const std::string reply = co_await RunOnRaft(context, std::move(words));
-    const auto changes = ordered::DecodeChanges(BytesOf(reply));
-    if (!changes) {
-      take({.revision = 0, .lost = true, .keys = {}});
-      co_await runtime::Sleep(world.executor(), backoff.Next());
-      since = 0;
-      continue;
-    }
-    backoff.Reset();
-    since = changes->revision;
-    co_await runtime::Yield(world.executor());  // whoever made them here is noted by then
-    take(*changes);
-  }
-}
-
 Task<Result<std::string>> OrderedCommands::RunIn(node::RangeTransaction* transaction,
                                                  const Context& context, OwnedWords words) {
   return state_->RangesOf(context).RunIn(transaction, {context.command, std::move(words)});
-}
-
-std::uint64_t OrderedCommands::WriterOf(const std::string& keyspace, std::int64_t revision) const {
-  const auto relayed = state_->relayed_writers.find(revision);
-  if (relayed != state_->relayed_writers.end()) return relayed->second;
-  const auto found = state_->jobs.find(keyspace);
-  return found == state_->jobs.end() ? 0 : found->second->WriterOf(revision);
 }
 
 }  // namespace coterie::redis

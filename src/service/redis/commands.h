@@ -32,6 +32,9 @@ namespace coterie::redis {
 /// connections are decided together and share a transaction, so that they do not stand in each
 /// other's way. A command that changes nothing waits for a read barrier first.
 ///
+/// A keyspace that is sharded by slot has all of that for each shard. A command runs on the shard
+/// of its keys (shard_routing.h), or on all shards (across_shards.h).
+///
 /// On paxos keyspaces a command is one round on one register; what would need several at once is
 /// refused by name.
 ///
@@ -60,6 +63,10 @@ class OrderedCommands final : public Executor {
     const node::Directory* directory = nullptr;
     /// The commands of a reactor, to be called on that one. Required if there are several.
     std::function<OrderedCommands&(std::size_t reactor)> on_reactor = {};
+    /// As `kv`, for a shard of a keyspace that has several. Required if there is such a keyspace.
+    std::function<node::KvKeyspace*(ShardId shard)> kv_shard = {};
+    /// Whether another node is connected. Empty: the leaders of shards are not balanced.
+    std::function<bool(NodeId node)> connected = {};
   };
 
   OrderedCommands(runtime::World& world, Parts parts);
@@ -84,9 +91,10 @@ class OrderedCommands final : public Executor {
   /// Removes what has expired in a raft keyspace while this node leads it, a bounded number of keys
   /// at a time; what nobody reads would stay forever. So it does with the elements of large deleted
   /// collections. And compacts its history while commands
-  /// change it through this node: see HistoryBound. Once a keyspace, until EndSweep.
-  void SweepExpired(std::string keyspace);
-  void EndSweep(const std::string& keyspace);
+  /// change it through this node: see HistoryBound. Once a keyspace, or once for each
+  /// `shard` of a sharded one, until EndSweep.
+  void SweepExpired(std::string keyspace, ShardId shard = {});
+  void EndSweep(const std::string& keyspace, ShardId shard = {});
 
   /// Calls `take` with the keys of `context`'s raft keyspace that change from now on, whoever
   /// changes them, a moment after they have, for as long as the task is there. What it cannot know,

@@ -21,9 +21,20 @@ struct OrderedCommands::State {
         cursors(the_world.random()),
         scripting(the_world, parts.publishing) {}
 
-  ordered::RaftJobs& Jobs(const std::string& keyspace);
-  ordered::RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, *context.keyspace); }
-  ordered::RaftJobs& Jobs(const placement::ClusterMap& map, const placement::Keyspace& served);
+  // Wherever a function takes a `shard`, it is as Context::shard: 0 for a keyspace of one shard.
+  using ShardName = std::pair<std::string, ShardId>;
+  node::KvKeyspace* ReplicaOf(std::string_view keyspace, ShardId shard) const {
+    return shard == ShardId() ? parts.kv(keyspace) : parts.kv_shard(shard);
+  }
+  node::KvKeyspace* ReplicaOf(const Context& context) const {
+    return ReplicaOf(context.keyspace->promise.name, context.shard);
+  }
+  ordered::RaftJobs& Jobs(const std::string& keyspace, ShardId shard);
+  ordered::RaftJobs& Jobs(const Context& context) {
+    return Jobs(*context.map, *context.keyspace, context.shard);
+  }
+  ordered::RaftJobs& Jobs(const placement::ClusterMap& map, const placement::Keyspace& served,
+                          ShardId shard);
   runtime::Task<std::string> RunOnRaft(Context context, OwnedWords words);
   runtime::Task<std::string> Watch(Context context, OwnedWords words);
   runtime::Task<std::string> Exec(Context context, OwnedWords words);
@@ -33,20 +44,33 @@ struct OrderedCommands::State {
   runtime::Task<std::vector<std::string>> Submit(const Context* context, std::string queue,
                                                  std::vector<ordered::Job> in_order);
   runtime::Task<std::string> Submit(const Context* context, std::string queue, ordered::Job job);
-  runtime::Task<Result<std::string>> CallLeader(std::string keyspace, NodeId leader,
+  runtime::Task<Result<std::string>> CallLeader(std::string keyspace, ShardId shard, NodeId leader,
                                                 std::string request, Instant deadline);
   ordered::RangeJobs& RangesOf(const Context& context);
   void NoteHere(const Context& context);
-  using Take = std::function<void(const ordered::Changes&)>;
-  /// The changes after `since`; 0: from now on, beginning with a loss.
-  runtime::Task<void> Follow(Context context, std::int64_t since, Take take);
   using JobStepOf = runtime::Task<Result<runtime::JobStep>> (ordered::RaftJobs::*)();
-  runtime::Task<Result<runtime::JobStep>> RunJobStep(std::string keyspace, JobStepOf step);
-  ordered::BlockedClients& Blocked(const std::string& keyspace);
+  runtime::Task<Result<runtime::JobStep>> RunJobStep(std::string keyspace, ShardId shard,
+                                                     JobStepOf step);
+  ordered::BlockedClients& Blocked(const Context& context);
+
+  // shard_routing.cc. All require: IsUnrouted.
+  runtime::Task<std::string> RunUnrouted(Context context, OwnedWords words);
+  /// Sets the shard of an EXEC by all its keys. Returns the encoded error, or "".
+  runtime::Task<std::string> RouteExec(Context* context, const ordered::Job* job);
+  /// The requests of each shard run in order, and the shards in parallel.
+  runtime::Task<std::vector<std::string>> RunTogetherOnShards(std::vector<Request> requests);
+
+  // followed_keyspace.cc
+  using Take = std::function<void(const ordered::Changes&)>;
+  using Writers = std::map<std::int64_t, std::uint64_t>;  ///< clients by revision
+  runtime::Task<void> FollowShards(Context context, Take take);
+  runtime::Task<void> FollowShard(Context context, Take take);
+  /// The changes of one shard after `since`; 0: from now on, beginning with a loss.
+  runtime::Task<void> Follow(Context context, std::int64_t since, Take take);
+  Writers WritersOf(const std::string& keyspace, ShardId shard, const ordered::Changes& changes);
 
   // other_reactor.cc
   struct ReactorBatch;
-  using Writers = std::map<std::int64_t, std::uint64_t>;  ///< clients by revision
   std::optional<std::size_t> OtherReactorOf(const Context& context) const;
   /// Runs requests of one client and keyspace there, in order.
   runtime::Task<std::vector<std::string>> RunOnReactor(std::size_t reactor,
@@ -63,10 +87,11 @@ struct OrderedCommands::State {
   ordered::Cursors cursors;
   ordered::Scripting scripting;
   std::map<std::string, std::unique_ptr<ordered::RaftJobs>> jobs;
-  std::map<std::string, std::unique_ptr<ordered::BlockedClients>> blocked;  // they use the jobs
+  std::map<ShardId, std::unique_ptr<ordered::RaftJobs>> shard_jobs;       // of sharded keyspaces
+  std::map<ShardName, std::unique_ptr<ordered::BlockedClients>> blocked;  // they use the jobs
   std::map<std::string, std::unique_ptr<ordered::RangeJobs>> range_jobs;
-  Writers relayed_writers;  // while another reactor's changes are being taken
-  std::map<std::string, runtime::Scope> sweeps;
+  Writers relayed_writers;  // while the changes of another reactor or of a shard are being taken
+  std::map<ShardName, runtime::Scope> sweeps;
 };
 
 }  // namespace coterie::redis

@@ -55,6 +55,8 @@ struct Context {
   /// Of a script whose client tracks keys. Becomes false if it is known to have read nothing.
   std::shared_ptr<bool> script_read;
   RequestAccount memory = {};
+  /// Of a keyspace that is sharded by slot: the shard to run on. 0: the keys decide.
+  ShardId shard{};
 };
 
 /// A command that waits.

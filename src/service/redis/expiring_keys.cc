@@ -7,6 +7,7 @@
 
 #include "base/knob.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/cache.h"
 #include "service/redis/raft.h"
 
 namespace coterie::redis::ordered {
@@ -33,6 +34,7 @@ runtime::Task<Result<ExpiringKeys>> RaftJobs::CountExpiring(Instant deadline) {
       found.Add(objects.Glance(key).expires_at_ms, objects.now_ms());
     }
   }
+  if (HasRedisModel()) COT_CO_TRY(co_await cache().CountDeadlines(&found, deadline));
   co_return found;
 }
 

@@ -1,5 +1,6 @@
-// The job that removes the expired keys of a Raft keyspace that no command asks for. The leader
-// scans the deadlines page by page, and removes many keys with one log entry.
+// The job that removes the expired keys of a Raft keyspace that no command asks for. In the shared
+// layout, the leader scans the deadlines page by page, and removes many keys with one log entry.
+// Keys with key records are left to deadline_expiry.cc.
 #include <algorithm>
 #include <iterator>
 #include <optional>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "base/knob.h"
+#include "service/redis/cache.h"
 #include "service/redis/raft.h"
 #include "storage/nonblocking_read.h"
 
@@ -34,6 +36,7 @@ std::size_t RemoveIfDue(Objects& objects, const std::string& record) {
   const auto expiry = stored ? DecodeExpiry(stored->value) : std::nullopt;
   if (!expiry || expiry->due_ms() > objects.now_ms()) return 0;
   const std::string key = KeyOfExpiry(record);
+  if (objects.HasKeyRecord(key)) return 0;
   const auto head = kv.Peek(HeaderRecord(key));
   const auto header = head ? DecodeHeader(head->value) : std::nullopt;
   // Finding it removes it if it has expired; else the record is of an earlier state of the key.
@@ -74,10 +77,15 @@ Task<Result<JobStep>> RaftJobs::ExpireSome() {
     co_return JobStep::Continue({});
   }
   if (!world_.date().settled()) co_return JobStep::IdleFor(kIdleCheckInterval);
+  if (HasRedisModel()) {
+    Result<JobStep> step = co_await cache().ExpireSome();
+    const bool busy = !step || step->progress.done > 0;
+    if (busy || cache().converted() || keyspace_() != keyspace) co_return step;
+  }
   if (!expiry_.due.empty()) co_return co_await RemoveDue();
   if (expiry_.passes.running()) co_return co_await FindDue();
   // Any node and any protocol may have written a deadline.
-  const std::pair state(LeadingTerm(), store.revision());
+  const std::pair state(LeadingTerm(), keyspace->store().revision());
   if (std::exchange(expiry_.seen, state) != state) expiry_.passes.Expect(0);
   if (std::exchange(expiry_.scanned, false) ||
       !expiry_.passes.Begin(world_.Now(), DateMilliseconds(world_))) {

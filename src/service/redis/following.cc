@@ -33,8 +33,9 @@ class KeyWatchers {
  public:
   KeyWatchers(kv::Store& store, std::int64_t since, runtime::Notification& changed) {
     for (KeyRange& range : std::vector{PlainStrings(), EscapedStrings(), Headers(), Expiries()}) {
-      auto watcher =
-          store.Watch({.key = range.begin, .range_end = range.end, .start = since + 1}, changed);
+      auto watcher = store.Watch(
+          {.key = range.begin, .range_end = range.end, .start = since + 1, .resumed_later = true},
+          changed);
       watchers_.emplace_back(std::move(range), std::move(watcher));
     }
   }
@@ -120,7 +121,12 @@ runtime::Task<std::string> RaftJobs::Follow(std::int64_t since, Instant until, I
     reply.Error(moved);
     co_return out;
   }
-  if (since == 0) changes.revision = keyspace->store().revision();
+  if (since == 0) {
+    changes.revision = keyspace->store().revision();
+    // A store without history records from now on what the next request asks for.
+    runtime::Notification unused(world_.executor());
+    const KeyWatchers recording(keyspace->store(), changes.revision, unused);
+  }
   if (since != 0) {
     runtime::Notification changed(world_.executor());
     if (COT_ORDERED_MUTANT(kFollowFromNow)) since = keyspace->store().revision();

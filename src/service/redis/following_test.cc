@@ -8,6 +8,7 @@
 
 #include "model/redis/commands/notifications.h"
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -30,8 +31,12 @@ class OrderedFollowing : public OrderedTest {
   using Keys = std::vector<std::string>;
 };
 
+using ModelFollowing = OnEveryModel<OrderedFollowing>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelFollowing, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+                         ModelName);
+
 // Every key that changes is told once a change, whoever changes it and whatever it holds.
-TEST_F(OrderedFollowing, TellsChangedKeys) {
+TEST_P(ModelFollowing, TellsChangedKeys) {
   Heard heard;
   Follow(heard);
   EXPECT_EQ(heard.lost, 1);  // what was before is not known
@@ -57,7 +62,7 @@ TEST_F(OrderedFollowing, TellsChangedKeys) {
 }
 
 // Also what changes while it is taken in what changed before.
-TEST_F(OrderedFollowing, TellsWhatChangesBetween) {
+TEST_P(ModelFollowing, TellsWhatChangesBetween) {
   Keys heard;
   runtime::Scope scope;
   scope.Spawn(commands.Follow(self->context, [&](const ordered::Changes& changes) {
@@ -83,7 +88,7 @@ TEST_F(OrderedFollowing, TellsWhenItCannotKnow) {
   EXPECT_EQ(Take(heard), Keys{"a"});
 }
 
-TEST_F(OrderedFollowing, KnowsWhoWrote) {
+TEST_P(ModelFollowing, KnowsWhoWrote) {
   Heard heard;
   std::int64_t last = 0;
   heard.scope.Spawn(commands.Follow(self->context, [&last](const ordered::Changes& changes) {

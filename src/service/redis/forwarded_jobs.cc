@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/transaction_state.h"
 
 namespace coterie::redis::ordered {
@@ -35,6 +36,13 @@ std::optional<JobOrigin> GetOrigin(std::string_view& in) {
   const auto index = GetVarint(in);
   if (!node || !client || !request || !index) return std::nullopt;
   return JobOrigin{.node = NodeId(*node), .client = *client, .request = *request, .index = *index};
+}
+
+void PutJobHead(std::string& out, const Job& job, Instant now) {
+  PutVarint(out, (job.exec ? kFlagExec : 0) | (job.guards_keys ? kFlagGuardsKeys : 0) |
+                     (job.awaited ? kFlagAwaited : 0) | (job.protocol == 3 ? kFlagResp3 : 0) |
+                     (job.script_read ? kFlagScriptRead : 0));
+  PutVarint(out, std::max(job.deadline - now, Duration::zero()) / Duration(1ms));
 }
 
 std::optional<Job> GetForwardedJob(std::string_view& in, Instant now) {
@@ -69,13 +77,21 @@ std::string EncodeForwardedJobs(const JobOrigin& origin, std::string_view key,
   PutVarint(out, scripts.size());
   for (const std::string& text : scripts) PutLengthPrefixed(out, text);
   for (const Job& job : jobs) {
-    PutVarint(out, (job.exec ? kFlagExec : 0) | (job.guards_keys ? kFlagGuardsKeys : 0) |
-                       (job.awaited ? kFlagAwaited : 0) | (job.protocol == 3 ? kFlagResp3 : 0) |
-                       (job.script_read ? kFlagScriptRead : 0));
-    PutVarint(out, std::max(job.deadline - now, Duration::zero()) / Duration(1ms));
+    PutJobHead(out, job, now);
     PutLengthPrefixed(out, EncodeExec(job.commands, job.watched));
   }
   return out;
+}
+
+runtime::Task<std::string> EncodeForwardedLongExec(runtime::World* world, JobOrigin origin,
+                                                   std::string key,
+                                                   std::vector<std::string> scripts,
+                                                   const Job* job) {
+  std::string out = EncodeForwardedJobs(origin, key, scripts, {}, world->Now());
+  PutJobHead(out, *job, world->Now());
+  const std::string commands = co_await EncodeLongExec(world, job);
+  PutLengthPrefixed(out, commands);
+  co_return out;
 }
 
 std::optional<ForwardedJobs> DecodeForwardedJobs(std::string_view bytes, Instant now) {

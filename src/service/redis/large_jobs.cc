@@ -26,7 +26,10 @@ constexpr Duration kMemoryWaitMin = 1s;
 /// Calls its visitors only between two reads of the store, so that they may suspend the fiber.
 class SnapshotRecords final : public Records {
  public:
-  explicit SnapshotRecords(const kv::Store& store) : snapshot_(store) {}
+  explicit SnapshotRecords(const kv::Store& store)
+      : snapshot_(store), redis_model_(kv::HasRedisModel(store)) {
+    if (const kv::RecordTotals* const totals = kv::TotalsOf(store)) totals_ = *totals;
+  }
 
   Status VisitRange(std::string_view begin, std::string_view end, std::size_t max,
                     const Visit& visit) const override {
@@ -41,6 +44,8 @@ class SnapshotRecords final : public Records {
     return snapshot_.LastChange(record);
   }
   kv::Revision revision() const override { return snapshot_.revision(); }
+  bool redis_model() const override { return redis_model_; }
+  const kv::RecordTotals* totals() const override { return totals_ ? &*totals_ : nullptr; }
   const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t>,
                              bool stale) const override {
     if (stale) return nullptr;
@@ -72,6 +77,8 @@ class SnapshotRecords final : public Records {
   }
 
   const kv::Snapshot snapshot_;
+  const bool redis_model_;
+  std::optional<kv::RecordTotals> totals_;
   mutable std::map<std::string, SampleIndex> indexes_;
 };
 
@@ -125,8 +132,10 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
   } const running{*this};
   large_running_ = true;
   const Instant deadline = world_.Now() + kLargeTimeout;
-  const bool writes = std::ranges::any_of(
-      job->commands, [](const QueuedCommand& queued) { return MayChange(*queued.command); });
+  const bool writes =
+      job->work || std::ranges::any_of(job->commands, [](const QueuedCommand& queued) {
+        return MayChange(*queued.command);
+      });
   WorkingMemory memory(world_, job->memory);
   const Instant memory_deadline = std::max(job->deadline, world_.Now() + kMemoryWaitMin);
   std::size_t refused_bytes = 0;

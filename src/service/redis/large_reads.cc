@@ -61,7 +61,8 @@ bool RaftJobs::ReadsMuch(const Job& job) {
   if (keyspace == nullptr) return false;
   Objects objects(keyspace->store(), surroundings());
   const View::Object object = objects.Glance(job.commands.front().words[1]);
-  return object.type == whole->type && object.count >= static_cast<std::int64_t>(kLarge.value());
+  return object.type == whole->type && !object.long_values && !object.long_names &&
+         object.count >= static_cast<std::int64_t>(kLarge.value());
 }
 
 Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
@@ -76,6 +77,7 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     if (!ReadsMuch(*job)) co_return std::nullopt;
     const kv::Store& store = keyspace_()->store();
     const kv::Revision revision = store.revision();
+    const Identity owner = Objects(store, surroundings()).IdentityOf(key);
     if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(revision);
     WorkingMemory memory(world_, job->memory);
     std::string body;
@@ -83,13 +85,13 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     std::size_t count = 0;
     const bool sorted = whole.type == ObjectType::kSortedSet;
     const Status visited = co_await VisitAll(
-        sorted ? Scores(key) : Elements(key), revision, job->deadline, &memory, &body,
+        sorted ? Scores(owner) : Elements(owner), revision, job->deadline, &memory, &body,
         [&](std::string_view record, std::string_view value) {
-          const std::string_view name = sorted ? std::string_view() : ElementOf(key, record);
+          const std::string_view name = sorted ? std::string_view() : ElementOf(owner, record);
           const bool list = whole.type == ObjectType::kList;
           if (list && name.size() != sizeof(std::uint64_t)) return;  // not ours
           ++count;
-          if (sorted) return elements.Bulk(ScoredOf(key, record).member);
+          if (sorted) return elements.Bulk(ScoredOf(owner, record).member);
           if (whole.names) elements.Bulk(name);
           if (whole.values) elements.Bulk(value);
         });

@@ -9,7 +9,9 @@
 
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/raft.h"
 
 namespace coterie::redis::ordered {
@@ -36,6 +38,19 @@ bool MayForward(const std::vector<Job>& jobs) {
     }
   }
   return bytes <= kForwardedBytesMax;
+}
+
+Task<std::optional<ForwardedJobs>> DecodeOffReactor(runtime::World* world, std::string encoded) {
+  const auto decoded = std::make_shared<std::optional<ForwardedJobs>>();
+  const Instant began = world->Now();
+  std::function<void()> decode = [decoded, bytes = std::move(encoded), began] {
+    *decoded = DecodeForwardedJobs(bytes, began);
+  };
+  co_await world->Offload(std::move(decode));
+  if (decoded->has_value()) {
+    for (Job& job : (*decoded)->jobs) job.deadline += world->Now() - began;
+  }
+  co_return std::move(*decoded);
 }
 
 }  // namespace
@@ -187,9 +202,16 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
   Forwarding call(*this, *jobs);
   const JobOrigin origin{
       .node = self_, .client = jobs->front().client, .request = call.request, .term = status.term};
-  call.scope.Spawn(call.CallLeader(
-      status.leader, EncodeForwardedJobs(origin, *key, ScriptsForLeader(*jobs, status.term), *jobs,
-                                         world_.Now())));
+  std::vector<std::string> scripts = ScriptsForLeader(*jobs, status.term);
+  std::string request;
+  if (IsLongExec(*jobs)) {
+    request =
+        co_await EncodeForwardedLongExec(&world_, origin, *key, std::move(scripts), &jobs->front());
+    call.leads_until = world_.Now() + kProbeTimeout + kProbeAfter;  // nothing has probed it yet
+  } else {
+    request = EncodeForwardedJobs(origin, *key, scripts, *jobs, world_.Now());
+  }
+  call.scope.Spawn(call.CallLeader(status.leader, std::move(request)));
   if (!call.answered) co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
   if (!call.final) call.scope.Spawn(ProbeLeader(&call));
   while (!call.final) {
@@ -229,6 +251,9 @@ Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> job
   }
   // Without a leader to ask, the guards of a transaction keep it correct wherever it is decided.
   jobs.erase(jobs.begin(), jobs.begin() + std::ssize(done.replies));
+  if (std::ranges::any_of(jobs, [this](const Job& job) { return cache().AsksForAccesses(job); })) {
+    co_await cache().reports().Collect();
+  }
   if (jobs.size() == 1) {
     std::string reply = co_await Change(std::move(key), std::move(jobs.front()));
     done.replies.push_back(std::move(reply));
@@ -236,12 +261,21 @@ Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> job
     std::vector<std::string> rest = co_await ChangeInOrder(std::move(key), std::move(jobs));
     std::ranges::move(rest, std::back_inserter(done.replies));
   }
+  if (cache().IsBehind()) co_await cache().AwaitRoom();
   co_return done;
 }
 
 Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount memory) {
-  auto request = DecodeForwardedJobs(encoded, world_.Now());
-  encoded = std::string();
+  if (AccessReports::IsRequest(encoded)) {
+    cache().Refresh();  // the policy decides how accesses count
+    co_return co_await cache().reports().Serve(std::move(encoded));
+  }
+  std::optional<ForwardedJobs> request;
+  if (encoded.size() <= kDecodedInlineBytesMax) {
+    request = DecodeForwardedJobs(std::exchange(encoded, {}), world_.Now());
+  } else {
+    request = co_await DecodeOffReactor(&world_, std::move(encoded));
+  }
   if (!request) co_return Encoded({ErrorCode::kMalformed, Outcome::kNotApplied, "jobs"}, 2);
   if (request->jobs.front().origin->term != LeadingTerm()) {
     co_return Encoded({ErrorCode::kNotLeader, Outcome::kNotApplied, {}}, 2);

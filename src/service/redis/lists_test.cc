@@ -11,6 +11,7 @@
 #include "model/redis/commands/layout.h"
 #include "model/redis/commands/list.h"
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -20,8 +21,11 @@ class Lists : public OrderedTest {
   /// Records of ours in the store.
   std::size_t Records() {
     std::size_t count = 0;
-    const Status visited = node.store().VisitRange(std::string(1, '\0'), std::string(1, '\1'),
-                                                   [&](auto, auto, auto) { return ++count > 0; });
+    const Status visited = node.store().VisitRange(
+        std::string(1, '\0'), std::string(1, '\1'), [&](auto record, auto, auto) {
+          count += record == ordered::LayoutRecord() ? 0 : 1;
+          return true;
+        });
     EXPECT_TRUE(visited.has_value());
     return count;
   }
@@ -32,7 +36,10 @@ std::string Text(const std::vector<std::string>& values) {
   return fmt::format("[\"{}\"]", fmt::join(values, "\" \""));
 }
 
-TEST_F(Lists, Golden) {
+using ModelLists = OnEveryModel<Lists>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelLists, EveryModel(), ModelName);
+
+TEST_P(ModelLists, Golden) {
   Expect(R"(
     RPUSH l b c d -> 3
     LPUSH l a -> 4
@@ -48,7 +55,7 @@ TEST_F(Lists, Golden) {
     LMPOP 2 none l RIGHT COUNT 5 -> ["l" ["c" "x"]]
     EXISTS l -> 0
     TYPE m -> list
-    OBJECT ENCODING m -> "quicklist"
+    OBJECT ENCODING m -> "listpack"
     EXPIRE m 100 -> 1
     RPOPLPUSH m m -> "B"
     TTL m -> 100
@@ -67,7 +74,7 @@ TEST_F(Lists, Golden) {
 
 // Whatever is pushed, popped, put between others and taken from between them, it is a sequence; and
 // nothing is left of it in the end.
-TEST_F(Lists, AreSequences) {
+TEST_P(ModelLists, AreSequences) {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     Random random(seed);
     std::vector<std::string> model;
@@ -128,7 +135,7 @@ TEST_F(Lists, AreSequences) {
 
 // What is done near the ends of a list costs its own size, however long the list is, and so it does
 // again when what LREM has left in the middle was popped.
-TEST_F(Lists, EndsCostTheirOwnSize) {
+TEST_P(ModelLists, EndsCostTheirOwnSize) {
   std::string push = "RPUSH l";
   for (int i = 0; i < 5000; ++i) push += " " + std::to_string(i);
   Do(push);
@@ -165,7 +172,9 @@ TEST_F(Lists, PositionsEnd) {
   const ordered::ListEnds at{~std::uint64_t{0} - ordered::ListEnds::kEdge,
                              ~std::uint64_t{0} - ordered::ListEnds::kEdge, 1};
   PutAsEtcd(ordered::HeaderRecord("l"), ordered::EncodeHeader({ObjectType::kList, 1, at}));
-  PutAsEtcd(ordered::ElementRecord("l", ordered::EncodePosition(at.first)), "v");
+  PutAsEtcd(
+      ordered::ElementRecord(ordered::Identity::OfName("l"), ordered::EncodePosition(at.first)),
+      "v");
   Expect(R"(
     RPUSH l w -> -COT COT-3004 ...
     RPOPLPUSH l l -> "v"
@@ -192,7 +201,7 @@ TEST_F(Lists, LargeChangesAreRefused) {
 }
 
 // Where a value is in a list that is too long to be looked at in one turn.
-TEST_F(Lists, AreSearchedHoweverLong) {
+TEST_P(ModelLists, AreSearchedHoweverLong) {
   Random random(5);
   std::vector<std::string> model;
   OwnedWords push = {"RPUSH", "l"};

@@ -24,7 +24,7 @@ constexpr int kTriesMax = 16;
 constexpr std::string_view kNo = ":0\r\n", kYes = ":1\r\n";
 
 /// Where the number of a database is among the words; 0: it is not given.
-std::size_t DatabaseAt(const Command& command, const OwnedWords& words) {
+std::size_t DatabaseAt(const Command& command, const auto& words) {
   if (command.id == CommandId::kMove) return 2;
   std::size_t at = 0;
   for (std::size_t i = 3; i < words.size(); ++i) {
@@ -150,6 +150,12 @@ Task<std::string> CopyOrMove(const Run* run, Context context, Context target, Ow
 }
 
 }  // namespace
+
+std::optional<std::int64_t> TargetDatabase(const Command& command, Words words) {
+  if (command.id != CommandId::kMove && command.id != CommandId::kCopy) return std::nullopt;
+  const std::size_t at = DatabaseAt(command, words);
+  return at == 0 ? std::nullopt : ParseInteger(words[at]);
+}
 
 bool NamesOtherDatabase(const Context& context, const OwnedWords& words) {
   const CommandId id = context.command->id;

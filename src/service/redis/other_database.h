@@ -1,12 +1,17 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "runtime/task.h"
 #include "service/redis/executor.h"
 
 namespace coterie::redis::ordered {
+
+/// The database that a MOVE or COPY names; nullopt: none, or it is another command.
+std::optional<std::int64_t> TargetDatabase(const Command& command, Words words);
 
 /// Whether COPY or MOVE names another database than the one it is sent to.
 bool NamesOtherDatabase(const Context& context, const OwnedWords& words);

@@ -9,6 +9,7 @@
 #include "node/route/kv_reactor.h"
 #include "runtime/lane.h"
 #include "service/redis/commands_state.h"
+#include "service/redis/shard_routing.h"
 #include "session/seen.h"
 
 namespace coterie::redis {
@@ -44,13 +45,14 @@ std::optional<std::size_t> OrderedCommands::State::OtherReactorOf(const Context&
     if (owner == 0 || owner == parts.directory->locator()->index()) return std::nullopt;
     return owner;
   }
+  if (context.shard != ShardId()) return node::OtherKvReactor(*parts.directory, context.shard);
   return node::OtherKvReactor(*parts.directory, context.keyspace->promise.name);
 }
 
 Task<std::vector<std::string>> OrderedCommands::State::RunOnReactor(std::size_t reactor,
                                                                     std::vector<Request> requests) {
   node::ClientSession* const session = requests.front().context.session;
-  const ShardId log = requests.front().context.keyspace->shards.front().id;
+  const ShardId log = ShardIdOf(requests.front().context);
   ReactorBatch batch;
   if (session != nullptr) {
     batch.session.emplace().read = session->read;
@@ -85,7 +87,8 @@ Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
     ReactorBatch batch) {
   std::vector<Request> requests = std::exchange(batch.requests, {});
   const std::string name = requests.front().context.keyspace->promise.name;
-  const ShardId log = requests.front().context.keyspace->shards.front().id;
+  const ShardId shard = requests.front().context.shard;
+  const ShardId log = ShardIdOf(requests.front().context);
   node::ClientSession* const session = batch.session ? &*batch.session : nullptr;
   const RequestAccount memory = requests.front().context.memory.On(world);
   for (Request& request : requests) {
@@ -104,7 +107,7 @@ Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
     }
     co_return batch;
   }
-  co_await node::AwaitKvReplica(&locator.reactor(locator.index()), name);
+  co_await node::AwaitKvReplica(&locator.reactor(locator.index()), log);
   if (requests.size() == 1) {
     Request& only = requests.front();
     batch.replies.push_back(co_await RunOnRaft(std::move(only.context), std::move(only.words)));
@@ -112,7 +115,7 @@ Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
     batch.replies = co_await RunTogetherOnRaft(std::move(requests));
   }
   // The client may choose a read level later, and its reactor cannot ask this replica then.
-  node::KvKeyspace* const replica = parts.kv(name);
+  node::KvKeyspace* const replica = ReplicaOf(name, shard);
   if (session != nullptr && !session->read && replica != nullptr) {
     const auto revision = static_cast<std::uint64_t>(replica->store().revision());
     session->seen[log].Join(session::AtRevision(revision));
@@ -145,22 +148,20 @@ Task<void> OrderedCommands::State::FollowOnReactor(std::size_t reactor, Context 
 Task<Status> OrderedCommands::State::RelayChanges(std::size_t reactor, Context context,
                                                   Deliver deliver) {
   const std::string name = context.keyspace->promise.name;
+  const ShardId shard = context.shard;
   runtime::Lane* const lane = parts.directory->locator()->reactor(reactor).lane;
   bool dropped = false;
   const auto post = [&](ordered::Changes changes) {
     changes.lost = changes.lost || dropped;
     dropped = lane->full();
     if (dropped) return;
-    Writers writers;
-    for (const ordered::Changes::Change& change : changes.keys) {
-      writers[change.revision] = Jobs(name).WriterOf(change.revision);
-    }
+    Writers writers = WritersOf(name, shard, changes);
     lane->Post([deliver, relayed = std::move(changes), writers = std::move(writers)]() mutable {
       deliver(relayed, std::move(writers));
     });
   };
   // This call is ahead of the follower's reads in this reactor's queue, so nothing is lost yet.
-  node::KvKeyspace* const replica = parts.kv(name);
+  node::KvKeyspace* const replica = ReplicaOf(context);
   const std::int64_t since = replica == nullptr ? 0 : replica->store().revision();
   co_await Follow(std::move(context), since, post);
   co_return Ok();

@@ -120,7 +120,7 @@ Task<std::string> RunMGet(Round* round) {
     RegisterView view(round->words[i], *read, round->surroundings());
     const View::Object& object = view.Find(round->words[i]);
     if (object.type == ObjectType::kString) {
-      reply.Bulk(object.value);
+      reply.Bulk(object.inline_value);
     } else {
       reply.Null();
     }
@@ -128,7 +128,8 @@ Task<std::string> RunMGet(Round* round) {
     const Status reserved = memory.Reserve(out.capacity());
     if (!reserved) co_return Encoded(*round, reserved.error());
     if (round->pipeline_bytes == nullptr) continue;
-    *round->pipeline_bytes += object.value.size();  // the MGETs of a pipeline grow side by side
+    *round->pipeline_bytes +=
+        object.inline_value.size();  // the MGETs of a pipeline grow side by side
     if (*round->pipeline_bytes > kPipelineReplyBytesMax)
       co_return Encoded(*round, PipelineTooLarge());
   }
@@ -254,7 +255,8 @@ bool IsOfStrings(CommandId id) {
   return types::StringHandler(id) != nullptr || types::ExistenceHandler(id) != nullptr ||
          StringHandler(id) != nullptr || RenameHandler(id) != nullptr ||
          BitHandler(id) != nullptr || ToolHandler(id) != nullptr ||
-         BitFieldHandler(id) != nullptr || EncodingHandler(id) != nullptr;
+         BitFieldHandler(id) != nullptr || ExpiringStringHandler(id) != nullptr ||
+         EncodingHandler(id) != nullptr;
 }
 
 Task<std::string> RunOnOneKey(Round* round) {

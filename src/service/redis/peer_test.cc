@@ -1,11 +1,13 @@
-// The same random commands to a raft keyspace, or one of ranges, and to Debian's redis-server:
-// every reply must be the same, byte for byte; where Redis promises no order, the same elements.
+// The same random commands to a raft keyspace, or one of ranges, and to redis-server: Debian's 7.0,
+// or 8.8 (testing/peer.h). Every reply must be the same; where Redis promises no order, the same
+// elements.
 #include <gtest/gtest.h>
 
 #include <fmt/format.h>
 
 #include <cmath>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,8 +19,13 @@
 namespace coterie::redis {
 namespace {
 
-INSTANTIATE_TEST_SUITE_P(Keyspaces, OrderedPeer, testing::Values(On::kRaft, On::kRanges),
-                         [](const auto& on) { return on.param == On::kRaft ? "Raft" : "Ranges"; });
+std::string KeyspaceName(const testing::TestParamInfo<On>& on) {
+  const char* const names[] = {"Raft", "Ranges", "RedisModel", "Converting"};
+  return names[static_cast<std::size_t>(on.param)];
+}
+INSTANTIATE_TEST_SUITE_P(Keyspaces, OrderedPeer,
+                         testing::Values(On::kRaft, On::kRanges, On::kRedisModel, On::kConverting),
+                         KeyspaceName);
 
 const char* const kOddLines[] = {
     "HSET h f abc",
@@ -290,6 +297,16 @@ const char* const kOddLines[] = {
     "SET short hello",
     "DUMP short",
 };
+/// Those of them to which Redis 7.0 has another reply than 8.8.
+const std::set<std::string_view> kChangedLines = {"LPOS l a RANK -9223372036854775808",
+                                                  "BLPOP l 1e300",
+                                                  "OBJECT ENCODING l",
+                                                  "OBJECT ENCODING numbers",
+                                                  "OBJECT HELP",
+                                                  "XGROUP HELP",
+                                                  "XREAD STREAMS stream stream 0",
+                                                  "BITCOUNT none x y",
+                                                  "BITCOUNT s -1 -2 FOO"};
 
 }  // namespace
 
@@ -297,7 +314,7 @@ void OrderedPeer::CompareWithRedis(std::uint64_t first, std::uint64_t last) {
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
   for (std::uint64_t seed = first; seed <= last; ++seed) {
-    Generator generator(seed);
+    Generator generator(seed, HasRedis8());
     std::vector<OwnedWords> queued;
     bool multi = false;
     EXPECT_EQ(Ours({"DISCARD"}).substr(0, 1), redis.Run({"DISCARD"}).substr(0, 1));
@@ -327,7 +344,7 @@ void OrderedPeer::CompareWithRedis(std::uint64_t first, std::uint64_t last) {
 
 namespace {
 
-// Redis 7.0 and such a keyspace cannot be told apart by what they answer.
+// Redis and such a keyspace cannot be told apart by what they answer.
 TEST_P(OrderedPeer, AnswersAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
   // --gtest_shuffle --gtest_random_seed=N: others.
@@ -354,7 +371,9 @@ TEST_P(OrderedPeer, AnswersOddWordsAsRedisDoes) {
   ASSERT_TRUE(redis.connected());
   for (const char* line : kOddLines) {
     const OwnedWords words = Split(line);
-    if (!IsRefused(words)) EXPECT_EQ(Ours(words), redis.Run(words)) << line;
+    // DUMP writes the oldest version that has the value's type.
+    const bool differs = HasRedis8() ? words[0] == "DUMP" : kChangedLines.contains(line);
+    if (!differs && !IsRefused(words)) EXPECT_EQ(Ours(words), redis.Run(words)) << line;
   }
 }
 
@@ -386,7 +405,8 @@ TEST_P(OrderedPeer, SearchesPlacesAsRedisDoes) {
     for (const std::string& line : lines) {
       OwnedWords words = Split(line);
       words[1] += std::to_string(round);
-      ASSERT_EQ(Ours(words), redis.Run(words)) << line << " after " << lines[0];
+      ASSERT_EQ(Comparable::Of(Ours(words), words, {}), Comparable::Of(redis.Run(words), words, {}))
+          << line << " after " << lines[0];
     }
   }
 }
@@ -429,7 +449,8 @@ TEST_P(OrderedPeer, ReadsAndWritesValuesAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
-  const std::string keys[] = {"k0", "k1", "k2", "k3", "k4", "k5", "t0", "t1", "p0", "j0"};
+  const std::string keys[] = {"k0", "k1", "k2", "k3", "k4", "k5", "t0",
+                              "t1", "p0", "j0", "h0", "a0", "i0"};
   const auto payload = [](const std::string& reply) { return std::string(BytesOf(reply)); };
   const auto content = [&](const auto& ask, const std::string& key) {
     const std::string type = ask(OwnedWords{"TYPE", key});
@@ -438,12 +459,19 @@ TEST_P(OrderedPeer, ReadsAndWritesValuesAsRedisDoes) {
     if (type == "+list\r\n") words = {"LRANGE", key, "0", "-1"};
     if (type == "+hash\r\n") words = {"HGETALL", key};
     if (type == "+zset\r\n") words = {"ZRANGE", key, "0", "-1", "WITHSCORES"};
+    if (type == "+array\r\n") return ask({"ARSCAN", key, "0", "9999"}) + ask({"ARNEXT", key});
     if (type == "+stream\r\n") words = {"XINFO", "STREAM", key, "FULL", "COUNT", "0"};
-    return type + Comparable::Of(ask(words), words, {});
+    if (IsRefused(words)) words = {"XRANGE", key, "-", "+"};
+    std::string text = type + Comparable::Of(ask(words), words, {});
+    if (type == "+hash\r\n" && HasRedis8())
+      text += ask(Split("HPEXPIRETIME " + key + " FIELDS 6 a b c d e f"));
+    // A payload that Redis 7.0 can read has no room for it.
+    static const std::regex kActive("\"active-time\" [^ ]+");
+    return std::regex_replace(text, kActive, "");
   };
   const auto ask_us = [&](const OwnedWords& words) { return Ours(words); };
   const auto ask_them = [&](const OwnedWords& words) { return redis.Run(words); };
-  Generator generator(5);
+  Generator generator(5, HasRedis8());
   std::size_t compared = 0;
   for (int i = 0; i < 8000; ++i) {
     const OwnedWords words = generator.Next();
@@ -474,7 +502,7 @@ TEST_P(OrderedPeer, WatchesBreakAsRedisDoes) {
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
   auto other = ConnectHere();
-  Generator generator(77);
+  Generator generator(77, HasRedis8());
   for (int i = 0; i < 6000; ++i) {
     OwnedWords words = generator.Next();
     const Command& row = *FindCommand(words[0]);
@@ -502,6 +530,7 @@ TEST_F(OrderedEventsPeer, TellsOfChangesAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
+  if (HasRedis8()) UseModel(KeyModel::kRedis);
   std::string told;
   OrderedCommands telling(
       world, {.kv = [this](std::string_view) { return &node; },
@@ -514,17 +543,19 @@ TEST_F(OrderedEventsPeer, TellsOfChangesAsRedisDoes) {
     BeginOn(telling, *self, words);
     world.executor().Settle();
   };
-  const OwnedWords set = {"CONFIG", "SET", "notify-keyspace-events", "KEAn"};
+  const OwnedWords set = {"CONFIG", "SET", "notify-keyspace-events",
+                          HasRedis8() ? "KEAnocSTIV" : "KEAn"};
   ours(set);
   redis.Run(set);
   redis.Run({"PSUBSCRIBE", "__*"}, 1);
-  Generator generator(5);
+  Generator generator(5, HasRedis8());
   for (int i = 0; i < 8000; ++i) {
     const OwnedWords words = generator.Next();
     const Command& row = *FindCommand(words[0]);
     if (row.group == "transactions" || !row.AcceptsWords(words.size())) continue;
-    const bool twice = row.name.starts_with("mset") && words.size() > 3 && words[1] == words[3];
-    if (twice) continue;
+    const bool twice = row.step == 2 && words.size() > 3 && words[1] == words[3];
+    const bool consumers = row.name.ends_with("claim") || row.name.ends_with("group");
+    if (twice || (consumers && !HasRedis8())) continue;
     told.clear();
     ours(words);
     redis.Run(words);

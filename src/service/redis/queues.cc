@@ -1,6 +1,7 @@
 // How commands that change a raft keyspace go together: those that come while a transaction of this
 // node is under way are the next one. A commit costs the same for one and for hundreds.
 #include <algorithm>
+#include <iterator>
 
 #include "model/redis/commands/mutants.h"
 #include "model/redis/types/gather.h"
@@ -21,9 +22,8 @@ Task<std::string> RaftJobs::Change(std::string key, Job job) {
   if (queues_.empty() && blind_.use_count() == 1) {
     auto blind = BlindSet(job);
     if (blind) {
-      std::string done =
-          co_await SetBlindly(std::move(blind->first), std::move(blind->second), std::move(job));
-      co_return done;
+      auto done = co_await SetBlindly(std::move(blind->first), std::move(blind->second), &job);
+      if (done) co_return std::move(*done);
     }
   }
   job.key = key;
@@ -61,6 +61,14 @@ Task<std::vector<std::string>> RaftJobs::ChangeInOrder(std::string key, std::vec
   co_return replies;
 }
 
+Task<Status> RaftJobs::Transact(std::function<void(Objects&)> work, Instant deadline) {
+  Job job{.deadline = deadline};
+  job.work = std::move(work);
+  const std::string reply = co_await Change(std::string(), std::move(job));
+  if (!reply.starts_with('-')) co_return Ok();
+  co_return FailUnknown(ErrorCode::kContended, reply.substr(1, reply.find('\r') - 1));
+}
+
 /// As long as its queue has anybody, others must stand behind them.
 bool RaftJobs::IsApart(const std::string& key) {
   if (key.empty()) return false;
@@ -83,6 +91,7 @@ void RaftJobs::Enqueue(const std::string& key, const Group& group) {
   }
   queue.waiting.insert(queue.waiting.end(), group.begin(), group.end());
   if (idle) scope_.Spawn(Drive(name));
+  queue_changed_.NotifyAll();
 }
 
 /// Those who have just been answered come again, mostly. What the sockets have by the time their
@@ -98,27 +107,41 @@ Task<void> RaftJobs::AwaitReturning(const Queue* queue) {
   }
 }
 
-// One transaction of a queue at a time: what comes meanwhile waits, and goes together in the next.
+// One guarded transaction of a queue at a time: what comes meanwhile waits, and goes together in
+// the next.
 Task<void> RaftJobs::Drive(std::string name) {
   co_await runtime::Yield(world_.executor());  // other clients' bytes are here already
   for (;;) {
     Queue& queue = queues_[name];
     if (queue.waiting.empty()) break;
     Group group;
-    if (queue.waiting.size() <= kTogetherMax.value()) {
-      group.swap(queue.waiting);
+    if (name.empty() && LogsEffects()) {
+      group = co_await RunEffects(&queue);
+      DropStale(group);
     } else {
-      const auto end = queue.waiting.begin() + static_cast<std::ptrdiff_t>(kTogetherMax.value());
-      group.assign(queue.waiting.begin(), end);
-      queue.waiting.erase(queue.waiting.begin(), end);
+      group = TakeGroup(queue);
     }
+    if (group.empty()) continue;
     co_await Answer(std::move(group), name);
     co_await AwaitReturning(&queue);
   }
   queues_.erase(name);
 }
 
-Task<void> RaftJobs::Answer(Group group, std::string queue) {
+RaftJobs::Group RaftJobs::TakeGroup(Queue& queue) {
+  Group group;
+  if (queue.waiting.size() <= kTogetherMax.value()) {
+    group.swap(queue.waiting);
+  } else {
+    const auto end = queue.waiting.begin() + static_cast<std::ptrdiff_t>(kTogetherMax.value());
+    group.assign(std::make_move_iterator(queue.waiting.begin()), std::make_move_iterator(end));
+    queue.waiting.erase(queue.waiting.begin(), end);
+  }
+  DropStale(group);
+  return group;
+}
+
+void RaftJobs::DropStale(Group& group) {
   std::erase_if(group, [](const auto& waiting) {
     return waiting->job.awaited && waiting.use_count() == 1;  // nobody is there to take it
   });
@@ -129,6 +152,9 @@ Task<void> RaftJobs::Answer(Group group, std::string queue) {
     return true;
   });
   for (const auto& waiting : group) waiting->begun = world_.Now();
+}
+
+Task<void> RaftJobs::Answer(Group group, std::string queue) {
   Waits waits;
   std::size_t answered = 0;
   while (answered < group.size()) {
@@ -138,7 +164,8 @@ Task<void> RaftJobs::Answer(Group group, std::string queue) {
       jobs.push_back(&group[i]->job);
       deadline = std::max(deadline, group[i]->job.deadline);
     }
-    Obstacle obstacle{.may_part = queue.empty()};
+    // A queue of its own would make the batches in flight fail.
+    Obstacle obstacle{.may_part = queue.empty() && !LogsEffects()};
     auto decided = Decide(std::move(jobs), false, deadline, &obstacle);
     decided.WorkFor(&waits);
     auto replies = co_await std::move(decided);

@@ -7,7 +7,9 @@
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/reply_limits.h"
+#include "model/redis/types/commands.h"
 #include "model/redis/types/gather.h"
+#include "service/redis/cache.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/register_view.h"
 #include "storage/nonblocking_read.h"
@@ -17,6 +19,16 @@ namespace {
 
 using runtime::Task;
 using runtime::Waits;
+
+/// As Objects::Version::header: the key was absent at the revision in `string`. Replicas of the
+/// Redis model remember different deletions, so the revision of the last one cannot be compared.
+constexpr std::int64_t kAbsentAtRevision = -2;
+
+bool IsUnchanged(const Objects::Version& watched, const Objects::Version& now) {
+  if (watched.header != kAbsentAtRevision) return now == watched;
+  return !now.exists && std::min(now.string, now.header) >= 0 &&
+         std::max(now.string, now.header) <= watched.string;
+}
 
 Error NoReplica() {
   return {ErrorCode::kNotReplica, Outcome::kNotApplied, "the keyspace has no replica here"};
@@ -31,6 +43,20 @@ void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out
   if (!queued.command->AcceptsWords(words.size())) return call.WrongArity();
   handler(call);
   if (view.objects() != nullptr) TellChanges(*view.objects(), *queued.command, words);
+  if (view.cache() != nullptr) view.cache()->NoteCommand(*view.objects(), *queued.command, words);
+}
+
+/// The reply to a job that a full database refuses; "": it may run.
+std::string RefusalWhenFull(const Job& job) {
+  const bool adds = std::ranges::any_of(job.commands, [](const QueuedCommand& queued) {
+    const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
+    return AddsData(*queued.command, words);
+  });
+  std::string out;
+  if (!adds) return out;
+  const std::string prefix = job.exec ? "EXECABORT Transaction discarded because of: " : "";
+  Reply(out, job.protocol).Error(prefix + std::string(kOutOfMemory));
+  return out;
 }
 
 bool IsThere(Objects& objects, const Awaited& awaited) {
@@ -88,8 +114,14 @@ std::string RunCommands(Objects& objects, const Job& job) {
   if (job.exec) Reply(out, job.protocol).Array(job.commands.size());
   KvTransaction& kv = objects.kv();
   kv.interruptible = true;
+  if (kv.may_grow && job.commands.size() > kTransactionOperationsMax) kv.Outgrow();
   try {
+    if (job.work) {
+      job.work(objects);
+      Reply(out, job.protocol).Ok();
+    }
     for (const QueuedCommand& queued : job.commands) {
+      kv.Tick();
       kv.GuardScans(job.guards_keys && KeyspaceHandler(queued.command->id) != nullptr);
       Run(objects, queued, job.protocol, out);
       if (ExceedsReplyLimit(out)) kv.Refuse(ReplyTooLarge());
@@ -115,18 +147,22 @@ bool RaftJobs::ServeLog(ShardId log) {
   no_garbage_at_ = 0;
   counts_.Clear();
   writers_.clear();
+  cache().Reset();
   ForgetSettings();
   return true;
 }
 
 View::Surroundings RaftJobs::surroundings() {
+  CacheState* const state = cache().Refresh();
   return {DateMilliseconds(world_),
           database,
           world_.random(),
           cursors_,
           &scripting_,
           Events(),
-          &counts_};
+          &counts_,
+          state,
+          state != nullptr && state->out_of_memory};
 }
 
 EventClasses RaftJobs::Events() {
@@ -151,11 +187,12 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
   if (job.pipeline_bytes && *job.pipeline_bytes > kPipelineReplyBytesMax) {
     return Encoded(PipelineTooLarge(), job.protocol);
   }
-  std::string out;
+  std::string out = objects.out_of_memory() ? RefusalWhenFull(job) : "";
+  if (!out.empty()) return out;
   for (const Watched& watched : job.watched) {
     Objects::Version version = objects.VersionOf(watched.key);
     if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
-    if (version == watched.version) continue;
+    if (IsUnchanged(watched.version, version)) continue;
     Reply(out, job.protocol).NullArray();
     return out;
   }
@@ -216,7 +253,11 @@ void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   kv.revisions_recur = revisions_recur;
   if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
   if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
+  kv.options.stored = kv::HasRedisModel(store);
   objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
+  objects.chunks_elements = chunks_elements;
+  objects.redis8 = redis8;
+  objects.slots = slots;
   objects.chunks_strings = large_jobs;
   objects.leading_term = LeadingTerm();
 }
@@ -282,6 +323,10 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   }
   if (!answer) co_return std::unexpected(std::move(answer.error()));
   const auto succeeded = Succeeded(**answer);
+  if (!objects.kv().options.stored && !succeeded.value_or(false) && HasRedisModel()) {
+    happened.outcome = Happened::kDropped;  // the store was switched before it
+    co_return happened;
+  }
   if (!succeeded) co_return std::unexpected(succeeded.error());
   happened.outcome = *succeeded ? Happened::kYes : Happened::kLost;
   if (COT_ORDERED_MUTANT(kBelieveTheLost)) happened.outcome = Happened::kYes;
@@ -358,6 +403,7 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
 }
 
 Task<std::string> RaftJobs::Read(Job job) {
+  if (cache().AsksForAccesses(job)) co_await cache().reports().Collect();
   if (ReadsMuch(job)) {
     auto reply = co_await ReadInSteps(&job);
     if (reply) co_return std::move(*reply);
@@ -368,12 +414,19 @@ Task<std::string> RaftJobs::Read(Job job) {
   co_return std::move(replies->front());
 }
 
+bool RaftJobs::HasRedisModel() const {
+  node::KvKeyspace* const keyspace = keyspace_();
+  return keyspace != nullptr && kv::HasRedisModel(keyspace->store());
+}
+
 std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job& job) {
-  if (job.exec || job.commands.size() != 1 || Events() != 0) return std::nullopt;
+  if (job.exec || job.commands.size() != 1 || HasRedisModel() || Events() != 0) return std::nullopt;
   const QueuedCommand& queued = job.commands.front();
   const CommandId id = queued.command->id;
   const bool set = id == CommandId::kSet || id == CommandId::kSetex || id == CommandId::kPsetex;
   if (!set || queued.words.size() < 3 || queued.words.size() > 5) return std::nullopt;
+  // The two trials below cannot tell that a condition such as IFNE depends on the value.
+  if (queued.words.size() == 5 && !types::TimingOf(queued.words[3])) return std::nullopt;
   const auto too_long = [](const std::string& word) { return word.size() > kTransactionBytesMax; };
   if (large_running_ || std::ranges::any_of(queued.words, too_long)) return std::nullopt;
   // Tried on a key that has nothing and on one that has something: if both end alike, then what it
@@ -404,23 +457,28 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   return std::pair(std::move(command), std::move(reply[0]));
 }
 
-Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, Job job) {
+Task<std::optional<std::string>> RaftJobs::SetBlindly(std::string command, std::string reply,
+                                                      const Job* job) {
   const std::shared_ptr<const int> under_way = blind_;
   node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr) co_return Encoded(NoReplica(), job.protocol);
+  if (keyspace == nullptr) co_return Encoded(NoReplica(), job->protocol);
   const std::size_t bytes = command.size();
-  auto answer = co_await keyspace->replica().Propose(std::move(command), job.deadline);
-  if (!answer) co_return FailureReply(job, answer.error());
+  auto answer = co_await keyspace->replica().Propose(std::move(command), job->deadline);
+  if (!answer) co_return FailureReply(*job, answer.error());
   const auto happened = Succeeded(**answer);
-  if (!happened) co_return Encoded(happened.error(), job.protocol);
+  if (!happened && HasRedisModel()) co_return std::nullopt;
+  if (!happened) co_return Encoded(happened.error(), job->protocol);
   if (!*happened) co_return std::string(kJobNotRun);  // only a forwarded job is bound to a term
   history_.OnChange(bytes);
-  NoteWriters(**answer, {&job}, 1);
+  NoteWriters(**answer, {job}, 1);
   co_return reply;
 }
 
 Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
   if (jobs.empty()) co_return std::vector<std::string>();
+  if (std::ranges::any_of(jobs, [this](const Job& job) { return cache().AsksForAccesses(job); })) {
+    co_await cache().reports().Collect();
+  }
   PipelineReplies replies(world_, jobs.front().memory);
   while (replies.size() < jobs.size()) {
     if (replies.RefuseIfFull()) continue;
@@ -456,6 +514,10 @@ Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys
   std::vector<Watched> watched;
   for (std::string& key : keys) {
     Objects::Version version = objects.VersionOf(key);
+    const bool absent = !version.exists && std::min(version.string, version.header) >= 0;
+    if (absent && objects.redis_model()) {
+      version = {.string = keyspace->store().revision(), .header = kAbsentAtRevision};
+    }
     version.term = objects.term;
     watched.push_back({std::move(key), version});
   }
@@ -479,6 +541,7 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
       answer.error().outcome = Outcome::kNotApplied;
       co_return std::unexpected(std::move(answer.error()));
     }
+    if (!objects.kv().options.stored && !Succeeded(**answer) && HasRedisModel()) continue;
     COT_CO_ASSIGN(const bool happened, Succeeded(**answer));
     if (!happened) continue;
     history_.OnChange();

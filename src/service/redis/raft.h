@@ -33,6 +33,8 @@
 
 namespace coterie::redis::ordered {
 
+class Cache;
+
 struct QueuedCommand {
   const Command* command = nullptr;
   OwnedWords words;
@@ -74,6 +76,8 @@ struct Job {
   std::shared_ptr<bool> script_read = {};  ///< see Context
   std::optional<JobOrigin> origin = {};
   RequestAccount memory = {};
+  /// Runs in place of commands, perhaps several times, and replies OK. It stays on this node.
+  std::function<void(Objects&)> work = {};
 };
 
 /// A job that stands in a line, and whoever waits for its reply.
@@ -123,6 +127,7 @@ class RaftJobs {
                   node::KvKeyspace* const found = keyspace_();
                   return found != nullptr ? &found->store() : nullptr;
                 }),
+        queue_changed_(world.executor()),
         large_ended_(world.executor()) {}
 
   // The keyspace's, as the last command's map has it:
@@ -132,6 +137,10 @@ class RaftJobs {
   bool events_together = false;   ///< see kv::PutEventsTogether
   bool command_options = false;   ///< see kv::CommandOptions; all nodes know garbage records, too
   bool large_jobs = false;        ///< all nodes know kv::StagedCommand and long strings
+  bool chunks_elements = false;   ///< Feature::kRedisLongElements is active
+  bool redis8 = false;            ///< Feature::kRedis8 is active
+  std::size_t shards = 1;         ///< of the keyspace
+  placement::SlotRange slots;     ///< of this shard
   /// Has another node call ServeForwarded with the request. Empty: jobs run where they arrive.
   std::function<runtime::Task<Result<std::string>>(NodeId, std::string request, Instant deadline)>
       call_node;
@@ -146,6 +155,9 @@ class RaftJobs {
   /// The same for the jobs of one connection: they happen in this order, as many as possible at
   /// once, others between them at most.
   runtime::Task<std::vector<std::string>> ChangeInOrder(std::string key, std::vector<Job> jobs);
+  /// Queues `work` as a job, so that it does not make the batches in flight fail. An error has the
+  /// job's reply as its message, and its outcome is unknown.
+  runtime::Task<Status> Transact(std::function<void(Objects&)> work, Instant deadline);
   // leader_jobs.cc
   struct Submitted {
     std::vector<std::string> replies;
@@ -192,8 +204,14 @@ class RaftJobs {
   /// One step of the job that compacts the history and, while this node leads, removes the
   /// elements of deleted large collections.
   runtime::Task<Result<runtime::JobStep>> PurgeSome();
+  /// One step of the job that gives keys their key records while this node leads.
+  runtime::Task<Result<runtime::JobStep>> ConvertKeysSome();
+  /// One step of the job that evicts keys while this node leads.
+  runtime::Task<Result<runtime::JobStep>> EvictSome();
+  Cache& cache();
 
  private:
+  friend class Cache;
   using Group = std::vector<std::shared_ptr<Waiting>>;
   struct Queue {
     Group waiting;
@@ -258,12 +276,34 @@ class RaftJobs {
   void Enqueue(const std::string& key, const Group& group);
   runtime::Task<void> Drive(std::string name);
   runtime::Task<void> AwaitReturning(const Queue* queue);
+  /// The next jobs that may go together, without those that are late or abandoned.
+  Group TakeGroup(Queue& queue);
+  void DropStale(Group& group);
   runtime::Task<void> Answer(Group group, std::string queue);
   void PutApart(Group& group, std::size_t from, const Places& overtaken);
   /// Takes the job at `from` out of line, with the rest of its pipeline, until no large job is in
   /// its way. If `large` and no other is running, it runs as one.
   void Park(Group& group, std::size_t from, const std::string& queue, bool large);
   runtime::Task<void> RunParked(Group line, bool large);
+
+  // effects.cc
+  struct Batch;
+  struct InFlight;
+  bool LogsEffects() const;
+  /// Runs the jobs of `queue` until it is empty, or until the jobs that it returns need guards. No
+  /// batch is in flight afterwards.
+  runtime::Task<Group> RunEffects(Queue* queue);
+  runtime::Task<void> StartBatch(Queue* queue, InFlight* flight);
+  /// Runs as many jobs of the batch as may go together. False: they need guards.
+  runtime::Task<bool> ComputeBatch(const InFlight* flight, Batch* batch);
+  /// Gives the batch its view. False: a batch in flight has lost.
+  bool LayOverInFlight(const kv::Store& store, const InFlight& flight, Batch& batch);
+  /// Replies to a batch without writes once a read barrier has proven its state current.
+  runtime::Task<void> ConfirmUnchanged(InFlight* flight, Batch* batch);
+  runtime::Task<void> ProposeBatch(Batch* batch, std::string command, Instant deadline);
+  /// Takes out the first batches whose outcome is known. False: there are none.
+  bool SettleBatches(InFlight& flight);
+  void FinishBatch(Batch& batch);
 
   // large_jobs.cc
   struct LargeAttempt;
@@ -315,8 +355,11 @@ class RaftJobs {
   /// A full keyspace takes deletions, but no garbage record. If that is why the transaction of
   /// `objects` was refused, returns true, and removals are not deferred for a while.
   bool StopsDeferring(const Objects& objects, const Error& error);
-  /// A plain SET: happens whatever the key holds, so nothing is read.
-  runtime::Task<std::string> SetBlindly(std::string command, std::string reply, Job job);
+  /// A plain SET: happens whatever the key holds, so nothing is read. nullopt: the store has got
+  /// the Redis model meanwhile, and has refused it.
+  runtime::Task<std::optional<std::string>> SetBlindly(std::string command, std::string reply,
+                                                       const Job* job);
+  bool HasRedisModel() const;
   std::optional<std::pair<std::string, std::string>> BlindSet(const Job& job);
   View::Surroundings surroundings();
   /// Changes of keys that are told, as the keyspace has it.
@@ -343,6 +386,7 @@ class RaftJobs {
   std::map<std::string, Queue> queues_;   // "": of all keys that have none of their own
   std::map<std::string, Instant> apart_;  // keys that have one until then
   const std::shared_ptr<const int> blind_ = std::make_shared<int>();  // held by each SetBlindly
+  runtime::Notification queue_changed_;  // it has more jobs, or a batch in flight has ended
   bool large_running_ = false;
   const KvTransaction* lock_holder_ = nullptr;  // of the large job, if that may write
   runtime::Notification large_ended_;
@@ -351,6 +395,7 @@ class RaftJobs {
   std::shared_ptr<kv::ReceiptListener> receipts_;
   std::set<std::string> sent_scripts_;  // to the leader of sent_scripts_term_
   Term sent_scripts_term_;
+  std::shared_ptr<Cache> cache_;
   runtime::Scope scope_;
 };
 

@@ -8,7 +8,9 @@
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/places.h"
 #include "model/redis/reply/reply_limits.h"
+#include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
+#include "model/redis/words/array_index.h"
 #include "model/redis/words/command_keys.h"
 #include "node/kind/ranges.h"
 
@@ -37,7 +39,22 @@ constexpr NamedElements kElements[] = {
     {CommandId::kHexpireat, 5, 1},    {CommandId::kHpexpire, 5, 1},
     {CommandId::kHpexpireat, 5, 1},   {CommandId::kHpersist, 4, 1},
     {CommandId::kHttl, 4, 1},         {CommandId::kHpttl, 4, 1},
-    {CommandId::kHexpiretime, 4, 1},  {CommandId::kHpexpiretime, 4, 1}};
+    {CommandId::kHexpiretime, 4, 1},  {CommandId::kHpexpiretime, 4, 1},
+    {CommandId::kHgetdel, 4, 1},      {CommandId::kHgetex, 4, 1},
+    {CommandId::kHsetex, 4, 2},       {CommandId::kArget, 2, 0},
+    {CommandId::kArmget, 2, 1},       {CommandId::kArset, 2, 0},
+    {CommandId::kArmset, 2, 2},       {CommandId::kArdel, 2, 1}};
+
+/// Between which words the elements are. FIELDS may stand anywhere among a command's options.
+std::pair<std::size_t, std::size_t> ElementWords(const NamedElements& named, Words words) {
+  if (FieldExpiryHandler(named.id) == nullptr) return {named.first, words.size()};
+  for (std::size_t i = 2; i + 2 < words.size(); ++i) {
+    if (!IsWord(words[i], "fields")) continue;
+    const auto count = static_cast<std::size_t>(ParseInteger(words[i + 1]).value_or(0));
+    return {i + 2, i + 2 + std::min(count * named.step, words.size() - i - 2)};
+  }
+  return {0, 0};
+}
 
 /// What commands are about, as far as their words say: read together, it is mostly all they need.
 struct Expected {
@@ -53,9 +70,12 @@ struct Expected {
     }
     const auto found = std::ranges::find(kElements, queued.command->id, &NamedElements::id);
     if (found == std::end(kElements)) return;
-    for (std::size_t i = found->first; i < words.size(); i += found->step) {
-      elements.push_back(ElementRecord(words[1], words[i]));
-      if (queued.command->group == "hash") deadlines.push_back(DeadlineRecord(words[1], words[i]));
+    const Identity owner = Identity::OfName(words[1]);
+    const auto [first, end] = ElementWords(*found, words);
+    for (std::size_t i = first; i < end; i += found->step) {
+      const auto index = queued.command->group == "array" ? ArrayIndexOf(words[i]) : std::nullopt;
+      elements.push_back(ElementRecord(owner, index ? EncodePosition(*index) : words[i]));
+      if (queued.command->group == "hash") deadlines.push_back(DeadlineRecord(owner, words[i]));
       if (found->step == 0) return;
     }
   }
@@ -100,6 +120,7 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
   Random random(draw.seed);
   Objects objects(records, {draw.now_ms, database, random, cursors_, &scripting_});
   objects.fresh = true;
+  objects.redis8 = redis8;
   objects.dates = &draw.dates;
   Decided decided;
   for (const std::string& key : overdue) objects.Find(key);

@@ -10,6 +10,7 @@
 #include "model/redis/commands/counts.h"
 #include "model/redis/commands/list.h"
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -33,8 +34,12 @@ class Ranks : public OrderedTest {
   std::uint64_t made_ = 0;
 };
 
+using ModelRanks = OnEveryModel<Ranks>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelRanks, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+                         ModelName);
+
 // What is read in steps is what one turn would have read: in a transaction it is one.
-TEST_F(Ranks, WholeCollectionsAreReadInSteps) {
+TEST_P(ModelRanks, WholeCollectionsAreReadInSteps) {
   OwnedWords hash = {"HSET", "h"}, set = {"SADD", "s"}, list = {"RPUSH", "l"},
              sorted = {"ZADD", "z"};
   for (int i = 0; i < 3000; ++i) {
@@ -56,7 +61,7 @@ TEST_F(Ranks, WholeCollectionsAreReadInSteps) {
   }
 }
 
-TEST_F(Ranks, AreThoseOfASortedVector) {
+TEST_P(ModelRanks, AreThoseOfASortedVector) {
   Random random(3);
   Model model;
   for (int i = 0; i < 3; ++i) Add(model, random, 3000);
@@ -100,9 +105,34 @@ TEST_F(Ranks, AreThoseOfASortedVector) {
   }
 }
 
+// A large job keeps a count of its own, which follows its writes.
+TEST_P(ModelRanks, AreRightBetweenTheWritesOfALargeScript) {
+  if (GetParam() == KeyModel::kShared) UseVersion(10);
+  Random random(5);
+  Model model;
+  Add(model, random, 3000);
+  const char* const script = R"(
+      for i = 1, 6000 do
+        redis.call('ZADD', 'z', -i, 'n' .. i)
+        if i % 3 == 0 then redis.call('ZREM', 'z', 'n' .. (i - 1)) end
+        local rank = tonumber(ARGV[2]) + i - math.floor(i / 3)
+        if redis.call('ZRANK', 'z', ARGV[1]) ~= rank then return -i end
+        if i % 50 == 0 and redis.call('ZRANGE', 'z', rank, rank)[1] ~= ARGV[1] then return i end
+      end
+      return redis.call('ZADD', 'z', 0, 'done') + redis.call('ZCARD', 'z'))";
+  EXPECT_EQ(Raw(*self, {"EVAL", script, "0", model[1500].second, "1500"}), ":7002\r\n");
+}
+
+TEST_P(ModelRanks, CountMembersBetweenBytes) {
+  OwnedWords add = {"ZADD", "z"};
+  for (int i = 10'000; i < 14'000; ++i) add.insert(add.end(), {"0", std::to_string(i)});
+  Raw(*self, add);
+  Expect("ZLEXCOUNT z (10100 [13000 -> 2900\n ZREM z 12000 -> 1\n ZLEXCOUNT z - + -> 3999");
+}
+
 // However large a set is, a rank in it looks at few records; so does the middle of a list with
 // gaps.
-TEST_F(Ranks, CostLittleInLargeSets) {
+TEST_P(ModelRanks, CostLittleInLargeSets) {
   Random random(4);
   Model model;
   for (int i = 0; i < 12; ++i) Add(model, random, 4000);
@@ -135,7 +165,9 @@ TEST_F(Ranks, CostLittleInLargeSets) {
   const auto rank = [&](ordered::Objects& objects) {
     return objects.Rank("z", static_cast<double>(score), member);
   };
-  EXPECT_LT(cost(rank, middle), 700u);
+  EXPECT_LE(cost(rank, middle), 4u);
+  Do("ZADD z 9999 last");
+  EXPECT_LE(cost(rank, middle), 4u);
   const auto at_rank = [&](ordered::Objects& objects) {
     const auto found = objects.ScoresAt("z", middle, 2);
     return found.empty() ? std::string() : found.back().member;

@@ -30,7 +30,7 @@ void RegisterView::PutString(std::string_view key, std::string value, std::uint6
 }
 
 void RegisterView::SetExpiry(std::string_view key, std::uint64_t expires_at_ms) {
-  PutString(key, std::move(object_.value), expires_at_ms);
+  PutString(key, std::move(object_.inline_value), expires_at_ms);
 }
 
 void RegisterView::Remove(std::string_view key) {
@@ -42,7 +42,7 @@ void RegisterView::Remove(std::string_view key) {
 node::Registers::Change RegisterView::TakeChange() {
   node::Registers::Change change{.write = changed_ && !refused_, .value = std::nullopt};
   if (object_.type == ObjectType::kString) {
-    change.value = Value{std::move(object_.value), object_.expires_at_ms};
+    change.value = Value{std::move(object_.inline_value), object_.expires_at_ms};
   }
   return change;
 }

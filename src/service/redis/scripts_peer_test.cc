@@ -78,7 +78,7 @@ const PeerScript kScripts[] = {
     {"return redis.sha1hex('x')"},
     {"return redis.sha1hex()"},
     {"return redis.log(redis.LOG_DEBUG, 'x')"},
-    {"return redis.log(9, 'x')"},
+    {"return (pcall(redis.log, 9, 'x'))"},
     {"return redis.log('x', 'y')"},
     {"return redis.log(1)"},
     {"return redis.replicate_commands()"},
@@ -87,7 +87,7 @@ const PeerScript kScripts[] = {
     {"return redis.breakpoint()"},
     {"return redis.acl_check_cmd('get', 'k')"},
     {"return redis.acl_check_cmd('nosuch')"},
-    {"return {redis.REDIS_VERSION_NUM, redis.LOG_WARNING, redis.REPL_ALL, redis.REPL_SLAVE}"},
+    {"return {redis.REDIS_VERSION_NUM > 0, redis.LOG_WARNING, redis.REPL_ALL, redis.REPL_SLAVE}"},
     {"error('text')"},
     {"error('text', 0)"},
     {"error({err = 'MY fault'})"},
@@ -112,7 +112,7 @@ const PeerScript kScripts[] = {
     {"table.insert(redis, 1)"},
     {"rawset(_G, 'x', 1)"},
     {"print('x')"},
-    {"os.clock()"},
+    {"io.read()"},
     {"return {unpack({1, 2, 3}, 0, 2147483647)}"},
     {"return {unpack({1, 2, 3}, -2, 2147483647)}"},
     {"return {unpack({1, 2, 3}, 2)}"},
@@ -430,13 +430,14 @@ TEST_P(OrderedPeer, RunsCommandsOfScriptsAsRedisDoes) {
                                     "return redis.pcall(unpack(ARGV))",
                                     "redis.setresp(3) return redis.call(unpack(ARGV))",
                                     "redis.pcall(unpack(ARGV)) return redis.call('TYPE', KEYS[1])"};
-  Generator generator(99);
+  Generator generator(99, HasRedis8());
   constexpr int kRound = 12'000;
   for (int i = 0; i < kRound * Rounds(); ++i) {
     // Their clock moves while ours stands still: no time to live may grow old.
     if (i % kRound == 0) ASSERT_EQ(Ours({"FLUSHDB"}), redis.Run({"FLUSHDB"}));
     const OwnedWords words = generator.Next();
     if (IsRefused(words, /*multi=*/true)) continue;
+    if (!HasRedis8() && ordered::AsksToWait(*FindCommand(words[0]), words)) continue;
     OwnedWords script = {"EVAL", kTexts[i % std::size(kTexts)], "1", "k1"};
     script.insert(script.end(), words.begin(), words.end());
     ASSERT_EQ(Comparable::Of(Ours(script), words, {}), Comparable::Of(redis.Run(script), words, {}))

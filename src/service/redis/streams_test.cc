@@ -5,11 +5,16 @@
 
 #include "model/redis/commands/stream.h"
 #include "service/redis/testing/groups.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
 
-TEST_F(GroupsTest, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
+using ModelGroups = OnEveryModel<GroupsTest>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelGroups, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+                         ModelName);
+
+TEST_P(ModelGroups, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
 
 // Who adds entries does not undo what consumers elsewhere are doing, but for the first try.
 TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
@@ -32,7 +37,7 @@ TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
 
 // A delivery and an acknowledgement cost the same in a long stream as in a short one, and so does
 // an entry at its end.
-TEST_F(GroupsTest, CostWhatTheyTouch) {
+TEST_P(ModelGroups, CostWhatTheyTouch) {
   Do("XGROUP CREATE s g 0 MKSTREAM");
   ordered::Cursors cursors(world.random());
   const auto cost = [&](std::string_view line) {

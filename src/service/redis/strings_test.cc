@@ -4,6 +4,7 @@
 
 #include "model/kv/command_codec.h"
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
@@ -17,6 +18,9 @@ class OrderedStrings : public OrderedTest {
     return *node.store().Range(request);
   }
 };
+
+using ModelStrings = OnEveryModel<OrderedStrings>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelStrings, EveryModel(), ModelName);
 
 // A Redis string and the etcd key of the same name are one.
 TEST_F(OrderedStrings, AreTheKeysOfEtcd) {
@@ -45,7 +49,7 @@ TEST_F(OrderedStrings, ReachWatchers) {
 }
 
 // SET's options, as Redis documents them.
-TEST_F(OrderedStrings, SetTakesEveryOption) {
+TEST_P(ModelStrings, SetTakesEveryOption) {
   Expect(R"(
     SET k 1 NX -> OK
     SET k 2 NX -> (nil)
@@ -85,7 +89,7 @@ TEST_F(OrderedStrings, SetTakesEveryOption) {
 }
 
 // The other commands of strings.
-TEST_F(OrderedStrings, FamilyBehavesAsDocumented) {
+TEST_P(ModelStrings, FamilyBehavesAsDocumented) {
   Expect(R"(
     SETNX a 1 -> 1
     SETNX a 2 -> 0
@@ -135,7 +139,7 @@ TEST_F(OrderedStrings, FamilyBehavesAsDocumented) {
 }
 
 // Counters: Redis's integers, its overflows, its floats.
-TEST_F(OrderedStrings, CountAsRedisDoes) {
+TEST_P(ModelStrings, CountAsRedisDoes) {
   Expect(R"(
     INCR n -> 1
     INCRBY n 41 -> 42
@@ -177,7 +181,7 @@ TEST_F(OrderedStrings, CountAsRedisDoes) {
 
 // Keys of any bytes are served: the empty one, and those that etcd could not name or that look like
 // our own records.
-TEST_F(OrderedStrings, MayBeNamedAnything) {
+TEST_P(ModelStrings, MayBeNamedAnything) {
   const std::string names[] = {"", std::string("\0", 1), std::string("\0redis/h/x", 10),
                                "\xff\xff"};
   for (const auto& name : names) {
@@ -190,7 +194,7 @@ TEST_F(OrderedStrings, MayBeNamedAnything) {
 }
 
 // Expiry, TTL and what changes them.
-TEST_F(OrderedStrings, ExpireWhenTheDateHasCome) {
+TEST_P(ModelStrings, ExpireWhenTheDateHasCome) {
   Expect(R"(
     SET k v PX 1000 -> OK
     EXPIRE none 10 -> 0

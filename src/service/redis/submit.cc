@@ -4,6 +4,7 @@
 #include "node/route/client_session.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::redis {
 
@@ -13,7 +14,7 @@ runtime::Task<std::vector<std::string>> OrderedCommands::State::Submit(
   NoteHere(*context);
   // This replica may be behind the leader. Noted at any read level, as the client may change it.
   if (context->session != nullptr && done.revision != 0) {
-    context->session->seen[context->keyspace->shards.front().id].Join(
+    context->session->seen[ShardIdOf(*context)].Join(
         session::AtRevision(static_cast<std::uint64_t>(done.revision)));
   }
   co_return std::move(done.replies);
@@ -28,13 +29,14 @@ runtime::Task<std::string> OrderedCommands::State::Submit(const Context* context
 }
 
 runtime::Task<Result<std::string>> OrderedCommands::State::CallLeader(std::string keyspace,
-                                                                      NodeId leader,
+                                                                      ShardId shard, NodeId leader,
                                                                       std::string request,
                                                                       Instant deadline) {
   Context context{.command = &RowOf(CommandId::kExec),
                   .map = parts.map(),
                   .deadline = deadline,
-                  .operation = std::move(request)};
+                  .operation = std::move(request),
+                  .shard = shard};
   context.keyspace = context.map->Find(keyspace);
   if (context.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
   OwnedWords words = {"EXEC", std::string(ordered::kForwardedJobsWord)};

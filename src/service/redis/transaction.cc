@@ -2,12 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "base/coding.h"
 #include "base/feature.h"
+#include "base/knob.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/long_exec.h"
 #include "service/redis/transaction_state.h"
 
 namespace coterie::redis {
@@ -30,6 +33,16 @@ std::size_t Transaction::BytesOf(Words words) {
   std::size_t bytes = sizeof(ordered::QueuedCommand);
   for (const std::string_view word : words) bytes += sizeof(std::string) + word.size();
   return bytes;
+}
+
+std::string Transaction::Limits::ErrorText() const {
+  return fmt::format("ERR a transaction may have {} commands and {} bytes", commands, bytes);
+}
+
+Transaction::Limits Transaction::LimitsOf(const Context& context) {
+  const bool large = context.keyspace != nullptr && KindOf(context.keyspace->promise) == kKv &&
+                     HasFeature(context.map->active_version, Feature::kStagedTxns);
+  return large ? Limits{kLargeCommandsMax, kLargeBytesMax} : Limits{};
 }
 
 bool Transaction::State::Begin(const Context& context, Words words, Reply& reply) {
@@ -79,13 +92,10 @@ void Transaction::State::Queue(const Context& context, Words words, Reply& reply
     return reply.Error(
         fmt::format("ERR {} is not served inside MULTI", ToUpper(context.command->name)));
   }
-  const bool large = HasFeature(context.map->active_version, Feature::kStagedTxns) &&
-                     KindOf(context.keyspace->promise) == kKv;
-  const std::size_t bytes_max = large ? kLargeBytesMax : kBytesMax;
-  if (queued.size() == kCommandsMax || bytes + size > bytes_max) {
+  const Limits limits = LimitsOf(context);
+  if (queued.size() >= limits.commands || bytes + size > limits.bytes) {
     aborted = true;
-    return reply.Error(fmt::format("ERR a transaction may have {} commands and {} bytes",
-                                   kCommandsMax, bytes_max));
+    return reply.Error(limits.ErrorText());
   }
   bytes += size;
   memory_bytes += BytesOf(words);
@@ -98,10 +108,26 @@ namespace {
 
 constexpr std::size_t kVersionParts = 4;
 
+constexpr Knob kEncodedInStep{"redis.encoded_commands", 10'000};
+
+void PutWatched(std::string& out, const std::vector<Watched>& watched) {
+  PutVarint(out, watched.size());
+  for (const Watched& one : watched) {
+    PutLengthPrefixed(out, one.key);
+    PutLengthPrefixed(out, EncodeVersion(one.version));
+  }
+}
+
+void PutCommand(std::string& out, const QueuedCommand& queued) {
+  PutVarint(out, queued.words.size());
+  for (const std::string& word : queued.words) PutLengthPrefixed(out, word);
+}
+
 bool DecodeCommand(std::string_view& bytes, Job& job) {
   const auto size = GetVarint(bytes);
   if (!size || *size == 0) return false;
   QueuedCommand queued;
+  queued.words.reserve(std::min<std::uint64_t>(*size, bytes.size()));
   for (std::uint64_t i = 0; i < *size; ++i) {
     const auto word = GetLengthPrefixed(bytes);
     if (!word) return false;
@@ -139,17 +165,44 @@ std::optional<Objects::Version> DecodeVersion(std::string_view bytes) {
 std::string EncodeExec(const std::vector<QueuedCommand>& commands,
                        const std::vector<Watched>& watched) {
   std::string out;
-  PutVarint(out, watched.size());
-  for (const Watched& one : watched) {
-    PutLengthPrefixed(out, one.key);
-    PutLengthPrefixed(out, EncodeVersion(one.version));
-  }
+  PutWatched(out, watched);
   PutVarint(out, commands.size());
-  for (const QueuedCommand& queued : commands) {
-    PutVarint(out, queued.words.size());
-    for (const std::string& word : queued.words) PutLengthPrefixed(out, word);
-  }
+  for (const QueuedCommand& queued : commands) PutCommand(out, queued);
   return out;
+}
+
+bool IsLongExec(const std::vector<Job>& jobs) {
+  return jobs.size() == 1 && jobs.front().commands.size() > kEncodedInStep.value();
+}
+
+runtime::Task<std::string> EncodeLongExec(runtime::World* world, const Job* job) {
+  std::string out;
+  PutWatched(out, job->watched);
+  PutVarint(out, job->commands.size());
+  for (std::size_t i = 0; i < job->commands.size(); ++i) {
+    // A timer fires only after the sockets were looked at.
+    if (i > 0 && i % kEncodedInStep.value() == 0) {
+      co_await runtime::SleepUntil(world->executor(), world->Now());
+    }
+    PutCommand(out, job->commands[i]);
+  }
+  co_return out;
+}
+
+runtime::Task<bool> DecodeLongExec(runtime::World* world, std::string bytes, Job* job) {
+  if (bytes.size() <= kDecodedInlineBytesMax) co_return DecodeExec(bytes, *job);
+  const Instant began = world->Now();
+  const auto decoded = std::make_shared<std::optional<Job>>(std::in_place);
+  std::function<void()> decode = [decoded, encoded = std::move(bytes)] {
+    if (!DecodeExec(encoded, **decoded)) decoded->reset();
+  };
+  co_await world->Offload(std::move(decode));
+  if (!decoded->has_value()) co_return false;
+  job->commands = std::move((*decoded)->commands);
+  job->watched = std::move((*decoded)->watched);
+  job->exec = true;
+  job->deadline += world->Now() - began;
+  co_return true;
 }
 
 bool DecodeExec(std::string_view bytes, Job& job) {

@@ -15,8 +15,18 @@ class Transaction {
  public:
   static constexpr std::size_t kCommandsMax = 10'000;
   static constexpr std::size_t kBytesMax = 1536u << 10;
-  static constexpr std::size_t kLargeBytesMax = 128u << 20;  ///< on raft, from version 10 on
+  // On raft, from version 10 on.
+  static constexpr std::size_t kLargeCommandsMax = 2'000'000;
+  static constexpr std::size_t kLargeBytesMax = 128u << 20;
   static constexpr std::size_t kWatchedMax = 1000;
+
+  /// What may be queued.
+  struct Limits {
+    std::size_t commands = kCommandsMax;
+    std::size_t bytes = kBytesMax;  ///< of their arguments
+    std::string ErrorText() const;
+  };
+  static Limits LimitsOf(const Context& context);
 
   Transaction();
   ~Transaction();

@@ -22,7 +22,7 @@ struct Transaction::State {
   bool Begin(const Context& context, Words words, Reply& reply);
   void Close() {
     open = aborted = false;
-    queued.clear();
+    queued = std::vector<ordered::QueuedCommand>();
     bytes = memory_bytes = 0;
     watched.clear();
   }

@@ -5,14 +5,19 @@
 #include <vector>
 
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/models.h"
 
 namespace coterie::redis {
 namespace {
 
 class OrderedTransactions : public OrderedTest {};
 
+using ModelTransactions = OnEveryModel<OrderedTransactions>;
+INSTANTIATE_TEST_SUITE_P(Of, ModelTransactions,
+                         testing::Values(KeyModel::kShared, KeyModel::kRedis), ModelName);
+
 // MULTI queues, EXEC runs everything at one point of the log, DISCARD forgets.
-TEST_F(OrderedTransactions, RunTogether) {
+TEST_P(ModelTransactions, RunTogether) {
   Expect(R"(
     MULTI -> OK
     SET a 1 -> QUEUED
@@ -42,7 +47,7 @@ TEST_F(OrderedTransactions, RunTogether) {
 }
 
 // Errors as in Redis: a command that cannot be queued aborts, one that fails does not.
-TEST_F(OrderedTransactions, ErrorsAreRediss) {
+TEST_P(ModelTransactions, ErrorsAreRediss) {
   Expect(R"(
     EXEC -> -ERR EXEC without MULTI
     DISCARD -> -ERR DISCARD without MULTI
@@ -76,7 +81,7 @@ TEST_F(OrderedTransactions, AsLargeAsTheirQueue) {
 }
 
 // RESET ends a transaction. What the connection refuses inside one: connection_test.cc.
-TEST_F(OrderedTransactions, ResetEndsThem) {
+TEST_P(ModelTransactions, ResetEndsThem) {
   EXPECT_EQ(Do("MULTI"), "OK");
   self->transaction.Reset();
   EXPECT_FALSE(self->transaction.queueing());
@@ -84,7 +89,7 @@ TEST_F(OrderedTransactions, ResetEndsThem) {
 }
 
 // EXEC answers nil if a watched key, of whatever type, was changed by anybody; and only then.
-TEST_F(OrderedTransactions, WatchGuards) {
+TEST_P(ModelTransactions, WatchGuards) {
   auto other = Connect();
   const auto attempt = [&](std::string_view watched, std::string_view change) {
     EXPECT_EQ(Do("WATCH " + std::string(watched)), "OK");
@@ -120,7 +125,7 @@ TEST_F(OrderedTransactions, WatchGuards) {
 
 // A key that was made and removed again since it was watched as absent has changed: its watcher may
 // have read it meanwhile.
-TEST_F(OrderedTransactions, WatchSeesWhatCameAndWent) {
+TEST_P(ModelTransactions, WatchSeesWhatCameAndWent) {
   auto other = Connect();
   for (const std::string_view was : {"", "DEL k"}) {
     if (!was.empty()) Do(was);
@@ -142,7 +147,7 @@ TEST_F(OrderedTransactions, WatchSeesWhatCameAndWent) {
 }
 
 // A key that expired since it was watched has changed.
-TEST_F(OrderedTransactions, WatchSeesExpiry) {
+TEST_P(ModelTransactions, WatchSeesExpiry) {
   Expect(R"(
     SET k v PX 1000 -> OK
     WATCH k -> OK
@@ -158,7 +163,7 @@ TEST_F(OrderedTransactions, WatchSeesExpiry) {
 
 // The classic use: read, compute, write back, from many connections at once. What was acknowledged
 // is counted, and nothing else.
-TEST_F(OrderedTransactions, CompareAndSetCounts) {
+TEST_P(ModelTransactions, CompareAndSetCounts) {
   Random random(5);
   std::vector<std::unique_ptr<Client>> clients;
   for (int i = 0; i < 8; ++i) clients.push_back(Connect());
@@ -253,7 +258,7 @@ class NaiveRedis {
 };
 
 // Random interleavings of four connections: each reply is the naive model's.
-TEST_F(OrderedTransactions, InterleavingsMatchTheModel) {
+TEST_P(ModelTransactions, InterleavingsMatchTheModel) {
   const std::string keys[] = {"a", "b", "c"};
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Random random(seed);
@@ -298,7 +303,7 @@ TEST_F(OrderedTransactions, InterleavingsMatchTheModel) {
 
 // Transactions that begin while others are under way are serial: money moved between accounts at
 // random is neither made nor lost.
-TEST_F(OrderedTransactions, ConcurrentTransfersKeepTheSum) {
+TEST_P(ModelTransactions, ConcurrentTransfersKeepTheSum) {
   Random random(9);
   for (int i = 0; i < 5; ++i) Do("SET account" + std::to_string(i) + " 100");
   std::vector<std::unique_ptr<Client>> clients;
@@ -329,7 +334,7 @@ TEST_F(OrderedTransactions, ConcurrentTransfersKeepTheSum) {
 }
 
 // What is about all keys sees what the transaction has written so far, as in Redis.
-TEST_F(OrderedTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
+TEST_P(ModelTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
   Expect(R"(
     MSET a 1 c 3 -> OK
     MULTI -> OK
@@ -351,7 +356,7 @@ TEST_F(OrderedTransactions, WholeKeyspaceReadsSeeItsOwnWrites) {
 
 // And nothing of what they saw may be otherwise when the transaction comes to its place: it is
 // decided again.
-TEST_F(OrderedTransactions, WholeKeyspaceReadsAreGuarded) {
+TEST_P(ModelTransactions, WholeKeyspaceReadsAreGuarded) {
   auto other = Connect();
   for (const std::string_view change :
        {"SET new 1", "DEL old", "SET old 2", "SADD s x", "FLUSHDB"}) {

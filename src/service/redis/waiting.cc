@@ -55,10 +55,9 @@ std::optional<Held> DecodeHeld(std::string_view bytes) {
   return Held{type, static_cast<std::int64_t>(*count), static_cast<std::int64_t>(*revision)};
 }
 
-// A change of a collection writes its header, so that is all there is to watch. It is watched
-// before it is looked at.
+// A change of a collection writes its header or its key record, so these are all there is to watch.
+// They are watched before they are looked at.
 runtime::Task<std::string> RaftJobs::Listen(std::string key, Listens listens, Instant until) {
-  const std::string header = HeaderRecord(key);
   runtime::Notification changed(world_.executor());
   std::string out;
   Reply reply(out);
@@ -68,9 +67,15 @@ runtime::Task<std::string> RaftJobs::Listen(std::string key, Listens listens, In
       reply.Error(Error{ErrorCode::kNotReplica, Outcome::kNotApplied, "it has just moved"});
       co_return out;
     }
-    const auto watcher =
-        keyspace->store().Watch({.key = header, .no_delete = !listens.ends}, changed);
+    const auto watch = [&](std::string record) {
+      return keyspace->store().Watch({.key = std::move(record), .no_delete = !listens.ends},
+                                     changed);
+    };
     Objects objects(keyspace->store(), surroundings());
+    const std::string header = objects.HeadRecord(key);
+    const auto watcher = watch(header);
+    // The key may be converted meanwhile.
+    const auto converted = objects.HasKeyRecord(key) ? nullptr : watch(StringRecord(key));
     const View::Object& object = objects.Find(key);
     const auto record = objects.kv().Peek(header);
     const bool stream = object.type == ObjectType::kStream;

@@ -8,6 +8,7 @@
 
 #include "base/feature.h"
 #include "base/prefix_end.h"
+#include "keyspace/data_model.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
 #include "service/views/building.h"
@@ -42,6 +43,12 @@ Result<Definition::Rows> RowsOf(const placement::ClusterMap& map, const std::str
   const placement::Keyspace* const keyspace = map.Find(name);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, name);
   const keyspace::Traits& traits = keyspace::TraitsOf(keyspace->promise);
+  if (keyspace::IsShardedRedis(keyspace->promise)) {
+    return Fail(ErrorCode::kUnimplemented,
+                fmt::format("A view cannot follow keyspace '{}': the shards of a Redis database "
+                            "have no common order of changes.",
+                            name));
+  }
   if (traits.model == keyspace::Model::kEvents) return Definition::EVENTS;
   if (traits.model == keyspace::Model::kKv || traits.model == keyspace::Model::kRanges) {
     return Definition::KEYS;

@@ -117,6 +117,13 @@ std::optional<ScanOptions> ParseScan(Words words, std::size_t cursor_at, bool wi
       options.pattern = words[i + 1] == "*" ? std::string_view() : words[i + 1];
     } else if (more && with_type && IsWord(words[i], "type")) {
       options.type = ToLower(words[i + 1]);
+    } else if (IsWord(words[i], "novalues")) {
+      if (!IsWord(words[0], "hscan")) {
+        reply.Error("ERR NOVALUES option can only be used in HSCAN");
+        return std::nullopt;
+      }
+      options.values = false;
+      --i;  // it has no argument
     } else {
       reply.Error("ERR syntax error");
       return std::nullopt;

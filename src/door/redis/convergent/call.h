@@ -21,7 +21,8 @@ struct ScanOptions {
   std::uint64_t cursor = 0;
   std::string pattern;  ///< "": all
   std::size_t count = 10;
-  std::string type;  ///< SCAN only
+  std::string type;    ///< SCAN only
+  bool values = true;  ///< false: HSCAN NOVALUES
 };
 /// One command on this node's replica: its words, what it may touch, where its reply goes. Every
 /// key's shard is here.

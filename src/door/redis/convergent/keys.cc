@@ -84,7 +84,7 @@ void ScanElements(CellCall& call) {
     last.assign(name);
     if (!Matches(*options, name)) return true;
     found.emplace_back(name);
-    if (hash) found.emplace_back(value);
+    if (hash && options->values) found.emplace_back(value);
     return true;
   };
   const std::string after = call.cursors.Find(options->cursor).after;

@@ -86,6 +86,17 @@ StreamId ReadableEnd(CellCall& call, const placement::Shard& shard) {
   return std::max(stable_end, StreamId{call.store.wall_ms() - age, kMax});
 }
 
+/// The ID of the last entry that XREAD may return; 0-0 if there is none.
+StreamId NewestReadable(CellCall& call, std::string_view key) {
+  StreamId newest;
+  call.store.VisitStream(call.IdOf(key), key, {}, ReadableEnd(call, call.ShardOf(key)), true,
+                         [&newest](const StreamEntry& entry) {
+                           newest = entry.id;
+                           return false;
+                         });
+  return newest;
+}
+
 void WriteEntry(const StreamEntry& entry, Reply& reply) {
   reply.Array(2);
   reply.Bulk(ToText(entry.id));
@@ -178,7 +189,12 @@ std::optional<AddOptions> ParseAdd(CellCall& call) {
       options.make_stream = false;
     } else if (IsWord(call[i], "maxlen") || IsWord(call[i], "minid")) {
       if (!ParseTrim(call, i, options.trim)) return std::nullopt;
-    } else {
+    } else if (IsWord(call[i], "idmp") || IsWord(call[i], "idmpauto")) {
+      call.RefuseOption(call[i], "detects retries, which may reach another replica");
+      return std::nullopt;
+    } else if (!IsWord(call[i], "keepref") && !IsWord(call[i], "delref") &&
+               !IsWord(call[i], "acked")) {
+      // Those three differ only in how they treat consumer groups, of which there are none.
       break;
     }
   }
@@ -305,13 +321,17 @@ void XRead(CellCall& call) {
   const std::size_t rest = call.size() - i - 1;
   if (rest == 0 || rest % 2 != 0)
     return call.reply.Error(
-        "ERR Unbalanced XREAD list of streams: for each stream key an ID or "
-        "'$' must be specified.");
+        "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be "
+        "specified.");
   const Words keys = call.words.subspan(i + 1, rest / 2);
   const Words ids = call.words.subspan(i + 1 + rest / 2);
   std::vector<std::optional<StreamId>> from;  // nullopt: '$', which nothing is behind by now
   for (std::size_t k = 0; k < keys.size(); ++k) {
     if (!call.Expect(call.IdOf(keys[k]), keys[k], kType)) return;
+    if (ids[k] == "+") {
+      from.emplace_back(NewestReadable(call, keys[k]));
+      continue;
+    }
     const auto id = ParseId(ids[k], 0);
     if (!id && ids[k] != "$") return call.reply.Error(kBadId);
     from.push_back(id ? Next(*id) : std::nullopt);

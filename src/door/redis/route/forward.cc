@@ -9,6 +9,7 @@
 #include "node/kind/cells.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/client_session.h"
+#include "service/redis/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -69,6 +70,15 @@ node::View ViewOf(const Context& context) {
           .keyspace = {std::shared_ptr<const void>(), context.keyspace},
           .read = context.read,
           .write = context.write};
+}
+
+/// A cursor is valid only on the replica that returned it, so every page of a scan goes to the
+/// same one, and not to the fastest.
+void KeepOneReplica(const node::ShardClient& router, placement::Shard& shard) {
+  const auto first = std::ranges::find_if(shard.replicas, [&router](const auto& replica) {
+    return replica.phase == placement::Phase::kActive && router.IsConnected(replica.node);
+  });
+  if (first != shard.replicas.end()) shard.replicas = {*first};
 }
 
 std::string Encoded(int protocol, const Error& error) {
@@ -210,13 +220,18 @@ runtime::Task<std::string> Forwarder::RunOnShard(placement::Shard shard, Context
 runtime::Task<std::string> Forwarder::PassOn(Context context, OwnedWords words) {
   // A client that has waited for long came with an old map.
   const node::View now = router_.directory().Find(context.keyspace->promise.name);
-  if (now.keyspace == nullptr) {
+  const placement::Shard* routed = nullptr;
+  if (now.keyspace != nullptr) {
+    context.map = now.map;
+    context.keyspace = now.keyspace.get();
+    routed = RoutedShardOf(context);
+  }
+  if (routed == nullptr) {
     co_return Encoded(context.protocol, {ErrorCode::kNoKeyspace, Outcome::kNotApplied,
                                          context.keyspace->promise.name});
   }
-  context.map = now.map;
-  context.keyspace = now.keyspace.get();
-  placement::Shard shard = context.keyspace->shards.front();
+  placement::Shard shard = *routed;
+  if (context.command->name.ends_with("scan")) KeepOneReplica(router_, shard);
   std::string reply = co_await Ask(std::move(shard), std::move(context), std::move(words), false);
   co_return reply;
 }
@@ -229,7 +244,9 @@ runtime::Task<std::string> Forwarder::RunAt(NodeId node, Context context, OwnedW
 
 runtime::Task<Result<std::string>> Forwarder::CallAt(NodeId node, Context context,
                                                      OwnedWords words) {
-  const placement::Shard& shard = context.keyspace->shards.front();
+  const placement::Shard* const routed = RoutedShardOf(context);
+  if (routed == nullptr) co_return Fail(ErrorCode::kNoKeyspace, context.keyspace->promise.name);
+  const placement::Shard& shard = *routed;
   ForwardedCommand command = CommandOf(context, std::move(words));
   command.shard = shard.id;
   command.epoch = shard.epoch;
@@ -294,6 +311,7 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
   context.forwarded = true;
   context.memory = std::move(memory);
   if (command->whole_keyspace) context.only = shard;
+  if (IsSharded(*context.keyspace)) context.shard = shard->id;
   node::ClientSession asked;  // of a log: whoever reads it waits for what the client has seen
   const keyspace::Agreement agreement = keyspace::TraitsOf(context.keyspace->promise).agreement;
   if (command->session && agreement == keyspace::Agreement::kLog) {
@@ -316,7 +334,7 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
   }
   if (context.session == nullptr) co_return reply;
   clock::VersionVector& seen = asked.seen[shard->id];
-  node::KvKeyspace* const log = router_.directory().kv(command->keyspace);
+  node::KvKeyspace* const log = router_.directory().Local(&node::Kind::kv, shard->id);
   if (log != nullptr && !reply.starts_with('-')) {  // an error of who leads has shown nothing
     seen.Join(session::AtRevision(static_cast<std::uint64_t>(log->store().revision())));
   }

@@ -51,9 +51,9 @@ class Forwarder {
                                             Here here);
   /// Has a replica run the command's part of one shard; the same answers.
   runtime::Task<std::string> RunOnShard(placement::Shard shard, Context context, OwnedWords words);
-  /// Has a replica of a keyspace in one shard run the command; the same answers.
+  /// Has a replica of the context's shard run the command; the same answers.
   runtime::Task<std::string> PassOn(Context context, OwnedWords words);
-  /// Has that replica of a keyspace in one shard run the command, once; the same answers.
+  /// Has that replica of the context's shard run the command, once; the same answers.
   runtime::Task<std::string> RunAt(NodeId node, Context context, OwnedWords words);
   /// The same, with a failure of the call as an error.
   runtime::Task<Result<std::string>> CallAt(NodeId node, Context context, OwnedWords words);

@@ -2,7 +2,7 @@
 
 // For this room's tests: requests whose whole answer is Redis 7.0's, to the byte: what is
 // malformed, unknown, or has too few words, too many, or such as mean nothing. In this order, each
-// on a connection of its own.
+// on a connection of its own. Requests that Redis 8 answers differently do not belong here.
 
 namespace coterie::door::redis {
 
@@ -146,7 +146,6 @@ constexpr const char* kPeerRequests[] = {
     "XREAD\r\n",
     "XREAD STREAMS\r\n",
     "XREAD STREAMS x\r\n",
-    "XREAD STREAMS x y 0\r\n",
     "XREAD COUNT a STREAMS x 0\r\n",
     "XREAD FOO STREAMS x 0\r\n",
     "XREAD STREAMS x abc\r\n",
@@ -229,10 +228,8 @@ constexpr const char* kPeerRequests[] = {
     "COMMAND LIST FILTERBY MODULE foo\r\n",
     "COMMAND LIST FILTERBY ACLCAT foo\r\n",
     "COMMAND GETKEYS\r\n",
-    "COMMAND GETKEYS GET\r\n",
     "COMMAND GETKEYS GET a\r\n",
     "COMMAND GETKEYS MSET a b c d\r\n",
-    "COMMAND GETKEYS PING\r\n",
     "COMMAND GETKEYS NOSUCH a\r\n",
     "COMMAND GETKEYS ZUNION 2 a b\r\n",
     "CONFIG\r\n",
@@ -314,6 +311,15 @@ constexpr const char* kPeerRequests[] = {
     "CLIENT TRACKING ON REDIRECT 99999\r\n",
     "CLIENT TRACKING ON REDIRECT x\r\n",
     "CLIENT TRACKING ON FOO\r\n",
+    "COMMAND LIST FILTERBY PATTERN config|get\r\n",
+    "COMMAND GETKEYS EVAL x 0\r\n",
+    "COMMAND GETKEYS MEMORY STATS\r\n",
+    "COMMAND GETKEYSANDFLAGS MEMORY USAGE k\r\n",
+    "COMMAND GETKEYSANDFLAGS OBJECT ENCODING k\r\n",
+    "COMMAND GETKEYSANDFLAGS XINFO STREAM k\r\n",
+    "COMMAND GETKEYSANDFLAGS XGROUP CREATE k g $\r\n",
+    "COMMAND GETKEYSANDFLAGS XGROUP SETID k g $\r\n",
+    "COMMAND GETKEYSANDFLAGS XGROUP DESTROY k g\r\n",
     "COMMAND GETKEYSANDFLAGS SET a b\r\n",
     "COMMAND GETKEYSANDFLAGS LMOVE a b LEFT LEFT\r\n",
     "COMMAND GETKEYSANDFLAGS EVAL x 1 k\r\n",

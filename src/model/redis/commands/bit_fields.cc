@@ -1,5 +1,6 @@
 // BITFIELD: a string as integers of any width.
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -143,6 +144,58 @@ std::optional<Wide> Fit(const Field& field, Wide number) {
   return rest > greatest ? rest - size : rest;
 }
 
+/// The string at words[1] with the changes of one command, which are written together.
+class FieldBytes {
+ public:
+  explicit FieldBytes(const Call& call) : call_(call) {}
+
+  Wide Get(const Field& field) const { return Read(Around(field), Within(field)); }
+  void Set(const Field& field, Wide number) {
+    const std::string before = Around(field);
+    std::string after = before;
+    Write(after, Within(field), number);
+    for (std::size_t i = 0; i < after.size(); ++i) {
+      if (after[i] != before[i]) changed_[(field.offset / 8) + i] = after[i];
+    }
+  }
+  /// The string has at least `length` bytes afterwards.
+  void Store(std::size_t length) {
+    if (length > call_.view.LengthOf(call_[1])) changed_.try_emplace(length - 1, '\0');
+    std::vector<std::pair<std::size_t, std::string>> runs;
+    for (const auto& [at, byte] : changed_) {
+      if (runs.empty() || runs.back().first + runs.back().second.size() != at) {
+        runs.emplace_back(at, "");
+      }
+      runs.back().second += byte;
+    }
+    std::vector<StringPatch> patches;
+    patches.reserve(runs.size());
+    for (const auto& [at, bytes] : runs) patches.push_back({.offset = at, .bytes = bytes});
+    if (!patches.empty()) call_.view.Patch(call_[1], patches);
+  }
+
+ private:
+  static Field Within(Field field) {
+    field.offset %= 8;
+    return field;
+  }
+  /// The bytes that the field lies in.
+  std::string Around(const Field& field) const {
+    const std::size_t first = field.offset / 8;
+    const std::size_t size = ((field.offset % 8) + field.bits + 7) / 8;
+    std::string bytes = call_.view.PartOf(call_[1], first, size);
+    bytes.resize(size);
+    for (auto at = changed_.lower_bound(first); at != changed_.end() && at->first < first + size;
+         ++at) {
+      bytes[at->first - first] = at->second;
+    }
+    return bytes;
+  }
+
+  const Call& call_;
+  std::map<std::size_t, char> changed_;
+};
+
 void BitField(const Call& call) {
   const auto fields = Parse(call);
   if (!fields) return;
@@ -158,11 +211,10 @@ void BitField(const Call& call) {
   if (end / 8 >= call.view.string_bytes_max()) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
-  std::string value = object.value;
-  value.resize(std::max<std::size_t>(value.size(), (end + 7) / 8));
+  FieldBytes bytes(call);
   call.reply.Array(fields->size());
   for (const Field& field : *fields) {
-    const Wide old = Read(value, field);
+    const Wide old = bytes.Get(field);
     if (field.action == Action::kGet) {
       call.reply.Integer(static_cast<std::int64_t>(old));
       continue;
@@ -177,10 +229,9 @@ void BitField(const Call& call) {
       continue;
     }
     call.reply.Integer(static_cast<std::int64_t>(adds ? *number : old));
-    Write(value, field, *number);
+    bytes.Set(field, *number);
   }
-  if (end == 0 || value == object.value) return;
-  call.view.PutString(call[1], std::move(value), object.expires_at_ms);
+  bytes.Store((end + 7) / 8);
 }
 
 }  // namespace

@@ -44,6 +44,11 @@ std::int64_t BlockOf(const OwnedWords& words) {
   return at == 0 ? 0 : ParseInteger(words[at + 1]).value_or(0);
 }
 
+std::optional<std::int64_t> ClaimOf(const OwnedWords& words) {
+  const std::size_t at = FindOption(words, "claim");
+  return at == 0 ? std::nullopt : ParseInteger(words[at + 1]);
+}
+
 OwnedWords ReadOf(const OwnedWords& words, std::string_view key) {
   const std::size_t streams = StreamsAt(words), block = FindOption(words, "block");
   OwnedWords one;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -17,6 +18,8 @@ bool ReadsStreams(const Command& command);
 bool AsksToWait(const Command& command, const OwnedWords& words);
 /// XREAD's BLOCK in milliseconds; 0: forever.
 std::int64_t BlockOf(const OwnedWords& words);
+/// The milliseconds behind the CLAIM of an XREADGROUP; nullopt: it has none.
+std::optional<std::int64_t> ClaimOf(const OwnedWords& words);
 /// Of words that read streams: those that read the one stream, from where it was asked for, as a
 /// client that has waited for it is answered.
 OwnedWords ReadOf(const OwnedWords& words, std::string_view key);

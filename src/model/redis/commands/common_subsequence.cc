@@ -117,7 +117,7 @@ void Lcs(const Call& call) {
     if (object.type == ObjectType::kNone || object.type == ObjectType::kString) continue;
     return call.reply.Error("ERR The specified keys must contain string values");
   }
-  const std::string &a = call.view.Find(call[1]).value, &b = call.view.Find(call[2]).value;
+  const std::string_view a = call.view.BytesOf(call[1]), b = call.view.BytesOf(call[2]);
   const auto request = Parse(call);
   if (!request) return;
   if ((a.size() + 1) * (b.size() + 1) > Lengths::kCellsMax) {

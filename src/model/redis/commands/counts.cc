@@ -1,136 +1,183 @@
 #include "model/redis/commands/counts.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/knob.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/mutants.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::redis::ordered {
 
 using runtime::Task;
 
-const std::vector<std::size_t>& CountedRange::Sums() const {
-  std::size_t before = 0;
-  if (sums_.empty()) sums_.reserve(blocks_.size());
-  for (std::size_t i = sums_.size(); i < blocks_.size(); before += blocks_[i++].size) {
-    sums_.push_back(before);
-  }
-  return sums_;
+struct Counts::Followed {
+  Followed(KeyRange range, std::size_t& the_total) : counted(std::move(range)), total(the_total) {}
+  Followed(const Followed&) = delete;
+  Followed& operator=(const Followed&) = delete;
+  ~Followed() { total -= memory.bytes(); }
+
+  CountedRange counted;
+  std::size_t& total;  ///< includes `memory`
+  runtime::MemoryCharge memory;
+  bool ready = false;
+  std::unique_ptr<kv::Watcher> watcher;
+  /// Records that were created (true) or deleted, and are not counted yet.
+  std::deque<std::pair<std::string, bool>> changes;
+  Instant used{};
+};
+
+bool HoldsScores(const KeyRange& range) {
+  static const std::string prefix = Scores(Identity()).begin;
+  return range.begin.starts_with(prefix);
 }
 
-CountedRange::Mark CountedRange::Before(const std::string& record) const {
-  const auto behind = std::ranges::upper_bound(blocks_, record, {}, &Block::first);
-  const auto block = behind == blocks_.begin() ? behind : behind - 1;
-  return {block->first, Sums()[static_cast<std::size_t>(block - blocks_.begin())]};
-}
-
-CountedRange::Mark CountedRange::At(std::size_t n) const {
-  const auto behind = std::ranges::upper_bound(Sums(), n);
-  const auto at = static_cast<std::size_t>(behind - sums_.begin()) - 1;  // the first sum is 0
-  return {blocks_[at].first, sums_[at]};
-}
-
-std::size_t CountedRange::size() const { return Sums().back() + blocks_.back().size; }
-
-void CountedRange::Append(std::string_view record) {
-  sums_.clear();
-  if (blocks_.back().size == kBlock.value()) blocks_.push_back({std::string(record), 0});
-  ++blocks_.back().size;
-}
-
-void CountedRange::OnEvent(const mvccpb::Event& event) {
-  const auto behind = std::ranges::upper_bound(blocks_, event.kv().key(), {}, &Block::first);
-  Block& block = behind == blocks_.begin() ? blocks_.front() : *(behind - 1);
-  if (event.type() == mvccpb::Event::DELETE) {
-    block.size -= std::min<std::size_t>(block.size, 1);
-  } else if (event.kv().create_revision() == event.kv().mod_revision()) {
-    ++block.size;
-  }
-  sums_.clear();
-  const bool empty = block.size == 0 && &block != &blocks_.front();
-  if (empty || block.size > 2 * kBlock.value()) settled_ = false;
-}
-
-Status CountedRange::Settle(const kv::Store& store) {
-  std::vector<Block> settled;
-  for (std::size_t i = 0; i < blocks_.size(); ++i) {
-    Block& block = blocks_[i];
-    if (block.size <= 2 * kBlock.value()) {
-      if (block.size > 0 || settled.empty()) settled.push_back(std::move(block));
-      continue;
-    }
-    const std::string& end = i + 1 < blocks_.size() ? blocks_[i + 1].first : range_.end;
-    settled.push_back({block.first, 0});
-    COT_TRY(store.VisitRange(block.first, end, [&](std::string_view record, auto, auto) {
-      if (settled.back().size == kBlock.value()) settled.push_back({std::string(record), 0});
-      ++settled.back().size;
-      return true;
-    }));
-  }
-  blocks_ = std::move(settled);
-  sums_.clear();
-  settled_ = true;
-  return Ok();
+void Counts::Clear() {
+  ranges_.clear();
+  searches.Forget();
 }
 
 Counts::Ranges::iterator Counts::Locate(const KeyRange& range) {
   kv::Store* const store = store_();
   if (store != of_) ranges_.clear();
   of_ = store;
-  return std::ranges::find_if(ranges_, [&](const auto& one) { return one->range_ == range; });
+  return ranges_.find(range.begin);
 }
 
-Result<bool> Counts::Follow(CountedRange& range) {
+// With the names in memory a rank reads no record. Other ranges are read for their values anyway.
+void Counts::Account(Followed& range) {
+  constexpr std::size_t kNamesBytesMax = std::size_t{128} << 20;
+  constexpr std::size_t kShareOfBudget = 4;
+  bytes_ = bytes_ - range.memory.bytes() + range.counted.bytes();
+  range.memory.Resize(range.counted.bytes());
+  const runtime::MemoryPool& pool = *world_.memory().pool();
+  range.counted.keeps_names =
+      bytes_ < kNamesBytesMax && HoldsScores(range.counted.range()) &&
+      pool.charged(runtime::MemoryConsumer::kCatalogs) < pool.limit() / kShareOfBudget;
+}
+
+Result<bool> Counts::Poll(Followed& range) {
   constexpr std::size_t kBytes = 256u << 10;
-  constexpr Knob kEventsMax{"redis.counted_events", 4'000, 4};
-  std::size_t events = 0;
-  while (range.watcher_->pending() && !COT_ORDERED_MUTANT(kStaleCounts)) {
-    if (events > kEventsMax.value()) return false;
-    if (range.watcher_->synced_to() < kv::LastLargeRevision(*of_)) {
-      return Fail(ErrorCode::kCompacted, "too many changes in one revision");
-    }
-    COT_ASSIGN(const auto polled, range.watcher_->Poll(kBytes));
-    for (const auto& event : polled.events) range.OnEvent(event);
-    events += polled.events.size() + 1;
+  constexpr std::size_t kChangesMax = 1'000'000;  // then counting again is cheaper
+  if (range.watcher == nullptr || !range.watcher->pending() || COT_ORDERED_MUTANT(kStaleCounts)) {
+    return true;
   }
-  if (!range.settled_) COT_TRY(range.Settle(*of_));
-  return true;
+  if (range.watcher->synced_to() < kv::LastLargeRevision(*of_) ||
+      range.changes.size() > kChangesMax) {
+    return Fail(ErrorCode::kCompacted, "too many changes to follow");
+  }
+  COT_ASSIGN(auto polled, range.watcher->Poll(kBytes));
+  for (mvccpb::Event& event : polled.events) {
+    const bool put = event.type() != mvccpb::Event::DELETE;
+    if (put && event.kv().create_revision() != event.kv().mod_revision()) continue;
+    range.changes.emplace_back(std::move(*event.mutable_kv()->mutable_key()), put);
+  }
+  return !range.watcher->pending();
+}
+
+Result<bool> Counts::Follow(Followed& range) {
+  constexpr Knob kChangesPerStep{"redis.counted_events", 4'000, 4};
+  COT_ASSIGN(const bool polled, Poll(range));
+  if (!range.ready) return polled;
+  if (!range.changes.empty()) {
+    for (std::size_t n = std::min(range.changes.size(), kChangesPerStep.value()); n > 0; --n) {
+      const auto& [record, created] = range.changes.front();
+      created ? range.counted.Insert(record) : range.counted.Erase(record);
+      range.changes.pop_front();
+    }
+    Account(range);
+  }
+  return polled && range.changes.empty();
+}
+
+// A store without history keeps only its newest changes, so they cannot wait for the next query.
+Task<void> Counts::FollowAll() {
+  for (;;) {
+    if (store_() != of_) ranges_.clear();
+    bool behind = false;
+    for (auto at = ranges_.begin(); at != ranges_.end();) {
+      Result<bool> followed = Follow(*at->second);
+      if (followed && *followed && at->second->ready) {
+        if (Status settled = Settle(*at->second); !settled)
+          followed = std::unexpected(settled.error());
+      }
+      behind = behind || !followed.value_or(true);
+      at = followed ? std::next(at) : ranges_.erase(at);
+    }
+    if (!behind) co_await woken_.Wait();
+    co_await runtime::Yield(world_.executor());
+  }
+}
+
+Status Counts::Settle(Followed& range) {
+  return range.counted.Settle([&](const std::string& begin, const CountedRange::Visitor& visit) {
+    return of_->VisitRange(begin, range.counted.range().end,
+                           [&visit](std::string_view record, auto, auto) { return visit(record); });
+  });
 }
 
 const CountedRange* Counts::Find(const KeyRange& range) {
   const auto found = Locate(range);
-  if (found == ranges_.end() || !(*found)->ready_) return nullptr;
-  const auto followed = Follow(**found);
-  if (!followed) ranges_.erase(found);  // its past was compacted: it is counted anew
-  if (!followed || !*followed) return nullptr;
-  (*found)->used_ = world_.Now();
-  return found->get();
+  if (found == ranges_.end() || !found->second->ready) return nullptr;
+  Followed& counted = *found->second;
+  counted.used = world_.Now();
+  if (hidden) return nullptr;
+  const auto followed = Follow(counted);
+  if (!followed) ranges_.erase(found);  // its changes were compacted, so it is counted again
+  // Settle fails if it would wait for the disk. Count repeats it.
+  return followed && *followed && Settle(counted) ? &counted.counted : nullptr;
 }
 
 // What was there, at one revision; what changes from then on is told by the watcher.
-Task<Status> Counts::CountAll(std::shared_ptr<CountedRange> range, kv::Store* store) {
+Task<Status> Counts::CountAll(std::shared_ptr<Followed> range, kv::Store* store) {
   constexpr Knob kRecordsPerStep{"redis.count_step", 1'000};
+  const KeyRange& all = range->counted.range();
+  if (store_() != store) co_return Fail(ErrorCode::kNotReplica, "it has just moved");
+  range->watcher = store->Watch({.key = all.begin, .range_end = all.end}, woken_);
   kv::Store::VisitProgress progress{.revision = store->revision(), .next = {}};
   while (!progress.done) {
-    COT_CO_TRY(store->VisitSome(range->range_.begin, range->range_.end, progress,
-                                kRecordsPerStep.value(), [&](std::string_view record, auto, auto) {
-                                  range->Append(record);
+    Account(*range);
+    COT_CO_TRY(store->VisitSome(all.begin, all.end, progress, kRecordsPerStep.value(),
+                                [&](std::string_view record, auto, auto) {
+                                  range->counted.Append(record);
                                   return true;
                                 }));
     co_await runtime::Yield(world_.executor());
     if (store_() != store) co_return Fail(ErrorCode::kNotReplica, "it has just moved");
   }
+  range->counted.Finish();
+  Account(*range);
   co_return Ok();
 }
 
-Task<void> Counts::Build(std::shared_ptr<CountedRange> range, kv::Store* store) {
+Task<void> Counts::Build(std::shared_ptr<Followed> range, kv::Store* store) {
   const Status counted = co_await CountAll(range, store);
-  range->ready_ = counted.has_value();
-  if (!counted) std::erase(ranges_, range);
+  range->ready = counted.has_value();
+  range->used = world_.Now();
+  if (!counted) std::erase_if(ranges_, [&range](const auto& one) { return one.second == range; });
   built_.NotifyAll();
+}
+
+Status Counts::Start(KeyRange range) {
+  if (of_ == nullptr) return Fail(ErrorCode::kNotReplica, "it has just moved");
+  if (ranges_.size() >= kRangesMax) {
+    const auto idle = std::ranges::min_element(ranges_, {}, [](const auto& one) {
+      return std::pair(!one.second->ready, one.second->used);
+    });
+    if (!idle->second->ready) {
+      return Fail(ErrorCode::kOverloaded, "large collections are being counted");
+    }
+    ranges_.erase(idle);
+  }
+  auto followed = std::make_shared<Followed>(std::move(range), bytes_);
+  followed->memory = world_.memory().Charge(runtime::MemoryConsumer::kCatalogs);
+  ranges_.emplace(followed->counted.range().begin, followed);
+  if (!std::exchange(following_, true)) scope_.Spawn(FollowAll());
+  scope_.Spawn(Build(std::move(followed), of_));
+  return Ok();
 }
 
 Task<Status> Counts::Search(Instant deadline) {
@@ -155,30 +202,17 @@ Task<Status> Counts::Count(KeyRange range, Instant deadline) {
     co_return searched;
   }
   auto found = Locate(range);
-  while (found != ranges_.end() && (*found)->ready_) {
-    const auto followed = Follow(**found);
-    if (!followed) ranges_.erase(found);
+  while (found != ranges_.end() && found->second->ready) {
+    const auto followed = Follow(*found->second);
+    if (!followed || (*followed && !Settle(*found->second))) ranges_.erase(found);
     co_await runtime::Yield(world_.executor());
     if (!followed || *followed) co_return Ok();
     if (world_.Now() >= deadline)
       co_return Fail(ErrorCode::kTimedOut, "the collection is still being counted");
     found = Locate(range);
   }
-  if (of_ == nullptr) co_return Fail(ErrorCode::kNotReplica, "it has just moved");
-  if (found == ranges_.end()) {
-    const auto idle = std::ranges::find_if(ranges_, [](const auto& one) { return one->ready_; });
-    if (ranges_.size() >= kRangesMax && idle == ranges_.end()) {
-      co_return Fail(ErrorCode::kOverloaded, "large collections are being counted");
-    }
-    if (ranges_.size() >= kRangesMax) ranges_.erase(idle);
-    auto made = std::make_shared<CountedRange>();
-    made->range_ = range;
-    made->blocks_ = {{range.begin, 0}};
-    made->used_ = world_.Now();
-    made->watcher_ = of_->Watch({.key = range.begin, .range_end = range.end}, woken_);
-    ranges_.push_back(made);
-    scope_.Spawn(Build(std::move(made), of_));
-  }
+  if (found == ranges_.end()) COT_CO_TRY(Start(range));
+  if (!ranges_.contains(range.begin)) co_return Ok();  // its first step has failed
   const bool in_time = co_await built_.WaitUntil(deadline);
   if (!in_time) co_return Fail(ErrorCode::kTimedOut, "the collection is still being counted");
   co_return Ok();
@@ -190,7 +224,7 @@ void Counts::Forget() {
   const Instant now = world_.Now();
   const bool gone = store_() != of_;
   std::erase_if(ranges_, [&](const auto& range) {
-    return gone || (range->ready_ && now - range->used_ > kUnused);
+    return gone || (range.second->ready && now - range.second->used > kUnused);
   });
 }
 

@@ -1,8 +1,12 @@
 // OBJECT: how Redis would keep a value that was made as it is now.
 #include <algorithm>
+#include <string>
 #include <string_view>
 
+#include "model/redis/commands/cache_state.h"
+#include "model/redis/commands/list.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/settings.h"
 #include "model/redis/commands/stream_words.h"
 #include "model/redis/reply/text.h"
 
@@ -27,6 +31,16 @@ bool IsOfIntegers(Objects& objects, std::string_view key, std::int64_t count) {
   });
 }
 
+bool IsShortList(Objects& objects, std::string_view key) {
+  constexpr std::size_t kBytesMax = 8192, kBytesPerElement = 2;
+  std::size_t bytes = 0;
+  List(objects, key).Visit(List::End::kHead, [&bytes](const List::Element& element) {
+    bytes += element.value.size() + kBytesPerElement;
+    return bytes <= kBytesMax;
+  });
+  return bytes <= kBytesMax;
+}
+
 std::string_view EncodingOf(const Call& call, const View::Object& object) {
   constexpr std::size_t kEmbeddedMax = 44;
   switch (object.type) {
@@ -36,14 +50,17 @@ std::string_view EncodingOf(const Call& call, const View::Object& object) {
     case ObjectType::kSortedSet:
       return IsSmall(call.objects(), call[2], object.count, false) ? "listpack" : "skiplist";
     case ObjectType::kSet:
-      return IsOfIntegers(call.objects(), call[2], object.count) ? "intset" : "hashtable";
+      if (IsOfIntegers(call.objects(), call[2], object.count)) return "intset";
+      return IsSmall(call.objects(), call[2], object.count, false) ? "listpack" : "hashtable";
     case ObjectType::kList:
-      return "quicklist";
+      return IsShortList(call.objects(), call[2]) ? "listpack" : "quicklist";
+    case ObjectType::kArray:
+      return "sliced-array";
     case ObjectType::kStream:
       return "stream";
     default:
-      if (ParseInteger(object.value)) return "int";
-      return object.value.size() <= kEmbeddedMax ? "embstr" : "raw";
+      if (object.length() > kEmbeddedMax) return "raw";
+      return ParseInteger(call.view.BytesOf(call[2])) ? "int" : "embstr";
   }
 }
 
@@ -63,9 +80,27 @@ void Help(const Call& call) {
       "    Return the number of references of the value associated with the specified",
       "    <key>.",
       "HELP",
-      "    Prints this help."};
+      "    Print this help."};
   call.reply.Array(std::size(kLines));
   for (const std::string_view line : kLines) call.reply.Simple(line);
+}
+
+/// FREQ or IDLETIME. Only the Redis model records accesses.
+void ReplyAccesses(const Call& call, bool frequency) {
+  const CacheState* const cache = call.view.cache();
+  const bool counts = cache != nullptr && ReadCacheSettings(call.objects().kv()).policy.order ==
+                                              EvictionOrder::kLeastFrequentlyUsed;
+  if (frequency != counts) {
+    return call.reply.Error(
+        std::string(counts ? "ERR An LFU maxmemory policy is selected, idle time"
+                           : "ERR An LFU maxmemory policy is not selected, access frequency") +
+        " not tracked. Please note that when switching between policies at runtime LRU and LFU "
+        "data will take some time to adjust.");
+  }
+  if (cache == nullptr) return call.reply.Integer(0);
+  const AccessTable::Hash hash = AccessTable::HashOf(call[2]);
+  call.reply.Integer(frequency ? cache->accesses.Frequency(hash)
+                               : cache->accesses.IdleTime(hash) / Duration(1s));
 }
 
 void ObjectCommand(const Call& call) {
@@ -78,13 +113,8 @@ void ObjectCommand(const Call& call) {
   if (object.type == ObjectType::kNone) return call.reply.Null();
   if (!call.IsOurs(object)) return;
   if (encoding) return call.reply.Bulk(EncodingOf(call, object));
-  if (frequency) {
-    return call.reply.Error(
-        "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
-        "that when switching between policies at runtime LRU and LFU data will take some time to "
-        "adjust.");
-  }
-  call.reply.Integer(IsWord(call[1], "refcount") ? 1 : 0);
+  if (IsWord(call[1], "refcount")) return call.reply.Integer(1);
+  ReplyAccesses(call, frequency);
 }
 
 }  // namespace

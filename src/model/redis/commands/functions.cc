@@ -350,7 +350,7 @@ void Fcall(const Call& call) {
              .function = registered->function.name,
              .keys = call.words.subspan(3, keys),
              .arguments = call.words.subspan(3 + keys)},
-            !writes);
+            !writes, (registered->function.flags & scripts::kAllowOom) != 0);
 }
 
 }  // namespace

@@ -23,12 +23,6 @@ bool IsSortedSet(const Call& call, const View::Object& object) {
   return call.Accepts(object, ObjectType::kSortedSet);
 }
 
-void ReplyCoordinate(Reply& reply, double degrees) {
-  const std::string text = FormatLongDouble(degrees);
-  if (reply.protocol() < 3) return reply.Bulk(text);
-  reply.out().append(",").append(text).append("\r\n");
-}
-
 /// ZADD with places instead of scores.
 void GeoAdd(const Call& call) {
   std::size_t i = 2;
@@ -131,8 +125,8 @@ std::string DistanceText(double distance) {
 
 void ReplyPoint(Reply& reply, geo::Point point) {
   reply.Array(2);
-  ReplyCoordinate(reply, point.longitude);
-  ReplyCoordinate(reply, point.latitude);
+  reply.Double(point.longitude);
+  reply.Double(point.latitude);
 }
 
 Handler GeoHandler(CommandId id) {

@@ -229,9 +229,10 @@ std::optional<Request> Parse(const Call& call) {
 std::vector<Found> Search(const Call& call, const Request& request) {
   std::vector<Found> out;
   const std::size_t enough = request.any ? static_cast<std::size_t>(request.count) : 0;
+  const Identity owner = call.objects().IdentityOf(request.key);
   for (const auto& [first, end] : geo::Cover(request.shape)) {
-    const auto from = ScoreBound(request.key, static_cast<double>(first), false);
-    const auto to = ScoreBound(request.key, static_cast<double>(end), false);
+    const auto from = ScoreBound(owner, static_cast<double>(first), false);
+    const auto to = ScoreBound(owner, static_cast<double>(end), false);
     for (auto& scored : call.objects().Scores(request.key, from, to, 0)) {
       const geo::Point place = PlaceOf(scored.score);
       double distance = 0;

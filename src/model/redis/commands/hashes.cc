@@ -16,7 +16,7 @@ bool IsHash(const Call& call, std::string_view key) {
 
 void HSetNx(const Call& call) {
   if (!IsHash(call, call[1])) return;
-  if (call.objects().Get(call[1], call[2])) return call.reply.Integer(0);
+  if (call.objects().Contains(call[1], call[2])) return call.reply.Integer(0);
   call.objects().Put(call[1], ObjectType::kHash, call[2], std::string(call[3]));
   call.reply.Integer(1);
 }

@@ -15,18 +15,19 @@ namespace {
 void Corrupt(const Call& call) { call.reply.Error("INVALIDOBJ Corrupted HLL object detected"); }
 
 /// Whether the object is one, or not there; answers the error if not.
-bool IsOne(const Call& call, const View::Object& object) {
+bool IsOne(const Call& call, std::string_view key) {
+  const View::Object& object = call.view.Find(key);
   if (!call.Accepts(object, ObjectType::kString)) return false;
-  if (object.type == ObjectType::kNone || hll::IsOne(object.value)) return true;
+  if (object.type == ObjectType::kNone || hll::IsOne(call.view.BytesOf(key))) return true;
   call.reply.Error("WRONGTYPE Key is not a valid HyperLogLog string value.");
   return false;
 }
 
 void PfAdd(const Call& call) {
   const View::Object& object = call.view.Find(call[1]);
-  if (!IsOne(call, object)) return;
+  if (!IsOne(call, call[1])) return;
   bool changed = object.type == ObjectType::kNone;
-  std::string value = changed ? hll::Empty() : object.value;
+  std::string value = changed ? hll::Empty() : std::string(call.view.BytesOf(call[1]));
   for (const std::string_view element : call.words.subspan(2)) {
     const hll::Change change = hll::Add(value, element);
     if (change == hll::Change::kCorrupt) return Corrupt(call);
@@ -43,10 +44,10 @@ std::unique_ptr<HllRanks> JoinAll(const Call& call, bool& dense) {
   auto ranks = std::make_unique<HllRanks>();
   for (const std::string_view key : call.words.subspan(1)) {
     const View::Object& object = call.view.Find(key);
-    if (!IsOne(call, object)) return nullptr;
+    if (!IsOne(call, key)) return nullptr;
     if (object.type == ObjectType::kNone) continue;
-    dense = dense || hll::EncodingOf(object.value) == hll::Encoding::kDense;
-    if (!hll::Join(*ranks, object.value)) return Corrupt(call), nullptr;
+    dense = dense || hll::EncodingOf(call.view.BytesOf(key)) == hll::Encoding::kDense;
+    if (!hll::Join(*ranks, call.view.BytesOf(key))) return Corrupt(call), nullptr;
   }
   return ranks;
 }
@@ -55,9 +56,9 @@ std::unique_ptr<HllRanks> JoinAll(const Call& call, bool& dense) {
 // a read.
 void PfCount(const Call& call) {
   const View::Object& object = call.view.Find(call[1]);
-  const bool one = object.type == ObjectType::kString && hll::IsOne(object.value);
+  const bool one = object.type == ObjectType::kString && hll::IsOne(call.view.BytesOf(call[1]));
   if (call.size() == 2 && one) {
-    const auto kept = hll::KeptCount(object.value);
+    const auto kept = hll::KeptCount(call.view.BytesOf(call[1]));
     if (kept) return call.reply.Integer(static_cast<std::int64_t>(*kept));
   }
   bool dense = false;
@@ -70,7 +71,8 @@ void PfMerge(const Call& call) {
   const auto ranks = JoinAll(call, dense);
   if (!ranks) return;
   const View::Object& target = call.view.Find(call[1]);
-  std::string value = target.type == ObjectType::kNone ? hll::Empty() : target.value;
+  std::string value =
+      target.type == ObjectType::kNone ? hll::Empty() : std::string(call.view.BytesOf(call[1]));
   if (dense && hll::MakeDense(value) == hll::Change::kCorrupt) return Corrupt(call);
   for (std::size_t i = 0; i < ranks->size(); ++i) {
     if ((*ranks)[i] > 0) hll::Raise(value, i, (*ranks)[i]);
@@ -93,10 +95,10 @@ void PfDebug(const Call& call) {
   if (object.type == ObjectType::kNone) {
     return call.reply.Error("ERR The specified key does not exist");
   }
-  if (!IsOne(call, object)) return;
+  if (!IsOne(call, call[2])) return;
   const bool registers = IsWord(call[1], "getreg"), dense = IsWord(call[1], "todense");
   if (registers || dense) {
-    std::string value = object.value;
+    std::string value(call.view.BytesOf(call[2]));
     const hll::Change change = hll::MakeDense(value);
     if (change == hll::Change::kCorrupt) return Corrupt(call);
     if (registers) ReplyRanks(call, value);
@@ -106,13 +108,13 @@ void PfDebug(const Call& call) {
     }
     return;
   }
-  const bool sparse = hll::EncodingOf(object.value) == hll::Encoding::kSparse;
+  const bool sparse = hll::EncodingOf(call.view.BytesOf(call[2])) == hll::Encoding::kSparse;
   if (IsWord(call[1], "encoding")) return call.reply.Simple(sparse ? "sparse" : "dense");
   if (!IsWord(call[1], "decode")) {
     return call.reply.Error(fmt::format("ERR Unknown PFDEBUG subcommand '{}'", call[1]));
   }
   if (!sparse) return call.reply.Error("ERR HLL encoding is not sparse");
-  call.reply.Bulk(hll::Describe(object.value));
+  call.reply.Bulk(hll::Describe(call.view.BytesOf(call[2])));
 }
 
 }  // namespace

@@ -1,8 +1,11 @@
 // What a key holds, under another name.
+#include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "model/redis/commands/list.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/serialized.h"
 #include "model/redis/commands/view.h"
 #include "model/redis/reply/text.h"
 
@@ -25,9 +28,17 @@ void CopyCollection(Objects& objects, std::string_view from, std::string_view to
       return ++copied < enough;
     });
   }
+  const Identity owner = objects.IdentityOf(to);
+  const bool named = object.type == ObjectType::kHash || object.type == ObjectType::kSet ||
+                     object.type == ObjectType::kSortedSet;
+  if (named &&
+      owner.generated() != object.identity.generated()) {  // they store long names differently
+    return PutValue(objects, to, ValueOf(objects, from));
+  }
   KvTransaction& kv = objects.kv();
-  for (const auto range : {Elements, Scores}) {
-    const KeyRange source = range(from), target = range(to);
+  const std::vector<KeyRange> sources = OwnedRanges(object.identity), targets = OwnedRanges(owner);
+  for (std::size_t i = 0; i < std::min(sources.size(), targets.size()); ++i) {
+    const KeyRange &source = sources[i], &target = targets[i];
     for (auto& entry : kv.Scan(source, enough)) {
       kv.Put(target.begin + entry.record.substr(source.begin.size()), std::move(entry.value));
     }
@@ -38,7 +49,7 @@ void CopyCollection(Objects& objects, std::string_view from, std::string_view to
 void Copy(View& view, std::string_view from, std::string_view to) {
   const Object object = view.Find(from);
   if (object.type == ObjectType::kString) {
-    return view.PutString(to, object.value, object.expires_at_ms);
+    return view.PutString(to, std::string(view.BytesOf(from)), object.expires_at_ms);
   }
   view.Remove(to);
   CopyCollection(*view.objects(), from, to);
@@ -56,6 +67,8 @@ void Rename(const Call& call) {
     call.reply.Ok();
   }
   if (refused || call[1] == call[2]) return;
+  Objects* const objects = call.view.objects();
+  if (objects != nullptr && objects->MoveKeyRecord(call[1], call[2])) return;
   Copy(call.view, call[1], call[2]);
   call.view.Remove(call[1]);
 }

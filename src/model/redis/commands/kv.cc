@@ -17,25 +17,22 @@ namespace {
 using etcdserverpb::Compare;
 using etcdserverpb::TxnRequest;
 
-constexpr std::size_t kHeadersMax = 1000;         // beside kTransactionOperationsMax
-constexpr std::size_t kRecordOverheadBytes = 64;  // charged beside a record and its value
+constexpr std::size_t kHeadersMax = 1000;  // beside kTransactionOperationsMax
 // Beyond these a transaction that may grow has held the reactor for long enough.
 constexpr Knob kInlineVisitedMax{"redis.visited_inline", 50'000, 32};
 constexpr std::size_t kInlineBytesMax = 16u << 20;
 
-bool IsOpen(const KeyRange& range) { return range.end.size() == 1 && range.end.front() == '\0'; }
-
-bool Contains(const KeyRange& range, const std::string& record) {
-  return record >= range.begin && (IsOpen(range) || record < range.end);
+KeyRange ErasedRange(const std::pair<const std::string, std::string>& erased) {
+  return {.begin = erased.first,
+          .end = erased.second.empty() ? std::string(1, '\0') : erased.second};
 }
 
-bool Covers(const KeyRange& outer, const KeyRange& inner) {
-  if (inner.begin < outer.begin) return false;
-  return IsOpen(outer) || (!IsOpen(inner) && inner.end <= outer.end);
-}
-
-bool Meets(const KeyRange& a, const KeyRange& b) {
-  return (IsOpen(b) || a.begin < b.end) && (IsOpen(a) || b.begin < a.end);
+/// Whether only commands of the Redis model can have written `record`.
+bool IsOfRedisModel(std::string_view record) {
+  const char section = kv::SectionOf(record);
+  const std::size_t owner_at = kReservedPrefix.size() + 2;
+  const bool owned = (section == 'e' || section == 's') && record.size() > owner_at;
+  return section == 'd' || (owned && record[owner_at] != '\0');
 }
 
 void AddCompare(TxnRequest& request, const std::string& record, std::int64_t mod_revision) {
@@ -72,8 +69,16 @@ void AddPut(google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& operati
 
 }  // namespace
 
-bool KvTransaction::Erased(const std::string& record) const {
-  return std::ranges::any_of(erased_, [&](const KeyRange& r) { return Contains(r, record); });
+bool KvTransaction::ErasesAll(const KeyRange& range) const {
+  const auto after = erased_.ranges().upper_bound(range.begin);
+  if (after == erased_.ranges().begin()) return false;
+  const std::string& end = std::prev(after)->second;
+  return end.empty() || (!IsOpen(range) && range.end <= end);
+}
+
+bool KvTransaction::ErasesSome(const KeyRange& range) const {
+  const auto after = erased_.ranges().upper_bound(range.begin);
+  return Erased(range.begin) || (after != erased_.ranges().end() && Contains(range, after->first));
 }
 
 void KvTransaction::Note(Status read) {
@@ -137,8 +142,8 @@ void KvTransaction::Charge(std::size_t bytes) {
   if (large()) return ChargeLarge(bytes);
   charged_bytes_ += bytes;
   if (may_grow && interruptible &&
-      (writes_ > kTransactionOperationsMax + kHeadersMax || visited_ > kInlineVisitedMax.value() ||
-       charged_bytes_ + bytes_ > kInlineBytesMax)) {
+      (writes_ + erased_.ranges().size() > kTransactionOperationsMax + kHeadersMax ||
+       visited_ > kInlineVisitedMax.value() || charged_bytes_ + bytes_ > kInlineBytesMax)) {
     Outgrow();
     throw OverBudget();
   }
@@ -245,7 +250,13 @@ void KvTransaction::Put(const std::string& record, std::string value) {
 }
 
 void KvTransaction::PutNew(const std::string& record, std::string value) {
-  Write(record, may_be_mini ? Load(record) : At(record), std::move(value));
+  if (!records_.redis_model() || !IsOfRedisModel(record)) {
+    return Write(record, may_be_mini ? Load(record) : At(record), std::move(value));
+  }
+  Buffered& buffered = At(record);
+  // The store may still have what this transaction has erased.
+  buffered.known = buffered.known || (!buffered.written && !Erased(record) && !large());
+  Write(record, buffered, std::move(value));
 }
 
 // What came and went within the transaction stays as a deletion of nothing: who watches it is told.
@@ -265,6 +276,7 @@ void KvTransaction::DropWrites(const KeyRange& range) {
        at != buffer_.end() && Contains(range, at->first); ++at) {
     Buffered& buffered = at->second;
     if (buffered.written) {
+      for (auto& known : unwritten_from_) known.clear();
       --writes_;
       bytes_ -= at->first.size() + 16 + (buffered.value ? buffered.value->size() : 0);
     }
@@ -287,110 +299,24 @@ void KvTransaction::EraseStored(const KeyRange& range) {
        at != buffer_.end() && Contains(range, at->first); ++at) {
     if (!at->second.written) at->second.value.reset();
   }
-  if (std::ranges::any_of(erased_, [&](const KeyRange& r) { return Covers(r, range); })) return;
-  std::erase_if(erased_, [&](const KeyRange& r) { return Covers(range, r); });
-  erased_.push_back(range);
+  erased_.Insert(range.begin, IsOpen(range) ? std::string() : range.end);
 }
 
-template <class Visit>
-void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visit visit) {
-  KeyRange passed = range;
-  const auto pass = [&](std::string_view record, std::string_view value, auto revision) {
-    ++visited_;
-    // What is beyond the bound is refused: its revision need not be known.
-    if (guards_scans_ && !large() && compares() <= kTransactionComparesMax)
-      Guard(At(std::string(record)), revision);
-    const bool more = visit(record, value);
-    if (more) return true;
-    if (from == From::kFirst) {
-      passed.end = std::string(record) + '\0';
-    } else {
-      passed.begin = record;
-    }
-    return false;
+bool KvTransaction::ExpandErasedRanges(std::size_t records_max) {
+  std::size_t records = 0;
+  const auto erase = [&](std::string_view stored, std::string_view, kv::Revision) {
+    const std::string record(stored);
+    Buffered& buffered = At(record);
+    if (!buffered.written) Write(record, buffered, std::nullopt);
+    return ++records <= records_max;
   };
-  Note(from == From::kFirst ? records_.VisitRange(range.begin, range.end, max, pass)
-                            : records_.VisitBackwards(range.begin, range.end, max, pass));
-  if (guards_scans_ && !COT_ORDERED_MUTANT(kScanUnguarded)) passed_.push_back(std::move(passed));
-}
-
-/// What the transaction has written in a range, in the order of a scan. Others may be buffered
-/// meanwhile that it has only read.
-class KvTransaction::Written {
- public:
-  Written(Buffer& buffer, const KeyRange& range, From from)
-      : first_(buffer.lower_bound(range.begin)),
-        last_(IsOpen(range) ? buffer.end() : buffer.lower_bound(range.end)),
-        from_(from) {}
-  /// Appends the next ones to `out`, which may hold `max` (0: any number), up to `record` (nullopt:
-  /// all). Whether that is one of them.
-  bool Take(std::optional<std::string_view> record, std::size_t max, std::vector<Entry>& out) {
-    while (first_ != last_ && (max == 0 || out.size() < max)) {
-      const bool forwards = from_ == From::kFirst;
-      const auto at = forwards ? first_ : std::prev(last_);
-      const int order = record ? at->first.compare(*record) : 0;
-      if (forwards ? order > 0 : order < 0) return false;
-      if (at->second.written && at->second.value) out.push_back({at->first, *at->second.value});
-      forwards ? ++first_ : --last_;
-      if (record && order == 0) return at->second.written;
-    }
-    return false;
+  for (const auto& erased : erased_.ranges()) {
+    const KeyRange range = ErasedRange(erased);
+    Note(records_.VisitRange(range.begin, range.end, 0, erase));
+    if (error_ || records > records_max) return false;
   }
-
- private:
-  Buffer::iterator first_, last_;
-  const From from_;
-};
-
-std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std::size_t max,
-                                                      From from) {
-  std::vector<Entry> out;
-  if (!IsOpen(range) && range.end <= range.begin) return out;
-  Written written(buffer_, range, from);
-  const auto take = [&](std::string_view record, std::string_view value) {
-    const bool overwritten = written.Take(record, max, out);
-    if (max != 0 && out.size() == max) return false;
-    if (overwritten) return true;
-    Charge(kRecordOverheadBytes + record.size() + value.size());
-    Entry entry{std::string(record), std::string(value)};
-    if (!Erased(entry.record)) out.push_back(std::move(entry));
-    return max == 0 || out.size() < max;
-  };
-  const bool erased = std::ranges::any_of(erased_, [&](auto& r) { return Covers(r, range); });
-  if (!erased) Pass(range, from, max, take);
-  written.Take(std::nullopt, max, out);
-  return out;
-}
-
-std::size_t KvTransaction::Count(const KeyRange& range) {
-  const auto meets = [&](const KeyRange& r) { return Meets(r, range); };
-  bool written = std::ranges::any_of(erased_, meets);
-  for (auto at = buffer_.lower_bound(range.begin);
-       !written && at != buffer_.end() && Contains(range, at->first); ++at) {
-    written = at->second.written;
-  }
-  if (written) return Scan(range, 0).size();
-  std::size_t count = 0;
-  Pass(range, From::kFirst, 0, [&](auto, auto) {
-    ++count;
-    return true;
-  });
-  return count;
-}
-
-std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range) {
-  if (std::ranges::any_of(erased_, [&](const KeyRange& r) { return Meets(r, range); })) {
-    return std::nullopt;
-  }
-  Changes changes;
-  for (auto at = buffer_.lower_bound(range.begin);
-       at != buffer_.end() && Contains(range, at->first); ++at) {
-    if (!at->second.written) continue;
-    const Buffered& buffered = Load(at->first);
-    ++changes.records;
-    changes.more += (buffered.value ? 1 : 0) - (buffered.revision != 0 ? 1 : 0);
-  }
-  return changes;
+  erased_ = {};
+  return true;
 }
 
 Status KvTransaction::Fits() const {
@@ -409,7 +335,7 @@ Status KvTransaction::Fits() const {
   }
   // The headers of keys come with what is added to them: as many commands as MULTI takes may all
   // add to one key.
-  std::size_t operations = writes_ + erased_.size();
+  std::size_t operations = writes_ + erased_.ranges().size();
   if (operations > kTransactionOperationsMax) {
     const KeyRange headers = Headers();
     const auto found = std::ranges::count_if(buffer_, [&](const auto& each) {
@@ -432,7 +358,7 @@ Result<std::string> KvTransaction::Encode() const {
   if (error_) return std::unexpected(*error_);
   COT_TRY(Fits());
   const bool tells_ranges = hopeful && !revisions_recur;
-  if (may_be_mini && erased_.empty() && (passed_.empty() || tells_ranges)) return EncodeMini();
+  if (may_be_mini && !erases_ranges() && (passed_.empty() || tells_ranges)) return EncodeMini();
   TxnRequest request;
   if (!COT_ORDERED_MUTANT(kGuardNothing)) {
     for (const auto& [record, buffered] : buffer_) {
@@ -441,7 +367,8 @@ Result<std::string> KvTransaction::Encode() const {
     for (const KeyRange& range : passed_) AddRangeCompare(request, range, records_.revision());
   }
   auto& operations = *request.mutable_success();
-  for (const KeyRange& range : erased_) {
+  for (const auto& erased : erased_.ranges()) {
+    const KeyRange range = ErasedRange(erased);
     // What is put into an erased range is cut out of it: kv takes one write of a key only.
     std::string begin = range.begin;
     for (auto at = buffer_.lower_bound(begin); at != buffer_.end() && Contains(range, at->first);
@@ -484,8 +411,9 @@ Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
     const auto found = buffer_.find(record);
     return found != buffer_.end() && found->second.written;
   };
-  std::set<std::string, std::less<>> gone;  // ranges may meet
-  for (const KeyRange& range : erased_) {
+  std::set<std::string, std::less<>> gone;
+  for (const auto& erased : erased_.ranges()) {
+    const KeyRange range = ErasedRange(erased);
     COT_TRY(
         records_.VisitRange(range.begin, range.end, 0, [&](std::string_view record, auto, auto) {
           if (!written(std::string(record))) gone.emplace(record);
@@ -499,11 +427,11 @@ Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
   return Ok();
 }
 
-std::string KvTransaction::EncodeMini() const {
+std::string KvTransaction::EncodeItems(bool with_guards) const {
   std::string items;
-  items.reserve(bytes_ + 64 * guards_);
+  items.reserve(bytes_ + (with_guards ? 64 * guards_ : 0));
   for (const auto& [record, buffered] : buffer_) {
-    if (!buffered.written && !buffered.guard) continue;
+    if (!buffered.written && !(with_guards && buffered.guard)) continue;
     kv::MiniItem item{.key = record,
                       .compared = buffered.guard,
                       .absent = buffered.known && buffered.revision == 0,
@@ -511,14 +439,28 @@ std::string KvTransaction::EncodeMini() const {
                       .value = {}};
     if (buffered.written) item.fate = buffered.value ? kv::MiniItem::kPut : kv::MiniItem::kDeleted;
     if (buffered.written && buffered.value) item.value = *buffered.value;
-    if (COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
+    if (!with_guards || COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
     kv::AppendItem(items, item);
   }
+  return items;
+}
+
+std::string KvTransaction::EncodeEffects(kv::Effects effects, std::string_view receipt) const {
+  const std::string items = EncodeItems(/*with_guards=*/false);
+  effects.items = items;
+  std::string command = kv::EncodeEffects(effects);
+  kv::AppendOptions(command, {.term = options.term, .receipt = receipt});
+  return command;
+}
+
+std::string KvTransaction::EncodeMini() const {
+  const std::string items = EncodeItems(/*with_guards=*/true);
   std::string command =
       kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
                                  .then_only = !passed_.empty(),
                                  .items = items});
-  kv::AppendOptions(command, {.pausable = false, .term = options.term, .receipt = options.receipt});
+  kv::AppendOptions(command,
+                    {.term = options.term, .receipt = options.receipt, .stored = options.stored});
   return command;
 }
 
@@ -545,7 +487,7 @@ std::string EncodeBlindSet(const std::string& key, const std::string& value,
     AddErase(*removals.mutable_failure(), expiry, "");
   }
   AddErase(*removals.mutable_failure(), header, "");
-  for (const KeyRange& range : {Elements(key), Scores(key)}) {
+  for (const KeyRange& range : OwnedRanges(Identity::OfName(key))) {
     AddErase(*removals.mutable_failure(), range.begin, range.end);
   }
   return kv::EncodeTxn(request.SerializeAsString());

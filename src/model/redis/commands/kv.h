@@ -13,6 +13,7 @@
 
 #include "base/status.h"
 #include "model/kv/command_options.h"
+#include "model/kv/key_ranges.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/layout.h"
 #include "model/redis/commands/records.h"
@@ -98,7 +99,8 @@ class KvTransaction {
   /// Get.
   std::optional<Found> Peek(const std::string& record);
   void Put(const std::string& record, std::string value);
-  /// The same for one that is probably not there: looks, so that no replica has to.
+  /// The same for one that is not there, so that no replica has to look. That is taken on trust in
+  /// the deadline index and under a generated identity, and checked for any other record.
   void PutNew(const std::string& record, std::string value);
   void Erase(const std::string& record);
   void Erase(const KeyRange& range);
@@ -132,10 +134,11 @@ class KvTransaction {
   /// From now on Scan and Count promise as well: the transaction will not commit if a record that
   /// they passed changes, goes, or comes to be among them.
   void GuardScans(bool on) { guards_scans_ = on; }
+  bool guards_scans() const { return guards_scans_; }
 
   /// Whether there is anything to commit.
-  bool changed() const { return !erased_.empty() || writes_ > 0; }
-  std::size_t operations() const { return writes_ + erased_.size() + compares(); }
+  bool changed() const { return erases_ranges() || writes_ > 0; }
+  std::size_t operations() const { return writes_ + erased_.ranges().size() + compares(); }
   std::size_t bytes() const { return bytes_; }
   /// Records that were looked at: what the time it took is in proportion to.
   std::size_t visited() const { return visited_; }
@@ -153,7 +156,7 @@ class KvTransaction {
   std::set<std::size_t> Overtaken() const;
 
   const Records& records() const { return records_; }
-  bool on_store() const { return of_store_.has_value() || large(); }
+  bool on_store() const { return of_store_.has_value() || large() || records_.redis_model(); }
 
   /// Whether it may be committed. Errors (not applied): kTooLarge.
   Status Fits() const;
@@ -164,7 +167,12 @@ class KvTransaction {
   /// The command for the log: kv::Answer holds a TxnResponse whose `succeeded` tells whether it
   /// happened. Errors (not applied): error(), kTooLarge.
   Result<std::string> Encode() const;
-  /// The same for a large one. Stops early if an error() comes up.
+  /// Replaces the erased ranges by deletions of their records. False: there are more than
+  /// `records_max`, and the transaction is to be dropped.
+  bool ExpandErasedRanges(std::size_t records_max);
+  /// The writes as `effects`, whose items are ignored. Requires: Fits, and no erased ranges.
+  std::string EncodeEffects(kv::Effects effects, std::string_view receipt) const;
+  /// Encode for a large one. Stops early if an error() comes up.
   void Stage(kv::StagedTxnBuilder& builder) const;
   /// The same for whoever writes record by record: each once, with nullopt for one that goes.
   /// Looks at all records of ranges that were erased.
@@ -173,6 +181,7 @@ class KvTransaction {
   Status VisitWrites(const VisitWrite& visit) const;
 
  private:
+  friend class UncommittedRecords;
   struct Buffered {
     bool known = false;         ///< `revision` is the store's
     std::int64_t revision = 0;  ///< in the store, 0: absent
@@ -181,8 +190,16 @@ class KvTransaction {
     std::size_t job = 0;                ///< that has read it
     std::optional<std::string> value;   ///< as this transaction sees it
   };
-  using Buffer = std::map<std::string, Buffered>;
+  using Buffer = std::map<std::string, Buffered, std::less<>>;
   class Written;
+  /// Charged beside a record and its value.
+  static constexpr std::size_t kRecordOverheadBytes = 64;
+  static bool IsOpen(const KeyRange& range) {
+    return range.end.size() == 1 && range.end.front() == '\0';
+  }
+  static bool Contains(const KeyRange& range, const std::string& record) {
+    return record >= range.begin && (IsOpen(range) || record < range.end);
+  }
   std::size_t compares() const { return guards_ + passed_.size(); }
   /// Reads stored records in order until `visit` answers false, after about `max` (0: all).
   template <class Visit>
@@ -194,11 +211,15 @@ class KvTransaction {
   /// The transaction will not commit unless the record is at `revision`.
   void Guard(Buffered& buffered, std::int64_t revision);
   void Write(const std::string& record, Buffered& buffered, std::optional<std::string> value);
+  std::string EncodeItems(bool with_guards) const;
   std::string EncodeMini() const;
   void ChargeLarge(std::size_t bytes);
   void ReserveCharged();
   void Block();
-  bool Erased(const std::string& record) const;
+  bool erases_ranges() const { return !erased_.ranges().empty(); }
+  bool Erased(const std::string& record) const { return erased_.Contains(record); }
+  bool ErasesAll(const KeyRange& range) const;
+  bool ErasesSome(const KeyRange& range) const;
 
   const std::optional<StoreRecords> of_store_;
   const Records& records_;
@@ -208,7 +229,10 @@ class KvTransaction {
   std::size_t job_ = 0;
   std::vector<KeyRange> passed_;  ///< nothing in them may be newer than the state that was read
   bool guards_scans_ = false;
-  std::vector<KeyRange> erased_;
+  /// By From, and by the bound at which a scan starts: the bound at which it may start instead,
+  /// because this transaction has written all stored records between the two.
+  std::array<std::map<std::string, std::string>, 2> unwritten_from_;
+  kv::KeyRanges erased_;
   std::size_t writes_ = 0;
   std::size_t bytes_ = 0;
   std::size_t visited_ = 0;

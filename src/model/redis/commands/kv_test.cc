@@ -43,6 +43,7 @@ class MapRecords final : public Records {
   }
   Result<kv::Revision> LastChange(std::string_view) const override { return kStored; }
   kv::Revision revision() const override { return kStored; }
+  bool redis_model() const override { return true; }
 
   mutable std::size_t visited = 0;
 
@@ -125,6 +126,25 @@ TEST(KvTransaction, LooksAtWhatItIsAskedFor) {
   EXPECT_EQ(stored.visited, 1u);
   EXPECT_EQ(transaction.Scan({"a", "c"}, 1, KvTransaction::From::kLast).front().record, "b199");
   EXPECT_EQ(stored.visited, 2u);
+}
+
+TEST(KvTransactionScans, APopDoesNotStepOverEarlierPops) {
+  for (const auto from : {KvTransaction::From::kFirst, KvTransaction::From::kLast}) {
+    Map stored;
+    for (int i = 1000; i < 1500; ++i) stored[std::to_string(i)] = "v";
+    const MapRecords records(stored);
+    KvTransaction kv(records);
+    for (int i = 0; i < 500; ++i) {
+      const auto popped = kv.Scan({"1", "2"}, 1, from);
+      ASSERT_EQ(popped.size(), 1U);
+      ASSERT_EQ(popped[0].record,
+                std::to_string(from == KvTransaction::From::kFirst ? 1000 + i : 1499 - i));
+      kv.Erase(popped[0].record);
+    }
+    EXPECT_LE(records.visited, 3U * 500);
+    kv.DropWrites({"1", "2"});
+    EXPECT_EQ(kv.Scan({"1", "2"}, 500, from).size(), 500U);
+  }
 }
 
 }  // namespace

@@ -2,39 +2,42 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "base/coding.h"
 #include "base/ordered_double.h"
-#include "base/prefix_end.h"
+#include "security/aws_signature.h"
 
 namespace coterie::redis::ordered {
 namespace {
 
-constexpr std::string_view kReserved("\0redis/", 7);
-
 std::string Reserved(char kind) {
-  std::string out(kReserved);
+  std::string out(kReservedPrefix);
   out += kind;
   out += '/';
   return out;
 }
 
-// The length in front keeps the elements of "a" apart from those of "ab".
-std::string Owned(char kind, std::string_view key) {
-  constexpr std::size_t kRoom = 48;  // for what most of them have behind it
-  std::string out;
-  out.reserve(kReserved.size() + 2 + 8 + key.size() + kRoom);
-  out += Reserved(kind);
-  PutBigEndian64(out, key.size());
-  out += key;
-  return out;
+std::string Owned(char section, const Identity& owner) {
+  constexpr std::size_t kRoom = 32;  // for what most of them have behind it
+  return OwnedPrefix(section, owner, kRoom);
 }
 
-constexpr std::size_t kPrefixBytes = kReserved.size() + 2;
+std::string WithName(std::string record, const Identity& owner, std::string_view name) {
+  record += name.substr(0, IsLongName(owner, name) ? kLongNameBytes : name.size());
+  if (IsLongName(owner, name)) record += security::Sha256(name);
+  return record;
+}
+
+// Flags in the type byte of a header.
+constexpr unsigned kLongValuesFlag = 0x80;
+constexpr unsigned kLongNamesFlag = 0x40;
+
+constexpr std::size_t kPrefixBytes = kReservedPrefix.size() + 2;
 constexpr std::uint64_t kLastMs = std::numeric_limits<std::int64_t>::max();
 
-std::string OfGroup(char kind, std::string_view key, std::string_view group) {
-  std::string out = Owned('s', key);
+std::string OfGroup(char kind, const Identity& owner, std::string_view group) {
+  std::string out = Owned('s', owner);
   out += kind;
   PutLengthPrefixed(out, group);
   return out;
@@ -75,29 +78,6 @@ std::optional<ListEnds> DecodeEnds(std::string_view& value, std::uint64_t count)
 
 }  // namespace
 
-KeyRange WithPrefix(std::string prefix) {
-  std::string end = PrefixEnd(prefix);
-  if (end.empty()) end.push_back('\0');
-  return {std::move(prefix), std::move(end)};
-}
-
-std::string StringRecord(std::string_view key) {
-  if (!key.empty() && key.front() != '\0') return std::string(key);
-  return Reserved('k').append(key);
-}
-
-std::optional<std::string> KeyOfString(std::string_view record) {
-  if (record.empty()) return std::nullopt;
-  if (record.front() != '\0') return std::string(record);
-  if (!record.starts_with(Reserved('k'))) return std::nullopt;
-  const std::string_view key = record.substr(kPrefixBytes);
-  if (!key.empty() && key.front() != '\0') return std::nullopt;  // it would be plain
-  return std::string(key);
-}
-
-KeyRange PlainStrings() { return {std::string(1, '\1'), std::string(1, '\0')}; }
-KeyRange EscapedStrings() { return WithPrefix(Reserved('k')); }
-
 std::string HeaderRecord(std::string_view key) { return Reserved('h').append(key); }
 KeyRange Headers() { return WithPrefix(Reserved('h')); }
 std::string KeyOfHeader(std::string_view record) {
@@ -105,7 +85,9 @@ std::string KeyOfHeader(std::string_view record) {
 }
 
 std::string EncodeHeader(const Header& header) {
-  std::string out(1, static_cast<char>(header.type));
+  const unsigned flags =
+      (header.long_values ? kLongValuesFlag : 0) | (header.long_names ? kLongNamesFlag : 0);
+  std::string out(1, static_cast<char>(static_cast<unsigned>(header.type) | flags));
   PutVarint(out, header.count);
   if (header.type == ObjectType::kList) {
     PutBigEndian64(out, header.list.first);
@@ -124,14 +106,20 @@ std::string EncodeHeader(const Header& header) {
 
 std::optional<Header> DecodeHeader(std::string_view value) {
   if (value.empty()) return std::nullopt;
-  const auto type = static_cast<ObjectType>(value.front());
-  if (type < ObjectType::kString || type > ObjectType::kStream) return std::nullopt;
+  const unsigned first = static_cast<unsigned char>(value.front());
+  const auto type = static_cast<ObjectType>(first & ~(kLongValuesFlag | kLongNamesFlag));
+  if (type < ObjectType::kString || type > ObjectType::kArray) return std::nullopt;
   value.remove_prefix(1);
   const auto count = GetVarint(value);
   constexpr std::uint64_t kCountMax = std::uint64_t{1} << 48;
   if (!count || *count > kCountMax) return std::nullopt;
   if (*count == 0 && type != ObjectType::kStream) return std::nullopt;
-  Header header{type, *count};
+  constexpr std::uint64_t kChunksMax = 2048;
+  if (type == ObjectType::kString && *count > kChunksMax) return std::nullopt;
+  Header header{.type = type,
+                .count = *count,
+                .long_values = (first & kLongValuesFlag) != 0,
+                .long_names = (first & kLongNamesFlag) != 0};
   if (type == ObjectType::kList) {
     const auto ends = DecodeEnds(value, *count);
     if (!ends) return std::nullopt;
@@ -150,12 +138,30 @@ std::optional<Header> DecodeHeader(std::string_view value) {
   return header;
 }
 
-std::string ElementRecord(std::string_view key, std::string_view element) {
-  return Owned('e', key).append(element);
+std::string ValueChunksPrefix(const Identity& owner, std::string_view stored) {
+  constexpr std::size_t kOrderedBytesMax = 16;
+  std::string out = Owned('s', owner) + 'v';
+  PutLengthPrefixed(
+      out, stored.size() <= kOrderedBytesMax ? std::string(stored) : security::Sha256(stored));
+  return out;
 }
-KeyRange Elements(std::string_view key) { return WithPrefix(Owned('e', key)); }
-std::string_view ElementOf(std::string_view key, std::string_view record) {
-  return record.substr(kPrefixBytes + 8 + key.size());
+
+std::string NameChunksPrefix(const Identity& owner, std::string_view stored) {
+  return Owned('n', owner).append(stored.substr(kLongNameBytes));
+}
+
+std::vector<KeyRange> OwnedRanges(const Identity& owner) {
+  std::vector<KeyRange> ranges = {Elements(owner), Scores(owner)};
+  if (owner.generated()) ranges.push_back(WithPrefix(Owned('n', owner)));
+  return ranges;
+}
+
+std::string ElementRecord(const Identity& owner, std::string_view element) {
+  return WithName(Owned('e', owner), owner, element);
+}
+KeyRange Elements(const Identity& owner) { return WithPrefix(Owned('e', owner)); }
+std::string_view ElementOf(const Identity& owner, std::string_view record) {
+  return record.substr(OwnedPrefixBytes(owner));
 }
 
 std::string EncodePosition(std::uint64_t position) {
@@ -167,21 +173,21 @@ std::uint64_t DecodePosition(std::string_view element) {
   return GetBigEndian64(element).value_or(0);
 }
 
-std::string ScoreRecord(std::string_view key, double score, std::string_view member) {
-  std::string out = Owned('s', key);
+std::string ScoreRecord(const Identity& owner, double score, std::string_view member) {
+  std::string out = Owned('s', owner);
   PutBigEndian64(out, OrderedBits(score));
-  return out.append(member);
+  return WithName(std::move(out), owner, member);
 }
-KeyRange Scores(std::string_view key) { return WithPrefix(Owned('s', key)); }
+KeyRange Scores(const Identity& owner) { return WithPrefix(Owned('s', owner)); }
 
-std::string ScoreBound(std::string_view key, double score, bool behind) {
-  std::string out = Owned('s', key);
+std::string ScoreBound(const Identity& owner, double score, bool behind) {
+  std::string out = Owned('s', owner);
   PutBigEndian64(out, OrderedBits(score) + (behind ? 1 : 0));  // infinity is not the last pattern
   return out;
 }
 
-Scored ScoredOf(std::string_view key, std::string_view record) {
-  record.remove_prefix(kPrefixBytes + 8 + key.size());
+Scored ScoredOf(const Identity& owner, std::string_view record) {
+  record.remove_prefix(OwnedPrefixBytes(owner));
   const auto ordered = GetBigEndian64(record);
   return {std::string(record), ordered ? FromOrderedBits(*ordered) : 0};
 }
@@ -197,60 +203,60 @@ double DecodeScore(std::string_view bytes) {
   return ordered ? FromOrderedBits(*ordered) : 0;
 }
 
-std::string GroupRecord(std::string_view key, std::string_view group) {
-  return Owned('s', key).append("g").append(group);
+std::string GroupRecord(const Identity& owner, std::string_view group) {
+  return Owned('s', owner).append("g").append(group);
 }
-KeyRange Groups(std::string_view key) { return WithPrefix(Owned('s', key).append("g")); }
-std::string GroupOf(std::string_view key, std::string_view record) {
-  return std::string(record.substr(kPrefixBytes + 8 + key.size() + 1));
+KeyRange Groups(const Identity& owner) { return WithPrefix(Owned('s', owner).append("g")); }
+std::string GroupOf(const Identity& owner, std::string_view record) {
+  return std::string(record.substr(OwnedPrefixBytes(owner) + 1));
 }
 
-std::string ConsumerRecord(std::string_view key, std::string_view group,
+std::string ConsumerRecord(const Identity& owner, std::string_view group,
                            std::string_view consumer) {
-  return OfGroup('c', key, group).append(consumer);
+  return OfGroup('c', owner, group).append(consumer);
 }
-KeyRange Consumers(std::string_view key, std::string_view group) {
-  return WithPrefix(OfGroup('c', key, group));
-}
-
-std::string PendingRecord(std::string_view key, std::string_view group, StreamId id) {
-  return OfGroup('p', key, group).append(EncodeStreamId(id));
-}
-KeyRange Pending(std::string_view key, std::string_view group) {
-  return WithPrefix(OfGroup('p', key, group));
+KeyRange Consumers(const Identity& owner, std::string_view group) {
+  return WithPrefix(OfGroup('c', owner, group));
 }
 
-std::string DeadlineRecord(std::string_view key, std::string_view field) {
-  return Owned('s', key).append("d").append(field);
+std::string PendingRecord(const Identity& owner, std::string_view group, StreamId id) {
+  return OfGroup('p', owner, group).append(EncodeStreamId(id));
 }
-std::string DueRecord(std::string_view key, std::uint64_t at_ms, std::string_view field) {
-  std::string out = Owned('s', key).append("t");
+KeyRange Pending(const Identity& owner, std::string_view group) {
+  return WithPrefix(OfGroup('p', owner, group));
+}
+
+std::string DeadlineRecord(const Identity& owner, std::string_view field) {
+  return WithName(Owned('s', owner) + 'd', owner, field);
+}
+std::string DueRecord(const Identity& owner, std::uint64_t at_ms, std::string_view field) {
+  std::string out = Owned('s', owner).append("t");
   PutBigEndian64(out, at_ms);
-  return out.append(field);
+  return WithName(std::move(out), owner, field);
 }
-KeyRange Dues(std::string_view key, std::uint64_t from_ms) {
-  return {DueRecord(key, from_ms, ""), DueRecord(key, kLastMs, "")};
+KeyRange Dues(const Identity& owner, std::uint64_t from_ms) {
+  return {DueRecord(owner, from_ms, ""), DueRecord(owner, kLastMs, "")};
 }
-Due DueOf(std::string_view key, std::string_view record) {
-  record.remove_prefix(kPrefixBytes + 8 + key.size() + 1);
+Due DueOf(const Identity& owner, std::string_view record) {
+  record.remove_prefix(OwnedPrefixBytes(owner) + 1);
   const std::uint64_t at_ms = GetBigEndian64(record).value_or(1);  // what is not ours goes at once
   return {at_ms, record};
 }
 
 std::string ScriptRecord(std::string_view sha1) {
-  return std::string(kReserved).append("script/").append(sha1);
+  return std::string(kReservedPrefix).append("script/").append(sha1);
 }
 KeyRange Scripts() { return WithPrefix(ScriptRecord("")); }
 std::string LibraryRecord(std::string_view name) {
-  return std::string(kReserved).append("library/").append(name);
+  return std::string(kReservedPrefix).append("library/").append(name);
 }
 KeyRange Libraries() { return WithPrefix(LibraryRecord("")); }
 std::string FunctionRecord(std::string_view name) {
-  return std::string(kReserved).append("function/").append(name);
+  return std::string(kReservedPrefix).append("function/").append(name);
 }
 KeyRange Functions() { return WithPrefix(FunctionRecord("")); }
 std::string SettingRecord(std::string_view name) {
-  return std::string(kReserved).append("setting/").append(name);
+  return std::string(kReservedPrefix).append("setting/").append(name);
 }
 std::vector<KeyRange> KeptByFlush() {
   return {Functions(), Libraries(), Scripts(), WithPrefix(SettingRecord(""))};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -7,27 +8,13 @@
 #include <vector>
 
 #include "model/redis/commands/stream_id.h"
+#include "model/redis/keys/key_record.h"
 #include "model/redis/types/object_type.h"
 
-// How Redis objects lie in the kv store of a raft keyspace. A string is stored raw under its own
-// key, so that etcd clients see it; everything else lies below one reserved prefix.
+// How Redis objects lie in records. In the shared layout a string is stored raw under its own key,
+// so that etcd clients see it, and a key's header and expiry are records of their own. In the Redis
+// model one key record (`key_record.h`) replaces those three. Elements lie alike in both.
 namespace coterie::redis::ordered {
-
-/// A range of kv keys, `end` exclusive; "\0" stands for the end of the keyspace, as in etcd.
-struct KeyRange {
-  std::string begin;
-  std::string end;
-  friend bool operator==(const KeyRange&, const KeyRange&) = default;
-};
-
-/// Where the string `key` is. Those that kv could not take, the empty one and those that begin with
-/// a zero byte, lie below the reserved prefix.
-std::string StringRecord(std::string_view key);
-/// The Redis key that StringRecord maps to `record`; nullopt if no key does.
-std::optional<std::string> KeyOfString(std::string_view record);
-/// What the strings with a key of their own span, and the others.
-KeyRange PlainStrings();
-KeyRange EscapedStrings();
 
 /// Where the elements of a list are: each has a position, a number in whose order they come.
 struct ListEnds {
@@ -54,50 +41,72 @@ struct Header {
   ListEnds list = {};               ///< of a list
   StreamState stream = {};          ///< of a stream, which may have no entries
   std::uint64_t fields_due_ms = 0;  ///< of a hash: no field expires before; 0: none ever does
+  bool long_values = false;         ///< a value may be stored in chunks
+  bool long_names = false;          ///< a name may be stored in chunks
 };
+/// Log2 of the size of a string's chunks in the shared layout.
+inline constexpr std::uint8_t kSharedChunkShift = 18;
 std::string EncodeHeader(const Header& header);
 /// nullopt: no EncodeHeader made it.
 std::optional<Header> DecodeHeader(std::string_view value);
 
+/// A value is stored in chunks if its element is larger than this.
+inline constexpr std::size_t kLongElementBytes = 1u << 20;
+/// The three records of a field that expires must fit in a transaction that is not a large one.
+inline constexpr std::size_t kLongNameBytes = 256u << 10;
+/// Whether records have only the name's first kLongNameBytes, followed by its SHA-256. Also true of
+/// that stored form. Collections of the shared layout may hold longer names whole.
+inline bool IsLongName(const Identity& owner, std::string_view name) {
+  return name.size() > kLongNameBytes && owner.generated();
+}
+/// Chunks are named by these prefixes and an EncodePosition. `stored` is what ElementOf returns.
+/// Value chunks lie in Scores(owner), behind the byte 'v'. Names of one length up to 16 keep their
+/// order there.
+std::string ValueChunksPrefix(const Identity& owner, std::string_view stored);
+std::string NameChunksPrefix(const Identity& owner, std::string_view stored);
+/// All records of an identity.
+std::vector<KeyRange> OwnedRanges(const Identity& owner);
+
 /// One element: a field of a hash (its value), a member of a set (empty) or of a sorted set
 /// (score), a position of a list (its value), an entry of a stream (its fields and their values).
-std::string ElementRecord(std::string_view key, std::string_view element);
-KeyRange Elements(std::string_view key);
-std::string_view ElementOf(std::string_view key, std::string_view record);
+std::string ElementRecord(const Identity& owner, std::string_view element);
+KeyRange Elements(const Identity& owner);
+std::string_view ElementOf(const Identity& owner, std::string_view record);
 /// A position as an element's name.
 std::string EncodePosition(std::uint64_t position);
 std::uint64_t DecodePosition(std::string_view element);
 
 /// A member of a sorted set, in order of score, then of bytes; no value.
-std::string ScoreRecord(std::string_view key, double score, std::string_view member);
-KeyRange Scores(std::string_view key);
+std::string ScoreRecord(const Identity& owner, double score, std::string_view member);
+KeyRange Scores(const Identity& owner);
 /// From the first member with this score on, or behind the last one with it.
-std::string ScoreBound(std::string_view key, double score, bool behind);
-Scored ScoredOf(std::string_view key, std::string_view record);
+std::string ScoreBound(const Identity& owner, double score, bool behind);
+Scored ScoredOf(const Identity& owner, std::string_view record);
 std::string EncodeScore(double score);
 double DecodeScore(std::string_view bytes);
 
 /// What a stream has besides its entries, in the place of a sorted set's scores: its consumer
 /// groups, each with its consumers and the entries that they have not acknowledged.
-std::string GroupRecord(std::string_view key, std::string_view group);
-KeyRange Groups(std::string_view key);
-std::string GroupOf(std::string_view key, std::string_view record);
-std::string ConsumerRecord(std::string_view key, std::string_view group, std::string_view consumer);
-KeyRange Consumers(std::string_view key, std::string_view group);
-std::string PendingRecord(std::string_view key, std::string_view group, StreamId id);
-KeyRange Pending(std::string_view key, std::string_view group);
+std::string GroupRecord(const Identity& owner, std::string_view group);
+KeyRange Groups(const Identity& owner);
+std::string GroupOf(const Identity& owner, std::string_view record);
+std::string ConsumerRecord(const Identity& owner, std::string_view group,
+                           std::string_view consumer);
+KeyRange Consumers(const Identity& owner, std::string_view group);
+std::string PendingRecord(const Identity& owner, std::string_view group, StreamId id);
+KeyRange Pending(const Identity& owner, std::string_view group);
 
 /// What a hash has there, of each field that expires: when it does (the value, as EncodePosition),
 /// and the same in the order of those times (no value).
-std::string DeadlineRecord(std::string_view key, std::string_view field);
-std::string DueRecord(std::string_view key, std::uint64_t at_ms, std::string_view field);
+std::string DeadlineRecord(const Identity& owner, std::string_view field);
+std::string DueRecord(const Identity& owner, std::uint64_t at_ms, std::string_view field);
 /// Those from `from_ms` on.
-KeyRange Dues(std::string_view key, std::uint64_t from_ms);
+KeyRange Dues(const Identity& owner, std::uint64_t from_ms);
 struct Due {
   std::uint64_t at_ms = 0;
   std::string_view field;  ///< of the record
 };
-Due DueOf(std::string_view key, std::string_view record);
+Due DueOf(const Identity& owner, std::string_view record);
 
 /// The text of a script, by its SHA1 in hexadecimal digits.
 std::string ScriptRecord(std::string_view sha1);
@@ -113,7 +122,8 @@ std::string SettingRecord(std::string_view name);
 /// What FLUSHALL leaves alone, in order: no keys of users.
 std::vector<KeyRange> KeptByFlush();
 
-/// Marks a deleted collection whose elements are still stored. It exists only without a header.
+/// In the shared layout, marks a deleted collection whose elements are still stored. It exists only
+/// without a header.
 std::string GarbageRecord(std::string_view key);
 KeyRange Garbage();
 
@@ -138,8 +148,5 @@ struct Expiry {
 std::string EncodeExpiry(const Expiry& expiry);
 /// nullopt: no EncodeExpiry made it.
 std::optional<Expiry> DecodeExpiry(std::string_view value);
-
-/// Everything with these first bytes.
-KeyRange WithPrefix(std::string prefix);
 
 }  // namespace coterie::redis::ordered

@@ -28,7 +28,7 @@ bool List::even() const {
 }
 
 std::string List::Record(std::uint64_t position) const {
-  return ElementRecord(key_, EncodePosition(position));
+  return ElementRecord(now().identity, EncodePosition(position));
 }
 
 bool List::HasRoom(End end, std::size_t n) const {
@@ -51,7 +51,7 @@ void List::Push(End end, std::string_view value) {
   } else {
     ends.last = position = (ends.last / kStep + 1) * kStep;
   }
-  objects_.kv().PutNew(Record(position), std::string(value));
+  records().Insert(EncodePosition(position), std::string(value));
   objects_.PutList(key_, count + 1, ends);
 }
 
@@ -63,9 +63,10 @@ std::vector<List::Element> List::Between(std::uint64_t from, std::uint64_t to,
 }
 
 std::vector<List::Element> List::ElementsIn(std::vector<KvTransaction::Entry> entries) const {
+  records().LoadValues(entries);
   std::vector<Element> out;
   for (auto& entry : entries) {
-    const std::string_view element = ElementOf(key_, entry.record);
+    const std::string_view element = ElementOf(now().identity, entry.record);
     if (element.size() != sizeof(std::uint64_t)) continue;  // not ours
     out.push_back({DecodePosition(element), std::move(entry.value)});
   }
@@ -90,12 +91,12 @@ std::vector<List::Element> List::From(std::int64_t index, std::int64_t max) cons
     if (max > kFew) return Between(begin, list.list.last, max);
     for (std::int64_t i = 0; i < max; ++i) {
       const std::uint64_t position = begin + StepsOf(i);
-      const auto one = objects_.kv().Peek(Record(position));
-      if (one) found.push_back({position, std::string(one->value)});
+      auto one = records().Get(EncodePosition(position));
+      if (one) found.push_back({position, std::move(*one)});
     }
     return found;
   }
-  return ElementsIn(objects_.RecordsAt(Elements(key_), list.count, index, max));
+  return ElementsIn(objects_.RecordsAt(Elements(now().identity), list.count, index, max));
 }
 
 std::vector<List::Element> List::At(End end, std::int64_t max) const {
@@ -114,7 +115,7 @@ void List::Drop(End end, std::int64_t n) {
   ListEnds ends = now().list;
   if (n <= kFew && even()) {
     for (std::int64_t i = 0; i < n; ++i) {
-      objects_.kv().Erase(Record(head ? ends.first + StepsOf(i) : ends.last - StepsOf(i)));
+      records().Erase(EncodePosition(head ? ends.first + StepsOf(i) : ends.last - StepsOf(i)));
     }
     (head ? ends.first : ends.last) += head ? StepsOf(n) : std::uint64_t{} - StepsOf(n);
     return objects_.PutList(key_, count - n, ends);
@@ -129,7 +130,7 @@ void List::Drop(End end, std::int64_t n) {
     const auto uneven = std::ranges::count_if(gone, IsUneven, &Element::position);
     ends.uneven -= std::min(ends.uneven, static_cast<std::uint64_t>(uneven));
   }
-  objects_.kv().Erase(KeyRange{Record(from), Record(to) + '\0'});
+  records().EraseBetween(EncodePosition(from), EncodePosition(to));
   (head ? ends.first : ends.last) = at;
   objects_.PutList(key_, count - n, ends);
 }
@@ -152,7 +153,7 @@ void List::Visit(End from, const std::function<bool(const Element&)>& visit) con
 }
 
 void List::Set(std::uint64_t position, std::string_view value) {
-  objects_.kv().Put(Record(position), std::string(value));
+  records().Replace(EncodePosition(position), std::string(value));
   Touch();
 }
 
@@ -167,10 +168,11 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
   const std::int64_t count = size();
   Counts* const counts = objects_.counts();
   // What this transaction itself has changed is in no store to be looked through.
-  const std::int64_t revision = objects_.kv().Revision(HeaderRecord(key_));
+  const std::string head_record = objects_.HeadRecord(key_);
+  const std::int64_t revision = objects_.kv().Revision(head_record);
   const auto inline_max = static_cast<std::int64_t>(ListSearches::kWorthIt.value());
   const bool apart = counts != nullptr && count > inline_max && revision > 0 &&
-                     !counts->searches.IsVain(key_, value);
+                     !now().long_values && !counts->searches.IsVain(key_, value);
   const auto* const known = apart ? counts->searches.Find(key_, value, revision) : nullptr;
   std::vector<ListSearches::Match> found;
   std::uint64_t compared = 0;
@@ -186,8 +188,12 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
       return !enough() && compared < most;
     });
     if (!apart || enough()) return found;
-    counts->searches.Want(key_, value, revision);
-    objects_.uncounted = Elements(key_);
+    counts->searches.Want({.key = std::string(key_),
+                           .value = std::string(value),
+                           .revision = revision,
+                           .head_record = head_record,
+                           .owner = now().identity});
+    objects_.uncounted = Elements(now().identity);
     return {};
   }
   for (std::size_t i = 0; i < known->size() && !enough(); ++i) {
@@ -203,7 +209,7 @@ void List::Remove(const std::vector<ListSearches::Match>& elements) {
   ListEnds ends = now().list;
   const std::int64_t count = size() - std::ssize(elements);
   for (const ListSearches::Match& element : elements) {
-    objects_.kv().Erase(Record(element.position));
+    records().Erase(EncodePosition(element.position));
     if (IsUneven(element.position) && ends.uneven > 0) --ends.uneven;
   }
   const auto first = Between(ends.first, ends.last, 1);
@@ -221,7 +227,7 @@ void List::Insert(std::uint64_t position, bool behind, std::string_view value) {
   const std::uint64_t at = upper - lower > 1 ? lower + (upper - lower) / 2 : MakeRoom(upper);
   ListEnds ends = now().list;
   ends.uneven += IsUneven(at) ? 1 : 0;
-  objects_.kv().Put(Record(at), std::string(value));
+  records().Insert(EncodePosition(at), std::string(value));
   objects_.PutList(key_, size() + 1, ends);
 }
 
@@ -248,14 +254,14 @@ std::uint64_t List::MakeRoom(std::uint64_t upper) {
       low = (low + kStep - 1) / kStep * kStep;
     }
     for (const Element& element : run) {
-      objects_.kv().Erase(Record(element.position));
+      records().Erase(EncodePosition(element.position));
       ends.uneven -= std::min<std::uint64_t>(ends.uneven, IsUneven(element.position) ? 1 : 0);
     }
     const bool first = run.front().position == ends.first, last = run.back().position == ends.last;
     for (std::size_t i = 0; i < run.size(); ++i) {
       run[i].position = low + (i < place ? i : i + 1) * step;
       ends.uneven += IsUneven(run[i].position) ? 1 : 0;
-      objects_.kv().Put(Record(run[i].position), std::move(run[i].value));
+      records().Insert(EncodePosition(run[i].position), std::move(run[i].value));
     }
     if (first) ends.first = run.front().position;
     if (last) ends.last = run.back().position;

@@ -58,6 +58,7 @@ class List {
   const View::Object& now() const { return objects_.Find(key_); }
   /// All are at multiples of kStep, without a gap.
   bool even() const;
+  ElementRecords records() const { return objects_.RecordsOf(key_); }
   std::string Record(std::uint64_t position) const;
   /// The first `max` elements from one position to another.
   std::vector<Element> Between(std::uint64_t from, std::uint64_t to, std::int64_t max) const;

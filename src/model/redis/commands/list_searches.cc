@@ -28,18 +28,14 @@ bool ListSearches::IsVain(std::string_view key, std::string_view value) const {
          }) >= kEnough;
 }
 
-void ListSearches::Want(std::string_view key, std::string_view value, std::int64_t revision) {
-  wanted_ = Search{std::string(key), std::string(value), revision};
-}
-
 bool ListSearches::IsWantedIn(const KeyRange& elements) const {
-  return wanted_ && Elements(wanted_->key) == elements;
+  return wanted_ && Elements(wanted_->owner) == elements;
 }
 
 Result<std::optional<ListSearches::Search>> ListSearches::Begin(const kv::Store& store) {
   COT_ASSERT(wanted_);
   std::optional<Search> search = std::exchange(wanted_, std::nullopt);
-  COT_ASSIGN(const auto changed, store.LastChange(HeaderRecord(search->key)));
+  COT_ASSIGN(const auto changed, store.LastChange(search->head_record));
   if (changed != search->revision) return std::nullopt;
   search->progress.revision = store.revision();
   return search;
@@ -47,10 +43,10 @@ Result<std::optional<ListSearches::Search>> ListSearches::Begin(const kv::Store&
 
 Status ListSearches::Step(const kv::Store& store, Search& search) {
   constexpr Knob kRecordsPerStep{"redis.list_search_step", 1'000};
-  const KeyRange range = Elements(search.key);
+  const KeyRange range = Elements(search.owner);
   return store.VisitSome(range.begin, range.end, search.progress, kRecordsPerStep.value(),
                          [&](std::string_view record, std::string_view value, auto) {
-                           const std::string_view element = ElementOf(search.key, record);
+                           const std::string_view element = ElementOf(search.owner, record);
                            if (element.size() != sizeof(std::uint64_t)) return true;  // not ours
                            if (value == search.value)
                              search.matches.push_back({DecodePosition(element), search.looked_at});

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/knob.h"
@@ -34,8 +35,6 @@ class ListSearches {
                                  std::int64_t revision);
   /// Whether it was looked for several times of late, and each time the list had changed by then.
   bool IsVain(std::string_view key, std::string_view value) const;
-  /// They are to be looked for next.
-  void Want(std::string_view key, std::string_view value, std::int64_t revision);
   /// Whether it is in these elements that something is wanted.
   bool IsWantedIn(const KeyRange& elements) const;
 
@@ -43,11 +42,15 @@ class ListSearches {
   struct Search {
     std::string key, value;
     std::int64_t revision = 0;
+    std::string head_record;  ///< that has `revision`
+    Identity owner;
     kv::Store::VisitProgress progress = {};
     std::int64_t looked_at = 0;
     std::vector<Match> matches = {};
     bool used = false;
   };
+  /// It is to be run next.
+  void Want(Search search) { wanted_ = std::move(search); }
   /// The one that was wanted, at the store's present state; nullopt: the list has changed since.
   /// Requires: IsWantedIn. Errors: kCorruptState.
   Result<std::optional<Search>> Begin(const kv::Store& store);

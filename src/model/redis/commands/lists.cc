@@ -31,7 +31,7 @@ std::int64_t IndexIn(std::int64_t size, std::int64_t index) {
 bool HasRoom(const Call& call, const List& list, End end, std::size_t n) {
   if (list.HasRoom(end, n)) return true;
   call.reply.Error(Error{ErrorCode::kTooLarge, Outcome::kNotApplied,
-                         "the list has no positions left at that end: RENAME it"});
+                         "the list has no positions left at that end: COPY it"});
   return false;
 }
 
@@ -177,6 +177,12 @@ std::optional<Search> ParseSearch(const Call& call) {
     const auto number = ParseInteger(call[i + 1]);
     if (IsWord(call[i], "rank")) {
       if (!number) return call.NotInteger(), std::nullopt;
+      if (*number == std::numeric_limits<std::int64_t>::min()) {
+        call.reply.Error(
+            "ERR value is out of range, value must between -9223372036854775807 and "
+            "9223372036854775807");
+        return std::nullopt;
+      }
       search.rank = *number;
       if (*number != 0) continue;
       call.reply.Error(
@@ -206,8 +212,7 @@ void LPos(const Call& call) {
   const List list(call.objects(), call[1]);
   const bool backwards = search->rank < 0;
   // The smallest number has no counterpart: Redis takes any match then.
-  const std::uint64_t rank =
-      search->rank == std::numeric_limits<std::int64_t>::min() ? 1 : MagnitudeOf(search->rank);
+  const std::uint64_t rank = MagnitudeOf(search->rank);
   const std::uint64_t most = search->count.value_or(1);
   const auto matches = list.Matches(backwards ? End::kTail : End::kHead, call[2],
                                     most == 0 ? 0 : rank - 1 + most, search->compared_max);

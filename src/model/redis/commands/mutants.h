@@ -24,6 +24,13 @@ enum class Mutant {
   kKeepDeadline,     ///< a field that is set anew expires when its old value would have
   kAnswerOverdue,    ///< commands are answered though not all fields that have expired are gone
   kForgetDeadlines,  ///< a pass over the deadlines does not note when the next key expires
+  kReuseIdentity,    ///< a new collection has its name as its identity, like a deleted one
+  kForgetGarbage,    ///< the records of a deleted key are not marked for removal
+  kKeepIndexRecord,  ///< a key stays in the deadline index under a deadline that it no longer has
+  kKeepOldChunks,    ///< a shorter value leaves chunks of the longer one behind
+  kLayoutUnguarded,  ///< a write in the shared layout commits after its key was converted
+  kKeepStrayExpiry,  ///< the conversion leaves the expiry record of a key that no longer exists
+  kIgnoreInFlight,   ///< a batch reads the store without the writes of the batches before it
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::redis::ordered

@@ -1,12 +1,35 @@
 #include "model/redis/commands/objects.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/knob.h"
 
 namespace coterie::redis::ordered {
+
+View::Object ObjectOfHeader(std::string_view encoded) {
+  const auto header = DecodeHeader(encoded);
+  if (!header) return {.type = ObjectType::kForeign, .inline_value = std::string(encoded)};
+  return {.type = header->type,
+          .count = static_cast<std::int64_t>(header->count),
+          .list = header->list,
+          .stream = header->stream,
+          .fields_due_ms = header->fields_due_ms,
+          .long_values = header->long_values,
+          .long_names = header->long_names};
+}
+
+Header HeaderOf(const View::Object& object) {
+  return {.type = object.type,
+          .count = object.chunked() ? object.chunks() : static_cast<std::uint64_t>(object.count),
+          .list = object.list,
+          .stream = object.stream,
+          .fields_due_ms = object.fields_due_ms,
+          .long_values = object.long_values,
+          .long_names = object.long_names};
+}
 
 View::Object& Objects::FindMutable(std::string_view key) {
   if (last_ != nullptr && last_->first == key) return last_->second;
@@ -22,8 +45,20 @@ View::Object& Objects::FindMutable(std::string_view key) {
 
 const View::Object& Objects::Find(std::string_view key) { return FindMutable(key); }
 
+const View::Object* Objects::Loaded(std::string_view key) const {
+  const auto found = objects_.find(key);
+  return found == objects_.end() ? nullptr : &found->second;
+}
+
+void Objects::ForgetObjects() {
+  objects_.clear();
+  whole_strings_.clear();
+  own_counts_.clear();
+  last_ = nullptr;
+}
+
 View::Object Objects::Load(const std::string& key, bool guarded) {
-  Object object = LoadStored(key, guarded);
+  Object object = HasKeyRecord(key) ? LoadKeyRecord(key) : LoadShared(key, guarded);
   if (!Past(object.fields_due_ms)) return object;
   if (!guarded) return Find(key);
   RemoveDueFields(key, object);
@@ -31,7 +66,7 @@ View::Object Objects::Load(const std::string& key, bool guarded) {
 }
 
 // A string hides a collection of the same name: only an etcd client can have put it there.
-View::Object Objects::LoadStored(const std::string& key, bool guarded) {
+View::Object Objects::LoadShared(const std::string& key, bool guarded) {
   const auto read = [&](const std::string& record) {
     return guarded ? kv_.Get(record) : kv_.Peek(record);
   };
@@ -39,25 +74,18 @@ View::Object Objects::LoadStored(const std::string& key, bool guarded) {
   std::int64_t belongs_to = Expiry::kCollection;
   if (const auto string = read(StringRecord(key))) {
     object.type = ObjectType::kString;
-    object.value = string->value;
+    object.inline_value = string->value;
     belongs_to = string->mod_revision;
   } else {
     const auto record = read(HeaderRecord(key));
     if (!record) return object;
-    const auto header = DecodeHeader(record->value);
-    object.type = header ? header->type : ObjectType::kForeign;
-    object.count = header ? static_cast<std::int64_t>(header->count) : 0;
-    if (header) object.list = header->list;
-    if (header) object.stream = header->stream;
-    if (header) object.fields_due_ms = header->fields_due_ms;
-    if (!header) object.value = record->value;
+    object = ObjectOfHeader(record->value);
+    object.identity = Identity::OfName(key);
     if (object.type == ObjectType::kString) {
-      object.chunked = true;
-      object.count = 0;
-      for (const auto& chunk : kv_.Scan(ordered::Elements(key), 0)) {
-        kv_.Tick();
-        object.value += chunk.value;
-      }
+      const auto full_chunks = static_cast<std::size_t>(std::exchange(object.count, 0) - 1);
+      const auto last = kv_.Peek(ChunkRecord(object.identity, full_chunks));
+      object.chunk_shift = kSharedChunkShift;
+      object.chunked_bytes = (full_chunks << kSharedChunkShift) + (last ? last->value.size() : 0);
     }
   }
   const auto record = read(ExpiryRecord(key));
@@ -70,10 +98,14 @@ View::Object Objects::LoadStored(const std::string& key, bool guarded) {
   object.expires_at_ms = expiry->at_ms;
   if (!Past(expiry->at_ms)) return object;
   if (!guarded) return Find(key);
-  Erase(key);
+  Expire(key, object);
+  return {};
+}
+
+void Objects::Expire(const std::string& key, const Object& object) {
+  Erase(key, object);
   ++expired_keys;
   TellExpired(*this, key);
-  return {};
 }
 
 void Objects::Touch(std::string_view key, const Object& object) {
@@ -86,7 +118,13 @@ std::vector<Objects::Touched> Objects::TakeTouched() {
   return std::exchange(touched_, {});
 }
 
-void Objects::Erase(const std::string& key) {
+void Objects::Erase(std::string_view key, const Object& object) {
+  ForgetString(key);
+  if (!own_counts_.empty()) own_counts_.erase(ordered::Scores(object.identity).begin);
+  if (HasKeyRecord(key)) {
+    DropIdentity(object);
+    return WriteKeyRecord(key, {});
+  }
   kv_.Erase(StringRecord(key));
   kv_.Erase(ExpiryRecord(key));
   const std::string header = HeaderRecord(key);
@@ -99,8 +137,9 @@ void Objects::Erase(const std::string& key) {
   // A stream's consumer groups are read without its header, so they cannot be left behind.
   if (decoded && decoded->type == ObjectType::kStream) kv_.RequireUnchanged();
   const bool defer_scores = defer && decoded->type != ObjectType::kStream;
-  defer ? kv_.DropWrites(ordered::Elements(key)) : kv_.Erase(ordered::Elements(key));
-  defer_scores ? kv_.DropWrites(ordered::Scores(key)) : kv_.Erase(ordered::Scores(key));
+  const Identity owner = Identity::OfName(key);
+  defer ? kv_.DropWrites(ordered::Elements(owner)) : kv_.Erase(ordered::Elements(owner));
+  defer_scores ? kv_.DropWrites(ordered::Scores(owner)) : kv_.Erase(ordered::Scores(owner));
   if (defer) kv_.Put(GarbageRecord(key), "");
   deferred_removal = deferred_removal || defer;
 }
@@ -110,52 +149,27 @@ void Objects::EraseGarbage(std::string_view key) {
   const std::string record = GarbageRecord(key);
   if (!kv_.on_store() || !kv_.Get(record)) return;
   kv_.Erase(record);
-  kv_.EraseStored(ordered::Elements(key));
-  kv_.EraseStored(ordered::Scores(key));
+  for (const KeyRange& range : OwnedRanges(Identity::OfName(key))) kv_.EraseStored(range);
 }
 
 void Objects::Remove(std::string_view key) {
   Object& object = FindMutable(key);
   if (object.type == ObjectType::kNone) return;
   Touch(key, object);
-  Erase(std::string(key));
+  Erase(key, object);
   object = {};
-}
-
-// Chunks that stay as they are, as after APPEND or SETBIT, are not written again.
-void Objects::PutChunks(std::string_view key, std::string_view value, const Object& old) {
-  constexpr std::size_t kChunkBytes = 256u << 10;
-  const std::string_view before = old.chunked ? std::string_view(old.value) : std::string_view();
-  const auto chunk_of = [](std::string_view bytes, std::size_t at) {
-    return bytes.substr(std::min(at, bytes.size()), kChunkBytes);
-  };
-  for (std::size_t at = 0; at < std::max(value.size(), before.size()); at += kChunkBytes) {
-    const std::string_view chunk = chunk_of(value, at);
-    if (chunk == chunk_of(before, at)) continue;
-    const std::string record = ElementRecord(key, EncodePosition(at / kChunkBytes));
-    chunk.empty() ? kv_.Erase(record) : kv_.Put(record, std::string(chunk));
-  }
-  const std::size_t chunks = (value.size() + kChunkBytes - 1) / kChunkBytes;
-  WriteHeader(key, {.type = ObjectType::kString, .count = static_cast<std::int64_t>(chunks)});
 }
 
 void Objects::PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) {
   Object& object = FindMutable(key);
   if (Past(expires_at_ms)) return Remove(key);
   Touch(key, object);
+  ForgetString(key);
+  if (HasKeyRecord(key)) return PutStringRecord(key, object, std::move(value), expires_at_ms);
   const bool chunked = chunks_strings && value.size() > kTransactionBytesMax;
-  const bool same_layout = object.type == ObjectType::kString && object.chunked == chunked;
-  if (object.type != ObjectType::kNone && !same_layout) Erase(std::string(key));
-  if (chunked) {
-    if (value.size() > kLongStringBytesMax) {
-      return Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied,
-                     "a string may have " + std::to_string(kLongStringBytesMax) + " bytes"});
-    }
-    PutChunks(key, value, object);
-    object = {ObjectType::kString, std::move(value), 0, expires_at_ms};
-    object.chunked = true;
-    return WriteExpiry(key, object);
-  }
+  const bool same_layout = object.type == ObjectType::kString && object.chunked() == chunked;
+  if (object.type != ObjectType::kNone && !same_layout) Erase(key, object);
+  if (chunked) return PutSharedChunks(key, object, value, expires_at_ms);
   kv_.Put(StringRecord(key), value);
   const std::string expiry = ExpiryRecord(key);
   if (expires_at_ms != 0) {
@@ -176,13 +190,14 @@ void Objects::SetExpiry(std::string_view key, std::uint64_t expires_at_ms) {
 }
 
 void Objects::WriteExpiry(std::string_view key, const Object& object) {
+  if (HasKeyRecord(key)) return WriteKeyRecord(key, object);
   const std::string record = ExpiryRecord(key);
   if (object.expires_at_ms == 0 && object.fields_due_ms == 0) {
     if (kv_.Get(record)) kv_.Erase(record);
     return;
   }
   Expiry expiry{object.expires_at_ms, Expiry::kCollection, object.fields_due_ms};
-  if (object.type == ObjectType::kString && !object.chunked) {
+  if (object.type == ObjectType::kString && !object.chunked()) {
     const auto string = kv_.Get(StringRecord(key));
     expiry.belongs_to = string ? string->mod_revision : 0;  // 0, too, if it is put just now
   }
@@ -191,22 +206,28 @@ void Objects::WriteExpiry(std::string_view key, const Object& object) {
 
 // The last element takes the header and the expiry with it.
 void Objects::WriteHeader(std::string_view key, const Object& object) {
+  if (HasKeyRecord(key)) return WriteKeyRecord(key, object);
   const std::string header = HeaderRecord(key);
-  if (object.count > 0 || object.type == ObjectType::kStream) {
+  if (object.count > 0 || object.chunked() || object.type == ObjectType::kStream) {
     if (!kv_.Peek(header)) EraseGarbage(key);
-    kv_.Put(header, EncodeHeader({object.type, static_cast<std::uint64_t>(object.count),
-                                  object.list, object.stream, object.fields_due_ms}));
+    kv_.Put(header, EncodeHeader(HeaderOf(object)));
     return;
   }
   kv_.Erase(header);
   if (kv_.Get(ExpiryRecord(key))) kv_.Erase(ExpiryRecord(key));
 }
 
+ElementRecords Objects::RecordsOf(std::string_view key) {
+  return {kv_, FindIdentified(key), chunks_elements || HasKeyRecord(key)};
+}
+
 std::optional<std::string> Objects::Get(std::string_view key, std::string_view element) {
   if (Find(key).count == 0) return std::nullopt;
-  const auto found = kv_.Peek(ElementRecord(key, element));
-  if (!found) return std::nullopt;
-  return std::string(found->value);
+  return RecordsOf(key).Get(element);
+}
+
+bool Objects::Contains(std::string_view key, std::string_view element) {
+  return Find(key).count != 0 && RecordsOf(key).Contains(element);
 }
 
 std::vector<Objects::Element> Objects::Elements(std::string_view key,
@@ -214,13 +235,15 @@ std::vector<Objects::Element> Objects::Elements(std::string_view key,
                                                 std::size_t max) {
   std::vector<Element> out;
   if (Find(key).count == 0) return out;
-  KeyRange range = ordered::Elements(key);
-  if (after) range.begin = ElementRecord(key, *after) + '\0';
-  auto entries = kv_.Scan(range, max);
+  const ElementRecords records = RecordsOf(key);
+  KeyRange range = ordered::Elements(records.owner());
+  if (after) range.begin = ElementRecord(records.owner(), *after) + '\0';
+  auto entries = records.Scan(range, max);
   out.reserve(entries.size());
   for (auto& entry : entries) {
     kv_.Tick();
-    out.emplace_back(std::string(ElementOf(key, entry.record)), std::move(entry.value));
+    out.emplace_back(records.FullName(std::string(ElementOf(records.owner(), entry.record))),
+                     std::move(entry.value));
   }
   return out;
 }
@@ -230,22 +253,23 @@ bool Objects::Put(std::string_view key, ObjectType type, std::string_view elemen
   Object& object = FindMutable(key);
   COT_ASSERT(object.type == ObjectType::kNone || object.type == type);
   Touch(key, object);
-  const std::string record = ElementRecord(key, element);
-  const bool added = object.count == 0 || !kv_.Peek(record);
+  ElementRecords records = RecordsOf(key);
+  const bool added = object.count == 0 || !records.Contains(element);
   object.type = type;
   object.count += added ? 1 : 0;
-  kv_.Put(record, std::move(value));
+  added ? records.Insert(element, std::move(value)) : records.Replace(element, std::move(value));
   WriteHeader(key, object);
   return added;
 }
 
 bool Objects::Remove(std::string_view key, std::string_view element) {
   Object& object = FindMutable(key);
-  if (object.count == 0) return false;
-  const std::string record = ElementRecord(key, element);
-  if (!kv_.Peek(record)) return false;
+  if (!Contains(key, element)) return false;
   Touch(key, object);
-  kv_.Erase(record);
+  if (object.type == ObjectType::kHash && NotifiesFields(events())) {
+    touched_.back().removed_fields.emplace_back(element);  // hash commands have one key
+  }
+  RecordsOf(key).Erase(element);
   if (object.fields_due_ms != 0) EraseDeadline(key, element);
   --object.count;
   WriteHeader(key, object);
@@ -261,37 +285,50 @@ std::optional<double> Objects::Score(std::string_view key, std::string_view memb
 
 bool Objects::PutScore(std::string_view key, std::string_view member, double score) {
   const auto old = Score(key, member);
-  if (old) {
-    if (*old == score) return false;
-    kv_.Erase(ScoreRecord(key, *old, member));
+  if (old && *old == score) return false;
+  const Identity& owner = FindIdentified(key).identity;
+  if (old) WriteScore(owner, ScoreRecord(owner, *old, member), false);
+  if (IsLongName(owner, member)) {
+    // Their digests would order two such members, instead of their bytes.
+    KeyRange alike = WithPrefix(ScoreRecord(owner, score, member.substr(0, kLongNameBytes)));
+    alike.begin += '\0';
+    if (!kv_.Scan(alike, 1).empty()) {
+      Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied,
+              "members of a sorted set with the same score must differ in their first " +
+                  std::to_string(kLongNameBytes) + " bytes"});
+    }
   }
-  kv_.PutNew(ScoreRecord(key, score, member), "");
+  WriteScore(owner, ScoreRecord(owner, score, member), true);
   return Put(key, ObjectType::kSortedSet, member, EncodeScore(score));
 }
 
 bool Objects::RemoveMember(std::string_view key, std::string_view member) {
   const auto old = Score(key, member);
   if (!old) return false;
-  kv_.Erase(ScoreRecord(key, *old, member));
+  const Identity& owner = Find(key).identity;
+  WriteScore(owner, ScoreRecord(owner, *old, member), false);
   return Remove(key, member);
 }
 
 View::Object Objects::Glance(std::string_view key) {
+  if (HasKeyRecord(key)) return Find(key);
   const auto found = objects_.find(key);
   return found != objects_.end() ? found->second : Load(std::string(key), false);
 }
 
 void Objects::PutCollection(std::string_view key, const Object& object) {
-  Object& made = FindMutable(key);
+  Object& made = FindIdentified(key);
   Touch(key, made);
-  made = object;
+  Object blank = std::exchange(made, object);
+  made.identity = std::move(blank.identity);
+  made.unstored = blank.unstored;
   made.expires_at_ms = 0;
   WriteHeader(key, made);
   if (made.fields_due_ms != 0) WriteExpiry(key, made);
 }
 
 void Objects::PutStream(std::string_view key, std::int64_t count, const StreamState& state) {
-  Object& object = FindMutable(key);
+  Object& object = FindIdentified(key);
   COT_ASSERT(object.type == ObjectType::kNone || object.type == ObjectType::kStream);
   Touch(key, object);
   object.type = ObjectType::kStream;
@@ -300,8 +337,18 @@ void Objects::PutStream(std::string_view key, std::int64_t count, const StreamSt
   WriteHeader(key, object);
 }
 
+void Objects::PutArray(std::string_view key, std::int64_t count) {
+  Object& object = FindIdentified(key);
+  COT_ASSERT(object.type == ObjectType::kNone || object.type == ObjectType::kArray);
+  Touch(key, object);
+  object.type = ObjectType::kArray;
+  object.count = count;
+  WriteHeader(key, object);
+  if (count == 0) object = {};
+}
+
 void Objects::PutList(std::string_view key, std::int64_t count, const ListEnds& ends) {
-  Object& object = FindMutable(key);
+  Object& object = FindIdentified(key);
   COT_ASSERT(object.type == ObjectType::kNone || object.type == ObjectType::kList);
   Touch(key, object);
   object.type = ObjectType::kList;
@@ -311,33 +358,38 @@ void Objects::PutList(std::string_view key, std::int64_t count, const ListEnds& 
   if (count == 0) object = {};
 }
 
-std::vector<std::string> Objects::KeysIn(KeyRange range, std::string_view prefix,
-                                         const std::optional<std::string>& after,
-                                         const std::optional<std::string>& last, std::size_t max) {
+std::vector<KvTransaction::Entry> Objects::KeysIn(KeyRange range, std::string_view prefix,
+                                                  const std::optional<std::string>& after,
+                                                  const std::optional<std::string>& last,
+                                                  std::size_t max) {
   if (after) range.begin = std::max(range.begin, *after + '\0');
   if (last) range.end = std::string(prefix).append(*last) + '\0';
-  std::vector<std::string> out;
   const bool open = !last && range.end == PlainStrings().end;
-  if (!open && range.begin >= range.end) return out;
-  for (auto& entry : kv_.Scan(range, max)) out.push_back(std::move(entry.record));
-  return out;
+  if (!open && range.begin >= range.end) return {};
+  return kv_.Scan(range, max);
 }
 
-// Reads what says that a key may have expired, and then those keys alone.
-void Objects::DropExpired(std::vector<std::string>& keys) {
-  if (keys.empty()) return;
-  const KeyRange range{ExpiryRecord(keys.front()), ExpiryRecord(keys.back()) + '\0'};
-  for (const auto& entry : kv_.Scan(range, 0)) {
+void Objects::FindDueShared(const std::string& first, const std::string& last,
+                            std::set<std::string>& due) {
+  for (const auto& entry : kv_.Scan({ExpiryRecord(first), ExpiryRecord(last) + '\0'}, 0)) {
     const auto expiry = DecodeExpiry(entry.value);
-    if (!expiry || expiry->due_ms() > now_ms()) continue;
-    const std::string key = KeyOfExpiry(entry.record);
-    if (Find(key).type == ObjectType::kNone) std::erase(keys, key);
+    if (expiry && expiry->due_ms() <= now_ms()) due.insert(KeyOfExpiry(entry.record));
   }
 }
 
 // Keys come from three runs of records: their union, in the order of the keys.
 Objects::Page Objects::Keys(std::optional<std::string> after, std::size_t max) {
   std::vector<std::string> candidates;
+  std::set<std::string> due;
+  const auto add = [&](const std::vector<KvTransaction::Entry>& entries) {
+    for (const KvTransaction::Entry& entry : entries) {
+      auto key = KeyOfString(entry.record);
+      if (!key) continue;
+      const auto record = HasKeyRecord(*key) ? DecodeKeyRecord(entry.value) : std::nullopt;
+      if (record && Past(record->due_ms())) due.insert(*key);
+      candidates.push_back(std::move(*key));
+    }
+  };
   const bool escaped = !after || after->empty() || after->front() == '\0';
   const std::size_t each = max + 1;
   const auto last = kv_.records().LastOfNext(after, each);
@@ -345,18 +397,15 @@ Objects::Page Objects::Keys(std::optional<std::string> after, std::size_t max) {
     const KeyRange range = EscapedStrings();
     std::optional<std::string> from;
     if (after) from = StringRecord(*after);
-    for (const auto& record : KeysIn(range, range.begin, from, last, each)) {
-      auto key = KeyOfString(record);
-      if (key) candidates.push_back(std::move(*key));
+    add(KeysIn(range, range.begin, from, last, each));
+  }
+  add(KeysIn(PlainStrings(), "", escaped ? std::nullopt : after, last, each));
+  if (!layout().complete) {
+    std::optional<std::string> from;
+    if (after) from = HeaderRecord(*after);
+    for (const auto& entry : KeysIn(Headers(), Headers().begin, from, last, each)) {
+      candidates.push_back(KeyOfHeader(entry.record));
     }
-  }
-  for (auto& record : KeysIn(PlainStrings(), "", escaped ? std::nullopt : after, last, each)) {
-    candidates.push_back(std::move(record));
-  }
-  std::optional<std::string> from;
-  if (after) from = HeaderRecord(*after);
-  for (const auto& record : KeysIn(Headers(), Headers().begin, from, last, each)) {
-    candidates.push_back(KeyOfHeader(record));
   }
   std::ranges::sort(candidates);
   candidates.erase(std::ranges::unique(candidates).begin(), candidates.end());
@@ -367,13 +416,39 @@ Objects::Page Objects::Keys(std::optional<std::string> after, std::size_t max) {
   } else {
     page.next = last;
   }
-  DropExpired(candidates);
+  if (!layout().complete && !candidates.empty()) {
+    FindDueShared(candidates.front(), candidates.back(), due);
+  }
+  // Only the keys that may have expired are looked up, which removes them.
+  std::erase_if(due,
+                [this](const std::string& key) { return Find(key).type != ObjectType::kNone; });
+  std::erase_if(candidates, [&due](const std::string& key) { return due.contains(key); });
   page.keys = std::move(candidates);
   return page;
 }
 
+// The store's totals have no guard but the revision, which only a large transaction compares.
 std::size_t Objects::KeyCount() {
-  return kv_.Count(PlainStrings()) + kv_.Count(EscapedStrings()) + kv_.Count(Headers());
+  constexpr Knob kScannedKeysMax{"redis.dbsize_scanned", 1'000};
+  const std::array ranges = {PlainStrings(), EscapedStrings(), Headers()};
+  const kv::RecordTotals* const totals = kv_.records().totals();
+  std::optional<std::int64_t> count;
+  if (totals != nullptr) count = totals->keys();
+  for (const KeyRange& range : ranges) {
+    const auto changes = count ? kv_.ChangesIn(range) : std::nullopt;
+    count = changes ? std::optional(*count + changes->more) : std::nullopt;
+  }
+  if (count && (kv_.large() || !kv_.guards_scans())) {
+    if (kv_.guards_scans()) kv_.RequireUnchanged();
+    return static_cast<std::size_t>(*count);
+  }
+  if (count && kv_.may_grow && std::cmp_greater(*count, kScannedKeysMax.value())) {
+    kv_.Outgrow();
+    return 0;
+  }
+  std::size_t scanned = 0;
+  for (const KeyRange& range : ranges) scanned += kv_.Count(range);
+  return scanned;
 }
 
 void Objects::Flush() {
@@ -384,12 +459,22 @@ void Objects::Flush() {
     from = std::move(kept.end);
   }
   kv_.Erase(KeyRange{std::move(from), std::string(1, '\0')});
-  objects_.clear();
-  last_ = nullptr;
+  ForgetObjects();
 }
 
 // Before Find, which removes what has expired: that alone does not make another version of it.
 Objects::Version Objects::VersionOf(std::string_view key) {
+  if (HasKeyRecord(key)) {
+    // No version of the shared layout equals this, so a conversion cannot hide a change.
+    constexpr std::int64_t kOfKeyRecord = std::int64_t{1} << 62;
+    const std::string record = StringRecord(key);
+    const std::int64_t revision = kv_.Revision(record);
+    if (Find(key).type != ObjectType::kNone) return {revision, 0, kOfKeyRecord, true};
+    // A collection may have come and gone before the conversion passed its name.
+    const std::int64_t removed = kv_.LastChange(record);
+    const bool here = removed == KvTransaction::kWrittenHere;
+    return {removed, here ? 0 : kv_.LastChange(HeaderRecord(key)), kOfKeyRecord, false};
+  }
   const Version version{kv_.Revision(StringRecord(key)), kv_.Revision(HeaderRecord(key)),
                         kv_.Revision(ExpiryRecord(key)), true};
   if (Find(key).type != ObjectType::kNone) return version;

@@ -3,21 +3,30 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "model/redis/commands/counted_range.h"
+#include "model/redis/commands/element_records.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/view.h"
 
 namespace coterie::redis::ordered {
 
-/// A view of a keyspace that holds all types: Redis objects as records of one KvTransaction. Every
-/// change of a collection writes its header, and every use reads it, so that a transaction is
-/// guarded by one comparison an object, however many elements it looked at.
+/// Without its identity and its expiry. A header that cannot be read gives a foreign object.
+View::Object ObjectOfHeader(std::string_view encoded);
+Header HeaderOf(const View::Object& object);
+
+/// A view of a keyspace that holds all types: Redis objects as records of one KvTransaction, in the
+/// shared layout or with key records. Every change of a collection writes its HeadRecord, and every
+/// use reads it, so that a transaction is guarded by one comparison an object, however many
+/// elements it looked at.
 class Objects final : public View {
  public:
   Objects(const kv::Store& store, Surroundings surroundings) : View(surroundings), kv_(store) {}
@@ -28,13 +37,41 @@ class Objects final : public View {
   void PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) override;
   void SetExpiry(std::string_view key, std::uint64_t expires_at_ms) override;
   void Remove(std::string_view key) override;
+  std::optional<std::string_view> StringOf(std::string_view key) override;
+  std::string PartOf(std::string_view key, std::size_t offset, std::size_t size) override;
+  void Patch(std::string_view key, std::span<const StringPatch> patches) override;
   Objects* objects() override { return this; }
   void Refuse(Error error) override { kv_.Refuse(std::move(error)); }
+
+  /// The object, if this transaction has found the key; else null. It reads nothing.
+  const Object* Loaded(std::string_view key) const;
+
+  // The layout.
+  /// Whether the records are those of a store of the Redis model, which may still be converting.
+  bool redis_model() const { return kv_.records().redis_model(); }
+  /// Which keys have key records. None has unless redis_model().
+  const KeyLayout& layout();
+  bool HasKeyRecord(std::string_view key) { return layout().HasKeyRecord(key); }
+  /// The record that every change of a collection writes: its key record, or its header.
+  std::string HeadRecord(std::string_view key) {
+    return HasKeyRecord(key) ? StringRecord(key) : HeaderRecord(key);
+  }
+  /// What the records of the collection at `key` lie under. For a missing key, it is the identity
+  /// that the collection gets if this transaction creates it. Removing the key changes it.
+  Identity IdentityOf(std::string_view key);
+  /// Requires: the key holds a collection, or nothing. Valid until the key is removed.
+  ElementRecords RecordsOf(std::string_view key);
+  /// Renames a key without touching its elements, and replaces what `to` holds. False: one of the
+  /// two is in the shared layout, and nothing was done. Requires: `from` exists and is not `to`.
+  bool MoveKeyRecord(std::string_view from, std::string_view to);
+  /// Gives up to `max` more keys their key records, and returns how many.
+  std::size_t ConvertKeys(std::size_t max);
 
   // Collections. Requires of those that change one: it is of the type, or not there. One without
   // elements is removed.
   using Element = std::pair<std::string, std::string>;
   std::optional<std::string> Get(std::string_view key, std::string_view element);
+  bool Contains(std::string_view key, std::string_view element);
   /// Up to `max` (0: all) elements greater than `after`, or from the first one on, in order.
   std::vector<Element> Elements(std::string_view key, std::optional<std::string_view> after = {},
                                 std::size_t max = 0);
@@ -77,15 +114,17 @@ class Objects final : public View {
   std::optional<KeyRange> uncounted;
 
   /// What the key holds, without a promise that it is still so when the transaction comes to its
-  /// place.
+  /// place. With a key record it is the same as Find.
   Object Glance(std::string_view key);
-  /// What a collection is besides its elements, which its caller has put there. Requires: nothing
-  /// is at `key`.
+  /// What a collection is besides its elements, which its caller has put under IdentityOf(key).
+  /// Requires: nothing is at `key`.
   void PutCollection(std::string_view key, const Object& object);
   /// What a stream has become; `stream.h` puts and removes its entries.
   void PutStream(std::string_view key, std::int64_t count, const StreamState& state);
   /// What a list has become; `list.h` puts and removes its elements. None: it is removed.
   void PutList(std::string_view key, std::int64_t count, const ListEnds& ends);
+  /// The same for an array (`array.h`).
+  void PutArray(std::string_view key, std::int64_t count);
 
   // The keyspace as a whole.
   /// Up to `max` keys greater than `after` (nullopt: from the first on), in order; expired ones are
@@ -117,6 +156,7 @@ class Objects final : public View {
     ObjectType type = ObjectType::kNone;
     std::int64_t count = 0;
     std::uint64_t expires_at_ms = 0;
+    std::vector<std::string> removed_fields = {};
   };
   std::vector<Touched> TakeTouched();
   /// Something of `key` is about to change that is no part of its Object, as a stream's groups.
@@ -140,31 +180,77 @@ class Objects final : public View {
   std::size_t dated = 0;  ///< scripts that were told one
 
  private:
+  struct KeyHash {
+    using is_transparent = void;
+    std::size_t operator()(std::string_view key) const {
+      return std::hash<std::string_view>()(key);
+    }
+  };
+
   Object& FindMutable(std::string_view key);
   Object Load(const std::string& key, bool guarded);
-  /// The same with fields that have expired.
-  Object LoadStored(const std::string& key, bool guarded);
-  void PutChunks(std::string_view key, std::string_view value, const Object& old);
+  /// The same in the shared layout, with fields that have expired.
+  Object LoadShared(const std::string& key, bool guarded);
+  /// Removes a key whose deadline has passed.
+  void Expire(const std::string& key, const Object& object);
+  void ForgetObjects();
+
+  // key_records.cc
+  Object LoadKeyRecord(const std::string& key);
+  /// Erases the record of a key without elements, and keeps the deadline index in step.
+  void WriteKeyRecord(std::string_view key, const Object& object);
+  Identity NewIdentity(std::string_view key);
+  /// FindMutable, which also gives a missing key the identity of the collection that it may become.
+  Object& FindIdentified(std::string_view key);
+  /// Erases the elements or chunks of a key that is removed, or marks them as garbage.
+  void DropIdentity(const Object& object);
+
+  // string_chunks.cc
+  void PutStringRecord(std::string_view key, Object& object, std::string value,
+                       std::uint64_t expires_at_ms);
+  void PutSharedChunks(std::string_view key, Object& object, std::string_view value,
+                       std::uint64_t expires_at_ms);
+  void MoveToChunks(std::string_view key, Object& object);
+  void ChunkIfLong(std::string_view key, Object& object);
+  /// Before each change of a string.
+  void ForgetString(std::string_view key);
+
+  // key_conversion.cc
+  void ConvertKey(const std::string& key);
+
   void RemoveDueFields(const std::string& key, Object& object);
   /// False: the field had none.
   bool EraseDeadline(std::string_view key, std::string_view field);
   void WriteExpiry(std::string_view key, const Object& object);
   /// Before each change of `object`, which is under `key`.
   void Touch(std::string_view key, const Object& object);
-  void Erase(const std::string& key);
+  void Erase(std::string_view key, const Object& object);
   /// For a collection that is created under the name of one whose removal was deferred.
   void EraseGarbage(std::string_view key);
   void WriteHeader(std::string_view key, const Object& object);
-  void DropExpired(std::vector<std::string>& keys);
+  /// Adds those from `first` to `last` whose expiry record is due.
+  void FindDueShared(const std::string& first, const std::string& last, std::set<std::string>& due);
+  std::vector<Scored> ScoredIn(std::string_view key,
+                               const std::vector<KvTransaction::Entry>& entries);
+  /// A large transaction's own count of a sorted set, which includes its writes. Null: scan
+  /// instead.
+  const CountedRange* OwnCount(const KeyRange& range, std::int64_t count);
+  /// Creates or erases a ScoreRecord.
+  void WriteScore(const Identity& owner, const std::string& record, bool creates);
   /// Records of `range` in front of `record`.
   std::int64_t CountBefore(const KeyRange& range, std::int64_t count, const std::string& record);
   /// Records of `range`, each of which is `prefix` and a key, behind `after` up to that of `last`.
-  std::vector<std::string> KeysIn(KeyRange range, std::string_view prefix,
-                                  const std::optional<std::string>& after,
-                                  const std::optional<std::string>& last, std::size_t max);
+  std::vector<KvTransaction::Entry> KeysIn(KeyRange range, std::string_view prefix,
+                                           const std::optional<std::string>& after,
+                                           const std::optional<std::string>& last, std::size_t max);
 
   KvTransaction kv_;
-  std::map<std::string, Object, std::less<>> objects_;
+  std::optional<KeyLayout> layout_;
+  std::optional<std::uint64_t> next_identity_;
+  std::unordered_map<std::string, Object, KeyHash, std::equal_to<>> objects_;  // never iterated
+  std::map<std::string, std::string, std::less<>> whole_strings_;  // read from their chunks
+  /// By the range's first record; null after the first query.
+  std::map<std::string, std::unique_ptr<CountedRange>> own_counts_;
   std::pair<const std::string, Object>* last_ = nullptr;  ///< found last, and likely to be next
   std::size_t expired_fields_ = 0;                        ///< that it has removed
   std::size_t expired_bytes_ = 0;                         ///< of their names

@@ -32,7 +32,8 @@ std::optional<std::string> DrawByIndex(Objects& objects, const KeyRange& range,
 
 std::optional<std::string> DrawElementName(Objects& objects, std::string_view key,
                                            std::int64_t size) {
-  const KeyRange range = Elements(key);
+  const Identity owner = objects.IdentityOf(key);
+  const KeyRange range = Elements(owner);
   if (objects.counts() == nullptr) {
     const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
       std::vector<std::string> names;
@@ -47,7 +48,7 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
   }
   const auto found = objects.RecordsAt(range, size, objects.random().Between(0, size - 1), 1);
   if (found.empty()) return std::nullopt;
-  return std::string(ElementOf(key, found.front().record));
+  return std::string(ElementOf(owner, found.front().record));
 }
 
 std::int64_t CountKeyRecords(Objects& objects, const KeyRange& range) {
@@ -93,7 +94,7 @@ std::vector<Objects::Element> PickElements(Objects& objects, std::string_view ke
   constexpr std::int64_t kRemoteDrawsMax = 32;  // on ranges, each takes round trips
   const std::int64_t size = objects.Find(key).count;
   if (size == 0 || count == 0) return {};
-  if (PrefersSingleDraws(size, count) &&
+  if (PrefersSingleDraws(size, count) && !objects.Find(key).long_names &&
       (objects.kv().on_store() || std::abs(count) <= kRemoteDrawsMax)) {
     auto names = DrawEach(count, [&] { return DrawElementName(objects, key, size); });
     if (objects.uncounted) return {};

@@ -135,8 +135,8 @@ std::optional<std::int64_t> ParseTimeout(const Call& call) {
     return call.reply.Error("ERR timeout is not a float or out of range"), std::nullopt;
   }
   const long double ms = std::ceil(*seconds * 1000);
-  // What no number of milliseconds can be is negative to Redis 7.0 as well.
-  if (ms < 0 || ms > kMsMax) return call.reply.Error("ERR timeout is negative"), std::nullopt;
+  if (ms < 0) return call.reply.Error("ERR timeout is negative"), std::nullopt;
+  if (ms > kMsMax) return call.reply.Error("ERR timeout is out of range"), std::nullopt;
   return static_cast<std::int64_t>(ms);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/status.h"
 #include "model/kv/range_reader.h"
+#include "model/kv/redis_model.h"
 #include "model/kv/store.h"
 #include "model/redis/commands/layout.h"
 #include "model/redis/types/sample_index.h"
@@ -30,6 +31,10 @@ class Records {
   /// See kv::Store.
   virtual Result<kv::Revision> LastChange(std::string_view record) const = 0;
   virtual kv::Revision revision() const = 0;
+  /// Whether they are those of a store that has the Redis model.
+  virtual bool redis_model() const { return false; }
+  /// Of exactly this state; null: they are not known.
+  virtual const kv::RecordTotals* totals() const { return nullptr; }
 
   /// Who looks for the next `n` keys behind `after` (nullopt: for the first) need look no further
   /// than up to this one. nullopt: up to the last.
@@ -72,6 +77,8 @@ class StoreRecords final : public Records {
     return store_.LastChange(record);
   }
   kv::Revision revision() const override { return store_.revision(); }
+  bool redis_model() const override { return kv::HasRedisModel(store_); }
+  const kv::RecordTotals* totals() const override { return kv::TotalsOf(store_); }
 
  private:
   const kv::Store& store_;

@@ -81,6 +81,14 @@ std::optional<ScanRequest> ParseScan(const Call& call, std::size_t first, std::s
   ScanRequest request;
   for (std::size_t i = first + 1; i < call.size(); i += 2) {
     const std::string_view word = call[i];
+    if (IsWord(word, "novalues")) {
+      if (call.command.id != CommandId::kHscan) {
+        return call.reply.Error("ERR NOVALUES option can only be used in HSCAN"), std::nullopt;
+      }
+      request.values = false;
+      --i;  // it has no argument
+      continue;
+    }
     if (i + 1 == call.size()) return call.SyntaxError(), std::nullopt;
     if (IsWord(word, "count")) {
       const auto count = ParseInteger(call[i + 1]);
@@ -118,8 +126,10 @@ void ScanElements(const Call& call, ObjectType type, std::size_t words_each,
   if (elements.size() == count) next = elements.back().first;
   std::erase_if(elements, [&](const auto& element) { return !request->Matches(element.first); });
   ReplyCursor(call, scan, std::move(next));
-  call.reply.Array(words_each * elements.size());
-  for (const auto& element : elements) reply(element);
+  call.reply.Array((request->values ? words_each : 1) * elements.size());
+  for (const auto& element : elements) {
+    request->values ? reply(element) : call.reply.Bulk(element.first);
+  }
 }
 
 Handler KeyspaceHandler(CommandId id) {

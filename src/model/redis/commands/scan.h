@@ -19,6 +19,7 @@ struct ScanRequest {
   std::int64_t count = 10;
   std::optional<std::string> pattern;
   std::optional<std::string> type;  ///< SCAN only
+  bool values = true;               ///< false: HSCAN NOVALUES
   bool Matches(std::string_view name) const;
 };
 /// The cursor is words[first]. `scan` names what is scanned. nullopt with the error written.

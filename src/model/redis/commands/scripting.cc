@@ -10,13 +10,14 @@
 
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
-#include "model/redis/commands/blocking_arguments.h"
+#include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/sliced_run.h"
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/command_keys.h"
+#include "model/redis/words/command_slot.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -39,11 +40,23 @@ std::int64_t NextDate(View& view) {
   return (*dates)[objects->dated++];
 }
 
+/// Why a script on one shard of several may not call the command; "": it may.
+std::string_view ShardError(placement::SlotRange slots, const Command& row, Words words) {
+  if (KeyspaceHandler(row.id) != nullptr) {
+    return "ERR This command uses all shards of the database, and is not allowed from script";
+  }
+  const CommandSlot found = SlotOfCommand(row, words);
+  if (found.slot && !slots.Contains(*found.slot)) {
+    return "ERR Script attempted to access a non local key in a cluster node";
+  }
+  return found.error;
+}
+
 /// The commands that one script calls.
 class Caller final : public scripts::Host {
  public:
-  Caller(const ordered::Call& script, Words keys, bool reads_only)
-      : view_(script.view), keys_(keys), reads_only_(reads_only) {}
+  Caller(const ordered::Call& script, Words keys, bool reads_only, bool may_add)
+      : view_(script.view), keys_(keys), reads_only_(reads_only), may_add_(may_add) {}
 
   bool Call(Words words, int protocol, std::string& out) override;
   void Log(int level, std::string_view text) override;
@@ -64,6 +77,7 @@ class Caller final : public scripts::Host {
   View& view_;
   const Words keys_;
   const bool reads_only_;
+  bool may_add_;  // a script that has begun to write is not stopped halfway for lack of memory
   std::optional<std::int64_t> date_us_;  // once it has asked
   std::optional<Error> refusal_;
   std::optional<NotRead> lacks_;
@@ -128,16 +142,19 @@ void Caller::Run(const Command& row, Words words, Reply& reply) {
     return reply.Error("NOTPAXOS a script on a paxos keyspace is about the one key that it names");
   }
   if (handler == nullptr) return reply.Error(RefusalOf(row, kKv, ""));
-  if (ReadsStreams(row) && AsksToWait(row, OwnedWords(words.begin(), words.end()))) {
-    return reply.Error(
-        fmt::format("ERR {} command is not allowed with BLOCK option from scripts", words[0]));
+  if (!view_.slots.IsAll()) {
+    const std::string_view error = ShardError(view_.slots, row, words);
+    if (!error.empty()) return reply.Error(error);
   }
+  if (!may_add_ && AddsData(row, words)) return reply.Error(kOutOfMemory);
+  may_add_ = may_add_ || MayChange(row);
   if ((row.flags & kRead) != 0) view_.script_read = true;
   // Nobody knows yet whether the script will change anything.
   view_.objects()->kv().GuardScans(KeyspaceHandler(row.id) != nullptr);
   handler(call);
   view_.objects()->kv().GuardScans(false);
   TellChanges(*view_.objects(), row, words);
+  if (view_.cache() != nullptr) view_.cache()->NoteCommand(*view_.objects(), row, words);
 }
 
 bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
@@ -158,6 +175,15 @@ bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
       reply.Array(2);
       reply.Bulk(std::to_string(*date_us_ / kSecond));
       reply.Bulk(std::to_string(*date_us_ % kSecond));
+      return true;
+    // No replica has the writes of a script before it ends.
+    case CommandId::kWait:
+      reply.Integer(0);
+      return true;
+    case CommandId::kWaitaof:
+      reply.Array(2);
+      reply.Integer(0);
+      reply.Integer(0);
       return true;
     case CommandId::kSelect:
       if (ParseInteger(words[1]) == view_.database()) {
@@ -234,7 +260,8 @@ void Eval(const Call& call) {
              .function = "",
              .keys = call.words.subspan(3, keys),
              .arguments = call.words.subspan(3 + keys)},
-            reads_only || !declared.writes);
+            reads_only || !declared.writes,
+            declared.any ? std::optional(declared.allows_oom) : std::nullopt);
 }
 
 void LoadScript(const Call& call) {
@@ -282,9 +309,12 @@ std::int64_t Scripting::NextDate() {
   return last_date_;
 }
 
-void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only) {
+void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only,
+               std::optional<bool> allows_oom) {
   View& view = call.view;
-  Caller caller(call, run.keys, reads_only);
+  const bool may_add = !view.out_of_memory() || allows_oom.value_or(false);
+  if (!may_add && allows_oom.has_value() && !reads_only) return call.reply.Error(kOutOfMemory);
+  Caller caller(call, run.keys, reads_only, may_add);
   scripts::Interpreter* interpreter = &view.scripting()->interpreter;
   const bool may_grow = view.objects() != nullptr && view.objects()->kv().may_grow;
   std::uint64_t steps_max = may_grow ? kInlineStepsMax : scripts::kStepsMax;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -46,8 +47,10 @@ struct Scripting {
 };
 
 /// Runs a script or function that the interpreter keeps as a part of the call's transaction, and
-/// answers it. One that goes over a bound takes the transaction with it.
-void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only);
+/// answers it. One that goes over a bound takes the transaction with it. `allows_oom`: whether it
+/// has the flag allow-oom; nullopt: it declares no flags, and only its calls are refused.
+void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only,
+               std::optional<bool> allows_oom);
 /// How a library is read: it calls no commands.
 class LibraryReader final : public scripts::Host {
  public:

@@ -1,14 +1,17 @@
 // Values in Redis's own format: DUMP and RESTORE.
 #include "model/redis/commands/serialized.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "model/redis/commands/array.h"
 #include "model/redis/commands/list.h"
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
+#include "model/redis/commands/stream_producers.h"
 #include "model/redis/reply/text.h"
 
 namespace coterie::redis::ordered {
@@ -17,8 +20,8 @@ namespace {
 rdb::StreamId ToRdb(StreamId id) { return {id.ms, id.sequence}; }
 StreamId FromRdb(rdb::StreamId id) { return {id.ms, id.sequence}; }
 
-rdb::Stream::Group GroupIn(KvTransaction& kv, std::string_view key, const std::string& name) {
-  const StreamGroup group(kv, key, name);
+rdb::Stream::Group GroupIn(Objects& objects, std::string_view key, const std::string& name) {
+  const StreamGroup group(objects, key, name);
   const auto state = group.state().value_or(StreamGroup::State{});
   rdb::Stream::Group out{
       .name = name, .last = ToRdb(state.last), .read = state.read, .consumers = {}};
@@ -26,9 +29,16 @@ rdb::Stream::Group GroupIn(KvTransaction& kv, std::string_view key, const std::s
     auto& made = out.consumers.emplace_back();
     made.name = consumer_name;
     made.seen_ms = consumer.seen_ms;
+    made.active_ms = consumer.active_ms;
     for (const auto& [id, delivery] : group.Of(consumer_name, {}, kLastStreamId, 0)) {
       made.pending.push_back({ToRdb(id), delivery.at_ms, delivery.times});
     }
+  }
+  if (group.CountDisowned() == 0) return out;
+  auto pending = group.Between({}, kLastStreamId, 0);
+  std::ranges::sort(pending, {}, [](const auto& one) { return one.second.released; });
+  for (const auto& [id, delivery] : pending) {
+    if (delivery.released != 0) out.released.push_back({ToRdb(id), 0, delivery.times});
   }
   return out;
 }
@@ -41,13 +51,14 @@ rdb::Stream StreamIn(Objects& objects, std::string_view key) {
                   .first = ToRdb(state.first),
                   .deleted = ToRdb(state.deleted),
                   .added = state.added,
-                  .groups = {}};
+                  .groups = {},
+                  .idempotence = StreamProducers(objects, key).Dump()};
   for (const auto& entry : stream.Between({}, kLastStreamId, 0)) {
     const auto words = WordsOf(entry);
     out.entries.push_back({ToRdb(entry.id), {words.begin(), words.end()}});
   }
-  for (const auto& name : StreamGroup::NamesOf(objects.kv(), key)) {
-    out.groups.push_back(GroupIn(objects.kv(), key, name));
+  for (const auto& name : StreamGroup::NamesOf(objects, key)) {
+    out.groups.push_back(GroupIn(objects, key, name));
   }
   return out;
 }
@@ -65,26 +76,47 @@ void PutStream(Objects& objects, std::string_view key, const rdb::Stream& value)
   state.added = value.added;
   stream.SetState(state);
   for (const auto& one : value.groups) {
-    StreamGroup group(objects.kv(), key, one.name);
+    StreamGroup group(objects, key, one.name);
     group.SetState({FromRdb(one.last), one.read});
     for (const auto& consumer : one.consumers) {
-      group.See(consumer.name, consumer.seen_ms);
+      group.Put(consumer.name, {.seen_ms = consumer.seen_ms,
+                                .active_ms = consumer.active_ms.value_or(consumer.seen_ms)});
       for (const auto& pending : consumer.pending) {
-        group.Deliver(FromRdb(pending.id),
-                      {consumer.name, pending.delivered_ms, pending.deliveries});
+        group.Deliver(
+            FromRdb(pending.id),
+            {consumer.name, std::max<std::int64_t>(pending.delivered_ms, 0), pending.deliveries});
       }
     }
+    for (const auto& pending : one.released) group.Disown(FromRdb(pending.id), pending.deliveries);
   }
+  if (value.NeedsRedis8()) StreamProducers(objects, key).Restore(value.idempotence);
+}
+
+rdb::Array ArrayIn(Objects& objects, std::string_view key) {
+  const Array array(objects, key);
+  rdb::Array out{.elements = {}, .next = array.Cursor()};
+  array.Visit(0, Array::kEnd - 1, Array::kEnd, [&out](std::uint64_t index, std::string& value) {
+    out.elements.emplace_back(index, std::move(value));
+    return true;
+  });
+  return out;
+}
+
+void PutArray(Objects& objects, std::string_view key, const rdb::Array& value) {
+  Array array(objects, key);
+  for (const auto& [index, element] : value.elements) array.Set(index, element);
+  if (value.next != 0) array.SetCursor(value.next);
 }
 
 /// As rdb::Value has them, of all fields of a hash and their values.
 std::vector<std::uint64_t> DeadlinesOf(Objects& objects, std::string_view key,
                                        const std::vector<std::string>& elements) {
-  const auto dues = objects.kv().Scan(Dues(key, objects.Find(key).fields_due_ms), 0);
-  std::map<std::string_view, std::uint64_t> by_field;
+  const ElementRecords records = objects.RecordsOf(key);
+  const auto dues = objects.kv().Scan(Dues(records.owner(), objects.Find(key).fields_due_ms), 0);
+  std::map<std::string, std::uint64_t> by_field;
   for (const auto& entry : dues) {
-    const Due due = DueOf(key, entry.record);
-    by_field[due.field] = due.at_ms;
+    const Due due = DueOf(records.owner(), entry.record);
+    by_field[records.FullName(std::string(due.field))] = due.at_ms;
   }
   std::vector<std::uint64_t> deadlines;
   for (std::size_t i = 0; i < elements.size() && !dues.empty(); i += 2) {
@@ -148,6 +180,8 @@ void Restore(const Call& call) {
   if (!payload) return call.reply.Error("ERR DUMP payload version or checksum are wrong");
   const auto value = rdb::Decode(*payload, dialect);
   if (!value) return call.reply.Error("ERR Bad data format");
+  const bool newer = value->type == rdb::Value::Type::kArray || value->stream.NeedsRedis8();
+  if (newer && !call.MayStoreRedis8("a value of Redis 8")) return;
   call.reply.Ok();
   call.view.Remove(call[1]);
   const bool relative = *ttl != 0 && !options->absolute;
@@ -193,8 +227,12 @@ rdb::Value ValueOf(Objects& objects, std::string_view key) {
       out.type = rdb::Value::Type::kStream;
       out.stream = StreamIn(objects, key);
       break;
+    case ObjectType::kArray:
+      out.type = rdb::Value::Type::kArray;
+      out.array = ArrayIn(objects, key);
+      break;
     default:
-      out.string = object.value;
+      out.string = objects.BytesOf(key);
   }
   return out;
 }
@@ -224,6 +262,8 @@ void PutValue(Objects& objects, std::string_view key, const rdb::Value& value) {
       return;
     case rdb::Value::Type::kStream:
       return PutStream(objects, key, value.stream);
+    case rdb::Value::Type::kArray:
+      return PutArray(objects, key, value.array);
   }
 }
 

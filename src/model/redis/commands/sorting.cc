@@ -73,7 +73,7 @@ std::optional<std::string> ValueByPattern(const Call& call, std::string_view pat
     return call.objects().Get(key, field);
   }
   if (object.type != ObjectType::kString) return std::nullopt;
-  return object.value;
+  return std::string(call.view.BytesOf(key));
 }
 
 /// The same, charged to the budget: SORT keeps a copy for each element and pattern.

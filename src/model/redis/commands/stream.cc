@@ -19,7 +19,7 @@ void Stream::Append(StreamId id, Words fields) {
   StreamState state = this->state();
   std::string words;
   for (const std::string_view word : fields) PutLengthPrefixed(words, word);
-  objects_.kv().PutNew(Record(id), std::move(words));
+  objects_.RecordsOf(key_).Insert(EncodeStreamId(id), std::move(words));
   state.last = id;
   if (count == 0) state.first = id;
   ++state.added;
@@ -33,8 +33,8 @@ void Stream::PutShorter(std::int64_t size, StreamState state) {
 }
 
 bool Stream::Remove(StreamId id) {
-  if (size() == 0 || !objects_.kv().Peek(Record(id))) return false;
-  objects_.kv().Erase(Record(id));
+  if (!objects_.Contains(key_, EncodeStreamId(id))) return false;
+  objects_.RecordsOf(key_).Erase(EncodeStreamId(id));
   StreamState state = this->state();
   state.deleted = std::max(state.deleted, id);
   if (id == state.first || size() == 1) {
@@ -48,15 +48,16 @@ bool Stream::Remove(StreamId id) {
 void Stream::DropFirst(std::int64_t n) {
   const std::int64_t count = size();
   if (n <= 0) return;
+  ElementRecords records = objects_.RecordsOf(key_);
   if (n >= count) {
-    objects_.kv().Erase(Elements(key_));
+    records.EraseBetween(EncodeStreamId({}), EncodeStreamId(kLastStreamId));
     return PutShorter(0, state());
   }
   const auto gone = Between({}, kLastStreamId, static_cast<std::size_t>(n));
   if (n <= kFew) {
-    for (const Entry& entry : gone) objects_.kv().Erase(Record(entry.id));
+    for (const Entry& entry : gone) records.Erase(EncodeStreamId(entry.id));
   } else if (!gone.empty()) {
-    objects_.kv().Erase(KeyRange{Record({}), Record(gone.back().id) + '\0'});
+    records.EraseBetween(EncodeStreamId(gone.front().id), EncodeStreamId(gone.back().id));
   }
   PutShorter(count - n, state());
 }
@@ -70,22 +71,27 @@ std::vector<Stream::Entry> Stream::Between(StreamId first, StreamId last, std::s
                                            Order order) const {
   std::vector<Entry> out;
   // Entries of a deleted stream may still be stored.
-  if (first > last || objects_.Glance(key_).count == 0) return out;
-  const KeyRange range{Record(first), Record(last) + '\0'};
+  View::Object stream = objects_.Glance(key_);
+  first = std::max(first, stream.stream.first);  // in front of it are only trimmed entries
+  if (first > last || stream.count == 0) return out;
+  const ElementRecords records(objects_.kv(), stream, false);
+  const KeyRange range{ElementRecord(records.owner(), EncodeStreamId(first)),
+                       ElementRecord(records.owner(), EncodeStreamId(last)) + '\0'};
   const auto from =
       order == Order::kOldestFirst ? KvTransaction::From::kFirst : KvTransaction::From::kLast;
-  for (auto& entry : objects_.kv().Scan(range, max, from)) {
-    const auto id = DecodeStreamId(ElementOf(key_, entry.record));
+  for (auto& entry : records.Scan(range, max, from)) {
+    const auto id = DecodeStreamId(ElementOf(records.owner(), entry.record));
     if (id) out.push_back({*id, std::move(entry.value)});  // else it is not ours
   }
   return out;
 }
 
 std::optional<Stream::Entry> Stream::Find(StreamId id) const {
-  if (objects_.Glance(key_).count == 0) return std::nullopt;
-  const auto found = objects_.kv().Peek(Record(id));
-  if (!found) return std::nullopt;
-  return Entry{id, std::string(found->value)};
+  View::Object stream = objects_.Glance(key_);
+  if (stream.count == 0) return std::nullopt;
+  auto words = ElementRecords(objects_.kv(), stream, false).Get(EncodeStreamId(id));
+  if (!words) return std::nullopt;
+  return Entry{id, std::move(*words)};
 }
 
 std::vector<std::string_view> WordsOf(const Stream::Entry& entry) {
@@ -100,9 +106,9 @@ std::vector<std::string_view> WordsOf(const Stream::Entry& entry) {
   return words;
 }
 
-void ReplyEntry(Reply& reply, const Stream::Entry& entry) {
+void ReplyEntry(Reply& reply, const Stream::Entry& entry, std::size_t more) {
   const auto words = WordsOf(entry);
-  reply.Array(2);
+  reply.Array(2 + more);
   reply.Bulk(ToText(entry.id));
   reply.Array(words.size());
   for (const std::string_view word : words) reply.Bulk(word);

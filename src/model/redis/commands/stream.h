@@ -45,7 +45,6 @@ class Stream {
   std::optional<Entry> Find(StreamId id) const;
 
  private:
-  std::string Record(StreamId id) const { return ElementRecord(key_, EncodeStreamId(id)); }
   /// After entries at the head have gone.
   void PutShorter(std::int64_t size, StreamState state);
 
@@ -53,8 +52,8 @@ class Stream {
   const std::string_view key_;
 };
 
-/// "[id, [field, value, ...]]".
-void ReplyEntry(Reply& reply, const Stream::Entry& entry);
+/// "[id, [field, value, ...]]". The caller adds `more` elements to that array.
+void ReplyEntry(Reply& reply, const Stream::Entry& entry, std::size_t more = 0);
 void ReplyEntries(Reply& reply, const std::vector<Stream::Entry>& entries);
 /// An entry's fields and their values in turn.
 std::vector<std::string_view> WordsOf(const Stream::Entry& entry);

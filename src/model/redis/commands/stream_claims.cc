@@ -1,4 +1,5 @@
-// What consumers of a group have and have not acknowledged: XACK, XPENDING, XCLAIM, XAUTOCLAIM.
+// What consumers of a group have and have not acknowledged: XACK, XNACK, XPENDING, XCLAIM and
+// XAUTOCLAIM.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -30,7 +31,7 @@ View::Object StreamOf(const Call& call, const StreamGroup& group) {
 
 /// The group that words[2] names in the stream at words[1]; nullopt with the error written.
 std::optional<StreamGroup> FindGroup(const Call& call) {
-  StreamGroup group(call.objects().kv(), call[1], call[2]);
+  StreamGroup group(call.objects(), call[1], call[2]);
   if (!IsStream(call, StreamOf(call, group))) return std::nullopt;
   if (group.exists()) return group;
   call.reply.Error(
@@ -39,17 +40,75 @@ std::optional<StreamGroup> FindGroup(const Call& call) {
 }
 
 void XAck(const Call& call) {
-  StreamGroup group(call.objects().kv(), call[1], call[2]);
+  StreamGroup group(call.objects(), call[1], call[2]);
   if (!IsStream(call, StreamOf(call, group))) return;
   if (!group.exists()) return call.reply.Integer(0);
-  std::vector<StreamId> ids;
-  for (const std::string_view word : call.words.subspan(3)) {
-    const auto id = ParseId(call, word);
-    if (!id) return;
-    ids.push_back(*id);
-  }
+  const auto ids = ParseIds(call, call.words.subspan(3));
+  if (!ids) return;
   call.reply.Integer(
-      std::ranges::count_if(ids, [&](const StreamId id) { return group.Release(id); }));
+      std::ranges::count_if(*ids, [&](const StreamId id) { return group.Release(id); }));
+}
+
+/// What follows the mode of XNACK.
+struct NackRequest {
+  Words ids;
+  std::optional<std::uint64_t> times;
+  bool forced = false;  ///< also entries that are not pending
+};
+
+std::optional<NackRequest> ParseNack(const Call& call) {
+  const auto refuse = [&call](std::string_view why) { return call.reply.Error(why), std::nullopt; };
+  NackRequest request;
+  for (std::size_t i = 4; i < call.size(); ++i) {
+    const bool more = i + 1 < call.size();
+    if (more && IsWord(call[i], "ids")) {
+      const std::int64_t count = ParseInteger(call[++i]).value_or(0);
+      if (count < 1) return refuse("ERR numids must be a positive integer");
+      if (std::cmp_greater(count, call.size() - i - 1))
+        return refuse("ERR number of IDs doesn't match numids");
+      request.ids = call.words.subspan(i + 1, static_cast<std::size_t>(count));
+      i += request.ids.size();
+    } else if (more && IsWord(call[i], "retrycount")) {
+      const auto times = ParseInteger(call[++i]);
+      if (!times) return call.NotInteger(), std::nullopt;
+      if (*times < 0) return refuse("ERR Invalid RETRYCOUNT value, must be >= 0");
+      request.times = static_cast<std::uint64_t>(*times);
+    } else if (IsWord(call[i], "force")) {
+      request.forced = true;
+    } else {
+      return refuse(fmt::format("ERR Unrecognized XNACK option '{}'", call[i]));
+    }
+  }
+  if (request.ids.empty()) return refuse("ERR syntax error, expected IDS keyword");
+  return request;
+}
+
+void XNack(const Call& call) {
+  if (!call.MayStoreRedis8("XNACK")) return;
+  auto group = FindGroup(call);
+  if (!group) return;
+  const bool silent = IsWord(call[3], "silent"), fatal = IsWord(call[3], "fatal");
+  if (!silent && !fatal && !IsWord(call[3], "fail")) {
+    return call.reply.Error("ERR mode must be SILENT, FAIL, or FATAL");
+  }
+  const auto request = ParseNack(call);
+  if (!request) return;
+  const auto ids = ParseIds(call, request->ids);
+  if (!ids) return;
+  // Reading the group guards a new pending entry against the group's removal.
+  const bool forced = request->forced && group->state();
+  const Stream stream(call.objects(), call[1]);
+  std::int64_t released = 0;
+  for (const StreamId id : *ids) {
+    const auto before = group->Find(id);
+    if (!before && !(forced && stream.Find(id))) continue;
+    std::uint64_t times = before ? before->times : 0;
+    if (silent && times > 0) --times;
+    if (fatal) times = std::numeric_limits<std::int64_t>::max();
+    group->Disown(id, request->times.value_or(times));
+    ++released;
+  }
+  call.reply.Integer(released);
 }
 
 void ReplySummary(const Call& call, const StreamGroup& group) {
@@ -64,7 +123,7 @@ void ReplySummary(const Call& call, const StreamGroup& group) {
   }
   auto consumers = group.Consumers();
   std::erase_if(consumers, [](const auto& one) { return one.second.pending == 0; });
-  std::uint64_t all = 0;
+  std::uint64_t all = group.CountDisowned();
   for (const auto& [name, consumer] : consumers) all += consumer.pending;
   call.reply.Integer(static_cast<std::int64_t>(all));
   call.reply.Bulk(ToText(first.front().first));
@@ -119,7 +178,7 @@ StreamGroup::Pending Select(const Call& call, const StreamGroup& group, const Pe
     from = page.size() < max ? std::nullopt : Next(page.back().first);
     for (auto& pending : page) {
       const std::int64_t idle = call.view.now_ms() - pending.second.at_ms;
-      if (query.idle_ms != 0 && idle < query.idle_ms) continue;
+      if (query.idle_ms != 0 && idle < query.idle_ms && pending.second.released == 0) continue;
       if (out.size() < wanted) out.push_back(std::move(pending));
     }
   }
@@ -141,7 +200,8 @@ void XPending(const Call& call) {
     call.reply.Array(4);
     call.reply.Bulk(ToText(id));
     call.reply.Bulk(delivery.consumer);
-    call.reply.Integer(std::max<std::int64_t>(call.view.now_ms() - delivery.at_ms, 0));
+    const std::int64_t idle_ms = std::max<std::int64_t>(call.view.now_ms() - delivery.at_ms, 0);
+    call.reply.Integer(delivery.released != 0 ? -1 : idle_ms);
     call.reply.Integer(static_cast<std::int64_t>(delivery.times));
   }
 }
@@ -159,14 +219,15 @@ struct Claim {
 
 /// Gives the entry to the claim's consumer, and answers it; false: it stays where it is.
 bool Take(const Call& call, StreamGroup& group, const Claim& claim, const Stream::Entry& entry,
-          const std::optional<Delivery>& before, bool& seen) {
+          const std::optional<Delivery>& before) {
   const std::int64_t now_ms = call.view.now_ms();
   if (!before && !claim.forced) return false;
-  if (before && claim.idle_ms != 0 && now_ms - before->at_ms < claim.idle_ms) return false;
-  if (!seen && group.See(claim.consumer, now_ms)) call.objects().Touch(call[1]);
-  seen = true;
+  const bool owned = before && before->released == 0;
+  if (owned && claim.idle_ms != 0 && now_ms - before->at_ms < claim.idle_ms) return false;
+  group.See(claim.consumer, now_ms, true);
   // As if whoever forced it had been given it once.
-  const std::uint64_t times = (before ? before->times : 1) + (claim.ids_only ? 0 : 1);
+  std::uint64_t times = before ? before->times : 1;
+  if (!claim.ids_only) times = NextDeliveryCount(times);
   group.Deliver(entry.id, {std::string(claim.consumer), claim.at_ms, claim.times.value_or(times)});
   if (claim.ids_only) {
     call.reply.Bulk(ToText(entry.id));
@@ -216,6 +277,12 @@ bool ParseClaim(const Call& call, std::size_t i, Claim& claim) {
   return true;
 }
 
+void SeeClaimant(const Call& call, StreamGroup& group) {
+  // Reading the group guards a new consumer against the group's removal.
+  if (!group.Find(call[3])) static_cast<void>(group.state());
+  if (group.See(call[3], call.view.now_ms())) call.objects().Touch(call[1]);
+}
+
 /// An array whose size is known when its elements are written.
 void InsertArray(const Call& call, std::size_t at, std::size_t size) {
   std::string head;
@@ -245,14 +312,14 @@ void XClaim(const Call& call) {
       group->SetState(state);
     }
   }
+  SeeClaimant(call, *group);
   const Stream stream(call.objects(), call[1]);
   const std::size_t begin = call.reply.out().size();
   std::size_t taken = 0;
-  bool seen = false;
   for (const StreamId id : ids) {
     const auto entry = stream.Find(id);
     if (entry) {
-      taken += Take(call, *group, claim, *entry, group->Find(id), seen) ? 1 : 0;
+      taken += Take(call, *group, claim, *entry, group->Find(id)) ? 1 : 0;
     } else {
       group->Release(id);
     }
@@ -293,6 +360,7 @@ void XAutoClaim(const Call& call) {
   if (!count) return;
   auto group = FindGroup(call);
   if (!group) return;
+  SeeClaimant(call, *group);
 
   std::size_t left = std::min(*count, kCountMax);
   const std::size_t looks_max = left * kLooksPerEntry;
@@ -301,7 +369,6 @@ void XAutoClaim(const Call& call) {
   call.reply.Array(3);
   const std::size_t begin = call.reply.out().size();
   std::size_t taken = 0, looks = 0;
-  bool seen = false;
   std::vector<StreamId> gone;
   for (; looks < std::min(pending.size(), looks_max) && left > 0; ++looks) {
     const auto& [id, delivery] = pending[looks];
@@ -310,7 +377,7 @@ void XAutoClaim(const Call& call) {
       group->Release(id);
       gone.push_back(id);
       --left;
-    } else if (Take(call, *group, claim, *entry, delivery, seen)) {
+    } else if (Take(call, *group, claim, *entry, delivery)) {
       ++taken;
       --left;
     }
@@ -329,6 +396,8 @@ Handler StreamClaimHandler(CommandId id) {
   switch (id) {
     case CommandId::kXack:
       return XAck;
+    case CommandId::kXnack:
+      return XNack;
     case CommandId::kXpending:
       return XPending;
     case CommandId::kXclaim:

@@ -14,6 +14,9 @@ using Delivery = StreamGroup::Delivery;
 /// Pages in which a consumer's entries are looked for among those of others.
 constexpr Knob kPage{"redis.pending_page", 256};
 
+/// Set in the stored time of an entry without a consumer, whose other bits are Delivery::released.
+constexpr std::uint64_t kReleasedBit = std::uint64_t{1} << 63;
+
 std::string Encode(const StreamGroup::State& state) {
   std::string out = EncodeStreamId(state.last);
   PutVarint(out, static_cast<std::uint64_t>(state.read + 1));
@@ -22,7 +25,8 @@ std::string Encode(const StreamGroup::State& state) {
 
 std::string Encode(const Delivery& delivery) {
   std::string out;
-  PutVarint(out, static_cast<std::uint64_t>(delivery.at_ms));
+  PutVarint(out, delivery.released != 0 ? kReleasedBit | delivery.released
+                                        : static_cast<std::uint64_t>(delivery.at_ms));
   PutVarint(out, delivery.times);
   return out.append(delivery.consumer);
 }
@@ -31,6 +35,7 @@ Delivery DecodeDelivery(std::string_view bytes) {
   const auto at_ms = GetVarint(bytes);
   const auto times = at_ms ? GetVarint(bytes) : std::nullopt;
   if (!times) return {};
+  if (*at_ms > kReleasedBit && bytes.empty()) return {"", 0, *times, *at_ms - kReleasedBit};
   return {std::string(bytes), static_cast<std::int64_t>(*at_ms), *times};
 }
 
@@ -38,7 +43,9 @@ StreamGroup::Consumer DecodeConsumer(std::string_view bytes) {
   const auto seen_ms = GetVarint(bytes);
   const auto pending = seen_ms ? GetVarint(bytes) : std::nullopt;
   if (!pending) return {};
-  return {static_cast<std::int64_t>(*seen_ms), *pending};
+  // Version 10 neither writes nor reads the third number. Its time of last sight means the same.
+  const std::uint64_t active_ms = GetVarint(bytes).value_or(*seen_ms + 1) - 1;
+  return {static_cast<std::int64_t>(*seen_ms), *pending, static_cast<std::int64_t>(active_ms)};
 }
 
 std::string_view Behind(const KeyRange& range, std::string_view record) {
@@ -47,10 +54,12 @@ std::string_view Behind(const KeyRange& range, std::string_view record) {
 
 }  // namespace
 
-std::vector<std::string> StreamGroup::NamesOf(KvTransaction& kv, std::string_view key) {
+std::vector<std::string> StreamGroup::NamesOf(Objects& objects, std::string_view key) {
+  KvTransaction& kv = objects.kv();
+  const Identity owner = objects.IdentityOf(key);
   std::vector<std::string> names;
   kv.GuardScans(true);
-  for (const auto& entry : kv.Scan(Groups(key), 0)) names.push_back(GroupOf(key, entry.record));
+  for (const auto& entry : kv.Scan(Groups(owner), 0)) names.push_back(GroupOf(owner, entry.record));
   kv.GuardScans(false);
   return names;
 }
@@ -64,7 +73,7 @@ std::vector<KvTransaction::Entry> StreamGroup::Scan(const KeyRange& range, std::
 }
 
 std::optional<StreamGroup::State> StreamGroup::state() const {
-  const std::string record = GroupRecord(key_, name_);
+  const std::string record = GroupRecord(owner_, name_);
   const auto found = COT_ORDERED_MUTANT(kGroupUnguarded) ? kv_.Peek(record) : kv_.Get(record);
   if (!found) return std::nullopt;
   std::string_view bytes = found->value;
@@ -75,23 +84,57 @@ std::optional<StreamGroup::State> StreamGroup::state() const {
   return State{*last, static_cast<std::int64_t>(read.value_or(0)) - 1};
 }
 
-void StreamGroup::SetState(const State& state) { kv_.Put(GroupRecord(key_, name_), Encode(state)); }
+void StreamGroup::SetState(const State& state) {
+  kv_.Put(GroupRecord(owner_, name_), Encode(state));
+}
 
 void StreamGroup::Destroy() {
-  kv_.Erase(GroupRecord(key_, name_));
-  kv_.Erase(ordered::Consumers(key_, name_));
-  kv_.Erase(ordered::Pending(key_, name_));
+  kv_.Erase(GroupRecord(owner_, name_));
+  kv_.Erase(ordered::Consumers(owner_, name_));
+  kv_.Erase(ordered::Pending(owner_, name_));
+  if (claim_state().ordered) kv_.Erase(WithPrefix(Prefix('o')));
+  if (kv_.Get(Prefix('x'))) kv_.Erase(Prefix('x'));
+}
+
+std::string StreamGroup::Prefix(char kind) const {
+  std::string prefix = Scores(owner_).begin + kind;
+  PutLengthPrefixed(prefix, name_);
+  return prefix;
+}
+
+std::string StreamGroup::OrderRecord(StreamId id, const Delivery& delivery) const {
+  const auto at_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(delivery.at_ms, 0));
+  return Prefix('o') +
+         EncodePosition(delivery.released != 0 ? delivery.released : kReleasedBit | at_ms) +
+         EncodeStreamId(id);
+}
+
+StreamGroup::ClaimState StreamGroup::claim_state() const {
+  const auto found = kv_.Get(Prefix('x'));
+  if (!found) return {};
+  std::string_view bytes = found->value;
+  return {.ordered = GetVarint(bytes).value_or(0) != 0,
+          .released = GetVarint(bytes).value_or(0),
+          .last_release = GetVarint(bytes).value_or(0)};
+}
+
+void StreamGroup::SetClaimState(const ClaimState& state) {
+  std::string bytes;
+  PutVarint(bytes, state.ordered ? 1 : 0);
+  PutVarint(bytes, state.released);
+  PutVarint(bytes, state.last_release);
+  kv_.Put(Prefix('x'), std::move(bytes));
 }
 
 std::optional<StreamGroup::Consumer> StreamGroup::Find(std::string_view consumer) const {
-  const auto found = kv_.Get(ConsumerRecord(key_, name_, consumer));
+  const auto found = kv_.Get(ConsumerRecord(owner_, name_, consumer));
   if (!found) return std::nullopt;
   return DecodeConsumer(found->value);
 }
 
 std::vector<std::pair<std::string, StreamGroup::Consumer>> StreamGroup::Consumers() const {
   std::vector<std::pair<std::string, Consumer>> out;
-  const KeyRange range = ordered::Consumers(key_, name_);
+  const KeyRange range = ordered::Consumers(owner_, name_);
   for (const auto& entry : Scan(range, 0)) {
     out.emplace_back(Behind(range, entry.record), DecodeConsumer(entry.value));
   }
@@ -102,34 +145,51 @@ void StreamGroup::Put(std::string_view consumer, const Consumer& state) {
   std::string bytes;
   PutVarint(bytes, static_cast<std::uint64_t>(state.seen_ms));
   PutVarint(bytes, state.pending);
-  kv_.Put(ConsumerRecord(key_, name_, consumer), std::move(bytes));
+  PutVarint(bytes, static_cast<std::uint64_t>(state.active_ms) + 1);
+  kv_.Put(ConsumerRecord(owner_, name_, consumer), std::move(bytes));
 }
 
-bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms) {
+bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms, bool active) {
+  // Without this margin, every poll that finds nothing would be a replicated write.
+  constexpr std::int64_t kSeenPrecisionMs = 50;
   const auto found = Find(consumer);
-  Put(consumer, {now_ms, found ? found->pending : 0});
+  if (found && !active && found->seen_ms > now_ms - kSeenPrecisionMs) return false;
+  Consumer state = found.value_or(Consumer());
+  state.seen_ms = now_ms;
+  if (active) state.active_ms = now_ms;
+  Put(consumer, state);
   return !found;
 }
 
-void StreamGroup::Count(std::string_view consumer, std::int64_t more) {
-  auto found = Find(consumer);
+void StreamGroup::Count(const Delivery& delivery, std::int64_t more) {
+  const auto add = [more](std::uint64_t& count) {
+    if (more > 0 || count > 0) count += static_cast<std::uint64_t>(more);
+  };
+  if (delivery.released != 0) {
+    ClaimState state = claim_state();
+    add(state.released);
+    state.last_release = std::max(state.last_release, delivery.released);
+    return SetClaimState(state);
+  }
+  auto found = Find(delivery.consumer);
   if (!found) return;
-  const auto pending = static_cast<std::int64_t>(found->pending) + more;
-  Put(consumer, {found->seen_ms, static_cast<std::uint64_t>(std::max<std::int64_t>(pending, 0))});
+  add(found->pending);
+  Put(delivery.consumer, *found);
 }
 
 std::uint64_t StreamGroup::Remove(std::string_view consumer) {
   const auto found = Find(consumer);
   if (!found) return 0;
   for (const auto& [id, delivery] : Of(consumer, {}, kLastStreamId, 0)) {
-    kv_.Erase(PendingRecord(key_, name_, id));
+    kv_.Erase(PendingRecord(owner_, name_, id));
+    if (claim_state().ordered) kv_.Erase(OrderRecord(id, delivery));
   }
-  kv_.Erase(ConsumerRecord(key_, name_, consumer));
+  kv_.Erase(ConsumerRecord(owner_, name_, consumer));
   return found->pending;
 }
 
 std::optional<Delivery> StreamGroup::Find(StreamId id) const {
-  const auto found = kv_.Get(PendingRecord(key_, name_, id));
+  const auto found = kv_.Get(PendingRecord(owner_, name_, id));
   if (!found) return std::nullopt;
   return DecodeDelivery(found->value);
 }
@@ -137,8 +197,9 @@ std::optional<Delivery> StreamGroup::Find(StreamId id) const {
 StreamGroup::Pending StreamGroup::Between(StreamId first, StreamId last, std::size_t max) const {
   Pending out;
   if (first > last) return out;
-  const std::size_t prefix = ordered::Pending(key_, name_).begin.size();
-  const KeyRange range{PendingRecord(key_, name_, first), PendingRecord(key_, name_, last) + '\0'};
+  const std::size_t prefix = ordered::Pending(owner_, name_).begin.size();
+  const KeyRange range{PendingRecord(owner_, name_, first),
+                       PendingRecord(owner_, name_, last) + '\0'};
   for (const auto& entry : Scan(range, max)) {
     const auto id = DecodeStreamId(std::string_view(entry.record).substr(prefix));
     if (id) out.emplace_back(*id, DecodeDelivery(entry.value));
@@ -156,7 +217,8 @@ StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, 
     auto page = Between(*from, last, kPage.value());
     from = page.size() < kPage.value() ? std::nullopt : Next(page.back().first);
     for (auto& pending : page) {
-      if (pending.second.consumer != consumer || out.size() == wanted) continue;
+      const bool owned = pending.second.released == 0 && pending.second.consumer == consumer;
+      if (!owned || out.size() == wanted) continue;
       out.push_back(std::move(pending));
     }
   }
@@ -164,7 +226,7 @@ StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, 
 }
 
 std::optional<StreamId> StreamGroup::LastPending() const {
-  const KeyRange range = ordered::Pending(key_, name_);
+  const KeyRange range = ordered::Pending(owner_, name_);
   const auto found = Scan(range, 1, KvTransaction::From::kLast);
   if (found.empty()) return std::nullopt;
   return DecodeStreamId(Behind(range, found.front().record));
@@ -172,23 +234,65 @@ std::optional<StreamId> StreamGroup::LastPending() const {
 
 void StreamGroup::Deliver(StreamId id, const Delivery& delivery) {
   const auto before = Find(id);
-  if (!before || before->consumer != delivery.consumer) {
-    if (before) Count(before->consumer, -1);
-    Count(delivery.consumer, 1);
+  if (!before || before->consumer != delivery.consumer || before->released != delivery.released) {
+    if (before) Count(*before, -1);
+    Count(delivery, 1);
   }
-  kv_.Put(PendingRecord(key_, name_, id), Encode(delivery));
+  kv_.Put(PendingRecord(owner_, name_, id), Encode(delivery));
+  if (!claim_state().ordered) return;
+  if (before) kv_.Erase(OrderRecord(id, *before));
+  kv_.Put(OrderRecord(id, delivery), "");
 }
 
 bool StreamGroup::Release(StreamId id) {
   const auto before = Find(id);
   if (!before) return false;
-  kv_.Erase(PendingRecord(key_, name_, id));
-  Count(before->consumer, -1);
+  kv_.Erase(PendingRecord(owner_, name_, id));
+  if (claim_state().ordered) kv_.Erase(OrderRecord(id, *before));
+  Count(*before, -1);
   return true;
 }
 
+void StreamGroup::Disown(StreamId id, std::uint64_t times) {
+  Deliver(id, {.consumer = "", .times = times, .released = claim_state().last_release + 1});
+}
+
+StreamGroup::Pending StreamGroup::Idle(std::int64_t until_ms, std::size_t max,
+                                       const std::function<bool(StreamId)>& exists) {
+  if (ClaimState state = claim_state(); !state.ordered) {
+    for (const auto& [id, delivery] : Between({}, kLastStreamId, 0)) {
+      kv_.Put(OrderRecord(id, delivery), "");
+    }
+    state.ordered = true;
+    SetClaimState(state);
+  }
+  Pending out;
+  if (until_ms < 0) return out;
+  KeyRange range{Prefix('o'),
+                 OrderRecord(kLastStreamId, {.consumer = "", .at_ms = until_ms}) + '\0'};
+  const std::size_t id_at = range.begin.size() + sizeof(std::uint64_t);
+  while (out.size() < max) {
+    const std::size_t page = std::max<std::size_t>(max - out.size(), kPage.value() / 16);
+    const auto entries = Scan(range, page);
+    for (std::size_t i = 0; i < entries.size() && out.size() < max; ++i) {
+      const std::string& record = entries[i].record;
+      const auto id =
+          DecodeStreamId(std::string_view(record).substr(std::min(id_at, record.size())));
+      auto delivery = id && exists(*id) ? Find(*id) : std::nullopt;
+      if (delivery) {
+        out.emplace_back(*id, std::move(*delivery));
+      } else {
+        kv_.Erase(record);  // a deleted entry stays pending, but is never claimed
+      }
+    }
+    if (entries.size() < page) break;
+    range.begin = entries.back().record + '\0';
+  }
+  return out;
+}
+
 bool HasGapFrom(const StreamState& stream, std::int64_t size, StreamId id) {
-  if (size == 0 || stream.deleted == StreamId{} || stream.first > stream.deleted) return false;
+  if (size == 0 || stream.deleted == StreamId{}) return false;
   return id <= stream.deleted;
 }
 
@@ -196,6 +300,7 @@ std::int64_t EntriesUpTo(const StreamState& stream, std::int64_t size, StreamId 
   const auto added = static_cast<std::int64_t>(stream.added);
   if (added == 0) return 0;
   if (size == 0 && id <= stream.last) return added;
+  if (id != StreamId{} && id < stream.deleted) return StreamGroup::State::kUnknown;
   if (id == stream.last) return added;
   if (id > stream.last) return StreamGroup::State::kUnknown;
   if (stream.deleted == StreamId{} || stream.deleted < stream.first) {

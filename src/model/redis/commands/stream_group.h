@@ -2,13 +2,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "model/redis/commands/kv.h"
+#include "model/redis/commands/objects.h"
 #include "model/redis/commands/stream_id.h"
 
 namespace coterie::redis::ordered {
@@ -18,6 +20,8 @@ namespace coterie::redis::ordered {
 /// entry, its consumer and (a delivery) the group, not the stream's; all that is read is guarded.
 class StreamGroup {
  public:
+  static constexpr std::int64_t kNever = -1;
+
   struct State {
     static constexpr std::int64_t kUnknown = -1;
     StreamId last;                 ///< delivered
@@ -26,21 +30,25 @@ class StreamGroup {
   struct Consumer {
     std::int64_t seen_ms = 0;
     std::uint64_t pending = 0;
+    std::int64_t active_ms = kNever;  ///< when it was last given an entry
   };
   struct Delivery {
     std::string consumer;
     std::int64_t at_ms = 0;
     std::uint64_t times = 1;
+    /// Not 0: XNACK has released the entry, so it has no consumer and no time. This is its place
+    /// among such entries.
+    std::uint64_t released = 0;
   };
 
   /// Of the stream at `key`, with that name. What it refers to outlives it.
-  StreamGroup(KvTransaction& kv, std::string_view key, std::string_view name)
-      : kv_(kv), key_(key), name_(name) {}
+  StreamGroup(Objects& objects, std::string_view key, std::string_view name)
+      : kv_(objects.kv()), owner_(objects.IdentityOf(key)), name_(name) {}
   /// Those of a stream, by name.
-  static std::vector<std::string> NamesOf(KvTransaction& kv, std::string_view key);
+  static std::vector<std::string> NamesOf(Objects& objects, std::string_view key);
 
   /// Not guarded, unlike all else.
-  bool exists() const { return kv_.Peek(GroupRecord(key_, name_)).has_value(); }
+  bool exists() const { return kv_.Peek(GroupRecord(owner_, name_)).has_value(); }
   /// nullopt: there is no such group.
   std::optional<State> state() const;
   void SetState(const State& state);
@@ -49,8 +57,10 @@ class StreamGroup {
   std::optional<Consumer> Find(std::string_view consumer) const;
   /// By name.
   std::vector<std::pair<std::string, Consumer>> Consumers() const;
-  /// It was heard of; makes it if there is none. True: it did.
-  bool See(std::string_view consumer, std::int64_t now_ms);
+  /// Notes a request of the consumer, and creates the consumer if needed. True: it was created.
+  /// `active`: it was given entries that it has to acknowledge.
+  bool See(std::string_view consumer, std::int64_t now_ms, bool active = false);
+  void Put(std::string_view consumer, const Consumer& state);
   /// What it had is nobody's any more: how many entries that were.
   std::uint64_t Remove(std::string_view consumer);
 
@@ -67,17 +77,41 @@ class StreamGroup {
   /// Nobody has it any more. False: nobody had.
   bool Release(StreamId id);
 
+  // These two require Feature::kRedis8.
+  /// Makes an entry pending without a consumer, behind the others of that kind.
+  void Disown(StreamId id, std::uint64_t times);
+  /// Up to `max` pending entries that `exists` accepts and that were delivered by `until_ms`, the
+  /// disowned ones first and then the oldest. The first call builds an index by time.
+  Pending Idle(std::int64_t until_ms, std::size_t max, const std::function<bool(StreamId)>& exists);
+  std::uint64_t CountDisowned() const { return claim_state().released; }
+
  private:
+  /// Stored only for groups with which XNACK or XREADGROUP CLAIM was used.
+  struct ClaimState {
+    bool ordered = false;  ///< each pending entry also has an OrderRecord
+    std::uint64_t released = 0, last_release = 0;
+  };
+
   std::vector<KvTransaction::Entry> Scan(
       const KeyRange& range, std::size_t max,
       KvTransaction::From from = KvTransaction::From::kFirst) const;
-  void Put(std::string_view consumer, const Consumer& state);
-  /// Adds to how many a consumer has.
-  void Count(std::string_view consumer, std::int64_t more);
+  /// Adds to the number of entries of the delivery's consumer, or to that of released ones.
+  void Count(const Delivery& delivery, std::int64_t more);
+  ClaimState claim_state() const;
+  void SetClaimState(const ClaimState& state);
+  /// What the records of this group of one kind begin with.
+  std::string Prefix(char kind) const;
+  std::string OrderRecord(StreamId id, const Delivery& delivery) const;
 
   KvTransaction& kv_;
-  const std::string_view key_, name_;
+  const Identity owner_;
+  const std::string_view name_;
 };
+
+/// One more delivery. XNACK FATAL sets the highest count, which stays.
+inline std::uint64_t NextDeliveryCount(std::uint64_t times) {
+  return times < std::numeric_limits<std::int64_t>::max() ? times + 1 : times;
+}
 
 /// How many entries had been added when the one with this id was, itself included; kUnknown where
 /// entries that were removed by hand make that unknowable.

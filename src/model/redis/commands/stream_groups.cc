@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
@@ -48,6 +49,12 @@ std::optional<StreamId> ParsePlace(const Call& call, const View::Object& stream)
   return ParseId(call, call[4]);
 }
 
+/// A group cannot have read more entries than were added.
+std::int64_t EntriesRead(const Options& options, const View::Object& stream) {
+  const bool too_many = std::cmp_greater(options.read, stream.stream.added);
+  return too_many ? static_cast<std::int64_t>(stream.stream.added) : options.read;
+}
+
 void Create(const Call& call, StreamGroup& group, const Options& options) {
   const View::Object& stream = call.view.Find(call[2]);
   const auto last = ParsePlace(call, stream);
@@ -57,7 +64,7 @@ void Create(const Call& call, StreamGroup& group, const Options& options) {
   }
   call.objects().Touch(call[2]);
   if (stream.type == ObjectType::kNone) Stream(call.objects(), call[2]).SetState({});
-  group.SetState({*last, options.read});
+  group.SetState({*last, EntriesRead(options, call.view.Find(call[2]))});
   call.reply.Ok();
 }
 
@@ -65,7 +72,7 @@ void SetId(const Call& call, StreamGroup& group, const Options& options) {
   const auto last = ParsePlace(call, call.view.Find(call[2]));
   if (!last) return;
   call.objects().Touch(call[2]);
-  group.SetState({*last, options.read});
+  group.SetState({*last, EntriesRead(options, call.view.Find(call[2]))});
   call.reply.Ok();
 }
 
@@ -98,7 +105,7 @@ void Help(const Call& call) {
       "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
       "    Set the current group ID and entries_read counter.",
       "HELP",
-      "    Prints this help."};
+      "    Print this help."};
   call.reply.Array(std::size(kLines));
   for (const std::string_view line : kLines) call.reply.Simple(line);
 }
@@ -115,7 +122,7 @@ void XGroup(const Call& call) {
         "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to "
         "use the MKSTREAM option to create an empty stream automatically.");
   }
-  StreamGroup group(call.objects().kv(), call[2], call[3]);
+  StreamGroup group(call.objects(), call[2], call[3]);
   const bool create = IsWord(call[1], "create"), destroy = IsWord(call[1], "destroy");
   if (!create && !destroy && !group.state()) {
     return call.reply.Error(

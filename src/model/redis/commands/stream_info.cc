@@ -7,6 +7,7 @@
 
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
+#include "model/redis/commands/stream_producers.h"
 #include "model/redis/commands/stream_words.h"
 #include "model/redis/reply/text.h"
 
@@ -35,7 +36,9 @@ void NumberOrNull(Reply& reply, std::string_view name, std::int64_t value) {
 void ReplyLag(Reply& reply, const View::Object& stream, const StreamGroup::State& group) {
   const auto added = static_cast<std::int64_t>(stream.stream.added);
   reply.Bulk("lag");
-  if (added == 0) return reply.Integer(0);
+  if (added == 0 || stream.count == 0) return reply.Integer(0);
+  const StreamId first = stream.stream.first;
+  if (group.last < first && stream.stream.deleted < first) return reply.Integer(stream.count);
   std::int64_t read = group.read;
   if (read == kUnknown || HasGapFrom(stream.stream, stream.count, group.last)) {
     read = EntriesUpTo(stream.stream, stream.count, group.last);
@@ -45,18 +48,17 @@ void ReplyLag(Reply& reply, const View::Object& stream, const StreamGroup::State
 }
 
 std::uint64_t PendingOf(const StreamGroup& group) {
-  std::uint64_t pending = 0;
+  std::uint64_t pending = group.CountDisowned();
   for (const auto& [name, consumer] : group.Consumers()) pending += consumer.pending;
   return pending;
 }
 
 void ReplyGroups(const Call& call, const View::Object& stream) {
-  KvTransaction& kv = call.objects().kv();
-  const auto names = StreamGroup::NamesOf(kv, call[2]);
+  const auto names = StreamGroup::NamesOf(call.objects(), call[2]);
   Reply& reply = call.reply;
   reply.Array(names.size());
   for (const std::string& name : names) {
-    const StreamGroup group(kv, call[2], name);
+    const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
     reply.Map(6);
     reply.Bulk("name");
@@ -70,19 +72,24 @@ void ReplyGroups(const Call& call, const View::Object& stream) {
 }
 
 void ReplyConsumers(const Call& call) {
-  const StreamGroup group(call.objects().kv(), call[2], call[3]);
+  const StreamGroup group(call.objects(), call[2], call[3]);
   if (!group.state()) {
     return call.reply.Error(
         fmt::format("NOGROUP No such consumer group '{}' for key name '{}'", call[3], call[2]));
   }
   const auto consumers = group.Consumers();
+  const auto since = [now_ms = call.view.now_ms()](std::int64_t at_ms) {
+    return now_ms - std::clamp<std::int64_t>(at_ms, 0, now_ms);
+  };
   call.reply.Array(consumers.size());
   for (const auto& [name, consumer] : consumers) {
-    call.reply.Map(3);
+    call.reply.Map(4);
     call.reply.Bulk("name");
     call.reply.Bulk(name);
     Number(call.reply, "pending", static_cast<std::int64_t>(consumer.pending));
-    Number(call.reply, "idle", std::max<std::int64_t>(call.view.now_ms() - consumer.seen_ms, 0));
+    Number(call.reply, "idle", since(consumer.seen_ms));
+    Number(call.reply, "inactive",
+           consumer.active_ms == StreamGroup::kNever ? -1 : since(consumer.active_ms));
   }
 }
 
@@ -103,30 +110,31 @@ void ReplyPending(const Call& call, const StreamGroup& group, std::optional<std:
 }
 
 void ReplyFullGroups(const Call& call, const View::Object& stream, std::size_t count) {
-  KvTransaction& kv = call.objects().kv();
-  const auto names = StreamGroup::NamesOf(kv, call[2]);
+  const auto names = StreamGroup::NamesOf(call.objects(), call[2]);
   Reply& reply = call.reply;
   reply.Bulk("groups");
   reply.Array(names.size());
   for (const std::string& name : names) {
-    const StreamGroup group(kv, call[2], name);
+    const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
-    reply.Map(7);
+    reply.Map(8);
     reply.Bulk("name");
     reply.Bulk(name);
     Id(reply, "last-delivered-id", state.last);
     NumberOrNull(reply, "entries-read", state.read);
     ReplyLag(reply, stream, state);
     Number(reply, "pel-count", static_cast<std::int64_t>(PendingOf(group)));
+    Number(reply, "nacked-count", static_cast<std::int64_t>(group.CountDisowned()));
     ReplyPending(call, group, std::nullopt, count);
     const auto consumers = group.Consumers();
     reply.Bulk("consumers");
     reply.Array(consumers.size());
     for (const auto& [consumer_name, consumer] : consumers) {
-      reply.Map(4);
+      reply.Map(5);
       reply.Bulk("name");
       reply.Bulk(consumer_name);
       Number(reply, "seen-time", consumer.seen_ms);
+      Number(reply, "active-time", consumer.active_ms);
       Number(reply, "pel-count", static_cast<std::int64_t>(consumer.pending));
       ReplyPending(call, group, consumer_name, count);
     }
@@ -138,6 +146,18 @@ void ReplyEdge(const Call& call, std::string_view name, Stream::Order order) {
   call.reply.Bulk(name);
   if (found.empty()) return call.reply.Null();
   ReplyEntry(call.reply, found.front());
+}
+
+void ReplyProducers(const Call& call) {
+  const StreamProducers producers(call.objects(), call[2]);
+  const StreamProducers::Summary& summary = producers.summary();
+  const StreamProducers::Tracked tracked = producers.CountTracked();
+  Number(call.reply, "idmp-duration", static_cast<std::int64_t>(summary.seconds));
+  Number(call.reply, "idmp-maxsize", static_cast<std::int64_t>(summary.size));
+  Number(call.reply, "pids-tracked", tracked.producers);
+  Number(call.reply, "iids-tracked", tracked.ids);
+  Number(call.reply, "iids-added", static_cast<std::int64_t>(summary.added));
+  Number(call.reply, "iids-duplicates", static_cast<std::int64_t>(summary.duplicates));
 }
 
 /// "STREAM key [FULL [COUNT n]]".
@@ -156,7 +176,7 @@ void ReplyStream(const Call& call, const View::Object& stream) {
   }
   const std::int64_t pieces = (stream.count + kPiece - 1) / kPiece;
   Reply& reply = call.reply;
-  reply.Map(full ? 9 : 10);
+  reply.Map(full ? 15 : 16);
   Number(reply, "length", stream.count);
   Number(reply, "radix-tree-keys", pieces);
   Number(reply, "radix-tree-nodes", pieces + 1);
@@ -164,13 +184,14 @@ void ReplyStream(const Call& call, const View::Object& stream) {
   Id(reply, "max-deleted-entry-id", stream.stream.deleted);
   Number(reply, "entries-added", static_cast<std::int64_t>(stream.stream.added));
   Id(reply, "recorded-first-entry-id", stream.stream.first);
+  ReplyProducers(call);
   if (full) {
     reply.Bulk("entries");
     ReplyEntries(reply, Stream(call.objects(), call[2])
                             .Between({}, kLastStreamId, static_cast<std::size_t>(count)));
     return ReplyFullGroups(call, stream, static_cast<std::size_t>(count));
   }
-  Number(reply, "groups", std::ssize(StreamGroup::NamesOf(call.objects().kv(), call[2])));
+  Number(reply, "groups", std::ssize(StreamGroup::NamesOf(call.objects(), call[2])));
   ReplyEdge(call, "first-entry", Stream::Order::kOldestFirst);
   ReplyEdge(call, "last-entry", Stream::Order::kNewestFirst);
 }
@@ -185,7 +206,7 @@ void Help(const Call& call) {
       "STREAM <key> [FULL [COUNT <count>]",
       "    Show information about the stream.",
       "HELP",
-      "    Prints this help."};
+      "    Print this help."};
   call.reply.Array(std::size(kLines));
   for (const std::string_view line : kLines) call.reply.Simple(line);
 }

@@ -23,7 +23,8 @@ struct Request {
   bool waits = false;
   std::string_view group, consumer;
   bool grouped = false;
-  bool acknowledged = false;  ///< NOACK
+  bool acknowledged = false;             ///< NOACK
+  std::optional<std::int64_t> claim_ms;  ///< CLAIM: entries that were idle so long come first
   Words keys, ids;
 };
 
@@ -41,14 +42,40 @@ constexpr StreamId kNew = kLastStreamId;
 bool ParseStreams(const Call& call, std::size_t first, Request& request) {
   const std::size_t rest = call.size() - first;
   if (rest % 2 != 0) {
-    call.reply.Error(
-        "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be "
-        "specified.");
+    const bool grouped = call.command.id == CommandId::kXreadgroup;
+    call.reply.Error(fmt::format(
+        "ERR Unbalanced '{}' list of streams: for each stream key an {} must be specified.",
+        call.command.name, grouped ? "ID or '>'" : "ID, '+', or '$'"));
     return false;
   }
   request.keys = call.words.subspan(first, rest / 2);
   request.ids = call.words.subspan(first + rest / 2);
   return true;
+}
+
+/// GROUP, NOACK or CLAIM at words[i]; moves `i` to its last word. False with the error written.
+bool ParseGroupOption(const Call& call, std::size_t& i, Request& request) {
+  if (call.command.id != CommandId::kXreadgroup) {
+    call.reply.Error(
+        fmt::format("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.",
+                    ToUpper(call[i])));
+    return false;
+  }
+  if (IsWord(call[i], "noack")) {
+    request.acknowledged = true;
+    return true;
+  }
+  if (IsWord(call[i], "group")) {
+    request.grouped = true;
+    request.group = call[++i];
+    request.consumer = call[++i];
+    return true;
+  }
+  request.claim_ms = ParseInteger(call[++i]);
+  if (request.claim_ms >= 0) return call.MayStoreRedis8("XREADGROUP CLAIM");
+  call.reply.Error(request.claim_ms ? "ERR min-idle-time must be a positive integer"
+                                    : "ERR min-idle-time is not an integer or out of range");
+  return false;
 }
 
 std::optional<Request> Parse(const Call& call) {
@@ -69,22 +96,9 @@ std::optional<Request> Parse(const Call& call) {
     } else if (IsWord(call[i], "streams") && more > 0) {
       if (!ParseStreams(call, i + 1, request)) return std::nullopt;
       break;
-    } else if ((IsWord(call[i], "group") && more >= 2) || IsWord(call[i], "noack")) {
-      const bool group = IsWord(call[i], "group");
-      if (!grouped) {
-        call.reply.Error(fmt::format(
-            "ERR The {} option is only supported by XREADGROUP. You called XREAD instead.",
-            group ? "GROUP" : "NOACK"));
-        return std::nullopt;
-      }
-      if (!group) {
-        request.acknowledged = true;
-        continue;
-      }
-      request.grouped = true;
-      request.group = call[i + 1];
-      request.consumer = call[i + 2];
-      i += 2;
+    } else if ((IsWord(call[i], "group") && more >= 2) || IsWord(call[i], "noack") ||
+               (IsWord(call[i], "claim") && more > 0)) {
+      if (!ParseGroupOption(call, i, request)) return std::nullopt;
     } else {
       return call.SyntaxError(), std::nullopt;
     }
@@ -96,14 +110,20 @@ std::optional<Request> Parse(const Call& call) {
 
 /// nullopt with the error written.
 std::optional<StreamId> ParseAfter(const Call& call, const Request& request, std::string_view text,
-                                   const View::Object& stream) {
-  if (text == "$") {
-    if (!request.grouped) return stream.stream.last;
-    call.reply.Error(
-        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of "
-        "this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID "
-        "would just return an empty result set.");
+                                   const Source& source) {
+  if (request.grouped && (text == "$" || text == "+")) {
+    call.reply.Error(fmt::format(
+        "ERR The {0} ID is meaningless in the context of XREADGROUP: you want to read the history "
+        "of this consumer by specifying a proper ID, or use the > ID to get new messages. The {0} "
+        "ID would just return an empty result set.",
+        text));
     return std::nullopt;
+  }
+  if (text == "$") return source.stream.stream.last;
+  if (text == "+") {
+    const auto last = Stream(call.objects(), source.key)
+                          .Between({}, kLastStreamId, 1, Stream::Order::kNewestFirst);
+    return last.empty() ? StreamId{} : Previous(last.front().id).value_or(StreamId{});
   }
   if (text != ">") return ParseId(call, text);
   if (request.grouped) return kNew;
@@ -122,7 +142,7 @@ std::optional<Source> Find(const Call& call, const Request& request, std::size_t
   source.stream = glance ? call.objects().Glance(source.key) : call.view.Find(source.key);
   if (!IsStream(call, source.stream)) return std::nullopt;
   if (request.grouped) {
-    const StreamGroup group(call.objects().kv(), source.key, request.group);
+    const StreamGroup group(call.objects(), source.key, request.group);
     if (source.stream.type == ObjectType::kStream) source.group = group.state();
     if (!source.group) {
       call.reply.Error(
@@ -132,7 +152,7 @@ std::optional<Source> Find(const Call& call, const Request& request, std::size_t
       return std::nullopt;
     }
   }
-  const auto after = ParseAfter(call, request, request.ids[i], source.stream);
+  const auto after = ParseAfter(call, request, request.ids[i], source);
   if (!after) return std::nullopt;
   source.after = *after;
   return source;
@@ -150,7 +170,7 @@ void ReplyHistory(const Call& call, const Request& request, const Source& source
     const auto entry = stream.Find(id);
     if (entry) {
       ReplyEntry(call.reply, *entry);
-      group.Deliver(id, {delivery.consumer, call.view.now_ms(), delivery.times + 1});
+      group.Deliver(id, {delivery.consumer, call.view.now_ms(), NextDeliveryCount(delivery.times)});
       continue;
     }
     call.reply.Array(2);  // it was removed
@@ -162,7 +182,8 @@ void ReplyHistory(const Call& call, const Request& request, const Source& source
 /// The group has read as far as `id`.
 void Advance(StreamGroup::State& group, const View::Object& stream, StreamId id) {
   if (id <= group.last) return;
-  if (group.read != StreamGroup::State::kUnknown && !HasGapFrom(stream.stream, stream.count, id)) {
+  if (group.read != StreamGroup::State::kUnknown && group.last >= stream.stream.first &&
+      !HasGapFrom(stream.stream, stream.count, group.last)) {
     ++group.read;
   } else if (stream.stream.added != 0) {
     group.read = EntriesUpTo(stream.stream, stream.count, id);
@@ -175,34 +196,54 @@ void ReplyKey(const Call& call, std::string_view key) {
   call.reply.Bulk(key);
 }
 
+/// With CLAIM, an entry also tells how long it was idle and how often it was delivered before.
+void ReplyDelivered(const Call& call, const Request& request, const Stream::Entry& entry,
+                    std::int64_t idle_ms, std::uint64_t times) {
+  ReplyEntry(call.reply, entry, request.claim_ms ? 2 : 0);
+  if (!request.claim_ms) return;
+  call.reply.Integer(idle_ms);
+  call.reply.Integer(static_cast<std::int64_t>(times));
+}
+
 /// Whether there was something for the client.
 bool ReplyToGroup(const Call& call, const Request& request, const Source& source) {
-  StreamGroup group(call.objects().kv(), source.key, request.group);
+  StreamGroup group(call.objects(), source.key, request.group);
   const std::int64_t now_ms = call.view.now_ms();
+  if (group.See(request.consumer, now_ms)) call.objects().Touch(source.key);
   if (source.after != kNew) {
     ReplyKey(call, source.key);
-    if (group.See(request.consumer, now_ms)) call.objects().Touch(source.key);
     ReplyHistory(call, request, source, group);
     return true;
   }
-  // An EXEC may have read for the same group before.
-  StreamGroup::State state = group.state().value_or(*source.group);
-  const auto from = Next(state.last);
-  if (!from) return false;
+  const Stream stream(call.objects(), source.key);
   const std::size_t max =
       request.count == 0 ? kDeliveredMax : std::min(request.count, kDeliveredMax);
-  const auto entries = Stream(call.objects(), source.key).Between(*from, kLastStreamId, max);
-  if (entries.empty()) return false;
-  ReplyKey(call, source.key);
-  ReplyEntries(call.reply, entries);
-  if (group.See(request.consumer, now_ms)) call.objects().Touch(source.key);
-  for (const auto& entry : entries) {
-    Advance(state, source.stream, entry.id);
-    if (!request.acknowledged) {
-      group.Deliver(entry.id, {std::string(request.consumer), now_ms, 1});
-    }
+  StreamGroup::Pending idle;
+  if (request.claim_ms) {
+    idle = group.Idle(now_ms - *request.claim_ms, max,
+                      [&stream](StreamId id) { return stream.Find(id).has_value(); });
   }
-  group.SetState(state);
+  // An EXEC may have read for the same group before.
+  StreamGroup::State state = group.state().value_or(*source.group);
+  std::vector<Stream::Entry> entries;
+  if (const auto from = Next(state.last); from && idle.size() < max) {
+    entries = stream.Between(*from, kLastStreamId, max - idle.size());
+  }
+  if (idle.empty() && entries.empty()) return false;
+  if (!idle.empty() || !request.acknowledged) group.See(request.consumer, now_ms, true);
+  ReplyKey(call, source.key);
+  call.reply.Array(idle.size() + entries.size());
+  for (const auto& [id, before] : idle) {
+    const Stream::Entry entry = stream.Find(id).value_or(Stream::Entry{id, ""});
+    ReplyDelivered(call, request, entry, now_ms - before.at_ms, before.times);
+    group.Deliver(id, {std::string(request.consumer), now_ms, NextDeliveryCount(before.times)});
+  }
+  for (const auto& entry : entries) {
+    ReplyDelivered(call, request, entry, 0, 0);
+    Advance(state, source.stream, entry.id);
+    if (!request.acknowledged) group.Deliver(entry.id, {std::string(request.consumer), now_ms, 1});
+  }
+  if (!entries.empty()) group.SetState(state);
   return true;
 }
 

@@ -35,6 +35,16 @@ std::optional<StreamId> ParseId(const Call& call, std::string_view text) {
   return id;
 }
 
+std::optional<std::vector<StreamId>> ParseIds(const Call& call, Words words) {
+  std::vector<StreamId> ids;
+  for (const std::string_view word : words) {
+    const auto id = ParseId(call, word);
+    if (!id) return std::nullopt;
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
 std::optional<StreamId> ParseStart(const Call& call, std::string_view text) {
   return ParseBound(call, text, true);
 }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "model/redis/commands/stream_id.h"
 #include "model/redis/commands/view.h"
@@ -12,6 +13,7 @@ namespace coterie::redis::ordered {
 
 /// An id that is not "-" or "+"; nullopt with the error written.
 std::optional<StreamId> ParseId(const Call& call, std::string_view text);
+std::optional<std::vector<StreamId>> ParseIds(const Call& call, Words words);
 
 /// "start end": "-", "+", "id" or "(id". nullopt with the error written.
 struct IdRange {

@@ -3,8 +3,12 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "base/knob.h"
 #include "model/redis/commands/stream.h"
+#include "model/redis/commands/stream_deletes.h"
+#include "model/redis/commands/stream_producers.h"
 #include "model/redis/commands/stream_words.h"
 #include "model/redis/reply/text.h"
 
@@ -20,6 +24,7 @@ struct Trim {
   std::optional<StreamId> first;
   bool roughly = false;
   std::int64_t limit = 0;  ///< entries to remove at most; 0: all
+  std::optional<DeletePolicy> policy;
   bool given() const { return size || first; }
 };
 
@@ -31,6 +36,8 @@ struct Request {
   bool sequence = true;        ///< false: "ms-*"
   std::size_t fields = 0;      ///< among the words
   std::optional<std::int64_t> limit;
+  std::string_view producer;       ///< of IDMP or IDMPAUTO; "": none
+  std::string_view idempotent_id;  ///< of IDMP
 };
 
 /// The threshold at words[i]; moves `i` to its last word. False with the error written.
@@ -61,7 +68,28 @@ bool ParseNewId(const Call& call, std::string_view text, Request& request) {
   request.sequence = !text.ends_with(kAnySequence) || text.find('-') + 2 != text.size();
   if (!request.sequence) text.remove_suffix(kAnySequence.size());
   request.id = ParseId(call, text);
-  return request.id.has_value();
+  if (!request.id || request.producer.empty()) return request.id.has_value();
+  call.reply.Error("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+  return false;
+}
+
+/// IDMP or IDMPAUTO at words[i]; moves `i` to its last word. False with the error written.
+bool ParseProducer(const Call& call, std::size_t& i, Request& request) {
+  const bool automatic = IsWord(call[i], "idmpauto");
+  const bool repeated = !request.producer.empty();
+  request.producer = call[++i];
+  if (!automatic) request.idempotent_id = call[++i];
+  std::string error;
+  if (repeated) {
+    error = "IDMP/IDMPAUTO specified multiple times";
+  } else if (request.producer.empty()) {
+    error = std::string(automatic ? "IDMPAUTO" : "IDMP") + " requires a non-empty producer ID";
+  } else if (!automatic && request.idempotent_id.empty()) {
+    error = "IDMP requires a non-empty idempotent ID";
+  }
+  if (error.empty()) return call.MayStoreRedis8("XADD IDMP");
+  call.reply.Error("ERR syntax error, " + error);
+  return false;
 }
 
 /// False with the error written.
@@ -95,6 +123,11 @@ std::optional<Request> Parse(const Call& call, bool adds) {
       if (*request.limit < 0) {
         return call.reply.Error("ERR The LIMIT argument must be >= 0."), std::nullopt;
       }
+    } else if (!request.trim.policy && DeletePolicyOf(call[i])) {
+      request.trim.policy = DeletePolicyOf(call[i]);
+    } else if (adds && ((more && IsWord(call[i], "idmpauto")) ||
+                        (i + 2 < call.size() && IsWord(call[i], "idmp")))) {
+      if (!ParseProducer(call, i, request)) return std::nullopt;
     } else if (adds && IsWord(call[i], "nomkstream")) {
       request.make = false;
     } else if (adds) {
@@ -109,8 +142,49 @@ std::optional<Request> Parse(const Call& call, bool adds) {
   return request;
 }
 
+/// Trims with DELREF or ACKED, entry by entry, and returns how many went.
+std::int64_t CutReferenced(const Call& call, Stream& stream, const Trim& trim,
+                           DeletePolicy policy) {
+  constexpr Knob kPage{"redis.trim_page", 1000};
+  const std::int64_t size = stream.size();
+  const std::int64_t excess = size - trim.size.value_or(0);
+  const bool limited = trim.limit != 0 && size > trim.limit;
+  const std::int64_t most = limited ? std::min(excess, trim.limit - (trim.limit % kPiece)) : excess;
+  if (most <= 0 || trim.first == StreamId{}) return 0;
+  GroupReferences references(call.objects(), call[1], policy);
+  StreamId last = references.last_deletable();
+  if (trim.first) last = std::min(last, Previous(*trim.first).value_or(last));
+  std::int64_t leading = 0;         // released from the first entry on, without a gap
+  std::vector<StreamId> scattered;  // released behind an entry that stays
+  bool kept = false;
+  std::int64_t left = most;
+  for (std::optional<StreamId> from = StreamId{}; from && left > 0;) {
+    const auto wanted = kept ? kPage.value() : std::min<std::size_t>(left, kPage.value());
+    const auto page = stream.Between(*from, last, wanted);
+    for (std::size_t i = 0; i < page.size() && left > 0; ++i) {
+      if (!references.Release(page[i].id)) {
+        kept = true;
+        continue;
+      }
+      --left;
+      kept ? scattered.push_back(page[i].id) : static_cast<void>(++leading);
+    }
+    from = page.size() < wanted ? std::nullopt : Next(page.back().id);
+  }
+  stream.DropFirst(leading);
+  if (scattered.empty()) return leading;
+  const StreamId deleted = stream.state().deleted;  // which trimming leaves alone
+  for (const StreamId id : scattered) stream.Remove(id);
+  StreamState state = stream.state();
+  state.deleted = deleted;
+  stream.SetState(state);
+  return most - left;
+}
+
 /// How many entries go.
-std::int64_t Cut(Stream& stream, const Trim& trim) {
+std::int64_t Cut(const Call& call, Stream& stream, const Trim& trim) {
+  const DeletePolicy policy = trim.policy.value_or(DeletePolicy::kKeepReferences);
+  if (policy != DeletePolicy::kKeepReferences) return CutReferenced(call, stream, trim, policy);
   const std::int64_t size = stream.size();
   std::int64_t n = trim.size ? size - *trim.size : 0;
   if (trim.first) n = stream.CountBefore(*trim.first, static_cast<std::size_t>(trim.limit));
@@ -150,6 +224,16 @@ void XAdd(const Call& call) {
   const auto& object = call.view.Find(call[1]);
   if (!IsStream(call, object)) return;
   if (!request->make && object.type == ObjectType::kNone) return call.reply.Null();
+  const Words fields = call.words.subspan(request->fields);
+  std::string idempotent_id(request->idempotent_id);
+  if (!request->producer.empty() && idempotent_id.empty()) idempotent_id = IdempotentIdOf(fields);
+  if (!request->producer.empty() && object.type == ObjectType::kStream) {
+    StreamProducers producers(call.objects(), call[1]);
+    if (const auto earlier = producers.Find(request->producer, idempotent_id)) {
+      producers.CountDuplicate();
+      return call.reply.Bulk(ToText(*earlier));
+    }
+  }
   if (object.stream.last == kLastStreamId) {
     return call.reply.Error(
         "ERR The stream has exhausted the last possible ID, unable to add more items");
@@ -160,8 +244,11 @@ void XAdd(const Call& call) {
         "ERR The ID specified in XADD is equal or smaller than the target stream top item");
   }
   Stream stream(call.objects(), call[1]);
-  stream.Append(*id, call.words.subspan(request->fields));
-  if (request->trim.given()) Cut(stream, request->trim);
+  stream.Append(*id, fields);
+  if (!request->producer.empty()) {
+    StreamProducers(call.objects(), call[1]).Remember(request->producer, idempotent_id, *id);
+  }
+  if (request->trim.given()) Cut(call, stream, request->trim);
   call.reply.Bulk(ToText(*id));
 }
 
@@ -172,22 +259,18 @@ void XTrim(const Call& call) {
   if (object.type == ObjectType::kNone) return call.reply.Integer(0);
   if (!IsStream(call, object)) return;
   Stream stream(call.objects(), call[1]);
-  call.reply.Integer(Cut(stream, request->trim));
+  call.reply.Integer(Cut(call, stream, request->trim));
 }
 
 void XDel(const Call& call) {
   const auto& object = call.view.Find(call[1]);
   if (object.type == ObjectType::kNone) return call.reply.Integer(0);
   if (!IsStream(call, object)) return;
-  std::vector<StreamId> ids;
-  for (const std::string_view word : call.words.subspan(2)) {
-    const auto id = ParseId(call, word);
-    if (!id) return;
-    ids.push_back(*id);
-  }
+  const auto ids = ParseIds(call, call.words.subspan(2));
+  if (!ids) return;
   Stream stream(call.objects(), call[1]);
   call.reply.Integer(
-      std::ranges::count_if(ids, [&](const StreamId id) { return stream.Remove(id); }));
+      std::ranges::count_if(*ids, [&](const StreamId id) { return stream.Remove(id); }));
 }
 
 void XRange(const Call& call) {
@@ -236,6 +319,10 @@ void XSetId(const Call& call) {
   const auto& object = call.view.Find(call[1]);
   if (object.type == ObjectType::kNone) return call.reply.Error("ERR no such key");
   if (!IsStream(call, object)) return;
+  if (*id < object.stream.deleted) {
+    return call.reply.Error(
+        "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
+  }
   Stream stream(call.objects(), call[1]);
   const auto last = stream.Between({}, kLastStreamId, 1, Stream::Order::kNewestFirst);
   if (!last.empty() && *id < last.front().id) {

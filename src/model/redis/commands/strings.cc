@@ -22,7 +22,7 @@ const Object* FindString(const Call& call, std::string_view key) {
 }
 
 void BulkOrNull(const Call& call, const Object& object) {
-  if (Is(object, ObjectType::kString)) return call.reply.Bulk(object.value);
+  if (Is(object, ObjectType::kString)) return call.reply.Bulk(call.view.BytesOf(call[1]));
   call.reply.Null();
 }
 
@@ -50,7 +50,8 @@ void GetDel(const Call& call) {
 std::optional<bool> Holds(const Call& call, std::string_view key, std::string_view value) {
   const Object* object = FindString(call, key);
   if (object == nullptr) return std::nullopt;
-  return Is(*object, ObjectType::kString) && object->value == value;
+  return Is(*object, ObjectType::kString) && object->length() == value.size() &&
+         call.view.BytesOf(key) == value;
 }
 
 // DELIF key value: a lock is released by who holds it.
@@ -82,33 +83,29 @@ void SetRange(const Call& call) {
   if (*offset < 0) return call.reply.Error("ERR offset is out of range");
   const Object* object = FindString(call, call[1]);
   if (object == nullptr) return;
-  if (call[3].empty()) return call.reply.Integer(static_cast<std::int64_t>(object->value.size()));
+  if (call[3].empty()) return call.reply.Integer(static_cast<std::int64_t>(object->length()));
   const auto at = static_cast<std::size_t>(*offset);
   const std::size_t bytes_max = call.view.string_bytes_max();
   if (at > bytes_max || at + call[3].size() > bytes_max) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
-  std::string value = object->value;
-  value.resize(std::max(value.size(), at + call[3].size()));
-  value.replace(at, call[3].size(), call[3]);
-  call.reply.Integer(static_cast<std::int64_t>(value.size()));
-  call.view.PutString(call[1], std::move(value), object->expires_at_ms);
+  call.reply.Integer(static_cast<std::int64_t>(std::max(object->length(), at + call[3].size())));
+  call.view.PatchAt(call[1], at, call[3]);
 }
 
 void Append(const Call& call) {
   const Object* object = FindString(call, call[1]);
   if (object == nullptr) return;
-  std::string value = object->value;
-  value += call[2];
-  call.reply.Integer(static_cast<std::int64_t>(value.size()));
-  call.view.PutString(call[1], std::move(value), object->expires_at_ms);
+  call.reply.Integer(static_cast<std::int64_t>(object->length() + call[2].size()));
+  call.view.PatchAt(call[1], object->length(), call[2]);
 }
 
 void IncrByFloat(const Call& call) {
   const Object* object = FindString(call, call[1]);
   if (object == nullptr) return;
   const bool missing = Is(*object, ObjectType::kNone);
-  const auto old = missing ? std::optional<long double>(0) : ParseLongDouble(object->value);
+  const auto old =
+      missing ? std::optional<long double>(0) : ParseLongDouble(call.view.BytesOf(call[1]));
   const auto amount = ParseLongDouble(call[2]);
   if (!old || !amount) return call.NotFloat();
   const long double sum = *old + *amount;

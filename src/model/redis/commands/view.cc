@@ -2,13 +2,15 @@
 
 #include <fmt/format.h>
 
+#include "model/redis/words/redis8.h"
+
 namespace coterie::redis::ordered {
 
 namespace {
 
 void RefuseForeign(const View::Object& object, Reply& reply) {
   reply.Error(coterie::Error{ErrorCode::kForeignRecord, Outcome::kNotApplied,
-                             fmt::format("{} bytes", object.value.size())});
+                             fmt::format("{} bytes", object.length())});
 }
 
 }  // namespace
@@ -25,6 +27,11 @@ bool Call::IsOurs(const View::Object& object) const {
   return false;
 }
 
+bool Call::MayStoreRedis8(std::string_view what) const {
+  if (!view.redis8) reply.Error(NeedsRedis8(what));
+  return view.redis8;
+}
+
 namespace {
 
 // In a transaction: EXEC forgets what is watched anyway.
@@ -35,14 +42,21 @@ void OnKeys(const Call& call) { KeyHandlerOf(call.command.id)(call); }
 Handler Find(CommandId id) {
   if (KeyHandlerOf(id) != nullptr) return OnKeys;
   if (id == CommandId::kUnwatch) return Unwatch;
-  for (const auto family :
-       {StringHandler,      RenameHandler,      BitHandler,        BitFieldHandler,
-        HashHandler,        FieldExpiryHandler, SetHandler,        SortedSetHandler,
-        ListHandler,        PopHandler,         StreamHandler,     StreamReadHandler,
-        StreamClaimHandler, StreamGroupHandler, StreamInfoHandler, GeoHandler,
-        HyperLogLogHandler, SubsequenceHandler, SortHandler,       SerializedHandler,
-        EncodingHandler,    ScriptHandler,      FunctionHandler,   ToolHandler,
-        KeyspaceHandler}) {
+  for (const auto family : {StringHandler,       RenameHandler,
+                            BitHandler,          BitFieldHandler,
+                            HashHandler,         FieldExpiryHandler,
+                            SetHandler,          SortedSetHandler,
+                            ListHandler,         PopHandler,
+                            StreamHandler,       StreamReadHandler,
+                            StreamClaimHandler,  StreamGroupHandler,
+                            StreamInfoHandler,   GeoHandler,
+                            HyperLogLogHandler,  SubsequenceHandler,
+                            SortHandler,         SerializedHandler,
+                            EncodingHandler,     ScriptHandler,
+                            FunctionHandler,     ToolHandler,
+                            KeyspaceHandler,     ExpiringStringHandler,
+                            StreamDeleteHandler, StreamProducerHandler,
+                            ArrayHandler,        ArraySearchHandler}) {
     const Handler handler = family(id);
     if (handler != nullptr) return handler;
   }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,13 +14,21 @@
 #include "model/redis/reply/reply.h"
 #include "model/redis/types/key_view.h"
 #include "model/redis/words/words.h"
+#include "placement/hash_slot.h"
 
 namespace coterie::redis::ordered {
 
+class CacheState;
 class Counts;
 class Objects;
 class SlicedRun;
 struct Scripting;
+
+/// Bytes that overwrite a part of a string.
+struct StringPatch {
+  std::size_t offset = 0;
+  std::string_view bytes;
+};
 
 /// The keys of a keyspace at one moment, as commands see and change them. What has expired is not
 /// there. It is a KeyView by way of its few own functions, and of Objects.
@@ -27,13 +36,25 @@ class View : public KeyView {
  public:
   struct Object {
     ObjectType type = ObjectType::kNone;
-    std::string value;                ///< of a string
+    std::string inline_value = {};    ///< of a string without chunks; StringOf reads any string
     std::int64_t count = 0;           ///< elements of a collection
     std::uint64_t expires_at_ms = 0;  ///< 0: never
     ListEnds list = {};               ///< of a list
     StreamState stream = {};          ///< of a stream
     std::uint64_t fields_due_ms = 0;  ///< of a hash: no field expires before; 0: none ever does
-    bool chunked = false;             ///< of a string: it is stored like a collection
+    Identity identity = {};           ///< of a collection, or of a string in chunks
+    std::uint8_t chunk_shift = 0;     ///< of a string in chunks: log2 of their size
+    std::size_t chunked_bytes = 0;    ///< the length of such a string
+    bool long_values = false;         ///< see Header
+    bool long_names = false;
+    bool unstored = false;  ///< this transaction has generated the identity
+
+    bool chunked() const { return chunk_shift != 0; }
+    /// Of a string.
+    std::size_t length() const { return chunked() ? chunked_bytes : inline_value.size(); }
+    std::size_t chunks() const {
+      return (chunked_bytes + (std::size_t{1} << chunk_shift) - 1) >> chunk_shift;
+    }
   };
 
   /// What commands need besides the keys; outlives the view.
@@ -45,6 +66,8 @@ class View : public KeyView {
     Scripting* scripting = nullptr;  ///< null: no scripts are run
     EventClasses events = 0;         ///< changes of keys that are told
     Counts* counts = nullptr;        ///< null: ranks are counted by looking at all
+    CacheState* cache = nullptr;     ///< null: accesses of keys are not noted
+    bool out_of_memory = false;      ///< the keyspace is over its maxmemory
   };
 
   explicit View(Surroundings surroundings) : surroundings_(surroundings) {}
@@ -53,6 +76,15 @@ class View : public KeyView {
   virtual const Object& Find(std::string_view key) = 0;
   /// Whatever the key held is replaced. `expires_at_ms` 0: never; in the past: it is removed.
   virtual void PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) = 0;
+  /// Overwrites parts of a string, which grows by zeros as far as needed, and keeps its expiry.
+  /// Requires: the key holds a string, or nothing.
+  virtual void Patch(std::string_view key, std::span<const StringPatch> patches);
+  void PatchAt(std::string_view key, std::size_t offset, std::string_view bytes) {
+    const StringPatch patch{.offset = offset, .bytes = bytes};
+    Patch(key, {&patch, 1});
+  }
+  /// The whole string, or "" if there is none. Valid until the key changes.
+  std::string_view BytesOf(std::string_view key) { return StringOf(key).value_or(""); }
   virtual void Remove(std::string_view key) = 0;
   /// What only raft keyspaces have; null elsewhere.
   virtual Objects* objects() { return nullptr; }
@@ -62,9 +94,11 @@ class View : public KeyView {
   // KeyView
   ObjectType TypeOf(std::string_view key) final { return Find(key).type; }
   std::uint64_t ExpiryOf(std::string_view key) final { return Find(key).expires_at_ms; }
-  std::optional<std::string_view> StringOf(std::string_view key) final;
+  std::optional<std::string_view> StringOf(std::string_view key) override;
+  std::size_t LengthOf(std::string_view key) final;
   std::int64_t SizeOf(std::string_view key, ObjectType) final { return Find(key).count; }
   std::optional<std::string> FieldOf(std::string_view key, std::string_view field) final;
+  std::optional<std::size_t> FieldLength(std::string_view key, std::string_view field) final;
   bool HasMember(std::string_view key, std::string_view member) final;
   std::optional<double> ScoreOf(std::string_view key, std::string_view member) final;
   void Visit(std::string_view key, ObjectType type, const Visitor& visit) final;
@@ -99,6 +133,9 @@ class View : public KeyView {
   SlicedRun* sliced = nullptr;     ///< of a large transaction: where its scripts run
   /// Whether a string that is too long for one record is stored in chunks.
   bool chunks_strings = false;
+  bool chunks_elements = false;  ///< Feature::kRedisLongElements is active
+  bool redis8 = false;           ///< Feature::kRedis8 is active
+  placement::SlotRange slots;    ///< of the shard: scripts may use no other keys
   std::size_t string_bytes_max() const;
 
   /// Milliseconds since the Unix epoch; the same for all of a transaction.
@@ -109,6 +146,8 @@ class View : public KeyView {
   Scripting* scripting() const { return surroundings_.scripting; }
   EventClasses events() const { return surroundings_.events; }
   Counts* counts() const { return surroundings_.counts; }
+  CacheState* cache() const { return surroundings_.cache; }
+  bool out_of_memory() const { return surroundings_.out_of_memory; }
   bool Past(std::uint64_t at_ms) const {
     return at_ms != 0 && static_cast<std::int64_t>(at_ms) <= now_ms();
   }
@@ -134,6 +173,8 @@ struct Call : KeyCall {
   }
   /// Whether Redis commands made `object`; answers the error if not.
   bool IsOurs(const View::Object& object) const;
+  /// Whether every node can read what `what` stores (Feature::kRedis8); writes the error if not.
+  bool MayStoreRedis8(std::string_view what) const;
 };
 
 /// Writes exactly one reply; changes nothing if that is an error. But a script keeps what it
@@ -144,6 +185,8 @@ Handler HandlerOf(CommandId id);
 
 // Families of commands, besides those of KeyHandlerOf.
 Handler StringHandler(CommandId id);
+/// MSETEX, INCREX.
+Handler ExpiringStringHandler(CommandId id);
 /// RENAME, COPY, MOVE.
 Handler RenameHandler(CommandId id);
 Handler BitHandler(CommandId id);
@@ -156,7 +199,7 @@ Handler EncodingHandler(CommandId id);
 Handler SerializedHandler(CommandId id);
 Handler SortHandler(CommandId id);
 Handler HashHandler(CommandId id);
-/// HEXPIRE, HTTL, HPERSIST and their like.
+/// HEXPIRE, HTTL, HGETEX, HSETEX, HGETDEL and their like.
 Handler FieldExpiryHandler(CommandId id);
 Handler SetHandler(CommandId id);
 Handler SortedSetHandler(CommandId id);
@@ -167,6 +210,13 @@ Handler StreamReadHandler(CommandId id);
 Handler StreamClaimHandler(CommandId id);
 Handler StreamGroupHandler(CommandId id);
 Handler StreamInfoHandler(CommandId id);
+/// XDELEX, XACKDEL.
+Handler StreamDeleteHandler(CommandId id);
+/// XCFGSET, XIDMPRECORD.
+Handler StreamProducerHandler(CommandId id);
+Handler ArrayHandler(CommandId id);
+/// ARSCAN, ARGREP, AROP.
+Handler ArraySearchHandler(CommandId id);
 /// Those that take from the first of several keys that has something, and those that may wait.
 Handler PopHandler(CommandId id);
 /// EVAL and its like, and what SCRIPT says of a keyspace.

@@ -1,5 +1,7 @@
 // A View as the commands of `types/` see it.
+#include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "model/redis/commands/mutants.h"
@@ -46,15 +48,34 @@ std::size_t View::string_bytes_max() const {
 std::optional<std::string_view> View::StringOf(std::string_view key) {
   const Object& object = Find(key);
   if (object.type != ObjectType::kString) return std::nullopt;
-  return object.value;
+  return object.inline_value;
+}
+
+std::size_t View::LengthOf(std::string_view key) {
+  const Object& object = Find(key);
+  return object.type == ObjectType::kString ? object.length() : 0;
+}
+
+void View::Patch(std::string_view key, std::span<const StringPatch> patches) {
+  std::string value(BytesOf(key));
+  for (const StringPatch& patch : patches) {
+    value.resize(std::max(value.size(), patch.offset + patch.bytes.size()));
+    value.replace(patch.offset, patch.bytes.size(), patch.bytes);
+  }
+  PutString(key, std::move(value), ExpiryOf(key));
 }
 
 std::optional<std::string> View::FieldOf(std::string_view key, std::string_view field) {
   return objects()->Get(key, field);
 }
 
+std::optional<std::size_t> View::FieldLength(std::string_view key, std::string_view field) {
+  if (Find(key).count == 0) return std::nullopt;
+  return objects()->RecordsOf(key).Length(field);
+}
+
 bool View::HasMember(std::string_view key, std::string_view member) {
-  return objects()->Get(key, member).has_value();
+  return objects()->Contains(key, member);
 }
 
 std::optional<double> View::ScoreOf(std::string_view key, std::string_view member) {
@@ -116,6 +137,8 @@ bool View::RemoveElement(std::string_view key, ObjectType type, std::string_view
 }
 
 Result<std::int64_t> View::AddToString(std::string_view key, std::int64_t amount) {
+  constexpr std::size_t kCounterBytesMax = 20;
+  if (LengthOf(key) > kCounterBytesMax) return Plus("", amount);  // fails without reading chunks
   COT_ASSIGN(const std::int64_t sum, Plus(StringOf(key), amount));
   PutString(key, std::to_string(sum), ExpiryOf(key));
   return sum;

@@ -16,26 +16,28 @@ struct ScoreRecords {
   std::string from, to;
 };
 
-ScoreRecords BetweenScores(std::string_view key, const ScoreLimit& min, const ScoreLimit& max) {
-  const std::string none = ScoreBound(key, 0, false);
+ScoreRecords BetweenScores(const Identity& owner, const ScoreLimit& min, const ScoreLimit& max) {
+  const std::string none = ScoreBound(owner, 0, false);
   if (min.score > max.score) return {none, none};
-  return {ScoreBound(key, min.score, min.exclusive), ScoreBound(key, max.score, !max.exclusive)};
+  return {ScoreBound(owner, min.score, min.exclusive),
+          ScoreBound(owner, max.score, !max.exclusive)};
 }
 
 /// Members with that score between two bounds.
-ScoreRecords BetweenBytes(std::string_view key, double score, const BytesLimit& min,
+ScoreRecords BetweenBytes(const Identity& owner, double score, const BytesLimit& min,
                           const BytesLimit& max) {
-  const std::string first = ScoreBound(key, score, false), behind = ScoreBound(key, score, true);
+  const std::string first = ScoreBound(owner, score, false),
+                    behind = ScoreBound(owner, score, true);
   if (min.kind == BytesLimit::Kind::kHighest || max.kind == BytesLimit::Kind::kLowest) {
     return {first, first};
   }
   ScoreRecords records{first, behind};
   if (min.kind == BytesLimit::Kind::kValue) {
-    records.from = ScoreRecord(key, score, min.bytes);
+    records.from = ScoreRecord(owner, score, min.bytes);
     if (min.exclusive) records.from += '\0';
   }
   if (max.kind == BytesLimit::Kind::kValue) {
-    records.to = ScoreRecord(key, score, max.bytes);
+    records.to = ScoreRecord(owner, score, max.bytes);
     if (!max.exclusive) records.to += '\0';
   }
   return records;
@@ -49,6 +51,18 @@ std::optional<double> OnlyScore(Objects& objects, std::string_view key) {
     return std::nullopt;
   }
   return first.front().score;
+}
+
+/// nullopt: each member must be compared with the limits.
+std::optional<ScoreRecords> RecordsWithin(Objects& objects, std::string_view key,
+                                          const SortedRange& range) {
+  const View::Object& object = objects.Find(key);
+  if (range.by == SortedRange::By::kScore) {
+    return BetweenScores(object.identity, range.min_score, range.max_score);
+  }
+  const auto score = object.long_names ? std::nullopt : OnlyScore(objects, key);
+  if (!score) return std::nullopt;
+  return BetweenBytes(object.identity, *score, range.min_bytes, range.max_bytes);
 }
 
 /// How many are needed before the offset and the limit are applied; 0: all.
@@ -68,12 +82,7 @@ std::vector<Scored> View::Within(std::string_view key, const SortedRange& range)
     if (range.reversed) std::ranges::reverse(found);
     return found;
   }
-  std::optional<ScoreRecords> records;
-  if (range.by == SortedRange::By::kScore) {
-    records = BetweenScores(key, range.min_score, range.max_score);
-  } else if (const auto score = OnlyScore(all, key)) {
-    records = BetweenBytes(key, *score, range.min_bytes, range.max_bytes);
-  }
+  std::optional<ScoreRecords> records = RecordsWithin(all, key, range);
   const auto side = range.reversed ? KvTransaction::From::kLast : KvTransaction::From::kFirst;
   std::vector<Scored> found;
   if (records) {
@@ -92,9 +101,9 @@ std::vector<Scored> View::Within(std::string_view key, const SortedRange& range)
 }
 
 std::int64_t View::CountWithin(std::string_view key, const SortedRange& range) {
-  if (range.by != SortedRange::By::kScore) return std::ssize(Within(key, range));
-  ScoreRecords records = BetweenScores(key, range.min_score, range.max_score);
-  return objects()->CountScores(key, std::move(records.from), std::move(records.to));
+  std::optional<ScoreRecords> records = RecordsWithin(*objects(), key, range);
+  if (!records) return std::ssize(Within(key, range));
+  return objects()->CountScores(key, std::move(records->from), std::move(records->to));
 }
 
 }  // namespace coterie::redis::ordered

@@ -12,6 +12,7 @@
 #include "model/redis/rdb/stream.h"
 #include "model/redis/rdb/types.h"
 #include "model/redis/rdb/value.h"
+#include "model/redis/reply/reply.h"
 
 namespace coterie::redis::rdb {
 namespace {
@@ -119,6 +120,32 @@ void ReadQuicklist(Input& in, Type type, Value& value) {
   }
 }
 
+std::string ReadArrayElement(Input& in) {
+  const auto is = [tag = in.Length()](ArrayTag known) { return tag == std::to_underlying(known); };
+  if (is(ArrayTag::kString) || is(ArrayTag::kShortString)) return in.String();
+  const std::uint64_t bits = in.LittleEndian(8);
+  if (is(ArrayTag::kInteger)) return std::to_string(static_cast<std::int64_t>(bits));
+  if (!is(ArrayTag::kDouble)) in.Refuse();
+  // Redis keeps a text as a double only if it has a decimal point and prints the same again.
+  std::string text = FormatDouble(std::bit_cast<double>(bits));
+  if (text.find_first_not_of("-0123456789") == std::string::npos) text += ".0";
+  return text;
+}
+
+void ReadArray(Input& in, Array& array) {
+  constexpr std::uint64_t kNoIndex = std::numeric_limits<std::uint64_t>::max();
+  const std::size_t count = in.Count();
+  const std::uint64_t inserted = in.Length();
+  if (inserted > 1) return in.Refuse();
+  if (inserted == 1) array.next = in.Length() + 1;
+  while (array.elements.size() < count && !in.damaged()) {
+    const std::uint64_t index = in.Length();
+    const bool ascends = array.elements.empty() || index > array.elements.back().first;
+    if (!ascends || index == kNoIndex) return in.Refuse();
+    array.elements.emplace_back(index, ReadArrayElement(in));
+  }
+}
+
 /// Whether the value is one that could be: not empty, and nothing in it twice.
 bool IsSound(const Value& value) {
   std::set<std::string_view> seen;
@@ -128,6 +155,8 @@ bool IsSound(const Value& value) {
       return true;
     case Value::Type::kList:
       return !value.elements.empty();
+    case Value::Type::kArray:
+      return !value.array.elements.empty();
     case Value::Type::kSet:
       seen.insert(value.elements.begin(), value.elements.end());
       return !seen.empty() && seen.size() == value.elements.size();
@@ -165,8 +194,7 @@ void Read(Input& in, Type type, Value& value) {
     case Type::kSortedSet:
     case Type::kSortedSet2:
       is(Value::Type::kSortedSet);
-      ReadSortedSet(in, type, value);
-      break;
+      return ReadSortedSet(in, type, value);
     case Type::kListZiplist:
       is(Value::Type::kList);
       value.elements = ReadPiece(in, ReadZiplist);
@@ -198,16 +226,17 @@ void Read(Input& in, Type type, Value& value) {
     case Type::kListQuicklist:
     case Type::kListQuicklist2:
       is(Value::Type::kList);
-      ReadQuicklist(in, type, value);
-      break;
+      return ReadQuicklist(in, type, value);
     case Type::kStream:
     case Type::kStream2:
     case Type::kStream3:
     case Type::kStream4:
     case Type::kStream5:
       is(Value::Type::kStream);
-      ReadStream(in, type, value.stream);
-      break;
+      return ReadStream(in, type, value.stream);
+    case Type::kArray:
+      is(Value::Type::kArray);
+      return ReadArray(in, value.array);
     default:
       in.Refuse();
   }
@@ -226,7 +255,7 @@ bool IsKnownType(std::uint8_t type, Dialect dialect) {
   const auto known = static_cast<Type>(type);
   if (dialect == Dialect::kValkey) return known <= Type::kValkeyExpiringHash;
   // Only release candidates of Redis 7.4 wrote the two types between these.
-  return known <= Type::kStream3 || (known >= Type::kExpiringHash && known <= Type::kStream5);
+  return known <= Type::kStream3 || (known >= Type::kExpiringHash && known <= Type::kArray);
 }
 
 std::optional<Value> Decode(std::string_view& in, Dialect dialect, std::size_t bytes_max) {

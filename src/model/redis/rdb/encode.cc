@@ -116,11 +116,11 @@ void PutEntries(Output& out, const std::vector<Stream::Entry>& entries) {
   }
 }
 
-void PutGroup(Output& out, const Stream::Group& group) {
+void PutGroup(Output& out, const Stream::Group& group, Type type) {
   out.String(group.name);
   out.Id(group.last);
   out.Length(static_cast<std::uint64_t>(group.read));
-  std::vector<Stream::Pending> all;
+  std::vector<Stream::Pending> all = group.released;
   for (const auto& consumer : group.consumers) {
     all.insert(all.end(), consumer.pending.begin(), consumer.pending.end());
   }
@@ -135,18 +135,60 @@ void PutGroup(Output& out, const Stream::Group& group) {
   for (const auto& consumer : group.consumers) {
     out.String(consumer.name);
     out.Fixed(static_cast<std::uint64_t>(consumer.seen_ms), 8);
+    if (type == Type::kStream5) {
+      out.Fixed(static_cast<std::uint64_t>(consumer.active_ms.value_or(consumer.seen_ms)), 8);
+    }
     out.Length(consumer.pending.size());
     for (const auto& pending : consumer.pending) out.RawId(pending.id);
   }
+  if (type != Type::kStream5) return;
+  out.Length(group.released.size());
+  for (const auto& pending : group.released) out.RawId(pending.id);
+}
+
+void PutIdempotence(Output& out, const Stream::Idempotence& idempotence) {
+  out.Length(idempotence.summary.seconds);
+  out.Length(idempotence.summary.size);
+  out.Length(idempotence.producers.size());
+  for (const auto& producer : idempotence.producers) {
+    out.String(producer.name);
+    out.Length(producer.added.size());
+    for (const auto& [name, id] : producer.added) {
+      out.String(name);
+      out.Id(id);
+    }
+  }
+  out.Length(idempotence.summary.added);
+  out.Length(idempotence.summary.duplicates);
 }
 
 void PutStream(Output& out, const Stream& stream) {
+  const Type type = stream.NeedsRedis8() ? Type::kStream5 : Type::kStream2;
+  out.Fixed(static_cast<std::uint64_t>(type), 1);
   PutEntries(out, stream.entries);
   out.Length(stream.entries.size());
   for (const StreamId id : {stream.last, stream.first, stream.deleted}) out.Id(id);
   out.Length(stream.added);
   out.Length(stream.groups.size());
-  for (const auto& group : stream.groups) PutGroup(out, group);
+  for (const auto& group : stream.groups) PutGroup(out, group, type);
+  if (type == Type::kStream5) PutIdempotence(out, stream.idempotence);
+}
+
+void PutArray(Output& out, const Array& array) {
+  out.Length(array.next == 0 ? 0 : 1);
+  if (array.next != 0) out.Length(array.next - 1);
+  for (const auto& [index, value] : array.elements) {
+    out.Length(index);
+    out.Length(static_cast<std::uint64_t>(ArrayTag::kString));
+    out.String(value);
+  }
+}
+
+/// The oldest version that has the type with which `value` begins.
+std::uint64_t VersionOf(std::string_view value) {
+  const auto is = [value](Type type) { return value.starts_with(static_cast<char>(type)); };
+  if (is(Type::kStream5) || is(Type::kArray)) return kArrayVersion;
+  return is(Type::kExpiringHash) ? kFieldExpiryVersion : kVersion;
 }
 
 std::string EncodeExpiringHash(const Value& value) {
@@ -168,12 +210,17 @@ std::string EncodeExpiringHash(const Value& value) {
 
 }  // namespace
 
+bool Stream::NeedsRedis8() const {
+  return !idempotence.producers.empty() || idempotence.summary != Idempotence::Summary() ||
+         std::ranges::any_of(groups, [](const Group& group) { return !group.released.empty(); });
+}
+
 // Every version of Redis since 2.6 reads the plain forms; it makes its compact ones of them.
 std::string Encode(const Value& value) {
   Output out;
   const auto begin = [&](Type type, std::size_t count) {
     out.Fixed(static_cast<std::uint64_t>(type), 1);
-    if (type != Type::kString && type != Type::kStream2) out.Length(count);
+    if (type != Type::kString) out.Length(count);
   };
   switch (value.type) {
     case Value::Type::kString:
@@ -198,8 +245,11 @@ std::string Encode(const Value& value) {
       }
       break;
     case Value::Type::kStream:
-      begin(Type::kStream2, 0);
       PutStream(out, value.stream);
+      break;
+    case Value::Type::kArray:
+      begin(Type::kArray, value.array.elements.size());
+      PutArray(out, value.array);
       break;
   }
   return out.Take();
@@ -223,8 +273,7 @@ std::uint64_t Crc64(std::string_view bytes, std::uint64_t seed) {
 
 std::string Seal(std::string value) {
   Output end;
-  const bool newer = value.starts_with(static_cast<char>(Type::kExpiringHash));
-  end.Fixed(newer ? kFieldExpiryVersion : kVersion, 2);
+  end.Fixed(VersionOf(value), 2);
   value += end.Take();
   end.Fixed(Crc64(value), 8);
   return value + end.Take();

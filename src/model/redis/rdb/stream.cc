@@ -85,7 +85,7 @@ Stream::Consumer ReadConsumer(Input& in, Type type, std::map<StreamId, Stream::P
   Stream::Consumer consumer;
   consumer.name = in.String();
   consumer.seen_ms = static_cast<std::int64_t>(in.LittleEndian(8));
-  if (type >= Type::kStream3) in.LittleEndian(8);  // when it last got something: not kept
+  if (type >= Type::kStream3) consumer.active_ms = static_cast<std::int64_t>(in.LittleEndian(8));
   for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
     // Each is somebody's, and nobody else's.
     auto found = pending.extract(ReadRawId(in));
@@ -99,33 +99,30 @@ Stream::Consumer ReadConsumer(Input& in, Type type, std::map<StreamId, Stream::P
   return consumer;
 }
 
-/// XNACK leaves entries pending without an owner. Redis shows them under the empty consumer name.
-void ReadUnowned(Input& in, std::map<StreamId, Stream::Pending>& pending, Stream::Group& group) {
-  const std::size_t count = in.Count();
-  if (count == 0) return;
-  auto owner = std::ranges::find(group.consumers, "", &Stream::Consumer::name);
-  if (owner == group.consumers.end()) owner = group.consumers.emplace(owner);
-  for (std::size_t i = 0; i < count; ++i) {
+void ReadReleased(Input& in, std::map<StreamId, Stream::Pending>& pending, Stream::Group& group) {
+  for (std::size_t left = in.Count(); left > 0; --left) {
     auto found = pending.extract(ReadRawId(in));
     if (!found) return in.Refuse();
-    owner->pending.push_back(found.mapped());
+    group.released.push_back(found.mapped());
   }
-  std::ranges::sort(owner->pending, {}, &Stream::Pending::id);
 }
 
-/// What XADD IDMP remembers to detect retries, which has no use without that option.
-void SkipProducers(Input& in) {
-  in.Length();  // for how long IDs are remembered
-  in.Length();  // and how many
+void ReadIdempotence(Input& in, Stream::Idempotence& idempotence) {
+  auto& summary = idempotence.summary;
+  summary.seconds = in.Length();
+  summary.size = in.Length();
+  if (summary.seconds == 0 || summary.seconds > Stream::Idempotence::kSecondsMax) in.Refuse();
+  if (summary.size == 0 || summary.size > Stream::Idempotence::kSizeMax) in.Refuse();
   for (std::size_t producers = in.Count(); producers > 0 && !in.damaged(); --producers) {
-    in.String();
+    auto& producer = idempotence.producers.emplace_back();
+    producer.name = in.String();
     for (std::size_t ids = in.Count(); ids > 0 && !in.damaged(); --ids) {
-      in.String();
-      ReadId(in);
+      std::string name = in.String();
+      producer.added.emplace_back(std::move(name), ReadId(in));
     }
   }
-  in.Length();  // counters of added and of duplicate entries
-  in.Length();
+  summary.added = in.Length();
+  summary.duplicates = in.Length();
 }
 
 Stream::Group ReadGroup(Input& in, Type type) {
@@ -144,7 +141,7 @@ Stream::Group ReadGroup(Input& in, Type type) {
   for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
     group.consumers.push_back(ReadConsumer(in, type, pending));
   }
-  if (type >= Type::kStream5) ReadUnowned(in, pending, group);
+  if (type >= Type::kStream5) ReadReleased(in, pending, group);
   if (!pending.empty() || group.read < -1) in.Refuse();
   return group;
 }
@@ -180,7 +177,7 @@ void ReadStream(Input& in, Type type, Stream& stream) {
     stream.groups.push_back(ReadGroup(in, type));
     if (HasTwice(stream.groups.back().consumers)) in.Refuse();
   }
-  if (type >= Type::kStream4) SkipProducers(in);
+  if (type >= Type::kStream4) ReadIdempotence(in, stream.idempotence);
   const bool behind = !stream.entries.empty() && stream.last < stream.entries.back().id;
   if (behind || HasTwice(stream.groups)) in.Refuse();
 }

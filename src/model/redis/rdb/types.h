@@ -8,6 +8,8 @@ namespace coterie::redis::rdb {
 inline constexpr std::uint64_t kVersion = 10;
 /// Of Redis 7.4, and of a hash whose fields expire.
 inline constexpr std::uint64_t kFieldExpiryVersion = 12;
+/// Of Redis 8.8: arrays, and streams with idempotent producers or released entries.
+inline constexpr std::uint64_t kArrayVersion = 14;
 
 /// What stands in front of a value.
 enum class Type : std::uint8_t {
@@ -34,6 +36,10 @@ enum class Type : std::uint8_t {
   kExpiringHashListpack = 25,
   kStream4 = 26,  ///< Redis 8.6: with the state of idempotent producers
   kStream5 = 27,  ///< Redis 8.8: and with pending entries that no consumer owns
+  kArray = 28,
 };
+
+/// How an element of an array is written.
+enum class ArrayTag : std::uint8_t { kString = 0, kInteger = 1, kDouble = 2, kShortString = 3 };
 
 }  // namespace coterie::redis::rdb

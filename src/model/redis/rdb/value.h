@@ -30,21 +30,50 @@ struct Stream {
     std::string name;
     std::int64_t seen_ms = 0;
     std::vector<Pending> pending;  ///< by id
+    /// When it was last given an entry; -1: never. nullopt: not recorded, as before Redis 7.2.
+    std::optional<std::int64_t> active_ms = std::nullopt;
   };
   struct Group {
     std::string name;
     StreamId last;
     std::int64_t read = -1;  ///< -1: not known
     std::vector<Consumer> consumers;
+    std::vector<Pending> released = {};  ///< by XNACK, in that order: they have no consumer
+  };
+  /// What XADD IDMP remembers to detect retries.
+  struct Idempotence {
+    static constexpr std::uint64_t kSecondsMax = 86'400, kSizeMax = 10'000;
+    struct Producer {
+      std::string name;
+      std::vector<std::pair<std::string, StreamId>> added;  ///< by idempotent ID, oldest first
+    };
+    struct Summary {
+      std::uint64_t seconds = 100;  ///< for which an ID is remembered
+      std::uint64_t size = 100;     ///< IDs of one producer that are remembered
+      std::uint64_t added = 0, duplicates = 0;
+      friend bool operator==(const Summary&, const Summary&) = default;
+    };
+    Summary summary;
+    std::vector<Producer> producers;
   };
   std::vector<Entry> entries;  ///< by id
   StreamId last, first, deleted;
   std::uint64_t added = 0;
   std::vector<Group> groups;
+  Idempotence idempotence = {};
+
+  /// Whether it has anything that only Redis 8 stores.
+  bool NeedsRedis8() const;
+};
+
+/// A sparse array of Redis 8.8.
+struct Array {
+  std::vector<std::pair<std::uint64_t, std::string>> elements;  ///< by index, below 2^64 - 1
+  std::uint64_t next = 0;                                       ///< where ARINSERT continues
 };
 
 struct Value {
-  enum class Type : std::uint8_t { kString, kList, kSet, kHash, kSortedSet, kStream };
+  enum class Type : std::uint8_t { kString, kList, kSet, kHash, kSortedSet, kStream, kArray };
   Type type = Type::kString;
   std::string string;
   std::vector<std::string> elements;  ///< of a list or a set; of a hash: fields and values in turn
@@ -52,6 +81,7 @@ struct Value {
   std::vector<std::uint64_t> deadlines;
   std::vector<std::pair<std::string, double>> scored;
   Stream stream;
+  Array array = {};
 };
 
 /// What decoding makes of a few bytes that were compressed is bounded by this.

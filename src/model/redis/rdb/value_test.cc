@@ -52,6 +52,21 @@ TEST(RdbValue, FieldsKeepTheirDeadlines) {
   }
 }
 
+// Redis 8.8 writes short strings, doubles and integers in forms of their own.
+TEST(RdbValue, ArraysAreRead) {
+  std::string_view in =
+      "\x1c\x04\x01\x02"
+      "\x00\x03\x03"
+      "0.1"
+      "\x03\x02\x00\x00\x00\x00\x00\x00\xd0\x3f"
+      "\x05\x02\x00\x00\x00\x00\x00\x00\x00\x80"
+      "\x53\x88\x01\xf9\xff\xff\xff\xff\xff\xff\xff"sv;
+  const Array array = Decode(in).value_or(Value()).array;
+  const decltype(array.elements) expected = {{0, "0.1"}, {3, "0.25"}, {5, "-0.0"}, {5000, "-7"}};
+  EXPECT_EQ(array.elements, expected);
+  EXPECT_EQ(array.next, 3u);
+}
+
 std::string AnyText(Random& random) {
   if (random.Chance(0.4)) return std::to_string(random.Next() >> random.Below(64));
   if (random.Chance(0.2))
@@ -95,8 +110,14 @@ TEST(Value, AnyBytesAreDecodedOrRefused) {
   stream.stream.last = {3, 0};
   stream.stream.added = 3;
   stream.stream.groups = {{"g", {1, 2}, 2, {{"c", 5, {{{1, 1}, 7, 1}}}}}};
+  Value released = stream;
+  released.stream.groups[0].released = {{{1, 2}, 0, 3}};
+  released.stream.idempotence.producers = {{"p", {{"once", {3, 0}}}}};
+  Value array;
+  array.type = Value::Type::kArray;
+  array.array = {.elements = {{0, "a"}, {5000, "12"}}, .next = 7};
   std::size_t accepted = 0;
-  for (const Value& value : {list, stream}) {
+  for (const Value& value : {list, stream, released, array}) {
     const std::string good = Encode(value);
     std::string_view whole = good;
     ASSERT_TRUE(Decode(whole).has_value());

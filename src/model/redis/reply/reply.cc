@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <charconv>
 #include <cmath>
 
@@ -133,12 +134,43 @@ Error WorkingSetTooLarge() {
           fmt::format("the command reads or computes more than {} bytes", kWorkingBytesMax)};
 }
 
+namespace {
+
+/// The fewest digits that identify `value`, which is positive and finite, in Redis's notation.
+std::string ShortestText(double value) {
+  std::array<char, 32> buffer{};
+  char* const end = std::to_chars(buffer.data(), buffer.data() + buffer.size(), value,
+                                  std::chars_format::scientific)
+                        .ptr;
+  const std::string_view text(buffer.data(), end);
+  const std::size_t mark = text.find('e');
+  int magnitude = 0;
+  std::from_chars(text.data() + mark + 2, end, magnitude);
+  const bool fraction = text[mark + 1] == '-';
+  std::string digits(text.substr(0, mark));
+  std::erase(digits, '.');
+  const int whole = (fraction ? -magnitude : magnitude) + 1;  // digits in front of the point
+  const int decimals = static_cast<int>(digits.size()) - whole;
+  if (decimals <= 0 && decimals >= -7)
+    return digits.append(static_cast<std::size_t>(-decimals), '0');
+  if (decimals > 0 && (decimals < 7 || magnitude < 4)) {
+    if (whole > 0) return digits.insert(static_cast<std::size_t>(whole), ".");
+    return "0." + std::string(static_cast<std::size_t>(-whole), '0') + digits;
+  }
+  return fmt::format("{}{}", text.substr(0, mark + 2), magnitude);
+}
+
+}  // namespace
+
 std::string FormatDouble(double value) {
   if (std::isinf(value)) return value > 0 ? "inf" : "-inf";
   if (std::isnan(value)) return "nan";
   if (value == 0) return std::signbit(value) ? "-0" : "0";
-  // As Redis 7.0 prints scores: seventeen significant digits, trailing zeros left out.
-  return fmt::format("{:.17g}", value);
+  constexpr double kIntegerMax = 0x1p62;
+  if (std::abs(value) <= kIntegerMax && value == std::trunc(value)) {
+    return std::to_string(static_cast<std::int64_t>(value));
+  }
+  return (value < 0 ? "-" : "") + ShortestText(std::abs(value));
 }
 
 }  // namespace coterie::redis

@@ -49,7 +49,7 @@ class Reply {
   const int protocol_;
 };
 
-/// As Redis 7.0 prints a score: "1.5", "3.1400000000000001", "inf".
+/// As Redis prints a score: "1.5", "3.14", "1e+21", "inf".
 std::string FormatDouble(double value);
 
 }  // namespace coterie::redis

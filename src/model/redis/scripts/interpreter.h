@@ -40,6 +40,7 @@ inline constexpr std::uint64_t kStepsOfAnyScript = 400;  ///< for what is not co
 inline constexpr std::string_view kFlagNames[] = {"no-writes", "allow-oom", "allow-stale",
                                                   "no-cluster", "allow-cross-slot-keys"};
 inline constexpr std::uint32_t kNoWrites = 1;
+inline constexpr std::uint32_t kAllowOom = 2;
 /// The bit of a flag; 0: there is none of that name.
 std::uint32_t FlagOf(std::string_view name);
 
@@ -75,6 +76,7 @@ class Interpreter {
   struct Declared {
     bool any = false;  ///< there is such a line
     bool writes = true;
+    bool allows_oom = false;
   };
   Declared DeclaredBy(const std::string& sha1) const;
 

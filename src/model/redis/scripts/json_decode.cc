@@ -212,6 +212,11 @@ class JsonParser {
                  static_cast<int>(open_.size()), lexer_.position());
     }
     lua_newtable(lua_);
+    if (table == kObject || JsonOptionsOf(lua_).mark_arrays == JsonOptions::kOff) return;
+    lua_createtable(lua_, 0, 1);
+    lua_pushboolean(lua_, 1);
+    lua_setfield(lua_, -2, kJsonArrayMark);
+    lua_setmetatable(lua_, -2);
   }
 
   /// Moves the finished value on top into the table that encloses it.

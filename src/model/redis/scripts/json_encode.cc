@@ -103,9 +103,21 @@ class JsonWriter {
     return nullptr;
   }
 
+  bool IsMarkedArray() {
+    if (luaL_getmetafield(lua_, -1, kJsonArrayMark) == 0) return false;
+    const bool marked = lua_toboolean(lua_, -1) != 0;
+    lua_pop(lua_, 1);
+    return marked;
+  }
+
   const char* OpenTable() {
     if (cursor_.depth() >= options_.encode_depth_max || !HasRoomForJsonTable(lua_)) {
       luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", cursor_.depth() + 1);
+    }
+    if (IsMarkedArray()) {
+      out_ += '[';
+      cursor_.EnterArray(static_cast<int>(lua_objlen(lua_, -1)));
+      return nullptr;
     }
     const KeyCensus census = cursor_.CountKeys();
     const std::int64_t length_max =
@@ -149,6 +161,7 @@ struct JsonSetting {
 };
 /// Sorted by function, then by argument.
 constexpr JsonSetting kJsonSettings[] = {
+    {"decode_array_with_array_mt", &JsonOptions::mark_arrays, kSwitchWords},
     {"decode_invalid_numbers", &JsonOptions::decode_invalid_numbers, kSwitchWords},
     {"decode_max_depth", &JsonOptions::decode_depth_max, nullptr, 1},
     {"encode_invalid_numbers", &JsonOptions::encode_invalid_numbers, kSwitchOrNullWords},

@@ -14,6 +14,9 @@
 
 namespace coterie::redis::scripts {
 
+/// The field of a metatable by which cjson encodes a table as an array, even an empty one.
+inline constexpr const char* kJsonArrayMark = "__is_cjson_array";
+
 /// Settings of cjson; a script's own hold until it ends.
 struct JsonOptions {
   enum Switch : std::uint8_t { kOff, kOn, kNull };
@@ -25,6 +28,7 @@ struct JsonOptions {
   int decode_depth_max = 1000;
   int encode_invalid_numbers = kOff;
   int decode_invalid_numbers = kOn;
+  int mark_arrays = kOff;  ///< decoded arrays get a metatable with kJsonArrayMark
   int precision = 14;
   int keep_buffer = kOn;  ///< has no effect
 };

@@ -1,9 +1,8 @@
 // The table `redis`: how a script reaches its host.
-#include <fmt/format.h>
-
 #include <string>
 
 #include "base/utf8.h"
+#include "model/redis/reply/reply.h"
 #include "model/redis/scripts/machine.h"
 
 namespace coterie::redis::scripts {
@@ -13,12 +12,12 @@ constexpr std::uint64_t kStepsOfCall = 100;
 constexpr std::uint64_t kArgumentBytesOfStep = 32;
 constexpr std::size_t kLogBytesMax = 1024;
 
-/// Numbers as they are, not as Lua prints them.
+/// Numbers keep all their digits, which Lua would not print. Adding zero turns -0 into 0.
 bool ReadWords(lua_State* lua, std::vector<std::string_view>& words) {
   words.clear();
   for (int i = 1; i <= lua_gettop(lua); ++i) {
     if (lua_type(lua, i) == LUA_TNUMBER) {
-      PushText(lua, fmt::format("{:.17g}", lua_tonumber(lua, i)));
+      PushText(lua, FormatDouble(lua_tonumber(lua, i) + 0.0));
       lua_replace(lua, i);
     }
     if (lua_type(lua, i) != LUA_TSTRING) return false;
@@ -95,7 +94,7 @@ int Log(lua_State* lua) {
   if (lua_isnumber(lua, 1) == 0)
     return RaiseError(lua, "First argument must be a number (log level).");
   const auto level = static_cast<int>(ToInteger(lua_tonumber(lua, 1)));
-  if (level < 0 || level > kWarning) return RaiseError(lua, "Invalid debug level.");
+  if (level < 0 || level > kWarning) return RaiseError(lua, "Invalid log level.");
   std::string text;
   for (int i = 2; i <= size && text.size() < kLogBytesMax; ++i) {
     if (lua_isstring(lua, i) == 0) continue;
@@ -193,8 +192,8 @@ void AddLog(lua_State* lua) {
 }
 
 void AddVersion(lua_State* lua) {
-  AddNumber(lua, {"REDIS_VERSION_NUM", 0x0007000f});
-  lua_pushstring(lua, "7.0.15");
+  AddNumber(lua, {"REDIS_VERSION_NUM", 0x00080800});
+  lua_pushstring(lua, "8.8.0");
   lua_setfield(lua, -2, "REDIS_VERSION");
 }
 

@@ -1,5 +1,6 @@
 // What a script finds around it: Redis's globals, none of which it can change.
 #include <algorithm>
+#include <chrono>
 #include <climits>
 #include <cmath>
 #include <string>
@@ -180,6 +181,13 @@ int SeedRandom(lua_State* lua) {
   return 0;
 }
 
+/// os.clock: seconds since the script began. Scripts use differences to time themselves.
+int ElapsedSeconds(lua_State* lua) {
+  const Machine& machine = MachineOf(lua);
+  lua_pushnumber(lua, std::chrono::duration<double>(machine.now() - machine.began).count());
+  return 1;
+}
+
 // -- all together
 
 void Open(lua_State* lua, const char* name, lua_CFunction library) {
@@ -210,6 +218,9 @@ void OpenLibraries(lua_State* lua) {
   lua_setglobal(lua, "cmsgpack");
   PushStructLibrary(lua);
   lua_setglobal(lua, "struct");
+  lua_newtable(lua);
+  lua_setglobal(lua, "os");
+  Replace(lua, "os", "clock", ElapsedSeconds);
 }
 
 void ReplaceFunctions(lua_State* lua) {
@@ -292,8 +303,8 @@ void FurnishGlobals(lua_State* lua) {
   OpenLibraries(lua);
   ReplaceFunctions(lua);
   MakeSealed(lua);
-  for (const char* name :
-       {"bit", "cjson", "cmsgpack", "coroutine", "math", "redis", "string", "struct", "table"}) {
+  for (const char* name : {"bit", "cjson", "cmsgpack", "coroutine", "math", "os", "redis", "string",
+                           "struct", "table"}) {
     lua_getglobal(lua, name);
     Seal(lua);
     lua_setglobal(lua, name);

@@ -27,6 +27,7 @@ std::string_view ReadFlags(std::string_view flags, Interpreter::Declared* declar
     const std::string_view flag = TakeUntil(flags, ',');
     if (FlagOf(flag) == 0) return flag;
     if (FlagOf(flag) == kNoWrites) declared->writes = false;
+    if (FlagOf(flag) == kAllowOom) declared->allows_oom = true;
   }
   return "";
 }

@@ -112,13 +112,13 @@ void HGet(const KeyCall& call) {
 
 void HExists(const KeyCall& call) {
   if (!call.Expect(call[1], ObjectType::kHash)) return;
-  call.reply.Integer(call.keys.FieldOf(call[1], call[2]) ? 1 : 0);
+  call.reply.Integer(call.keys.FieldLength(call[1], call[2]) ? 1 : 0);
 }
 
 void HStrlen(const KeyCall& call) {
   if (!call.Expect(call[1], ObjectType::kHash)) return;
-  const auto value = call.keys.FieldOf(call[1], call[2]);
-  call.reply.Integer(value ? std::ssize(*value) : 0);
+  call.reply.Integer(
+      static_cast<std::int64_t>(call.keys.FieldLength(call[1], call[2]).value_or(0)));
 }
 
 void HIncrBy(const KeyCall& call) {

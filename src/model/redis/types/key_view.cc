@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <array>
+#include <vector>
 
 #include "model/redis/types/commands.h"
 
@@ -24,6 +24,8 @@ std::string_view ToText(ObjectType type) {
       return "list";
     case ObjectType::kStream:
       return "stream";
+    case ObjectType::kArray:
+      return "array";
     case ObjectType::kForeign:
       return "foreign";
   }
@@ -38,7 +40,7 @@ void KeyCall::WrongArity() const {
 
 KeyHandler KeyHandlerOf(CommandId id) {
   static const auto kHandlers = [] {
-    std::array<KeyHandler, 256> handlers{};
+    std::vector<KeyHandler> handlers(AllCommands().size());
     for (const auto family :
          {types::ExistenceHandler, types::StringHandler, types::CollectionHandler,
           types::SetAlgebraHandler, types::SortedSetHandler, types::SortedRangeHandler,

@@ -43,9 +43,21 @@ class KeyView {
   virtual std::uint64_t ExpiryOf(std::string_view key) = 0;
   /// nullopt: there is none. Valid until the next call.
   virtual std::optional<std::string_view> StringOf(std::string_view key) = 0;
+  /// The length of a string; 0 if there is none.
+  virtual std::size_t LengthOf(std::string_view key) { return StringOf(key).value_or("").size(); }
+  /// Up to `size` bytes of a string, from `offset` on.
+  virtual std::string PartOf(std::string_view key, std::size_t offset, std::size_t size) {
+    const std::string_view value = StringOf(key).value_or("");
+    return std::string(offset < value.size() ? value.substr(offset, size) : "");
+  }
   /// Elements of a collection.
   virtual std::int64_t SizeOf(std::string_view key, ObjectType type) = 0;
   virtual std::optional<std::string> FieldOf(std::string_view key, std::string_view field) = 0;
+  /// The length of a field's value; nullopt: there is no such field.
+  virtual std::optional<std::size_t> FieldLength(std::string_view key, std::string_view field) {
+    const auto value = FieldOf(key, field);
+    return value ? std::optional(value->size()) : std::nullopt;
+  }
   virtual bool HasMember(std::string_view key, std::string_view member) = 0;
   virtual std::optional<double> ScoreOf(std::string_view key, std::string_view member) = 0;
   /// All of a hash, set or sorted set. `visit` may read.

@@ -1,5 +1,6 @@
 // Unions, intersections and differences of sets.
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <string>
 
@@ -43,13 +44,22 @@ Members Intersection(KeyView& keys, Sets sets, std::int64_t max) {
   return found;
 }
 
+// With several other sets, each costs at most its own size.
 Members Difference(KeyView& keys, Sets sets) {
-  Members left = Union(keys, sets.first(1));
-  std::erase_if(left, [&](const std::string& member) {
-    return std::ranges::any_of(sets.subspan(1),
-                               [&](std::string_view key) { return keys.HasMember(key, member); });
-  });
-  return left;
+  Members first = Union(keys, sets.first(1));
+  std::set<std::string, std::less<>> left(std::make_move_iterator(first.begin()),
+                                          std::make_move_iterator(first.end()));
+  for (const std::string_view key : sets.subspan(1)) {
+    if (sets.size() == 2 || keys.SizeOf(key, ObjectType::kSet) >= std::ssize(left)) {
+      std::erase_if(left, [&](const std::string& member) { return keys.HasMember(key, member); });
+      continue;
+    }
+    keys.Visit(key, ObjectType::kSet, [&left](const KeyView::Element& member) {
+      if (const auto found = left.find(member.name); found != left.end()) left.erase(found);
+      return true;
+    });
+  }
+  return {left.begin(), left.end()};
 }
 
 void SCombine(const KeyCall& call) {

@@ -18,7 +18,7 @@ namespace coterie::redis::types {
 namespace {
 
 enum class Operation : std::uint8_t { kUnion, kIntersection, kDifference };
-enum class Aggregate : std::uint8_t { kSum, kLeast, kGreatest };
+enum class Aggregate : std::uint8_t { kSum, kLeast, kGreatest, kCount };
 using Scores = std::map<std::string, double, std::less<>>;
 
 struct Source {
@@ -95,6 +95,8 @@ bool ParseAggregate(const KeyCall& call, std::string_view word, Request& request
     request.aggregate = Aggregate::kLeast;
   } else if (IsWord(word, "max")) {
     request.aggregate = Aggregate::kGreatest;
+  } else if (IsWord(word, "count")) {
+    request.aggregate = Aggregate::kCount;
   } else {
     return call.SyntaxError(), false;
   }
@@ -138,8 +140,13 @@ double Join(Aggregate aggregate, double a, double b) {
   return std::isnan(sum) ? 0 : sum;  // of infinities
 }
 
-double Weigh(const Source& source, double score) {
-  const double weighed = source.weight * score;
+/// What a member with `score` in `source` contributes. COUNT adds up the weights alone.
+double Contribution(Aggregate aggregate, const Source& source, double score) {
+  return aggregate == Aggregate::kCount ? source.weight : source.weight * score;
+}
+
+double Weigh(Aggregate aggregate, const Source& source, double score) {
+  const double weighed = Contribution(aggregate, source, score);
   return std::isnan(weighed) ? 0 : weighed;
 }
 
@@ -161,13 +168,15 @@ Scores Intersect(const KeyCall& call, const Request& request) {
   Scores out;
   const Source& first = request.sources.front();
   for (const auto& [member, score] : ScoresOf(call, first)) {
-    std::optional<double> joined = Weigh(first, score);
+    std::optional<double> joined = Weigh(request.aggregate, first, score);
     for (std::size_t i = 1; joined && i < request.sources.size(); ++i) {
       const auto other = ScoreIn(call, request.sources[i], member);
-      joined =
-          other
-              ? std::optional(Join(request.aggregate, *joined, request.sources[i].weight * *other))
-              : std::nullopt;
+      if (other) {
+        joined = Join(request.aggregate, *joined,
+                      Contribution(request.aggregate, request.sources[i], *other));
+      } else {
+        joined.reset();
+      }
     }
     if (joined) out.emplace(member, *joined);
     if (request.limit != 0 && std::ssize(out) == request.limit) break;
@@ -179,9 +188,14 @@ Scores Combine(const KeyCall& call, Request& request) {
   if (request.operation == Operation::kDifference) {
     Scores out = ScoresOf(call, request.sources.front());
     for (std::size_t i = 1; i < request.sources.size(); ++i) {
-      std::erase_if(out, [&](const auto& one) {
-        return ScoreIn(call, request.sources[i], one.first).has_value();
-      });
+      const Source& other = request.sources[i];
+      // With several other sets, each costs at most its own size.
+      if (request.sources.size() > 2 && other.size < std::ssize(out)) {
+        for (const auto& [member, score] : ScoresOf(call, other)) out.erase(member);
+        continue;
+      }
+      std::erase_if(out,
+                    [&](const auto& one) { return ScoreIn(call, other, one.first).has_value(); });
     }
     return out;
   }
@@ -192,7 +206,7 @@ Scores Combine(const KeyCall& call, Request& request) {
   Scores out;
   for (const Source& source : request.sources) {
     for (const auto& [member, score] : ScoresOf(call, source)) {
-      const double weighed = Weigh(source, score);
+      const double weighed = Weigh(request.aggregate, source, score);
       const auto [at, added] = out.emplace(member, weighed);
       if (!added) at->second = Join(request.aggregate, at->second, weighed);
     }

@@ -111,11 +111,17 @@ void ZScore(const KeyCall& call) {
 }
 
 void ZRank(const KeyCall& call) {
+  if (call.size() > 4) return call.WrongArity();
+  const bool with_score = call.size() == 4;
+  if (with_score && !IsWord(call[3], "withscore")) return call.SyntaxError();
   if (!call.Expect(call[1], ObjectType::kSortedSet)) return;
   const auto score = call.keys.ScoreOf(call[1], call[2]);
-  if (!score) return call.reply.Null();
+  if (!score) return with_score ? call.reply.NullArray() : call.reply.Null();
   const bool reversed = call.command.id == CommandId::kZrevrank;
-  call.reply.Integer(call.keys.RankOf(call[1], {std::string(call[2]), *score}, reversed));
+  const std::int64_t rank = call.keys.RankOf(call[1], {std::string(call[2]), *score}, reversed);
+  if (with_score) call.reply.Array(2);
+  call.reply.Integer(rank);
+  if (with_score) call.reply.Double(*score);
 }
 
 }  // namespace

@@ -9,48 +9,26 @@
 namespace coterie::redis::types {
 namespace {
 
-/// SET's and GETEX's.
-struct StringOptions {
-  bool nx = false, xx = false, get = false, keep_ttl = false, persist = false;
-  std::optional<Timing> timing;
-  std::string_view instant;  ///< with `timing`
-};
-
-std::optional<Timing> TimingOf(std::string_view word) {
-  if (IsWord(word, "ex")) return Timing::kSeconds;
-  if (IsWord(word, "px")) return Timing::kMilliseconds;
-  if (IsWord(word, "exat")) return Timing::kUnixSeconds;
-  if (IsWord(word, "pxat")) return Timing::kUnixMilliseconds;
-  return std::nullopt;
+/// Takes an option without an argument. False: the command has none of that name, or it contradicts
+/// an earlier one.
+bool TakeStringFlag(CommandId id, std::string_view word, StringOptions& options) {
+  const auto take = [word](std::string_view name, bool allowed, bool& flag) {
+    if (!allowed || !IsWord(word, name)) return false;
+    flag = true;
+    return true;
+  };
+  if (id == CommandId::kGetex) return take("persist", !options.timing, options.persist);
+  return take("nx", !options.xx, options.nx) || take("xx", !options.nx, options.xx) ||
+         take("get", id == CommandId::kSet, options.get) ||
+         take("keepttl", !options.timing, options.keep_ttl);
 }
 
-/// nullopt with the error written.
-std::optional<StringOptions> ParseStringOptions(const KeyCall& call) {
-  const bool set = call.command.id == CommandId::kSet;
-  StringOptions options;
-  for (std::size_t i = set ? 3 : 2; i < call.size(); ++i) {
-    const std::string_view word = call[i];
-    if (const auto timing = TimingOf(word)) {
-      const bool other =
-          options.timing.value_or(*timing) != *timing || options.keep_ttl || options.persist;
-      if (other || i + 1 == call.size()) return call.SyntaxError(), std::nullopt;
-      options.timing = timing;
-      options.instant = call[++i];
-    } else if (set && IsWord(word, "nx") && !options.xx) {
-      options.nx = true;
-    } else if (set && IsWord(word, "xx") && !options.nx) {
-      options.xx = true;
-    } else if (set && IsWord(word, "get")) {
-      options.get = true;
-    } else if (set && IsWord(word, "keepttl") && !options.timing) {
-      options.keep_ttl = true;
-    } else if (!set && IsWord(word, "persist") && !options.timing) {
-      options.persist = true;
-    } else {
-      return call.SyntaxError(), std::nullopt;
-    }
-  }
-  return options;
+/// False: it contradicts an earlier option.
+bool TakeCondition(const ValueCondition& condition, StringOptions& options) {
+  const ValueCondition earlier = options.condition.value_or(condition);
+  options.condition = condition;
+  return !options.nx && !options.xx && earlier.equal == condition.equal &&
+         earlier.by_digest == condition.by_digest;
 }
 
 /// Whether words[1] holds one string, or nothing; answers the error if not.
@@ -70,11 +48,18 @@ void Get(const KeyCall& call) {
   if (call.Expect(call[1], ObjectType::kNone)) call.reply.Null();
 }
 
+/// The first option of a SET that depends on what the key holds; "" if there is none.
+std::string_view DecidingOption(const StringOptions& options) {
+  if (options.condition) return "a condition";
+  if (options.nx || options.xx) return options.nx ? "nx" : "xx";
+  return options.get ? "get" : "";
+}
+
 void Set(const KeyCall& call) {
-  const auto options = ParseStringOptions(call);
+  const auto options = ParseStringOptions(call, 3);
   if (!options) return;
-  const bool decides = options->nx || options->xx || options->get;
-  if (decides && !call.keys.MayDecide(options->nx ? "nx" : options->xx ? "xx" : "get")) return;
+  const bool decides = !DecidingOption(*options).empty();
+  if (decides && !call.keys.MayDecide(DecidingOption(*options))) return;
   std::optional<std::uint64_t> expires_at_ms;
   if (!options->keep_ttl) expires_at_ms = 0;
   if (options->timing) {
@@ -82,9 +67,11 @@ void Set(const KeyCall& call) {
     if (!at) return;
     expires_at_ms = static_cast<std::uint64_t>(*at);
   }
-  if (options->get && !ExpectString(call)) return;
+  if ((options->get || options->condition) && !ExpectString(call)) return;
+  const auto holds = options->condition ? options->condition->Evaluate(call) : true;
+  if (!holds) return;
   const bool exists = decides && call.keys.TypeOf(call[1]) != ObjectType::kNone;
-  const bool refused = (options->nx && exists) || (options->xx && !exists);
+  const bool refused = !*holds || (options->nx && exists) || (options->xx && !exists);
   const auto make = [&] { call.keys.SetString(call[1], call[2], expires_at_ms); };
   if (!options->get) {
     if (refused) return call.reply.Null();
@@ -107,7 +94,7 @@ void SetEx(const KeyCall& call) {
 
 // In Redis's order: the options, the key, the instant.
 void GetEx(const KeyCall& call) {
-  const auto options = ParseStringOptions(call);
+  const auto options = ParseStringOptions(call, 2);
   if (!options || !ExpectString(call)) return;
   const std::optional<std::string> value(call.keys.StringOf(call[1]));
   if (!value) return call.reply.Null();
@@ -121,7 +108,32 @@ void GetEx(const KeyCall& call) {
 }
 
 void Strlen(const KeyCall& call) {
-  if (ExpectString(call)) call.reply.Integer(std::ssize(call.keys.StringOf(call[1]).value_or("")));
+  if (ExpectString(call))
+    call.reply.Integer(static_cast<std::int64_t>(call.keys.LengthOf(call[1])));
+}
+
+void Digest(const KeyCall& call) {
+  if (!ExpectString(call)) return;
+  const auto value = call.keys.StringOf(call[1]);
+  value ? call.reply.Bulk(DigestOf(*value)) : call.reply.Null();
+}
+
+void DelEx(const KeyCall& call) {
+  if (call.size() != 2 && call.size() != 4) return call.WrongArity();
+  const ObjectType type = call.keys.TypeOf(call[1]);
+  if (type == ObjectType::kNone) return call.reply.Integer(0);
+  if (call.size() == 4) {
+    if (type != ObjectType::kString) {
+      return call.reply.Error("ERR Key should be of string type if conditions are specified");
+    }
+    const auto condition = ValueCondition::Parse(call[2], call[3]);
+    if (!condition)
+      return call.reply.Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+    const auto holds = condition->Evaluate(call);
+    if (!holds) return;
+    if (!*holds) return call.reply.Integer(0);
+  }
+  if (call.Change([&] { call.keys.Delete(call[1]); })) call.reply.Integer(1);
 }
 
 void GetRange(const KeyCall& call) {
@@ -129,16 +141,15 @@ void GetRange(const KeyCall& call) {
   const auto last = ParseInteger(call[3]);
   if (!first || !last) return call.NotInteger();
   if (!ExpectString(call)) return;
-  const std::string_view value = call.keys.StringOf(call[1]).value_or("");
-  const std::int64_t size = std::ssize(value);
+  const auto size = static_cast<std::int64_t>(call.keys.LengthOf(call[1]));
   std::int64_t begin = *first, end = *last;
   if (begin < 0 && end < 0 && begin > end) return call.reply.Bulk("");
   if (begin < 0) begin = std::max<std::int64_t>(begin + size, 0);
   if (end < 0) end = std::max<std::int64_t>(end + size, 0);
   end = std::min(end, size - 1);
   if (begin > end) return call.reply.Bulk("");
-  call.reply.Bulk(
-      value.substr(static_cast<std::size_t>(begin), static_cast<std::size_t>(end - begin + 1)));
+  call.reply.Bulk(call.keys.PartOf(call[1], static_cast<std::size_t>(begin),
+                                   static_cast<std::size_t>(end - begin + 1)));
 }
 
 void Add(const KeyCall& call) {
@@ -185,8 +196,43 @@ void MSet(const KeyCall& call) {
 
 }  // namespace
 
+std::optional<Timing> TimingOf(std::string_view word) {
+  if (IsWord(word, "ex")) return Timing::kSeconds;
+  if (IsWord(word, "px")) return Timing::kMilliseconds;
+  if (IsWord(word, "exat")) return Timing::kUnixSeconds;
+  if (IsWord(word, "pxat")) return Timing::kUnixMilliseconds;
+  return std::nullopt;
+}
+
+std::optional<StringOptions> ParseStringOptions(const KeyCall& call, std::size_t first) {
+  const CommandId id = call.command.id;
+  StringOptions options;
+  for (std::size_t i = first; i < call.size(); ++i) {
+    const std::string_view word = call[i];
+    const bool more = i + 1 < call.size();
+    bool valid = false;
+    if (const auto timing = more ? TimingOf(word) : std::nullopt) {
+      valid = options.timing.value_or(*timing) == *timing && !options.keep_ttl && !options.persist;
+      options.timing = timing;
+      options.instant = call[++i];
+    } else if (const auto condition =
+                   more ? ValueCondition::Parse(word, call[i + 1]) : std::nullopt) {
+      valid = id == CommandId::kSet && TakeCondition(*condition, options);
+      ++i;
+    } else {
+      valid = TakeStringFlag(id, word, options);
+    }
+    if (!valid) return call.SyntaxError(), std::nullopt;
+  }
+  return options;
+}
+
 KeyHandler StringHandler(CommandId id) {
   switch (id) {
+    case CommandId::kDigest:
+      return Digest;
+    case CommandId::kDelex:
+      return DelEx;
     case CommandId::kGet:
       return Get;
     case CommandId::kSet:

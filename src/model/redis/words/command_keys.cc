@@ -22,13 +22,23 @@ std::optional<std::vector<std::size_t>> Counted(std::size_t at, Words words) {
   return Run(at + 1, *count, words);
 }
 
+/// MSETEX: a count, and then so many pairs of a key and a value.
+std::optional<std::vector<std::size_t>> CountedPairs(Words words) {
+  const auto count = ParseInteger(words[1]);
+  if (!count || *count < 1 || *count > (std::ssize(words) - 2) / 2) return std::nullopt;
+  std::vector<std::size_t> keys(static_cast<std::size_t>(*count));
+  for (std::size_t i = 0; i < keys.size(); ++i) keys[i] = 2 + (2 * i);
+  return keys;
+}
+
 /// XREAD and XREADGROUP: half of what follows STREAMS.
 std::optional<std::vector<std::size_t>> AfterStreams(Words words) {
   for (std::size_t i = 1; i < words.size(); ++i) {
     if (!IsWord(words[i], "streams")) {
       if (IsWord(words[i], "group")) {
         i += 2;
-      } else if (IsWord(words[i], "count") || IsWord(words[i], "block")) {
+      } else if (IsWord(words[i], "count") || IsWord(words[i], "block") ||
+                 IsWord(words[i], "claim")) {
         ++i;
       }
       continue;
@@ -71,6 +81,8 @@ std::optional<std::vector<std::size_t>> KeyPositions(const Command& command, Wor
     case CommandId::kLmpop:
     case CommandId::kZmpop:
       return Counted(1, words);
+    case CommandId::kMsetex:
+      return CountedPairs(words);
     case CommandId::kZunionstore:
     case CommandId::kZinterstore:
     case CommandId::kZdiffstore:

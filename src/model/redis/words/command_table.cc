@@ -13,7 +13,7 @@ namespace {
 
 using enum Refusal;
 
-constexpr std::array kRows = {
+constexpr Command kRows[] = {
 #define COT_COMMAND(id, name, arity, flags, first, last, step, group, kinds, refusal) \
   Command{CommandId::id, name, arity, flags, first, last, step, group, kinds, refusal},
 #include "model/redis/words/commands.inc"
@@ -27,7 +27,7 @@ constexpr CommandId kOfChanges[] = {
     CommandId::kBzpopmax, CommandId::kBzpopmin,   CommandId::kConfig};
 
 constexpr auto kTable = [] {
-  auto table = kRows;
+  auto table = std::to_array(kRows);
   for (Command& row : table) {
     const bool of_changes = std::ranges::find(kOfChanges, row.id) != std::end(kOfChanges);
     if ((row.kinds & kKv) != 0 && !of_changes) row.kinds |= kRanges;

@@ -10,7 +10,7 @@
 namespace coterie::redis {
 
 /// Every command the door knows by name, served or refused (commands.inc).
-enum class CommandId : std::uint8_t {
+enum class CommandId : std::uint16_t {
 #define COT_COMMAND(id, ...) id,
 #include "model/redis/words/commands.inc"
 #undef COT_COMMAND
@@ -28,6 +28,7 @@ enum CommandFlags : std::uint32_t {
   kNoScript = 128,
   kMovable = 256,      ///< "movablekeys": the keys' places depend on an argument
   kSubscribed = 4096,  ///< allowed to a RESP2 connection that has subscriptions
+  kSince8 = 8192,      ///< unknown to nodes without Feature::kRedis8
 };
 
 // Who serves a command.

@@ -1,4 +1,4 @@
-// Every command of Redis 7.0, WAITAOF, the times to live of fields of 7.4, SENTINEL and COTERIE:
+// Every core command of Redis 8.8, SENTINEL and COTERIE:
 // COT_COMMAND(id, name, arity, flags, first key, last key, key step, group, kinds that serve it,
 //             why leaderless keyspaces do not).
 
@@ -26,6 +26,7 @@ COT_COMMAND(kDebug, "debug", -2, kAdmin | kNoScript, 0, 0, 0, "server", kDoor, k
 COT_COMMAND(kFailover, "failover", -1, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kFlushall, "flushall", -1, kWrite, 0, 0, 0, "server", kAll, kPlain)
 COT_COMMAND(kFlushdb, "flushdb", -1, kWrite, 0, 0, 0, "server", kAll, kPlain)
+COT_COMMAND(kHotkeys, "hotkeys", -2, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kInfo, "info", -1, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kLastsave, "lastsave", 1, kFast, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kLatency, "latency", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
@@ -46,6 +47,7 @@ COT_COMMAND(kSlowlog, "slowlog", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kSwapdb, "swapdb", 3, kWrite | kFast, 0, 0, 0, "server", kNobody, kPromises)
 COT_COMMAND(kSync, "sync", 1, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kTime, "time", 1, kFast, 0, 0, 0, "server", kDoor, kPlain)
+COT_COMMAND(kTrimslots, "trimslots", -5, kWrite, 0, 0, 0, "server", kNobody, kRedisOnly)
 
 // -- coterie
 COT_COMMAND(kCoterie, "coterie", -2, 0, 0, 0, 0, "coterie", kDoor, kPlain)
@@ -82,14 +84,16 @@ COT_COMMAND(kTouch, "touch", -2, kRead | kFast, 1, -1, 1, "generic", kAll, kPlai
 COT_COMMAND(kTtl, "ttl", 2, kRead | kFast, 1, 1, 1, "generic", kAll, kPlain)
 COT_COMMAND(kType, "type", 2, kRead | kFast, 1, 1, 1, "generic", kAll, kPlain)
 COT_COMMAND(kUnlink, "unlink", -2, kWrite | kFast, 1, -1, 1, "generic", kAll, kPlain)
-COT_COMMAND(kWait, "wait", 3, kNoScript, 0, 0, 0, "generic", kDoor, kPlain)
-COT_COMMAND(kWaitaof, "waitaof", 4, kNoScript, 0, 0, 0, "generic", kDoor, kPlain)
+COT_COMMAND(kWait, "wait", 3, 0, 0, 0, 0, "generic", kDoor, kPlain)
+COT_COMMAND(kWaitaof, "waitaof", 4, 0, 0, 0, 0, "generic", kDoor, kPlain)
 
 // -- string
 COT_COMMAND(kAppend, "append", 3, kWrite | kOom | kFast, 1, 1, 1, "string", kOrdered, kComputes)
 COT_COMMAND(kDecr, "decr", 2, kWrite | kOom | kFast, 1, 1, 1, "string", kCrdt | kOrdered, kPlain)
 COT_COMMAND(kDecrby, "decrby", 3, kWrite | kOom | kFast, 1, 1, 1, "string", kCrdt | kOrdered,
             kPlain)
+COT_COMMAND(kDelex, "delex", -2, kWrite | kFast | kSince8, 1, 1, 1, "string", kOrdered, kDecides)
+COT_COMMAND(kDigest, "digest", 2, kRead | kFast | kSince8, 1, 1, 1, "string", kAll, kPlain)
 COT_COMMAND(kGet, "get", 2, kRead | kFast, 1, 1, 1, "string", kAll, kPlain)
 COT_COMMAND(kGetdel, "getdel", 2, kWrite | kFast, 1, 1, 1, "string", kOrdered, kDecides)
 COT_COMMAND(kGetex, "getex", -2, kWrite | kFast, 1, 1, 1, "string", kCells | kOrdered, kPlain)
@@ -100,9 +104,13 @@ COT_COMMAND(kIncrby, "incrby", 3, kWrite | kOom | kFast, 1, 1, 1, "string", kCrd
             kPlain)
 COT_COMMAND(kIncrbyfloat, "incrbyfloat", 3, kWrite | kOom | kFast, 1, 1, 1, "string", kOrdered,
             kComputes)
+COT_COMMAND(kIncrex, "increx", -2, kWrite | kOom | kFast | kSince8, 1, 1, 1, "string", kOrdered,
+            kComputes)
 COT_COMMAND(kLcs, "lcs", -3, kRead, 1, 2, 1, "string", kKv, kNotServed)
 COT_COMMAND(kMget, "mget", -2, kRead | kFast, 1, -1, 1, "string", kAll, kPlain)
 COT_COMMAND(kMset, "mset", -3, kWrite | kOom, 1, -1, 2, "string", kAll, kPlain)
+COT_COMMAND(kMsetex, "msetex", -4, kWrite | kOom | kMovable | kSince8, 0, 0, 0, "string", kOrdered,
+            kDecides)
 COT_COMMAND(kMsetnx, "msetnx", -3, kWrite | kOom, 1, -1, 2, "string", kOrdered, kDecides)
 COT_COMMAND(kPsetex, "psetex", 4, kWrite | kOom, 1, 1, 1, "string", kAll, kPlain)
 COT_COMMAND(kSet, "set", -3, kWrite | kOom, 1, 1, 1, "string", kAll, kPlain)
@@ -115,11 +123,13 @@ COT_COMMAND(kSubstr, "substr", 4, kRead, 1, 1, 1, "string", kAll, kPlain)
 // -- hash
 COT_COMMAND(kHdel, "hdel", -3, kWrite | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHexists, "hexists", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
-COT_COMMAND(kHexpire, "hexpire", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
-COT_COMMAND(kHexpireat, "hexpireat", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHexpire, "hexpire", -6, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHexpireat, "hexpireat", -6, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHexpiretime, "hexpiretime", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHget, "hget", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHgetall, "hgetall", 2, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
+COT_COMMAND(kHgetdel, "hgetdel", -5, kWrite | kFast | kSince8, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHgetex, "hgetex", -5, kWrite | kFast | kSince8, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHincrby, "hincrby", 4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kKv, kPlain)
 COT_COMMAND(kHincrbyfloat, "hincrbyfloat", 4, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv,
             kComputes)
@@ -129,13 +139,14 @@ COT_COMMAND(kHmget, "hmget", -3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | 
 COT_COMMAND(kHmset, "hmset", -4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv,
             kPlain)
 COT_COMMAND(kHpersist, "hpersist", -5, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
-COT_COMMAND(kHpexpire, "hpexpire", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
-COT_COMMAND(kHpexpireat, "hpexpireat", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpexpire, "hpexpire", -6, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpexpireat, "hpexpireat", -6, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHpexpiretime, "hpexpiretime", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHpttl, "hpttl", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHrandfield, "hrandfield", -2, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHscan, "hscan", -3, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHset, "hset", -4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
+COT_COMMAND(kHsetex, "hsetex", -6, kWrite | kOom | kFast | kSince8, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHsetnx, "hsetnx", 4, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHstrlen, "hstrlen", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHttl, "httl", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
@@ -163,9 +174,9 @@ COT_COMMAND(kSunionstore, "sunionstore", -3, kWrite | kOom, 1, -1, 1, "set", kKv
 // -- sorted-set
 COT_COMMAND(kBzmpop, "bzmpop", -5, kWrite | kBlocking | kMovable, 0, 0, 0, "sorted-set", kKv,
             kGivesOut)
-COT_COMMAND(kBzpopmax, "bzpopmax", -3, kWrite | kFast | kBlocking | kNoScript, 1, -2, 1,
+COT_COMMAND(kBzpopmax, "bzpopmax", -3, kWrite | kFast | kBlocking, 1, -2, 1,
             "sorted-set", kKv, kGivesOut)
-COT_COMMAND(kBzpopmin, "bzpopmin", -3, kWrite | kFast | kBlocking | kNoScript, 1, -2, 1,
+COT_COMMAND(kBzpopmin, "bzpopmin", -3, kWrite | kFast | kBlocking, 1, -2, 1,
             "sorted-set", kKv, kGivesOut)
 COT_COMMAND(kZadd, "zadd", -4, kWrite | kOom | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZcard, "zcard", 2, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
@@ -191,7 +202,7 @@ COT_COMMAND(kZrangebylex, "zrangebylex", -4, kRead, 1, 1, 1, "sorted-set", kCrdt
 COT_COMMAND(kZrangebyscore, "zrangebyscore", -4, kRead, 1, 1, 1, "sorted-set", kCrdt | kKv,
             kPlain)
 COT_COMMAND(kZrangestore, "zrangestore", -5, kWrite | kOom, 1, 2, 1, "sorted-set", kKv, kComputes)
-COT_COMMAND(kZrank, "zrank", 3, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
+COT_COMMAND(kZrank, "zrank", -3, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZrem, "zrem", -3, kWrite | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZremrangebylex, "zremrangebylex", 4, kWrite, 1, 1, 1, "sorted-set", kCrdt | kKv,
             kPlain)
@@ -204,7 +215,7 @@ COT_COMMAND(kZrevrangebylex, "zrevrangebylex", -4, kRead, 1, 1, 1, "sorted-set",
             kPlain)
 COT_COMMAND(kZrevrangebyscore, "zrevrangebyscore", -4, kRead, 1, 1, 1, "sorted-set", kCrdt | kKv,
             kPlain)
-COT_COMMAND(kZrevrank, "zrevrank", 3, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
+COT_COMMAND(kZrevrank, "zrevrank", -3, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZscan, "zscan", -3, kRead, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZscore, "zscore", 3, kRead | kFast, 1, 1, 1, "sorted-set", kCrdt | kKv, kPlain)
 COT_COMMAND(kZunion, "zunion", -3, kRead | kMovable, 0, 0, 0, "sorted-set", kCrdt | kKv, kPlain)
@@ -219,13 +230,19 @@ COT_COMMAND(kPfmerge, "pfmerge", -2, kWrite | kOom, 1, -1, 1, "hyperloglog", kCr
 
 // -- stream
 COT_COMMAND(kXack, "xack", -4, kWrite | kFast, 1, 1, 1, "stream", kKv, kOneConsumer)
+COT_COMMAND(kXackdel, "xackdel", -6, kWrite | kFast | kSince8, 1, 1, 1, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXadd, "xadd", -5, kWrite | kOom | kFast, 1, 1, 1, "stream", kCrdt | kKv, kPlain)
 COT_COMMAND(kXautoclaim, "xautoclaim", -6, kWrite | kFast, 1, 1, 1, "stream", kKv, kOneConsumer)
+COT_COMMAND(kXcfgset, "xcfgset", -2, kWrite | kFast | kSince8, 1, 1, 1, "stream", kKv, kDecides)
 COT_COMMAND(kXclaim, "xclaim", -6, kWrite | kFast, 1, 1, 1, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXdel, "xdel", -3, kWrite | kFast, 1, 1, 1, "stream", kCrdt | kKv, kPlain)
+COT_COMMAND(kXdelex, "xdelex", -5, kWrite | kFast | kSince8, 1, 1, 1, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXgroup, "xgroup", -2, 0, 0, 0, 0, "stream", kKv, kOneConsumer)
+COT_COMMAND(kXidmprecord, "xidmprecord", 5, kWrite | kOom | kFast | kSince8, 1, 1, 1, "stream", kKv,
+            kDecides)
 COT_COMMAND(kXinfo, "xinfo", -2, 0, 0, 0, 0, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXlen, "xlen", 2, kRead | kFast, 1, 1, 1, "stream", kCrdt | kKv, kPlain)
+COT_COMMAND(kXnack, "xnack", -7, kWrite | kFast | kSince8, 1, 1, 1, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXpending, "xpending", -3, kRead, 1, 1, 1, "stream", kKv, kOneConsumer)
 COT_COMMAND(kXrange, "xrange", -4, kRead, 1, 1, 1, "stream", kCrdt | kKv, kPlain)
 COT_COMMAND(kXread, "xread", -4, kRead | kBlocking | kMovable, 0, 0, 0, "stream", kCrdt | kKv,
@@ -237,12 +254,12 @@ COT_COMMAND(kXsetid, "xsetid", -3, kWrite | kOom | kFast, 1, 1, 1, "stream", kKv
 COT_COMMAND(kXtrim, "xtrim", -4, kWrite, 1, 1, 1, "stream", kKv, kOneOrder)
 
 // -- list
-COT_COMMAND(kBlmove, "blmove", 6, kWrite | kOom | kBlocking | kNoScript, 1, 2, 1, "list", kKv,
+COT_COMMAND(kBlmove, "blmove", 6, kWrite | kOom | kBlocking, 1, 2, 1, "list", kKv,
             kOneOrder)
 COT_COMMAND(kBlmpop, "blmpop", -5, kWrite | kBlocking | kMovable, 0, 0, 0, "list", kKv, kOneOrder)
-COT_COMMAND(kBlpop, "blpop", -3, kWrite | kBlocking | kNoScript, 1, -2, 1, "list", kKv, kOneOrder)
-COT_COMMAND(kBrpop, "brpop", -3, kWrite | kBlocking | kNoScript, 1, -2, 1, "list", kKv, kOneOrder)
-COT_COMMAND(kBrpoplpush, "brpoplpush", 4, kWrite | kOom | kBlocking | kNoScript, 1, 2, 1, "list",
+COT_COMMAND(kBlpop, "blpop", -3, kWrite | kBlocking, 1, -2, 1, "list", kKv, kOneOrder)
+COT_COMMAND(kBrpop, "brpop", -3, kWrite | kBlocking, 1, -2, 1, "list", kKv, kOneOrder)
+COT_COMMAND(kBrpoplpush, "brpoplpush", 4, kWrite | kOom | kBlocking, 1, 2, 1, "list",
             kKv, kOneOrder)
 COT_COMMAND(kLindex, "lindex", 3, kRead, 1, 1, 1, "list", kKv, kOneOrder)
 COT_COMMAND(kLinsert, "linsert", 5, kWrite | kOom, 1, 1, 1, "list", kKv, kOneOrder)
@@ -261,6 +278,27 @@ COT_COMMAND(kRpop, "rpop", -2, kWrite | kFast, 1, 1, 1, "list", kKv, kOneOrder)
 COT_COMMAND(kRpoplpush, "rpoplpush", 3, kWrite | kOom, 1, 2, 1, "list", kKv, kOneOrder)
 COT_COMMAND(kRpush, "rpush", -3, kWrite | kOom | kFast, 1, 1, 1, "list", kKv, kOneOrder)
 COT_COMMAND(kRpushx, "rpushx", -3, kWrite | kOom | kFast, 1, 1, 1, "list", kKv, kOneOrder)
+
+// -- array
+COT_COMMAND(kArcount, "arcount", 2, kRead | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArdel, "ardel", -3, kWrite | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArdelrange, "ardelrange", -4, kWrite | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArget, "arget", 3, kRead | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArgetrange, "argetrange", 4, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArgrep, "argrep", -6, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArinfo, "arinfo", -2, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArinsert, "arinsert", -3, kWrite | kOom | kFast | kSince8, 1, 1, 1, "array", kKv,
+            kPlain)
+COT_COMMAND(kArlastitems, "arlastitems", -3, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArlen, "arlen", 2, kRead | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArmget, "armget", -3, kRead | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArmset, "armset", -4, kWrite | kOom | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArnext, "arnext", 2, kRead | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArop, "arop", -5, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArring, "arring", -4, kWrite | kOom | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArscan, "arscan", -4, kRead | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArseek, "arseek", 3, kWrite | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
+COT_COMMAND(kArset, "arset", -4, kWrite | kOom | kFast | kSince8, 1, 1, 1, "array", kKv, kPlain)
 
 // -- bitmap
 COT_COMMAND(kBitcount, "bitcount", -2, kRead, 1, 1, 1, "bitmap", kOrdered, kNotServed)

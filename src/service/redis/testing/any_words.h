@@ -17,14 +17,15 @@ namespace coterie::redis {
 
 inline constexpr std::array kAnyKeys = {"a", "b", "c", "d", "{t}e", "{t}f", "", "\xff"};
 inline constexpr std::array kAnyWords = {
-    "nx",      "xx",        "gt",    "lt",       "ch",    "incr",       "get",     "keepttl",
-    "ex",      "px",        "exat",  "pxat",     "limit", "withscores", "count",   "match",
-    "weights", "aggregate", "sum",   "min",      "max",   "bylex",      "byscore", "rev",
-    "streams", "maxlen",    "minid", "~",        "=",     "*",          "$",       "-",
-    "+",       "(",         "[",     "[a",       "(b",    "withvalues", "persist", "type",
-    "zset",    "byte",      "bit",   "encoding", "1-1",   "0-*",        "replace", "nomkstream",
-    "db",      "async",     "sync",  "hash",     "left",  "right",      "before",  "after",
-    "rank"};
+    "nx",      "xx",        "gt",      "lt",       "ch",    "incr",       "get",     "keepttl",
+    "ex",      "px",        "exat",    "pxat",     "limit", "withscores", "count",   "match",
+    "weights", "aggregate", "sum",     "min",      "max",   "bylex",      "byscore", "rev",
+    "streams", "maxlen",    "minid",   "~",        "=",     "*",          "$",       "-",
+    "+",       "(",         "[",       "[a",       "(b",    "withvalues", "persist", "type",
+    "zset",    "byte",      "bit",     "encoding", "1-1",   "0-*",        "replace", "nomkstream",
+    "db",      "async",     "sync",    "hash",     "left",  "right",      "before",  "after",
+    "rank",    "fields",    "ids",     "ifne",     "acked", "delref",     "idmp",    "claim",
+    "re",      "glob",      "byfloat", "saturate", "fail",  "force",      "used"};
 inline constexpr std::array kAnyNumbers = {"0",
                                            "1",
                                            "-1",

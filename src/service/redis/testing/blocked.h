@@ -6,6 +6,7 @@
 #include <string>
 
 #include "model/redis/commands/layout.h"
+#include "model/redis/commands/list.h"
 #include "service/redis/blocked_client.h"
 #include "service/redis/testing/fixture.h"
 
@@ -37,8 +38,16 @@ class BlockedTest : public OrderedTest {
 
   /// A list of one element, as if another node had pushed it.
   void PushElsewhere(const std::string& key, const std::string& value) {
+    if (kv::HasRedisModel(node.store())) {
+      Commit([&](ordered::Objects& objects) {
+        ordered::List(objects, key).Push(ordered::List::End::kTail, value);
+      });
+      world.executor().Settle();
+      return;
+    }
     constexpr std::uint64_t kAt = ordered::ListEnds::kMiddle;
-    PutAsEtcd(ordered::ElementRecord(key, ordered::EncodePosition(kAt)), value);
+    PutAsEtcd(ordered::ElementRecord(ordered::Identity::OfName(key), ordered::EncodePosition(kAt)),
+              value);
     PutAsEtcd(ordered::HeaderRecord(key),
               ordered::EncodeHeader({ObjectType::kList, 1, {kAt, kAt, 0}}));
     world.executor().Settle();

@@ -15,8 +15,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "door/common/testing/fake_node.h"
 #include "door/common/testing/fake_world.h"
+#include "model/kv/redis_model.h"
+#include "model/redis/commands/objects.h"
 #include "runtime/scope.h"
 #include "service/redis/commands.h"
 #include "service/redis/testing/local_registers.h"
@@ -128,6 +131,9 @@ class ReplyText {
   }
 };
 
+/// How the keyspace `main` stores its keys.
+enum class KeyModel : std::uint8_t { kShared, kRedis, kConverting };
+
 /// Ordered commands on a raft keyspace `main` and a paxos keyspace `slots`.
 class OrderedTest : public testing::Test {
  protected:
@@ -156,6 +162,59 @@ class OrderedTest : public testing::Test {
     client->context.protocol = protocol;
     client->context.transaction = &client->transaction;
     return client;
+  }
+
+  void UseVersion(std::uint32_t version) {
+    auto next = std::make_shared<placement::ClusterMap>(*map);
+    next->active_version = version;
+    map = std::move(next);
+    self = Connect();
+  }
+  /// Gives `main` the Redis model. Keys that it has keep the shared layout until they are
+  /// converted. With kConverting so do new ones, and Raw converts one before every `period`-th
+  /// command.
+  void UseModel(KeyModel model, int period = 5) {
+    UseVersion(MinVersionOf(Feature::kRedisModel));
+    node.Apply(kv::EncodeSwitchToRedisModel());
+    ASSERT_TRUE(kv::HasRedisModel(node.store()));
+    conversion_period = model == KeyModel::kConverting ? period : 0;
+    if (conversion_period != 0) RestartConversion();
+  }
+  /// Runs `work` on a store of the Redis model, and applies its changes at once.
+  void Commit(const std::function<void(ordered::Objects&)>& work) {
+    ordered::Cursors cursors(world.random());
+    ordered::Objects objects(node.store(), {.random = world.random(), .cursors = cursors});
+    objects.kv().may_be_mini = objects.kv().hopeful = objects.kv().options.stored = true;
+    work(objects);
+    const auto command = objects.kv().Encode();
+    ASSERT_TRUE(command.has_value()) << command.error().message;
+    ASSERT_TRUE(ordered::Succeeded(*node.Apply(*command)).value_or(false));
+  }
+  bool IsConverted() {
+    ordered::Cursors cursors(world.random());
+    ordered::Objects objects(node.store(), {.random = world.random(), .cursors = cursors});
+    return objects.layout().complete;
+  }
+  /// Requires: there are no keys.
+  void RestartConversion() {
+    Commit([](ordered::Objects& objects) {
+      objects.kv().Put(ordered::LayoutRecord(), ordered::EncodeKeyLayout({}));
+    });
+  }
+  void ConvertAlongWith(const std::string& command) {
+    if (command == "WATCH") watching = true;  // converting its key would break it
+    const kv::RecordTotals* const totals = kv::TotalsOf(node.store());
+    const bool empty = totals != nullptr && totals->all().records == 1;
+    if (!watching && !node.hold_proposals && ++commands_sent % conversion_period == 0 && !empty &&
+        !IsConverted()) {
+      // A string near the limit of a transaction needs a large one, which only the job has.
+      ordered::Cursors cursors(world.random());
+      ordered::Objects trial(node.store(), {.random = world.random(), .cursors = cursors});
+      trial.ConvertKeys(1);
+      if (trial.kv().Fits()) Commit([](ordered::Objects& objects) { objects.ConvertKeys(1); });
+    }
+    if (!watching && empty && IsConverted()) RestartConversion();
+    if (command == "EXEC" || command == "DISCARD" || command == "UNWATCH") watching = false;
   }
 
   /// Begins a command; its reply is in `client.reply` once it is there.
@@ -204,6 +263,7 @@ class OrderedTest : public testing::Test {
     *into = co_await std::move(run);
   }
   std::string Raw(Client& client, const OwnedWords& words) {
+    if (conversion_period != 0) ConvertAlongWith(words[0]);
     Begin(client, words);
     world.executor().Settle();
     EXPECT_TRUE(client.reply.has_value()) << words[0] << " has not answered";
@@ -242,6 +302,9 @@ class OrderedTest : public testing::Test {
     node.Apply(kv::EncodePut(put.SerializeAsString()));
   }
 
+  int conversion_period = 0;
+  int commands_sent = 0;
+  bool watching = false;
   DatedWorld world;
   FakeNode node{world};
   LocalRegisters registers;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <fmt/format.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "door/common/testing/server_process.h"
+#include "model/redis/reply/text.h"
 #include "model/redis/words/range_kind.h"
 #include "service/redis/testing/fixture.h"
 #include "service/redis/testing/range_commands.h"
@@ -24,6 +26,18 @@ namespace coterie::redis {
 using door::ServerProcess;
 using door::Shell;
 
+/// The program that COTERIE_REDIS8 names, as `make test-peers` does; null: Debian's Redis 7.0 is
+/// the oracle.
+inline const char* Redis8Program() { return std::getenv("COTERIE_REDIS8"); }
+inline bool HasRedis8() { return Redis8Program() != nullptr; }
+
+/// Whether the reply depends on something that Redis has changed since 7.0: the fields of XINFO,
+/// the checks of XSETID, or which commands create a consumer.
+inline bool ChangedSinceRedis7(const OwnedWords& words) {
+  return words[0] == "XINFO" || words[0] == "XSETID" ||
+         (words[0] == "XGROUP" && words[1] == "CREATECONSUMER");
+}
+
 /// A redis-server of the test's own, on a socket in a directory of its own.
 class RedisServer {
  public:
@@ -32,8 +46,8 @@ class RedisServer {
     directory_ = ::mkdtemp(made);
     path_ = directory_ + "/socket";
     process_ = std::make_unique<ServerProcess>(std::vector<std::string>{
-        "redis-server", "--port", "0", "--unixsocket", path_, "--save", "", "--appendonly", "no",
-        "--logfile", "/dev/null", "--dir", directory_});
+        HasRedis8() ? Redis8Program() : "redis-server", "--port", "0", "--unixsocket", path_,
+        "--save", "", "--appendonly", "no", "--logfile", "/dev/null", "--dir", directory_});
     for (int i = 0; i < 6000 && !Connect(); ++i) ::usleep(10'000);
   }
   ~RedisServer() {
@@ -133,10 +147,10 @@ class Comparable {
  private:
   /// What the clock says: dates, and how long ago something was.
   static std::string WithoutTimes(std::string text) {
-    static const std::regex kDate("\\b1[0-9]{12}\\b"), kIdle("\"idle\" [0-9]+"),
+    static const std::regex kDate("\\b1[0-9]{12}\\b"), kIdle("(\"idle\"|\"inactive\") [0-9]+"),
         kPending("(\" )[0-9]+( [0-9]+\\])");
     text = std::regex_replace(text, kDate, "<date>");
-    text = std::regex_replace(text, kIdle, "\"idle\" <time>");
+    text = std::regex_replace(text, kIdle, "$1 <time>");
     return std::regex_replace(text, kPending, "$1<time>$2");
   }
   /// Into how many pieces Redis has cut a stream, which depends on its past.
@@ -150,7 +164,27 @@ class Comparable {
         text.starts_with("-COT COT-3004") || text.starts_with("-ERR Insufficient memory");
     return refused ? "<too large>" : text;
   }
+  /// Redis 7.0 prints a double with more digits than it needs, and 8.8 does so now and then.
+  /// Coordinates of 7.0 have only 17 decimals.
+  static std::string WithPlainNumbers(const std::string& text, bool coordinates) {
+    std::string out;
+    std::size_t copied = 0;
+    for (std::size_t at = text.find('"'); at != text.npos; at = text.find('"', at + 1)) {
+      const std::size_t end = text.find('"', at + 1);
+      const std::string word = text.substr(at + 1, end - at - 1);
+      const auto number = word.size() >= 16 || !HasRedis8() ? ParseDouble(word) : std::nullopt;
+      if (!number) continue;
+      out += text.substr(copied, at + 1 - copied);
+      out += coordinates ? fmt::format("{:.12f}", *number) : fmt::format("{}", *number);
+      copied = end;
+    }
+    return out + text.substr(copied);
+  }
   static std::string One(std::string_view& in, const std::string& name) {
+    if (name.starts_with('Z') || name.starts_with("BZ") || name.starts_with("GEO")) {
+      return WithPlainNumbers(ReplyText::One(in), name.starts_with("GEO"));
+    }
+    if (name == "XREADGROUP" && HasRedis8()) return WithoutTimes(ReplyText::One(in));
     if (name == "XPENDING") return WithoutTimes(ReplyText::One(in));
     if (name == "XINFO") return WithoutTree(WithoutTimes(ReplyText::One(in)));
     if (name == "TTL") {
@@ -188,24 +222,31 @@ inline int Rounds() {
   return rounds == nullptr ? 1 : std::max(1, std::atoi(rounds));
 }
 
-enum class On : std::uint8_t { kRaft, kRanges };
+enum class On : std::uint8_t { kRaft, kRanges, kRedisModel, kConverting };
 
 class OrderedPeer : public RangeCommandsTest, public testing::WithParamInterface<On> {
  protected:
-  void SetUp() override { self = ConnectHere(); }
+  void SetUp() override {
+    if (HasRedis8()) UseRedis8();
+    if (GetParam() == On::kRedisModel) UseModel(KeyModel::kRedis);
+    if (GetParam() == On::kConverting) UseModel(KeyModel::kConverting, 60);
+    self = ConnectHere();
+  }
 
   /// Sends random commands of the seeds `first` to `last` to both (peer_test.cc).
   void CompareWithRedis(std::uint64_t first, std::uint64_t last);
 
   std::unique_ptr<Client> ConnectHere() {
-    return GetParam() == On::kRaft ? Connect() : ConnectToRanges();
+    return GetParam() != On::kRanges ? Connect() : ConnectToRanges();
   }
   std::string Ask(Client& client, const OwnedWords& words) {
-    return GetParam() == On::kRaft ? Raw(client, words) : AskRanges(client, words);
+    return GetParam() != On::kRanges ? Raw(client, words) : AskRanges(client, words);
   }
   /// Refused by name: it waits until somebody changes a key, or, within MULTI, is about all keys.
+  /// Also what an oracle of version 7.0 cannot judge.
   bool IsRefused(const OwnedWords& words, bool multi = false) const {
     const Command& row = *FindCommand(words[0]);
+    if (!HasRedis8() && ChangedSinceRedis7(words)) return true;
     return GetParam() == On::kRanges &&
            ((row.kinds & (kRanges | kDoor)) == 0 || ordered::AsksToWait(row, words) ||
             (multi && row.id == CommandId::kFlushdb));

@@ -6,7 +6,9 @@
 #include <string>
 
 #include "base/random.h"
+#include "model/redis/reply/text.h"
 #include "service/redis/testing/fixture.h"
+#include "service/redis/testing/redis8_templates.h"
 
 namespace coterie::redis {
 
@@ -303,9 +305,15 @@ inline constexpr const char* kTemplates[] = {
 /// Commands as clients send them, on few keys so that all types meet on them.
 class Generator {
  public:
-  explicit Generator(std::uint64_t seed) : random_(seed) {}
+  /// `redis8`: also the commands that Redis 7.0 lacks.
+  explicit Generator(std::uint64_t seed, bool redis8 = false) : random_(seed), redis8_(redis8) {}
   OwnedWords Next() {
-    OwnedWords words = Split(kTemplates[random_.Below(std::size(kTemplates))]);
+    const std::size_t older = std::size(kTemplates);
+    const std::size_t pick = random_.Below(older + (redis8_ ? std::size(kRedis8Templates) : 0));
+    std::string_view line = pick < older ? kTemplates[pick] : kRedis8Templates[pick - older];
+    // CLAIM takes entries of one delivery time in another order than Redis.
+    if (redis8_ && line.contains("TIME 5")) line = "XCLAIM T G C 0 # FORCE TIME E LASTID #";
+    OwnedWords words = Split(line);
     // Seldom, or nothing would ever grow.
     if (words[0] == "FLUSHDB" && !random_.Chance(0.1)) words = {"PERSIST", "K"};
     for (std::size_t i = 1; i < words.size(); ++i) words[i] = Draw(words[i]);
@@ -317,6 +325,11 @@ class Generator {
     if (word == "K") return "k" + std::to_string(random_.Below(6));
     if (word == "T")
       return random_.Chance(0.9) ? "t" + std::to_string(random_.Below(2)) : Draw("K");
+    if (word == "H" || word == "A") {
+      return random_.Chance(0.9) ? ToLower(word) + std::to_string(random_.Below(2)) : Draw("K");
+    }
+    if (word == "I") return "i" + std::to_string(random_.Below(2));
+    if (word == "Y") return Integer(4'000'000'000, 4'000'000'005);
     if (word == "P") return "p" + std::to_string(random_.Below(2));
     if (word == "J") return "j" + std::to_string(random_.Below(2));
     if (word == "Q" || word == "U") {
@@ -366,6 +379,7 @@ class Generator {
     return texts[random_.Below(std::size(texts))];
   }
   Random random_;
+  const bool redis8_;
   std::uint64_t drawn_ = 0;
   std::uint64_t id_ = 1;
 };

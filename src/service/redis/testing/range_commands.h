@@ -21,6 +21,13 @@ class RangeCommandsTest : public OrderedTest {
     wide.partition = keyspace::Partition::kRange;
     return made;
   }
+  /// Activates Feature::kRedis8 for new connections of both maps.
+  void UseRedis8() {
+    UseVersion(MinVersionOf(Feature::kRedis8));
+    auto next = std::make_shared<placement::ClusterMap>(*range_map);
+    next->active_version = map->active_version;
+    range_map = std::move(next);
+  }
   std::unique_ptr<Client> ConnectToRanges(int protocol = 2) {
     auto client = Connect("main", protocol);
     client->context.map = range_map;
@@ -37,7 +44,7 @@ class RangeCommandsTest : public OrderedTest {
     return ReplyText::Of(AskRanges(client, Split(line)));
   }
 
-  const placement::ClusterMapPtr range_map = WithRanges();
+  placement::ClusterMapPtr range_map = WithRanges();
   sql::testing::MemoryRanges ranges;
   OrderedCommands over_ranges{world, {.ranges = [this] { return &ranges; }}};
 };

@@ -1,0 +1,20 @@
+#pragma once
+
+// Deliberate faults of the Redis model, which its property test must detect.
+
+#include "base/mutant.h"
+
+namespace coterie::kv {
+enum class Mutant {
+  kNone,
+  kAbsorbPinned,         ///< a version that a reader has pinned is overwritten in memory
+  kAbsorbCheckpointed,   ///< so is one that the checkpoint in progress has yet to write
+  kKeepOrphans,          ///< versions newer than the last checkpoint survive a restart
+  kPurgeEarly,           ///< replaced versions are deleted before their checkpoint is complete
+  kForgetStoredDeleted,  ///< a deletion is dropped from memory although the engine has the record
+  kIgnorePredecessor,    ///< effects are applied after any write with the expected revision
+  kForgetDeletions,      ///< LastChange does not report a deletion that left no tombstone
+};
+inline Mutant active_mutant = Mutant::kNone;
+}  // namespace coterie::kv
+#define COT_KV_MUTANT(id) COT_MUTANT_IS(::coterie::kv::active_mutant, ::coterie::kv::Mutant::id)

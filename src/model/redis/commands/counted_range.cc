@@ -1,0 +1,229 @@
+#include "model/redis/commands/counted_range.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/coding.h"
+#include "base/knob.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+// A node that has grown to twice its size is split.
+constexpr Knob kBlockRecords{"redis.rank_block", 64};
+constexpr Knob kNodeChildren{"redis.rank_fanout", 16, 2};
+/// Longer names of one block would make each change of it slow.
+constexpr std::size_t kBlockNamesBytesMax = std::size_t{32} << 10;
+
+struct NamePlace {
+  std::size_t index = 0;
+  std::size_t offset = 0;
+  std::size_t bytes = 0;  ///< that the name takes there; 0: it is absent
+};
+
+NamePlace FindName(std::string_view names, std::string_view name) {
+  NamePlace place;
+  for (std::string_view rest = names; const auto next = GetLengthPrefixed(rest); ++place.index) {
+    const int order = next->compare(name);
+    if (order == 0) place.bytes = names.size() - rest.size() - place.offset;
+    if (order >= 0) break;
+    place.offset = names.size() - rest.size();
+  }
+  return place;
+}
+
+/// The last child that does not begin behind `name`.
+template <class Nodes>
+auto ChildFor(Nodes& children, std::string_view name) {
+  return std::prev(std::partition_point(children.begin() + 1, children.end(),
+                                        [name](const auto& child) { return child.first <= name; }));
+}
+
+}  // namespace
+
+CountedRange::CountedRange(KeyRange range)
+    : range_(std::move(range)),
+      prefix_bytes_(range_ == WithPrefix(range_.begin) ? range_.begin.size() : 0),
+      root_{.first = range_.begin.substr(prefix_bytes_)} {}
+
+std::string_view CountedRange::NameOf(std::string_view record) const {
+  return record.substr(std::min(prefix_bytes_, record.size()));
+}
+
+void CountedRange::Seal(Node& node) const {
+  if (node.names && (!keeps_names || node.names->size() > kBlockNamesBytesMax)) node.names.reset();
+  node.bytes = sizeof(Node) + node.first.size() + (node.names ? node.names->capacity() : 0);
+  if (node.children.empty()) return;
+  node.size = 0;
+  for (const Node& child : node.children) {
+    node.size += child.size;
+    node.bytes += child.bytes;
+  }
+}
+
+bool CountedRange::MustSplit(const Node& node) {
+  return node.children.size() > 2 * kNodeChildren.value() ||
+         (node.names && node.size > 2 * kBlockRecords.value());
+}
+
+void CountedRange::Append(std::string_view record) {
+  std::vector<Node>& blocks = root_.children;
+  if (blocks.empty() || blocks.back().size == kBlockRecords.value()) {
+    if (!blocks.empty()) {
+      if (blocks.back().names) blocks.back().names->shrink_to_fit();
+      Seal(blocks.back());
+      root_.bytes += blocks.back().bytes;
+    }
+    blocks.push_back({.first = std::string(blocks.empty() ? root_.first : NameOf(record))});
+    if (keeps_names) blocks.back().names.emplace();
+  }
+  Node& block = blocks.back();
+  ++block.size;
+  if (block.names) PutLengthPrefixed(*block.names, NameOf(record));
+  if (block.names && block.names->size() > kBlockNamesBytesMax) block.names.reset();
+}
+
+void CountedRange::Finish() {
+  if (root_.children.empty()) root_.names.emplace();
+  Seal(root_.children.empty() ? root_ : root_.children.back());
+  Update(root_.first, nullptr);
+}
+
+std::vector<CountedRange::Node> CountedRange::Split(Node node) const {
+  std::vector<Node> parts;
+  // The last part takes the remainder, so that none is nearly empty.
+  const auto starts_part = [](std::size_t index, std::size_t size, std::size_t each) {
+    return index % each == 0 && (index == 0 || size - index >= each);
+  };
+  for (std::size_t i = 0; i < node.children.size(); ++i) {
+    if (starts_part(i, node.children.size(), kNodeChildren.value())) {
+      parts.push_back({.first = node.children[i].first});
+    }
+    parts.back().children.push_back(std::move(node.children[i]));
+  }
+  std::string_view rest = node.names ? std::string_view(*node.names) : std::string_view();
+  for (std::size_t i = 0; const auto name = GetLengthPrefixed(rest); ++i) {
+    if (starts_part(i, node.size, kBlockRecords.value())) {
+      parts.push_back({.first = std::string(i == 0 ? node.first : *name), .names = ""});
+    }
+    ++parts.back().size;
+    PutLengthPrefixed(*parts.back().names, *name);
+  }
+  for (Node& part : parts) Seal(part);
+  return parts;
+}
+
+// The caller splits or seals `node`.
+void CountedRange::UpdateIn(Node& node, std::string_view name, const Change& change) {
+  if (node.children.empty()) return change(node);
+  auto child = ChildFor(node.children, name);
+  UpdateIn(*child, name, change);
+  if (MustSplit(*child)) {
+    std::vector<Node> parts = Split(std::move(*child));
+    *child = std::move(parts.front());
+    node.children.insert(child + 1, std::make_move_iterator(parts.begin() + 1),
+                         std::make_move_iterator(parts.end()));
+    return;
+  }
+  Seal(*child);
+  if (child->size != 0) return;
+  child = node.children.erase(child);
+  if (node.children.empty()) node.size = 0;
+  if (node.children.empty() || child != node.children.begin()) return;
+  for (Node* leftmost = &node; !leftmost->children.empty();) {
+    leftmost = &leftmost->children.front();
+    leftmost->first = node.first;
+  }
+}
+
+void CountedRange::Update(std::string_view name, const Change& change) {
+  if (change) UpdateIn(root_, name, change);
+  while (MustSplit(root_)) {
+    std::vector<Node> parts = Split(std::exchange(root_, {.first = root_.first}));
+    root_.children = std::move(parts);
+  }
+  Seal(root_);
+}
+
+void CountedRange::Insert(std::string_view record) {
+  const std::string_view name = NameOf(record);
+  Update(name, [this, &name](Node& block) {
+    if (block.size++ == 0) block.names.emplace();
+    if (block.names) {
+      std::string entry;
+      PutLengthPrefixed(entry, name);
+      block.names->insert(FindName(*block.names, name).offset, entry);
+    } else if (block.size == (2 * kBlockRecords.value()) + 1) {
+      oversized_.emplace_back(name);
+    }
+  });
+}
+
+void CountedRange::Erase(std::string_view record) {
+  const std::string_view name = NameOf(record);
+  Update(name, [&name](Node& block) {
+    block.size -= std::min<std::size_t>(block.size, 1);
+    if (!block.names) return;
+    const NamePlace place = FindName(*block.names, name);
+    block.names->erase(place.offset, place.bytes);
+  });
+}
+
+Status CountedRange::Settle(const Scanner& scan) {
+  for (; !oversized_.empty(); oversized_.pop_back()) {
+    Status scanned = Ok();
+    Update(oversized_.back(), [&](Node& block) {
+      if (block.names || block.size <= 2 * kBlockRecords.value()) return;
+      std::string names;
+      std::size_t found = 0;
+      scanned = scan(range_.begin.substr(0, prefix_bytes_) + block.first, [&](auto record) {
+        PutLengthPrefixed(names, NameOf(record));
+        return ++found < block.size;
+      });
+      if (scanned && found != block.size) {
+        scanned = Fail(ErrorCode::kCorruptState, "a range has fewer records than were counted");
+      }
+      if (scanned) block.names = std::move(names);
+    });
+    COT_TRY(scanned);
+  }
+  return Ok();
+}
+
+CountedRange::Mark CountedRange::Before(std::string_view record) const {
+  const std::string_view prefix = std::string_view(range_.begin).substr(0, prefix_bytes_);
+  if (!record.starts_with(prefix)) return {std::string(record), record < prefix ? 0 : size()};
+  const std::string_view name = NameOf(record);
+  std::size_t before = 0;
+  const Node* node = &root_;
+  while (!node->children.empty()) {
+    const auto child = ChildFor(node->children, name);
+    for (auto at = node->children.begin(); at != child; ++at) before += at->size;
+    node = &*child;
+  }
+  if (!node->names) return {std::string(prefix) + node->first, before};
+  return {std::string(record), before + FindName(*node->names, name).index};
+}
+
+CountedRange::Mark CountedRange::At(std::size_t n) const {
+  Mark mark{.record = range_.begin.substr(0, prefix_bytes_)};
+  const Node* node = &root_;
+  while (!node->children.empty()) {
+    const Node* const last = &node->children.back();
+    for (node = &node->children.front(); node != last && mark.before + node->size <= n; ++node) {
+      mark.before += node->size;
+    }
+  }
+  std::string_view name = node->first;
+  if (node->names && n - mark.before < node->size) {
+    std::string_view rest = *node->names;
+    for (name = GetLengthPrefixed(rest).value_or(""); mark.before < n; ++mark.before) {
+      name = GetLengthPrefixed(rest).value_or("");
+    }
+  }
+  mark.record += name;
+  return mark;
+}
+
+}  // namespace coterie::redis::ordered

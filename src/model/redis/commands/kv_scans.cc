@@ -1,0 +1,122 @@
+// Scans of a KvTransaction: the stored records, merged with its own writes.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "model/redis/commands/kv.h"
+#include "model/redis/commands/mutants.h"
+
+namespace coterie::redis::ordered {
+
+template <class Visit>
+void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visit visit) {
+  KeyRange passed = range;
+  const auto pass = [&](std::string_view record, std::string_view value, auto revision) {
+    ++visited_;
+    // What is beyond the bound is refused: its revision need not be known.
+    if (guards_scans_ && !large() && compares() <= kTransactionComparesMax)
+      Guard(At(std::string(record)), revision);
+    const bool more = visit(record, value);
+    if (more) return true;
+    if (from == From::kFirst) {
+      passed.end = std::string(record) + '\0';
+    } else {
+      passed.begin = record;
+    }
+    return false;
+  };
+  Note(from == From::kFirst ? records_.VisitRange(range.begin, range.end, max, pass)
+                            : records_.VisitBackwards(range.begin, range.end, max, pass));
+  if (guards_scans_ && !COT_ORDERED_MUTANT(kScanUnguarded)) passed_.push_back(std::move(passed));
+}
+
+/// What the transaction has written in a range, in the order of a scan. Others may be buffered
+/// meanwhile that it has only read.
+class KvTransaction::Written {
+ public:
+  Written(Buffer& buffer, const KeyRange& range, From from)
+      : first_(buffer.lower_bound(range.begin)),
+        last_(IsOpen(range) ? buffer.end() : buffer.lower_bound(range.end)),
+        from_(from) {}
+  /// Appends the next ones to `out`, which may hold `max` (0: any number), up to `record` (nullopt:
+  /// all). Whether that is one of them.
+  bool Take(std::optional<std::string_view> record, std::size_t max, std::vector<Entry>& out) {
+    while (first_ != last_ && (max == 0 || out.size() < max)) {
+      const bool forwards = from_ == From::kFirst;
+      const auto at = forwards ? first_ : std::prev(last_);
+      const int order = record ? at->first.compare(*record) : 0;
+      if (forwards ? order > 0 : order < 0) return false;
+      if (at->second.written && at->second.value) out.push_back({at->first, *at->second.value});
+      forwards ? ++first_ : --last_;
+      if (record && order == 0) return at->second.written;
+    }
+    return false;
+  }
+
+ private:
+  Buffer::iterator first_, last_;
+  const From from_;
+};
+
+std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std::size_t max,
+                                                      From from) {
+  std::vector<Entry> out;
+  if (!IsOpen(range) && range.end <= range.begin) return out;
+  Written written(buffer_, range, from);
+  // Otherwise each pop of a batch would step over all that it and the batches in flight have
+  // popped.
+  const bool forwards = from == From::kFirst;
+  const bool resumes = max != 0 && !guards_scans_ && on_store();
+  auto& known = unwritten_from_[forwards ? 0 : 1];
+  const std::string& start = forwards ? range.begin : range.end;
+  KeyRange rest = range;
+  const auto found = resumes ? known.find(start) : known.end();
+  if (found != known.end()) (forwards ? rest.begin : rest.end) = found->second;
+  std::string reached;
+  bool all_written = resumes;
+  const auto take = [&](std::string_view record, std::string_view value) {
+    const bool overwritten = written.Take(record, max, out);
+    if (all_written) reached = record;
+    all_written = all_written && overwritten;
+    if (max != 0 && out.size() == max) return false;
+    if (overwritten) return true;
+    Charge(kRecordOverheadBytes + record.size() + value.size());
+    Entry entry{std::string(record), std::string(value)};
+    if (!Erased(entry.record)) out.push_back(std::move(entry));
+    return max == 0 || out.size() < max;
+  };
+  if (!ErasesAll(range) && (IsOpen(rest) || rest.begin < rest.end)) Pass(rest, from, max, take);
+  if (!reached.empty() && changed()) known[start] = forwards ? reached : reached + '\0';
+  written.Take(std::nullopt, max, out);
+  return out;
+}
+
+std::size_t KvTransaction::Count(const KeyRange& range) {
+  bool written = ErasesSome(range);
+  for (auto at = buffer_.lower_bound(range.begin);
+       !written && at != buffer_.end() && Contains(range, at->first); ++at) {
+    written = at->second.written;
+  }
+  if (written) return Scan(range, 0).size();
+  std::size_t count = 0;
+  Pass(range, From::kFirst, 0, [&](auto, auto) {
+    ++count;
+    return true;
+  });
+  return count;
+}
+
+std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range) {
+  if (ErasesSome(range)) return std::nullopt;
+  Changes changes;
+  for (auto at = buffer_.lower_bound(range.begin);
+       at != buffer_.end() && Contains(range, at->first); ++at) {
+    if (!at->second.written) continue;
+    const Buffered& buffered = Load(at->first);
+    ++changes.records;
+    changes.more += (buffered.value ? 1 : 0) - (buffered.revision != 0 ? 1 : 0);
+  }
+  return changes;
+}
+
+}  // namespace coterie::redis::ordered

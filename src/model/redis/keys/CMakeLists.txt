@@ -1,0 +1,1 @@
+coterie_library(coterie_model_redis_keys SOURCES key_record.cc DEPS coterie_base)
