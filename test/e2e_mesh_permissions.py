@@ -167,7 +167,9 @@ def covers(grants, needed):
 
 def restore():
     """Undoes what a permitted write may have changed, and returns a session's ID."""
-    call("root", "PUT", "/v1/agent/service/deregister/second")  # its first probe would change the registry at any moment
+    # Its first probe would change the registry at any moment. It is not on n1, so the agent's API cannot remove it.
+    removed = call("root", "DELETE", "/mesh/services/web/second")
+    claim(removed.status in (200, 404), "no second instance remains", removed)
     for method, path, body in (
         ("PUT", "/v1/agent/maintenance?enable=false", None),
         ("PUT", "/v1/agent/service/deregister/web", None),
@@ -207,21 +209,6 @@ def the_tables_have_every_route(_demo):
     claim(set(methods) == {row[0] for row in XDS}, "and every method of xDS", methods)
 
 
-def refusals_change_nothing(method, path, needed, body):
-    """The node also writes to the registry by itself, so a change counts only if it repeats. Returns a session's ID."""
-    for _ in range(3):
-        session = restore()
-        index = call("root", "GET", "/mesh/settings").body["index"]
-        for grants, user in USERS.items():
-            if not covers(grants, needed):
-                call(user, method, path.replace("SESSION", session), body)
-        unchanged = call("root", "GET", "/mesh/settings").body["index"] == index
-        if unchanged:
-            break
-    claim(unchanged, f"a refused {method} {path} changes nothing")
-    return session
-
-
 def each_request_needs_its_grants(_demo):
     session = restore()
     watcher = open_stream("root", DISCOVERY, ENDPOINTS)
@@ -236,8 +223,7 @@ def each_request_needs_its_grants(_demo):
         for grants in sorted(USERS, key=lambda grants, needed=needed: covers(grants, needed)):
             allowed = covers(grants, needed)
             if allowed and index:
-                if call("root", "GET", "/mesh/settings").body["index"] != index:
-                    session = refusals_change_nothing(method, path, needed, body)
+                claim(call("root", "GET", "/mesh/settings").body["index"] == index, f"a refused {method} {path} changes nothing")
                 index = None
             response = call(USERS[grants], method, path.replace("SESSION", session), body)
             if method == "GET":
