@@ -103,18 +103,7 @@ class EtcdCluster final : public Cluster {
     for (const keyspace::Promise& promise : more) {
       (IsMadeLater(promise) ? later_ : keyspaces).push_back(promise);
     }
-    for (std::uint32_t n = 0; n < plan.ledgers; ++n) {
-      keyspaces.push_back({.name = fmt::format("ledger{}", n),
-                           .replication = keyspace::Replication::kRaft,
-                           .replicas = 3,
-                           .redis_database = kFirstLedgerDatabase + n});
-      const std::uint64_t model = varied ? ((plan.seed / 4) + n) % 3 : 0;
-      if (model == 1 && plan.older.empty()) {
-        keyspaces.back().partition = keyspace::Partition::kBySlot;
-      } else if (model != 0) {
-        converted_.push_back(keyspaces.back().name);
-      }
-    }
+    AddLedgers(plan, varied, keyspaces);
     // With such a keyspace the cluster is founded at a version that spreads the others over
     // reactors.
     if (lanes_ && plan.older.empty())
@@ -315,6 +304,22 @@ class EtcdCluster final : public Cluster {
     std::optional<Error> ended;
     std::optional<Instant> gone_since;
   };
+
+  /// With `varied`, the seed chooses the etcd model, the Redis model, or a conversion on the way.
+  void AddLedgers(const Plan& plan, bool varied, std::vector<keyspace::Promise>& keyspaces) {
+    for (std::uint32_t n = 0; n < plan.ledgers; ++n) {
+      keyspaces.push_back({.name = fmt::format("ledger{}", n),
+                           .replication = keyspace::Replication::kRaft,
+                           .replicas = 3,
+                           .redis_database = kFirstLedgerDatabase + n});
+      const std::uint64_t model = varied ? ((plan.seed / 4) + n) % 3 : 0;
+      if (model == 1 && plan.older.empty()) {
+        keyspaces.back().partition = keyspace::Partition::kBySlot;
+      } else if (model != 0) {
+        converted_.push_back(keyspaces.back().name);
+      }
+    }
+  }
 
   /// Of the members that are up, as they know it.
   placement::ClusterMapPtr NewestMap() const {
