@@ -3,22 +3,11 @@
 #include <algorithm>
 
 #include "base/coding.h"
+#include "base/inline_varint.h"
 
 namespace coterie::txn {
 
 namespace {
-
-// Nearly all lengths take one byte, and each entry is read and written several times.
-bool GetBlockLength(std::string_view& in, std::uint64_t& length) {
-  if (!in.empty() && static_cast<std::uint8_t>(in.front()) < 0x80) {
-    length = static_cast<std::uint8_t>(in.front());
-    in.remove_prefix(1);
-    return true;
-  }
-  const std::optional<std::uint64_t> read = GetVarint(in);
-  length = read.value_or(0);
-  return read.has_value();
-}
 
 struct BlockEntry {
   std::uint64_t shared = 0;
@@ -31,8 +20,8 @@ bool TakeBlockEntry(std::string_view& block, std::size_t last_key_bytes, BlockEn
   std::string_view in = block;
   std::uint64_t key_bytes = 0;
   std::uint64_t value_bytes = 0;
-  if (in.empty() || !GetBlockLength(in, entry.shared) || !GetBlockLength(in, key_bytes) ||
-      !GetBlockLength(in, value_bytes)) {
+  if (in.empty() || !GetInlineVarint(in, entry.shared) || !GetInlineVarint(in, key_bytes) ||
+      !GetInlineVarint(in, value_bytes)) {
     return false;
   }
   if (entry.shared > last_key_bytes || key_bytes > in.size() || value_bytes > in.size() - key_bytes)

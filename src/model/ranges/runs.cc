@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/inline_varint.h"
 #include "model/ranges/layout.h"
 #include "txn/mutants.h"
 #include "txn/routes.h"
@@ -25,18 +26,6 @@ void ClipRunSpan(txn::Span& span, const txn::ShardMeta& meta) {
   if (txn::FirstEnd(span.end(), meta.end()) != span.end()) span.set_end(meta.end());
 }
 
-/// Tags and most lengths take one byte, and a scan of a run reads several for each row.
-bool GetWireVarint(std::string_view& in, std::uint64_t& number) {
-  if (!in.empty() && static_cast<std::uint8_t>(in.front()) < 0x80) {
-    number = static_cast<std::uint8_t>(in.front());
-    in.remove_prefix(1);
-    return true;
-  }
-  const std::optional<std::uint64_t> read = GetVarint(in);
-  number = read.value_or(0);
-  return read.has_value();
-}
-
 /// The payload of the next protobuf field, as a number or as bytes. False: it is damaged.
 bool GetWireField(std::uint64_t tag, std::string_view& in, std::uint64_t& number,
                   std::string_view& bytes) {
@@ -49,7 +38,7 @@ bool GetWireField(std::uint64_t tag, std::string_view& in, std::uint64_t& number
     in.remove_prefix(sizeof number);
     return true;
   }
-  if ((type != kVarint && type != kLengthDelimited) || !GetWireVarint(in, number)) return false;
+  if ((type != kVarint && type != kLengthDelimited) || !GetInlineVarint(in, number)) return false;
   if (type == kVarint) return true;
   if (number > in.size()) return false;
   bytes = in.substr(0, number);
@@ -211,7 +200,7 @@ std::optional<RunRecord> ParseRunRecord(std::string_view bytes) {
     std::uint64_t tag = 0;
     std::uint64_t number = 0;
     std::string_view payload;
-    if (!GetWireVarint(bytes, tag) || !GetWireField(tag, bytes, number, payload))
+    if (!GetInlineVarint(bytes, tag) || !GetWireField(tag, bytes, number, payload))
       return std::nullopt;
     switch (tag >> 3U) {
       case txn::Intent::kAtFieldNumber:
