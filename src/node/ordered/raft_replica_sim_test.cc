@@ -366,6 +366,16 @@ TEST_P(SnapshotTest, InterruptedAndResumed) {
   EXPECT_LE(ChunksTaken(cluster, away), 7U);
 }
 
+// The sender gives up after 30 s. Its next attempt has the same index, because nothing is written.
+TEST_P(SnapshotTest, GivenUpAndStartedAgain) {
+  Begin(2);
+  cluster.sim().CutBoth(cluster.handle(away), cluster.handle(leader));
+  cluster.sim().CutBoth(cluster.handle(away), cluster.handle(third));
+  cluster.sim().RunFor(60s);
+  cluster.sim().HealAll();
+  ExpectCaughtUp(leader);
+}
+
 // The receiver dies half-way: it begins anew, from a clean state.
 TEST_P(SnapshotTest, ReceiverDies) {
   Begin(2);
