@@ -22,6 +22,9 @@ constexpr std::uint64_t kReclaimRecords = 50'000;
 constexpr std::uint64_t kReclaimBytesMin = 256U << 10;
 constexpr std::uint64_t kPurgedRecordBytes = 128;
 constexpr Duration kReclaimInterval = 10s;
+// The Redis model purges a record for nearly each write, and the engine's own compactions keep pace
+// with that. Rewriting the whole store as often as in the etcd model would double their work.
+constexpr Duration kReclaimIntervalUnderWrites = 120s;
 // A record that changes many times in this interval is written once.
 constexpr Duration kCheckpointInterval = 5s;
 constexpr Knob kCheckpointStepRecords("kv_checkpoint_step", 512);
@@ -132,10 +135,12 @@ runtime::Task<Status> KvGroup::Reclaim() {
 Instant KvGroup::ReclaimDue() const {
   const kv::Store::PurgeProgress now = store_.purge_progress();
   const std::uint64_t records = now.changes - reclaimed_.changes;
-  if (records >= kReclaimRecords) return world_.Now();
+  if (records >= kReclaimRecords && !kv::HasRedisModel(store_)) return world_.Now();
   const std::uint64_t bytes = now.bytes - reclaimed_.bytes + (records * kPurgedRecordBytes);
   const bool pays = bytes >= kReclaimBytesMin && bytes >= store_.approximate_bytes() / 4;
-  return pays ? reclaimed_at_ + kReclaimInterval : Instant::max();
+  if (!pays) return Instant::max();
+  const bool under_writes = store_.checkpointed() != store_.applied();
+  return reclaimed_at_ + (under_writes ? kReclaimIntervalUnderWrites : kReclaimInterval);
 }
 
 runtime::Task<Result<runtime::JobStep>> KvGroup::PurgeStep() {
