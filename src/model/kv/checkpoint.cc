@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/coding.h"
 #include "base/varint_reader.h"
@@ -72,27 +73,30 @@ Result<bool> AdvanceCheckpoint(StoreState& state, std::size_t records_max, std::
   PendingCheckpoint& checkpoint = *state.checkpoint;
   Pending batch;
   VersionWriter versions(state, batch);
-  const DirtyRecords::Order& rows = state.dirty.order();
-  auto at = rows.lower_bound(std::string_view(checkpoint.next));
-  for (std::size_t records = 0, bytes = 0; at != rows.end(); ++records) {
+  const DirtyOrder& rows = state.dirty.order();
+  DirtyOrder::Place at = rows.LowerBound(checkpoint.next);
+  std::vector<DirtyRow*> written;
+  for (std::size_t records = 0, bytes = 0; at.row() != nullptr; ++records) {
     const bool enough = records + (bytes / kCheckpointBytesOfRecord) >= records_max;
     if (enough && bytes >= bytes_min) break;
-    DirtyRecords::Row& row = **at++;
+    DirtyRow& row = *at.row();
+    at = rows.Next(at);
     // The changes of an unfinished command go too, as nothing else bounds their memory.
     if (row.head().mod > checkpoint.meta.revision && row.head().mod <= state.meta.revision)
       continue;
     bytes += row.key().size() + row.value().size();
     versions.WriteOut(row);
-    state.dirty.Remove(row);
+    written.push_back(&row);
   }
   versions.EndList();
-  const bool more = at != rows.end();
+  const bool more = at.row() != nullptr;
   if (more) {
-    checkpoint.next = (*at)->key();
+    checkpoint.next = at.row()->key();
   } else {
     batch.Put(layout::MetaRecord(), layout::EncodeMeta(checkpoint.meta));
     batch.Put(std::string(kRedisMetaRecord), std::move(checkpoint.redis_meta));
   }
+  for (DirtyRow* const row : written) state.dirty.Remove(*row);
   if (!batch.empty()) COT_TRY(state.engine->Write(batch.Take()));
   state.cache.Trim();
   if (more) return true;

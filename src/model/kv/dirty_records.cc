@@ -12,10 +12,11 @@
 namespace coterie::kv {
 namespace {
 
-// Also bounds how long a checkpoint takes that cannot be written in steps.
-constexpr Knob kDirtyBytesMax{"kv.dirty_bytes", std::size_t{32} << 20, 1024};
+// These also bound how long a checkpoint takes that cannot be written in steps.
+constexpr Knob kDirtyBytesMax{"kv.dirty_bytes", std::size_t{64} << 20, 1024};
+constexpr std::size_t kDirtyRecordsMax = std::size_t{1} << 17;
 constexpr std::size_t kDirtySlotsMin = 64;
-constexpr std::size_t kDirtyIndexBytes = 80;  // a node of the tree and two slots
+constexpr std::size_t kDirtyIndexBytes = 64;  // two entries of a leaf and two slots
 
 std::uint32_t HashOfDirtyKey(std::string_view key) {
   return static_cast<std::uint32_t>(XXH3_64bits(key.data(), key.size()));
@@ -23,15 +24,15 @@ std::uint32_t HashOfDirtyKey(std::string_view key) {
 
 }  // namespace
 
-std::size_t DirtyRecords::Row::cost() const {
-  return sizeof(Row) + kDirtyIndexBytes + key_bytes_ + value_.size();
+std::size_t DirtyRow::cost() const {
+  return sizeof(DirtyRow) + kDirtyIndexBytes + key_bytes_ + value_.size();
 }
 
 DirtyRecords::DirtyRecords(std::shared_ptr<KeyCacheMemory> memory) : memory_(std::move(memory)) {}
 
 bool DirtyRecords::full() const {
   // The rest of the share is for what changes while the checkpoint is written.
-  return bytes_ >= kDirtyBytesMax.value() ||
+  return bytes_ >= kDirtyBytesMax.value() || order_.size() >= kDirtyRecordsMax ||
          (!empty() && memory_->dirty_bytes() >= memory_->dirty_bytes_max() / 4 * 3);
 }
 
@@ -71,7 +72,7 @@ DirtyRecords::Row& DirtyRecords::Add(std::string_view key) {
   std::memcpy(reinterpret_cast<char*>(row + 1), key.data(), key.size());
   row->key_bytes_ = key.size();
   row->hash_ = HashOfDirtyKey(key);
-  last_added_ = row->place_ = order_.insert(last_added_, row);
+  order_.Insert(*row);
   Insert({.row = row, .hash = row->hash_});
   Charge(0, row->cost());
   return *row;
@@ -94,8 +95,7 @@ void DirtyRecords::Remove(Row& row) {
     hole = at;
   }
   slots_[hole] = {};
-  if (last_added_ == row.place_) last_added_ = order_.end();
-  order_.erase(row.place_);
+  order_.Erase(row);
   Free(&row);
   if (empty() && slots_.size() > kDirtySlotsMin) slots_ = std::vector<Slot>();
 }
@@ -107,10 +107,10 @@ void DirtyRecords::Free(Row* row) {
 }
 
 void DirtyRecords::Clear() {
-  for (Row* const row : order_) Free(row);
-  order_.clear();
-  last_added_ = order_.end();
-  slots_ = std::vector<Slot>();
+  order_.Clear();
+  for (const Slot& slot : std::exchange(slots_, {})) {
+    if (slot.row != nullptr) Free(slot.row);
+  }
 }
 
 }  // namespace coterie::kv

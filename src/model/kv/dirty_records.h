@@ -3,11 +3,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "model/kv/dirty_order.h"
 #include "model/kv/key_cache.h"
 #include "model/kv/layout.h"
 
@@ -17,14 +17,7 @@ namespace coterie::kv {
 /// in the engine yet. A hash table finds one, and a tree orders them for scans and checkpoints.
 class DirtyRecords {
  public:
-  class Row;
-  struct ByKey {
-    using is_transparent = void;
-    bool operator()(const Row* a, const Row* b) const;
-    bool operator()(const Row* a, std::string_view b) const;
-    bool operator()(std::string_view a, const Row* b) const;
-  };
-  using Order = std::set<Row*, ByKey>;
+  using Row = DirtyRow;
 
   /// Its memory counts in `memory`.
   explicit DirtyRecords(std::shared_ptr<KeyCacheMemory> memory);
@@ -42,8 +35,8 @@ class DirtyRecords {
   void Remove(Row& row);
   void Clear();
 
-  const Order& order() const { return order_; }
-  bool empty() const { return order_.empty(); }
+  const DirtyOrder& order() const { return order_; }
+  bool empty() const { return order_.size() == 0; }
   std::size_t bytes() const { return bytes_; }
   /// Whether this store, or all that share its memory, hold enough to begin a checkpoint.
   bool full() const;
@@ -60,15 +53,15 @@ class DirtyRecords {
 
   const std::shared_ptr<KeyCacheMemory> memory_;
   std::vector<Slot> slots_;  // open addressing with linear probing; none, or a power of two
-  Order order_;
-  Order::const_iterator last_added_ = order_.end();  // the next one is often its neighbor
+  DirtyOrder order_;
   std::size_t bytes_ = 0;
 };
 
 /// Its key follows it in the same allocation.
-class DirtyRecords::Row {
+class DirtyRow {
  public:
-  std::string_view key() const { return {reinterpret_cast<const char*>(this + 1), key_bytes_}; }
+  const char* key_data() const { return reinterpret_cast<const char*>(this + 1); }
+  std::string_view key() const { return {key_data(), key_bytes_}; }
   const Head& head() const { return head_; }
   std::string_view value() const { return value_; }
 
@@ -79,24 +72,13 @@ class DirtyRecords::Row {
 
  private:
   friend class DirtyRecords;
-  Row() = default;
+  DirtyRow() = default;
   std::size_t cost() const;
 
   std::uint32_t hash_ = 0;
-  std::size_t key_bytes_ = 0;
-  Order::const_iterator place_;
   Head head_;
   std::string value_;
+  std::size_t key_bytes_ = 0;
 };
-
-inline bool DirtyRecords::ByKey::operator()(const Row* a, const Row* b) const {
-  return a->key() < b->key();
-}
-inline bool DirtyRecords::ByKey::operator()(const Row* a, std::string_view b) const {
-  return a->key() < b;
-}
-inline bool DirtyRecords::ByKey::operator()(std::string_view a, const Row* b) const {
-  return a < b->key();
-}
 
 }  // namespace coterie::kv

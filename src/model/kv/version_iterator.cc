@@ -1,7 +1,6 @@
 #include "model/kv/version_iterator.h"
 
 #include <algorithm>
-#include <iterator>
 #include <string_view>
 #include <utility>
 
@@ -40,56 +39,55 @@ class MergedVersions final : public storage::Iterator {
   }
   void Next() override {
     COT_ASSERT(Valid() && forwards_);
-    source_ == kStored ? stored_->Next() : LoadRow(std::next(row_));
+    source_ == kStored ? stored_->Next() : LoadRow(rows_.Next(row_));
     Choose();
   }
   void Prev() override {
     COT_ASSERT(Valid() && !forwards_);
-    source_ == kStored ? stored_->Prev() : LoadRow(RowBefore(row_));
+    source_ == kStored ? stored_->Prev() : LoadRow(rows_.Previous(row_));
     Choose();
   }
   std::string_view key() const override { return source_ == kStored ? stored_->key() : record_; }
   std::string_view value() const override {
     if (source_ == kStored) return stored_->value();
     value_.clear();
-    layout::AppendVersion(value_, (*row_)->head(), (*row_)->value());
+    layout::AppendVersion(value_, row_.row()->head(), row_.row()->value());
     return value_;
   }
   Status status() const override { return stored_->status(); }
 
  private:
-  using Place = DirtyRecords::Order::const_iterator;
+  using Place = DirtyOrder::Place;
   enum Source : std::uint8_t { kNeither, kStored, kDirty };
 
-  void EncodeRecord(Place row) {
+  void EncodeRecord(const Place& row) {
     record_.clear();
-    layout::AppendKeyPrefix(record_, (*row)->key());
-    PutBigEndian64(record_, ~static_cast<std::uint64_t>((*row)->head().mod));
+    layout::AppendKeyPrefix(record_, row.row()->key());
+    PutBigEndian64(record_, ~static_cast<std::uint64_t>(row.row()->head().mod));
   }
   Place FirstRowFrom(std::string_view record) {
-    if (record >= layout::SpaceEnd(layout::kKeys)) return rows_.end();
-    auto row = rows_.lower_bound(std::string_view(layout::KeyOfBound(record)));
-    for (; row != rows_.end(); ++row) {
+    if (record >= layout::SpaceEnd(layout::kKeys)) return {};
+    Place row = rows_.LowerBound(layout::KeyOfBound(record));
+    for (; row.row() != nullptr; row = rows_.Next(row)) {
       EncodeRecord(row);
       if (record_ >= record) break;
     }
     return row;
   }
-  Place RowBefore(Place row) const { return row == rows_.begin() ? rows_.end() : std::prev(row); }
   void SeekRowBefore(std::string_view record) {
     forwards_ = false;
-    LoadRow(RowBefore(FirstRowFrom(record)));
+    LoadRow(rows_.Previous(FirstRowFrom(record)));
     Choose();
   }
-  void LoadRow(Place row) {
+  void LoadRow(const Place& row) {
     row_ = row;
-    if (row_ == rows_.end()) return;
+    if (row_.row() == nullptr) return;
     EncodeRecord(row_);
-    if (record_ < lower_ || record_ >= upper_) row_ = rows_.end();
+    if (record_ < lower_ || record_ >= upper_) row_ = {};
   }
   // No version is in both: a dirty one is newer than all stored versions of its record.
   void Choose() {
-    const bool has_row = row_ != rows_.end();
+    const bool has_row = row_.row() != nullptr;
     if (!stored_->Valid()) {
       source_ = has_row && stored_->status().has_value() ? kDirty : kNeither;
     } else {
@@ -97,11 +95,11 @@ class MergedVersions final : public storage::Iterator {
     }
   }
 
-  const DirtyRecords::Order& rows_;
+  const DirtyOrder& rows_;
   const std::string lower_;
   const std::string upper_;
   const std::unique_ptr<storage::Iterator> stored_;
-  Place row_ = rows_.end();
+  Place row_;
   std::string record_;  // of row_
   mutable std::string value_;
   bool forwards_ = true;
