@@ -2,7 +2,7 @@
 """Keyspaces and Redis side by side: the same machine, disk, generator and sizes, in turns.
 
 usage: bench/compare_redis.py [--only raft|raft-more|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
-       [--keys K] [--members M] [--binary PATH] [--json FILE]
+       [--keys K] [--members M] [--memory BYTES] [--binary PATH] [--json FILE]
 
 Redis has one primary and two replicas with `appendfsync everysec`, and acknowledges a write that one copy has in memory. Coterie has
 three nodes, and a keyspace for each part:
@@ -297,7 +297,10 @@ def main():
     parser.add_argument("--members", type=int, default=1000000, help="of the large sorted set")
     parser.add_argument("--only", choices=["raft", "raft-more", "leaderless", "primary"])
     parser.add_argument("--load", default="", help="a regular expression: run only the loads whose names match it")
+    parser.add_argument("--memory", help="the setting `memory` of each node, in place of a demo's 512 MiB; Redis has no bound")
     options = parser.parse_args()
+    if options.memory:
+        os.environ["COTERIE_MEMORY"] = options.memory
     rounds = in_turns((Redis, Coterie), measure, options)
     redis = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout.split(" sha")[0]
     print(f"{datetime.date.today()}, {machine()}, {redis}, coterie {commit()}; three servers each on one machine,\n"

@@ -81,13 +81,18 @@ Result<bool> AdvanceCheckpoint(StoreState& state, std::size_t records_max, std::
     if (enough && bytes >= bytes_min) break;
     DirtyRow& row = *at.row();
     at = rows.Next(at);
+    if (at.row() != nullptr) __builtin_prefetch(at.row());
     // The changes of an unfinished command go too, as nothing else bounds their memory.
     if (row.head().mod > checkpoint.meta.revision && row.head().mod <= state.meta.revision)
       continue;
     bytes += row.key().size() + row.value().size();
-    versions.WriteOut(row);
+    // Rows, values and slots are scattered in memory, so their loads begin a pass ahead.
+    __builtin_prefetch(row.value().data());
+    state.cache.Expect(row.key());
+    state.dirty.Expect(row.key());
     written.push_back(&row);
   }
+  for (DirtyRow* const row : written) versions.WriteOut(*row);
   versions.EndList();
   const bool more = at.row() != nullptr;
   if (more) {

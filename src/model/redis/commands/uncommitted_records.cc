@@ -9,6 +9,14 @@ namespace {
 constexpr std::string_view kOpenEnd("\0", 1);
 }  // namespace
 
+UncommittedRecords::UncommittedRecords(const Records& before, const KvTransaction& writes,
+                                       kv::Revision revision)
+    : before_(before), buffer_(writes.buffer_), revision_(revision) {
+  for (const auto& [record, buffered] : buffer_) {
+    if (buffered.written) written_.set(std::hash<std::string_view>()(record) % written_.size());
+  }
+}
+
 KvTransaction::Buffer::const_iterator UncommittedRecords::EndOf(std::string_view end) const {
   return end == kOpenEnd ? buffer_.end() : buffer_.lower_bound(end);
 }
@@ -36,7 +44,8 @@ Status UncommittedRecords::Merge(Iterator at, Iterator last, Less less, const Vi
 Status UncommittedRecords::VisitRange(std::string_view begin, std::string_view end, std::size_t max,
                                       const Visit& visit) const {
   if (end.empty()) {
-    const auto found = buffer_.find(begin);
+    const bool maybe = written_[std::hash<std::string_view>()(begin) % written_.size()];
+    const auto found = maybe ? buffer_.find(begin) : buffer_.end();
     if (found == buffer_.end() || !found->second.written) {
       return before_.VisitRange(begin, end, max, visit);
     }

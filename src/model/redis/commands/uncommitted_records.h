@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bitset>
 #include <cstddef>
 #include <string_view>
 
@@ -12,8 +13,7 @@ namespace coterie::redis::ordered {
 class UncommittedRecords final : public Records {
  public:
   /// `writes` has erased no ranges, and gives the store `revision`. It and `before` outlive this.
-  UncommittedRecords(const Records& before, const KvTransaction& writes, kv::Revision revision)
-      : before_(before), buffer_(writes.buffer_), revision_(revision) {}
+  UncommittedRecords(const Records& before, const KvTransaction& writes, kv::Revision revision);
 
   Status VisitRange(std::string_view begin, std::string_view end, std::size_t max,
                     const Visit& visit) const override;
@@ -32,6 +32,8 @@ class UncommittedRecords final : public Records {
   const Records& before_;
   const KvTransaction::Buffer& buffer_;
   const kv::Revision revision_;
+  /// A bit for the hash of each written record. Most reads miss, and then skip the search.
+  std::bitset<8192> written_;
 };
 
 }  // namespace coterie::redis::ordered
