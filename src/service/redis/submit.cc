@@ -1,6 +1,9 @@
 // How the commands of a connection that may write reach RaftJobs::Submit, and that the leader.
+#include <tuple>
 #include <utility>
 
+#include "keyspace/redis_database.h"
+#include "model/kv/redis_model.h"
 #include "node/route/client_session.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/forwarded_jobs.h"
@@ -10,6 +13,14 @@ namespace coterie::redis {
 
 runtime::Task<std::vector<std::string>> OrderedCommands::State::Submit(
     const Context* context, std::string queue, std::vector<ordered::Job> in_order) {
+  node::KvKeyspace* const replica = ReplicaOf(*context);
+  if (replica != nullptr && keyspace::HoldsRedis(context->keyspace->promise) &&
+      !kv::HasRedisModel(replica->store()) && replica->store().revision() == 1) {
+    // A write before the switch would turn it into a conversion, which keeps history for minutes.
+    // That is only slower, so a failure does not stop the write.
+    std::ignore =
+        co_await replica->replica().Propose(kv::EncodeSwitchToRedisModel(), context->deadline);
+  }
   auto done = co_await Jobs(*context).Submit(std::move(queue), std::move(in_order));
   NoteHere(*context);
   // This replica may be behind the leader. Noted at any read level, as the client may change it.
