@@ -109,12 +109,7 @@ bool RaftJobs::SettleBatches(InFlight& flight) {
 }
 
 void RaftJobs::FinishBatch(Batch& batch) {
-  if (batch.objects->kv().changed()) {
-    history_.OnChange(batch.objects->kv().bytes());
-    const std::uint64_t client = batch.group.front()->job.client;
-    const auto of_client = [client](const auto& waiting) { return waiting->job.client == client; };
-    if (std::ranges::all_of(batch.group, of_client)) NoteWriter(batch.revision, client);
-  }
+  if (batch.objects->kv().changed()) history_.OnChange(batch.objects->kv().bytes());
   SendMessages(*batch.objects);
   batch.waits.Begin(Waits::For::kNothing, world_.Now());
   for (std::size_t i = 0; i < batch.group.size(); ++i) {
@@ -240,6 +235,13 @@ Task<void> RaftJobs::ProposeBatch(Batch* batch, std::string command, Instant dea
     batch->outcome = answer ? Succeeded(**answer) : std::unexpected(std::move(answer.error()));
   } else {
     batch->outcome = Result<bool>(false);
+  }
+  // Tracking asks for the writer as soon as it sees the change, which is before FinishBatch.
+  const std::uint64_t client = batch->group.front()->job.client;
+  const auto of_client = [client](const auto& waiting) { return waiting->job.client == client; };
+  if (batch->outcome->value_or(false) && batch->objects->kv().changed() &&
+      std::ranges::all_of(batch->group, of_client)) {
+    NoteWriter(batch->revision, client);
   }
   queue_changed_.NotifyAll();
 }
