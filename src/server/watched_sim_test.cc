@@ -77,7 +77,7 @@ constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kChunkDiskFreeBytes, Metric::kChunkDiskSizeBytes,  Metric::kMeshDenied,
     Metric::kSqlAnalyses,        Metric::kSqlReplans,          Metric::kSqlRowsRead,
     Metric::kSqlRowsSent,        Metric::kMemoryRefusals,      Metric::kMemoryDisconnects,
-    Metric::kUserRefusals,
+    Metric::kUserRefusals,       Metric::kRedisEvictedKeys,
 
     Metric::kEngineReads,        Metric::kEngineSkipped,       Metric::kEngineWritten,
     Metric::kSqlSignals};

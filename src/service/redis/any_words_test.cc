@@ -51,18 +51,18 @@ class OrderedAnyWords : public OrderedTest {
     };
     const std::string key = kKeys[random.Below(kKeys.size())];
     const std::string element = random.Chance(0.5) ? kKeys[random.Below(kKeys.size())] : any(12);
-    const std::string records[] = {
-        ordered::HeaderRecord(key),
-        ordered::HeaderRecord(key),
-        ordered::ElementRecord(ordered::Identity::OfName(key), element),
-        ordered::ElementRecord(ordered::Identity::OfName(key), ordered::EncodePosition(AnyEnds().last)),
-        ordered::ScoreRecord(ordered::Identity::OfName(key), 1, element),
-        ordered::ExpiryRecord(key),
-        ordered::StringRecord(std::string(1, '\0') + key),
-        ordered::EscapedStrings().begin + key,
-        ordered::Scores(ordered::Identity::OfName(key)).begin + any(8),
-        ordered::Headers().begin + any(3),
-        std::string(1, '\0') + any(20)};
+    const std::string records[] = {ordered::HeaderRecord(key),
+                                   ordered::HeaderRecord(key),
+                                   ordered::ElementRecord(ordered::Identity::OfName(key), element),
+                                   ordered::ElementRecord(ordered::Identity::OfName(key),
+                                                          ordered::EncodePosition(AnyEnds().last)),
+                                   ordered::ScoreRecord(ordered::Identity::OfName(key), 1, element),
+                                   ordered::ExpiryRecord(key),
+                                   ordered::StringRecord(std::string(1, '\0') + key),
+                                   ordered::EscapedStrings().begin + key,
+                                   ordered::Scores(ordered::Identity::OfName(key)).begin + any(8),
+                                   ordered::Headers().begin + any(3),
+                                   std::string(1, '\0') + any(20)};
     const std::string values[] = {
         ordered::EncodeHeader(
             {static_cast<ObjectType>(random.Below(6)), std::uint64_t{1} << random.Below(64)}),

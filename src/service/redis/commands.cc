@@ -349,14 +349,8 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
       !ordered::NamesOtherDatabase(context, words)) {
     co_return co_await RunUnrouted(std::move(context), std::move(words));
   }
-  if (id == CommandId::kWatch) {
-    reply = co_await Watch(std::move(context), std::move(words));
-    co_return reply;
-  }
-  if (id == CommandId::kExec) {
-    reply = co_await Exec(std::move(context), std::move(words));
-    co_return reply;
-  }
+  if (id == CommandId::kWatch) co_return co_await Watch(std::move(context), std::move(words));
+  if (id == CommandId::kExec) co_return co_await Exec(std::move(context), std::move(words));
   const bool by_range = IsByRange(context);
   if (!by_range && context.blocked != nullptr && ordered::AsksToWait(*context.command, words)) {
     BlockedClients& clients = Blocked(context);

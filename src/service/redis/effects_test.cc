@@ -226,5 +226,17 @@ TEST_F(BatchesInFlight, MutantIgnoreInFlightDies) {
   EXPECT_NE(second.reply, ":2\r\n") << "survives";
 }
 
+using NewDatabase = OrderedTest;
+
+TEST_F(NewDatabase, AFirstWriteBeforeTheSwitchStartsNoConversion) {
+  auto next = std::make_shared<placement::ClusterMap>(*map);
+  next->keyspaces.at("main").promise.partition = keyspace::Partition::kBySlot;
+  map = std::move(next);
+  UseVersion(MinVersionOf(Feature::kRedisModel));
+  EXPECT_EQ(Raw(*self, {"RPUSH", "l", "a"}), ":1\r\n");
+  EXPECT_FALSE(kv::KeepsHistory(node.store()));
+  EXPECT_TRUE(IsConverted());
+}
+
 }  // namespace
 }  // namespace coterie::redis

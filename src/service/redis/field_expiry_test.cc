@@ -120,7 +120,7 @@ TEST_P(FieldExpiry, WhatIsWrongIsSaidAsRedisSaysIt) {
   EXPECT_EQ(Ask("HPEXPIREAT h 70368744177664 FIELDS 1 a"),
             "-ERR invalid expire time in 'hpexpireat' command");
   EXPECT_EQ(Ask("HEXPIRE h 1 NX FIELDS 1"),
-            "-ERR The `numfields` parameter must match the number of arguments");
+            "-ERR FIELDS requires at least numfields and one field argument");
   EXPECT_EQ(Ask("HPERSIST h FIELDS 0 a"), "-ERR Number of fields must be a positive integer");
 }
 

@@ -323,6 +323,8 @@ void OrderedPeer::CompareWithRedis(std::uint64_t first, std::uint64_t last) {
       OwnedWords words = generator.Next();
       // A transaction that reads all keys and changes some is refused here, and by name.
       if (multi && (words[0] == "KEYS" || words[0] == "DBSIZE")) words = {"EXEC"};
+      // Converting a watched key counts as a change of it (key_records_test.cc).
+      if (GetParam() == On::kConverting && words[0] == "WATCH") words = {"UNWATCH"};
       if (IsRefused(words, multi)) words = {"TOUCH", "k1"};
       const std::string theirs = redis.Run(words);
       const std::string ours = Ours(words);

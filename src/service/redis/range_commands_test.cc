@@ -32,7 +32,8 @@ TEST(Places, KeepAllOfAKeyTogetherAndKeysInOrder) {
   using namespace ordered;
   EXPECT_EQ(PlaceOf(StringRecord("greeting")), "greeting");
   EXPECT_EQ(PlaceOf(HeaderRecord("basket")), std::string("basket\0\1\1", 9));
-  EXPECT_EQ(PlaceOf(ElementRecord(ordered::Identity::OfName("basket"), "milk")), std::string("basket\0\1emilk", 13));
+  EXPECT_EQ(PlaceOf(ElementRecord(ordered::Identity::OfName("basket"), "milk")),
+            std::string("basket\0\1emilk", 13));
   EXPECT_EQ(PlaceOf(ScriptRecord("x")), ScriptRecord("x"));
   Random random(1);
   for (int i = 0; i < 20'000; ++i) {
@@ -45,7 +46,8 @@ TEST(Places, KeepAllOfAKeyTogetherAndKeysInOrder) {
       ASSERT_EQ(PlacedAt(place).value().key, key);
       ASSERT_EQ(PlacedAt(place)->record, record);
     }
-    const std::string element = ElementRecord(ordered::Identity::OfName(key), rest), place = PlaceOf(element);
+    const std::string element = ElementRecord(ordered::Identity::OfName(key), rest),
+                      place = PlaceOf(element);
     ASSERT_TRUE(place >= head.end && place < BehindKey(key));
     ASSERT_TRUE(PlacedAt(place).value().record.empty());
     ASSERT_EQ(SectionOf(element).value().RecordAt(place), element);

@@ -144,10 +144,10 @@ TEST(Reply, BothProtocols) {
     return out;
   };
   EXPECT_EQ(write(2),
-            "+OK\r\n-ERR bad  news\r\n:-7\r\n$3\r\na\r\n\r\n$18\r\n3.1400000000000001\r\n:1\r\n"
+            "+OK\r\n-ERR bad  news\r\n:-7\r\n$3\r\na\r\n\r\n$4\r\n3.14\r\n:1\r\n"
             "$-1\r\n*-1\r\n*2\r\n*2\r\n*3\r\n$2\r\nhi\r\n");
   EXPECT_EQ(write(3),
-            "+OK\r\n-ERR bad  news\r\n:-7\r\n$3\r\na\r\n\r\n,3.1400000000000001\r\n#t\r\n_\r\n_\r\n"
+            "+OK\r\n-ERR bad  news\r\n:-7\r\n$3\r\na\r\n\r\n,3.14\r\n#t\r\n_\r\n_\r\n"
             "%1\r\n~2\r\n>3\r\n=6\r\ntxt:hi\r\n");
 }
 

@@ -63,12 +63,14 @@ EventClasses ClassOfGroup(std::string_view group) {
   return ClassOf('$');
 }
 
+bool HasArgument(Words words, std::string_view word) {
+  return std::ranges::any_of(words.subspan(1), [word](auto one) { return IsWord(one, word); });
+}
+
 /// What is done to the only key of a command that changes it, or to any of its keys; "": by its
 /// own name.
 std::string_view OtherNameOf(const Command& command, Words words) {
-  const auto has = [&](std::string_view word) {
-    return std::ranges::any_of(words.subspan(1), [&](auto one) { return IsWord(one, word); });
-  };
+  const auto has = [words](std::string_view word) { return HasArgument(words, word); };
   switch (command.id) {
     case CommandId::kSetnx:
     case CommandId::kSetex:

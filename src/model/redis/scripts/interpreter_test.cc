@@ -123,9 +123,10 @@ TEST_F(ScriptTest, ScriptsAreApart) {
             ":1\r\n");
   EXPECT_EQ(Run("return {KEYS[1], #ARGV, cjson.encode({{{}}})}"),
             "*3\r\n$3\r\nkey\r\n:0\r\n$6\r\n[[{}]]\r\n");
-  for (const char* name : {"io", "os", "debug", "require", "package", "dofile", "print", "getfenv"})
+  for (const char* name : {"io", "debug", "require", "package", "dofile", "print", "getfenv"})
     EXPECT_TRUE(
         Run(fmt::format("return {}", name)).starts_with("-ERR user_script:1: Script attem"));
+  EXPECT_EQ(Run("return type(os.clock) .. type(os.execute)"), "$11\r\nfunctionnil\r\n");
   EXPECT_EQ(Run("math.randomseed(10) return tostring(math.random())"),
             Run("math.randomseed(10)  return tostring(math.random())"));
 }
