@@ -132,6 +132,8 @@ def redis_speaks_as_redis(demo):
             wait_for("redis-server answers", lambda: theirs("PING").out == "PONG\n")
             for line in words:
                 theirs_said, ours_said = theirs(line).out, ours(line).out
+                if line == "ACL CAT":  # Redis 7.0 has no arrays
+                    theirs_said, ours_said = theirs_said.replace("array\n", ""), ours_said.replace("array\n", "")
                 if line == "ACL CAT scripting":  # not every command is in both
                     theirs_said, ours_said = "eval" in theirs_said, "eval" in ours_said
                 claim(theirs_said == ours_said, line, theirs_said, ours_said)

@@ -502,7 +502,7 @@ void AddKeyspace(Command& app, Run& run) {
   command->SetFooter(R"(Examples:
   coterie keyspace list
   coterie keyspace create stock --replication primary --ack semi-sync
-  coterie keyspace create cache --model redis --redis-database 1
+  coterie keyspace create cache --model redis --redis-database 20
   coterie keyspace create readings --model stream --partitions 12 --retention 7d
   coterie keyspace alter stock --ack sync --read-level session
   coterie keyspace explain stock
