@@ -311,6 +311,7 @@ Task<void> InjectFaults(Scenario* scenario) {
 }
 
 std::uint64_t Setting(const char* name, std::uint64_t otherwise) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no test changes the environment meanwhile
   const char* const value = std::getenv(name);
   return value == nullptr ? otherwise : text::ParseUnsigned(value).value_or(otherwise);
 }

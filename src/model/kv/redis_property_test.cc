@@ -273,8 +273,8 @@ class RedisModelRun {
   }
   /// The switch of an empty store changes its first revision.
   const Contents& Expected(Revision revision) const {
-    static const Contents kNothing;
-    return store_->applied() == LogIndex() ? kNothing : log_.At(revision);
+    static const Contents nothing;
+    return store_->applied() == LogIndex() ? nothing : log_.At(revision);
   }
   Status CompareReads() {
     const Revision revision = store_->revision();

@@ -91,16 +91,16 @@ void Cache::ReadSettings(const kv::Store& store) {
 }
 
 void Cache::Measure(const kv::Store& store) {
-  static const char kDeadlineSection = SectionOf(DeadlineIndex());
-  static const char kDroppedSection = SectionOf(DroppedIdentities());
-  static const kv::RecordTotals kUncounted;
+  static const char deadline_section = SectionOf(DeadlineIndex());
+  static const char dropped_section = SectionOf(DroppedIdentities());
+  static const kv::RecordTotals uncounted;
   const kv::RecordTotals* const counted = kv::TotalsOf(store);
-  const kv::RecordTotals& totals = counted != nullptr ? *counted : kUncounted;
+  const kv::RecordTotals& totals = counted != nullptr ? *counted : uncounted;
   const kv::RecordTotals::Sum all = totals.all();
   revision_ = store.revision();
   keys_ = static_cast<std::uint64_t>(totals.keys());
-  deadlines_ = totals.Of(kDeadlineSection).records;
-  has_garbage_ = totals.Of(kDroppedSection).records > 0 && !COT_CACHE_MUTANT(kIgnoreGarbage);
+  deadlines_ = totals.Of(deadline_section).records;
+  has_garbage_ = totals.Of(dropped_section).records > 0 && !COT_CACHE_MUTANT(kIgnoreGarbage);
   state_.used_bytes = static_cast<std::uint64_t>(all.bytes + (kStoredRecordBytes * all.records));
 
   const CacheSettings& settings = state_.settings();
