@@ -1,4 +1,4 @@
-# The part of ASan and UBSan that every `make test` runs. `make sanitize` instruments and runs everything, in a build of its own.
+# The part of ASan and UBSan that `make test-long` runs. `make sanitize` instruments and runs everything, in a build of its own.
 #
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
@@ -36,7 +36,7 @@ endfunction()
 function(coterie_sanitized_run name binary)
   if(COTERIE_SANITIZED_COPIES)
     add_test(NAME ${name}_sanitized COMMAND ${binary}_sanitized ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(${name}_sanitized PROPERTIES TIMEOUT 1500 LABELS sanitized ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
+    set_tests_properties(${name}_sanitized PROPERTIES TIMEOUT 1500 LABELS "sanitized;long" ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
     coterie_test_needs(${name}_sanitized ${binary}_sanitized)
     set_property(GLOBAL APPEND PROPERTY COTERIE_SANITIZED_BINARIES ${binary})
   endif()

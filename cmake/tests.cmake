@@ -6,6 +6,9 @@ set(COTERIE_SHARED_TESTS
     "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node|service=node_tests" "server=server_tests"
     "sim=sim_tests" "runtime|security|storage=system_tests" "cli=cli_tests")
 
+# These search for planted mistakes in simulations of a minute or more, so only `make test-long` runs them.
+set(COTERIE_LONG_TESTS "^(node|paxos|raft|server_(files|mesh|reactors)|sim|txn)_mutants_test$")
+
 # Tests spend their time in the libraries, and compile twice as fast without optimisation.
 set(COTERIE_TEST_FLAGS -O0 -g0)
 
@@ -42,6 +45,9 @@ function(coterie_add_build_fixtures)
     add_test(NAME build_${target}
              COMMAND sh -c "exec nice ${CMAKE_MAKE_PROGRAM} -k0 -j\${TEST_BUILD_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
     set_tests_properties(build_${target} PROPERTIES FIXTURES_SETUP build_${target} RESOURCE_LOCK ninja LABELS build TIMEOUT 7200)
+    if(target MATCHES "_sanitized$")
+      set_property(TEST build_${target} APPEND PROPERTY LABELS long)
+    endif()
   endforeach()
 endfunction()
 
@@ -122,6 +128,9 @@ function(coterie_test name)
   endif()
   add_test(NAME ${name} COMMAND ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES TIMEOUT 1500)
+  if(name MATCHES "${COTERIE_LONG_TESTS}")
+    set_tests_properties(${name} PROPERTIES LABELS long)
+  endif()
   coterie_test_needs(${name} ${binary} ${ARG_PROGRAMS})
   coterie_sanitized_test(${name} ${binary} ${selection} --gtest_filter=-${COTERIE_UNSANITIZED_CASES}:${ARG_LONG})
 endfunction()

@@ -2,7 +2,7 @@
 set(COTERIE_ROOMS
     base json sql/types access clock resilience crdt keyspace replication/primary placement consensus/raft consensus/paxos consensus/pbft replication/leaderless replication/multi_leader membership
     txn/atomic_commit txn/two_phase_commit txn/three_phase_commit txn/paxos_commit txn/saga txn
-    runtime security session storage storage/chunks net model/redis/keys model/kv model/ranges model/cells model/tables model/proven model/streams model/events model/files
+    runtime security encryption session storage storage/chunks net model/redis/keys model/kv model/ranges model/cells model/tables model/proven model/streams model/events model/files
     model/redis/reply model/redis/words model/redis/rdb model/redis/types model/redis/scripts model/redis/commands
     node/control node/access node/host node/settings node/quota node/kind node/route node/ordered node/shards node/primary node/leaderless node/multi_leader node/paxos node/pbft node
     service/tables service/txn service/files service/backup service/commit service/streams service/events service/saga service/feeds service/views service/redis

@@ -13,10 +13,13 @@ export class ApiError extends Error {
 
 interface Options {
   /** Makes it a POST. */
-  body?: string | object;
+  body?: string | Blob | object;
+  method?: "DELETE";
   /** The node that is to serve it. */
   node?: string;
   authorization?: string;
+  /** In milliseconds. */
+  timeout?: number;
 }
 
 /** A tag for templates that percent-encodes every value. */
@@ -31,25 +34,32 @@ function exact(_key: string, value: unknown, context?: { source?: string }): unk
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value;
 }
 
-export async function api<T>(path: string, { body, node, authorization }: Options = {}): Promise<T> {
+const parse = (text: string) => (text.startsWith("{") ? JSON.parse(text, exact) : { message: text });
+
+/** Throws an ApiError unless the request succeeds. */
+export async function request(path: string, { body, method, node, authorization, timeout = 45_000 }: Options = {}): Promise<Response> {
   const headers = new Headers({ "Coterie-Console": "1" });
   const token = sessionStorage.getItem("token");
   if (authorization || token) headers.set("Authorization", authorization ?? `Bearer ${token}`);
   if (node) headers.set("Coterie-Node", node);
   const response = await fetch("." + path, {
-    method: body === undefined ? "GET" : "POST",
-    body: typeof body === "object" ? JSON.stringify(body) : body,
+    method: method ?? (body === undefined ? "GET" : "POST"),
+    body: typeof body === "object" && !(body instanceof Blob) ? JSON.stringify(body) : body,
     headers,
     cache: "no-store",
-    signal: AbortSignal.timeout(45_000),
+    signal: AbortSignal.timeout(timeout),
   }).catch(() => {
     throw new ApiError("This node does not respond. Every other node also serves the console.", 0, "unknown");
   });
-  const text = await response.text();
-  const json = text.startsWith("{") ? JSON.parse(text, exact) : { message: text };
-  if (response.ok) return json;
+  if (response.ok) return response;
+  const json = parse(await response.text());
   const message = [json.code ?? json.sqlstate, json.cause, json.message, json.detail, json.hint].filter(Boolean).join(" ");
   throw new ApiError(json.outcome === "unknown" ? `${message} The outcome is unknown.` : message, response.status, json.outcome);
+}
+
+/** The response's JSON object. A response in plain text becomes its `message`. */
+export async function api<T>(path: string, options?: Options): Promise<T> {
+  return parse(await (await request(path, options)).text());
 }
 
 export interface Loaded<T> {
@@ -86,11 +96,24 @@ export function useGet<T>(path: string, interval = 0): Loaded<T> {
   return useLoad(() => api<T>(path), [path], interval);
 }
 
-/** For what each node knows only of itself. `missing` names the nodes that failed. */
-export async function fromAllNodes<T>(path: string): Promise<{ responses: (T & { node: string })[]; missing: string[] }> {
-  const { nodes } = await api<{ nodes: { name: string }[] }>("/nodes");
-  const results = await Promise.allSettled(nodes.map(async ({ name }) => ({ ...(await api<T>(path, { node: name })), node: name })));
+interface FromNodes<T> {
+  responses: (T & { node: string })[];
+  /** The nodes that failed. */
+  missing: string[];
+}
+
+/** For what each node knows only of itself. It throws if none responds. */
+export async function fromNodes<T>(nodes: string[], pathOf: (node: string) => string): Promise<FromNodes<T>> {
+  const results = await Promise.allSettled(nodes.map(async (node) => ({ ...(await api<T>(pathOf(node), { node })), node })));
   const responses = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   if (responses.length === 0 && results[0]?.status === "rejected") throw results[0].reason;
-  return { responses, missing: nodes.filter((_, i) => results[i].status === "rejected").map((node) => node.name) };
+  return { responses, missing: nodes.filter((_, i) => results[i].status === "rejected") };
+}
+
+export async function fromAllNodes<T>(path: string): Promise<FromNodes<T>> {
+  const { nodes } = await api<{ nodes: { name: string }[] }>("/nodes");
+  return fromNodes(
+    nodes.map(({ name }) => name),
+    () => path,
+  );
 }

@@ -1,75 +1,11 @@
 // The frame of the console: login, navigation and the theme.
 import { render, type ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useState } from "preact/hooks";
-import { api, useGet } from "./api";
-import { keyspaceNames, type PageProps, type Session } from "./model";
-import { Buckets } from "./pages/buckets";
-import { Events } from "./pages/events";
-import { Faults } from "./pages/faults";
-import { Keys } from "./pages/keys";
-import { Keyspaces } from "./pages/keyspaces";
-import { Mesh } from "./pages/mesh";
-import { Overview } from "./pages/overview";
-import { Sagas } from "./pages/sagas";
-import { Sql } from "./pages/sql";
-import { Topics } from "./pages/topics";
-import { Card, Problem, fieldsOf, useAction } from "./widgets";
-
-function pagesOf(session: Session): [string, string, ComponentType<PageProps>][] {
-  const has = (name: string) => session.admin || session.keyspaces.some((one) => one.name === name);
-  const hasKind = (...partitions: string[]) => session.admin || keyspaceNames(session, partitions, "").length > 0;
-  const all: [boolean, string, string, ComponentType<PageProps>][] = [
-    [true, "overview", "Overview", Overview],
-    [true, "keyspaces", "Keyspaces", Keyspaces],
-    [hasKind("usual", "range"), "keys", "Keys", Keys],
-    [hasKind("range"), "sql", "SQL", Sql],
-    [hasKind("stream"), "topics", "Topics and queues", Topics],
-    [hasKind("events"), "events", "Events", Events],
-    [has("coterie-files"), "buckets", "Buckets", Buckets],
-    [hasKind("range"), "sagas", "Sagas", Sagas],
-    [has("coterie-mesh"), "mesh", "Service mesh", Mesh],
-    [session.demo && session.admin, "faults", "Faults", Faults],
-  ];
-  return all.flatMap(([shown, ...page]) => (shown ? [page] : []));
-}
-
-function Login() {
-  const action = useAction();
-  const submit = (event: Event) => {
-    event.preventDefault();
-    const { user, password } = fieldsOf(event);
-    const authorization = "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)));
-    action.run(async () => {
-      const { token } = await api<{ token: string }>("/token", { body: { valid_for_s: "43200" }, authorization });
-      sessionStorage.setItem("token", token);
-      location.reload();
-    });
-  };
-  return (
-    <main class="login">
-      <Card title="Log in to Coterie">
-        <form onSubmit={submit}>
-          <label>
-            User
-            <input name="user" autocomplete="username" required autofocus />
-          </label>
-          <label>
-            Password
-            <input name="password" type="password" autocomplete="current-password" required />
-          </label>
-          <button>Log in</button>
-        </form>
-        {!isSecureContext && <p class="warn">This connection has no TLS, so the password is sent unencrypted.</p>}
-        <Problem error={action.error} />
-      </Card>
-    </main>
-  );
-}
-
-function logOut(): void {
-  sessionStorage.removeItem("token");
-  location.reload();
-}
+import { useGet } from "./api";
+import { Login, logOut } from "./login";
+import type { PageProps, Session } from "./model";
+import { sectionsOf } from "./navigation";
+import { Problem } from "./widgets";
 
 function switchTheme(): void {
   const { style } = document.documentElement;
@@ -85,7 +21,8 @@ function Guarded({ page: Page, ...props }: PageProps & { page: ComponentType<Pag
 function Shell({ session }: { session: Session }) {
   const [hash, setHash] = useState(location.hash);
   const [name, query] = hash.slice(1).split("?");
-  const pages = pagesOf(session);
+  const sections = sectionsOf(session);
+  const pages = sections.flatMap((section) => section.pages);
   const [current, title, page] = pages.find(([id]) => id === name) ?? pages[0];
   useEffect(() => {
     onhashchange = () => {
@@ -103,10 +40,15 @@ function Shell({ session }: { session: Session }) {
           Coterie
         </div>
         <nav>
-          {pages.map(([id, label]) => (
-            <a href={`#${id}`} aria-current={id === current ? "page" : undefined}>
-              {label}
-            </a>
+          {sections.map((section) => (
+            <div role="group" aria-label={section.title}>
+              <span>{section.title}</span>
+              {section.pages.map(([id, label]) => (
+                <a href={`#${id}`} aria-current={id === current ? "page" : undefined}>
+                  {label}
+                </a>
+              ))}
+            </div>
           ))}
         </nav>
         <div class="account row">

@@ -6,6 +6,13 @@ const COLORS = ["#3b82f6", "#e07b16", "#16a06a", "#c252d1", "#e0475b", "#0fa3b8"
 const GRID = { stroke: "#8893a433", width: 1 };
 const HEIGHT = 140;
 
+/** A value without a neighbor has no line, so it gets a dot. */
+const LONE_POINTS: uPlot.Series.Points = {
+  show: true,
+  size: 4,
+  filter: ({ data }, series) => [...data[series]].flatMap((at, i, all) => (at != null && all[i - 1] == null && all[i + 1] == null ? [i] : [])),
+};
+
 export interface Point {
   seconds: number;
   values: Record<string, number>;
@@ -35,10 +42,13 @@ export function Chart({ names, points, format }: { names: string[]; points: Poin
         y: { range: (_, _min, max) => [0, max * 1.1 || 1] },
       },
       axes: [
-        { ...axis, size: 24, space: 90, values: (_, ticks) => ticks.map(clock) },
+        { ...axis, size: 24, space: 70, values: (_, ticks) => ticks.map((tick) => clock(tick).slice(0, 5)) },
         { ...axis, size: 72, values: (_, ticks) => ticks.map(format) },
       ],
-      series: [{ value }, ...names.map((label, i) => ({ label, value, width: 2, stroke: COLORS[i % COLORS.length] }))],
+      series: [
+        { label: "Time", value },
+        ...names.map((label, i) => ({ label, value, width: 2, points: LONE_POINTS, stroke: COLORS[i % COLORS.length] })),
+      ],
     };
     const created = (plot.current = new uPlot(options, [[], ...names.map(() => [])], parent));
     const observer = new ResizeObserver(() => created.setSize({ width: parent.clientWidth, height: HEIGHT }));

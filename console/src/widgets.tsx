@@ -65,6 +65,17 @@ export function Table({ columns, rows, empty = "There are none." }: { columns: s
   );
 }
 
+export const Facts = ({ rows }: { rows: Record<string, Children> }) => (
+  <dl class="facts">
+    {Object.entries(rows).map(([name, value]) => (
+      <>
+        <dt>{name}</dt>
+        <dd>{value}</dd>
+      </>
+    ))}
+  </dl>
+);
+
 /** A form whose fields become the parameters of a page. */
 export function Search({ page, children }: { page: string; children: Children }) {
   const submit = (event: Event) => {
@@ -97,10 +108,10 @@ export function Choice({ label, value, options }: { label: string; value: string
   );
 }
 
-export const Input = ({ label, value }: { label: string; value: string }) => (
+export const Input = ({ label, value, placeholder }: { label: string; value: string; placeholder?: string }) => (
   <label>
     {label}
-    <input name={label.toLowerCase()} defaultValue={value} spellcheck={false} />
+    <input name={label.toLowerCase()} defaultValue={value} placeholder={placeholder} spellcheck={false} />
   </label>
 );
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "access/membership.h"
+#include "access/oidc.h"
 
 namespace coterie::access {
 namespace {
@@ -36,6 +37,21 @@ std::size_t BytesOf(const std::vector<Grant>& grants) {
   for (const Grant& grant : grants) {
     bytes += 16 + grant.keyspace.size() + grant.keys.begin.size() + grant.keys.end.size();
   }
+  return bytes;
+}
+
+std::size_t BytesOf(const std::set<std::string>& names) {
+  std::size_t bytes = 0;
+  for (const std::string& name : names) bytes += 2 + name.size();
+  return bytes;
+}
+
+std::size_t LoginBytesOf(const User& user) {
+  const ExternalAccount& account = user.external;
+  std::size_t bytes = (16 * user.revoked_tokens.size()) + account.issuer.size() +
+                      account.subject.size() + BytesOf(account.groups) + BytesOf(account.roles);
+  for (const StoredAccessKey& key : user.access_keys)
+    bytes += 16 + key.id.size() + key.secret.size();
   return bytes;
 }
 
@@ -71,6 +87,8 @@ std::string_view TextOf(Refusal refusal) {
       return "While users are asked for, 'root' and its role stay.";
     case Refusal::kTooMuch:
       return "Users, roles and grants may have 1 MiB together.";
+    case Refusal::kExternalUser:
+      return "This user logs in through the OpenID Connect provider, and cannot have a password.";
   }
   return "";
 }
@@ -97,8 +115,10 @@ Refusal RemoveUser(Users& users, std::string_view name) {
 Refusal SetPassword(Users& users, std::string_view name, Password password) {
   User* const user = FindUser(users, name);
   if (user == nullptr) return Refusal::kNoUser;
+  if (user->is_external()) return Refusal::kExternalUser;
   user->password = std::move(password);
   user->any_password = false;
+  user->revoked_tokens.clear();  // `since` now ends them
   user->since = users.revision + 1;
   return Refusal::kNone;
 }
@@ -108,6 +128,7 @@ Refusal GrantRole(Users& users, std::string_view name, std::string_view role) {
   if (user == nullptr) return Refusal::kNoUser;
   if (role != kRoot && !users.roles.contains(role)) return Refusal::kNoRole;
   user->roles.emplace(role);
+  user->external.roles.erase(std::string(role));  // it no longer depends on a group
   return Refusal::kNone;
 }
 
@@ -119,6 +140,7 @@ Refusal RevokeRole(Users& users, std::string_view name, std::string_view role) {
   if (has == user->roles.end()) return Refusal::kRoleNotGranted;
   if (const auto found = users.roles.find(role); found != users.roles.end())
     user->sql.admin_of.erase(Principal{.name = role, .role = &found->second}.id());
+  user->external.roles.erase(*has);
   user->roles.erase(has);
   return Refusal::kNone;
 }
@@ -132,6 +154,7 @@ Refusal RemoveRole(Users& users, std::string_view name) {
   if (users.enabled && name == kRoot) return Refusal::kRootNeeded;
   const auto found = users.roles.find(name);
   if (found == users.roles.end()) return Refusal::kNoRole;
+  UnmapRole(users, name);
   RemoveMembersOf(users, Principal{.name = name, .role = &found->second}.id());
   users.roles.erase(found);
   for (auto& [user_name, user] : users.users) {
@@ -186,14 +209,23 @@ Refusal Check(const Users& users) {
   std::size_t bytes = 0;
   for (const auto& [name, user] : users.users) {
     bytes += 64 + name.size() + user.password.salt.size() + 64 * user.password.keys.size() +
-             user.redis_rules.size() + BytesOf(user.grants);
+             user.redis_rules.size() + BytesOf(user.grants) + LoginBytesOf(user);
     for (const std::string& role : user.roles) bytes += role.size();
   }
   for (const auto& [name, role] : users.roles) bytes += 16 + name.size() + BytesOf(role.grants);
   for (const Principal& one : AllPrincipals(users))
     bytes += sizeof(RoleId) * (one.sql().member_of.size() + one.sql().admin_of.size());
   for (const auto& [name, record] : users.databases) bytes += name.size() + record.size();
+  for (const auto& [group, roles] : users.oidc.group_roles) bytes += group.size() + BytesOf(roles);
   return bytes > kBytesMax ? Refusal::kTooMuch : Refusal::kNone;
+}
+
+bool HasLoginRecords(const Users& users) {
+  return users.oidc != OidcSettings() || std::ranges::any_of(users.users, [](const auto& one) {
+           const User& user = one.second;
+           return !user.access_keys.empty() || user.derived_key_until_s != 0 ||
+                  !user.revoked_tokens.empty() || user.is_external();
+         });
 }
 
 }  // namespace coterie::access

@@ -20,10 +20,11 @@ enum class Refusal : std::uint8_t {
   kNoRoleName,
   kNoRole,
   kRoleNotGranted,
-  kNotGranted,  ///< there is no such grant
-  kBadGrant,    ///< of no keys, or of nothing
-  kRootNeeded,  ///< while users are asked for, `root` stays, with its role
-  kTooMuch,     ///< all of it together is over kBytesMax
+  kNotGranted,    ///< there is no such grant
+  kBadGrant,      ///< of no keys, or of nothing
+  kRootNeeded,    ///< while users are asked for, `root` stays, with its role
+  kTooMuch,       ///< all of it together is over kBytesMax
+  kExternalUser,  ///< a user of the OpenID Connect provider has no password
 };
 /// For people.
 std::string_view TextOf(Refusal refusal);
@@ -63,5 +64,7 @@ inline constexpr std::uint32_t kKeptMax = 604'800;  // a week
 
 /// Whether it may become a cluster's.
 Refusal Check(const Users& users);
+/// Whether it has anything that needs Feature::kLogins.
+bool HasLoginRecords(const Users& users);
 
 }  // namespace coterie::access

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "access/mutants.h"
+#include "access/oidc.h"
 
 namespace coterie::access {
 namespace {
@@ -107,6 +108,7 @@ void AddMembership(Users& users, std::string_view member, RoleId role) {
   const std::optional<Principal> target = FindPrincipal(users, role);
   if (user != users.users.end() && target && target->role != nullptr) {
     user->second.roles.emplace(target->name);
+    user->second.external.roles.erase(std::string(target->name));
   } else {
     MutableSqlRole(users, member)->member_of.insert(role);
   }
@@ -125,6 +127,7 @@ void RemoveMembership(Users& users, std::string_view member, RoleId role) {
 void ConvertToUser(Users& users, std::string_view role) {
   const std::string name(role);
   const RoleId id = FindPrincipal(users, name)->id();
+  UnmapRole(users, name);
   Role old = std::move(users.roles.extract(name).mapped());
   for (auto& [member_name, member] : users.users) {
     if (member.roles.erase(name) > 0) member.sql.member_of.insert(id);
@@ -149,6 +152,7 @@ void RenamePrincipal(Users& users, std::string_view from, std::string_view to) {
     users.users.insert(std::move(user));
     return;
   }
+  RenameMappedRole(users, old_name, to);
   auto role = users.roles.extract(old_name);
   role.key() = to;
   users.roles.insert(std::move(role));

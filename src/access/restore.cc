@@ -1,9 +1,13 @@
 #include "access/restore.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "access/membership.h"
+#include "access/oidc.h"
+#include "base/contains.h"
 
 namespace coterie::access {
 namespace {
@@ -48,6 +52,31 @@ void RestoreSqlRoles(const Users& before, const Users& copy, Users& users, Resto
   users.databases.insert(copy.databases.begin(), copy.databases.end());
 }
 
+bool UsesKeyId(const Users& users, const std::string& id) {
+  return std::ranges::any_of(users.users, [&](const auto& one) {
+    return one.first == id || RangeContains(one.second.access_keys, id, &StoredAccessKey::id);
+  });
+}
+
+/// A cluster keeps its own provider. Otherwise it gets the backup's, without the mappings to roles
+/// that allow something else here.
+void RestoreProvider(const Users& copy, Users& users, Restored* done) {
+  if (!users.oidc.enabled()) {
+    users.oidc = copy.oidc;
+    users.oidc.group_roles.clear();
+    for (const auto& [group, roles] : copy.oidc.group_roles) {
+      for (const std::string& role : roles) {
+        if (IsSame(role, users, copy)) {
+          users.oidc.group_roles[group].insert(role);
+        } else {
+          done->withheld.push_back(fmt::format("group {}: {}", group, role));
+        }
+      }
+    }
+  }
+  SyncGroupRoles(users);
+}
+
 }  // namespace
 
 Restored Restore(Users& users, const Users& copy, std::string secret) {
@@ -63,6 +92,11 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
     if (!added) continue;
     place->second.since = users.revision + 1;
     place->second.access_key_mask.clear();
+    for (const StoredAccessKey& key : user.access_keys) {
+      if (!UsesKeyId(before, key.id)) continue;
+      std::erase(place->second.access_keys, key);
+      done.skipped_access_keys.push_back(key.id);
+    }
     for (const std::string& role : user.roles) {
       if (IsSame(role, users, copy)) continue;
       place->second.roles.erase(role);
@@ -72,6 +106,7 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
     }
   }
   RestoreSqlRoles(before, copy, users, &done);
+  RestoreProvider(copy, users, &done);
   if (copy.enabled && !users.enabled && HasPassword(users.Find(kRoot)) &&
       Enable(users, std::move(secret)) == Refusal::kNone) {
     users.kept_s = std::clamp(copy.kept_s, kKeptMin, kKeptMax);
@@ -86,8 +121,13 @@ Users CopyFor(const Users& users, bool passwords) {
   copy.secret.clear();
   for (auto& [name, user] : copy.users) {
     user.access_key_mask.clear();
-    if (!passwords) user.password = {};
+    user.revoked_tokens.clear();
+    if (passwords) continue;
+    user.password = {};
+    user.access_keys.clear();
+    user.derived_key_until_s = 0;
   }
+  if (!passwords) copy.oidc.client_secret.clear();
   return copy;
 }
 

@@ -16,7 +16,8 @@ struct Restored {
   /// "ann: ops": a role that a restored user had and does not get, as it allows something else
   /// here.
   std::vector<std::string> withheld;
-  bool enabled = false;  ///< users are asked for
+  std::vector<std::string> skipped_access_keys;  ///< whose IDs were in use
+  bool enabled = false;                          ///< users are asked for
 };
 
 /// Adds to `users` those users and roles of a backup whose names it does not have. Nobody may do

@@ -31,6 +31,42 @@ struct Password {
   friend bool operator==(const Password&, const Password&) = default;
 };
 
+/// A key for Amazon's protocols that was created or imported. Dates are seconds since 1970.
+struct StoredAccessKey {
+  std::string id;
+  std::string secret;
+  std::int64_t created_s = 0;
+  std::int64_t until_s = 0;  ///< 0: it never expires
+  friend bool operator==(const StoredAccessKey&, const StoredAccessKey&) = default;
+};
+
+/// The account at an OpenID Connect provider that a user was created for (access/oidc.h).
+struct ExternalAccount {
+  std::string issuer{};  ///< empty: the user is local
+  std::string subject{};
+  std::set<std::string> groups{};  ///< those that were mapped to roles
+  std::set<std::string> roles{};   ///< the part of User::roles that only its groups give it
+  std::int64_t issued_s = 0;       ///< the date of the token that set `groups`
+  friend bool operator==(const ExternalAccount&, const ExternalAccount&) = default;
+};
+
+/// The cluster's OpenID Connect provider.
+struct OidcSettings {
+  std::string issuer{};  ///< empty: there is none
+  std::string client_id{};
+  std::string client_secret{};        ///< empty: a public client
+  std::set<std::string> audiences{};  ///< accepted in addition to `client_id`
+  std::string user_claim{};
+  std::string groups_claim{};
+  std::string scopes{};  ///< what the console and `coterie login` request, separated by spaces
+  /// How long their logins last; 0: until the ID token expires.
+  std::uint32_t session_s = 0;
+  std::map<std::string, std::set<std::string>> group_roles{};
+  friend bool operator==(const OidcSettings&, const OidcSettings&) = default;
+
+  bool enabled() const { return !issuer.empty(); }
+};
+
 struct User {
   std::set<std::string, std::less<>> roles;
   std::vector<Grant> grants;  ///< its own, beside those of its roles
@@ -50,7 +86,16 @@ struct User {
   std::uint32_t connections_max = 0;
   std::uint32_t requests_per_second = 0;
   SqlRole sql{};
+  // The rest needs Feature::kLogins.
+  std::vector<StoredAccessKey> access_keys{};
+  std::int64_t derived_key_until_s = 0;  ///< when its derived access key expires; 0: never
+  /// The tokens that have logged out, by security::TokenId, each with the date until which a node
+  /// could otherwise accept it.
+  std::map<std::uint64_t, std::int64_t> revoked_tokens{};
+  ExternalAccount external{};
   friend bool operator==(const User&, const User&) = default;
+
+  bool is_external() const { return !external.issuer.empty(); }
 };
 
 struct Role {
@@ -72,6 +117,7 @@ struct Users {
   /// By keyspace: the owner and the privileges of a SQL database, which only SQL interprets
   /// (catalog::DatabaseSecurity). They need Feature::kSqlOwnership.
   std::map<std::string, std::string, std::less<>> databases{};
+  OidcSettings oidc{};  ///< needs Feature::kLogins
   friend bool operator==(const Users&, const Users&) = default;
 
   const User* Find(std::string_view name) const {

@@ -1,6 +1,7 @@
 #include "backup/cluster.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -25,6 +26,8 @@ Json ToldIn(const Json& answer) {
     told.Push(std::move(item));
   };
   for (const Json& one : answer["settings"].items()) {
+    // The cluster that a backup is restored into may be small, and could never undo this one.
+    if (one["name"].Text() == "large_cluster") continue;
     if (one["origin"].Text() == "cluster") add(one, "");
   }
   for (const Json& keyspace : answer["keyspaces"].items()) {
@@ -58,6 +61,43 @@ std::vector<std::string> Texts(const Json& list) {
   return texts;
 }
 
+/// Each as the body of the request that creates it paused. Two clusters must not both run it
+/// without an operator's word.
+Json SchedulesIn(const Json& answer) {
+  Json bodies = Json::Array();
+  for (const Json& schedule : answer["schedules"].items()) {
+    Json body = Json::Object();
+    for (const char* name :
+         {"name", "destination", "every", "cron", "keep_for", "rate", "key_file", "endpoint_url"})
+      body.Set(name, schedule[name].Text());
+    for (const char* name : {"keep", "full_every", "verify", "archive"})
+      body.Set(name, schedule[name].ToText());
+    for (const char* name : {"keyspaces", "nodes"})
+      body.Set(name, fmt::format("{}", fmt::join(Texts(schedule[name]), ",")));
+    bodies.Push(std::move(body.Set("paused", "true")));
+  }
+  return bodies;
+}
+
+Result<std::string> RestoreSchedules(const ClusterChoice& cluster, const Json& bodies) {
+  std::string text;
+  for (const Json& body : bodies.items()) {
+    const std::string& name = body["name"].Text();
+    const Result<Json> created =
+        AskCluster(cluster, Post("/backup-schedules", body), kChangePatience);
+    if (created) {
+      text += fmt::format(
+          "Backup schedule {0} is paused. Start it with `coterie backup schedule resume {0}`.\n",
+          name);
+    } else if (IsLeftOut(created.error())) {
+      text += fmt::format("Skipped backup schedule {}: {}\n", name, Describe(created.error()));
+    } else if (created.error().code != ErrorCode::kScheduleExists) {
+      return std::unexpected(created.error());
+    }
+  }
+  return text;
+}
+
 }  // namespace
 
 Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
@@ -71,6 +111,10 @@ Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
   COT_ASSIGN(const Json answer, NewestMap(cluster, "/settings", kReadTimeout));
   manifest.settings = Json::Object();
   manifest.settings.Set("told", ToldIn(answer)).Set("revocations", answer["revocations"]);
+  const Result<Json> schedules =
+      AskCluster(cluster, {.method = "GET", .path = "/backup-schedules"}, kChangePatience);
+  if (!schedules && !IsLeftOut(schedules.error())) return std::unexpected(schedules.error());
+  if (schedules) manifest.settings.Set("schedules", SchedulesIn(*schedules));
   return Ok();
 }
 
@@ -105,6 +149,7 @@ Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManif
   tell("Already existed, left unchanged", "kept");
   tell("Role assignments skipped, because these roles have different grants in this cluster",
        "withheld");
+  tell("Access keys skipped, because their IDs are in use in this cluster", "skipped_access_keys");
   if (!manifest.users["passwords"].Bool() && !done["users"].items().empty()) {
     text +=
         "The backup is not encrypted, so it has no passwords. Set them with `coterie user password "
@@ -147,7 +192,9 @@ Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupMa
   }
   text += fmt::format("Restored {} of {} settings; certificates of {} names are revoked.\n", done,
                       told.size(), revocations.size());
-  return text;
+  COT_ASSIGN(const std::string schedules,
+             RestoreSchedules(cluster, manifest.settings["schedules"]));
+  return text + schedules;
 }
 
 }  // namespace coterie::cli

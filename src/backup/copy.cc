@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "backup/object_audit.h"
+#include "backup/stream_archive.h"
 #include "backup/writer.h"
 #include "base/coding.h"
 #include "client/keyspace_view.h"
@@ -152,10 +153,11 @@ AdminRequest Request(const Place& place, const std::string& keyspace, std::strin
 class CutReader {
  public:
   static Result<CutReader> Begin(const BackupCopy& copy, const Place& place,
-                                 const std::string& keyspace, const std::string& query) {
+                                 const std::string& keyspace, const std::string& query,
+                                 const std::string& cursor = "") {
     const std::string filter = node::backup::EncodeFilter(copy.filter);
-    const AdminRequest request =
-        Request(place, keyspace, "backup", filter.empty() ? query : query + "&filter=1", filter);
+    AdminRequest request = Request(place, keyspace, "backup", query, filter + cursor);
+    if (!request.body.empty()) request.query += cursor.empty() ? "&filter=1" : "&cursor=1";
     COT_ASSIGN(const std::string begun, copy.session.Ask(request, kBlockPatience));
     COT_ASSIGN(Json cut, Json::Parse(begun));
     return CutReader(copy, place, keyspace, std::move(cut));
@@ -214,6 +216,8 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
   if (!copy.survivors.empty()) query += "&alone=1";
   if (copy.importing) query += "&importing=1";
   if (audit != nullptr) query += "&skip_unreadable=1";
+  const bool resumable = to != nullptr && copy.survivors.empty();
+  if (resumable) query += "&resumable=1";
   COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace.name, query));
   // The keyspace may have been converted since the cluster map was read.
   if (reader.cut()["redis_model"].Bool() && keyspace.declared["partition"].IsNull())
@@ -221,6 +225,8 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
   part.moment = reader.cut()["moment"].Text();
   part.revision = reader.moment().revision;
   part.at_ms = reader.moment().at_ms;
+  if (resumable) part.identity = static_cast<std::uint64_t>(reader.cut()["identity"].Int());
+  node::backup::StreamCursor cursor;
   const Instant began = world.BootNow();
   for (;;) {
     COT_ASSIGN(const std::string bytes, reader.Next());
@@ -229,6 +235,7 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
     while (const auto record = storage::NextRecord(records)) {
       part.digest.Add(*record);
       if (copy.records != nullptr) copy.records->emplace_back(record->bytes);
+      if (part.identity != 0) AdvanceCursor(*record, cursor);
       if (keyspace.name != keyspace::kFilesKeyspace) continue;
       std::string_view value = record->bytes;
       const std::string_view key = GetLengthPrefixed(value).value_or("");
@@ -244,6 +251,8 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
     const Duration early = began + due - world.BootNow();
     if (early > Duration::zero()) SleepFor(early);
   }
+  if (part.identity != 0) part.ended_ms = clock::MiddleMs(world.WallNow());
+  keyspace.cursor += node::backup::EncodeStreamCursor(cursor);
   reader.End();
   if (to == nullptr) return Ok();
   part.stored = to->stored();
@@ -251,12 +260,20 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
 }
 
 Result<BackupMoment> CopyChanges(const BackupCopy& copy, const Place& place, const Json& declared,
-                                 std::uint64_t since, const ChangesReader::Take& take) {
+                                 const ChangesReader::From& from, const ChangesReader::Take& take) {
   const std::string& keyspace = declared["name"].Text();
-  COT_ASSIGN(CutReader reader,
-             CutReader::Begin(copy, place, keyspace, fmt::format("since={}", since)));
-  if (static_cast<std::uint64_t>(reader.cut()["since"].Int()) != since) {
+  std::string query = fmt::format("since={}", from.since);
+  if (ArchiveModelOf(declared) == ArchiveModel::kStreams)
+    query += "&resumable=1&shards=" + place.shards;
+  if (from.skip_unreadable) query += "&skip_unreadable=1";
+  COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace, query, from.cursor));
+  if (static_cast<std::uint64_t>(reader.cut()["since"].Int()) != from.since) {
     return Fail(ErrorCode::kUnimplemented, place.name + " runs an older version.");
+  }
+  const auto identity = static_cast<std::uint64_t>(reader.cut()["identity"].Int());
+  if (identity != 0 && from.identity != 0 && identity != from.identity) {
+    reader.End();
+    return Fail(ErrorCode::kNoKeyspace, fmt::format("'{}' has been created again.", keyspace));
   }
   if (reader.cut()["redis_model"].Bool() && !HasRedisModel(declared)) {
     reader.End();
@@ -423,6 +440,7 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
       copy, declared,
       [&](const std::vector<Place>& places, auto& avoided, Instant& patience) -> Status {
         keyspace.parts.clear();
+        keyspace.cursor.clear();
         if (copy.records != nullptr) copy.records->clear();
         if (MonotonicNow() >= skip_from) audit.emplace();
         for (const Place& place : places) {
@@ -463,13 +481,17 @@ ChangesReader::ChangesReader(const BackupCopy& copy, const Json& declared)
     : copy_(copy), declared_(declared), known_(std::make_unique<Known>()) {}
 ChangesReader::~ChangesReader() = default;
 
-Result<BackupMoment> ChangesReader::Read(std::uint64_t since, const Take& take) {
+Result<BackupMoment> ChangesReader::Read(const From& from, const std::function<void()>& restart,
+                                         const Take& take) {
   BackupMoment reached;
   const auto read = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
-    auto read_there = CopyChanges(copy_, places.front(), declared_, since, take);
-    if (!read_there) avoided.insert(places.front().name);
-    if (!read_there) return std::unexpected(std::move(read_there.error()));
-    reached = *read_there;
+    restart();
+    for (const Place& place : places) {  // only streams can have several
+      auto read_there = CopyChanges(copy_, place, declared_, from, take);
+      if (!read_there) avoided.insert(place.name);
+      if (!read_there) return std::unexpected(std::move(read_there.error()));
+      if (&place == &places.front()) reached = *read_there;
+    }
     known_->places = places;
     return Ok();
   };

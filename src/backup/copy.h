@@ -51,18 +51,25 @@ struct BackupCopy {
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& keyspace, OpenBackup* to,
                                  std::int64_t revision = 0, bool* unreadable = nullptr);
 
-/// Reads what is written to a kv keyspace, or to one that is partitioned by range, as it goes on.
+/// Reads what is written to a keyspace as it goes on.
 class ChangesReader {
  public:
   /// Both outlive it. `declared`: as the cluster map has the keyspace.
   ChangesReader(const BackupCopy& copy, const Json& declared);
   ~ChangesReader();
 
+  struct From {
+    std::uint64_t since = 0;     ///< a revision, a position or a millisecond
+    std::string cursor{};        ///< of service/backup/archive_protocol.h
+    std::uint64_t identity = 0;  ///< as in BackupPart; 0: any
+    bool skip_unreadable = false;
+  };
   using Take = std::function<Status(const storage::BackupRecord& record)>;
-  /// Hands out all that was written since (BackupMoment::since), in order, and up to the moment
-  /// that it answers; if a node failed meanwhile, from the begin once more. Errors: kCompacted,
+  /// Hands out all that was written since, in order, and up to the moment that it answers. It calls
+  /// `restart` first, and again if a node fails and it begins once more. Errors: kCompacted,
   /// ErrorCode::kFeedBehind: that is not kept any more; those of the nodes and of `take`.
-  Result<BackupMoment> Read(std::uint64_t since, const Take& take);
+  Result<BackupMoment> Read(const From& from, const std::function<void()>& restart,
+                            const Take& take);
 
  private:
   struct Known;

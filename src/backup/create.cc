@@ -139,11 +139,13 @@ Result<std::vector<BackupManifest::Unreadable>> CopyKeyspaces(const BackupSpec& 
   for (const Json& keyspace : keyspaces) {
     const std::string& name = keyspace["name"].Text();
     if (manifest.Find(name) != nullptr) continue;
+    if (spec.before_copy) spec.before_copy(manifest, keyspace);
     bool unreadable = false;
     Result<BackedUpKeyspace> copied = CopyOut(copy, keyspace, &backup, 0, &unreadable);
     if (!copied && !unreadable) return std::unexpected(std::move(copied.error()));
     std::erase_if(manifest.unreadable, [&](const auto& one) { return copied && one.name == name; });
     if (copied) {
+      if (spec.after_copy) spec.after_copy(*copied);
       manifest.keyspaces.push_back(std::move(*copied));
       COT_TRY(WriteManifest(backup.places(), spec.dir, manifest, spec.key));
       continue;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,9 @@ struct BackupSpec {
   const std::vector<std::string>& keyspaces;  ///< none: all, and users and settings
   std::uint64_t bytes_per_second = 0;         ///< at most
   BackupKey key;
+  /// If set, these are called around the copy of each keyspace.
+  std::function<void(const BackupManifest& manifest, const Json& declared)> before_copy{};
+  std::function<void(const BackedUpKeyspace& keyspace)> after_copy{};
 };
 
 /// Makes a backup, or goes on with one that was cut short there. Errors: kNotEmpty: something else

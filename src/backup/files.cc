@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/json_quote.h"
@@ -144,6 +145,7 @@ Result<StoredBlock> OpenBackup::Load(const BlockPlace& place, int depth) {
 }
 
 Result<StoredBlock> BackupReader::Next() {
+  if (backup_.places().between_blocks) backup_.places().between_blocks();
   COT_ASSIGN(StoredBlock block, backup_.Load({backup_.manifest.id, file_, offset_}));
   offset_ += block.stored;
   return block;
@@ -203,6 +205,25 @@ Result<std::vector<std::string>> DamageOf(OpenBackup& backup, const std::string&
   if (damage.empty() && !digest.SameAs(part.digest)) {
     damage.push_back(fmt::format("{}: keyspace {}: digest mismatch: found {}, expected {}",
                                  part.file, keyspace, digest.ToText(), part.digest.ToText()));
+  }
+  return damage;
+}
+
+Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
+  std::vector<std::string> damage = OmissionsOf(backup.manifest);
+  for (const auto& earlier : backup.manifest.since) {
+    const auto found = backup.Earlier(earlier.id);
+    if (found) continue;
+    damage.push_back(found.error().message);
+    return damage;
+  }
+  for (const BackedUpKeyspace& keyspace : backup.manifest.keyspaces) {
+    std::vector<BackupPart> parts = keyspace.parts;
+    parts.insert(parts.end(), keyspace.changes.begin(), keyspace.changes.end());
+    for (const BackupPart& part : parts) {
+      COT_ASSIGN(std::vector<std::string> more, DamageOf(backup, keyspace.name, part));
+      std::ranges::move(more, std::back_inserter(damage));
+    }
   }
   return damage;
 }

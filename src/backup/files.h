@@ -83,5 +83,7 @@ class BackupReader {
 /// keys; empty: nothing. Errors: what keeps it from being read, as a bucket that is not reached.
 Result<std::vector<std::string>> DamageOf(OpenBackup& backup, const std::string& keyspace,
                                           const BackupPart& part);
+/// The same of a whole backup with its archive, and of the parts of its bases that it needs.
+Result<std::vector<std::string>> DamageOf(OpenBackup& backup);
 
 }  // namespace coterie::cli

@@ -9,7 +9,9 @@
 #include "backup/place.h"
 #include "base/coding.h"
 #include "base/text.h"
+#include "client/placement_view.h"
 #include "client/process.h"
+#include "keyspace/files.h"
 #include "security/base64.h"
 #include "security/scram.h"
 
@@ -19,8 +21,8 @@ namespace {
 
 constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
 constexpr int kFormat = 2;       // frames (frame.h)
-/// The same with unreadable keyspaces, shared blobs or the Redis model. Older releases would
-/// restore it wrongly without a word, so they must refuse it.
+/// The same with unreadable keyspaces, shared blobs, the Redis model or placements. Older releases
+/// would restore it wrongly without a word, so they must refuse it.
 constexpr int kFormatWithUnreadable = 3;
 constexpr std::string_view kManifest = "/manifest.json";
 // The last member: CRC32C of all before it.
@@ -44,6 +46,7 @@ Json ToJson(const BackupPart& part) {
       .Set("passing", part.digest.passing)
       .Set("sum", fmt::format("{:016x}", part.digest.sum));
   if (part.shard != 0) item.Set("shard", part.shard);
+  if (part.ended_ms != 0) item.Set("ended_ms", part.ended_ms).Set("identity", part.identity);
   return item;
 }
 
@@ -59,7 +62,25 @@ BackupPart PartOf(const Json& item) {
           .bytes = bytes,
           .stored = item["stored"].IsNull() ? bytes : number("stored"),
           .digest = {number("records"), Number(item["sum"].Text()), number("passing")},
-          .shard = number("shard")};
+          .shard = number("shard"),
+          .ended_ms = number("ended_ms"),
+          .identity = number("identity")};
+}
+
+void AddArchive(const BackedUpKeyspace& keyspace, Json& item) {
+  Json changes = Json::Array();
+  for (const BackupPart& part : keyspace.changes) changes.Push(ToJson(part));
+  item.Set("changes", std::move(changes))
+      .Set("archived_revision", keyspace.archived.revision)
+      .Set("archived_ms", keyspace.archived.at_ms);
+  if (!keyspace.cursor.empty()) item.Set("cursor", Hex(keyspace.cursor));
+}
+
+void ReadArchive(const Json& item, BackedUpKeyspace& keyspace) {
+  for (const Json& part : item["changes"].items()) keyspace.changes.push_back(PartOf(part));
+  keyspace.archived = {item["archived_revision"].Int(),
+                       static_cast<std::uint64_t>(item["archived_ms"].Int())};
+  keyspace.cursor = text::HexDecode(item["cursor"].Text()).value_or("");
 }
 
 int FormatOf(const BackupManifest& manifest) {
@@ -67,22 +88,28 @@ int FormatOf(const BackupManifest& manifest) {
       std::ranges::any_of(manifest.keyspaces, HasSharedBlobs, &BackedUpKeyspace::declared);
   const bool redis =
       std::ranges::any_of(manifest.keyspaces, HasRedisModel, &BackedUpKeyspace::declared);
-  return manifest.unreadable.empty() && !shares && !redis ? kFormat : kFormatWithUnreadable;
+  const bool placed =
+      std::ranges::any_of(manifest.keyspaces, HasPlacement, &BackedUpKeyspace::declared);
+  return manifest.unreadable.empty() && !shares && !redis && !placed ? kFormat
+                                                                     : kFormatWithUnreadable;
 }
 
 Json ToJson(const BackupManifest& manifest) {
   Json keyspaces = Json::Array();
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
-    Json parts = Json::Array(), changes = Json::Array();
+    Json parts = Json::Array();
     for (const BackupPart& part : keyspace.parts) parts.Push(ToJson(part));
-    for (const BackupPart& part : keyspace.changes) changes.Push(ToJson(part));
     Json item = Json::Object();
-    item.Set("name", keyspace.name)
-        .Set("parts", std::move(parts))
-        .Set("changes", std::move(changes))
-        .Set("archived_revision", keyspace.archived.revision)
-        .Set("archived_ms", keyspace.archived.at_ms)
-        .Set("declared", keyspace.declared);
+    item.Set("name", keyspace.name).Set("parts", std::move(parts));
+    if (ArchiveModelOf(keyspace.declared) == ArchiveModel::kKeys) {
+      AddArchive(keyspace, item);
+    } else {
+      // Earlier releases would misread such an archive, and do not look for one here.
+      Json archive = Json::Object();
+      AddArchive(keyspace, archive);
+      item.Set("archive", std::move(archive));
+    }
+    item.Set("declared", keyspace.declared);
     if (!keyspace.warnings.empty()) {
       Json warnings = Json::Array();
       for (const std::string& warning : keyspace.warnings) warnings.Push(warning);
@@ -132,9 +159,7 @@ BackupManifest ManifestOf(const Json& document) {
   for (const Json& item : document["keyspaces"].items()) {
     BackedUpKeyspace keyspace{.name = item["name"].Text(), .declared = item["declared"]};
     for (const Json& part : item["parts"].items()) keyspace.parts.push_back(PartOf(part));
-    for (const Json& part : item["changes"].items()) keyspace.changes.push_back(PartOf(part));
-    keyspace.archived = {item["archived_revision"].Int(),
-                         static_cast<std::uint64_t>(item["archived_ms"].Int())};
+    ReadArchive(item["archive"].IsNull() ? item : item["archive"], keyspace);
     for (const Json& warning : item["warnings"].items())
       keyspace.warnings.push_back(warning.Text());
     keyspace.partial = item["partial"].Bool();
@@ -171,6 +196,15 @@ std::string About(std::uint64_t id) { return fmt::format("{:016x}{}", id, kManif
 }  // namespace
 
 bool HasRedisModel(const Json& declared) { return declared["partition"].Text() == "slot"; }
+
+ArchiveModel ArchiveModelOf(const Json& declared) {
+  const std::string& partition = declared["partition"].Text();
+  if (partition == "stream") return ArchiveModel::kStreams;
+  if (partition == "events") return ArchiveModel::kEvents;
+  if (partition == "token") return ArchiveModel::kTables;
+  return declared["name"].Text() == keyspace::kFilesKeyspace ? ArchiveModel::kFiles
+                                                             : ArchiveModel::kKeys;
+}
 
 storage::BackupDigest BackedUpKeyspace::digest() const {
   storage::BackupDigest sum;

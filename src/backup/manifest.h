@@ -37,10 +37,23 @@ struct BackupPart {
   std::uint64_t stored = 0;  ///< of the file
   storage::BackupDigest digest{};
   std::size_t shard = 0;  ///< of the Redis model, which has a part for each: the shard's position
+  /// When its copy ended. 0 if the node was of an earlier release, as is `identity`.
+  std::uint64_t ended_ms = 0;
+  std::uint64_t identity = 0;  ///< differs for a keyspace that is created again
 };
 
 /// `declared`: a keyspace as GET /keyspaces/NAME describes it.
 bool HasRedisModel(const Json& declared);
+
+/// How the writes to a keyspace are archived.
+enum class ArchiveModel : std::uint8_t {
+  kKeys,  ///< in one order, if at all: key-value and range keyspaces, and all others
+  kFiles,
+  kStreams,
+  kEvents,
+  kTables,
+};
+ArchiveModel ArchiveModelOf(const Json& declared);
 
 struct BackedUpKeyspace {
   std::string name;
@@ -51,6 +64,9 @@ struct BackedUpKeyspace {
   /// What is missing or in doubt, as sentences for the operator.
   std::vector<std::string> warnings{};
   bool partial = false;  ///< some of its shards or objects could not be saved
+  std::string cursor{};  ///< where its archive continues (service/backup/archive_protocol.h)
+  /// Its records are writes that the cluster merges, so their digest is not that of the result.
+  bool replayed = false;
 
   /// When it was as its parts are.
   BackupMoment moment() const;

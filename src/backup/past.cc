@@ -10,7 +10,9 @@
 #include <cstdio>
 #include <utility>
 
+#include "backup/past_models.h"
 #include "backup/selective_restore.h"
+#include "backup/writer.h"
 #include "base/coding.h"
 #include "client/process.h"
 #include "etcd/kv.pb.h"
@@ -50,8 +52,12 @@ Result<std::string> KeyOf(const BackupRecord& record) {
 /// Writes what is left of a backup's records, in their order, and what came instead and beside.
 class Merged {
  public:
-  Merged(const WritesUntil& writes, PartWriter& to)
-      : writes_(writes), to_(to), next_(writes.keys().begin()), leases_(writes.leases()) {}
+  Merged(const WritesUntil& writes, const RecordSink& to, bool of_files)
+      : writes_(writes),
+        to_(to),
+        of_files_(of_files),
+        next_(writes.keys().begin()),
+        leases_(writes.leases()) {}
 
   Status Take(const BackupRecord& record) {
     if (record.kind == BackupKind::kLease) {
@@ -63,9 +69,10 @@ class Merged {
     kind_ = record.kind;
     COT_ASSIGN(const std::string key, KeyOf(record));
     if (kind_ == BackupKind::kItem && key.front() == kOwn) return Ok();
+    if (of_files_ && !ChunkIdOfRow(key).empty()) return Ok();  // these are not in key order
     COT_TRY(WriteBefore(&key));
     const bool replaced = next_ != writes_.keys().end() && next_->first == key;
-    return replaced ? Ok() : to_.Add(key, record);
+    return replaced ? Ok() : to_(record);
   }
 
   /// `kind`: what the keyspace has, if the backup had nothing.
@@ -78,7 +85,7 @@ class Merged {
   Status WriteBefore(const std::string* key) {
     COT_TRY(WriteLeases());
     for (; next_ != writes_.keys().end() && (key == nullptr || next_->first < *key); ++next_) {
-      if (next_->second) COT_TRY(to_.Add(next_->first, {.kind = kind_, .bytes = *next_->second}));
+      if (next_->second) COT_TRY(to_({.kind = kind_, .bytes = *next_->second}));
     }
     return Ok();
   }
@@ -86,29 +93,22 @@ class Merged {
   Status WriteLeases() {
     for (const auto& [id, seconds] : std::exchange(leases_, {})) {
       const std::string bytes = kv::EncodeImportedLease({id, seconds});
-      COT_TRY(to_.Add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes}));
+      COT_TRY(to_({.kind = BackupKind::kLease, .passing = true, .bytes = bytes}));
     }
     return Ok();
   }
 
   const WritesUntil& writes_;
-  PartWriter& to_;
+  const RecordSink& to_;
+  const bool of_files_;
   std::map<std::string, std::optional<std::string>>::const_iterator next_;
   std::map<std::int64_t, std::int64_t> leases_;
   BackupKind kind_{};
 };
 
-/// Hands out the records of a part until `take` answers false.
-template <class Take>
-Status ReadPart(OpenBackup& backup, const BackupPart& part, Take take) {
-  return VisitRecords(
-      backup, std::span(&part, 1),
-      [&take](const storage::BackupRecord& record, const BlockPlace&) { return take(record); });
-}
-
 /// Error kInvalidArgument: that moment is not in the archive.
 Status Check(const BackedUpKeyspace& from, const BackupMoment& until) {
-  const BackupMoment begin = from.moment(), end = from.archived;
+  const BackupMoment begin = EarliestMoment(from), end = from.archived;
   const auto bad = [&](const std::string& why) {
     return Fail(ErrorCode::kInvalidArgument, fmt::format("'{}' {}", from.name, why));
   };
@@ -123,35 +123,73 @@ Status Check(const BackedUpKeyspace& from, const BackupMoment& until) {
   return bad(fmt::format("is archived from {} to {}.", TimeText(begin.at_ms), TimeText(end.at_ms)));
 }
 
-/// The keyspace as a backup of that moment would have it, in `to`.
-Result<BackedUpKeyspace> CopyPast(OpenBackup& backup, const BackedUpKeyspace& from,
-                                  const BackupMoment& until, OpenBackup& to, BackupMoment* at) {
-  WritesUntil writes(from.moment(), until);
-  bool more = true;
-  const auto take = [&](const BackupRecord& record) -> Result<bool> {
-    COT_ASSIGN(more, writes.Take(record));
-    return more;
-  };
-  for (const BackupPart& part : from.changes) {
-    if (more) COT_TRY(ReadPart(backup, part, take));
+Status CopyPastKeys(PastCopy& copy) {
+  WritesUntil writes(copy.from.moment(), copy.until);
+  COT_TRY(VisitRecords(
+      copy.backup, copy.from.changes,
+      [&writes](const BackupRecord& record, const BlockPlace&) { return writes.Take(record); }));
+  copy.at = writes.at();
+  return MergeWrites(copy.backup, copy.from, writes, copy.write);
+}
+
+Status CopyPastRecords(PastCopy& copy, BackedUpKeyspace& past) {
+  switch (ArchiveModelOf(copy.from.declared)) {
+    case ArchiveModel::kKeys:
+      return CopyPastKeys(copy);
+    case ArchiveModel::kFiles:
+      return CopyPastFiles(copy, past.declared, past.warnings);
+    case ArchiveModel::kStreams:
+      return CopyPastStreams(copy);
+    case ArchiveModel::kEvents:
+      return CopyPastEvents(copy);
+    case ArchiveModel::kTables:
+      past.replayed = true;
+      return CopyPastTables(copy);
   }
+  std::unreachable();
+}
+
+/// The keyspace as a backup of that moment would have it, in `to`; nullopt: it is `from`.
+Result<std::optional<BackedUpKeyspace>> CopyPast(OpenBackup& backup, const BackedUpKeyspace& from,
+                                                 const BackupMoment& until, OpenBackup& to,
+                                                 BackupMoment* at) {
   PartWriter file(to, from.parts.front().file);
   COT_TRY(file.Begin());
-  Merged merged(writes, file);
-  const auto merge = [&merged](const BackupRecord& record) -> Result<bool> {
-    COT_TRY(merged.Take(record));
-    return true;
-  };
-  COT_TRY(ReadPart(backup, from.parts.front(), merge));
-  *at = writes.at();
-  COT_TRY(merged.End(at->revision != 0 ? BackupKind::kKeyValue : BackupKind::kItem));
+  PastCopy copy{
+      .backup = backup, .from = from, .until = until, .write = [&file](const BackupRecord& record) {
+        return file.Add("", record);
+      }};
+  BackedUpKeyspace past{.name = from.name, .declared = from.declared};
+  COT_TRY(CopyPastRecords(copy, past));
+  *at = copy.at;
+  if (copy.same_as_backup) return std::nullopt;
   COT_ASSIGN(BackupPart part, file.End());
   part.revision = at->revision;
   part.at_ms = at->at_ms;
-  return BackedUpKeyspace{.name = from.name, .declared = from.declared, .parts = {std::move(part)}};
+  past.parts.push_back(std::move(part));
+  return past;
 }
 
 }  // namespace
+
+Status MergeWrites(OpenBackup& backup, const BackedUpKeyspace& from, const WritesUntil& writes,
+                   const RecordSink& write) {
+  Merged merged(writes, write, ArchiveModelOf(from.declared) == ArchiveModel::kFiles);
+  const auto merge = [&merged](const BackupRecord& record, const BlockPlace&) -> Result<bool> {
+    COT_TRY(merged.Take(record));
+    return true;
+  };
+  COT_TRY(VisitRecords(backup, from.parts, merge));
+  return merged.End(writes.at().revision != 0 ? BackupKind::kKeyValue : BackupKind::kItem);
+}
+
+BackupMoment EarliestMoment(const BackedUpKeyspace& keyspace) {
+  const ArchiveModel model = ArchiveModelOf(keyspace.declared);
+  if (model == ArchiveModel::kEvents) return {0, keyspace.moment().at_ms};
+  if (model != ArchiveModel::kStreams && model != ArchiveModel::kTables) return keyspace.moment();
+  // Their copies are not of one instant.
+  return {0, keyspace.parts.empty() ? 0 : keyspace.parts.back().ended_ms};
+}
 
 std::string TimeText(std::uint64_t at_ms) {
   return fmt::format("{:%Y-%m-%d %H:%M:%S}.{:03} UTC",
@@ -256,7 +294,8 @@ Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, 
   Result<std::string> done = std::string();
   const auto past = CopyPast(backup, from, until, copy, &at);
   if (past) {
-    done = RestoreSelected(spec, session, copy, *past, name);
+    done = *past ? RestoreSelected(spec, session, copy, **past, name)
+                 : RestoreSelected(spec, session, backup, from, name);
   } else {
     done = std::unexpected(past.error());
   }
@@ -268,9 +307,9 @@ Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, 
                            ? fmt::format("revision {}", at.revision)
                            : fmt::format("{}, revision {}", TimeText(at.at_ms), at.revision));
   if (until.at_ms > at.at_ms + kExpectedMs) {
-    *done +=
-        "Later writes were archived in one batch after that time. Use --at REVISION to restore "
-        "part of it.\n";
+    *done += fmt::format(
+        "Later writes were archived in one batch after that time.{}\n",
+        EarliestMoment(from).revision == 0 ? "" : " Use --at REVISION to restore part of it.");
   }
   return done;
 }

@@ -20,6 +20,9 @@ Result<BackupMoment> ParseMoment(const std::string& text);
 /// "2026-12-20 14:05:10.500 UTC".
 std::string TimeText(std::uint64_t at_ms);
 
+/// The first moment to which its archive can restore it.
+BackupMoment EarliestMoment(const BackedUpKeyspace& keyspace);
+
 /// What writes up to a moment have made of their keys. Pure; in memory, so an archive of weeks
 /// needs as much of it as was changed in that time.
 class WritesUntil {

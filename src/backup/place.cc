@@ -1,5 +1,8 @@
 #include "backup/place.h"
 
+#include <fmt/format.h>
+
+#include <tuple>
 #include <utility>
 
 #include "backup/s3_place.h"
@@ -61,13 +64,26 @@ class DiskPlace final : public BackupPlace {
   }
   Status Replace(const std::string& path, std::string content) override {
     COT_TRY(MakeDirectories(ParentOf(path)));
-    return BlockOn(world_, runtime::ReplaceFile(world_.disk(), path, std::move(content)));
+    // Two archivers can overlap briefly when a schedule moves to another node.
+    const std::string own = fmt::format("{}.{:016x}.tmp", path, world_.random().Next());
+    Status done = WriteWhole(own, std::move(content));
+    if (done) done = BlockOn(world_, world_.disk().Rename(own, path));
+    if (done) return BlockOn(world_, world_.disk().SyncDir(ParentOf(path)));
+    std::ignore = Remove(own);
+    return done;
   }
   Result<std::vector<std::string>> List(const std::string& directory) override {
     return FilesIn(directory);
   }
+  Status Remove(const std::string& path) override {
+    return BlockOn(world_, world_.disk().Remove(path));
+  }
 
  private:
+  Status WriteWhole(const std::string& path, std::string content) {
+    COT_ASSIGN(const auto file, BlockOn(world_, world_.disk().Open(path, Disk::Mode::kCreate)));
+    return BlockOn(world_, file->WriteAndSync(0, std::move(content)));
+  }
   Result<std::unique_ptr<DiskFile>> Opened(const std::string& path, Disk::Mode mode) {
     COT_ASSIGN(auto file, BlockOn(world_, world_.disk().Open(path, mode)));
     return std::make_unique<DiskFile>(world_, std::move(file), ParentOf(path));
@@ -124,6 +140,11 @@ Status BackupPlaces::Replace(const std::string& path, std::string content) {
 Result<std::vector<std::string>> BackupPlaces::List(const std::string& directory) {
   COT_ASSIGN(BackupPlace* const place, Of(directory));
   return place->List(directory);
+}
+
+Status BackupPlaces::Remove(const std::string& path) {
+  COT_ASSIGN(BackupPlace* const place, Of(path));
+  return place->Remove(path);
 }
 
 Result<std::string> BackupPlaces::ReadWhole(const std::string& path) {

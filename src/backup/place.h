@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -46,6 +47,8 @@ class BackupPlace {
   virtual Status Replace(const std::string& path, std::string content) = 0;
   /// The paths of what is directly in a directory, in order; none: there is no such.
   virtual Result<std::vector<std::string>> List(const std::string& directory) = 0;
+  /// Deletes a file. It is no error if there is none.
+  virtual Status Remove(const std::string& path) = 0;
 };
 
 /// Both kinds, told apart by a path's beginning.
@@ -60,8 +63,12 @@ class BackupPlaces final : public BackupPlace {
   Result<std::unique_ptr<NewFile>> Create(const std::string& path) override;
   Status Replace(const std::string& path, std::string content) override;
   Result<std::vector<std::string>> List(const std::string& directory) override;
+  Status Remove(const std::string& path) override;
   /// All of a file.
   Result<std::string> ReadWhole(const std::string& path);
+
+  /// If set, it is called before each block of a backup is read or written. It may write blocks.
+  std::function<void()> between_blocks;
 
  private:
   Result<BackupPlace*> Of(const std::string& path);

@@ -10,6 +10,7 @@
 
 #include "backup/copy.h"
 #include "backup/object_audit.h"
+#include "backup/restore_placement.h"
 #include "backup/restore_redis.h"
 #include "backup/selective_restore.h"
 #include "base/feature.h"
@@ -82,11 +83,29 @@ Result<std::uint32_t> ChooseReplicas(const RestoreSpec& spec, const keyspace::Pr
   return nodes;
 }
 
+/// A keyspace that grew by splits may have more split keys than one declaration can hold. The
+/// larger shards that result split again as they fill.
+void ThinSplitKeys(keyspace::Promise& promise) {
+  constexpr std::size_t kSplitKeysBytesMax = 2U << 20;
+  constexpr std::size_t kKeyOverheadBytes = 4;
+  std::size_t bytes = 0;
+  for (const std::string& key : promise.split_at) bytes += key.size() + kKeyOverheadBytes;
+  if (bytes <= kSplitKeysBytesMax) return;
+  std::vector<std::string> kept;
+  for (std::size_t i = 1; i < promise.split_at.size(); i += 2)
+    kept.push_back(std::move(promise.split_at[i]));
+  promise.split_at = std::move(kept);
+  promise.shards = static_cast<std::uint32_t>(promise.split_at.size()) + 1;
+  ThinSplitKeys(promise);
+}
+
 /// `there`: the keyspace that it replaces; null: none.
 Status CreateLike(const RestoreSpec& spec, const BackupManifest& manifest,
                   const BackedUpKeyspace& from, const std::string& name, const Json* there) {
   COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
   promise.name = name;
+  ThinSplitKeys(promise);
+  promise.placement = PlacementToRestore(spec, from, there);
   COT_ASSIGN(const std::uint32_t replicas, ChooseReplicas(spec, promise));
   if (replicas != 0) {
     promise.replicas = replicas;
@@ -116,12 +135,15 @@ Result<bool> Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup
   if (!there && there.error().code != ErrorCode::kNoKeyspace) {
     return std::unexpected(there.error());
   }
+  const bool replaces = there && spec.replace && name != "main";
+  if (there && !replaces) COT_TRY(CheckTargetConfined(spec, from, *there));
+  COT_TRY(CheckDataCentersExist(spec, from, there ? &*there : nullptr));
   if (there) {
     // One with revisions looks for itself, and takes the rest of a backup that was cut short.
     const bool same = (*there)["replication"].Text() == from.declared["replication"].Text() &&
                       (*there)["partition"].Text() == from.declared["partition"].Text();
     const bool kv = same && from.parts.front().revision != 0;
-    if (!spec.replace || name == "main") {
+    if (!replaces) {
       if (HasRedisModel(from.declared) || HasRedisModel(*there)) {
         COT_TRY(PrepareRedisTarget(copy, from, *there));
         return false;
@@ -168,6 +190,11 @@ Result<std::string> CopyAndCompare(const BackupCopy& writing, const BackupCopy& 
                                    const Json& target) {
   const std::string& name = target["name"].Text();
   const storage::BackupDigest want = from.digest();
+  if (from.replayed) {
+    COT_TRY(CopyIn(writing, backup, from, name, Ok));
+    return fmt::format("Restored {}: {} records and archived writes, which were not compared.\n",
+                       name, want.records);
+  }
   const auto compare = [&]() -> Status {
     COT_ASSIGN(const BackedUpKeyspace now,
                CopyOut(reading, target, nullptr, from.parts.front().revision));
@@ -204,6 +231,7 @@ Result<Json> FindOrCreateKeyspace(const RestoreSpec& spec, const OpenBackup& bac
     COT_TRY(CreateLike(spec, backup.manifest, from, from.name, nullptr));
     there = DeclaredKeyspace(spec.cluster, from.name);
   }
+  if (there) COT_TRY(CheckTargetConfined(spec, from, *there));
   if (!there || (*there)["partition"].Text() == from.declared["partition"].Text()) return there;
   return Fail(ErrorCode::kInvalidArgument,
               fmt::format("Keyspace '{}' has another data model in this cluster.", from.name));
@@ -248,7 +276,15 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
       before && (spec.replace || (RedisDatabaseOf(*before) != keyspace::kNoRedisDatabase &&
                                   name != keyspace::kRedisKeyspace));
   if (HasSharedBlobs(from.declared)) COT_TRY(AwaitSharedBlobs(spec));
+  COT_ASSIGN(const auto confined_to, CommonDataCenters(backup, from));
+  if (confined_to && confined_to->empty() && !spec.ignore_placement && !spec.stage_anywhere) {
+    return Fail(ErrorCode::kPromiseContradiction,
+                "The backup's confined buckets have no data center in common, through which their "
+                "bytes could be restored. Restore each with --bucket, or pass --stage-anywhere.");
+  }
   COT_ASSIGN(const bool empty, Prepare(spec, copy, backup, from, name));
+  if (empty) COT_TRY(RestorePlacedSpans(spec, from, name));
+  if (confined_to) COT_TRY(ConfineRestoredBytes(spec, name, "", *confined_to));
   // A keyspace that may be in use is paused only once it has accepted a block.
   if (empty) COT_TRY(spec.pause.Add(name));
   copy.bytes_per_second = spec.bytes_per_second;

@@ -23,6 +23,8 @@ struct RestoreSpec {
   std::string bucket{};
   std::string table{};
   bool skip_foreign_keys = false;  ///< leave out the table's foreign keys to other tables
+  bool ignore_placement = false;   ///< confined data may be stored in any data center
+  bool stage_anywhere = false;  ///< so may the bytes of confined buckets, until they have fragments
 };
 
 /// Makes the keyspace `name` if it is not there, writes into it what `from` held, and compares.

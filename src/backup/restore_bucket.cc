@@ -10,6 +10,7 @@
 #include <tuple>
 #include <utility>
 
+#include "backup/restore_placement.h"
 #include "backup/selective_restore.h"
 #include "base/coding.h"
 #include "client/listed.h"
@@ -112,6 +113,17 @@ class BucketRestore {
     });
   }
 
+  /// The bytes of a backup are in rows until they have fragments. The blobs of a confined bucket
+  /// get IDs with a prefix that stands for its data centers, so that one span has all those rows.
+  Status SettleConfinement(const RestoreSpec& spec) {
+    if (spec.ignore_placement) bucket_.clear_confined_to();
+    if (bucket_.confined_to().empty() || blobs_.empty()) return Ok();
+    const std::vector<std::string> allowed(bucket_.confined_to().begin(),
+                                           bucket_.confined_to().end());
+    id_prefix_ = fmt::format("~{:04x}", Crc32c(Listed(allowed)) & 0xffffU);
+    return ConfineRestoredBytes(spec, from_.name, id_prefix_, allowed);
+  }
+
   Status CheckNameIsFree(RestoreTarget& target) const {
     ConditionalWrite write;
     write.expected.push_back({BucketKey(), std::nullopt});
@@ -131,8 +143,11 @@ class BucketRestore {
     }
     const bool expires = !bucket_.lifecycle().empty();
     return fmt::format(
-        "Restored bucket {}: {} objects and versions, {} bytes.\n{}", name_, objects_, bytes_,
-        expires ? "Its lifecycle rules apply again, to the objects' original ages.\n" : "");
+        "Restored bucket {}: {} objects and versions, {} bytes.\n{}{}", name_, objects_, bytes_,
+        expires ? "Its lifecycle rules apply again, to the objects' original ages.\n" : "",
+        bucket_.leaders_in().empty()
+            ? ""
+            : "Set its preferred leaders again with `coterie fs alter --leaders-in`.\n");
   }
 
   /// Has the blobs collected that no object has taken.
@@ -187,7 +202,7 @@ class BucketRestore {
     std::string fresh;
     PutFixed64(fresh, hash.low64);
     PutFixed64(fresh, hash.high64);
-    return fresh;
+    return fresh.replace(0, id_prefix_.size(), id_prefix_);
   }
 
   /// All but the directories.
@@ -226,6 +241,7 @@ class BucketRestore {
           COT_ASSIGN(files::Chunk chunk, ParseFileRow<files::Chunk>(value));
           chunk.clear_buckets();
           chunk.add_buckets(name_);
+          *chunk.mutable_confined_to() = bucket_.confined_to();
           value = chunk.SerializeAsString();
         }
         COT_TRY(batcher.Put(files::RowKey(table, NewId(blob)).append(rest.substr(blob.size())),
@@ -247,6 +263,7 @@ class BucketRestore {
     bucket.clear_lifecycle_document();
     bucket.clear_bytes_max();
     bucket.clear_full();
+    bucket.clear_leaders_in();  // only a node can place its rows
     files::Pair& tag = *bucket.add_tags();
     tag.set_name(kRestoringTag);
     tag.set_value(fmt::format("{:016x}", seed_));
@@ -354,6 +371,7 @@ class BucketRestore {
   const std::string name_;
   const std::uint64_t seed_;
   const std::uint64_t now_ms_;
+  std::string id_prefix_;
   std::string garbage_;  // the value of the blobs' garbage rows
 
   // As the backup has them.
@@ -384,6 +402,7 @@ Result<std::string> RestoreBucket(const RestoreSpec& spec, AdminSession& session
   RestoreTarget target(spec, session, std::move(declared));
   COT_TRY(target.CheckVersion());
   COT_TRY(restore.CheckNameIsFree(target));
+  COT_TRY(restore.SettleConfinement(spec));
   Result<std::string> done = restore.Run(target);
   if (!done) restore.Abandon(target);
   return done;

@@ -26,7 +26,8 @@ Result<cql::Keyspace> DecodeCqlSchema(const Json& declared,
                                       const std::optional<std::string>& record) {
   placement::Keyspace stored;
   COT_ASSIGN(stored.promise, PromiseFromJson(declared));
-  stored.shards.resize(std::max<std::size_t>(declared["shards"].items().size(), 1));
+  const std::size_t shards = std::max<std::size_t>(declared["shards"].items().size(), 1);
+  stored.shards = placement::ShardList(std::vector<placement::Shard>(shards));
   if (record) {
     std::optional<placement::TableSchema> schema = node::backup::DecodeSchemaRecord(*record);
     if (!schema) return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
@@ -114,7 +115,7 @@ class CqlTableRestore {
     std::vector<std::string> prefixes;
     prefixes.reserve(ids_.size());
     for (const auto& [before, after] : ids_) prefixes.push_back(after);
-    COT_TRY(target.Compare(std::move(prefixes), digest));
+    if (!from.replayed) COT_TRY(target.Compare(std::move(prefixes), digest));
     return digest.records + digest.passing;
   }
 
@@ -209,7 +210,9 @@ Result<std::string> RestoreCqlTable(const RestoreSpec& spec, AdminSession& sessi
     return Fail(ErrorCode::kInvalidArgument, valid.error().message + ".");
   COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));
   // An index entry lies in the shard of its row.
-  if (declared["shards"].items().size() != from.declared["shards"].items().size()) {
+  COT_ASSIGN(const keyspace::Promise saved, PromiseFromJson(from.declared));
+  COT_ASSIGN(const keyspace::Promise present, PromiseFromJson(declared));
+  if (present.shards != saved.shards) {
     return Fail(
         ErrorCode::kInvalidArgument,
         fmt::format("Keyspace '{}' has another number of shards than in the backup.", from.name));
@@ -226,8 +229,9 @@ Result<std::string> RestoreCqlTable(const RestoreSpec& spec, AdminSession& sessi
   };
   const Result<std::uint64_t> records = finish();
   if (records) {
-    return fmt::format("Restored table {}.{}: {} rows and index entries, equal to the backup.\n",
-                       source.name, to, *records);
+    return fmt::format("Restored table {}.{}: {} {}.\n", source.name, to, *records,
+                       from.replayed ? "records and archived writes, which were not compared"
+                                     : "rows and index entries, equal to the backup");
   }
   const Status dropped = EditCqlSchema(target, [&](cql::Keyspace& schema) {
     schema.tables.erase(restore.staging());

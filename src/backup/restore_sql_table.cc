@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <map>
+#include <memory>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -12,10 +13,13 @@
 #include "backup/sql_repair.h"
 #include "backup/sql_table_plan.h"
 #include "base/coding.h"
+#include "client/placement_view.h"
+#include "keyspace/placement_rules.h"
 #include "runtime/real/real_world.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/names.h"
+#include "sql/catalog/tablespaces.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/stats/record.h"
 
@@ -24,6 +28,7 @@ namespace {
 
 /// Nodes sweep a storage a day after its note's time, so this gives a restore a week.
 constexpr std::chrono::nanoseconds kStorageNoteAhead = std::chrono::days(6);
+constexpr Duration kPlaceTableTimeout = std::chrono::minutes(5);
 
 std::string CatalogPrefix() { return sql::EntryKey(0).substr(0, 2); }
 
@@ -107,6 +112,25 @@ Result<SqlTableRequest> FindSqlTable(const RestoreSpec& spec, OpenBackup& backup
   return request;
 }
 
+sql::TablePtr WithoutPlacement(const sql::Table& table) {
+  catalog::Relation stored = table.stored;
+  stored.clear_options();
+  for (const std::string& option : table.stored.options()) {
+    if (!sql::IsPlacementOption(option.substr(0, option.find('=')))) stored.add_options(option);
+  }
+  return std::make_shared<const sql::Table>(std::move(stored));
+}
+
+Result<std::uint32_t> TakeStoragesFor(const keyspace::Placement& placement, std::uint32_t count,
+                                      catalog::Storages& storages) {
+  std::optional<std::uint32_t> first = sql::TakeStorages(storages, placement, count);
+  if (!first && !keyspace::IsDefault(placement) && sql::AddTablespace(storages, placement))
+    first = sql::TakeStorages(storages, placement, count);
+  if (first) return *first;
+  return Fail(ErrorCode::kInvalidArgument,
+              "The database has no storage numbers left for the table's placement.");
+}
+
 class SqlTableRestore {
  public:
   SqlTableRestore(RestoreTarget& target, const SqlTableRequest& request, std::int64_t now_ns)
@@ -117,16 +141,16 @@ class SqlTableRestore {
             sql::EncodeGarbage({.ended = false, .noted_ns = now_ns + kStorageNoteAhead.count()})) {}
 
   /// Takes the numbers of the storages, and notes them as begun. It refuses what Publish would.
-  Status Reserve() {
+  Status Reserve(const keyspace::Placement& placement) {
     for (int attempt = 0; attempt < kSchemaChangeAttemptsMax; ++attempt) {
       COT_ASSIGN(const CatalogRows rows, ReadTargetCatalog(target_));
       COT_ASSIGN(const sql::CatalogPtr now, rows.Parse());
       catalog::Storages storages;
       if (!storages.ParseFromString(rows.storages.value_or("")))
         return Fail(ErrorCode::kInvalidArgument, "The keyspace is not an SQL database.");
-      first_ = storages.given() + 1;
+      COT_ASSIGN(first_, TakeStoragesFor(placement, static_cast<std::uint32_t>(prefixes_.size()),
+                                         storages));
       COT_TRY(PlanSqlTable(request_, *now, first_));
-      storages.set_given(storages.given() + static_cast<std::uint32_t>(prefixes_.size()));
       ConditionalWrite write{.writes = Notes(note_)};
       write.expected.push_back({sql::StoragesKey(), rows.storages});
       write.writes.push_back({sql::StoragesKey(), storages.SerializeAsString()});
@@ -134,6 +158,22 @@ class SqlTableRestore {
       if (applied) return Ok();
     }
     return Fail(ErrorCode::kContended, "Clients keep changing the catalog.");
+  }
+
+  /// Returns when the shards of the storages are in the table's data centers.
+  Status Place(const ClusterChoice& cluster, const keyspace::Placement& placement) const {
+    if (keyspace::IsDefault(placement)) return Ok();
+    for (const txn::Span& span : sql::SpansOfTablespace(first_)) {
+      const Result<Json> placed =
+          PlaceSpan(cluster, target_.declared()["name"].Text(), Hex(span.begin()), Hex(span.end()),
+                    placement, kPlaceTableTimeout);
+      if (placed) continue;
+      return Fail(placed.error().code,
+                  fmt::format("The table cannot get its placement. {} Pass --ignore-placement to "
+                              "restore it without one.",
+                              placed.error().message));
+    }
+    return Ok();
   }
 
   /// Writes the rows, index entries and sequences, and compares them. Returns the number of rows.
@@ -240,12 +280,16 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
   }
   COT_ASSIGN(SqlTableRequest request, FindSqlTable(spec, backup, from, name));
   request.identity = session.world().random().Next();
+  if (spec.ignore_placement) request.table = WithoutPlacement(*request.table);
+  const auto placement = sql::PlacementOfOptions(request.table->stored);
+  if (!placement) return Fail(ErrorCode::kDamagedBackup, "the placement of the table");
   COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));
   RestoreTarget target(spec, session, std::move(declared));
   COT_TRY(target.CheckVersion());
   SqlTableRestore restore(target, request, session.world().WallNow().earliest_ns);
-  COT_TRY(restore.Reserve());
+  COT_TRY(restore.Reserve(*placement));
   const auto finish = [&]() -> Result<std::string> {
+    COT_TRY(restore.Place(spec.cluster, *placement));
     COT_ASSIGN(const std::uint64_t rows, restore.Fill(backup, from));
     COT_ASSIGN(const std::string notes, restore.Publish(rows));
     // Nodes notice a version that SQL has not written when they renew their leases on it.

@@ -209,6 +209,10 @@ class S3Place final : public BackupPlace {
   Status Replace(const std::string& path, std::string content) override {
     return NewObject(*requests_, ObjectOf(path)).Put(std::move(content));
   }
+  Status Remove(const std::string& path) override {
+    COT_TRY(requests_->Send({.method = "DELETE", .object = ObjectOf(path)}));
+    return Ok();
+  }
 
   Result<std::vector<std::string>> List(const std::string& directory) override {
     const std::string object = ObjectOf(directory);

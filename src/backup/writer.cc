@@ -80,7 +80,10 @@ Status BackupWriter::Begin() {
   return Ok();
 }
 
-Status BackupWriter::Write(std::string_view block) { return NoteFailure(Append(block)); }
+Status BackupWriter::Write(std::string_view block) {
+  if (backup_.places().between_blocks) backup_.places().between_blocks();
+  return NoteFailure(Append(block));
+}
 
 Status BackupWriter::Append(std::string_view block) {
   StoredBlock like;

@@ -102,3 +102,6 @@ COT_ERROR(kNoSaga, 4070, "Saga or saga definition not found.", "`coterie saga ls
 COT_ERROR(kSagaExists, 4071, "The saga ID is already in use.", "Use a new ID for each saga; only a retry of the same request may reuse one.")
 COT_ERROR(kSagaState, 4072, "The saga's state does not allow this operation.", "`coterie saga show` shows its state.")
 COT_ERROR(kNoTransaction, 4035, "Transaction not found.", "Check the ID and the keyspace. `coterie txn list NAME` shows open transactions; with --ended, those of the last hour.")
+COT_ERROR(kNoSchedule, 4036, "Backup schedule not found.", "`coterie backup schedule list` lists the schedules.")
+COT_ERROR(kScheduleExists, 4037, "Backup schedule already exists.", "Choose another name, or change the schedule with `coterie backup schedule alter`.")
+COT_ERROR(kEncryptionKey, 2040, "The encryption key is missing or wrong.", "Give the node the key that the message names, in encryption_key_file or by encryption_key_command. To change the key, put the new one first and keep the old one on the next line.")

@@ -109,6 +109,18 @@ enum class Feature : std::uint8_t {
   kRedisModel,             ///< the state machine, commands and records of `--model redis`
   kRedisLongElements,      ///< elements of Redis collections that are stored in chunks
   kRedis8,                 ///< what the commands of Redis 7.2 to 8 store and forward
+  kMapDeltas,              ///< the cluster map is stored and sent as changes; batches of commands
+  kLargeClusters,          ///< more than 100 nodes, which follow the map outside its group
+  kLoadReports,            ///< nodes report their load to the control leader
+  kManyRangeShards,        ///< more than 1,024 shards in a range keyspace
+  kPlacement,              ///< confinement to data centers, preferred leaders, non-voting replicas
+  kLeaderlessSplits,       ///< leaderless shards split as they grow
+  kChunksByNode,           ///< the index of the chunks that each node has
+  kTraceContext,           ///< calls between nodes carry the trace of their request
+  kBackupSchedules,        ///< backup schedules in the control group
+  kEncryptionAtRest,       ///< encrypted files, the mark of a node that has a key, and S3's AES256
+  kLogins,                 ///< OpenID Connect, stored access keys, and revoked tokens
+  kTableRegisterReactors,  ///< the Paxos registers of tables on reactors other than the first
   kCount,                  ///< not a feature
 };
 
@@ -219,6 +231,18 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRedisModel, 11},
     {Feature::kRedisLongElements, 11},
     {Feature::kRedis8, 11},
+    {Feature::kMapDeltas, 11},
+    {Feature::kLargeClusters, 11},
+    {Feature::kLoadReports, 11},
+    {Feature::kManyRangeShards, 11},
+    {Feature::kPlacement, 11},
+    {Feature::kLeaderlessSplits, 11},
+    {Feature::kChunksByNode, 11},
+    {Feature::kTraceContext, 11},
+    {Feature::kBackupSchedules, 11},
+    {Feature::kEncryptionAtRest, 11},
+    {Feature::kLogins, 11},
+    {Feature::kTableRegisterReactors, 11},
 };
 
 static_assert(

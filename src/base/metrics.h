@@ -95,6 +95,20 @@ class MetricSamples {
   void Add(const MetricSamples& other);
   /// In Prometheus's text format: every family of the table, also one without a sample.
   std::string Text() const;
+  /// Calls `visit(labels, value)` for each sample of a counter or gauge. The labels are as printed.
+  template <class Visit>
+  void ForEachValue(Metric metric, const Visit& visit) const {
+    for (auto at = values_.lower_bound({metric, ""});
+         at != values_.end() && at->first.first == metric; ++at)
+      visit(at->first.second, at->second);
+  }
+  /// The same with `visit(labels, histogram)`.
+  template <class Visit>
+  void ForEachHistogram(Metric metric, const Visit& visit) const {
+    for (auto at = histograms_.lower_bound({metric, ""});
+         at != histograms_.end() && at->first.first == metric; ++at)
+      visit(at->first.second, *at->second);
+  }
 
  private:
   friend class Metrics;

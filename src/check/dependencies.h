@@ -1,59 +1,78 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <set>
+#include <optional>
+#include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
+
+#include "check/trace.h"
 
 namespace coterie::check {
 
-/// Why one transaction comes before another [Adya §4].
+/// Why one transaction precedes another [Adya §4].
 enum class Dependency : std::uint8_t {
-  kWrite,  ///< "ww": it wrote before it
-  kRead,   ///< "wr": what it wrote was read by it
-  kMiss,   ///< "rw": it read what was there before it wrote
-  kTime,   ///< "rt": it was answered before it began
+  kWrite,  ///< "ww": the second overwrote the first one's write
+  kRead,   ///< "wr": the second read the first one's write
+  kMiss,   ///< "rw": the first read a version that the second overwrote
+  kTime,   ///< "rt": the first ended before the second began
 };
 std::string_view NameOf(Dependency dependency);
 
-/// What a history is to be free of, up to which kind of circle.
+/// Isolation levels, from the weakest, with the cycles that each one forbids.
 enum class Level : std::uint8_t {
   kReadCommitted,  ///< G0 and G1c
-  kSnapshot,       ///< and G-single
+  kSnapshot,       ///< also those without two adjacent rw edges [Cerone and Gotsman, Theorem 4.1]
   kSerializable,   ///< all
 };
 
-/// Which transactions must come before which; numbers are theirs.
+/// An action of a call, by their indexes.
+struct ActionRef {
+  std::uint32_t call = 0;
+  std::uint32_t action = 0;
+};
+
+/// The dependency graph of a trace's transactions. Finding its cycles takes linear time.
 class Dependencies {
  public:
-  explicit Dependencies(std::size_t transactions) : next_(transactions) {}
-
-  void Add(std::size_t before, std::size_t after, Dependency why) {
-    if (before != after) next_[before].emplace(after, why);
-  }
-
-  /// A circle, which no order can satisfy: of each transaction, why the next one (of the last, the
-  /// first) comes after it. Of the gravest kind there is, and among those a short one.
-  struct Cycle {
-    std::string_view kind;  ///< "G0", "G1c", "G-single", "G2", or one of them and "-realtime"
-    std::vector<std::pair<std::size_t, Dependency>> steps;  ///< empty: there is none
+  struct Step {
+    ActionRef from{};
+    ActionRef to{};
+    Dependency why{};
   };
-  Cycle FindCycle(Level level = Level::kSerializable) const;
+  struct Cycle {
+    /// "G0", "G1c", "G-single", "G-nonadjacent" or "G2", with "-realtime" if it has an rt edge.
+    std::string kind{};
+    Level forbidden_from{};
+    std::vector<Step> steps{};
+  };
+
+  explicit Dependencies(std::size_t transactions);
+
+  void Add(ActionRef before, ActionRef after, Dependency why);
+  /// A node through which each of its predecessors precedes each of its successors, with m + n
+  /// edges instead of m * n. No transaction may be both. Cycles do not show it.
+  ActionRef AddJunction();
+
+  /// A few short cycles, the most serious kinds first. If a level forbids a cycle of the graph, it
+  /// forbids one of these. nullopt: the time is up.
+  std::optional<std::vector<Cycle>> FindCycles(const Expired& expired) const;
 
  private:
-  using Step = std::pair<std::size_t, Dependency>;
-  using Components = std::vector<std::size_t>;
-  struct Kind;
-  /// Strongly connected ones [Tarjan 1972], by number.
-  Components FindComponents() const;
-  Cycle Explain(const std::vector<std::size_t>& members, const Components& components,
-                Level level) const;
-  std::vector<Step> Path(std::size_t from, std::size_t to, const Kind& kind,
-                         const Components& components) const;
+  class Search;
+  struct Edge {
+    ActionRef to{};
+    std::uint32_t from_action = 0;
+    std::uint32_t next = 0;  // of the same node
+    Dependency why{};
+  };
 
-  std::vector<std::set<Step>> next_;
+  const std::size_t transactions_;
+  std::vector<std::uint32_t> first_edge_;
+  std::deque<Edge> edges_;
+  bool has_time_ = false;
 };
 
 }  // namespace coterie::check

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "check/dependencies.h"
 #include "check/history.h"
+#include "check/list_append.h"
 #include "check/verdict.h"
 
 namespace coterie::check {
@@ -27,29 +27,9 @@ struct ListTransaction {
   std::vector<Step> steps;
 };
 
-/// What real time has to do with the order of transactions.
-enum class RealTime : std::uint8_t {
-  kIgnored,  ///< serializability: some order explains all that was seen
-  /// Also, nothing is seen of a key that is older than what was acknowledged on it before the
-  /// reader began.
-  kPerKey,
-  kStrict,  ///< strict serializability: who began after another's answer comes after it
-};
-
-/// Whether some order of the committed transactions explains what they saw. Every read shows the
-/// order of the appends before it, so that which transaction must come before which is known, and
-/// the answer is exact: there is such an order if and only if that relation has no cycle. A
-/// violation names the transactions of a shortest one, and its kind [Adya §4, Elle §5]:
-///   G0        writes around a circle
-///   G1a, G1b  a read of what was never committed, or of a transaction's middle
-///   G1c       writes and reads around a circle
-///   G-single  and one read that missed a write (read skew)
-///   G2        and several (write skew)
-/// with "-realtime" if it needs the order of time. kUnknown: the history is not of this kind.
-/// O(n log n) in the number of steps, where reads are short.
-///
-/// `level`: weaker ones allow the graver kinds only by what they forbid; real time counts for them
-/// per key.
+/// CheckLists for the simulators, whose transactions read each key at one version at every level.
+/// A violation's explanation begins with the kind of its first anomaly and a colon. kUnknown: an
+/// element is appended to a key twice.
 Verdict CheckSerializable(const std::vector<ListTransaction>& history, RealTime real_time,
                           Level level = Level::kSerializable);
 

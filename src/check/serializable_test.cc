@@ -23,7 +23,7 @@ Step Read(std::string key, std::vector<std::int64_t> seen) {
 }
 
 /// One after the other in time, unless `at` says otherwise.
-std::vector<ListTransaction> History(std::vector<std::vector<Step>> transactions,
+std::vector<ListTransaction> Planned(std::vector<std::vector<Step>> transactions,
                                      bool at_once = true) {
   std::vector<ListTransaction> history;
   for (std::vector<Step>& steps : transactions) {
@@ -45,41 +45,41 @@ std::string Judged(const std::vector<ListTransaction>& history,
 }
 
 TEST(Serializable, NamesTheAnomalies) {
-  EXPECT_EQ(Judged(History({{Append("x", 1), Append("y", 1)},
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Append("y", 1)},
                             {Append("x", 2), Append("y", 2)},
                             {Read("x", {1, 2}), Read("y", {1, 2})}})),
             "ok");
-  EXPECT_EQ(Judged(History({{Append("x", 1), Append("y", 1)},
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Append("y", 1)},
                             {Append("x", 2), Append("y", 2)},
                             {Read("x", {1, 2})},
                             {Read("y", {2, 1})}})),
             "G0");
-  EXPECT_EQ(Judged(History({{Append("x", 1), Read("y", {1})}, {Append("y", 1), Read("x", {1})}})),
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Read("y", {1})}, {Append("y", 1), Read("x", {1})}})),
             "G1c");
   // Read skew: x after the writer, y before it.
-  EXPECT_EQ(Judged(History({{Append("x", 1), Append("y", 1)}, {Read("x", {1}), Read("y", {})}})),
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Append("y", 1)}, {Read("x", {1}), Read("y", {})}})),
             "G-single");
   // A lost update is one, too.
-  EXPECT_EQ(Judged(History({{Read("x", {}), Append("x", 1)}, {Read("x", {}), Append("x", 2)}})),
+  EXPECT_EQ(Judged(Planned({{Read("x", {}), Append("x", 1)}, {Read("x", {}), Append("x", 2)}})),
             "G-single");
   // Write skew.
-  EXPECT_EQ(Judged(History({{Read("x", {}), Append("y", 1)}, {Read("y", {}), Append("x", 1)}})),
+  EXPECT_EQ(Judged(Planned({{Read("x", {}), Append("y", 1)}, {Read("y", {}), Append("x", 1)}})),
             "G2");
-  EXPECT_EQ(Judged(History({{Append("x", 1), Append("x", 2)}, {Read("x", {1})}})), "G1b");
-  EXPECT_EQ(Judged(History({{Append("x", 1), Read("x", {})}})), "internal");
-  auto failed = History({{Append("x", 1)}, {Read("x", {1})}});
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Append("x", 2)}, {Read("x", {1})}})), "G1b");
+  EXPECT_EQ(Judged(Planned({{Append("x", 1), Read("x", {})}})), "internal");
+  auto failed = Planned({{Append("x", 1)}, {Read("x", {1})}});
   failed[0].outcome = Outcome::kFailed;
   EXPECT_EQ(Judged(failed), "G1a");
 }
 
 TEST(Serializable, KnowsTheTime) {
-  const auto stale = History({{Append("x", 1)}, {Read("x", {})}}, /*at_once=*/false);
+  const auto stale = Planned({{Append("x", 1)}, {Read("x", {})}}, /*at_once=*/false);
   EXPECT_EQ(Judged(stale), "ok");
   EXPECT_EQ(Judged(stale, RealTime::kPerKey), "stale");
   EXPECT_EQ(Judged(stale, RealTime::kStrict), "G-single-realtime");
   // Two keys, written one after the other; a reader of both sees the second alone. All the while
   // each key by itself looks fine.
-  auto reversed = History({{Append("x", 1)}, {Append("y", 1)}, {Read("x", {}), Read("y", {1})}},
+  auto reversed = Planned({{Append("x", 1)}, {Append("y", 1)}, {Read("x", {}), Read("y", {1})}},
                           /*at_once=*/false);
   reversed[2].invoke_ns = 1;
   EXPECT_EQ(Judged(reversed, RealTime::kPerKey), "ok");

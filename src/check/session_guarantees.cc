@@ -141,9 +141,24 @@ class Judge {
     }
   }
 
+  /// Going back to the session's previous write of the key is enough, since the order is
+  /// transitive.
+  void OrderWithinSessions() {
+    for (std::size_t write = 0; write < before_.size(); ++write) {
+      const RegisterHistory::Write& w = registers_.writes[write];
+      for (std::size_t place = w.place; place-- > 0;) {
+        const RegisterHistory::Access& access = registers_.sessions[w.session][place];
+        if (access.key != w.key || access.write == kNone) continue;
+        before_[write].emplace_back(access.write, access.operation);
+        if (!access.reads) break;
+      }
+    }
+  }
+
   /// A circle of writes each of which must come before the next; "": there is none.
   std::string FindCircle() {
     OrderByBringing();
+    if (Asks(kOrderedWrites)) OrderWithinSessions();
     enum class Mark : std::uint8_t { kNew, kOpen, kDone };
     std::vector<Mark> marks(before_.size());
     std::vector<std::pair<std::size_t, std::size_t>> path;  // a write, and how many were looked at

@@ -15,6 +15,9 @@ enum Guarantees : std::uint8_t {
   kWritesFollowReads = 8,  ///< and what that session had seen when it wrote
   /// All of them at once: nobody sees an effect without its causes.
   kCausal = 15,
+  /// A write replaces the values of its key that its session wrote or read before. Without it, a
+  /// server satisfies the first two by ordering every new write first. kCausal implies it.
+  kOrderedWrites = 16,
 };
 
 /// Whether there are one order of all writes and, for each read, a set of writes that it sees, such

@@ -37,6 +37,20 @@ TEST(SessionGuarantees, EachHasItsAnomaly) {
   }
 }
 
+TEST(SessionGuarantees, AWriteReplacesWhatItsSessionHasSeen) {
+  constexpr std::uint8_t kOwn = kReadYourWrites | kMonotonicReads;
+  for (const std::vector<std::string>& lines : std::vector<std::vector<std::string>>{
+           {"1 put x 1", "1 put x 2", "1 get x 1"},
+           {"1 put x 1", "1 put x 2", "2 get x 2", "2 get x 1"},
+           {"1 put x 1", "2 get x 1", "2 put x 2", "2 get x 1"}}) {
+    EXPECT_TRUE(Keeps(lines, kOwn));
+    EXPECT_FALSE(Keeps(lines, kOwn | kOrderedWrites));
+    EXPECT_FALSE(Keeps(lines, kCausal));
+  }
+  EXPECT_TRUE(Keeps({"1 put x 1", "2 put x 2", "2 get x 1"}, kOwn | kOrderedWrites));
+  EXPECT_TRUE(Keeps({"1 put x 1", "1 put y 2", "2 get y 2", "2 get x -"}, kOwn | kOrderedWrites));
+}
+
 // Writers that know nothing of each other are seen in one order in the end, whichever that is.
 TEST(SessionGuarantees, CausalIsLessThanSequential) {
   EXPECT_TRUE(Keeps({"1 put x 1", "1 get y -", "2 put y 1", "2 get x -"}, kCausal));
@@ -121,6 +135,22 @@ class Literal {
     return true;
   }
 
+  /// Whether write `w` ranks above each value of its key that its session had before.
+  bool ReplacesEarlierValues(std::size_t w) const {
+    const Step& put = history_.operations[writes[w]].success[0];
+    for (std::size_t i = 0; i < writes[w]; ++i) {
+      const Step& earlier = history_.operations[i].success[0];
+      if (!Before(i, writes[w]) || !Sure(i) || earlier.key != put.key) continue;
+      const std::string value = earlier.seen.empty() ? earlier.value : earlier.seen[0].value;
+      for (const std::size_t other : writes) {
+        if (history_.operations[other].success[0].value == value &&
+            rank_[other] >= rank_[writes[w]])
+          return false;
+      }
+    }
+    return true;
+  }
+
   bool Fits(std::uint64_t sets, std::uint8_t guarantees) const {
     for (std::size_t r = 0; r < reads.size(); ++r) {
       if (!ShowsTheLast(sets, r)) return false;
@@ -135,6 +165,7 @@ class Literal {
     }
     for (std::size_t w = 0; w < writes.size(); ++w) {
       if (!FitsWrite(sets, w, guarantees)) return false;
+      if ((guarantees & kOrderedWrites) != 0 && !ReplacesEarlierValues(w)) return false;
     }
     return true;
   }
@@ -151,7 +182,8 @@ TEST(SessionGuarantees, AgreeWithBruteForce) {
   for (const std::uint8_t guarantees :
        {std::uint8_t{kReadYourWrites}, std::uint8_t{kMonotonicReads},
         std::uint8_t{kMonotonicWrites}, std::uint8_t{kWritesFollowReads}, std::uint8_t{3},
-        std::uint8_t{6}, std::uint8_t{12}, std::uint8_t{kCausal}}) {
+        std::uint8_t{6}, std::uint8_t{12}, std::uint8_t{kCausal},
+        std::uint8_t{3 | kOrderedWrites}}) {
     int kept = 0, broken = 0;
     for (int i = 0; i < 700; ++i) {
       const History history = RandomRegisters(random, 3, 3);

@@ -1,9 +1,9 @@
 find_package(CLI11 REQUIRED)
 
 coterie_library(coterie_cli
-  SOURCES backup/backup_command.cc backup/import_command.cc backup/import_etcd.cc backup/recover_command.cc bench/bench_command.cc
+  SOURCES backup/backup_command.cc backup/import_command.cc backup/import_etcd.cc backup/recover_command.cc backup/schedule_command.cc bench/bench_command.cc
           bench/bft_load.cc bench/etcd_load.cc bench/latency_histogram.cc bft/bft_asking.cc bft/bft_client.cc bft/bft_command.cc
-          bft/bft_save.cc bft/bft_several.cc cluster/breakers_command.cc cluster/context_command.cc cluster/debug_command.cc cluster/jobs_command.cc
+          bft/bft_save.cc bft/bft_several.cc cluster/breakers_command.cc cluster/context_command.cc cluster/debug_command.cc cluster/jobs_command.cc cluster/upgrade_command.cc
           cluster/doctor_command.cc cluster/node_command.cc cluster/settings_command.cc cluster/settings_view.cc cluster/status_command.cc
           common/cluster_command.cc common/command_groups.cc common/command_help.cc common/command_line.cc common/exit_code.cc
           common/member_answers.cc common/output_format.cc config/config.cc config/etcd_flags.cc config/keyspace_text.cc config/settings.cc
@@ -13,9 +13,12 @@ coterie_library(coterie_cli
           help/command_pages.cc help/errors.cc help/version_command.cc
           keyspace/alter_command.cc keyspace/keyspace_command.cc keyspace/keyspace_request.cc keyspace/shard_command.cc
           mesh/bootstrap.cc mesh/changes.cc mesh/commands.cc mesh/mesh_client.cc mesh/mesh_demo.cc mesh/proxy.cc mesh/reports.cc
-          security/cert_command.cc security/cert_files.cc security/user_command.cc start/log_line.cc
-          demo/node_faults.cc demo/tour.cc verify/live_run.cc verify/scratch_keyspace.cc verify/verify_command.cc
-  DEPS coterie_backup coterie_health coterie_import coterie_client coterie_node_settings coterie_access coterie_model_proven
+          security/access_key_command.cc security/login_command.cc security/oidc_command.cc
+          security/cert_command.cc security/cert_files.cc security/encryption_command.cc security/user_command.cc start/log_line.cc
+          demo/node_faults.cc demo/spare_node.cc verify/nemesis.cc
+          demo/tour.cc verify/live_run.cc verify/placements.cc verify/run_plan.cc verify/scratch_keyspace.cc verify/sync_probe.cc
+          verify/verify_command.cc
+  DEPS coterie_backup coterie_encryption coterie_health coterie_import coterie_client coterie_node_settings coterie_access coterie_model_proven
        coterie_json coterie_mesh_xds coterie_verify CLI11::CLI11 minizip yaml)
 target_link_libraries(coterie_cli INTERFACE $<LINK_ONLY:coterie_node_host>)  # what a node would take of this machine
 
@@ -36,10 +39,10 @@ set_target_properties(coterie PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY
 
 # The tests of backup/, health/ and import/ are declared here so that they share one binary with the command's.
 coterie_test(cli_test
-  SOURCES ../backup/files_test.cc ../backup/past_test.cc ../backup/lost_state_test.cc ../backup/surviving_ranges_test.cc
+  SOURCES ../backup/files_test.cc ../backup/past_test.cc ../backup/schedule_test.cc ../backup/stream_archive_test.cc ../backup/lost_state_test.cc ../backup/surviving_ranges_test.cc
           ../health/cluster_view_test.cc
           ../health/keyspace_judge_test.cc cli_test.cc config/config_test.cc config/etcd_flags_test.cc keyspace/keyspace_view_test.cc
-          security/cert_files_test.cc
+          security/cert_files_test.cc verify/nemesis_test.cc
   DEPS coterie_cli coterie_node_shards)
 coterie_test(cli_rdb_file_test SOURCES ../import/rdb_file_test.cc DEPS coterie_cli)
 coterie_test(cli_demo_test SOURCES demo/demo_test.cc DEPS coterie_cli)

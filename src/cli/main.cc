@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/worker.h"
 #include "cli/bft/bft_command.h"
 #include "cli/cluster/debug_command.h"
 #include "cli/common/command.h"
@@ -129,6 +130,7 @@ int Main(std::span<char*> arguments) {
   AddSagas(app, run);
   AddBreakers(app, run);
   AddJobs(app, run);
+  AddUpgrade(app, run);
   AddBft(app, run);
   AddNode(app, run);
   AddFault(app, run);
@@ -155,6 +157,7 @@ int Main(std::span<char*> arguments) {
   AddDoctor(app, run);
   AddDebug(app, run);
   AddUsers(app, run);
+  AddEncryption(app, run);
   AddBench(app, run);
   AddImport(app, run);
   AddErrors(app, run);
@@ -176,6 +179,8 @@ int Main(std::span<char*> arguments) {
 
 int main(int argc, char** argv) {
   std::vector<char*> words(argv, argv + argc);
+  if (argc == 2 && words[1] == coterie::cli::kBackupWorkerArgument)
+    return coterie::cli::RunBackupWorker();
   // A link of that name is what scripts start that were written for etcd.
   static char etcd[] = "etcd";
   const std::string_view program = argc > 0 ? argv[0] : "";

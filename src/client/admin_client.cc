@@ -271,6 +271,7 @@ NodeReport ParseNodeReport(Json document) {
   report.clock_bound_ms = document["clock"]["bound_ms"].Double();
   report.doors = ParseDoors(document);
   report.failure_domain = document["failure_domain"].Text();
+  report.omitted_below = number("omitted_below");
   for (const Json& health : document["health"].items()) {
     report.health.push_back(ParseHealth(health));
   }
@@ -326,6 +327,10 @@ void UseLogin(std::string user, std::string password) {
 std::pair<std::string, std::string> LoginInUse() {
   return {CurrentLogin().user, CurrentLogin().password};
 }
+
+void UseToken(std::string token) { CurrentLogin() = {.token = std::move(token)}; }
+
+const std::string& TokenInUse() { return CurrentLogin().token; }
 
 void LogInAgain() { CurrentLogin().done = false; }
 

@@ -87,6 +87,9 @@ struct NodeReport {
   DoorsReport doors;           ///< those that are open
   std::string failure_domain;  ///< "": one of its own
   std::vector<PeerReport> peers;
+  /// Of a brief report: the members with lower IDs that `peers` lacks are connected, and have no
+  /// injected fault. 0: it lists all peers.
+  std::uint64_t omitted_below = 0;
   std::vector<HealthReport> health;
   std::vector<KeyspaceReport> keyspaces;
   std::vector<GroupReport> groups;
@@ -104,6 +107,10 @@ void UseCertificates(std::string certs);
 void UseLogin(std::string user, std::string password);
 /// The user and password of UseLogin, for other protocols.
 std::pair<std::string, std::string> LoginInUse();
+/// From now on this process sends this bearer token, and does not log in.
+void UseToken(std::string token);
+/// That of UseToken or of the login; empty: there is none.
+const std::string& TokenInUse();
 /// Makes the next request log in again, for a command that outlives its login.
 void LogInAgain();
 

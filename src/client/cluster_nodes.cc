@@ -3,15 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
+#include "base/user_text.h"
 #include "client/contexts.h"
 #include "client/demo_state.h"
 #include "client/items.h"
 #include "client/owner.h"
 #include "client/process.h"
 #include "client/process_terminal.h"
+#include "client/saved_logins.h"
 #include "door/common/doors.h"
 #include "resilience/backoff.h"
 
@@ -23,6 +26,10 @@ constexpr Duration kFindPatience = 800ms;
 /// leads.
 constexpr Duration kElectionPatience = 3s;
 constexpr Duration kLookupTimeoutMax = 8s;
+/// Each takes one or two descriptors, of the 1,024 that a shell usually allows.
+constexpr std::size_t kNodesAskedAtOnce = 400;
+/// In a large cluster, the map is read from so many of the nodes that have the newest.
+constexpr std::size_t kMapSourcesMax = 3;
 const std::string kEndpointsVariable = "COTERIE_ENDPOINTS";
 
 /// The view of the machine that the map calls `id`, at `admin`.
@@ -62,30 +69,56 @@ bool TakeMap(const Json& map, std::vector<NodeView>& nodes) {
   return more;
 }
 
-/// Asks nodes [from, end) for their reports, and everybody's map; the newest stays in `map`.
+/// Whether a report shows that the cluster is large.
+bool IsLarge(const std::vector<NodeView>& nodes) {
+  return std::ranges::any_of(
+      nodes, [](const NodeView& node) { return node.report && node.report->omitted_below != 0; });
+}
+
+std::int64_t MapVersionOf(const NodeView& node) {
+  return node.report ? node.report->raw["map_version"].Int() : 0;
+}
+
+void TakeStatus(Result<Json> status, NodeView& node) {
+  if (!status) {
+    node.report = std::unexpected(std::move(status.error()));
+  } else if ((*status)["node"].Text().empty()) {
+    node.report = Fail(ErrorCode::kMalformed, "The response is not a node status.");
+  } else {
+    node.report = ParseNodeReport(std::move(*status));
+    node.name = node.report->name;
+    node.id = node.report->id;
+  }
+}
+
+/// Asks nodes [from, end) for their reports and maps; the newest map stays in `map`. The map of a
+/// large cluster is read again only if a report shows a newer version, and then not from all nodes.
 void AskRound(std::vector<NodeView>& nodes, std::size_t from, Duration patience, bool fresh,
               Json& map) {
-  std::vector<AdminRequest> requests;
-  for (std::size_t i = from; i < nodes.size(); ++i) {
-    requests.push_back({nodes[i].admin, "GET", "/status", fresh ? "fresh=1" : "", ""});
-    requests.push_back({nodes[i].admin, "GET", "/nodes", "", ""});
-  }
-  std::vector<Result<Json>> answers = CallAdmin(std::move(requests), patience);
-  for (std::size_t i = from; i < nodes.size(); ++i) {
-    Result<Json>& status = answers[2 * (i - from)];
-    const Result<Json>& known = answers[2 * (i - from) + 1];
-    NodeView& node = nodes[i];
-    if (!status) {
-      node.report = std::unexpected(std::move(status.error()));
-    } else if ((*status)["node"].Text().empty()) {
-      node.report = Fail(ErrorCode::kMalformed, "The response is not a node status.");
-    } else {
-      node.report = ParseNodeReport(std::move(*status));
-      node.name = node.report->name;
-      node.id = node.report->id;
-    }
+  const bool large = IsLarge(nodes);
+  const auto take_map = [&map](const Result<Json>& known) {
     if (known && (*known)["version"].Int() > map["version"].Int()) map = *known;
+  };
+  for (; from < nodes.size(); from += kNodesAskedAtOnce) {
+    const std::size_t end = std::min(from + kNodesAskedAtOnce, nodes.size());
+    std::vector<AdminRequest> requests;
+    for (std::size_t i = from; i < end; ++i) {
+      requests.push_back(
+          {nodes[i].admin, "GET", "/status", fresh ? "fresh=1&brief=1" : "brief=1", ""});
+      if (!large) requests.push_back({nodes[i].admin, "GET", "/nodes", "", ""});
+    }
+    std::vector<Result<Json>> answers = CallAdmin(std::move(requests), patience);
+    auto answer = answers.begin();
+    for (std::size_t i = from; i < end; ++i) {
+      TakeStatus(std::move(*answer++), nodes[i]);
+      if (!large) take_map(*answer++);
+    }
   }
+  const auto is_newer = [&map](const NodeView& node) {
+    return MapVersionOf(node) > map["version"].Int();
+  };
+  if (large && std::ranges::any_of(nodes, is_newer))
+    take_map(NewestMapOf(nodes, "/nodes", patience));
 }
 
 /// Members first, those that answered before the others; no paused process, which would take a
@@ -148,30 +181,23 @@ Status UseChosenLogin(const ClusterChoice& choice) {
   UseLogin(known, std::move(*password));
   return Ok();
 }
-}  // namespace
 
-Result<ClusterChoice> Resolved(ClusterChoice choice) {
-  if (!OwnedDirectory().empty()) {
-    COT_ASSIGN(const runtime::Address admin, UseOwnerOf(OwnedDirectory()));
-    if (choice.endpoints.empty() && choice.dir.empty()) choice.endpoints.push_back(ToText(admin));
+/// The token in the environment, or else the one that `coterie login` saved for these nodes.
+Status UseChosenToken(const std::vector<NodeView>& nodes) {
+  std::string given = Environment("COTERIE_TOKEN").value_or("");
+  const std::string file = Environment("COTERIE_TOKEN_FILE").value_or("");
+  if (given.empty() && !file.empty()) {
+    COT_ASSIGN(given, ReadSecret(file));
   }
-  if (!choice.endpoints.empty() || !choice.dir.empty()) return choice;
-  if (choice.context.empty()) {
-    choice.endpoints = ItemsIn(Environment(kEndpointsVariable).value_or(""));
-    std::erase(choice.endpoints, "");
-    if (!choice.endpoints.empty()) return choice;
-  }
-  COT_ASSIGN(const std::optional<Context> context, ChooseContext(choice.context));
-  if (!context) return choice;
-  choice.endpoints = context->endpoints;
-  if (choice.certs.empty()) choice.certs = context->certs;
-  if (choice.user.empty()) choice.user = context->user;
-  return choice;
+  std::string token(user_text::Trimmed(given));
+  if (token.empty()) token = FindSavedLogin(nodes).value_or(SavedLogin()).token;
+  if (std::ranges::any_of(token, [](char c) { return c <= ' ' || c == '\x7f'; }))
+    return Fail(ErrorCode::kInvalidArgument, "The token has a space or an unprintable character.");
+  if (!token.empty()) UseToken(std::move(token));
+  return Ok();
 }
 
-Result<std::vector<NodeView>> NodesOf(const ClusterChoice& said) {
-  COT_ASSIGN(const ClusterChoice choice, Resolved(said));
-  COT_TRY(UseChosenLogin(choice));
+Result<std::vector<NodeView>> ChosenNodes(const ClusterChoice& choice) {
   std::vector<NodeView> nodes;
   for (const std::string& endpoint : choice.endpoints) {
     COT_ASSIGN(runtime::Address admin, ResolveEndpoint(endpoint));
@@ -197,6 +223,35 @@ Result<std::vector<NodeView>> NodesOf(const ClusterChoice& said) {
     if (view.process != ProcessState::kGone) view.rss_bytes = ResidentBytesOf(node.process.pid);
     nodes.push_back(std::move(view));
   }
+  return nodes;
+}
+
+}  // namespace
+
+Result<ClusterChoice> Resolved(ClusterChoice choice) {
+  if (!OwnedDirectory().empty()) {
+    COT_ASSIGN(const runtime::Address admin, UseOwnerOf(OwnedDirectory()));
+    if (choice.endpoints.empty() && choice.dir.empty()) choice.endpoints.push_back(ToText(admin));
+  }
+  if (!choice.endpoints.empty() || !choice.dir.empty()) return choice;
+  if (choice.context.empty()) {
+    choice.endpoints = ItemsIn(Environment(kEndpointsVariable).value_or(""));
+    std::erase(choice.endpoints, "");
+    if (!choice.endpoints.empty()) return choice;
+  }
+  COT_ASSIGN(const std::optional<Context> context, ChooseContext(choice.context));
+  if (!context) return choice;
+  choice.endpoints = context->endpoints;
+  if (choice.certs.empty()) choice.certs = context->certs;
+  if (choice.user.empty()) choice.user = context->user;
+  return choice;
+}
+
+Result<std::vector<NodeView>> NodesOf(const ClusterChoice& said) {
+  COT_ASSIGN(const ClusterChoice choice, Resolved(said));
+  COT_TRY(UseChosenLogin(choice));
+  COT_ASSIGN(std::vector<NodeView> nodes, ChosenNodes(choice));
+  if (LoginInUse().first.empty() && TokenInUse().empty()) COT_TRY(UseChosenToken(nodes));
   return nodes;
 }
 
@@ -239,8 +294,15 @@ Result<Json> AskCluster(const ClusterChoice& choice, AdminRequest request, Durat
 
 Result<Json> NewestMapOf(const std::vector<NodeView>& nodes, const std::string& path,
                          Duration timeout) {
+  std::vector<const NodeView*> sources;
+  for (const NodeView& node : nodes) sources.push_back(&node);
+  if (IsLarge(nodes)) {
+    std::ranges::sort(sources, std::ranges::greater(),
+                      [](const NodeView* node) { return MapVersionOf(*node); });
+    sources.resize(std::min(sources.size(), kMapSourcesMax));
+  }
   std::vector<AdminRequest> requests;
-  for (const NodeView& node : nodes) requests.push_back({node.admin, "GET", path, "", ""});
+  for (const NodeView* node : sources) requests.push_back({node->admin, "GET", path, "", ""});
   Result<Json> newest = Fail(ErrorCode::kConnectFailed, "No node answers.");
   for (Result<Json>& answer : CallAdmin(std::move(requests), timeout)) {
     const bool newer =

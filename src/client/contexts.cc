@@ -14,13 +14,13 @@ namespace {
 
 constexpr std::string_view kFile = "/contexts.json";
 
-std::string Directory() {
+}  // namespace
+
+std::string ConfigDirectory() {
   const auto config = Environment("XDG_CONFIG_HOME");
   if (config && !config->empty()) return *config + "/coterie";
   return Environment("HOME").value_or("") + "/.config/coterie";
 }
-
-}  // namespace
 
 Context* Contexts::Find(std::string_view name) {
   const auto found = std::ranges::find(all, name, &Context::name);
@@ -28,7 +28,7 @@ Context* Contexts::Find(std::string_view name) {
 }
 
 Result<Contexts> ReadContexts() {
-  const std::string path = Directory() + std::string(kFile);
+  const std::string path = ConfigDirectory() + std::string(kFile);
   const Result<std::string> text = ReadTextFile(path);
   if (!text && text.error().code == ErrorCode::kNotFound) return Contexts();
   if (!text) return std::unexpected(text.error());
@@ -64,8 +64,9 @@ Status WriteContexts(const Contexts& contexts) {
   }
   Json document = Json::Object();
   document.Set("in_use", contexts.in_use).Set("contexts", std::move(all));
-  COT_TRY(MakeDirectories(Directory()));
-  return WriteTextFile(Directory() + std::string(kFile), document.ToText(/*indented=*/true) + "\n");
+  COT_TRY(MakeDirectories(ConfigDirectory()));
+  return WriteTextFile(ConfigDirectory() + std::string(kFile),
+                       document.ToText(/*indented=*/true) + "\n");
 }
 
 Result<std::optional<Context>> ChooseContext(const std::string& named) {

@@ -16,6 +16,9 @@ struct Context {
   std::string user;                    ///< "": nobody; passwords are not kept
 };
 
+/// $XDG_CONFIG_HOME/coterie, or the same below ~/.config.
+std::string ConfigDirectory();
+
 /// All that this person has noted: $XDG_CONFIG_HOME/coterie/contexts.json, or the same below
 /// ~/.config; for its owner alone.
 struct Contexts {

@@ -8,6 +8,8 @@
 #include <tuple>
 
 #include "client/listed.h"
+#include "client/placement_view.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/proofs.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
@@ -69,15 +71,16 @@ std::string KeyspaceTable(const Json& keyspaces) {
   for (const Json& keyspace : keyspaces.items()) {
     const Json& promise = keyspace["promise"];
     const bool redis = keyspace["partition"].Text() == ToText(keyspace::Partition::kBySlot);
-    const std::string line =
-        fmt::format("{:<12} {:<10} {:>2} {:>2} {:>2}  {:<8} {:<12} {:>6} {:>5}  {}",
-                    keyspace["name"].Text(), keyspace["replication"].Text(),
-                    promise["replicas"].Int(), promise["read"].Int(), promise["write"].Int(),
-                    promise["conflict"].Text() == "none" ? "-" : promise["conflict"].Text(),
-                    promise["durability"].Text(), keyspace["shards"].items().size(),
-                    keyspace::RedisDatabaseText(RedisDatabaseOf(keyspace), "-"),
-                    ReplicasText(keyspace["shards"]) + LeadershipText(keyspace["shards"]) +
-                        (redis ? "; Redis model" : ""));
+    const std::string placement = keyspace::ToText(PlacementFromJson(promise));
+    const std::string line = fmt::format(
+        "{:<12} {:<10} {:>2} {:>2} {:>2}  {:<8} {:<12} {:>6} {:>5}  {}", keyspace["name"].Text(),
+        keyspace["replication"].Text(), promise["replicas"].Int(), promise["read"].Int(),
+        promise["write"].Int(),
+        promise["conflict"].Text() == "none" ? "-" : promise["conflict"].Text(),
+        promise["durability"].Text(), keyspace["shards"].items().size(),
+        keyspace::RedisDatabaseText(RedisDatabaseOf(keyspace), "-"),
+        ReplicasText(keyspace["shards"]) + LeadershipText(keyspace["shards"]) +
+            (redis ? "; Redis model" : "") + (placement.empty() ? "" : "; " + placement));
     text += Wrapped(line, kReplicasColumn) + "\n";
   }
   return text +
@@ -111,6 +114,7 @@ std::string DeclarationOf(const keyspace::Promise& promise, bool name_database) 
     }
     body.Set("data_centers", std::move(entries));
   }
+  AddPlacement(promise.placement, body);
   if (name_database) {
     const bool none = promise.redis_database == keyspace::kNoRedisDatabase;
     body.Set("redis_database", none ? Json() : Json(promise.redis_database));
@@ -138,6 +142,7 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
   promise.conflict = *conflict;
   promise.durability = *durability;
   promise.replicas = number(parts["replicas"]);
+  promise.placement = PlacementFromJson(parts);
   for (const Json& entry : parts["data_centers"].items()) {
     promise.data_centers[entry["name"].Text()] = number(entry["replicas"]);
   }
@@ -157,6 +162,7 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
     promise.write = number(parts["write"]);
   }
   promise.shards = static_cast<std::uint32_t>(keyspace["shards"].items().size());
+  if (!keyspace["initial_shards"].IsNull()) promise.shards = number(keyspace["initial_shards"]);
   if (!keyspace["partition"].IsNull()) {
     const auto partition = keyspace::ParsePartition(keyspace["partition"].Text());
     if (!partition) return std::unexpected(partition.error());

@@ -60,7 +60,10 @@ WallInterval ClusterDate::Now(Instant now, const WallInterval& wall) {
 void ClusterDate::Advance(Instant now, std::int64_t own) {
   // A request reads the date many times, and the median costs more than the clocks do.
   constexpr Duration kRecomputeAfter = std::chrono::microseconds(100);
-  if (settled_ && now >= last_ && now < last_ + kRecomputeAfter) return;
+  // A busy node of a large cluster hears hundreds of clocks.
+  constexpr std::size_t kManyPeers = 100;
+  const Duration interval = peers_.size() > kManyPeers ? 50 * kRecomputeAfter : kRecomputeAfter;
+  if (settled_ && now >= last_ && now < last_ + interval) return;
   std::vector<std::int64_t> walls = {own};
   for (const auto& [id, peer] : peers_) {
     if (const Sample* sample = peer.best(now)) walls.push_back(sample->wall);

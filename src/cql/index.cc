@@ -6,6 +6,7 @@
 #include "base/knob.h"
 #include "cql/types/key.h"
 #include "model/tables/row_writer.h"
+#include "model/tables/token.h"
 #include "runtime/jobs.h"
 
 namespace coterie::cql {
@@ -17,13 +18,15 @@ using tables::ReadReply;
 using tables::ReadRequest;
 
 /// Begins an entry's clustering key, since a token may begin with any byte.
-constexpr char kEntryMark = '0';
+constexpr char kEntryMark = tables::kIndexEntryMark;
 constexpr Knob kEntriesAtOnce("cql_index_entries", 100);
 constexpr Knob kBuiltRowsAtOnce("cql_index_build_rows", 1000);
 constexpr Knob kLookupBytesMax("cql_index_lookup_bytes", 1U << 20, 64);
 
 /// Entries with one value are one partition of the index, in the shard of their rows.
-std::string EntryPartition(std::string_view key) { return tables::PartitionId(0, key); }
+std::string EntryPartition(std::string_view key) {
+  return tables::PartitionId(tables::kIndexToken, key);
+}
 
 /// Whether one entry stands for a whole partition.
 bool IsOfPartitions(const Column& column) {
@@ -231,9 +234,10 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .slices = {range},
                          .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
                          .now_s = request->now_s};
+  std::string next;
   COT_CO_ASSIGN(ReadReply listed,
                 co_await engine->tables().ReadShard(keyspace, request->from, &read, lookup->quorums,
-                                                    engine->Deadline()));
+                                                    engine->Deadline(), &next));
   const tables::Partition entries =
       listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
   ReadReply reply;
@@ -268,9 +272,6 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
     reply.next = reply.partitions.back().id + tables::kAfterPrefix;
     co_return reply;
   }
-  const node::View view = engine->tables().directory().Find(keyspace);
-  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
-  std::string next = node::NextShardBound(*view.keyspace, request->from);
   if (!next.empty() && (request->to.empty() || next < request->to)) reply.next = std::move(next);
   co_return reply;
 }
@@ -283,9 +284,10 @@ Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, cons
       .resume = position->resume,
       .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
       .now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000)};
-  COT_CO_ASSIGN(ReadReply listed,
-                co_await engine->tables().ReadShard(keyspace->stored_name, position->shard, &read,
-                                                    node::AnyReplicas(1), engine->Deadline()));
+  std::string next_shard;
+  COT_CO_ASSIGN(ReadReply listed, co_await engine->tables().ReadShard(
+                                      keyspace->stored_name, position->shard, &read,
+                                      node::AnyReplicas(1), engine->Deadline(), &next_shard));
   StaleCandidates stale{keyspace, table, index, read.now_s};
   SweptEntries swept;
   std::optional<std::string> resume;
@@ -306,10 +308,7 @@ Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, cons
   }
   swept.stale = stale.entries.size();
   if (swept.stale > 0) co_await DeleteStale(engine, std::move(stale));
-  const node::View view = engine->tables().directory().Find(keyspace->stored_name);
-  if (!listed.next && view.keyspace != nullptr) {
-    position->shard = node::NextShardBound(*view.keyspace, position->shard);
-  }
+  if (!listed.next) position->shard = std::move(next_shard);
   position->from = listed.next.value_or("");
   position->resume = std::move(resume);
   co_return swept;

@@ -40,7 +40,8 @@ CqlStatus CheckBatch(const Call& call, const WriteBatch& batch) {
   return {};
 }
 
-/// The write to the shard of `partition`, which is added if there is none yet.
+/// The write to the initial shard of `partition`, which is added if there is none yet. TableClient
+/// divides it if that shard has been split.
 node::TableWrite& WriteFor(std::vector<node::TableWrite>& writes, const Keyspace& keyspace,
                            const std::string& partition) {
   const int shard_bits = std::countr_zero(keyspace.shards);
@@ -107,8 +108,9 @@ Task<CqlResult<Response>> RunWrites(const Call* call, const WriteBatch* batch) {
   const tables::Timestamp timestamp =
       counts ? call->now_us
              : batch->timestamp.value_or(call->options.timestamp.value_or(call->now_us));
-  COT_CO_ASSIGN(const std::vector<node::TableWrite> writes,
+  COT_CO_ASSIGN(std::vector<node::TableWrite> writes,
                 co_await BuildWrites(call, &mutations, timestamp));
+  if (writes.size() == 1) writes.front().atomic = batch->type == BatchType::kLogged;
   node::TableClient& client = call->engine.tables();
   std::string_view write_type = counts              ? "COUNTER"
                                 : writes.size() > 1 ? "UNLOGGED_BATCH"

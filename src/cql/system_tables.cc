@@ -10,6 +10,7 @@
 #include "cql/topology.h"
 #include "cql/types/key.h"
 #include "cql/types/text.h"
+#include "placement/hash_range.h"
 
 namespace coterie::cql {
 namespace {
@@ -199,19 +200,20 @@ Task<void> AddEstimates(const Call* call, const Keyspace* keyspace, const Table*
   const double covered =
       std::max(static_cast<double>(GetBigEndian64(end).value_or(UINT64_MAX)), 1.0) /
       static_cast<double>(UINT64_MAX);
-  const std::vector<placement::Shard>& shards = view.keyspace->shards;
-  const double in_shard =
-      std::min(static_cast<double>(count) / covered / static_cast<double>(shards.size()), 1e15);
+  const placement::ShardList& shards = view.keyspace->shards;
   for (std::size_t i = 0; i < shards.size(); ++i) {
     if (shards[i].replicas.front().node != engine.tables().directory().self()) continue;
-    rows->Add(
-        {{"keyspace_name", keyspace->name},
-         {"table_name", table->name},
-         {"range_start", std::to_string(i == 0 ? INT64_MIN : LastToken(i - 1, shards.size()))},
-         {"range_end", std::to_string(LastToken(i, shards.size()))},
-         {"partitions_count", EncodeInteger(static_cast<std::int64_t>(in_shard), 8)},
-         {"mean_partition_size",
-          EncodeInteger(count == 0 ? 0 : static_cast<std::int64_t>(bytes) / count, 8)}});
+    const placement::HashRange range = placement::HashRangeOf(shards, i);
+    const double share =
+        static_cast<double>(range.last - range.first) / static_cast<double>(UINT64_MAX);
+    const double in_shard = std::min(static_cast<double>(count) / covered * share, 1e15);
+    rows->Add({{"keyspace_name", keyspace->name},
+               {"table_name", table->name},
+               {"range_start", std::to_string(i == 0 ? INT64_MIN : LastToken(shards, i - 1))},
+               {"range_end", std::to_string(LastToken(shards, i))},
+               {"partitions_count", EncodeInteger(static_cast<std::int64_t>(in_shard), 8)},
+               {"mean_partition_size",
+                EncodeInteger(count == 0 ? 0 : static_cast<std::int64_t>(bytes) / count, 8)}});
   }
 }
 

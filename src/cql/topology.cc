@@ -6,6 +6,7 @@
 #include "cql/types/text.h"
 #include "keyspace/tables.h"
 #include "placement/data_centers.h"
+#include "placement/hash_range.h"
 #include "placement/plan.h"
 #include "runtime/network.h"
 
@@ -19,7 +20,7 @@ std::optional<Endpoint> EndpointOf(std::string_view text) {
 }
 
 /// Before the first keyspace exists, the layout that it will probably get.
-std::vector<placement::Shard> RingShards(const placement::ClusterMap& map) {
+placement::ShardList RingShards(const placement::ClusterMap& map) {
   const placement::Keyspace* widest = nullptr;
   for (const auto& [name, keyspace] : map.keyspaces) {
     const bool wider = widest == nullptr || keyspace.promise.replicas > widest->promise.replicas;
@@ -30,19 +31,19 @@ std::vector<placement::Shard> RingShards(const placement::ClusterMap& map) {
   const auto promise = keyspace::Complete(keyspace::TablesPromise("ring", replicas, {}));
   if (!promise) return {};
   const auto placed = placement::Place(map, *promise, ShardId(map.next_shard));
-  return placed ? placed->shards : std::vector<placement::Shard>();
+  return placed ? placed->shards : placement::ShardList();
 }
 
 }  // namespace
 
-std::int64_t LastToken(std::size_t shard, std::size_t shards) {
-  const std::uint64_t width = UINT64_MAX / shards + 1;
-  return static_cast<std::int64_t>((shard + 1) * width - 1 + (std::uint64_t{1} << 63));
+std::int64_t LastToken(const placement::ShardList& shards, std::size_t index) {
+  const std::uint64_t last = placement::HashRangeOf(shards, index).last;
+  return static_cast<std::int64_t>(last + (std::uint64_t{1} << 63));
 }
 
 std::vector<Peer> PeersOf(const placement::ClusterMap& map) {
   std::map<NodeId, std::vector<std::int64_t>> tokens;
-  const std::vector<placement::Shard> shards = RingShards(map);
+  const placement::ShardList shards = RingShards(map);
   for (std::size_t i = 0; i < shards.size(); ++i) {
     std::vector<placement::ShardReplica> replicas = shards[i].replicas;
     std::erase_if(replicas,
@@ -51,7 +52,7 @@ std::vector<Peer> PeersOf(const placement::ClusterMap& map) {
     std::ranges::sort(replicas, {}, &placement::ShardReplica::node);
     for (std::size_t j = 0; j < replicas.size(); ++j) {
       tokens[replicas[(i + j) % replicas.size()].node].push_back(
-          LastToken(i, shards.size()) - static_cast<std::int64_t>(replicas.size() - 1 - j));
+          LastToken(shards, i) - static_cast<std::int64_t>(replicas.size() - 1 - j));
     }
   }
   std::vector<Peer> peers;

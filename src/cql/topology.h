@@ -31,7 +31,7 @@ struct Peer {
 /// replicas; for a keyspace that is placed differently a request may take one more hop.
 std::vector<Peer> PeersOf(const placement::ClusterMap& map);
 
-/// The greatest token of the shard with this index, of `shards`.
-std::int64_t LastToken(std::size_t shard, std::size_t shards);
+/// The greatest token of the shard with this index.
+std::int64_t LastToken(const placement::ShardList& shards, std::size_t index);
 
 }  // namespace coterie::cql

@@ -1,10 +1,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "client/listed.h"
 #include "health/cluster_view.h"
 #include "health/data_judge.h"
+#include "health/encryption_text.h"
 #include "health/node_view.h"
 
 namespace coterie::cli {
@@ -32,35 +34,38 @@ std::string StateText(const NodeView& node) {
   return state;
 }
 
-/// Names of the members that suspect node `position`, by the reports there are.
-std::vector<std::string> SuspectedBy(const ClusterView& view, std::size_t position) {
-  const NodeView& node = view.nodes[position];
-  std::vector<std::string> names;
-  if (node.standing == Standing::kOutside) return names;
+/// What the members' reports say against one node.
+struct Suspicion {
+  std::vector<std::string> by;          ///< the members that have lost their link to it
+  const HealthReport* worst = nullptr;  ///< gossip's belief, by the report that has had it longest
+};
+
+/// For each of the view's nodes.
+std::vector<Suspicion> SuspicionsOf(const ClusterView& view) {
+  std::map<std::string, Suspicion> by_name;
   for (const NodeView& other : view.nodes) {
     if (!other.report || other.standing == Standing::kOutside) continue;
     for (const PeerReport& peer : other.report->peers) {
-      if (peer.name == node.name && Suspects(peer)) names.push_back(other.name);
+      if (Suspects(peer)) by_name[peer.name].by.push_back(other.name);
     }
-  }
-  return names;
-}
-
-/// What gossip believes of a member, by the report that has believed it the longest; else who of
-/// the nodes has lost its link. "": nothing bad.
-std::string BelievedText(const ClusterView& view, std::size_t position) {
-  if (view.nodes[position].standing == Standing::kOutside) return "";
-  const HealthReport* worst = nullptr;
-  for (const NodeView& other : view.nodes) {
-    if (!other.report || other.standing == Standing::kOutside) continue;
     for (const HealthReport& health : other.report->health) {
-      if (health.name != view.nodes[position].name || health.state == "alive") continue;
+      if (health.state == "alive") continue;
+      const HealthReport*& worst = by_name[health.name].worst;
       if (worst == nullptr || health.since_ms > worst->since_ms) worst = &health;
     }
   }
-  if (worst != nullptr) return HealthText(worst->state, worst->since_ms, worst->by);
-  const std::string suspects = Listed(SuspectedBy(view, position));
-  return suspects.empty() ? "" : "suspected by " + suspects;
+  std::vector<Suspicion> suspicions;
+  suspicions.reserve(view.nodes.size());
+  for (const NodeView& node : view.nodes)
+    suspicions.push_back(node.standing == Standing::kOutside ? Suspicion() : by_name[node.name]);
+  return suspicions;
+}
+
+/// "": nothing bad.
+std::string BelievedText(const Suspicion& suspicion) {
+  if (const HealthReport* const worst = suspicion.worst)
+    return HealthText(worst->state, worst->since_ms, worst->by);
+  return suspicion.by.empty() ? "" : "suspected by " + Listed(suspicion.by);
 }
 
 std::string ClockText(const NodeReport& report) {
@@ -128,6 +133,28 @@ std::string LanesText(const ClusterView& view) {
     text += "  " + Wrapped(fmt::format("{}: reactor {}", node.name, lanes), 6, 98) + "\n";
   }
   return text.empty() ? "" : "\nReactors:\n" + text;
+}
+
+/// Empty if no node has a key.
+std::string EncryptionLines(const ClusterView& view) {
+  std::string text;
+  bool any = false;
+  for (const NodeView& node : view.nodes) {
+    if (!node.report) continue;
+    const Json& encryption = node.report->raw["encryption"];
+    any = any || !encryption.IsNull();
+    text += "  " + Wrapped(node.name + ": " + EncryptionText(encryption), 6, 98) + "\n";
+  }
+  return any ? "\nEncryption at rest:\n" + text : "";
+}
+
+std::string PlacementsText(const ClusterView& view) {
+  std::string text;
+  for (const KeyspaceView& keyspace : view.keyspaces) {
+    for (const Json& report : keyspace.placements.items())
+      text += Wrapped(fmt::format("  {}: {}", keyspace.name, report["summary"].Text()), 4) + "\n";
+  }
+  return text.empty() ? text : "\nData centers and racks:\n" + text;
 }
 
 /// Of keyspaces whose sites order their own writes: who leads each, and how far it is behind the
@@ -250,10 +277,11 @@ std::string ClusterText(const ClusterView& view) {
   text += fmt::format("{:<8} {:<21} {:>6} {:>10} {:>7} {:>9} {:>11}  {}\n", "node", "state", "term",
                       "applied", "lag", "memory", "clock", "admin address");
   const std::uint64_t commit = HighestCommit(view);
+  const std::vector<Suspicion> suspicions = SuspicionsOf(view);
   std::string believed;
   for (std::size_t i = 0; i < view.nodes.size(); ++i) {
     text += NodeLine(view.nodes[i], commit);
-    const std::string belief = BelievedText(view, i);
+    const std::string belief = BelievedText(suspicions[i]);
     if (!belief.empty()) believed += fmt::format("  {}: {}\n", view.nodes[i].name, belief);
   }
   text += DoorsLines(view);
@@ -267,12 +295,13 @@ std::string ClusterText(const ClusterView& view) {
     text += view.AnyAnswered() ? "No member answers, so the state of the keyspaces is unknown.\n"
                                : "No node answers, so the state of the keyspaces is unknown.\n";
   }
-  return text + DisksText(view) + SitesText(view) + LanesText(view) + ConditionsText(view) +
-         FaultsText(view);
+  return text + PlacementsText(view) + DisksText(view) + SitesText(view) + LanesText(view) +
+         EncryptionLines(view) + ConditionsText(view) + FaultsText(view);
 }
 
 Json ClusterJson(const ClusterView& view) {
   Json nodes = Json::Array();
+  const std::vector<Suspicion> suspicions = SuspicionsOf(view);
   for (std::size_t i = 0; i < view.nodes.size(); ++i) {
     const NodeView& node = view.nodes[i];
     Json item = Json::Object();
@@ -282,8 +311,8 @@ Json ClusterJson(const ClusterView& view) {
         .Set("member", node.standing == Standing::kUnknown
                            ? Json()
                            : Json(node.standing != Standing::kOutside))
-        .Set("suspected_by", TextArray(SuspectedBy(view, i)))
-        .Set("believed", BelievedText(view, i))
+        .Set("suspected_by", TextArray(suspicions[i].by))
+        .Set("believed", BelievedText(suspicions[i]))
         .Set("redis", DoorsJson(node)["redis"])
         .Set("doors", DoorsJson(node))
         .Set("rss_bytes", node.rss_bytes == 0 ? Json() : Json(node.rss_bytes))
@@ -309,6 +338,7 @@ Json ClusterJson(const ClusterView& view) {
         .Set("sentence", keyspace.sentence)
         .Set("healthy", keyspace.healthy)
         .Set("pending", TextArray(keyspace.pending));
+    if (!keyspace.placements.IsNull()) item.Set("placements", keyspace.placements);
     keyspaces.Push(std::move(item));
   }
   Json data = Json::Array();

@@ -16,12 +16,23 @@ namespace coterie::cli {
 
 /// What the members that answered say, and who is known not to run, or not to belong here.
 struct Evidence {
-  std::vector<const NodeReport*> reports;  ///< of members, or of all where no map is known
-  std::set<std::uint64_t> down;            ///< ids
+  std::vector<const NodeReport*> reports{};  ///< of members, or of all where no map is known
+  std::set<std::uint64_t> down{};            ///< ids
   /// Every member that may run has reported on its logs, so a shard that none leads has no leader.
   bool complete = false;
   std::set<std::uint64_t> vouched{};             ///< were not asked, and count as responding
   std::map<std::string, std::string> domains{};  ///< the failure domains of those, by name
+  // The rest serves to interpret brief reports (NodeReport::omitted_below).
+  std::map<std::uint64_t, std::string> names{};  ///< of the members
+  std::map<std::string, std::uint64_t> ids{};    ///< the inverse
+  /// The members with a brief report that all brief reports omit. Any two of them are joined.
+  std::set<std::string> unremarkable{};
+
+  /// Adds to `reports`.
+  void Add(const NodeReport& report);
+  /// Null: it was not added.
+  const NodeReport* ReportOf(std::uint64_t id) const;
+  std::map<std::uint64_t, const NodeReport*> by_id{};
 };
 Evidence EvidenceOf(const std::vector<NodeView>& nodes);
 
@@ -44,6 +55,7 @@ struct KeyspaceView {
   bool unknown = false;  ///< the reports come from no node that could tell whether it is served
   bool healthy = false;  ///< it is served, and has all its copies
   std::vector<std::string> pending{};  ///< work that is under way, for people
+  Json placements{};                   ///< what it survives and costs, as in GET /keyspaces
   std::optional<DataView> data{};      ///< what it stores outside its shards
 
   /// Whether all of its data can be read and written.
@@ -78,6 +90,11 @@ bool Suspects(const PeerReport& peer);
 bool Joined(const NodeReport& center, const PeerReport& peer, const Evidence& evidence);
 /// The same by id; a node is joined with itself.
 bool Joined(const NodeReport& center, std::uint64_t id, const Evidence& evidence);
+
+/// The same by name.
+bool JoinedByName(const NodeReport& center, const std::string& name, const Evidence& evidence);
+/// The name of a peer of `report`; "": it has none with that id.
+std::string PeerName(const NodeReport& report, std::uint64_t id, const Evidence& evidence);
 
 /// Works on any subset of reports, and says what follows from them alone; those of nodes that are
 /// not in the map count for nothing. `keyspaces`: the newest map's, as the admin door tells them,

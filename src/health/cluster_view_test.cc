@@ -5,6 +5,8 @@
 #include <map>
 #include <set>
 
+#include "base/random.h"
+
 namespace coterie::cli {
 namespace {
 
@@ -286,6 +288,55 @@ TEST(ClusterViewTest, EveryShardNeedsALeader) {
   EXPECT_FALSE(cluster.Judged().AllServed());
   cluster.logs.erase(3);  // an older release, which may lead the other shard
   EXPECT_TRUE(cluster.Judged().AllServed());
+}
+
+/// A leaderless keyspace whose shards each have three neighboring nodes of n1 to n`nodes`.
+Json SpreadKeyspace(std::uint64_t nodes) {
+  std::string shards;
+  for (std::uint64_t first = 0; first < nodes; first += 2) {
+    shards += shards.empty() ? R"({"replicas":[)" : R"(,{"replicas":[)";
+    for (std::uint64_t i = 0; i < 3; ++i) {
+      shards += R"({"phase":"active","name":"n)" + std::to_string(1 + ((first + i) % nodes));
+      shards += i < 2 ? R"("},)" : R"("}]})";
+    }
+  }
+  return *Json::Parse(
+      R"([{"name":"main","replication":"raft","promise":{"replicas":3},"shards":[]},)"
+      R"({"name":"k","replication":"leaderless","promise":{"replicas":3,"read":1,"write":2},)"
+      R"("shards":[)" +
+      shards + "]}]");
+}
+
+// Claim: under any faults, reports that leave out the peers without a problem give the same verdict
+// as full ones. The last node has been removed, and one node has not heard of the one before it.
+TEST(ClusterViewTest, BriefReportsGiveTheSameVerdict) {
+  constexpr std::uint64_t kNodes = 9;
+  Random random(1);
+  std::set<std::string> verdicts;
+  for (int round = 0; round < 300; ++round) {
+    const auto any = [&] { return 1 + random.Below(kNodes - 1); };
+    Cluster cluster{.size = kNodes - 1, .leader = random.Below(4)};
+    cluster.peers_know_the_silent = random.Chance(0.7);
+    for (std::uint64_t i = random.Below(3); i > 0; --i) cluster.silent.insert(any());
+    for (std::uint64_t i = random.Below(8); i > 0; --i) cluster.cut.emplace(any(), any());
+    std::vector<NodeView> full = cluster.Judged().nodes;
+    const std::uint64_t lagging = random.Chance(0.3) ? 1 + random.Below(kNodes - 2) : 0;
+    if (lagging != 0 && full[lagging - 1].report) full[lagging - 1].report->peers.pop_back();
+    std::vector<NodeView> brief = full;
+    for (NodeView& node : brief) {
+      if (!node.report || random.Chance(0.1)) continue;
+      node.report->omitted_below = node.id == lagging ? kNodes - 1 : kNodes + 1;
+      std::erase_if(node.report->peers,
+                    [](const PeerReport& peer) { return !Suspects(peer) && peer.faults.empty(); });
+    }
+    const Json keyspaces = SpreadKeyspace(kNodes);
+    const ClusterView expected = Judge(std::move(full), keyspaces);
+    ASSERT_EQ(ClusterJson(Judge(std::move(brief), keyspaces)).ToText(),
+              ClusterJson(expected).ToText())
+        << "round " << round;
+    verdicts.insert(expected.keyspaces.front().sentence);
+  }
+  EXPECT_GT(verdicts.size(), 20U);
 }
 
 }  // namespace

@@ -21,18 +21,22 @@ struct DataReport {
 };
 
 /// Every node counts the damage that the metadata shows, and adds what only it sees on its disks.
+/// In a large cluster a node may see only part of the metadata, and reports its share of the
+/// damage.
 std::int64_t CountDamage(const std::vector<DataReport>& reports, std::string_view field) {
   // An outdated count may include what has been repaired since.
   const bool any_current = std::ranges::any_of(
       reports, [](const DataReport& report) { return (*report.data)["current"].Bool(); });
   std::int64_t shared = 0;
+  std::int64_t shares = 0;
   std::int64_t local = 0;
   for (const auto& [node, data] : reports) {
     if (any_current && !(*data)["current"].Bool()) continue;
     shared = std::max(shared, (*data)["cluster"][field].Int());
+    shares += (*data)["share"][field].Int();
     local += (*data)["local"][field].Int();
   }
-  return shared + local;
+  return std::max(shared, shares) + local;
 }
 
 DataView CombineReports(const std::vector<DataReport>& reports,
@@ -44,12 +48,14 @@ DataView CombineReports(const std::vector<DataReport>& reports,
   // Nodes do not say which of their copies are damaged, so each such node counts as one loss.
   const auto damaged = std::ranges::count_if(
       reports, [](const DataReport& report) { return (*report.data)["damaged_copies"].Int() > 0; });
+  std::int64_t shares = 0;
   for (const auto& [node, data] : reports) {
+    shares += (*data)["share"]["total"].Int();
     const auto gone = std::ranges::count_if((*data)["counted_nodes"].items(), [&](const Json& id) {
       return !responding.contains(static_cast<std::uint64_t>(id.Int()));
     });
     view.current = view.current && (*data)["current"].Bool() && gone == 0;
-    view.total = std::max(view.total, (*data)["total"].Int());
+    view.total = std::max({view.total, (*data)["total"].Int(), shares});
     if (const Json& margin = (*data)["can_lose"]; !margin.IsNull()) {
       const int left = std::max(static_cast<int>(margin.Int() - gone - damaged), 0);
       view.can_lose = std::min(view.can_lose.value_or(left), left);

@@ -24,68 +24,116 @@ struct Reach {
   }
 };
 
+/// Most nodes of a large cluster fail to reach the same few others, so all shards are read once for
+/// each such set, and not for each node.
 class Judgement {
  public:
-  Judgement(const PlacedKeyspace& keyspace, const Evidence& evidence)
-      : keyspace_(keyspace), evidence_(evidence) {
-    for (const NodeReport* report : evidence.reports) reports_by_name_[report->name] = report;
+  Judgement(const PlacedKeyspace& keyspace, const Evidence& evidence) : evidence_(evidence) {
+    const keyspace::Traits* const kind = keyspace::FindTraits(keyspace.replication);
+    by_domain_ = kind != nullptr && kind->counts_domains;
+    for (const std::vector<std::string>& names : keyspace.shards) {
+      Hosts replicas;
+      for (const std::string& name : names) {
+        const auto [known, is_new] = numbers_.try_emplace(name, hosts_.size());
+        if (is_new) hosts_.push_back({.name = name});
+        hosts_[known->second].shards.push_back(shards_.size());
+        replicas.push_back(known->second);
+      }
+      shards_.push_back(std::move(replicas));
+    }
+    for (const NodeReport* report : evidence.reports) {
+      if (const auto known = numbers_.find(report->name); known != numbers_.end())
+        hosts_[known->second].report = report;
+    }
+    std::map<std::string, std::size_t> domains;
+    for (std::size_t i = 0; i < hosts_.size(); ++i) {
+      hosts_[i].domain = domains.try_emplace(DomainOf(hosts_[i]), domains.size()).first->second;
+      all_.push_back(i);
+      if (!evidence.unremarkable.contains(hosts_[i].name)) remarkable_.push_back(i);
+    }
+    for (Host& host : hosts_) {
+      if (host.report != nullptr) host.lost = LostBy(*host.report);
+    }
   }
 
-  Reach Worst(const NodeReport& node) const {
+  // A replica serves its own shards itself, and that is never better than through the best replica.
+  Reach Worst(const NodeReport& node) {
+    if (shards_.empty()) return {};
+    const Hosts lost = LostBy(node);
     constexpr int kAny = std::numeric_limits<int>::max();
-    Reach worst{kAny, kAny};
-    for (const auto& replicas : keyspace_.shards) worst.Worsen(Through(node, replicas));
-    return keyspace_.shards.empty() ? Reach{} : worst;
+    const auto [cached, is_new] = worst_through_.try_emplace(lost, Reach{kAny, kAny});
+    if (is_new) {
+      for (const Hosts& replicas : shards_) cached->second.Worsen(Through(lost, replicas));
+    }
+    Reach worst = cached->second;
+    if (const auto own = numbers_.find(node.name); own != numbers_.end()) {
+      for (const std::size_t shard : hosts_[own->second].shards)
+        worst.Worsen(Own(lost, shards_[shard]));
+    }
+    return worst;
   }
 
  private:
-  bool Reaches(const NodeReport& node, const std::string& name) const {
-    if (node.name == name) return true;
-    const auto peer = std::ranges::find(node.peers, name, &PeerReport::name);
-    return peer != node.peers.end() && Joined(node, *peer, evidence_);
+  using Hosts = std::vector<std::size_t>;  // positions in `hosts_`
+  /// A node that has a replica of the keyspace.
+  struct Host {
+    std::string name;
+    const NodeReport* report = nullptr;
+    std::size_t domain = 0;
+    std::vector<std::size_t> shards{};
+    Hosts lost{};
+  };
+
+  /// The hosts that `node` does not reach, in ascending order.
+  Hosts LostBy(const NodeReport& node) const {
+    Hosts lost = evidence_.unremarkable.contains(node.name) ? remarkable_ : all_;
+    std::erase_if(lost,
+                  [&](std::size_t i) { return JoinedByName(node, hosts_[i].name, evidence_); });
+    return lost;
   }
 
-  std::string DomainOf(const std::string& name) const {
-    const auto known = evidence_.domains.find(name);
+  std::string DomainOf(const Host& host) const {
+    const auto known = evidence_.domains.find(host.name);
     if (known != evidence_.domains.end() && !known->second.empty())
       return "domain " + known->second;
-    const auto report = reports_by_name_.find(name);
-    if (report == reports_by_name_.end() || report->second->failure_domain.empty()) {
-      return "node " + name;
-    }
-    return "domain " + report->second->failure_domain;
+    if (host.report == nullptr || host.report->failure_domain.empty()) return "node " + host.name;
+    return "domain " + host.report->failure_domain;
   }
 
-  /// Of a shard's replicas, those that answer `node` itself.
-  Reach Own(const NodeReport& node, const std::vector<std::string>& replicas) const {
-    int count = 0;
-    std::set<std::string> domains;
-    for (const std::string& name : replicas) {
-      if (!Reaches(node, name)) continue;
-      ++count;
-      domains.insert(DomainOf(name));
+  /// Of a shard's replicas, those that answer a node that does not reach `lost`.
+  Reach Own(const Hosts& lost, const Hosts& replicas) const {
+    const auto is_reached = [&](std::size_t i) { return !std::ranges::binary_search(lost, i); };
+    Reach reach;
+    for (auto replica = replicas.begin(); replica != replicas.end(); ++replica) {
+      if (!is_reached(*replica)) continue;
+      ++reach.reads;
+      const auto shares_domain = [&](std::size_t i) {
+        return hosts_[i].domain == hosts_[*replica].domain && is_reached(i);
+      };
+      if (!by_domain_ || std::none_of(replicas.begin(), replica, shares_domain)) ++reach.writes;
     }
-    const keyspace::Traits* kind = keyspace::FindTraits(keyspace_.replication);
-    const bool by_domain = kind != nullptr && kind->counts_domains;
-    return {count, by_domain ? static_cast<int>(domains.size()) : count};
+    return reach;
   }
 
   /// A node without a replica passes requests on to the replica that can do the most.
-  Reach Through(const NodeReport& node, const std::vector<std::string>& replicas) const {
-    if (std::ranges::find(replicas, node.name) != replicas.end()) return Own(node, replicas);
+  Reach Through(const Hosts& lost, const Hosts& replicas) const {
     Reach best;
-    for (const std::string& name : replicas) {
-      if (!Reaches(node, name)) continue;
-      const auto report = reports_by_name_.find(name);
-      const Reach reach = Own(report == reports_by_name_.end() ? node : *report->second, replicas);
+    for (const std::size_t i : replicas) {
+      if (std::ranges::binary_search(lost, i)) continue;
+      const Reach reach = Own(hosts_[i].report == nullptr ? lost : hosts_[i].lost, replicas);
       best = {std::max(best.reads, reach.reads), std::max(best.writes, reach.writes)};
     }
     return best;
   }
 
-  const PlacedKeyspace& keyspace_;
   const Evidence& evidence_;
-  std::map<std::string, const NodeReport*> reports_by_name_;
+  bool by_domain_ = false;
+  std::vector<Host> hosts_;
+  std::map<std::string, std::size_t> numbers_;  // of the hosts, by name
+  std::vector<Hosts> shards_;
+  Hosts all_;
+  Hosts remarkable_;
+  std::map<Hosts, Reach> worst_through_;  // by the hosts that are lost
 };
 
 std::string Losses(int count) {
@@ -95,9 +143,11 @@ std::string Losses(int count) {
 /// "; n3: no writes": the nodes that answered us and do less than the best.
 std::string Exceptions(const KeyspaceView& view, const std::vector<const NodeReport*>& reports) {
   std::map<std::string, std::vector<std::string>> by_lack;
+  const std::set<std::string> reads_at(view.reads_at.begin(), view.reads_at.end());
+  const std::set<std::string> writes_at(view.writes_at.begin(), view.writes_at.end());
   for (const NodeReport* report : reports) {
-    const bool reads = std::ranges::find(view.reads_at, report->name) != view.reads_at.end();
-    const bool writes = std::ranges::find(view.writes_at, report->name) != view.writes_at.end();
+    const bool reads = reads_at.contains(report->name);
+    const bool writes = writes_at.contains(report->name);
     if (reads && writes) continue;
     const char* lack = reads ? "no writes" : writes ? "no reads" : "neither reads nor writes";
     by_lack[lack].push_back(report->name);
@@ -164,7 +214,7 @@ KeyspaceView JudgePlaced(const PlacedKeyspace& keyspace, const Evidence& evidenc
                     .replicas = keyspace.replicas,
                     .majority = keyspace.replicas / 2 + 1,
                     .joining = keyspace.joining};
-  const Judgement judgement(keyspace, evidence);
+  Judgement judgement(keyspace, evidence);
   Reach best;
   bool both = false;
   for (const NodeReport* report : evidence.reports) {

@@ -2,8 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <bit>
 #include <set>
+
+#include "base/random.h"
 
 namespace coterie::cli {
 namespace {
@@ -46,7 +49,7 @@ struct Cluster {
                                   .shards = {{"n1", "n2", "n3"}}};
     const std::vector<NodeReport> reports = Reports();
     Evidence evidence;
-    for (const NodeReport& report : reports) evidence.reports.push_back(&report);
+    for (const NodeReport& report : reports) evidence.Add(report);
     return JudgePlaced(keyspace, evidence);
   }
   void Isolate(int node) {
@@ -135,6 +138,58 @@ TEST(KeyspaceJudge, WritesCountFailureDomains) {
   cluster.dead = {3};
   EXPECT_FALSE(cluster.Judged("leaderless", 2, 2).served);
   EXPECT_TRUE(cluster.Judged("paxos", 2, 2).served);
+}
+
+/// The fewest replicas of any shard that a node reaches, itself or through one of them.
+int WorstReach(const Cluster& cluster, const std::vector<std::set<int>>& shards, int node) {
+  const auto reaches = [&](int from, int to) {
+    return from == to || (!cluster.dead.contains(to) && !cluster.cut.contains({from, to}) &&
+                          !cluster.cut.contains({to, from}));
+  };
+  int worst = 3;
+  for (const std::set<int>& replicas : shards) {
+    int best = 0;
+    for (const int via : replicas) {
+      if (replicas.contains(node) ? via != node : !reaches(node, via)) continue;
+      const auto reached =
+          std::ranges::count_if(replicas, [&](int to) { return reaches(via, to); });
+      best = std::max(best, static_cast<int>(reached));
+    }
+    worst = std::min(worst, best);
+  }
+  return worst;
+}
+
+// Claim: with many shards and random faults, each node's verdict is that of looking at every shard.
+TEST(KeyspaceJudge, AgreesWithLookingAtEveryShard) {
+  Random random(1);
+  for (int round = 0; round < 200; ++round) {
+    Cluster cluster{.size = 8};
+    const auto any = [&] { return static_cast<int>(random.Between(1, cluster.size)); };
+    if (random.Chance(0.5)) cluster.dead.insert(any());
+    for (std::uint64_t i = random.Below(10); i > 0; --i) cluster.cut.emplace(any(), any());
+    PlacedKeyspace keyspace{
+        .name = "k", .replication = "leaderless", .replicas = 3, .read = 2, .write = 3};
+    std::vector<std::set<int>> shards(4);
+    for (std::set<int>& replicas : shards) {
+      while (replicas.size() < 3) replicas.insert(any());
+      std::vector<std::string>& names = keyspace.shards.emplace_back();
+      for (const int node : replicas) names.push_back("n" + std::to_string(node));
+    }
+    const std::vector<NodeReport> reports = cluster.Reports();
+    Evidence evidence;
+    std::vector<std::string> reads_at;
+    std::vector<std::string> writes_at;
+    for (const NodeReport& report : reports) {
+      evidence.Add(report);
+      const int reach = WorstReach(cluster, shards, static_cast<int>(report.id));
+      if (reach >= keyspace.read) reads_at.push_back(report.name);
+      if (reach >= keyspace.write) writes_at.push_back(report.name);
+    }
+    const KeyspaceView view = JudgePlaced(keyspace, evidence);
+    ASSERT_EQ(view.reads_at, reads_at) << "round " << round;
+    ASSERT_EQ(view.writes_at, writes_at) << "round " << round;
+  }
 }
 
 // Claim: the worst shard decides, and replicas that only join are not counted.

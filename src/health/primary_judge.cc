@@ -11,23 +11,17 @@
 namespace coterie::cli {
 namespace {
 
-bool HearsNode(const NodeReport& node, const std::string& name, const Evidence& evidence) {
-  if (node.name == name) return true;
-  const auto peer = std::ranges::find(node.peers, name, &PeerReport::name);
-  return peer != node.peers.end() && Joined(node, *peer, evidence);
-}
-
 bool LeadsAt(const NodeReport& report, const std::string& keyspace) {
   const auto group = std::ranges::find(report.groups, keyspace, &GroupReport::keyspace);
   return group != report.groups.end() && group->role == "leader";
 }
 
 /// "; n4 passes the log on to n5, n6", as the node that leads says.
-std::string RelaysText(const NodeReport& report, const std::string& keyspace) {
+std::string RelaysText(const NodeReport& report, const std::string& keyspace,
+                       const Evidence& evidence) {
   const auto name_of = [&](const Json& id) {
-    const auto peer =
-        std::ranges::find(report.peers, static_cast<std::uint64_t>(id.Int()), &PeerReport::id);
-    return peer == report.peers.end() ? fmt::to_string(id.Int()) : peer->name;
+    const std::string name = PeerName(report, static_cast<std::uint64_t>(id.Int()), evidence);
+    return name.empty() ? fmt::to_string(id.Int()) : name;
   };
   std::string text;
   for (const Json& group : report.raw["groups"].items()) {
@@ -69,14 +63,14 @@ KeyspaceView JudgePrimary(const Json& keyspace, const Evidence& evidence) {
   std::vector<std::string> in_sync;
   for (const Json& node : leadership["in_sync"].items()) in_sync.push_back(node.Text());
   const auto up = static_cast<std::size_t>(std::ranges::count_if(
-      in_sync, [&](const std::string& name) { return HearsNode(**report, name, evidence); }));
+      in_sync, [&](const std::string& name) { return JoinedByName(**report, name, evidence); }));
   const auto promise = PromiseFromJson(keyspace);
   const int can_lose = promise ? CanLose(*promise, in_sync.size(), up) : 0;
   view.reachable = static_cast<int>(up);
   view.served = !promise || up >= primary::LeastInSync(*promise);
   view.can_lose = std::max(can_lose, 0);
   for (const NodeReport* node : evidence.reports) {
-    if (!view.served || !HearsNode(*node, primary, evidence)) continue;
+    if (!view.served || !JoinedByName(*node, primary, evidence)) continue;
     view.reads_at.push_back(node->name);
     view.writes_at.push_back(node->name);
   }
@@ -84,7 +78,7 @@ KeyspaceView JudgePrimary(const Json& keyspace, const Evidence& evidence) {
       promise && promise->ack == keyspace::Ack::kSemiSync && in_sync.size() <= promise->copies;
   const std::string state = fmt::format(
       "{} leads; {} of {} replicas in sync{}{}", primary, in_sync.size(), view.replicas,
-      degraded ? ", fewer than writes are to have" : "", RelaysText(**report, view.name));
+      degraded ? ", fewer than writes are to have" : "", RelaysText(**report, view.name, evidence));
   if (!view.served) {
     view.sentence = head + "no writes: too few copies are in sync; " + state;
   } else if (view.can_lose == 0) {

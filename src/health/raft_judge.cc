@@ -28,8 +28,7 @@ Witness WitnessOf(const NodeReport& report, const GroupReport& group, const Evid
     witness.leader = report.id;
   } else if (group.leader != 0 && group.leader != report.id) {
     // One that answered speaks for itself.
-    const bool answered = std::ranges::find(evidence.reports, group.leader, &NodeReport::id) !=
-                          evidence.reports.end();
+    const bool answered = evidence.ReportOf(group.leader) != nullptr;
     if (!answered && Joined(report, group.leader, evidence)) witness.leader = group.leader;
   }
   return witness;
@@ -107,7 +106,7 @@ std::string UnservedSentence(const KeyspaceView& view, bool leader_known, bool a
 
 }  // namespace
 
-KeyspaceView JudgeRaft(const KeyspaceReport& keyspace, const Evidence& evidence) {
+KeyspaceView JudgeRaft(const KeyspaceReport& keyspace, const Evidence& evidence, int non_voters) {
   KeyspaceView view{.name = keyspace.name,
                     .replication = keyspace.replication,
                     .replicas = keyspace.replicas,
@@ -122,11 +121,15 @@ KeyspaceView JudgeRaft(const KeyspaceReport& keyspace, const Evidence& evidence)
   const bool leader_known = witness.leader != 0;
   view.replicas = static_cast<int>(group.voters.size());
   view.majority = MajorityOf(group.voters);
-  view.joining = static_cast<int>(group.learners.size());
+  view.joining = std::max(static_cast<int>(group.learners.size()) - non_voters, 0);
   int margin = MarginOf(*witness.report, group, evidence);
   view.reachable = CountJoined(*witness.report, group.voters, evidence);
+  std::vector<const NodeReport*> holders;
   for (const NodeReport* report : evidence.reports) {
-    if (GroupOf(*report, keyspace.name) != nullptr) view.stale_readers.push_back(report->name);
+    if (GroupOf(*report, keyspace.name) != nullptr) {
+      holders.push_back(report);
+      view.stale_readers.push_back(report->name);
+    }
     if (leader_known) continue;  // its side is the one that counts
     view.reachable = std::max(view.reachable, CountJoined(*report, group.voters, evidence));
     margin = std::max(margin, MarginOf(*report, group, evidence));
@@ -137,13 +140,11 @@ KeyspaceView JudgeRaft(const KeyspaceReport& keyspace, const Evidence& evidence)
     if (!view.served) break;
     // A node without a replica passes requests on to one that has one.
     const bool holds = GroupOf(*report, keyspace.name) != nullptr;
-    const bool answers = holds
-                             ? Joined(*report, witness.leader, evidence)
-                             : std::ranges::any_of(evidence.reports, [&](const NodeReport* other) {
-                                 return GroupOf(*other, keyspace.name) != nullptr &&
-                                        Joined(*report, other->id, evidence) &&
-                                        Joined(*other, witness.leader, evidence);
-                               });
+    const bool answers = holds ? Joined(*report, witness.leader, evidence)
+                               : std::ranges::any_of(holders, [&](const NodeReport* other) {
+                                   return Joined(*report, other->id, evidence) &&
+                                          Joined(*other, witness.leader, evidence);
+                                 });
     if (answers) {
       view.reads_at.push_back(report->name);
       view.writes_at.push_back(report->name);
@@ -159,8 +160,7 @@ std::string RaftLeader(const std::string& keyspace, const Evidence& evidence) {
   const Witness witness = BestWitness(keyspace, evidence);
   if (witness.leader == 0) return "";
   if (witness.leader == witness.report->id) return witness.report->name;
-  const auto peer = std::ranges::find(witness.report->peers, witness.leader, &PeerReport::id);
-  return peer == witness.report->peers.end() ? "" : peer->name;
+  return PeerName(*witness.report, witness.leader, evidence);
 }
 
 }  // namespace coterie::cli

@@ -31,11 +31,9 @@ Logs LogsOf(const std::string& keyspace, const Evidence& evidence) {
       led += log["led"].Int();
       logs.leaderless = logs.leaderless || log["leaderless"].Int() > 0;
       for (const Json& id : log["behind"].items()) {
-        const auto peer =
-            std::ranges::find(report->peers, static_cast<std::uint64_t>(id.Int()), &PeerReport::id);
-        if (peer != report->peers.end() && Joined(*report, *peer, evidence)) {
-          logs.behind.insert(peer->name);
-        }
+        const auto peer = static_cast<std::uint64_t>(id.Int());
+        if (peer != report->id && Joined(*report, peer, evidence))
+          logs.behind.insert(PeerName(*report, peer, evidence));
       }
     }
   }
@@ -75,7 +73,9 @@ KeyspaceView JudgeShards(const Json& declared, const Evidence& evidence) {
   if (kind != nullptr && kind->appointed) {
     view = JudgePrimary(declared, evidence);
   } else if (kind != nullptr && kind->agreement == keyspace::Agreement::kLog && !placed.by_range) {
-    view = JudgeRaft({placed.name, placed.replication, placed.replicas}, evidence);
+    const Json& non_voters = declared["shards"][std::size_t{0}]["non_voters"];
+    view = JudgeRaft({placed.name, placed.replication, placed.replicas}, evidence,
+                     static_cast<int>(non_voters.items().size()));
   } else {
     view = JudgePlaced(placed, evidence);
   }

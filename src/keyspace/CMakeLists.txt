@@ -1,2 +1,2 @@
-coterie_library(coterie_keyspace SOURCES alteration.cc explain.cc explain_events.cc explain_pbft.cc explain_primary.cc explain_sites.cc explain_streams.cc explain_tables.cc explain_text.cc promise.cc proofs.cc quota.cc read_consistency.cc traits.cc DEPS coterie_base fmt::fmt)
+coterie_library(coterie_keyspace SOURCES alteration.cc explain.cc explain_events.cc explain_pbft.cc explain_primary.cc explain_sites.cc explain_streams.cc explain_tables.cc explain_text.cc placement_rules.cc promise.cc proofs.cc quorums.cc quota.cc read_consistency.cc traits.cc DEPS coterie_base fmt::fmt)
 coterie_test(keyspace_test SOURCES alteration_test.cc explain_test.cc promise_test.cc proofs_test.cc quota_test.cc read_consistency_test.cc DEPS coterie_keyspace)

@@ -103,6 +103,12 @@ std::vector<std::string> NotesOnAlteration(const Promise& before, const Promise&
     notes.push_back(
         "The new replicas count once they have caught up; see `coterie keyspace list`.");
   }
+  if (!after.placement.confined_to.empty() &&
+      after.placement.confined_to != before.placement.confined_to) {
+    notes.emplace_back(
+        "Replicas in other data centers keep receiving writes until they have moved; `coterie "
+        "status` counts the shards that still have one.");
+  }
   if (ConvertsToRedis(before, after)) {
     notes.emplace_back(
         "The keyspace is converted while it serves; `coterie jobs` shows the progress. It no "

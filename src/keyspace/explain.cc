@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "base/assert.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/read_consistency.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
@@ -197,21 +197,22 @@ Section WhoAgrees(const Promise& promise, const Quorums& quorums) {
 
 // -- faults --------------------------------------------------------------------------------------
 
-std::string SideText(bool reads, bool writes, bool leaderless) {
+std::string SideText(bool reads, bool writes, const Promise& promise) {
+  const bool leaderless = promise.replication == Replication::kLeaderless;
   if (reads && writes) return "reads and writes";
   if (reads) return leaderless ? "reads; writes fail, outcome unknown (COT-1013)" : "reads";
   if (writes) return "writes; reads are refused (COT-1013)";
+  if (promise.partition == Partition::kRange) return "neither: refused after the request timeout";
   return leaderless ? "neither: refused, or outcome unknown for writes (COT-1013)"
                     : "neither: refused immediately";
 }
 
 /// One row for each stretch of sides that behave alike: "1 of 3", "2 to 3 of 3".
 void AppendSides(const Promise& promise, const Quorums& quorums, Section& section) {
-  const bool leaderless = promise.replication == Replication::kLeaderless;
   std::uint32_t first = 1;
   for (std::uint32_t side = 1; side <= quorums.replicas; ++side) {
     const auto answer = [&](std::uint32_t k) {
-      return SideText(k >= quorums.read, k >= quorums.write, leaderless);
+      return SideText(k >= quorums.read, k >= quorums.write, promise);
     };
     if (side < quorums.replicas && answer(side + 1) == answer(side)) continue;
     const std::string range =
@@ -477,28 +478,6 @@ std::vector<std::string> NotesOn(const Promise& promise, const Quorums& quorums)
   return notes;
 }
 
-}  // namespace
-
-namespace {
-Quorums PrimaryQuorums(const Promise& promise) {
-  const std::uint32_t n = promise.replicas;
-  const std::uint32_t k = promise.copies;
-  switch (promise.ack) {
-    case Ack::kSemiSync: {
-      // A successor must be known to have what k copies have; and k copies must be left to wait
-      // for.
-      const std::uint32_t spare = promise.on_timeout == OnTimeout::kBlock ? n - k - 1 : n - 1;
-      return {.replicas = n, .read = 1, .write = k + 1, .may_lose = std::min(k, spare)};
-    }
-    case Ack::kAsync:
-      return {.replicas = n, .read = 1, .write = 1, .may_lose = n - 1};
-    case Ack::kQuorum:
-    case Ack::kSync:
-      break;
-  }
-  return {.replicas = n, .read = 1, .write = n, .may_lose = n - std::min(n, 2U)};
-}
-
 Section Reads(const Promise& promise) {
   Section section{"What a read may ask for, and its cost between nodes", {}};
   for (const ReadOffer& offer : ReadOffersOf(promise)) {
@@ -507,24 +486,8 @@ Section Reads(const Promise& promise) {
   }
   return section;
 }
-}  // namespace
 
-Quorums QuorumsOf(const Promise& promise) {
-  if (TraitsOf(promise).appointed) return PrimaryQuorums(promise);
-  if (promise.replication == Replication::kPbft) {
-    const std::uint32_t quorum = 2 * LiarsOf(promise) + 1;
-    return {.replicas = promise.replicas, .read = quorum, .write = quorum};
-  }
-  const std::uint32_t majority = promise.replicas / 2 + 1;
-  if (promise.replication != Replication::kLeaderless) {
-    return {.replicas = promise.replicas, .read = majority, .write = majority};
-  }
-  COT_ASSERT(promise.read >= 1 && promise.read <= promise.replicas);
-  COT_ASSERT(promise.write >= 1 && promise.write <= promise.replicas);
-  return {.replicas = promise.replicas, .read = promise.read, .write = promise.write};
-}
-
-std::string Summary(const Promise& promise) {
+std::string ReplicationSummary(const Promise& promise) {
   if (TraitsOf(promise).appointed) {
     std::string text = fmt::format("{}, N={}, ack {}", ToText(promise.replication),
                                    promise.replicas, ToText(promise.ack));
@@ -545,6 +508,14 @@ std::string Summary(const Promise& promise) {
   return fmt::format("leaderless, N={} R={} W={}, conflict {}, durability {}", promise.replicas,
                      promise.read, promise.write, ToText(promise.conflict),
                      ToText(promise.durability));
+}
+
+}  // namespace
+
+std::string Summary(const Promise& promise) {
+  const std::string replication = ReplicationSummary(promise);
+  return IsDefault(promise.placement) ? replication
+                                      : replication + ", " + ToText(promise.placement);
 }
 
 Explanation Explain(const Promise& promise) {

@@ -14,6 +14,7 @@
 #include "keyspace/data_model.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
@@ -107,7 +108,11 @@ Status CheckRanges(const Promise& promise) {
                                      promise.replicas, kReplicasMax));
   }
   const bool by_range = promise.partition == Partition::kRange;
-  if ((!by_range && !std::has_single_bit(promise.shards)) || promise.shards > kShardsMax) {
+  if (by_range && promise.shards > kRangeShardsMax) {
+    return Contradiction(fmt::format(
+        "A keyspace that is partitioned by range has at most {} shards.", kRangeShardsMax));
+  }
+  if (!by_range && (!std::has_single_bit(promise.shards) || promise.shards > kShardsMax)) {
     return Contradiction(fmt::format(
         "{} shards is invalid: use at most {}, and a power of two for hash partitioning.",
         promise.shards, kShardsMax));
@@ -201,7 +206,7 @@ Status CheckPartition(Promise& promise) {
                     "automatically as they grow.",
                     promise.shards, promise.split_at.size(), shards));
   }
-  promise.shards = static_cast<std::uint32_t>(std::min<std::size_t>(shards, kShardsMax + 1));
+  promise.shards = static_cast<std::uint32_t>(std::min<std::size_t>(shards, kRangeShardsMax + 1));
   const bool ascending = std::ranges::adjacent_find(promise.split_at, std::greater_equal<>()) ==
                          promise.split_at.end();
   if (!ascending || (!promise.split_at.empty() && promise.split_at.front().empty())) {
@@ -304,6 +309,7 @@ Result<Promise> Complete(Promise promise) {
   COT_TRY(CheckKnown(promise));
   COT_TRY(CheckPartition(promise));
   COT_TRY(CheckDataCenters(promise));
+  COT_ASSIGN(promise.placement, CompletePlacement(promise, promise.placement));
   const Traits& kind = TraitsOf(promise);
   if (promise.shards == 0) promise.shards = kind.shards_default;
   COT_TRY(CheckRanges(promise));

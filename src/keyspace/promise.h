@@ -9,12 +9,15 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "keyspace/placement.h"
 
 namespace coterie::keyspace {
 
 inline constexpr std::size_t kNameBytesMax = 64;
 inline constexpr std::uint32_t kReplicasMax = 15;
 inline constexpr std::uint32_t kShardsMax = 1024;
+/// The limit of a keyspace that is partitioned by range, from version 11.
+inline constexpr std::uint32_t kRangeShardsMax = 1'000'000;
 inline constexpr std::uint32_t kRedisDatabaseMax = 1023;
 inline constexpr std::size_t kSplitKeyBytesMax = 1024;
 
@@ -86,6 +89,7 @@ struct Promise {
   std::map<std::string, std::uint32_t, std::less<>> data_centers{};
   /// No user has chosen `replicas`, so it follows the cluster (node/control/default_replicas.h).
   bool default_replicas = false;
+  Placement placement{};
   friend bool operator==(const Promise&, const Promise&) = default;
 };
 

@@ -37,6 +37,14 @@ struct Config {
   /// Waking up later than this after the time asked for means that this node stood still, and the
   /// others had no chance to be heard.
   Duration stall = 300ms;
+
+  // In a sparse group (Swim::SetRings):
+  /// Each neighbor is probed this often.
+  Duration neighbor_probe_period = 2000ms;
+  /// New updates are collected for this long, and then sent to all neighbors.
+  Duration flood_delay = 30ms;
+  /// A member sends its whole state at most this often, to a member whose digest differs.
+  Duration sync_interval = 2000ms;
 };
 
 }  // namespace coterie::membership

@@ -13,6 +13,7 @@ COT_FUZZER(membership_message_fuzz)(const std::uint8_t* bytes, std::size_t size)
   Random random(1);
   Swim swim(Config{.self = NodeId(1)}, random, Instant{});
   swim.SetMembers({NodeId(1), NodeId(2), NodeId(3)}, Instant{});
+  if (size % 2 == 1) swim.SetRings({{NodeId(2), NodeId(3)}});
   std::string_view rest(reinterpret_cast<const char*>(bytes), size);
   Instant now{};
   while (!rest.empty()) {

@@ -6,7 +6,7 @@ namespace coterie::membership {
 namespace {
 
 constexpr char kFormat = 1;
-constexpr std::uint64_t kUpdatesMax = 64;
+constexpr char kFormatWithDigest = 2;
 
 bool GetUpdate(std::string_view& in, Update& update) {
   const auto node = GetVarint(in);
@@ -38,8 +38,9 @@ std::string_view ToText(State state) {
 
 std::string Encode(const Message& message) {
   std::string out;
-  out.push_back(kFormat);
+  out.push_back(message.digest ? kFormatWithDigest : kFormat);
   out.push_back(static_cast<char>(message.kind));
+  if (message.digest) PutFixed64(out, *message.digest);
   PutVarint(out, message.sequence);
   if (message.kind == Message::Kind::kPingReq) PutVarint(out, message.target.value);
   PutVarint(out, message.updates.size());
@@ -53,10 +54,16 @@ std::string Encode(const Message& message) {
 }
 
 std::optional<Message> Decode(std::string_view bytes) {
-  if (bytes.size() < 2 || bytes[0] != kFormat || bytes[1] < 1 || bytes[1] > 4) return std::nullopt;
+  if (bytes.size() < 2 || bytes[1] < 1 || bytes[1] > 4) return std::nullopt;
+  const bool has_digest = bytes[0] == kFormatWithDigest;
+  if (bytes[0] != kFormat && !has_digest) return std::nullopt;
   Message message;
   message.kind = static_cast<Message::Kind>(bytes[1]);
   bytes.remove_prefix(2);
+  if (has_digest) {
+    message.digest = GetFixed64(bytes);
+    if (!message.digest) return std::nullopt;
+  }
   const auto sequence = GetVarint(bytes);
   if (!sequence) return std::nullopt;
   message.sequence = *sequence;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -23,6 +24,8 @@ struct Update {
   friend bool operator==(const Update&, const Update&) = default;
 };
 
+inline constexpr std::size_t kUpdatesMax = 64;  ///< in one message
+
 struct Message {
   enum class Kind : std::uint8_t {
     kPing = 1,     ///< are you there? answered by kAck
@@ -34,6 +37,8 @@ struct Message {
   std::uint64_t sequence = 0;  ///< the asker's; given back in the answer
   NodeId target;               ///< kPingReq only
   std::vector<Update> updates;
+  /// Of the sender's state of all members. Only in a sparse group; since version 11.
+  std::optional<std::uint64_t> digest{};
   friend bool operator==(const Message&, const Message&) = default;
 };
 
@@ -43,7 +48,7 @@ struct Envelope {
 };
 
 std::string Encode(const Message& message);
-/// nullopt: malformed. Total on any input; at most 64 updates.
+/// nullopt: malformed. Total on any input; at most kUpdatesMax updates.
 std::optional<Message> Decode(std::string_view bytes);
 
 }  // namespace coterie::membership

@@ -19,7 +19,9 @@ struct Member {
 /// What the driver must do, in any order: send `messages` (they may be lost), tell of `changes`.
 struct Output {
   std::vector<Envelope> messages;
-  std::vector<Member> changes;  ///< states that are new to this node, in order
+  std::vector<Member> changes;    ///< states that are new to this node, in order
+  std::vector<NodeId> restarted;  ///< members that have announced a new start
+  bool neighbors_changed = false;
 };
 
 }  // namespace coterie::membership

@@ -6,6 +6,10 @@
 namespace coterie::membership {
 
 Duration Swim::ProbeInterval() const {
+  if (sparse_) {
+    const auto neighbors = std::max<std::size_t>(order_.size(), 1);
+    return Widened(config_.neighbor_probe_period) / static_cast<std::int64_t>(neighbors);
+  }
   const auto at_once = std::clamp<std::size_t>(order_.size(), 1, config_.probes_max);
   return Widened(config_.probe_period) / static_cast<std::int64_t>(at_once);
 }
@@ -34,9 +38,10 @@ void Swim::Attempt(std::uint64_t sequence, Probe& probe, Instant now) {
 
 void Swim::AskHelpers(std::uint64_t sequence, Probe& probe) {
   std::vector<NodeId> able;
-  for (const auto& [node, member] : members_) {
-    if (node != probe.target && member.state == State::kAlive) able.push_back(node);
+  for (const NodeId node : order_) {
+    if (node != probe.target && members_.at(node).state == State::kAlive) able.push_back(node);
   }
+  std::ranges::sort(able);
   for (std::size_t asked = 0; asked < config_.helpers && !able.empty(); ++asked) {
     const std::size_t choice = random_.Below(able.size());
     Send(able[choice], Message::Kind::kPingReq, sequence, probe.target);

@@ -26,7 +26,7 @@ std::int64_t Taken(std::size_t confirmations, std::size_t needed) {
 }  // namespace
 
 void Swim::Hear(const Update& update, Instant now) {
-  if (update.node == config_.self) return HearOfSelf(update);
+  if (update.node == config_.self) return HearOfSelf(update, now);
   const auto at = members_.find(update.node);
   if (at == members_.end()) return;
   Member& member = at->second;
@@ -34,24 +34,25 @@ void Swim::Hear(const Update& update, Instant now) {
     Believe(member, update, now);
   } else if (update.state == State::kSuspect && member.state == State::kSuspect &&
              update.incarnation == member.incarnation) {
-    Confirm(member, update.by);
+    Confirm(member, update.by, now);
   }
 }
 
 /// Refutes: only this node may say so, and everybody is told at once [SWIM §4.2].
-void Swim::HearOfSelf(const Update& update) {
+void Swim::HearOfSelf(const Update& update, Instant now) {
   if (update.state == State::kAlive) {
     // A former start of this node had refuted more often.
     incarnation_ = std::max(incarnation_, update.incarnation);
     return;
   }
   if (update.incarnation < incarnation_ || update.incarnation == UINT32_MAX) {
-    news_.Add({.node = config_.self, .incarnation = incarnation_});
+    Spread({.node = config_.self, .incarnation = incarnation_}, now);
     return;
   }
   incarnation_ = update.incarnation + 1;
   SetHealth(health_ + 1);
-  news_.Add({.node = config_.self, .incarnation = incarnation_});
+  Spread({.node = config_.self, .incarnation = incarnation_}, now);
+  if (sparse_) return;
   std::size_t told = 0;
   for (const auto& [node, member] : members_) {
     if (told++ == 2 * config_.probes_max) break;
@@ -61,8 +62,13 @@ void Swim::HearOfSelf(const Update& update) {
 
 void Swim::Believe(Member& member, const Update& update, Instant now) {
   const bool changed = member.state != update.state;
+  if ((update.incarnation >> kStartShift) > (member.incarnation >> kStartShift)) {
+    output_.restarted.push_back(member.node);
+  }
+  ToggleInDigest(member);
   member.state = update.state;
   member.incarnation = update.incarnation;
+  ToggleInDigest(member);
   // Whoever declares it dead was told by whoever suspected it first.
   if (update.state == State::kAlive) {
     member.by = {};
@@ -72,18 +78,22 @@ void Swim::Believe(Member& member, const Update& update, Instant now) {
   if (changed) member.since = now;
   suspicions_.erase(member.node);
   if (member.state == State::kSuspect) {
-    suspicions_.emplace(member.node, Suspicion{now, now, {update.by}});
+    // Only neighbors ping a suspect. For the others the suspicion ends before its first ping.
+    const Instant ping_at = IsNeighbor(member.node) ? now : now + config_.suspicion_max;
+    suspicions_.emplace(member.node, Suspicion{now, ping_at, {update.by}});
   }
-  news_.Add({member.node, member.state, member.incarnation, update.by});
-  if (changed) output_.changes.push_back(member);
+  Spread({member.node, member.state, member.incarnation, update.by}, now);
+  if (!changed) return;
+  output_.changes.push_back(member);
+  OnStateChanged(member.node);
 }
 
 /// One more suspects it by its own probes: less time to refute, and others are told so.
-void Swim::Confirm(const Member& member, NodeId by) {
+void Swim::Confirm(const Member& member, NodeId by, Instant now) {
   const auto at = suspicions_.find(member.node);
   COT_ASSERT(at != suspicions_.end());
   if (at->second.by.size() > config_.confirmations || !at->second.by.insert(by).second) return;
-  news_.Add({member.node, member.state, member.incarnation, by});
+  Spread({member.node, member.state, member.incarnation, by}, now);
 }
 
 Duration Swim::SuspicionTimeout(const Suspicion& suspicion) const {

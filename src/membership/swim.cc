@@ -21,15 +21,19 @@ void Swim::SetMembers(std::vector<NodeId> members, Instant now) {
   const auto gone = [&](NodeId node) {
     return !std::binary_search(members.begin(), members.end(), node);
   };
-  std::erase_if(members_, [&](const auto& entry) { return gone(entry.first); });
+  std::erase_if(members_, [&](const auto& entry) {
+    if (!gone(entry.first)) return false;
+    ToggleInDigest(entry.second);
+    return true;
+  });
   std::erase_if(suspicions_, [&](const auto& entry) { return gone(entry.first); });
   std::erase_if(probes_, [&](const auto& entry) { return gone(entry.second.target); });
   std::erase_if(relays_, [&](const auto& entry) {
     return gone(entry.second.target) || gone(entry.second.asker);
   });
-  std::erase_if(order_, gone);
+  if (std::erase_if(order_, gone) != 0 && sparse_) output_.neighbors_changed = true;
   for (const NodeId node : members) {
-    if (!members_.try_emplace(node, Member{.node = node, .since = now}).second) continue;
+    if (!members_.try_emplace(node, Member{.node = node, .since = now}).second || sparse_) continue;
     const auto at = static_cast<std::ptrdiff_t>(random_.Below(order_.size() + 1));
     order_.insert(order_.begin() + at, node);
   }
@@ -40,7 +44,13 @@ void Swim::SetMembers(std::vector<NodeId> members, Instant now) {
 
 void Swim::Step(NodeId from, const Message& message, Instant now) {
   if (!members_.contains(from)) return;
-  for (const Update& update : message.updates) Hear(update, now);
+  for (Update update : message.updates) {
+    // A member that was cut off brings back verdicts on members that are alive. Flooded as they
+    // are, they would make the whole group treat those as dead until they have refuted.
+    if (sparse_ && update.state == State::kDead) update.state = State::kSuspect;
+    Hear(update, now);
+  }
+  if (sparse_ && message.digest) Reconcile(from, *message.digest, now);
   switch (message.kind) {
     case Message::Kind::kPing:
       Send(from, Message::Kind::kAck, message.sequence);
@@ -61,10 +71,12 @@ void Swim::Tick(Instant now) {
   TickProbes(now);
   TickRelays(now);
   while (!order_.empty() && now >= next_probe_) StartProbe(now);
+  TickFlood(now);
 }
 
 Instant Swim::NextDeadline() const {
   Instant next = order_.empty() ? Instant::max() : next_probe_;
+  if (!flood_.empty()) next = std::min(next, flood_at_);
   for (const auto& [sequence, probe] : probes_) next = std::min(next, probe.next);
   for (const auto& [sequence, relay] : relays_) next = std::min(next, relay.nack_at);
   for (const auto& [node, suspicion] : suspicions_) {
@@ -107,6 +119,7 @@ void Swim::SetHealth(int health) { health_ = std::clamp(health, 0, config_.healt
 
 void Swim::Send(NodeId to, Message::Kind kind, std::uint64_t sequence, NodeId target) {
   output_.messages.push_back({to, {kind, sequence, target, UpdatesFor(to)}});
+  if (sparse_) output_.messages.back().message.digest = Digest();
 }
 
 /// News first. Then what concerns the receiver: it can refute only what it hears of
@@ -122,6 +135,10 @@ std::vector<Update> Swim::UpdatesFor(NodeId to) {
   };
   const auto receiver = members_.find(to);
   if (receiver != members_.end() && receiver->second.state != State::kAlive) add(receiver->second);
+  if (sparse_) {
+    if (incarnation_ != 0) add({.node = config_.self, .incarnation = incarnation_});
+    return updates;
+  }
   auto turn = members_.upper_bound(told_in_turn_);
   if (turn == members_.end()) {
     told_in_turn_ = {};

@@ -62,6 +62,11 @@ class Registry {
                                  records_.lower_bound(PrefixEnd(prefix))) |
            std::views::values;
   }
+  /// The first record whose key is `key` or a later one; null if there is none.
+  const Record* FindFrom(std::string_view key) const {
+    const auto found = records_.lower_bound(key);
+    return found == records_.end() ? nullptr : found->second.get();
+  }
 
   Endpoint EndpointOf(const Record& instance) const;
   std::vector<Endpoint> Endpoints(std::string_view service) const;

@@ -185,7 +185,8 @@ void Http1ServerConnection::Abandon() {
 
 HandlerFrame Http1ServerConnection::Handle(Http1ServerConnection* connection, HttpRequest request) {
   const ServerShared& shared = connection->shared_;
-  connection->record_.Started(shared.world.Now());
+  connection->record_.Started(shared.world, shared.limits.door, request.headers);
+  connection->record_.span().SetOperation(connection->method_);
   runtime::Task<HttpResponse> task = shared.http(std::move(request));
   task.WorkFor(connection->record_.waits());
   HttpResponse response = co_await std::move(task);
@@ -196,6 +197,7 @@ HandlerFrame Http1ServerConnection::Handle(Http1ServerConnection* connection, Ht
         {shared.limits.door, connection->method_, connection->client_, connection->trace_},
         response.status);
   }
+  connection->record_.span().End();
   connection->Answer(std::move(response));
 }
 

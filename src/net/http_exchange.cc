@@ -166,7 +166,7 @@ class StreamingHttpServer::Client final : public Connection {
     HttpExchange exchange(stream_, parser_, std::move(head), &memory_);
     RequestRecord record;
     record.Arrived(server_.world_.Now());
-    record.Started(server_.world_.Now());
+    record.Started(server_.world_, server_.protocol_, exchange.headers());
     busy_ = true;
     Status admitted;
     if (refusal_) {
@@ -175,8 +175,10 @@ class StreamingHttpServer::Client final : public Connection {
       admitted = co_await memory_.request.Admit(kExchangeReservedBytes,
                                                 server_.world_.Now() + kExchangeAdmissionTimeout);
     }
-    const std::string_view name =
-        co_await server_.handler_(&exchange, admitted ? nullptr : &admitted.error());
+    auto handled = server_.handler_(&exchange, admitted ? nullptr : &admitted.error());
+    if (record.span()) handled.WorkFor(record.waits());
+    const std::string_view name = co_await std::move(handled);
+    handled = {};
     memory_.request.Resize(0);
     busy_ = false;
     record.EndedHttp(server_.world_, {server_.protocol_, name, address_, exchange.headers()},

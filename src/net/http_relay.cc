@@ -1,5 +1,6 @@
 #include "net/http_relay.h"
 
+#include <functional>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -229,7 +230,10 @@ GrpcMethods HttpRelay::RelayMethods(const GrpcMethods& origin) {
 
 HttpHandler HttpRelay::RelayPages(const HttpHandler& origin) {
   if (!origin) return nullptr;
-  return [this, run = &origin](HttpRequest request) { return Page(run, std::move(request)); };
+  return [this, run = &origin](HttpRequest request) {
+    return RelayRequest(&here_, &home_, server_.limits().consumer, std::cref(*run),
+                        std::move(request));
+  };
 }
 
 Task<GrpcReply> HttpRelay::Unary(const UnaryHandler* handler, const GrpcContext* context,
@@ -257,15 +261,18 @@ Task<GrpcStatus> HttpRelay::Streaming(const StreamHandler* handler, GrpcStream* 
   co_return *co_await runtime::Ask<GrpcStatus>(&here_, &home_, Instant::max(), std::move(run));
 }
 
-Task<HttpResponse> HttpRelay::Page(const HttpHandler* handler, HttpRequest request) {
-  if (IsOverloaded()) co_return HttpResponse{.status = 503, .body = kRelayOverloaded};
+Task<HttpResponse> RelayRequest(runtime::Lane* here, runtime::Lane* there,
+                                runtime::MemoryConsumer consumer, HttpHandler handler,
+                                HttpRequest request) {
+  if (there->full()) co_return HttpResponse{.status = 503, .body = kRelayOverloaded};
   const OpenClientEnd end({.events = request.events});
-  RelayedHead head{&here_, &home_, end.get(), server_.limits().consumer};
+  RelayedHead head{here, there, end.get(), consumer};
   head.TakeOver(*request.memory);
-  auto run = [handler, head = std::move(head), request = std::move(request)]() mutable {
-    return RunRelayed(handler, std::move(head), std::move(request));
+  auto run = [handler = std::move(handler), head = std::move(head),
+              request = std::move(request)]() mutable {
+    return RunRelayed(&handler, std::move(head), std::move(request));
   };
-  co_return *co_await runtime::Ask<HttpResponse>(&here_, &home_, Instant::max(), std::move(run));
+  co_return *co_await runtime::Ask<HttpResponse>(here, there, Instant::max(), std::move(run));
 }
 
 }  // namespace coterie::net

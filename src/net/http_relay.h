@@ -24,7 +24,6 @@ class HttpRelay {
   runtime::Task<GrpcReply> Unary(const UnaryHandler* handler, const GrpcContext* context,
                                  std::string request);
   runtime::Task<GrpcStatus> Streaming(const StreamHandler* handler, GrpcStream* stream);
-  runtime::Task<HttpResponse> Page(const HttpHandler* handler, HttpRequest request);
   bool IsOverloaded() const { return home_.full(); }
 
   runtime::Lane& here_;
@@ -32,5 +31,11 @@ class HttpRelay {
   const GrpcMethods methods_;
   HttpServer server_;
 };
+
+/// Runs `handler` on `there` for a request whose connection is on `here`, as HttpRelay does. The
+/// request's memory counts for `consumer`.
+runtime::Task<HttpResponse> RelayRequest(runtime::Lane* here, runtime::Lane* there,
+                                         runtime::MemoryConsumer consumer, HttpHandler handler,
+                                         HttpRequest request);
 
 }  // namespace coterie::net

@@ -16,6 +16,21 @@ std::string_view TraceOf(const Headers& headers) {
 
 }  // namespace
 
+void RequestRecord::StartSpan(runtime::World& world, std::string_view door,
+                              const Headers& headers) {
+  const GrpcContext context{.headers = &headers};
+  auto parent = runtime::ParseTraceParent(context.Header(runtime::kTraceParentName));
+  if (!parent) parent = runtime::ParseXRayHeader(context.Header("x-amzn-trace-id"));
+  span_.StartRequest(world, waits_, door, parent, arrived_);
+}
+
+void RequestRecord::EndGrpcSpan(GrpcCode outcome) {
+  if (!span_) return;
+  span_.SetNumber("rpc.grpc.status_code", static_cast<std::uint64_t>(outcome));
+  if (outcome != GrpcCode::kOk) span_.Fail(NameOf(outcome));
+  span_.End();
+}
+
 void RequestRecord::Note(runtime::World& world, const About& about, std::string_view outcome) {
   waits_.Begin(runtime::Waits::For::kNothing, world.Now());
   runtime::SlowOperation slow;
@@ -41,6 +56,11 @@ void RequestRecord::EndedHttp(runtime::World& world, const About& about, int sta
   Histogram& duration =
       world.metrics().histogram(Metric::kRequestDuration, {about.door, about.method});
   if (Ended(world, duration)) Note(world, about, code);
+  if (!span_) return;
+  span_.SetOperation(about.method);
+  span_.SetNumber("http.response.status_code", static_cast<std::uint64_t>(status));
+  if (status >= 500) span_.Fail(code);
+  span_.End();
 }
 
 }  // namespace coterie::net

@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "base/time.h"
 #include "net/grpc.h"
+#include "runtime/span.h"
 #include "runtime/waits.h"
 #include "runtime/world.h"
 
@@ -16,11 +17,18 @@ namespace coterie::net {
 class RequestRecord {
  public:
   void Arrived(Instant now) {
-    *this = {};
+    span_.End();
+    waits_ = {};
     arrived_ = now;
     waits_.Begin(runtime::Waits::For::kQueue, now);
   }
-  void Started(Instant now) { waits_.Begin(runtime::Waits::For::kNothing, now); }
+  /// Its handler starts. This opens its span if it is sampled.
+  void Started(runtime::World& world, std::string_view door, const Headers& headers) {
+    if (world.tracer().enabled()) StartSpan(world, door, headers);
+    waits_.Begin(runtime::Waits::For::kNothing, world.Now());
+  }
+  runtime::Span& span() { return span_; }
+  void EndGrpcSpan(GrpcCode outcome);
   /// For the handler's Task (WorkFor).
   runtime::Waits* waits() { return &waits_; }
 
@@ -42,8 +50,11 @@ class RequestRecord {
   void EndedHttp(runtime::World& world, const About& about, int status);
 
  private:
+  void StartSpan(runtime::World& world, std::string_view door, const Headers& headers);
+
   Instant arrived_{};
   runtime::Waits waits_;
+  runtime::Span span_;
 };
 
 /// An HTTP method as a label: "GET", "POST" ...; "other" for what is none of the few.

@@ -227,7 +227,8 @@ void ServerCall::Start() {
   COT_ASSERT(!ready_node.linked());
   if (connection_.HoardsReplies())
     return RefuseForMemory(admission_.memory().request.Refuse().error());
-  record_.Started(connection_.shared_.world.Now());
+  record_.Started(connection_.shared_.world, connection_.shared_.limits.door, head.headers);
+  if (record_.span()) record_.span().SetOperation(About().method);
   if (kind_ == Kind::kUnary) {
     frame_ = RunUnary(this, std::move(request_)).handle;
   } else if (kind_ == Kind::kStreaming) {
@@ -288,6 +289,7 @@ void ServerCall::Record(GrpcCode outcome) {
         &shared.world.metrics().histogram(Metric::kRequestDuration, {about.door, about.method});
   }
   if (record_.Ended(shared.world, *duration)) record_.Note(shared.world, About(), NameOf(outcome));
+  record_.EndGrpcSpan(outcome);
 }
 
 void ServerCall::FrameEnded() {
@@ -308,8 +310,10 @@ HandlerFrame ServerCall::RunUnary(ServerCall* call, std::string request) {
 
 HandlerFrame ServerCall::RunStreaming(ServerCall* call) {
   runtime::Task<GrpcStatus> task = (*call->streaming_)(*call);
+  if (call->record_.span()) task.WorkFor(call->record_.waits());
   GrpcStatus status = co_await std::move(task);
   call->FrameEnded();
+  call->record_.EndGrpcSpan(status.code);
   call->Finish(std::move(status));
 }
 

@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
@@ -15,9 +16,11 @@
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/apply_schema.h"
-#include "node/control/default_replicas.h"
 #include "node/control/founding.h"
+#include "node/control/large_cluster.h"
+#include "node/control/shard_limit.h"
 #include "node/control/users_codec.h"
+#include "node/feed/map_feed.h"
 #include "node/host/advertised.h"
 #include "node/host/join.h"
 #include "placement/data_centers.h"
@@ -45,6 +48,9 @@ constexpr const char* kNoPoliciesYet =
 /// The first version that has such keyspaces: nodes of earlier ones stop at a command that they do
 /// not know.
 std::uint32_t SinceOf(const keyspace::Promise& promise) {
+  if (promise.split_at.size() >= keyspace::kShardsMax)
+    return MinVersionOf(Feature::kManyRangeShards);
+  if (!keyspace::IsDefault(promise.placement)) return MinVersionOf(Feature::kPlacement);
   if (keyspace::HoldsRedis(promise)) return MinVersionOf(Feature::kRedisModel);
   if (keyspace::HoldsStreams(promise)) return MinVersionOf(Feature::kStreams);
   if (keyspace::HoldsEvents(promise)) return MinVersionOf(Feature::kEvents);
@@ -66,18 +72,6 @@ std::optional<std::uint32_t> MainEntryOf(const std::vector<keyspace::Promise>& k
   return unnumbered || number != kLegacyMainDatabase ? std::optional(number) : std::nullopt;
 }
 
-control::Command RaiseCommand(const placement::ClusterMap& map, std::uint32_t version,
-                              const NodeConfig& config) {
-  control::Command command;
-  command.set_raise_version(version);
-  if (HasFeature(version, Feature::kDefaultReplicas) &&
-      !HasFeature(map.active_version, Feature::kDefaultReplicas)) {
-    for (const std::string& name : FindUnmarkedDefaults(map, config.default_keyspaces))
-      command.add_default_replicas(name);
-  }
-  return command;
-}
-
 /// Whether a founder has reported a version without `feature`. One that is still down does not
 /// count: a majority must be able to start the cluster.
 bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
@@ -94,7 +88,8 @@ bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
 ControlKeyspace::ControlKeyspace(runtime::World& world, const NodeConfig& config, NodeId self,
                                  std::uint64_t cluster_id,
                                  std::vector<placement::NodeInfo> founders, ControlState& state,
-                                 RaftGroup& group, HasVote has_vote, KnownByAll known_by_all)
+                                 RaftGroup& group, MapFeed& feed, HasVote has_vote,
+                                 KnownByAll known_by_all)
     : world_(world),
       config_(config),
       self_(self),
@@ -102,28 +97,19 @@ ControlKeyspace::ControlKeyspace(runtime::World& world, const NodeConfig& config
       founders_(std::move(founders)),
       state_(state),
       group_(group),
+      feed_(feed),
       has_vote_(std::move(has_vote)),
       known_by_all_(std::move(known_by_all)) {}
 
 void ControlKeyspace::Start() {
   scope_.Spawn(LeadLoop());
   scope_.Spawn(AnnounceLoop());
+  scope_.Spawn(HoldLoop());
 }
 
 runtime::Task<Result<NodeId>> ControlKeyspace::Propose(std::string command, Instant deadline) {
-  auto answer = co_await group_.replica().Propose(command, deadline);
-  // A change of the cluster is worth waiting for an election, as long as it did not happen.
-  const Instant give_up = std::min(deadline, world_.Now() + kElection);
-  resilience::Backoff backoff(resilience::kRoutingRetry);
-  while (!answer && answer.error().code == ErrorCode::kNoLeader &&
-         answer.error().outcome == Outcome::kNotApplied && world_.Now() < give_up) {
-    // A loss that is known is refused at once.
-    co_await runtime::Sleep(world_.executor(), backoff.Next());
-    answer = co_await group_.replica().Propose(command, deadline);
-  }
-  if (!answer) co_return std::unexpected(std::move(answer.error()));
-  auto& made = static_cast<ControlState::Answer&>(**answer);
-  if (!made.status) co_return std::unexpected(std::move(made.status.error()));
+  COT_CO_ASSIGN(const ControlClient::Applied made,
+                co_await feed_.client().Propose(std::move(command), deadline));
   while (state_.map()->version < made.version) {
     const bool notified = co_await state_.changed().WaitUntil(deadline);
     if (!notified && state_.map()->version < made.version) {
@@ -140,10 +126,21 @@ Status Only(Result<NodeId> result) {
 }
 }  // namespace
 
+runtime::Task<Status> ControlKeyspace::ProposeCommand(std::string command, Instant deadline) {
+  auto done = co_await Propose(std::move(command), deadline);
+  co_return Only(std::move(done));
+}
+
 runtime::Task<Status> ControlKeyspace::AwaitVersion(std::uint32_t since, const char* otherwise,
                                                     Instant deadline) {
   const Instant give_up = std::min(deadline, world_.Now() + kElection);
   while (state_.map()->active_version < since) {
+    if (const std::uint32_t held = held_version(); held != 0 && held < since) {
+      co_return Fail(ErrorCode::kUnimplemented,
+                     fmt::format("This needs format version {}, and the cluster is held at {}. Run "
+                                 "`coterie upgrade finalize`.",
+                                 since, held));
+    }
     const bool notified = co_await state_.changed().WaitUntil(give_up);
     if (!notified) co_return Fail(ErrorCode::kUnimplemented, otherwise);
   }
@@ -160,6 +157,9 @@ runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise,
     promise.default_replicas = false;
   control::Command command;
   ToProto(promise, command.mutable_create_keyspace());
+  if (command.ByteSizeLong() > kDeclarationBytesMax) {
+    co_return Fail(ErrorCode::kTooLarge, "The split keys of a new keyspace exceed 3 MiB together.");
+  }
   auto done = co_await Propose(command.SerializeAsString(), deadline);
   co_return Only(std::move(done));
 }
@@ -241,11 +241,15 @@ runtime::Task<Status> ControlKeyspace::ProposePolicy(std::string command, Instan
 
 runtime::Task<Status> ControlKeyspace::Set(SettingName setting, std::string value,
                                            Instant deadline) {
+  if (setting == SettingName{"", kLargeClusterSetting}) {
+    COT_CO_TRY(
+        co_await AwaitVersion(MinVersionOf(Feature::kLargeClusters), kNoPoliciesYet, deadline));
+  }
   control::Command command;
   command.mutable_change_setting()->set_keyspace(std::move(setting.keyspace));
   command.mutable_change_setting()->set_name(std::move(setting.name));
   command.mutable_change_setting()->set_value(std::move(value));
-  return ProposePolicy(command.SerializeAsString(), deadline);
+  co_return co_await ProposePolicy(command.SerializeAsString(), deadline);
 }
 
 runtime::Task<Status> ControlKeyspace::UndrainNode(NodeId node, Instant deadline) {
@@ -273,19 +277,25 @@ runtime::Task<Status> ControlKeyspace::Revoke(std::string name, std::uint64_t be
 
 std::uint64_t ControlKeyspace::DateSeconds() { return clock::MiddleMs(world_.DateNow()) / 1000; }
 
-Control::Leader ControlKeyspace::leader() const {
-  const ReplicaStatus status = group_.replica().status();
-  return {status.leader, status.term};
-}
+Control::Leader ControlKeyspace::leader() const { return feed_.follower().leader(); }
 
 runtime::Task<Status> ControlKeyspace::Newest(Instant deadline) {
-  COT_CO_TRY(co_await group_.replica().ReadBarrier(deadline));
-  const std::uint64_t version = state_.applied_version();
-  while (state_.map()->version < version) {
-    const bool notified = co_await state_.changed().WaitUntil(deadline);
-    if (!notified && state_.map()->version < version) co_return Fail(ErrorCode::kTimedOut, "map");
-  }
+  COT_CO_TRY(co_await Recent(Duration::zero(), deadline));
   co_return Ok();
+}
+
+runtime::Task<Result<Duration>> ControlKeyspace::Recent(Duration age_max, Instant deadline) {
+  const Instant called = world_.Now();
+  if (!feed_.follower().active()) age_max = Duration::zero();
+  COT_CO_ASSIGN(const ControlClient::Newest newest,
+                co_await feed_.client().Barrier(age_max, deadline));
+  while (state_.map()->version < newest.version) {
+    const bool notified = co_await state_.changed().WaitUntil(deadline);
+    if (!notified && state_.map()->version < newest.version) {
+      co_return Fail(ErrorCode::kTimedOut, "map");
+    }
+  }
+  co_return std::max(called - newest.at, Duration::zero());
 }
 
 std::string OperatorControl::DigestOf(std::string_view secret) {
@@ -321,6 +331,13 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   const auto label = info.addresses.extract(kJoinDataCenterEntry);
   info.data_center =
       label && HasFeature(state_.map()->active_version, Feature::kTables) ? label.mapped() : "";
+  info.encrypts = info.addresses.erase(kJoinEncryptsEntry) > 0 &&
+                  HasFeature(state_.map()->active_version, Feature::kEncryptionAtRest);
+  if (!info.encrypts && placement::AllNodesEncrypt(*state_.map())) {
+    co_return Fail(ErrorCode::kInvalidArgument,
+                   "Every node of this cluster encrypts its files, so a new node needs "
+                   "encryption_key_file or encryption_key_command.");
+  }
   info.addresses = KnownAt(state_.map()->active_version, std::move(info.addresses));
   command.mutable_add_node()->clear_node();
   ToProto(info, command.mutable_add_node()->mutable_node());
@@ -329,7 +346,7 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   control::JoinReply reply;
   reply.set_node(id->value);
   reply.set_cluster_id(cluster_id_);
-  ToProto(*state_.map(), reply.mutable_map());
+  ToProto(AddressBookOf(*state_.map()), reply.mutable_map());
   co_return reply.SerializeAsString();
 }
 
@@ -348,7 +365,9 @@ runtime::Task<Status> ControlKeyspace::Advance() {
     const std::optional<std::uint32_t> main_database = MainEntryOf(config_.default_keyspaces);
     const bool has_entry = main_database && !HasOlderFounder(founders_, known_by_all_,
                                                              Feature::kOptionalRedisDatabase);
-    const bool has_redis_model = !HasOlderFounder(founders_, known_by_all_, Feature::kRedisModel);
+    const bool has_redis_model =
+        (held_version() == 0 || HasFeature(held_version(), Feature::kRedisModel)) &&
+        !HasOlderFounder(founders_, known_by_all_, Feature::kRedisModel);
     if (has_entry) AddMainEntry(*main_database, command.mutable_bootstrap());
     for (keyspace::Promise promise : config_.default_keyspaces) {
       if (promise.name == kMainKeyspace) continue;
@@ -357,7 +376,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
         promise.partition = keyspace::Partition::kUsual;
       }
       const bool activates = has_redis_model && keyspace::HoldsRedis(promise);
-      if (!activates) promise.default_replicas = false;  // RaiseCommand marks it
+      if (!activates) promise.default_replicas = false;  // ActivateVersion marks it
       if (!has_entry && promise.redis_database == keyspace::kNoRedisDatabase) {
         promise.redis_database = 0;
       }
@@ -370,30 +389,13 @@ runtime::Task<Status> ControlKeyspace::Advance() {
     auto done = co_await Propose(command.SerializeAsString(), deadline);
     co_return Only(std::move(done));
   }
-  if (const std::uint32_t known = known_by_all_(*map); known > map->active_version) {
-    const control::Command command = RaiseCommand(*map, known, config_);
-    auto raised = co_await Propose(command.SerializeAsString(), deadline);
-    if (!raised) co_return Only(std::move(raised));
-    world_.log().Info("control", "version {} is active", known);
-  }
-  placement::ClusterMap placed = *map;
-  placed.keyspaces.erase(std::string(kMainKeyspace));  // it is on every node: nothing to plan
-  for (const placement::ShardChange& change : placement::NextSteps(placed)) {
-    control::Command command;
-    command.mutable_set_replicas()->set_shard(change.shard.value);
-    command.mutable_set_replicas()->set_from_epoch(change.from.value);
-    for (const auto& replica : change.replicas) {
-      ToProto(replica, command.mutable_set_replicas()->add_replicas());
-    }
-    auto done = co_await Propose(command.SerializeAsString(), deadline);
-    if (!done && done.error().code != ErrorCode::kStaleEpoch) co_return Only(std::move(done));
-  }
-  for (const auto& [id, info] : map->nodes) {
-    if (!info.draining || has_vote_(id) || Retains(id)) continue;
+  COT_CO_TRY(co_await AdvanceVersion(deadline));
+  for (const NodeId id : placement::Drained(*map)) {
+    if (has_vote_(id) || Retains(id)) continue;
     control::Command command;
     command.set_forget_node(id.value);
     auto done = co_await Propose(command.SerializeAsString(), deadline);
-    // It still holds replicas: later.
+    // It has got a replica meanwhile: later.
     if (!done && done.error().code != ErrorCode::kInvalidArgument) co_return Only(std::move(done));
   }
   co_return Ok();
@@ -434,6 +436,8 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
       }
       wanted.addresses = KnownAt(map->active_version, own.addresses);
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;
+      wanted.encrypts =
+          HasEncryptionKey(config_) && HasFeature(map->active_version, Feature::kEncryptionAtRest);
       const bool relabeled = !config_.data_center.empty() &&
                              HasFeature(map->active_version, Feature::kTables) &&
                              config_.data_center != placement::DataCenterOf(wanted);

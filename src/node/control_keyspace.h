@@ -14,9 +14,11 @@
 
 namespace coterie::node {
 
-/// The control keyspace on one node: its replica's map, and proposals to its group. While this node
-/// leads the group it also carries out what the map asks for: makes the first map, moves shards
-/// step by step, and forgets nodes that are drained.
+class MapFeed;
+
+/// The control keyspace on one node: the map that it knows, and proposals to its group. While this
+/// node leads the group it also carries out what the map asks for: creates the first map, raises
+/// the active version, and forgets nodes that are drained.
 class ControlKeyspace final : public Control, public UserStore, public OperatorControl {
  public:
   /// Whether a drained node has left the Raft groups that are on every node.
@@ -27,7 +29,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   /// All outlive this. `founders`: the first map's nodes; empty unless this node is one of them.
   ControlKeyspace(runtime::World& world, const NodeConfig& config, NodeId self,
                   std::uint64_t cluster_id, std::vector<placement::NodeInfo> founders,
-                  ControlState& state, RaftGroup& group, HasVote has_vote, KnownByAll known_by_all);
+                  ControlState& state, RaftGroup& group, MapFeed& feed, HasVote has_vote,
+                  KnownByAll known_by_all);
   void Start();
 
   // Control
@@ -36,6 +39,7 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   bool IsBeingRestored(const std::string& keyspace) const override {
     return HasRestoreMark(*state_.policy(), keyspace);
   }
+  runtime::Task<Status> ProposeCommand(std::string command, Instant deadline) override;
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;
   runtime::Task<Status> ChangeSchema(std::string keyspace, ShardId first_shard,
@@ -55,6 +59,10 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   bool stores_sql_roles() const override {
     return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
   }
+  bool stores_logins() const override {
+    return HasFeature(state_.map()->active_version, Feature::kLogins);
+  }
+  runtime::Task<Result<Duration>> Recent(Duration age_max, Instant deadline) override;
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
 
   // OperatorControl
@@ -65,6 +73,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
                                      Instant deadline) override;
   void OnAsked(Asked told) override { asked_ = std::move(told); }
   runtime::Task<Status> Revoke(std::string name, std::uint64_t before_s, Instant deadline) override;
+  std::uint32_t held_version() const override;
+  runtime::Task<Status> HoldVersion(Instant deadline) override;
+  runtime::Task<Status> FinalizeUpgrade(Instant deadline) override;
 
   /// A machine's request to be a node (control.proto AddNode) and its answer (JoinReply).
   runtime::Task<Result<std::string>> OnJoin(std::string body, Instant deadline);
@@ -80,6 +91,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   runtime::Task<void> LeadLoop();
   runtime::Task<Status> Advance();
   runtime::Task<void> AnnounceLoop();
+  runtime::Task<Status> ActivateVersion(std::uint32_t version, Instant deadline);
+  runtime::Task<Status> AdvanceVersion(Instant deadline);
+  runtime::Task<void> HoldLoop();
 
   runtime::World& world_;
   const NodeConfig& config_;
@@ -88,6 +102,7 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   const std::vector<placement::NodeInfo> founders_;
   ControlState& state_;
   RaftGroup& group_;
+  MapFeed& feed_;
   const HasVote has_vote_;
   const KnownByAll known_by_all_;
   Asked asked_;

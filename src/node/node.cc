@@ -9,18 +9,23 @@
 #include "coterie/peer.pb.h"
 #include "model/kv/key_cache.h"
 #include "node/control_keyspace.h"
+#include "node/feed/map_feed.h"
 #include "node/host/advertised.h"
+#include "node/host/demo_delay.h"
 #include "node/host/descriptors.h"
 #include "node/host/disk_watch.h"
 #include "node/host/founding.h"
 #include "node/host/identity.h"
 #include "node/host/join.h"
 #include "node/host/memory.h"
+#include "node/host/move_rate.h"
 #include "node/host/mutants.h"
 #include "node/host/transport.h"
 #include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
+#include "node/shards/balancer.h"
 #include "node/shards/raft_groups.h"
+#include "placement/map_tree.h"
 #include "runtime/disk.h"
 #include "storage/durable_dir.h"
 
@@ -64,7 +69,9 @@ struct Node::Parts {
   std::unique_ptr<Transport> transport;
   std::unique_ptr<GroupHost> host;
   std::unique_ptr<RaftGroups> groups;
+  std::unique_ptr<MapFeed> feed;
   std::unique_ptr<ControlKeyspace> control;
+  std::unique_ptr<Balancer> balancer;
   std::optional<Error> end;  // why this node must stop
   bool ending = false;
   runtime::Notification ended;
@@ -108,7 +115,9 @@ runtime::Task<Result<std::unique_ptr<Node>>> Node::Open(runtime::World& world, N
 void Node::Serve() {
   parts_->transport->Start(parts_->listener);
   parts_->groups->Start();
+  parts_->feed->Start();
   parts_->control->Start();
+  parts_->balancer->Start();
   parts_->scope.Spawn(parts_->FollowLoop());
   parts_->scope.Spawn(parts_->WatchControl());
 }
@@ -200,6 +209,7 @@ runtime::Task<Status> Node::Parts::OnIntroduced(NodeId from, Transport::Manifest
 }
 
 std::uint32_t Node::Parts::KnownByAll(const placement::ClusterMap& map) const {
+  if (map.large) return feed->KnownByAll(map);
   std::map<NodeId, std::uint32_t> known{{config.id, config.version}};
   for (const PeerStatus& peer : transport->peers()) known[peer.id] = peer.version;
   std::uint32_t lowest = config.version;
@@ -249,10 +259,16 @@ runtime::Task<Status> Node::Parts::OpenGroups() {
                                         identity.founders, wal->TakeRecovered(),
                                         [this] { return Machines(); });
   COT_CO_TRY(co_await groups->OpenControl());
+  COT_CO_ASSIGN(auto follower, co_await MapFollower::Open(groups.get(), book));
+  feed = std::make_unique<MapFeed>(*groups, std::move(follower));
   COT_CO_ASSIGN(const auto stored, co_await ReadShardTable(&world.disk(), config.data_dir));
   // A shard that the stored table lacks has its data, if it has any, on the first reactor.
   auto table = std::make_shared<ShardTable>(stored.value_or(ShardTable()));
-  table->Follow(*control_state.published(), config.id, /*reactors=*/1);
+  // A node of a large cluster that has always had one reactor needs no entries.
+  if (stored || config.reactors != 1 || !control_state.map()->large) {
+    table->Follow(*control_state.published(), config.id, /*reactors=*/1);
+  }
+  for (const ShardId shard : groups->RecoveredShards()) table->Pin(shard);
   locator.SetTable(std::move(table));
   co_return co_await groups->Open(/*map_may_be_old=*/false);
 }
@@ -278,9 +294,9 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   log_memory->bytes_max = config.raft_log_bytes == 0 ? shares.raft_log : config.raft_log_bytes;
   // The other reactors share the other half.
   const std::size_t key_cache_bytes = config.reactors > 1 ? shares.keys / 2 : shares.keys;
-  host = std::make_unique<GroupHost>(
-      GroupHost{world, config, config.id, *wal, *transport, lost.get(), std::move(log_memory),
-                std::make_shared<kv::KeyCacheMemory>(key_cache_bytes)});
+  host = std::make_unique<GroupHost>(GroupHost{
+      world, config, config.id, *wal, *transport, lost.get(), std::move(log_memory),
+      std::make_shared<kv::KeyCacheMemory>(key_cache_bytes), std::make_shared<MoveRate>()});
   COT_CO_TRY(co_await OpenGroups());
 
   std::vector<placement::NodeInfo> first;
@@ -292,8 +308,11 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   if (first.size() != identity.founders.size()) first.clear();  // addresses are missing
   control = std::make_unique<ControlKeyspace>(
       world, config, config.id, identity.cluster_id, std::move(first), groups->control_state(),
-      groups->control(), [this](NodeId node) { return groups->HasVote(node); },
+      groups->control(), *feed, [this](NodeId node) { return groups->HasVote(node); },
       [this](const placement::ClusterMap& map) { return KnownByAll(map); });
+  groups->borders().SetControl(*control);
+  balancer =
+      std::make_unique<Balancer>(*groups, locator, *control, *settings, identity.incarnation);
   lost->SetMapBarrier([this] { return NewestMap(); });
   co_return Ok();
 }
@@ -326,6 +345,10 @@ void Node::Parts::SetHandlers() {
   // If all nodes have new addresses, one that joined knows only its seeds, and not whose they are.
   // The transport keeps these as guesses when the map's addresses replace them.
   const placement::ClusterMapPtr map = KnownMap();
+  if (map->large) {
+    transport->SetSeeds(config.join);
+    return SyncPeers();
+  }
   for (const auto& [id, info] : map->nodes) {
     for (const runtime::Address& seed : config.join) {
       if (id == config.id || seed == self.peer || !MemberOf(info)) continue;
@@ -343,7 +366,7 @@ placement::ClusterMapPtr Node::Parts::KnownMap() const {
 runtime::Task<void> Node::Parts::NewestMap() {
   for (;;) {
     const Instant deadline = world.Now() + kReportPatience;
-    const Status read = co_await groups->control().replica().ReadBarrier(deadline);
+    const Status read = co_await control->Newest(deadline);
     if (read) break;
     co_await runtime::Sleep(world.executor(), kLook);
   }
@@ -356,6 +379,7 @@ runtime::Task<void> Node::Parts::NewestMap() {
 void Node::Parts::SyncPeers() {
   const placement::ClusterMapPtr map = KnownMap();
   if (map->version == 0) return;  // the configuration is all there is
+  if (map->large) return transport->FollowLargeMap(map);
   for (const auto& [id, info] : map->nodes) {
     const auto member = id == config.id ? std::nullopt : MemberOf(info);
     if (member) transport->SetPeer(*member);
@@ -363,7 +387,7 @@ void Node::Parts::SyncPeers() {
 }
 
 void Node::Parts::ForgetRemovedPeers() {
-  for (const PeerStatus& peer : transport->peers()) {
+  for (const PeerStatus& peer : transport->ActivePeers()) {
     // One that the map does not know yet may stay; so may one that a group still needs to go on.
     if (WasRemoved(peer.id) && !groups->IsMember(peer.id)) transport->RemovePeer(peer.id);
   }
@@ -382,10 +406,9 @@ runtime::Task<void> Node::Parts::WatchControl() {
   Instant reached = world.Now();
   for (;;) {
     const ReplicaStatus status = groups->control().replica().status();
-    const std::vector<PeerStatus> peers = transport->peers();
-    const bool heard = std::ranges::any_of(peers, [&](const PeerStatus& peer) {
-      return peer.id == status.leader && peer.silent_for < kLeaderSilence;
-    });
+    const std::optional<PeerStatus> leader = transport->StatusOf(status.leader);
+    const bool heard = feed->follower().active() ? control->leader().node != NodeId()
+                                                 : leader && leader->HeardWithin(kLeaderSilence);
     if (status.leading || heard) {
       reached = world.Now();
       world.Clear(ConditionKind::kNoControl);
@@ -404,6 +427,7 @@ runtime::Task<void> Node::Parts::FollowLoop() {
   for (;;) {
     SyncPeers();
     ForgetRemovedPeers();
+    ApplyDemoDelays(config, *KnownMap(), *transport);
     groups->SampleLogs();
     settings->Apply(groups->control_state().policy());
     const Status followed = co_await groups->Follow();
@@ -424,7 +448,9 @@ runtime::Task<void> Node::Parts::FollowLoop() {
 std::vector<Member> Node::Parts::Machines() const {
   const placement::ClusterMapPtr map = KnownMap();
   std::vector<placement::NodeInfo> known;
-  for (const auto& [id, info] : map->nodes) known.push_back(info);
+  for (const auto& [id, info] : map->nodes) {
+    if (!placement::IsMapFollower(*map, id)) known.push_back(info);
+  }
   if (known.empty()) {
     for (const MemberConfig& member : config.members) known.push_back(InfoOf(member));
   }
@@ -448,12 +474,23 @@ runtime::Task<void> Node::PrepareToStop(Instant deadline) {
   if (!marked) parts_->world.log().Warn("node", "stopping: {}", Describe(marked.error()));
 }
 
+void Node::MeasureShardsWith(std::function<runtime::Task<Result<std::uint64_t>>(ShardId)> measure) {
+  parts_->balancer->MeasureShardsWith(std::move(measure));
+}
+
 runtime::World& Node::world() { return parts_->world; }
 std::uint64_t Node::cluster_id() const { return parts_->identity.cluster_id; }
 
-KvKeyspace* Node::kv(ShardId shard) { return parts_->groups->kv(shard); }
+KvKeyspace* Node::kv(ShardId shard) {
+  return shard == kMainShard ? &parts_->groups->main() : parts_->groups->kv(shard);
+}
 KvClient Node::main_client() {
   return {world(), std::string(kMainKeyspace), [main = kv(kMainShard)] { return main; }};
+}
+bool Node::serves_main() const { return parts_->groups->ServesMain(); }
+runtime::Task<Status> Node::CheckQuorum(Instant deadline) {
+  if (!serves_main()) return parts_->control->Newest(deadline);
+  return kv(kMainShard)->replica().ReadBarrier(deadline);
 }
 Kind& Node::ordered() { return *parts_->groups; }
 RaftGroups& Node::groups() { return *parts_->groups; }
@@ -506,6 +543,9 @@ Transport& Node::transport() { return *parts_->transport; }
 storage::WalStats Node::wal_stats() const { return parts_->wal->stats(); }
 const std::optional<Error>& Node::end() const { return parts_->end; }
 runtime::Notification& Node::ended() { return parts_->ended; }
-bool Node::ready() const { return parts_->groups->main().group().ready(); }
+bool Node::ready() const {
+  if (!serves_main()) return parts_->control->leader().node != NodeId();
+  return parts_->groups->main().group().ready();
+}
 
 }  // namespace coterie::node

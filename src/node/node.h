@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,6 +51,10 @@ class Node final {
   /// Connects to the others and takes part in its groups from now on. Once.
   void Serve();
 
+  /// Lets the load reports include leaderless and Paxos shards. `measure` returns the bytes of this
+  /// node's replica. Before Serve.
+  void MeasureShardsWith(std::function<runtime::Task<Result<std::uint64_t>>(ShardId)> measure);
+
   /// Hands leadership to another node if this one leads, so that stopping costs no election.
   runtime::Task<void> PrepareToStop(Instant deadline);
 
@@ -58,8 +63,14 @@ class Node final {
   /// This node's replica of a raft keyspace, kMainShard's at any time; nullptr: it has none, or the
   /// shard is not one's.
   KvKeyspace* kv(ShardId shard);
-  /// The way to `main`, which is there even before the first cluster map.
+  /// The way to this node's replica of `main`, which is there even before the first cluster map.
+  /// It is empty or out of date unless serves_main().
   KvClient main_client();
+  /// False on the nodes of a large cluster that do not vote: they forward requests for `main`.
+  bool serves_main() const;
+  /// Succeeds once this node has what a quorum has committed: of `main` if it serves that, and
+  /// otherwise of the cluster map. Errors: kNoLeader, kTimedOut.
+  runtime::Task<Status> CheckQuorum(Instant deadline);
   /// All of them, as one of the kinds that stand on this node.
   Kind& ordered();
   /// The first reactor's Raft groups, what they share, and what it knows of the other reactors.
@@ -95,7 +106,7 @@ class Node final {
   Transport& transport();
   storage::WalStats wal_stats() const;
   /// The leader of `main` is known, and this replica has caught up with what was committed when it
-  /// started.
+  /// started. On a map follower: it has the map, and knows the control group's leader.
   bool ready() const;
   /// Why this node must stop, for good: kRemovedNode, kForgottenNode. Whoever runs it destroys it
   /// as soon as it knows, without handing anything over: what it still holds counts nowhere.

@@ -8,6 +8,7 @@
 #include "consensus/raft/raft.h"
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
+#include "node/control/delta.h"
 #include "node/ordered/proposals.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/snapshot_transfer.h"
@@ -116,6 +117,11 @@ void DecodeOne(std::string_view input) {
       if (const auto data = DecodeControlData(input)) {
         const auto twice = DecodeControlData(EncodeControlData(*data));
         COT_ASSERT(twice && twice->map == data->map && twice->founders == data->founders);
+      }
+      if (control::Delta delta;
+          delta.ParseFromArray(input.data(), static_cast<int>(input.size()))) {
+        const auto data = ApplyDelta({}, delta);
+        COT_ASSERT(!data || DecodeControlData(EncodeControlData(*data)).has_value());
       }
       return;
     case 6:

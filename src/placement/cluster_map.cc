@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "keyspace/redis_database.h"
+#include "placement/hash_range.h"
 #include "placement/hash_slot.h"
 
 namespace coterie::placement {
@@ -38,9 +39,14 @@ std::string_view HashedPart(std::string_view key) {
 
 const Shard& Keyspace::ShardOf(std::string_view key) const {
   if (promise.partition == keyspace::Partition::kRange) {
-    const auto next = std::ranges::upper_bound(shards, key, {}, &Shard::begin);
+    const auto next = shards.UpperBound(key);
     COT_ASSERT(next != shards.begin());
     return *std::prev(next);
+  }
+  if (HasSplit(shards)) {
+    const bool by_token = promise.partition == keyspace::Partition::kByToken;
+    const std::uint64_t hash = by_token ? HashOfBound(key) : KeyHash(HashedPart(key));
+    return *std::prev(shards.UpperBound(HashBound(hash)));
   }
   COT_ASSERT(std::has_single_bit(shards.size()));
   const int bits = std::countr_zero(shards.size());
@@ -75,26 +81,9 @@ std::string ClusterMap::NameOf(NodeId id) const {
 
 namespace {
 
-/// Shards of a keyspace are numbered in one go, so that this needs no search; but those by range
-/// come and go.
-const Shard* FindIn(const Keyspace& keyspace, ShardId id, bool by_range) {
-  const bool ranges = keyspace.promise.partition == keyspace::Partition::kRange;
-  if (ranges != by_range || keyspace.shards.empty()) return nullptr;
-  if (ranges) {
-    const auto found = std::ranges::find(keyspace.shards, id, &Shard::id);
-    return found == keyspace.shards.end() ? nullptr : &*found;
-  }
-  if (id < keyspace.shards.front().id) return nullptr;
-  const std::uint64_t position = id - keyspace.shards.front().id;
-  const bool here = position < keyspace.shards.size() && keyspace.shards[position].id == id;
-  return here ? &keyspace.shards[position] : nullptr;
-}
-
 std::pair<const Keyspace*, const Shard*> Locate(const ClusterMap& map, ShardId id) {
-  for (const bool by_range : {false, true}) {
-    for (const auto& [name, keyspace] : map.keyspaces) {
-      if (const Shard* shard = FindIn(keyspace, id, by_range)) return {&keyspace, shard};
-    }
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    if (const Shard* shard = keyspace.shards.Find(id)) return {&keyspace, shard};
   }
   return {nullptr, nullptr};
 }
@@ -104,6 +93,31 @@ std::pair<const Keyspace*, const Shard*> Locate(const ClusterMap& map, ShardId i
 const Keyspace* ClusterMap::KeyspaceOf(ShardId id) const { return Locate(*this, id).first; }
 
 const Shard* ClusterMap::FindShard(ShardId id) const { return Locate(*this, id).second; }
+
+Shard* ClusterMap::EditShard(ShardId id) {
+  for (auto& [name, keyspace] : keyspaces) {
+    if (Shard* const shard = keyspace.shards.Edit(id)) return shard;
+  }
+  return nullptr;
+}
+
+std::vector<ShardId> ChangedShards(const ClusterMap& before, const ClusterMap& after) {
+  std::vector<ShardId> changed;
+  const auto note = [&](const Shard* old_shard, const Shard* new_shard) {
+    changed.push_back(old_shard != nullptr ? old_shard->id : new_shard->id);
+  };
+  const ShardList none;
+  for (const auto& [name, keyspace] : after.keyspaces) {
+    const Keyspace* const earlier = before.Find(name);
+    ShardList::ForEachChange(earlier != nullptr ? earlier->shards : none, keyspace.shards, note);
+  }
+  for (const auto& [name, keyspace] : before.keyspaces) {
+    if (after.Find(name) == nullptr) ShardList::ForEachChange(keyspace.shards, none, note);
+  }
+  std::ranges::sort(changed);
+  changed.erase(std::ranges::unique(changed).begin(), changed.end());
+  return changed;
+}
 
 std::vector<NodeId> ClusterMap::GoneOf(const Shard& shard) const {
   std::vector<NodeId> gone;

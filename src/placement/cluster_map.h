@@ -10,8 +10,10 @@
 
 #include "base/ids.h"
 #include "keyspace/promise.h"
+#include "placement/shard.h"
+#include "placement/shard_list.h"
+#include "placement/shared_map.h"
 #include "placement/table_schema.h"
-#include "replication/primary/leadership.h"
 
 namespace coterie::placement {
 
@@ -27,51 +29,31 @@ struct NodeInfo {
   std::string failure_domain{};  ///< "": its own
   bool draining = false;
   std::string data_center{};  ///< "": the default one (data_centers.h)
+  bool encrypts = false;      ///< it encrypts its files; since version 11
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
-};
-
-/// Where a replica of a shard stands in a move. Writes go to every replica of every phase; reads
-/// and acknowledgements count those that are kActive.
-enum class Phase : std::uint8_t {
-  kActive = 1,
-  kJoining = 2,  ///< takes writes and catches up; it reports when it has everything
-  kLeaving = 3,  ///< takes writes until its own are everywhere; it reports that, too
-};
-std::string_view ToText(Phase phase);
-struct ShardReplica {
-  NodeId node;
-  Phase phase = Phase::kActive;
-  bool ready = false;  ///< it has reported, in this phase, what the phase waits for
-  NodeId replaces{};   ///< kJoining: whose place it takes when it is ready; 0: a lost one's
-  friend bool operator==(const ShardReplica&, const ShardReplica&) = default;
-};
-
-/// One slice of a keyspace. `epoch` grows with every change of `replicas`; a data message with
-/// another epoch is refused with the newer map's.
-struct Shard {
-  ShardId id;
-  Epoch epoch;
-  std::vector<ShardReplica> replicas;
-  primary::Leadership leadership{};  ///< of kinds whose leaders are appointed
-  /// Of keyspaces partitioned by range: its first possible key; it ends where the next one begins.
-  std::string begin{};
-  friend bool operator==(const Shard&, const Shard&) = default;
 };
 
 struct Keyspace {
   keyspace::Promise promise;
   /// By range in the order of their keys, the first from ""; else a power of two of them, by the
   /// top bits of the key's hash.
-  std::vector<Shard> shards;
+  ShardList shards;
   SharedTableSchema schema{};  ///< of a wide-column keyspace
   friend bool operator==(const Keyspace&, const Keyspace&) = default;
   /// The shard `key` falls in: by range, by the token that it begins with, or by the hash of
   /// its HashedPart. Requires: there are shards.
   const Shard& ShardOf(std::string_view key) const;
+  /// The shard's own placement, or else the keyspace's.
+  const keyspace::Placement& PlacementOf(const Shard& shard) const {
+    return shard.placement ? *shard.placement : promise.placement;
+  }
 };
 
+/// A node's entry is large, so its chunks are short.
+using NodeMap = SharedMap<NodeId, NodeInfo, 16>;
+
 /// What must never fork: machines, keyspaces, and which replica is where. An immutable value; the
-/// control keyspace makes the next version.
+/// control keyspace makes the next version. Versions share the nodes and shards that are unchanged.
 struct ClusterMap {
   std::uint64_t version = 0;
   std::uint64_t next_shard = 16;  ///< below it: control (0), main (1), and room
@@ -79,14 +61,19 @@ struct ClusterMap {
   /// wait until it is raised again. Never lowered.
   std::uint32_t active_version = 1;
   std::uint64_t next_node = 1;  ///< an id below it that `nodes` lacks is of a removed machine
-  std::map<NodeId, NodeInfo> nodes;
+  NodeMap nodes;
   std::map<std::string, Keyspace, std::less<>> keyspaces;
+  /// The cluster has outgrown groups and connections that include every node: only the voters
+  /// replicate the control keyspace and `main`, and connections open on demand. Never cleared.
+  bool large = false;
   friend bool operator==(const ClusterMap&, const ClusterMap&) = default;
   // Null: there is none.
   const Keyspace* Find(std::string_view name) const;
   /// The first by name that declares the database.
   const Keyspace* FindDatabase(std::uint32_t redis_database) const;
   const Shard* FindShard(ShardId id) const;
+  /// For changing it. See ShardList::Edit.
+  Shard* EditShard(ShardId id);
   /// The shard's keyspace; null: there is none.
   const Keyspace* KeyspaceOf(ShardId id) const;
   /// Of the shard's in-sync replicas and those that have reported, whose machines were removed.
@@ -96,10 +83,22 @@ struct ClusterMap {
 };
 using ClusterMapPtr = std::shared_ptr<const ClusterMap>;
 
+/// The shards that were added, removed or changed, or whose keyspace has a new name, in ascending
+/// order. If `after` was derived from `before`, the cost follows the number of changes.
+std::vector<ShardId> ChangedShards(const ClusterMap& before, const ClusterMap& after);
+
 /// 64-bit hash of a key (XXH64, seed 0); never changes.
 std::uint64_t KeyHash(std::string_view key);
 /// "{tag}" in a key hashes alone, as in Redis Cluster: what stands between the first '{' and the
 /// next '}', unless it is empty; else the whole key.
 std::string_view HashedPart(std::string_view key);
+
+/// Whether there are nodes, and all of them encrypt their files.
+inline bool AllNodesEncrypt(const ClusterMap& map) {
+  for (const auto& [id, info] : map.nodes) {
+    if (!info.encrypts) return false;
+  }
+  return !map.nodes.empty();
+}
 
 }  // namespace coterie::placement

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "placement/confinement.h"
+
 namespace coterie::placement {
 
 std::string_view DataCenterOf(const NodeInfo& node) {
@@ -21,6 +23,7 @@ std::uint32_t CountOpenNodes(const ClusterMap& map, std::string_view data_center
 }
 
 bool IsBoundToDataCenter(const ClusterMap& map, NodeId node) {
+  if (HoldsConfinedData(map, node)) return true;
   const auto has_replica = [node](const Shard& shard) {
     return std::ranges::find(shard.replicas, node, &ShardReplica::node) != shard.replicas.end();
   };

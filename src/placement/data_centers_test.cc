@@ -76,12 +76,12 @@ TEST(DataCenters, PlansEndAsDeclared) {
     ExpectAsDeclared(map);
     for (int event = 0; event < 6; ++event) {
       if (random.Below(2) == 0) DrawDataCenters(random, map.keyspaces.at("k").promise);
-      NodeInfo& old = std::next(map.nodes.begin(), random.Between(0, 11))->second;
-      NodeInfo replacement = old;
+      const NodeId old = std::next(map.nodes.begin(), random.Between(0, 11))->first;
+      NodeInfo replacement = map.nodes.at(old);
       replacement.id = NodeId(map.next_node++);
       map.nodes[replacement.id] = replacement;
-      old.draining = true;
-      if (random.Below(2) == 0) map.nodes.erase(NodeId(old.id));
+      map.nodes.at(old).draining = true;
+      if (random.Below(2) == 0) map.nodes.erase(old);
       for (auto steps = random.Below(8); steps > 0; --steps) PlanAndReport(map);
     }
     for (int steps = 0; PlanAndReport(map); ++steps) ASSERT_LT(steps, 1000);

@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 #include "base/assert.h"
 #include "keyspace/sites.h"
@@ -15,12 +17,13 @@ namespace coterie::placement {
 
 Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, ShardId first) {
   COT_ASSERT(promise.replicas > 0 && promise.shards > 0);
-  Occupancy occupancy(map);
+  const Topology topology(map);
+  const ShardRules rules(topology, promise, promise.placement);
   const std::uint32_t replicas = ReplicasOf(map, promise);
-  if (replicas == 0 || occupancy.open_nodes().size() < replicas) {
+  if (replicas == 0 || rules.CountNodes() < replicas) {
     return Fail(ErrorCode::kTooFewNodes,
                 fmt::format("Keyspace '{}' wants {} replicas, and {} nodes are available.",
-                            promise.name, promise.replicas, occupancy.open_nodes().size()));
+                            promise.name, promise.replicas, rules.CountNodes()));
   }
   for (const auto& [name, wanted] : promise.data_centers) {
     if (CountOpenNodes(map, name) >= wanted) continue;
@@ -29,23 +32,31 @@ Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, 
         fmt::format("Keyspace '{}' wants {} replicas in data center '{}', which has {} nodes.",
                     promise.name, wanted, name, CountOpenNodes(map, name)));
   }
-  occupancy.Restrict(map, promise);
   // In a site all copies share one.
   const bool counts_domains = !keyspace::HasSites(promise) && !keyspace::HoldsTables(promise);
-  if (counts_domains && occupancy.open_domains() < promise.write) {
+  if (counts_domains && rules.CountDomains() < promise.write) {
     return Fail(ErrorCode::kTooFewNodes,
                 fmt::format("Keyspace '{}' waits for {} replicas in distinct failure domains, and "
                             "there are {} of those.",
-                            promise.name, promise.write, occupancy.open_domains()));
+                            promise.name, promise.write, rules.CountDomains()));
   }
   Keyspace keyspace{.promise = promise};
   keyspace.promise.split_at.clear();  // from now on the shards say it
-  occupancy.Enter({}, /*counted=*/false);
+  // Every node must compute the same layout, so it cannot depend on loads.
+  Occupancy occupancy(topology, ClusterLoad());
+  for (const auto& [name, other] : map.keyspaces) {
+    for (const Shard& shard : other.shards) {
+      for (const NodeId node : TargetsOf(shard)) occupancy.Count(node, {});
+    }
+  }
+  occupancy.RankBy(Measure::kReplicas);
   for (std::uint32_t i = 0; i < promise.shards; ++i) {
     std::vector<NodeId> nodes;
     while (nodes.size() < replicas) {
-      nodes.push_back(*occupancy.Best(nodes, nodes));
-      occupancy.Add(nodes.back());
+      const std::optional<Rank> best = occupancy.Best(rules, nodes, nodes);
+      if (!best) return Fail(ErrorCode::kTooFewNodes, "No node is left for a replica.");
+      nodes.push_back(best->node);
+      occupancy.Count(best->node, {});
     }
     Shard shard{.id = first + i, .epoch = Epoch(1)};
     for (const NodeId node : nodes) shard.replicas.push_back({.node = node});
@@ -59,17 +70,18 @@ Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, 
 }
 
 std::vector<NodeId> Drained(const ClusterMap& map) {
-  std::vector<NodeId> drained;
+  std::set<NodeId> empty;
   for (const auto& [id, node] : map.nodes) {
-    const auto on_it = [&](const Shard& shard) {
-      return std::ranges::find(shard.replicas, id, &ShardReplica::node) != shard.replicas.end();
-    };
-    const bool holds = std::ranges::any_of(map.keyspaces, [&](const auto& entry) {
-      return std::ranges::any_of(entry.second.shards, on_it);
-    });
-    if (node.draining && !holds) drained.push_back(id);
+    if (node.draining) empty.insert(id);
   }
-  return drained;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    for (const Shard& shard : keyspace.shards) {
+      if (empty.empty()) return {};
+      for (const ShardReplica& replica : shard.replicas) empty.erase(replica.node);
+      for (const NodeId node : shard.non_voters) empty.erase(node);
+    }
+  }
+  return {empty.begin(), empty.end()};
 }
 
 }  // namespace coterie::placement

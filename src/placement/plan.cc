@@ -1,37 +1,47 @@
 #include "placement/plan.h"
 
 #include <algorithm>
-#include <iterator>
-#include <map>
 #include <optional>
-#include <set>
+#include <span>
 #include <tuple>
+#include <utility>
 
+#include "base/contains.h"
 #include "keyspace/pbft.h"
+#include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "placement/cluster_load.h"
+#include "placement/mutants.h"
 #include "placement/occupancy.h"
+#include "placement/rebalance.h"
 #include "placement/sites.h"
 
 namespace coterie::placement {
 namespace {
 
-std::size_t CountOf(const Shard& shard, Phase phase) {
+/// From either total on, a keyspace is balanced by bytes and requests instead of replica counts.
+constexpr std::uint64_t kWeighedBytesMin = std::uint64_t{1} << 30U;
+constexpr double kWeighedRequestsMin = 10'000;
+/// The requests of colder shards even out with their bytes.
+constexpr double kHotRequestsMin = 100;
+/// Added to the size of each replica, so that empty ones spread too.
+constexpr double kReplicaOverheadBytes = 1024 * 1024;
+/// In a large cluster, the move of a smaller shard occupies one slot.
+constexpr std::uint64_t kSmallShardBytes = std::uint64_t{32} << 20U;
+/// A repair does not wait for the emptiest node if another stays within this multiple of the mean.
+constexpr double kRepairLevelFactor = 1.1;
+
+std::size_t CountOf(const ShardDraft& shard, Phase phase) {
   return static_cast<std::size_t>(std::ranges::count(shard.replicas, phase, &ShardReplica::phase));
 }
 
-ShardReplica* Find(Shard& shard, NodeId node) {
-  const auto found = std::ranges::find(shard.replicas, node, &ShardReplica::node);
-  return found == shard.replicas.end() ? nullptr : &*found;
+ShardReplica* Find(std::vector<ShardReplica>& replicas, NodeId node) {
+  const auto found = std::ranges::find(replicas, node, &ShardReplica::node);
+  return found == replicas.end() ? nullptr : &*found;
 }
 
 void SetPhase(ShardReplica& replica, Phase phase) {
   replica = {.node = replica.node, .phase = phase};
-}
-
-std::vector<NodeId> NodesOf(const Shard& shard) {
-  std::vector<NodeId> nodes;
-  for (const ShardReplica& replica : shard.replicas) nodes.push_back(replica.node);
-  return nodes;
 }
 
 std::vector<NodeId> Without(std::vector<NodeId> nodes, NodeId node) {
@@ -39,75 +49,134 @@ std::vector<NodeId> Without(std::vector<NodeId> nodes, NodeId node) {
   return nodes;
 }
 
-/// Works on a copy of the shards, first carrying on what is under way, then starting what is most
-/// urgent: lost replicas, then machines that drain, then shared failure domains, then balance.
+/// Works on drafts of the shards. It first carries on what is under way, then starts what is most
+/// urgent: lost replicas, then those that must leave their nodes, then crowded ones, then balance.
 class Planner {
  public:
-  explicit Planner(const ClusterMap& map) : map_(map), occupancy_(map) {}
+  Planner(const ClusterMap& map, const ClusterLoad& load)
+      : map_(map), load_(load), topology_(map), occupancy_(topology_, load) {}
 
   std::vector<ShardChange> Plan() {
-    std::vector<std::vector<Shard>> planned;
-    for (const auto& [name, keyspace] : map_.keyspaces) {
-      planned.push_back(keyspace.shards);
-      if (keyspace::StaysPut(keyspace.promise, map_.active_version)) continue;
-      occupancy_.Restrict(map_, keyspace.promise);
-      for (Shard& shard : planned.back()) CarryOn(shard, keyspace.promise);
+    DraftAll();
+    for (const Section& section : sections_) {
+      if (keyspace::StaysPut(*section.promise, map_.active_version)) continue;
+      for (ShardDraft& shard : DraftsOf(section)) CarryOn(shard, section.wanted);
     }
-    // What a shard gave up or took is counted anew, so that the moves below see it.
-    CountAnew(planned);
-    std::size_t position = 0;
-    for (const auto& [name, keyspace] : map_.keyspaces) {
-      std::vector<Shard>& shards = planned[position++];
-      if (keyspace::StaysPut(keyspace.promise, map_.active_version)) continue;
-      StartMoves(shards, keyspace.promise);
-    }
+    for (const ShardDraft& shard : drafts_) Recount(shard);
+    for (Section& section : sections_) Repair(section);
+    if (load_.complete) Balance();
     std::vector<ShardChange> changes;
-    position = 0;
-    for (const auto& [name, keyspace] : map_.keyspaces) {
-      Compare(keyspace.shards, planned[position++], changes);
+    for (ShardDraft& draft : drafts_) {
+      if (draft.replicas == draft.shard->replicas) continue;
+      changes.push_back({draft.shard->id, draft.shard->epoch, std::move(draft.replicas)});
     }
     std::ranges::sort(changes, {}, &ShardChange::shard);
     return changes;
   }
 
  private:
+  /// The drafts of one keyspace.
+  struct Section {
+    const keyspace::Promise* promise;
+    std::size_t first;
+    std::size_t size;
+    std::uint32_t wanted;  // replicas of each shard
+    bool weighed = false;  // balanced by bytes and requests
+    bool unknown = false;  // too few of its shards have reported to tell
+    bool settled = false;  // no replica waits for a new place
+  };
+
+  std::span<ShardDraft> DraftsOf(const Section& section) {
+    return std::span(drafts_).subspan(section.first, section.size);
+  }
+
+  void DraftAll() {
+    std::size_t shards = 0;
+    for (const auto& [name, keyspace] : map_.keyspaces) shards += keyspace.shards.size();
+    drafts_.reserve(shards);
+    for (const auto& [name, keyspace] : map_.keyspaces) sections_.push_back(Draft(keyspace));
+    for (const ShardDraft& draft : drafts_) {
+      for (const NodeId node : TargetsOf(draft.replicas)) occupancy_.Count(node, draft.footprint);
+    }
+  }
+
+  Section Draft(const Keyspace& keyspace) {
+    const keyspace::Promise& promise = keyspace.promise;
+    Section section{&promise, drafts_.size(), keyspace.shards.size(), ReplicasOf(map_, promise)};
+    double bytes = 0;
+    double requests = 0;
+    std::size_t reported = 0;
+    for (const Shard& shard : keyspace.shards) {
+      drafts_.push_back({.keyspace = &keyspace, .shard = &shard, .replicas = shard.replicas});
+      const auto found = load_.shards.find(shard.id);
+      if (found == load_.shards.end()) continue;
+      const ShardLoad& load = found->second;
+      const double sustained = SustainedRequests(load, load_.now);
+      ShardDraft& draft = drafts_.back();
+      draft.footprint = {.bytes = static_cast<double>(load.bytes) + kReplicaOverheadBytes,
+                         .requests = sustained < kHotRequestsMin ? 0 : sustained};
+      if (map_.large && load.bytes < kSmallShardBytes) draft.slots = 1;
+      if (!IsGone(load.leader)) draft.leader = load.leader;
+      draft.gateway = load.gateway;
+      bytes += static_cast<double>(load.bytes);
+      requests += sustained;
+      ++reported;
+    }
+    // A shard that has not reported is taken to be of the average size.
+    for (ShardDraft& draft : DraftsOf(section)) {
+      if (reported > 0 && draft.footprint.bytes == 0)
+        draft.footprint.bytes = (bytes / static_cast<double>(reported)) + kReplicaOverheadBytes;
+    }
+    const bool has_log = keyspace::TraitsOf(promise).agreement == keyspace::Agreement::kLog;
+    section.unknown = load_.from_reports && 4 * reported < 3 * section.size && has_log;
+    // No other replica reports in the place of one that is down, so the rest is estimated.
+    if (!has_log && reported > 0)
+      bytes *= static_cast<double>(section.size) / static_cast<double>(reported);
+    section.weighed =
+        section.size > 1 && !keyspace::HasSites(promise) &&
+        (bytes >= static_cast<double>(kWeighedBytesMin) || requests >= kWeighedRequestsMin);
+    return section;
+  }
+
   // -- what is under way -------------------------------------------------------------------------
 
-  bool IsGone(NodeId node) const { return !map_.nodes.contains(node); }
+  bool IsGone(NodeId node) const { return topology_.Find(node) == nullptr; }
 
-  std::size_t Live(const Shard& shard, Phase phase) const {
+  std::size_t Live(const ShardDraft& shard, Phase phase) const {
     return static_cast<std::size_t>(
         std::ranges::count_if(shard.replicas, [&](const ShardReplica& replica) {
           return replica.phase == phase && !IsGone(replica.node);
         }));
   }
 
-  bool HasGone(const Shard& shard) const {
+  bool HasGone(const ShardDraft& shard) const {
     return std::ranges::any_of(shard.replicas, [&](const auto& r) { return IsGone(r.node); });
   }
 
-  /// Whether nothing of the shard is under way.
-  bool AtRest(const Shard& shard) const {
-    return Live(shard, Phase::kActive) == shard.replicas.size();
+  /// Whether the node may keep or get a replica of the shard.
+  bool IsEligible(const ShardDraft& shard, NodeId node) const {
+    return topology_.IsOpen(node) && occupancy_.RulesOf(shard).Permits(node);
   }
 
   /// Active or leaving, on machines that are not gone.
-  std::size_t LiveVoters(const Shard& shard) const {
+  std::size_t LiveVoters(const ShardDraft& shard) const {
     return Live(shard, Phase::kActive) + Live(shard, Phase::kLeaving);
   }
 
-  void CarryOn(Shard& shard, const keyspace::Promise& promise) {
+  void CarryOn(ShardDraft& shard, std::uint32_t wanted) {
+    if (shard.replicas.size() <= wanted && IsAtRest(topology_, shard.replicas)) return;
     std::erase_if(shard.replicas, [&](const ShardReplica& replica) {
-      return replica.phase == Phase::kJoining && !occupancy_.IsOpen(replica.node);
+      return replica.phase == Phase::kJoining && !IsEligible(shard, replica.node) &&
+             !COT_PLANNER_MUTANT(kKeepJoiningOutside);
     });
-    const std::uint32_t wanted = ReplicasOf(map_, promise);
     if (LiveVoters(shard) == 0) {
       // Nobody is left to copy from: what joining ones have is all there is.
       if (CountOf(shard, Phase::kJoining) == 0) return;
       std::erase_if(shard.replicas, [&](const auto& replica) { return IsGone(replica.node); });
       return Activate(shard, wanted, Phase::kJoining);
     }
-    const bool changed = EraseGone(shard, keyspace::TraitsOf(promise)) || Promote(shard, wanted);
+    const bool changed =
+        EraseGone(shard, keyspace::TraitsOf(shard.keyspace->promise)) || Promote(shard, wanted);
     // One that leaves still takes every write: it is the fastest way back to the promise.
     Activate(shard, wanted, Phase::kLeaving);
     while (Live(shard, Phase::kActive) > wanted) SetPhase(*Superfluous(shard), Phase::kLeaving);
@@ -121,7 +190,7 @@ class Planner {
   /// Takes one removed machine out of the voters. Registers that ballots decide must be decided
   /// among the present voters before [consensus/paxos, "Epochs"]: a replica that stays has seen to
   /// it when it reports. Without a majority there is nothing to wait for.
-  bool EraseGone(Shard& shard, const keyspace::Traits& kind) const {
+  bool EraseGone(ShardDraft& shard, const keyspace::Traits& kind) const {
     const auto gone =
         std::ranges::find_if(shard.replicas, [&](const auto& r) { return IsGone(r.node); });
     if (gone == shard.replicas.end()) return false;
@@ -136,12 +205,12 @@ class Planner {
   }
 
   /// A joining replica that is ready becomes active, and the one that it replaces leaves.
-  bool Promote(Shard& shard, std::uint32_t wanted) const {
+  bool Promote(ShardDraft& shard, std::uint32_t wanted) const {
     const auto joined = std::ranges::find_if(shard.replicas, [](const ShardReplica& replica) {
       return replica.phase == Phase::kJoining && replica.ready;
     });
     if (joined == shard.replicas.end()) return false;
-    ShardReplica* replaced = Find(shard, joined->replaces);
+    ShardReplica* replaced = Find(shard.replicas, joined->replaces);
     SetPhase(*joined, Phase::kActive);
     if (replaced != nullptr && replaced->phase == Phase::kActive &&
         Live(shard, Phase::kActive) > wanted) {
@@ -150,13 +219,13 @@ class Planner {
     return true;
   }
 
-  /// Makes replicas of `phase` active until there are enough, those on open machines first.
-  void Activate(Shard& shard, std::uint32_t wanted, Phase phase) const {
-    for (const bool open : {true, false}) {
+  /// Makes replicas of `phase` active until there are enough, those that may stay first.
+  void Activate(ShardDraft& shard, std::uint32_t wanted, Phase phase) const {
+    for (const bool eligible : {true, false}) {
       for (ShardReplica& replica : shard.replicas) {
         if (Live(shard, Phase::kActive) >= wanted) return;
         if (replica.phase == phase && !IsGone(replica.node) &&
-            occupancy_.IsOpen(replica.node) == open) {
+            IsEligible(shard, replica.node) == eligible) {
           SetPhase(replica, Phase::kActive);
         }
       }
@@ -169,32 +238,34 @@ class Planner {
     return !in_sync.empty() && std::ranges::find(in_sync, node) == in_sync.end();
   }
 
-  /// The active replica to part with: of a data center that has too many, else of a draining
-  /// machine, else one that is not in sync, else of the most crowded failure domain, else of the
+  /// The active replica to part with: of a data center that is not allowed or has too many, else of
+  /// a draining machine, else one that is not in sync, else the most crowded one, else of the
   /// fullest machine. Requires: there is one.
-  ShardReplica* Superfluous(Shard& shard) const {
-    const std::vector<NodeId> nodes = NodesOf(shard);
+  ShardReplica* Superfluous(ShardDraft& shard) const {
+    const ShardRules rules = occupancy_.RulesOf(shard);
+    const std::vector<NodeId> nodes = NodesOf(shard.replicas);
     std::vector<NodeId> active = nodes;
-    std::erase_if(active, [&](NodeId node) { return Find(shard, node)->phase != Phase::kActive; });
+    std::erase_if(active,
+                  [&](NodeId node) { return Find(shard.replicas, node)->phase != Phase::kActive; });
     const auto rank = [&](const ShardReplica& replica) {
       const bool live = replica.phase == Phase::kActive && !IsGone(replica.node);
-      return std::tuple(live, !occupancy_.Allows(active, replica.node),
-                        !occupancy_.IsOpen(replica.node), IsOutOfSync(shard, replica.node),
-                        live ? occupancy_.Neighbours(nodes, replica.node) : 0,
-                        occupancy_.TotalOf(replica.node), replica.node);
+      return std::tuple(live, !rules.Allows(active, replica.node), !topology_.IsOpen(replica.node),
+                        IsOutOfSync(*shard.shard, replica.node),
+                        rules.CrowdingOf(nodes, replica.node), occupancy_.TotalOf(replica.node),
+                        replica.node);
     };
     return &*std::ranges::max_element(shard.replicas, {}, rank);
   }
 
   /// Joining replicas that replace nobody any more go, unless one is missing, or a removed machine
   /// waits for what they report.
-  void DropNeedless(Shard& shard, std::uint32_t wanted) const {
+  void DropNeedless(ShardDraft& shard, std::uint32_t wanted) const {
     const std::size_t active = Live(shard, Phase::kActive);
     std::size_t missing = wanted > active ? wanted - active : 0;
     if (HasGone(shard)) missing = std::max<std::size_t>(missing, 1);
     std::vector<ShardReplica> kept;
     for (const ShardReplica& replica : shard.replicas) {
-      const ShardReplica* replaced = Find(shard, replica.replaces);
+      const ShardReplica* replaced = Find(shard.replicas, replica.replaces);
       const bool replaces =
           replaced != nullptr && replaced->phase == Phase::kActive && !IsGone(replaced->node);
       if (replica.phase == Phase::kJoining && !replaces) {
@@ -207,7 +278,7 @@ class Planner {
   }
 
   /// Takes one leaving replica that has reported out of the voters.
-  static bool EraseLeft(Shard& shard) {
+  static bool EraseLeft(ShardDraft& shard) {
     const auto left = std::ranges::find_if(shard.replicas, [](const ShardReplica& replica) {
       return replica.phase == Phase::kLeaving && replica.ready;
     });
@@ -218,75 +289,77 @@ class Planner {
 
   // -- new moves ---------------------------------------------------------------------------------
 
-  void CountAnew(const std::vector<std::vector<Shard>>& planned) {
-    ClusterMap map{.nodes = map_.nodes};
-    std::size_t position = 0;
-    for (const auto& [name, keyspace] : map_.keyspaces) {
-      map.keyspaces[name].shards = planned[position++];
+  /// Counts what the shard has just given up or taken, and the slots that its moves occupy.
+  void Recount(const ShardDraft& draft) {
+    if (draft.replicas != draft.shard->replicas) {
+      for (const NodeId node : TargetsOf(*draft.shard)) occupancy_.Count(node, draft.footprint, -1);
+      for (const NodeId node : TargetsOf(draft.replicas)) occupancy_.Count(node, draft.footprint);
     }
-    occupancy_ = Occupancy(map);
-    position = 0;
-    for (const auto& [name, keyspace] : map_.keyspaces) {
-      const std::vector<Shard>& shards = planned[position++];
-      for (std::size_t i = 0; i < shards.size(); ++i) {
-        // A hand is free only when the change that frees it has been made.
-        std::set<NodeId> busy = BusyWith(keyspace.shards[i]);
-        busy.merge(BusyWith(shards[i]));
-        for (const NodeId node : busy) ++moves_[node];
+    // A slot is free only when the change that frees it has been made.
+    std::vector<NodeId> busy;
+    for (const auto* const replicas : {&draft.shard->replicas, &draft.replicas}) {
+      for (const ShardReplica& replica : *replicas) {
+        if (replica.phase == Phase::kActive) continue;
+        for (const NodeId node : {replica.node, replica.replaces}) {
+          if (!RangeContains(busy, node)) busy.push_back(node);
+        }
       }
     }
+    for (const NodeId node : busy) occupancy_.Reserve(node, draft.slots);
   }
 
-  /// The machines that receive or hand over a replica.
-  static std::set<NodeId> BusyWith(const Shard& shard) {
-    std::set<NodeId> busy;
-    for (const ShardReplica& replica : shard.replicas) {
-      if (replica.phase == Phase::kActive) continue;
-      busy.insert(replica.node);
-      if (replica.replaces != NodeId()) busy.insert(replica.replaces);
+  void Repair(Section& section) {
+    if (keyspace::StaysPut(*section.promise, map_.active_version)) return;
+    const std::span<ShardDraft> shards = DraftsOf(section);
+    if (!section.weighed) {
+      occupancy_.RankBy(Measure::kReplicas, shards);
+    } else if (occupancy_.measure() != Measure::kBytes) {
+      occupancy_.RankBy(Measure::kBytes);
     }
-    return busy;
+    for (ShardDraft& shard : shards) Refill(shard, section.wanted);
+    for (ShardDraft& shard : shards) Evacuate(shard);
+    if (keyspace::MovesSeldom(*section.promise)) return;
+    for (ShardDraft& shard : shards) SpreadOut(shard);
+    section.settled = std::ranges::all_of(
+        shards, [&](const ShardDraft& shard) { return IsSettled(shard, section.wanted); });
   }
 
-  bool MayMove(NodeId node) const {
-    const auto found = moves_.find(node);
-    return found == moves_.end() || found->second < kMovesPerNodeMax;
+  bool IsSettled(const ShardDraft& shard, std::uint32_t wanted) const {
+    const std::vector<NodeId> targets = TargetsOf(shard.replicas);
+    const auto is_eligible = [&](NodeId node) { return IsEligible(shard, node); };
+    const auto eligible = static_cast<std::size_t>(std::ranges::count_if(targets, is_eligible));
+    if (eligible == targets.size() && eligible >= wanted) return true;
+    return eligible >= occupancy_.RulesOf(shard).CountNodes();  // no node is left to go to
   }
 
-  /// A replica joins on `to` in the place of `from`, or of a lost one if that is 0. False: either
-  /// has its hands full.
-  bool Start(Shard& shard, NodeId from, NodeId to) {
-    if (!MayMove(to) || (from != NodeId() && !MayMove(from))) return false;
-    shard.replicas.push_back({.node = to, .phase = Phase::kJoining, .replaces = from});
-    ++moves_[to];
-    occupancy_.Add(to);
-    if (from != NodeId()) {
-      ++moves_[from];
-      occupancy_.Remove(from);
+  /// Only settled keyspaces: what still has to find a new place may fill the emptier nodes.
+  void Balance() {
+    std::vector<ShardDraft*> weighed;
+    for (const Section& section : sections_) {
+      if (!section.settled || section.unknown) continue;
+      std::vector<ShardDraft*> shards;
+      for (ShardDraft& shard : DraftsOf(section))
+        (section.weighed ? weighed : shards).push_back(&shard);
+      if (section.weighed) continue;
+      occupancy_.RankBy(Measure::kReplicas, DraftsOf(section));
+      Rebalance(occupancy_, shards);
     }
-    return true;
-  }
-
-  void StartMoves(std::vector<Shard>& shards, const keyspace::Promise& promise) {
-    const std::uint32_t wanted = ReplicasOf(map_, promise);
-    occupancy_.Enter(shards, /*counted=*/true);
-    occupancy_.Restrict(map_, promise);
-    for (Shard& shard : shards) Refill(shard, wanted);
-    for (Shard& shard : shards) Evacuate(shard);
-    if (keyspace::MovesSeldom(promise)) return;
-    for (Shard& shard : shards) SpreadOut(shard);
-    const std::size_t enough = std::min<std::size_t>(wanted, occupancy_.open_nodes().size());
-    const bool settled = std::ranges::all_of(shards, [&](const Shard& shard) {
-      const std::vector<NodeId> targets = TargetsOf(shard);
-      return targets.size() >= enough &&
-             std::ranges::all_of(targets, [&](NodeId n) { return occupancy_.IsOpen(n); });
-    });
-    // What still has to find a new place may fill the emptier machines by itself.
-    while (settled && BalanceOnce(shards)) {
+    if (weighed.empty()) return;
+    for (const Measure measure : {Measure::kRequests, Measure::kBytes}) {
+      occupancy_.RankBy(measure);
+      Rebalance(occupancy_, weighed);
     }
   }
 
-  void Refill(Shard& shard, std::uint32_t wanted) {
+  /// The node for a replica that must be created or must move.
+  std::optional<Rank> TargetFor(const ShardDraft& shard, const std::vector<NodeId>& others) {
+    const Measure measure = occupancy_.measure();
+    const double ceiling =
+        (kRepairLevelFactor * occupancy_.MeanLevel(measure)) + (2 * shard.footprint.Of(measure));
+    return occupancy_.TargetFor(shard, others, ceiling);
+  }
+
+  void Refill(ShardDraft& shard, std::uint32_t wanted) {
     if (LiveVoters(shard) == 0 && CountOf(shard, Phase::kJoining) == 0) {
       return BeginAgain(shard, wanted);
     }
@@ -295,121 +368,75 @@ class Planner {
       return Live(shard, Phase::kActive) + joining < wanted || (HasGone(shard) && joining == 0);
     };
     while (lacks()) {
-      const auto to = occupancy_.Best(LiveOf(TargetsOf(shard)), NodesOf(shard));
-      if (!to || !Start(shard, NodeId(), *to)) return;
+      const auto to = TargetFor(shard, TargetsOf(shard.replicas));
+      if (!to || !occupancy_.StartMove(shard, NodeId(), to->node)) return;
     }
   }
 
   /// Nothing is left of the shard: it begins again, empty.
-  void BeginAgain(Shard& shard, std::uint32_t wanted) {
-    if (occupancy_.open_nodes().empty()) return;
+  void BeginAgain(ShardDraft& shard, std::uint32_t wanted) {
+    std::vector<NodeId> nodes;
+    while (nodes.size() < wanted) {
+      const auto to = occupancy_.Best(occupancy_.RulesOf(shard), nodes, nodes);
+      if (!to) break;
+      nodes.push_back(to->node);
+      occupancy_.Count(to->node, shard.footprint);
+    }
+    if (nodes.empty()) return;
     shard.replicas.clear();
-    for (std::size_t i = 0; i < wanted; ++i) AppendAfresh(shard);
+    for (const NodeId node : nodes) shard.replicas.push_back({.node = node});
   }
 
-  std::vector<NodeId> LiveOf(std::vector<NodeId> nodes) const {
-    std::erase_if(nodes, [&](NodeId node) { return IsGone(node); });
-    return nodes;
-  }
-
-  void AppendAfresh(Shard& shard) {
-    const auto to = occupancy_.Best(NodesOf(shard), NodesOf(shard));
-    if (!to) return;
-    shard.replicas.push_back({.node = *to});
-    occupancy_.Add(*to);
-  }
-
-  void Evacuate(Shard& shard) {
-    if (!AtRest(shard)) return;
-    for (const NodeId from : NodesOf(shard)) {
-      if (occupancy_.IsOpen(from)) continue;
-      const auto to = occupancy_.Best(Without(NodesOf(shard), from), NodesOf(shard));
-      if (to && Start(shard, from, *to)) return;
+  /// Moves a replica off a node that drains, or that the shard's placement does not allow.
+  void Evacuate(ShardDraft& shard) {
+    if (!IsAtRest(topology_, shard.replicas)) return;
+    for (std::size_t i = 0; i < shard.replicas.size(); ++i) {
+      const NodeId from = shard.replicas[i].node;
+      if (IsEligible(shard, from)) continue;
+      const auto to = TargetFor(shard, Without(NodesOf(shard.replicas), from));
+      if (to && occupancy_.StartMove(shard, from, to->node)) return;
     }
   }
 
-  /// Moves a replica out of a failure domain that another one's failure is shared with, if there is
-  /// a better one, and out of a data center that has too many.
-  void SpreadOut(Shard& shard) {
-    if (!AtRest(shard)) return;
-    std::vector<NodeId> nodes = NodesOf(shard);
+  /// Moves a replica to a less crowded data center or failure domain, if there is one, and out of a
+  /// data center that has too many.
+  void SpreadOut(ShardDraft& shard) {
+    if (!IsAtRest(topology_, shard.replicas)) return;
+    const ShardRules rules = occupancy_.RulesOf(shard);
+    std::vector<NodeId> nodes = NodesOf(shard.replicas);
+    if (std::ranges::all_of(nodes, [&](NodeId node) { return rules.IsIdeal(nodes, node); })) return;
     std::ranges::sort(nodes, std::ranges::greater(), [&](NodeId node) {
-      return std::tuple(occupancy_.Of(node), occupancy_.TotalOf(node), node);
+      return std::tuple(occupancy_.LevelOf(node), occupancy_.TotalOf(node), node);
     });
     for (const NodeId from : nodes) {
+      if (rules.IsIdeal(nodes, from)) continue;
       const std::vector<NodeId> others = Without(nodes, from);
-      const auto to = occupancy_.Best(others, nodes);
+      const auto to = TargetFor(shard, others);
       if (!to) continue;
-      const bool spreads = occupancy_.Neighbours(others, *to) < occupancy_.Neighbours(others, from);
-      if (!spreads && occupancy_.Allows(others, from)) continue;
-      if (Start(shard, from, *to)) return;
-    }
-  }
-
-  /// Starts the move between the two machines furthest apart that any shard can make. False: no
-  /// two differ by more than one, or what is under way must end first.
-  bool BalanceOnce(std::vector<Shard>& shards) {
-    std::vector<NodeId> full = occupancy_.open_nodes();
-    const auto load = [&](NodeId node) {
-      return std::tuple(occupancy_.Of(node), occupancy_.TotalOf(node), node);
-    };
-    std::ranges::sort(full, std::ranges::greater(), load);
-    std::vector<NodeId> empty = occupancy_.open_nodes();
-    std::ranges::sort(empty, std::ranges::less(), load);
-    for (const NodeId from : full) {
-      for (const NodeId to : empty) {
-        if (occupancy_.Of(from) < occupancy_.Of(to) + 2) break;
-        bool possible = false;
-        for (Shard& shard : shards) {
-          if (!CanMove(shard, from, to)) continue;
-          possible = true;
-          if (AtRest(shard)) return Start(shard, from, to);
-        }
-        if (possible) return false;
-      }
-    }
-    return false;
-  }
-
-  /// Whether a replica of the shard may go from one machine to the other without a failure domain
-  /// becoming more crowded.
-  bool CanMove(const Shard& shard, NodeId from, NodeId to) const {
-    const std::vector<NodeId> targets = TargetsOf(shard);
-    if (std::ranges::find(targets, from) == targets.end()) return false;
-    const std::vector<NodeId> nodes = NodesOf(shard);
-    if (std::ranges::find(nodes, to) != nodes.end()) return false;
-    const std::vector<NodeId> others = Without(targets, from);
-    return occupancy_.Allows(others, to) &&
-           occupancy_.Neighbours(others, to) <= occupancy_.Neighbours(others, from);
-  }
-
-  static void Compare(const std::vector<Shard>& before, const std::vector<Shard>& after,
-                      std::vector<ShardChange>& changes) {
-    for (std::size_t i = 0; i < before.size(); ++i) {
-      if (before[i].replicas == after[i].replicas) continue;
-      changes.push_back({before[i].id, before[i].epoch, after[i].replicas});
+      const bool spreads = rules.CrowdingOf(others, to->node) < rules.CrowdingOf(others, from);
+      if (!spreads && rules.Allows(others, from)) continue;
+      if (occupancy_.StartMove(shard, from, to->node)) return;
     }
   }
 
   const ClusterMap& map_;
+  const ClusterLoad& load_;
+  const Topology topology_;
   Occupancy occupancy_;
-  std::map<NodeId, std::uint32_t> moves_;
+  std::vector<ShardDraft> drafts_;
+  std::vector<Section> sections_;
 };
-
-Shard* FindMutable(ClusterMap& map, ShardId id) {
-  for (auto& [name, keyspace] : map.keyspaces) {
-    const auto found = std::ranges::find(keyspace.shards, id, &Shard::id);
-    if (found != keyspace.shards.end()) return &*found;
-  }
-  return nullptr;
-}
 
 }  // namespace
 
-std::vector<ShardChange> NextSteps(const ClusterMap& map) { return Planner(map).Plan(); }
+std::vector<ShardChange> NextSteps(const ClusterMap& map) { return NextSteps(map, ClusterLoad()); }
+
+std::vector<ShardChange> NextSteps(const ClusterMap& map, const ClusterLoad& load) {
+  return Planner(map, load).Plan();
+}
 
 bool ApplyChange(ClusterMap& map, const ShardChange& change) {
-  Shard* shard = FindMutable(map, change.shard);
+  Shard* shard = map.EditShard(change.shard);
   if (shard == nullptr || shard->epoch != change.from) return false;
   shard->replicas = change.replicas;
   ++shard->epoch;
@@ -424,9 +451,9 @@ bool IsAsked(const ClusterMap& map, const Shard& shard, const ShardReplica& repl
 }
 
 bool ApplyReport(ClusterMap& map, ShardId shard_id, Epoch epoch, NodeId node) {
-  Shard* shard = FindMutable(map, shard_id);
+  Shard* shard = map.EditShard(shard_id);
   if (shard == nullptr || shard->epoch != epoch) return false;
-  ShardReplica* replica = Find(*shard, node);
+  ShardReplica* replica = Find(shard->replicas, node);
   if (replica == nullptr || replica->ready || !IsAsked(map, *shard, *replica)) return false;
   replica->ready = true;
   return true;

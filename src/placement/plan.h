@@ -8,6 +8,8 @@
 
 namespace coterie::placement {
 
+struct ClusterLoad;
+
 /// Replicas that one node may receive or hand over at the same time. A node that is asked for all
 /// its shards at once serves none of them well.
 inline constexpr std::uint32_t kMovesPerNodeMax = 4;
@@ -36,6 +38,9 @@ struct ShardChange {
 /// reported, unless a majority is lost. Any of the changes may be made without the others; plan
 /// again after each new map. Pure; empty when there is nothing to do but wait.
 std::vector<ShardChange> NextSteps(const ClusterMap& map);
+/// The same, with each node's share weighted by the size of its disk, and with large or busy
+/// keyspaces balanced by bytes and requests (cluster_load.h).
+std::vector<ShardChange> NextSteps(const ClusterMap& map, const ClusterLoad& load);
 
 /// Makes `change`. False, and nothing changed: the shard is gone or has another epoch.
 bool ApplyChange(ClusterMap& map, const ShardChange& change);

@@ -230,10 +230,7 @@ class Walk {
     const Shard& shard = *map_.FindShard(change.shard);
     std::uint32_t wanted = 0;
     for (const auto& [name, keyspace] : map_.keyspaces) {
-      if (map_.FindShard(change.shard) >= keyspace.shards.data() &&
-          map_.FindShard(change.shard) < keyspace.shards.data() + keyspace.shards.size()) {
-        wanted = keyspace.promise.replicas;
-      }
+      if (keyspace.shards.Find(change.shard) != nullptr) wanted = keyspace.promise.replicas;
     }
     ASSERT_GT(wanted, 0u);
     std::set<NodeId> nodes;

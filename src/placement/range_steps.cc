@@ -1,9 +1,11 @@
 #include "placement/range_steps.h"
 
 #include <algorithm>
-#include <map>
+#include <unordered_map>
+#include <utility>
 
 #include "base/assert.h"
+#include "placement/confinement.h"
 
 namespace coterie::placement {
 
@@ -17,15 +19,25 @@ constexpr double kMergedRequestsPart = 10;
 /// A shard follows its gateway from this fraction of the load that splits it.
 constexpr double kFollowedRequestsPart = 5;
 
-/// How many shards each node leads that has a replica of one, or that leads one.
-std::map<NodeId, std::size_t> CountLed(const std::vector<Shard>& shards,
-                                       const std::vector<RangeLoad>& loads) {
-  std::map<NodeId, std::size_t> led;
-  for (const Shard& shard : shards) {
-    for (const ShardReplica& replica : shard.replicas) led.try_emplace(replica.node);
-  }
+// With RangeRules::many_leaders.
+/// Shards with this many requests a second change leaders for their requests, not for the counts.
+constexpr double kHotLeaderRequests = 200;
+constexpr double kLeaderRequestsGapMin = 3000;
+/// A node may lead this fraction more shards than another.
+constexpr std::size_t kLeaderSlackPart = 4;
+/// A transfer copies nothing, so a node may take part in more of them than of other steps.
+constexpr std::size_t kTransfersPerNodeMax = 64;
+
+using LeaderCounts = std::unordered_map<NodeId, std::size_t>;
+
+LeaderCounts CountLed(const std::vector<RangeLoad>& loads) {
+  LeaderCounts led;
   for (const RangeLoad& load : loads) ++led[load.leader];
   return led;
+}
+
+bool CanTakeOver(const LeaderFilter& may_lead, const Shard& shard, const ShardReplica& replica) {
+  return replica.phase == Phase::kActive && (!may_lead || may_lead(shard, replica.node));
 }
 
 class Steps {
@@ -35,6 +47,8 @@ class Steps {
     COT_ASSERT(shards_.size() == loads_.size());
     for (std::size_t n = 0; n < loads_.size(); ++n) {
       taken_[n] = loads_[n].busy || loads_[n].leader == NodeId();
+      if (!loads_[n].copying) continue;
+      for (const ShardReplica& replica : shards_[n].replicas) ++work_[replica.node].copying;
     }
   }
 
@@ -42,13 +56,33 @@ class Steps {
     for (std::size_t n = 0; n < shards_.size(); ++n) Split(n);
     for (std::size_t n = 1; n < shards_.size() && rules_.merge; ++n) Merge(n);
     for (std::size_t n = 0; n < shards_.size(); ++n) Follow(n);
-    Spread();
+    if (rules_.many_leaders) {
+      SpreadRequests();
+      SpreadMany();
+    } else {
+      Spread();
+    }
     return std::move(steps_);
   }
 
  private:
+  struct NodeWork {
+    std::size_t steps = 0;
+    std::size_t copying = 0;
+  };
+
   bool Add(RangeStep step, std::size_t n) {
-    if (taken_[n] || steps_.size() >= kRangeStepsMax) return false;
+    if (taken_[n]) return false;
+    const bool copies = step.what != What::kLead;
+    const std::size_t steps_max =
+        !copies && rules_.many_leaders ? kTransfersPerNodeMax : kRangeStepsPerNodeMax;
+    const auto is_busy = [&](const ShardReplica& replica) {
+      const NodeWork& work = work_[replica.node];
+      return work.steps >= steps_max ||
+             (copies && work.steps + work.copying >= 2 * kRangeStepsPerNodeMax);
+    };
+    if (std::ranges::any_of(shards_[n].replicas, is_busy)) return false;
+    for (const ShardReplica& replica : shards_[n].replicas) ++work_[replica.node].steps;
     taken_[n] = true;
     steps_.push_back(std::move(step));
     return true;
@@ -58,7 +92,7 @@ class Steps {
   bool FollowsGateway(std::size_t n) const {
     const RangeLoad& load = loads_[n];
     const auto is_gateway = [&](const ShardReplica& replica) {
-      return replica.node == load.gateway && replica.phase == Phase::kActive;
+      return replica.node == load.gateway && CanTakeOver(rules_.may_lead, shards_[n], replica);
     };
     return rules_.split_requests > 0 &&
            load.requests >= rules_.split_requests / kFollowedRequestsPart &&
@@ -86,6 +120,8 @@ class Steps {
 
   void Merge(std::size_t n) {
     if (loads_[n].kept || taken_[n] || taken_[n - 1]) return;
+    if (shards_[n].placement != shards_[n - 1].placement) return;
+    if (rules_.merge_bytes_max > 0 && loads_[n].bytes > rules_.merge_bytes_max) return;
     const std::uint64_t bytes = loads_[n].bytes + loads_[n - 1].bytes;
     const double requests = loads_[n].requests + loads_[n - 1].requests;
     const bool small = rules_.split_bytes == 0 || bytes < rules_.split_bytes / kMergedBytesPart;
@@ -98,7 +134,7 @@ class Steps {
 
   /// One shard at a time is led by another node: each costs its clients some milliseconds.
   void Spread() {
-    std::map<NodeId, std::size_t> led = CountLed(shards_, loads_);
+    LeaderCounts led = CountLed(loads_);
     std::size_t furthest = 1;
     RangeStep best{.what = What::kLead, .shard = {}};
     std::size_t place = 0;
@@ -106,7 +142,8 @@ class Steps {
       if (taken_[n]) continue;
       for (const ShardReplica& replica : shards_[n].replicas) {
         const std::size_t from = led[loads_[n].leader], to = led[replica.node];
-        if (replica.phase != Phase::kActive || from < to + furthest + 1) continue;
+        if (from < to + furthest + 1 || !CanTakeOver(rules_.may_lead, shards_[n], replica))
+          continue;
         furthest = from - to;
         place = n;
         best.shard = shards_[n].id;
@@ -116,10 +153,55 @@ class Steps {
     if (best.to != NodeId()) Add(std::move(best), place);
   }
 
-  const std::vector<Shard>& shards_;
+  /// The replica that has the least of `amounts`, if that is below `bound`; else 0.
+  template <class Amount>
+  NodeId Successor(std::size_t n, std::unordered_map<NodeId, Amount>& amounts, Amount bound) const {
+    NodeId best;
+    for (const ShardReplica& replica : shards_[n].replicas) {
+      const Amount amount = amounts[replica.node];
+      if (amount >= bound || !CanTakeOver(rules_.may_lead, shards_[n], replica)) continue;
+      best = replica.node;
+      bound = amount;
+    }
+    return best;
+  }
+
+  void SpreadRequests() {
+    std::unordered_map<NodeId, double> requests;
+    for (const RangeLoad& load : loads_) requests[load.leader] += load.requests;
+    for (std::size_t n = 0; n < shards_.size(); ++n) {
+      const RangeLoad& load = loads_[n];
+      if (taken_[n] || load.requests < kHotLeaderRequests) continue;
+      const double gap = std::max(2 * load.requests, kLeaderRequestsGapMin);
+      const NodeId to = Successor(n, requests, requests[load.leader] - gap);
+      if (to != NodeId() && Add({.what = What::kLead, .shard = shards_[n].id, .to = to}, n)) {
+        requests[load.leader] -= load.requests;
+        requests[to] += load.requests;
+      }
+      taken_[n] = true;  // so that SpreadMany does not undo this
+    }
+  }
+
+  void SpreadMany() {
+    LeaderCounts led = CountLed(loads_);
+    for (std::size_t n = 0; n < shards_.size(); ++n) {
+      if (taken_[n]) continue;
+      const NodeId from = loads_[n].leader;
+      const std::size_t count = led[from];
+      const NodeId to =
+          Successor(n, led, count - std::max<std::size_t>(1, count / kLeaderSlackPart));
+      if (to != NodeId() && Add({.what = What::kLead, .shard = shards_[n].id, .to = to}, n)) {
+        --led[from];
+        ++led[to];
+      }
+    }
+  }
+
+  const ShardList& shards_;
   const std::vector<RangeLoad>& loads_;
   const RangeRules& rules_;
   std::vector<bool> taken_;
+  std::unordered_map<NodeId, NodeWork> work_;
   std::vector<RangeStep> steps_;
 };
 
@@ -130,12 +212,11 @@ bool Moves(const Shard& shard) {
                              [](const auto& replica) { return replica.phase != Phase::kActive; });
 }
 
-Keyspace OnlyOn(const std::function<bool(NodeId)>& reached, Keyspace keyspace) {
-  for (Shard& shard : keyspace.shards) {
-    std::erase_if(shard.replicas,
-                  [&](const ShardReplica& replica) { return !reached(replica.node); });
-  }
-  return keyspace;
+LeaderFilter EligibleLeaders(const ClusterMap& map, const Keyspace& keyspace,
+                             std::function<bool(NodeId)> reachable) {
+  return [&map, &keyspace, reachable = std::move(reachable)](const Shard& shard, NodeId node) {
+    return reachable(node) && MayLead(map, keyspace.PlacementOf(shard), shard, node);
+  };
 }
 
 std::vector<RangeStep> NextRangeSteps(const Keyspace& keyspace, const std::vector<RangeLoad>& loads,
@@ -143,10 +224,10 @@ std::vector<RangeStep> NextRangeSteps(const Keyspace& keyspace, const std::vecto
   return Steps(keyspace, loads, rules).Take();
 }
 
-std::vector<RangeStep> SpreadLeaders(const Keyspace& keyspace,
-                                     const std::vector<RangeLoad>& loads) {
+std::vector<RangeStep> SpreadLeaders(const Keyspace& keyspace, const std::vector<RangeLoad>& loads,
+                                     const LeaderFilter& may_lead) {
   COT_ASSERT(keyspace.shards.size() == loads.size());
-  std::map<NodeId, std::size_t> led = CountLed(keyspace.shards, loads);
+  LeaderCounts led = CountLed(loads);
   std::vector<NodeId> leaders;
   for (const RangeLoad& load : loads) leaders.push_back(load.leader);
   // Each change brings two nodes nearer to each other, so there is a last one.
@@ -155,7 +236,9 @@ std::vector<RangeStep> SpreadLeaders(const Keyspace& keyspace,
     for (std::size_t n = 0; n < loads.size(); ++n) {
       if (loads[n].busy || leaders[n] == NodeId()) continue;
       for (const ShardReplica& replica : keyspace.shards[n].replicas) {
-        if (replica.phase != Phase::kActive || led[leaders[n]] < led[replica.node] + 2) continue;
+        if (led[leaders[n]] < led[replica.node] + 2 ||
+            !CanTakeOver(may_lead, keyspace.shards[n], replica))
+          continue;
         --led[leaders[n]];
         ++led[replica.node];
         leaders[n] = replica.node;

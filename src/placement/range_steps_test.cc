@@ -39,6 +39,7 @@ class RangeStepsTest : public ::testing::Test {
     return text;
   }
 
+  ClusterMap map_;
   Keyspace keyspace_;
   std::vector<RangeLoad> loads_;
   RangeRules rules_{.split_bytes = 64 * kMiB, .split_requests = 1500, .merge = true};
@@ -139,8 +140,9 @@ TEST_F(RangeStepsTest, AllLeadersSpreadAtOnce) {
 TEST_F(RangeStepsTest, WhoIsAwayIsToLeadNothing) {
   Make({20, 20, 20, 20, 20});
   for (RangeLoad& load : loads_) load.leader = NodeId(2);
-  keyspace_ = OnlyOn([](NodeId node) { return node != NodeId(3); }, std::move(keyspace_));
-  EXPECT_EQ(TextOf(SpreadLeaders(keyspace_, loads_)), "lead 1 by n1; lead 2 by n1");
+  rules_.may_lead = EligibleLeaders(map_, keyspace_, [](NodeId node) { return node != NodeId(3); });
+  EXPECT_EQ(TextOf(SpreadLeaders(keyspace_, loads_, rules_.may_lead)),
+            "lead 1 by n1; lead 2 by n1");
   loads_[0].leader = loads_[1].leader = NodeId(1);
   EXPECT_EQ(Steps(), "");
 }
@@ -148,6 +150,66 @@ TEST_F(RangeStepsTest, WhoIsAwayIsToLeadNothing) {
 TEST_F(RangeStepsTest, FewAtOnce) {
   Make(std::vector<std::uint64_t>(10, 100));
   EXPECT_EQ(Steps(), "halve 1; halve 2; halve 3; halve 4");
+}
+
+TEST_F(RangeStepsTest, TheLimitIsForEachNode) {
+  Make(std::vector<std::uint64_t>(10, 100));
+  for (std::size_t n = 8; n < 10; ++n) {
+    for (ShardReplica& replica : keyspace_.shards[n].replicas) replica.node = replica.node + 3;
+    loads_[n].leader = NodeId(n - 4);
+  }
+  EXPECT_EQ(Steps(), "halve 1; halve 2; halve 3; halve 4; halve 9; halve 10");
+  for (std::size_t n = 0; n < 7; ++n) loads_[n].busy = loads_[n].copying = true;
+  EXPECT_EQ(Steps(), "halve 8; halve 9; halve 10");
+  for (std::size_t n = 8; n < 10; ++n) keyspace_.shards[n].replicas[2].node = NodeId(3);
+  EXPECT_EQ(Steps(), "halve 8");
+}
+
+TEST_F(RangeStepsTest, ALargeShardIsNotMergedAway) {
+  Make({1, 10, 1});
+  rules_.merge_bytes_max = 4 * kMiB;
+  EXPECT_EQ(Steps(), "merge 3");
+}
+
+TEST_F(RangeStepsTest, ShardsOfDifferentPlacementsDoNotMerge) {
+  Make({1, 1, 1});
+  keyspace_.shards[0].placement = keyspace::SharedPlacement({.leaders_in = "eu"});
+  EXPECT_EQ(Steps(), "merge 3");
+}
+
+TEST_F(RangeStepsTest, LeadersStayInTheirDataCenter) {
+  Make({20, 20, 20, 20});
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    map_.nodes[NodeId(id)] = {.id = NodeId(id), .data_center = id == 1 ? "us" : "eu"};
+  keyspace_.promise.placement.leaders_in = "eu";
+  rules_.may_lead = EligibleLeaders(map_, keyspace_, [](NodeId) { return true; });
+  for (RangeLoad& load : loads_) load.leader = NodeId(2);
+  loads_[0].requests = 1000;
+  loads_[0].gateway = NodeId(1);
+  EXPECT_EQ(Steps(), "lead 1 by n3");
+  EXPECT_EQ(TextOf(SpreadLeaders(keyspace_, loads_, rules_.may_lead)),
+            "lead 1 by n3; lead 2 by n3");
+}
+
+TEST_F(RangeStepsTest, ManyLeadersChangeAtOnceUntilNearlyEven) {
+  Make(std::vector<std::uint64_t>(24, 20));
+  rules_.many_leaders = true;
+  for (RangeLoad& load : loads_) load.leader = NodeId(1);
+  EXPECT_EQ(NextRangeSteps(keyspace_, loads_, rules_).size(), 15U);
+  for (std::size_t n = 0; n < 14; ++n) loads_[n].leader = NodeId(2 + (n % 2));
+  EXPECT_EQ(Steps(), "lead 15 by n2");
+  loads_[14].leader = NodeId(2);
+  EXPECT_EQ(Steps(), "");
+}
+
+TEST_F(RangeStepsTest, ManyLeadersSpreadByRequests) {
+  Make(std::vector<std::uint64_t>(15, 20));
+  rules_.many_leaders = true;
+  for (RangeLoad& load : loads_) load.requests = load.leader == NodeId(1) ? 1200 : 0;
+  const std::vector<RangeStep> steps = NextRangeSteps(keyspace_, loads_, rules_);
+  EXPECT_EQ(TextOf(steps), "lead 1 by n2; lead 4 by n3");
+  for (const RangeStep& step : steps) loads_[step.shard.value - 1].leader = step.to;
+  EXPECT_EQ(Steps(), "lead 2 by n1; lead 3 by n1") << "only cold shards even out the counts";
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
+#include "runtime/trace_context.h"
 
 namespace coterie::runtime {
 
@@ -36,9 +37,10 @@ Task<void> ForEachAtOnce(Executor* executor, std::size_t count, std::size_t most
                          const Work* work) {
   AtOnce done(*executor);
   Scope scope;
+  const Waits* const waits = co_await CurrentWaits();
   done.working = std::min(count, most);
   for (std::size_t left = done.working; left > 0; --left)
-    scope.Spawn(DoNext(executor, &done, count, work));
+    scope.Spawn(Traced(TraceContextOf(waits), DoNext(executor, &done, count, work)));
   while (done.working > 0) co_await done.all.Wait();
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "runtime/trace_parent.h"
 #include "runtime/world.h"
 
 namespace coterie::runtime {
@@ -40,6 +41,9 @@ std::string Shown(const std::vector<std::string>& words) {
 }  // namespace
 
 void SlowOperations::Note(SlowOperation operation) {
+  if (operation.trace.empty() && operation.waits.trace()) {
+    operation.trace = FormatTraceParent(operation.waits.trace());
+  }
   if (sink_) return sink_(std::move(operation));
   operation.id = next_id_++;
   operation.at_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.DateNow()));

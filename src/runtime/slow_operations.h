@@ -23,7 +23,7 @@ struct SlowOperation {
   Waits waits;
   std::string outcome;  ///< "OK", or the error's code as the door's clients know it
   std::string client;   ///< its address
-  std::string trace;    ///< the traceparent that came with it [Trace-Context §3.2]; "": none
+  std::string trace;    ///< the client's traceparent, or else that of its span; "": none
   // Set by Note:
   std::uint64_t id = 0;
   std::int64_t at_ms = 0;  ///< when it had ended, since the epoch, by the date of all nodes

@@ -2,6 +2,7 @@
 
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "runtime/trace_context.h"
 
 namespace coterie::runtime {
 
@@ -16,7 +17,8 @@ template <class T>
 Task<std::optional<T>> WithDeadline(Executor& executor, Task<T> task, Instant deadline) {
   Slot<T> slot(executor);
   Scope scope;  // destroyed before the slot
-  scope.Spawn(internal::FillSlot<T>(std::move(task), &slot));
+  const Waits* const waits = co_await CurrentWaits();
+  scope.Spawn(Traced(TraceContextOf(waits), internal::FillSlot<T>(std::move(task), &slot)));
   auto result = co_await slot.WaitUntil(deadline);
   co_return result;
 }

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/time.h"
+#include "runtime/trace_context.h"
 
 namespace coterie::runtime {
 
@@ -28,6 +29,7 @@ class Waits {
 
   /// From `now` on it waits for `what`, and no more for what it did before.
   void Begin(For what, Instant now) {
+    if (trace_) RecordWait(now);
     spent_[static_cast<std::size_t>(now_for_)] += now - since_;
     now_for_ = what;
     since_ = now;
@@ -43,7 +45,16 @@ class Waits {
   void AddLongPoll(Duration waited) { polled_ += std::max(waited, Duration::zero()); }
   Duration polled() const { return polled_; }
 
+  /// While the request is traced, each wait is recorded as a child of this span.
+  const TraceContext& trace() const { return trace_; }
+  void set_trace(const TraceContext& trace) { trace_ = trace; }
+  /// Accounts for the present wait up to `now`, and lets it go on.
+  void Checkpoint(Instant now) { Begin(now_for_, now); }
+
  private:
+  void RecordWait(Instant now) const;  // in span.cc
+
+  TraceContext trace_;
   std::array<Duration, kKinds> spent_{};
   Duration polled_{};
   For now_for_ = For::kNothing;

@@ -25,6 +25,7 @@ namespace coterie::runtime {
 
 class JobScheduler;
 class MemoryBudget;
+class Tracer;
 
 /// What this process has taken of the machine; zero where that is not measured (in simulation).
 struct ProcessUsage {
@@ -48,6 +49,9 @@ class World {
   virtual Random& random() = 0;
   virtual Network& network() = 0;
   virtual Disk& disk() = 0;
+  /// From now on `disk()` returns `layer`, which wraps what it has returned so far. Call it before
+  /// any file is opened. Only the real and the simulated World support it.
+  void SetDiskLayer(std::shared_ptr<Disk> layer) { disk_layer_ = std::move(layer); }
   virtual Logger& log() = 0;
   virtual ProcessUsage Usage() { return {}; }
   /// How many files and connections this process may have open at once.
@@ -70,6 +74,10 @@ class World {
   /// What operators are to see: figures, and the requests that took long.
   Metrics& metrics() { return metrics_; }
   SlowOperations& slow() { return slow_; }
+  /// Samples requests and collects their spans (tracer.h).
+  Tracer& tracer() { return *tracer_; }
+  /// Uses the tracer of the process's first reactor. Before this World serves anything.
+  void ShareTracerOf(const World& first) { tracer_ = first.tracer_; }
   /// The date of all nodes together; WallNow is this machine's own. What users are told, and what
   /// others judge as well, goes by this one.
   WallInterval DateNow() { return date_.Now(BootNow(), WallNow()); }
@@ -90,12 +98,17 @@ class World {
     }
   }
 
+ protected:
+  Disk& DiskLayerOr(Disk& own) { return disk_layer_ != nullptr ? *disk_layer_ : own; }
+
  private:
+  std::shared_ptr<Disk> disk_layer_;
   Conditions conditions_;
   Connections connections_{*this};
   Metrics metrics_;
   SlowOperations slow_{*this};
   clock::ClusterDate date_;
+  std::shared_ptr<Tracer> tracer_;
   std::unique_ptr<MemoryBudget> memory_;
   std::unique_ptr<JobScheduler> jobs_;
 };

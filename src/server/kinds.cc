@@ -61,7 +61,8 @@ Task<Result<clock::Actor>> NextActor(node::Node* node) {
 }
 
 /// A lane takes one of `parts` equal parts of what all may take.
-node::LeaderlessOptions OptionsOfCells(const node::NodeConfig& config, std::size_t parts) {
+node::LeaderlessOptions OptionsOfCells(const node::Node& node, std::size_t parts) {
+  const node::NodeConfig& config = node.config();
   const node::MemoryShares memory = node::SharesOfMemory(config.memory);
   node::LeaderlessOptions options;
   options.store.cache_bytes_max = memory.cells / parts;
@@ -69,13 +70,15 @@ node::LeaderlessOptions OptionsOfCells(const node::NodeConfig& config, std::size
   options.history_bytes_max = memory.mutations / parts;
   options.write_back_interval = config.cells_write_back;
   options.journal_bytes_max = config.cells_journal_bytes / parts;
+  options.move_rate = node.group_host().move_rate;
   return options;
 }
 
-node::PaxosOptions OptionsOfRegisters(const node::NodeConfig& config, std::size_t parts) {
-  const node::MemoryShares memory = node::SharesOfMemory(config.memory);
+node::PaxosOptions OptionsOfRegisters(const node::Node& node, std::size_t parts) {
+  const node::MemoryShares memory = node::SharesOfMemory(node.config().memory);
   return {.cache_bytes_max = memory.registers / parts,
-          .dirty_bytes = memory.registers_dirty / parts};
+          .dirty_bytes = memory.registers_dirty / parts,
+          .move_rate = node.group_host().move_rate};
 }
 
 /// The first lane also has the keyspaces of earlier versions, so it gets half of the memory.
@@ -167,7 +170,7 @@ OpenLanes::KindsOf KindsOfLanes(node::Node& node, const Siblings& siblings) {
   const std::size_t parts = kPartsForFirstLane * (siblings.paxos->size() - 1);
   return std::bind_front(OpenKindsOfLane,
                          LaneSeed{config.id, node.incarnation(), config.data_dir, node.engines(),
-                                  OptionsOfRegisters(config, parts), siblings});
+                                  OptionsOfRegisters(node, parts), siblings});
 }
 
 /// Ends the lanes of a start that fails, before the parts that they use are destroyed.
@@ -191,7 +194,7 @@ Task<Result<std::unique_ptr<node::CellLanes>>> OpenCellLanes(node::Node* node,
       .next_actor = [node] { return NextActor(node); },
       .data_dir = config.data_dir,
       .engines = node->engines(),
-      .options = OptionsOfCells(config, kPartsForFirstLane * others),
+      .options = OptionsOfCells(*node, kPartsForFirstLane * others),
       .admission = *admission,
       .has_followed = [kinds](const auto& shard) { return kinds->HaveFollowed(shard); }};
   co_return co_await node::CellLanes::Open(std::move(host));
@@ -218,9 +221,11 @@ node::LeaderlessReplicas::Host HostOfCells(node::Node* node, node::FailureDetect
       .engines = node->engines(),
       .has_followed = [&kinds](const auto& shard) { return kinds.HaveFollowed(shard); },
       .lost = &node->lost_memory(),
-      .admission = &admission};
+      .admission = &admission,
+      .policy = [node] { return node->operators().policy(); }};
   if (lanes != nullptr) {
     host.takes = [lanes](ShardId shard, bool here) { return lanes->Takes(shard, here); };
+    host.ask_followed = std::bind_front(&node::CellLanes::AskFollowed, lanes);
   }
   return host;
 }
@@ -246,6 +251,50 @@ std::unique_ptr<node::SiteLeaders> OpenSites(node::Node& node, node::Peers& peer
                               .transport = peers,
                               .copies = copies,
                               .cells = copies});
+}
+
+/// Measures the node's replica of a leaderless or Paxos shard, on the reactor that has it.
+struct ShardMeasure {
+  Task<Result<std::uint64_t>> operator()(ShardId shard) const {
+    constexpr Duration kMeasureTimeout = 1s;
+    const placement::ClusterMapPtr map = directory->map();
+    const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
+    if (keyspace == nullptr) return runtime::Ready<std::uint64_t>(Fail(ErrorCode::kNoKeyspace));
+    const std::size_t lane = directory->ReactorOf(shard);
+    const auto measure =
+        [shard, has_registers = keyspace->promise.replication == Replication::kPaxos](
+            const node::LeaderlessReplicas& of_cells, const node::PaxosKeyspaces& of_registers) {
+          return runtime::Ready<std::uint64_t>(has_registers ? of_registers.ApproximateBytes(shard)
+                                                             : of_cells.ApproximateBytes(shard));
+        };
+    if (lane == 0) return measure(*cells, *registers);
+    return owner->locator().Ask<std::uint64_t>(
+        lane, owner->world().Now() + kMeasureTimeout,
+        [measure, lane, there = &lanes->of(lane), all = siblings.paxos](const node::Reactor&) {
+          return measure(there->replicas(), *(*all)[lane]);
+        });
+  }
+
+  node::Node* owner;
+  const node::Directory* directory;
+  const node::LeaderlessReplicas* cells;  // the first lane's
+  const node::PaxosKeyspaces* registers;  // the same
+  node::CellLanes* lanes;
+  Siblings siblings;
+};
+
+node::PbftKeyspaces::Host HostOfProven(node::Node& node, Journal& journal, bool has_lanes,
+                                       const Siblings& siblings) {
+  return {.world = node.world(),
+          .self = node.config().id,
+          .control = node.control(),
+          .transport = node.transport(),
+          .journal = journal,
+          .lost = node.lost_memory(),
+          .engines = node.engines(),
+          .dir = node.config().data_dir + "/pbft",
+          .locator = has_lanes ? &node.locator() : nullptr,
+          .siblings = siblings.pbft};
 }
 
 node::PrimaryKeyspaces::Host HostOfPrimaries(node::Node& node) {
@@ -284,7 +333,7 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   auto cells =
       HostOfCells(node, *detector, *parts.leaderless_journal, list, *admission, parts.lanes.get());
   const std::size_t shares = lanes == nullptr ? 1 : kPartsForFirstLane;
-  const node::LeaderlessOptions options = OptionsOfCells(config, shares);
+  const node::LeaderlessOptions options = OptionsOfCells(*node, shares);
   COT_CO_ASSIGN(parts.leaderless,
                 co_await node::LeaderlessReplicas::Open(std::move(cells), options));
   list.Add(Replication::kLeaderless, *parts.leaderless);
@@ -308,7 +357,7 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
                                        .admission = admission,
                                        .locator = lanes == nullptr ? nullptr : &node->locator(),
                                        .siblings = siblings.paxos};
-  const node::PaxosOptions paxos_options = OptionsOfRegisters(config, shares);
+  const node::PaxosOptions paxos_options = OptionsOfRegisters(*node, shares);
   COT_CO_ASSIGN(parts.paxos,
                 co_await node::PaxosKeyspaces::Open(std::move(registers), paxos_options));
   list.Add(Replication::kPaxos, *parts.paxos);
@@ -317,21 +366,14 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   list.Add(Replication::kPrimary, *parts.primary);
 
   parts.pbft_journal = JournalAt(*node, node::bft::kJournal);
-  node::PbftKeyspaces::Host proven{.world = node->world(),
-                                   .self = config.id,
-                                   .control = node->control(),
-                                   .transport = node->transport(),
-                                   .journal = *parts.pbft_journal,
-                                   .lost = node->lost_memory(),
-                                   .engines = node->engines(),
-                                   .dir = config.data_dir + "/pbft",
-                                   .locator = lanes == nullptr ? nullptr : &node->locator(),
-                                   .siblings = siblings.pbft};
+  auto proven = HostOfProven(*node, *parts.pbft_journal, lanes != nullptr, siblings);
   COT_CO_ASSIGN(parts.pbft, co_await node::PbftKeyspaces::Open(std::move(proven)));
   list.Add(keyspace::Replication::kPbft, *parts.pbft);
 
   made->OpenRoutes(node, detector, lanes);
   made->KeepQuotas(*node);
+  node->MeasureShardsWith(ShardMeasure{node, parts.directory.get(), parts.leaderless.get(),
+                                       parts.paxos.get(), parts.lanes.get(), siblings});
   std::ignore = guard.release();
   co_return std::move(made);
 }

@@ -19,6 +19,11 @@ using runtime::Task;
 
 namespace {
 constexpr Duration kSurroundingsInterval = 100ms;
+// In a large cluster, the health of all nodes is too much to copy that often.
+constexpr Duration kBusyHealthInterval = 500ms;
+constexpr Duration kIdleHealthInterval = 60s;
+// A route's rank still changes for a few seconds after the last request.
+constexpr Duration kHealthSettlesWithin = 15s;
 constexpr Duration kReportInterval = 1s;
 /// Status and metrics must respond while a reactor is stuck; its last report is shown then.
 constexpr Duration kReportTimeout = 250ms;
@@ -68,13 +73,14 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
                            .engines = node->engines(),
                            .wal = node->wal_options(),
                            .log_memory = node->group_host().log_memory,
+                           .move_rate = node->group_host().move_rate,
                            .request_memory = node->world().memory().pool(),
                            .user_usages = user_usages_,
                            .control_data = node->groups().control_state().published(),
                            .table = locator.table(),
                            .table_stored = stored,
                            .map_may_be_old = node->lost_memory().lost(),
-                           .surroundings = Surroundings(),
+                           .surroundings = Surroundings(/*with_health=*/true),
                            .transport = &node->transport(),
                            .control = &node->control(),
                            .users = &node->users(),
@@ -153,23 +159,33 @@ Task<Result<std::uint64_t>> OpenLanes::NewestMap() {
   co_return node_->control().map()->version;
 }
 
-node::Surroundings OpenLanes::Surroundings() const {
+node::Surroundings OpenLanes::Surroundings(bool with_health) const {
   runtime::World& world = node_->world();
   node::Surroundings around{.date = world.date(),
-                            .health = detector_->view(),
+                            .health = {},
                             .costs = {},
+                            .has_health = with_health,
                             .slow_threshold = world.slow().threshold(),
                             .disk_full = {}};
-  for (const auto& [id, info] : node_->control().map()->nodes)
-    around.costs[id] = detector_->Cost(id);
+  if (with_health) {
+    around.health = detector_->view();
+    for (const auto& [id, info] : node_->control().map()->nodes)
+      around.costs[id] = detector_->Cost(id);
+  }
   if (const Status room = node::CheckDiskSpace(world); !room)
     around.disk_full = room.error().message;
   return around;
 }
 
 Task<void> OpenLanes::ShareSurroundings() {
-  for (;;) {
-    const node::Surroundings around = Surroundings();
+  for (Instant health_shared_at = node_->world().Now();;) {
+    const Instant now = node_->world().Now();
+    const bool busy = detector_->changed_at() > now - kHealthSettlesWithin;
+    const bool with_health =
+        !node_->control().map()->large ||
+        now - health_shared_at >= (busy ? kBusyHealthInterval : kIdleHealthInterval);
+    if (with_health) health_shared_at = now;
+    const node::Surroundings around = Surroundings(with_health);
     for (std::size_t i = 1; i < reactors_.size(); ++i) {
       if (!lanes_[i]->full()) lanes_[i]->Post([there = nodes_[i], around] { there->Take(around); });
     }

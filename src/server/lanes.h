@@ -15,7 +15,8 @@
 
 namespace coterie::node {
 class Node;
-}
+class RaftReplica;
+}  // namespace coterie::node
 
 namespace coterie::server {
 
@@ -64,7 +65,7 @@ class OpenLanes final : public node::Lanes {
 
  private:
   OpenLanes() = default;
-  node::Surroundings Surroundings() const;
+  node::Surroundings Surroundings(bool with_health) const;
   runtime::Task<Result<std::uint64_t>> NewestMap();
   runtime::Task<void> ShareSurroundings();
   runtime::Task<void> RefreshOften();

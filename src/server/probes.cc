@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/conditions.h"
-#include "node/kind/kv_keyspace.h"
 #include "node/node.h"
 
 namespace coterie::server {
@@ -48,7 +47,7 @@ runtime::Task<net::HttpResponse> Probes::Handle(net::HttpRequest request) {
   }
   // Only `main` is checked: one unavailable keyspace must not take every node out of service.
   const Instant deadline = world_.Now() + kQuorumTimeout;
-  const Status current = co_await node_->kv(node::kMainShard)->replica().ReadBarrier(deadline);
+  const Status current = co_await node_->CheckQuorum(deadline);
   if (!current) co_return NotReady("no quorum, or catching up");
   co_return net::HttpResponse{.body = "ok\n"};
 }

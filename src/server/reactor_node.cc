@@ -114,6 +114,7 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
       new ReactorNode(std::make_unique<Parts>(std::move(seed))));
   Parts& parts = *made->parts_;
   parts.world.memory().Join(parts.seed.request_memory);
+  if (parts.has_own_world()) parts.world.ShareTracerOf(parts.first.world());
   parts.state.PublishShared(std::move(parts.seed.control_data));
   parts.locator.Join(*parts.seed.reactors, parts.seed.index);
   parts.locator.SetTable(parts.seed.table);
@@ -124,9 +125,10 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   const node::NodeConfig& config = parts.seed.config;
   const std::size_t key_cache_bytes =
       node::SharesOfMemory(config.memory).keys / 2 / (parts.seed.reactors->size() - 1);
-  parts.host = std::make_unique<node::GroupHost>(node::GroupHost{
-      parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
-      parts.seed.log_memory, std::make_shared<kv::KeyCacheMemory>(key_cache_bytes)});
+  parts.host = std::make_unique<node::GroupHost>(
+      node::GroupHost{parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
+                      parts.seed.log_memory, std::make_shared<kv::KeyCacheMemory>(key_cache_bytes),
+                      parts.seed.move_rate});
   parts.groups = std::make_unique<node::RaftGroups>(
       *parts.host, parts.state, parts.locator, parts.seed.engines, parts.seed.cluster_id,
       std::vector<NodeId>(), parts.wal->TakeRecovered(), node::KvGroup::Machines());
@@ -141,9 +143,11 @@ node::LaneBase ReactorNode::base() {
           .detector = &parts_->detector,
           .wal = parts_->wal.get(),
           .lost = parts_->lost.get(),
-          .take_journal = [groups = parts_->groups.get()] {
-            return groups->TakeJournal(node::Journal::kLeaderless);
-          }};
+          .take_journal =
+              [groups = parts_->groups.get()] {
+                return groups->TakeJournal(node::Journal::kLeaderless);
+              },
+          .policy = [&state = parts_->state] { return state.policy(); }};
 }
 
 void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds) {
@@ -241,7 +245,9 @@ Task<void> ReactorNode::Parts::FollowMap() {
 
 void ReactorNode::Take(node::Surroundings surroundings) {
   Parts& parts = *parts_;
-  parts.detector.Take(std::move(surroundings.health), std::move(surroundings.costs));
+  if (surroundings.has_health) {
+    parts.detector.Take(std::move(surroundings.health), std::move(surroundings.costs));
+  }
   parts.wal->NoteDisk(!surroundings.disk_full.empty());
   if (!parts.has_own_world()) return;
   parts.world.date() = std::move(surroundings.date);

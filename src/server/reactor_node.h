@@ -31,6 +31,7 @@ class ReactorNode {
     storage::EngineFactory engines;
     storage::WalOptions wal;
     std::shared_ptr<node::LogMemory> log_memory;
+    std::shared_ptr<node::MoveRate> move_rate;
     std::shared_ptr<runtime::MemoryPool> request_memory;
     std::shared_ptr<node::UserUsages> user_usages;
     std::shared_ptr<const node::ControlData> control_data;

@@ -223,8 +223,11 @@ class SagaSim : public ::testing::TestWithParam<std::uint64_t> {
            });
   }
 
-  Cluster cluster_{GetParam(), 3,
-                   [](node::NodeConfig& config) { config.security.insecure = true; }};
+  Cluster cluster_{GetParam(), 3, [](node::NodeConfig& config) {
+                     config.security.insecure = true;
+                     config.reactors =
+                         static_cast<std::uint32_t>(1 + ((GetParam() + config.id.value) % 3));
+                   }};
   std::array<Ledger, kLedgers> ledgers_;
   std::vector<runtime::NodeHandle> machines_;
   std::map<std::string, std::string> states_;

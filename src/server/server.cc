@@ -6,9 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "cql/changes.h"
 #include "door/admin/admin_door.h"
-#include "keyspace/files.h"
 #include "net/outgoing.h"
 #include "node/access/access_control.h"
 #include "node/control/operator_control.h"
@@ -23,18 +21,21 @@
 #include "runtime/scope.h"
 #include "security/credentials.h"
 #include "server/doors.h"
+#include "server/encryption_setup.h"
 #include "server/kinds.h"
 #include "server/lanes.h"
+#include "server/map_metrics.h"
+#include "server/reactor_services.h"
+#include "server/trace_exporter.h"
+#include "service/backup/scheduler.h"
 #include "service/commit/commits.h"
 #include "service/events/event_keyspaces.h"
 #include "service/feeds/keyspace_feeds.h"
-#include "service/files/events.h"
 #include "service/files/file_storage.h"
 #include "service/mesh/control_plane.h"
 #include "service/saga/sagas.h"
 #include "service/streams/stream_keyspaces.h"
 #include "service/tables/batch_log.h"
-#include "sql/follow/row_feed.h"
 #include "sql/views/workers.h"
 #include "storage/chunks/directories.h"
 
@@ -45,6 +46,8 @@ using runtime::Task;
 namespace {
 constexpr Duration kFirstAnswer = 1s;
 constexpr Duration kFirstAnswerLook = 5ms;
+// A collector that does not respond delays a stop by this much.
+constexpr Duration kLastExport = 1s;
 // What more keyspaces than there are descriptors for are told of.
 constexpr std::string_view kKeyspaces = "keyspaces";
 }  // namespace
@@ -60,7 +63,9 @@ struct Server::Parts {
   Task<Status> MakeLanes(runtime::NewGround grounds);
   Task<Status> OpenNode(runtime::World* world, node::NodeConfig config,
                         storage::EngineFactory engines);
-  void MakeViews();
+  Task<Status> OpenStorage(runtime::World* world, node::NodeConfig config,
+                           storage::EngineFactory engines);
+  void MakeSagasAndViews();
   void MakeDoors();
   /// What nobody has to ask for.
   void BeginWork();
@@ -73,8 +78,10 @@ struct Server::Parts {
   void ServeClients();
 
   std::shared_ptr<security::Credentials> credentials;
+  std::unique_ptr<TraceExporter> traces;
   std::unique_ptr<OpenLanes> lanes;  // null: there is one
   std::unique_ptr<node::Node> node;
+  std::unique_ptr<encryption::NodeEncryption> at_rest;  // null: the node has no key
   std::unique_ptr<node::Gossip> gossip;
   std::unique_ptr<OpenKinds> kinds;
   std::unique_ptr<node::AccessControl> access;
@@ -86,23 +93,35 @@ struct Server::Parts {
   std::unique_ptr<node::BatchReplayer> batch_replayer;
   std::unique_ptr<node::KeyspaceFeeds> feeds;
   std::unique_ptr<sql::ViewWorkers> views;
+  FirstReactorServices first{};
   std::vector<std::string> former_chunk_directories;
   std::unique_ptr<files::FileStorage> files;
   std::unique_ptr<mesh::ControlPlane> mesh;
 
+  std::unique_ptr<node::BackupScheduler> backup_scheduler;
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
   runtime::Scope scope;
 };
 
 namespace {
+OtlpResource TraceResourceOf(const node::NodeConfig& config) {
+  OtlpResource resource = {{"service.name", "coterie"},
+                           {"service.namespace", config.cluster},
+                           {"service.instance.id", config.name},
+                           {"service.version", std::string(kVersion)},
+                           {"coterie.node", static_cast<std::int64_t>(config.id.value)}};
+  if (!config.data_center.empty()) resource.emplace_back("coterie.data_center", config.data_center);
+  return resource;
+}
+
 /// A node that was removed while it was down learns that from whoever answers first, and must not
 /// acknowledge anything before. Where nobody answers it goes on.
 Task<void> HearSomebody(node::Node* node) {
   runtime::World& world = node->world();
   const Instant patience = world.Now() + kFirstAnswer;
   while (!node->end() && world.Now() < patience) {
-    const std::vector<node::PeerStatus> peers = node->transport().peers();
+    const std::vector<node::PeerStatus> peers = node->transport().ActivePeers();
     const bool heard = std::ranges::any_of(
         peers, [](const auto& peer) { return peer.silent_for != Duration::max(); });
     if (heard || peers.empty()) co_return;
@@ -142,6 +161,7 @@ Task<Status> Server::Parts::MakeLanes(runtime::NewGround grounds) {
                 co_await node::CountLanes(world, node->config().data_dir, needed));
   if (count == 1) co_return Ok();
   if (!grounds) grounds = [world](bool) { return runtime::GroundHere(*world); };
+  if (at_rest) grounds = WithEncryption(std::move(grounds), *at_rest);
   COT_CO_ASSIGN(lanes, OpenLanes::Make(grounds, reactors, count));
   co_return Ok();
 }
@@ -162,6 +182,19 @@ Task<Status> Server::Parts::OpenNode(runtime::World* world, node::NodeConfig con
   co_return Ok();
 }
 
+/// Opens the node with its encryption at rest.
+Task<Status> Server::Parts::OpenStorage(runtime::World* world, node::NodeConfig config,
+                                        storage::EngineFactory engines) {
+  COT_CO_ASSIGN(at_rest, co_await OpenEncryption(world, &config));
+  const Status opened = co_await OpenNode(world, config, std::move(engines));
+  if (!opened && !at_rest) {
+    co_return std::unexpected(
+        co_await encryption::BlameMissingKey(&world->disk(), config.data_dir, opened.error()));
+  }
+  if (!opened || !at_rest) co_return opened;
+  co_return co_await StartEncryption(at_rest.get(), node.get(), former_chunk_directories);
+}
+
 Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node::NodeConfig config,
                                                     storage::EngineFactory engines,
                                                     runtime::NewGround grounds) {
@@ -172,8 +205,10 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
   world.memory().pool()->SetLimit(node::RequestMemoryOf(config));
+  parts->traces = std::make_unique<TraceExporter>(world, parts->credentials.get());
+  COT_CO_TRY(co_await parts->traces->Configure(&config));
   COT_CO_TRY(parts->doors.Listen(world, config));
-  COT_CO_TRY(co_await parts->OpenNode(&world, config, std::move(engines)));
+  COT_CO_TRY(co_await parts->OpenStorage(&world, config, std::move(engines)));
   node::Node* const node = parts->node.get();
   parts->gossip = std::make_unique<node::Gossip>(world, node->transport(), node->config().id);
   parts->gossip->Start();
@@ -191,34 +226,19 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                           .directory = directory,
                                                           .detector = *parts->gossip,
                                                           .credentials = parts->credentials.get()});
-  parts->streams = std::make_unique<node::StreamKeyspaces>(node::StreamKeyspaces::Host{
-      .world = world,
-      .self = node->config().id,
-      .control = node->control(),
-      .shards = shards,
-      .replica = [node](ShardId shard) { return node->stream(shard); }});
+  parts->streams = std::make_unique<node::StreamKeyspaces>(
+      node::StreamKeyspaces::Host{.world = world,
+                                  .self = node->config().id,
+                                  .control = node->control(),
+                                  .shards = shards,
+                                  .replica = [node](ShardId shard) { return node->stream(shard); },
+                                  .peers = &node->transport()});
   parts->events = std::make_unique<node::EventKeyspaces>(
       node::EventKeyspaces::Host{.world = world, .control = node->control(), .shards = shards});
   parts->outgoing = std::make_unique<net::Outgoing>(world, parts->credentials.get());
-  parts->sagas =
-      std::make_unique<node::Sagas>(node::Sagas::Host{.world = world,
-                                                      .directory = directory,
-                                                      .control = node->control(),
-                                                      .detector = *parts->gossip,
-                                                      .peers = node->transport(),
-                                                      .outgoing = *parts->outgoing,
-                                                      .streams = parts->streams.get(),
-                                                      .speaks_tls = parts->credentials != nullptr});
   parts->feeds = std::make_unique<node::KeyspaceFeeds>(world, shards, node->transport());
-  parts->feeds->ShowRanges(
-      [&world, &directory](const std::string& keyspace, std::unique_ptr<node::Feed> changes,
-                           std::string_view within) -> std::unique_ptr<node::Feed> {
-        if (keyspace == keyspace::kFilesKeyspace) return files::BucketEvents(std::move(changes));
-        return std::make_unique<sql::RowFeed>(world, *directory.ranges(), keyspace,
-                                              std::move(changes), within);
-      });
-  parts->feeds->ShowTables(cql::ChangeRenderer());
-  parts->MakeViews();
+  SetFeedFormats(*parts->feeds, world, directory);
+  parts->MakeSagasAndViews();
   parts->NoteStrangers();
   parts->MakeDoors();
   parts->node->Serve();
@@ -230,17 +250,37 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   co_return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
 
-void Server::Parts::MakeViews() {
-  const node::ViewHost host{&node->world(), &kinds->shards().directory(), feeds.get(), events.get(),
-                            streams.get()};
+void Server::Parts::MakeSagasAndViews() {
+  const node::Directory& directory = kinds->shards().directory();
+  const node::ViewHost host{&node->world(), &directory, feeds.get(), events.get(), streams.get()};
+  first.views = {host, &node->control(), &node->operators()};
+  first.outgoing = outgoing.get();
+  first.speaks_tls = credentials != nullptr;
+  if (lanes) first.sagas = node::PerReactor<node::Sagas>(lanes->reactors());
+  sagas = std::make_unique<node::Sagas>(node::Sagas::Host{.world = node->world(),
+                                                          .directory = directory,
+                                                          .control = node->control(),
+                                                          .detector = *gossip,
+                                                          .peers = node->transport(),
+                                                          .outgoing = *outgoing,
+                                                          .streams = streams.get(),
+                                                          .speaks_tls = first.speaks_tls,
+                                                          .reactors = first.sagas});
   views = std::make_unique<sql::ViewWorkers>(
-      node::ViewControl{host, &node->control(), &node->operators()}, *gossip);
+      sql::ViewWorkers::Host{.control = first.views,
+                             .views = host,
+                             .detector = gossip.get(),
+                             .policy = [this] { return node->operators().policy(); },
+                             .share = first.sagas.share()});
 }
 
 void Server::Parts::BeginWork() {
+  traces->Start(TraceResourceOf(node->config()));
   access->Start();
+  access->WatchProvider();
   commits->Start();
   streams->Start();
+  if (lanes) StartSagasAndViews(*lanes, first);
   sagas->Start();
   views->Start();
   files->Start();
@@ -284,6 +324,7 @@ void Server::Parts::MakeDoors() {
                  .files = files.get(),
                  .mesh = mesh.get(),
                  .outgoing = outgoing.get(),
+                 .encryption = at_rest.get(),
                  .metrics = [this] { return door::admin::MetricsText(*offered); },
                  .check_removal =
                      [this](NodeId id, Instant deadline) {
@@ -300,7 +341,10 @@ void Server::Parts::ShareDescriptors(const placement::ClusterMap& map) {
   const node::DescriptorShares shares = node::SharesOf(world.DescriptorsMax());
   const std::size_t reactors = lanes ? lanes->reactors().size() : 1;
   // Every reactor has its own connections to each peer.
-  const std::size_t peers = std::max(map.nodes.size(), config.members.size()) * reactors;
+  std::size_t peers = std::max(map.nodes.size(), config.members.size()) * reactors;
+  // In a large cluster, `accepted_peers` does not cover the peers' main connections. Each is a
+  // third of what a peer is given.
+  if (map.large) peers += map.nodes.size() / 3;
   const std::size_t engines = node::EnginesOf(map, config.id) + node::EnginesOfReactors(reactors);
   const auto room = node::RoomForClients(shares, engines, peers);
   if (room) {
@@ -364,6 +408,7 @@ void Server::Parts::FollowSettings() {
     // Redis's clients may have set it to something else since.
     if (now.slow_operation != slow) node->world().slow().SetThreshold(now.slow_operation);
     slow = now.slow_operation;
+    node->world().tracer().SetSampling(now.trace_sample_ratio, now.trace_rate_max);
   });
 }
 
@@ -382,13 +427,15 @@ void Server::Parts::JudgeUsers() {
 
 /// Keeps what is not told by the map itself in step with it.
 Task<void> Server::Parts::FollowMap() {
+  MapMetrics metrics(node->world().metrics());
   for (;;) {
     const placement::ClusterMapPtr map = node->control().map();
-    std::vector<NodeId> members;
-    for (const auto& [id, info] : map->nodes) members.push_back(id);
-    gossip->SetMembers(std::move(members));
+    gossip->FollowMap(*map, node->incarnation());
     if (credentials != nullptr) credentials->Revoke(node->operators().policy()->revocations);
+    if (at_rest && HasFeature(map->active_version, Feature::kEncryptionAtRest)) at_rest->Allow();
     JudgeUsers();
+    metrics.Follow(map, /*is_map_follower=*/!node->serves_main());
+    node->world().tracer().set_propagates(HasFeature(map->active_version, Feature::kTraceContext));
     ShareDescriptors(*map);
     co_await node->control().changed().Wait();
   }
@@ -399,6 +446,7 @@ Server::Server(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Server::~Server() = default;
 
 Task<void> Server::Stop(Instant deadline) {
+  parts_->backup_scheduler.reset();
   if (parts_->lanes) co_await parts_->lanes->HandOver(deadline);
   co_await parts_->node->PrepareToStop(deadline);
   co_await parts_->doors.Drain(deadline);
@@ -407,6 +455,19 @@ Task<void> Server::Stop(Instant deadline) {
   }
   co_await parts_->kinds->PrepareLanesToStop(deadline);
   if (parts_->lanes) co_await parts_->lanes->CloseLogs(deadline);
+  co_await parts_->traces->Stop(std::min(deadline, parts_->node->world().Now() + kLastExport));
+}
+
+void Server::RunBackupSchedules(node::BackupWorkers& workers) {
+  const auto token = [access = parts_->access.get()] {
+    constexpr Duration kLongestBackup = std::chrono::days(30);
+    const auto root = access->on() ? access->ByCertificate("root") : std::nullopt;
+    return root ? access->MakeToken(*root, kLongestBackup) : std::string();
+  };
+  node::Node& node = *parts_->node;
+  parts_->backup_scheduler = std::make_unique<node::BackupScheduler>(
+      node::BackupScheduler::Host{node.world(), node.config(), node.control(), node.operators(),
+                                  *parts_->gossip, workers, token});
 }
 
 node::Node& Server::node() { return *parts_->node; }

@@ -10,6 +10,7 @@
 #include "storage/engine.h"
 
 namespace coterie::node {
+class BackupWorkers;
 class Cells;
 class Kinds;
 }  // namespace coterie::node
@@ -33,6 +34,9 @@ class Server {
 
   /// Stops taking requests, hands leadership over, lets open calls end until `deadline`.
   runtime::Task<void> Stop(Instant deadline);
+
+  /// Lets this node run backup schedules. `workers` outlives the server. At most once.
+  void RunBackupSchedules(node::BackupWorkers& workers);
 
   node::Node& node();
   node::Kinds& kinds();

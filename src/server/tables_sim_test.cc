@@ -11,9 +11,11 @@
 #include <vector>
 
 #include "door/cql/framing.h"
+#include "keyspace/tables.h"
 #include "node/control/control.h"
 #include "runtime/scope.h"
 #include "server/testing/cluster.h"
+#include "server/testing/splits.h"
 
 namespace coterie::server {
 namespace {
@@ -31,7 +33,9 @@ struct Levels {
   Consistency quorum = Consistency::kQuorum;
   Consistency serial = Consistency::kSerial;
   int nodes = kTablesNodes;
+  bool splits = false;  ///< the keyspace begins with one shard, and a split precedes each fault
 };
+constexpr Levels kSplittingLevels{.splits = true};
 constexpr Levels kLocalLevels{Consistency::kLocalQuorum, Consistency::kLocalSerial,
                               kTablesNodes + kRemoteNodes};
 
@@ -127,11 +131,17 @@ class TablesRun {
     cluster_.AwaitLeader();
     if (levels.nodes > kTablesNodes)
       cluster_.sim().RunFor(5s);  // until all have announced their labels
+    if (levels.splits) {
+      keyspace::Promise promise =
+          keyspace::TablesPromise("k", 3, keyspace::Durability::kQuorumFsync);
+      promise.shards = 1;
+      testing::CreateSplittingKeyspace(cluster_, promise);
+    }
     cluster_.Ask([&levels](World& world) { return Create(&world, levels); });
     cluster_.sim().SetAllLinks({.slow = 0.05, .slow_max = 30ms});
   }
 
-  /// Runs several clients until `stopped()`, with a fault every `pause` or so.
+  /// Runs several clients until `stopped()`, with a fault every `pause` or so; 0: none.
   void Disturb(int faults, Duration pause, const std::function<Task<void>(World*, int)>& client) {
     runtime::Simulation& sim = cluster_.sim();
     sim.Start(cluster_.client(), [&](World& world) { return RunClients(&world, &client); });
@@ -141,9 +151,12 @@ class TablesRun {
         sim.Spawn(Drain(&cluster_.servers().at(NodeId(2))->node().control(), sim.Now() + 500ms));
         sim.RunFor(1s);
       }
-      InjectFault(pause);
+      if (levels_.splits) testing::SplitUntilAnyStage(cluster_, "k");
+      if (pause > Duration::zero()) InjectFault(pause);
+      if (levels_.splits) sim.RunFor(1s);
     }
     stopped_ = true;
+    if (levels_.splits) EXPECT_GT(testing::CountShards(cluster_, "k"), 1U);
     EXPECT_TRUE(sim.RunUntil([&] { return sim.finished(cluster_.client()); }, 120s));
     sim.Kill(cluster_.client(), runtime::Death::kProcess);
   }
@@ -328,6 +341,60 @@ TEST(TablesSim, TransactionsAreLinearizable) {
   }
 }
 
+TEST(TablesSplitsSim, KeepRows) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TablesRun run(seed, kSplittingLevels);
+    run.Disturb(12, 2s,
+                [&run](World* world, int number) { return WriteOwnRows(world, &run, number); });
+  }
+}
+
+TEST(TablesSplitsSim, KeepTheOrderOfTransactions) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TablesRun run(seed, kSplittingLevels);
+    std::map<int, SerialCounter> counters;
+    run.Disturb(9, 1s, [&](World* world, int) { return RaiseCounters(world, &run, &counters); });
+    EXPECT_GT(counters[0].taken.size(), 10);
+  }
+}
+
+constexpr int kScannedRows = 60;
+
+Task<void> FillIndexedRows(World* world) {
+  co_await CqlUntilOk(world, "CREATE INDEX IF NOT EXISTS ON k.t (v)");
+  for (int p = 0; p < kScannedRows; ++p) {
+    co_await CqlUntilOk(world,
+                        fmt::format("INSERT INTO k.t (p, c, v) VALUES ({}, 0, {})", p, p % 3));
+  }
+}
+
+Task<void> ScanRows(World* world, const TablesRun* run, bool by_index) {
+  std::multiset<std::int64_t> expected;
+  for (int p = 0; p < kScannedRows; p += by_index ? 3 : 1) expected.insert(p);
+  const std::string select = by_index ? "SELECT p FROM k.t WHERE v = 0" : "SELECT p FROM k.t";
+  for (bool last = false; !last && !::testing::Test::HasFailure();) {
+    last = run->stopped();
+    const CqlReply reply = co_await CqlUntilOk(world, select);
+    std::multiset<std::int64_t> found;
+    for (const auto& row : reply.rows) found.insert(row[0]);
+    EXPECT_EQ(found, expected) << select;
+    co_await runtime::Sleep(world->executor(), 150ms);
+  }
+}
+
+TEST(TablesSplitsSim, ScansAndIndexesReturnEachRowOnce) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TablesRun run(seed, kSplittingLevels);
+    run.cluster().Ask([](World& world) { return FillIndexedRows(&world); });
+    run.Disturb(9, seed % 2 == 0 ? 1s : 0s, [&run](World* world, int number) {
+      return ScanRows(world, &run, number % 2 == 0);
+    });
+  }
+}
+
 constexpr int kBatchPartitions = 4;
 
 Task<void> WriteBatches(World* world, const TablesRun* run,
@@ -360,6 +427,17 @@ TEST(TablesSim, LoggedBatchesAreCompleted) {
     TablesRun run(seed);
     std::map<std::int64_t, CqlReply> batches;
     run.Disturb(20, 2s, [&](World* world, int) { return WriteBatches(world, &run, &batches); });
+    run.cluster().sim().RunFor(40s);
+    run.cluster().Ask([&batches](World& world) { return CheckBatches(&world, &batches); });
+  }
+}
+
+TEST(TablesSplitsSim, KeepLoggedBatchesWhole) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TablesRun run(seed, kSplittingLevels);
+    std::map<std::int64_t, CqlReply> batches;
+    run.Disturb(8, 1s, [&](World* world, int) { return WriteBatches(world, &run, &batches); });
     run.cluster().sim().RunFor(40s);
     run.cluster().Ask([&batches](World& world) { return CheckBatches(&world, &batches); });
   }

@@ -93,8 +93,11 @@ class ViewsSim : public ::testing::TestWithParam<std::uint64_t> {
     shown_ = co_await Must(world, "GET", "/views/total", "", "");
   }
 
-  Cluster cluster_{GetParam(), 3,
-                   [](node::NodeConfig& config) { config.security.insecure = true; }};
+  Cluster cluster_{GetParam(), 3, [](node::NodeConfig& config) {
+                     config.security.insecure = true;
+                     config.reactors =
+                         static_cast<std::uint32_t>(1 + ((GetParam() + config.id.value) % 3));
+                   }};
   bool stopping_ = false;
   std::set<std::string> seen_;
   int reads_ = 0;

@@ -18,10 +18,14 @@ coterie_test(sim_cluster_test
   DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_redis_model_test SOURCES redis_model_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps LONG "RedisModelSimLong.*")
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
+# In a shared binary, the unoptimized copies of templates in other tests would make it several times slower.
+coterie_library(coterie_sim_scale_testing SOURCES scale_cluster.cc scale_scenario.cc scale_workload.cc DEPS coterie_sim coterie_server)
+coterie_test(sim_scale_test ALONE SOURCES scale_test.cc DEPS coterie_sim_scale_testing coterie_runtime_sim_traps LONG "ScaleSimLong.*")
 # Without the traps, because its PBFT keyspace creates a signing key from real entropy.
 coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd)
+coterie_test(sim_session_mutants_test SOURCES session_mutants_test.cc session_scenario.cc DEPS coterie_sim_etcd)
 coterie_fuzz(sim_json_fuzz SOURCES json_fuzz.cc DEPS coterie_sim)
 
 coterie_test(sim_mutants_test

@@ -50,26 +50,6 @@ node::DoorAddresses DoorsOn(const std::string& host) {
   return all;
 }
 
-/// Whether all nodes must be known to have the kind first.
-bool IsMadeLater(const keyspace::Promise& promise) {
-  return keyspace::TraitsOf(promise).appointed || keyspace::IsByzantine(promise) ||
-         keyspace::HasSites(promise) ||
-         (promise.partition != keyspace::Partition::kUsual && !keyspace::HoldsRedis(promise));
-}
-
-/// As in a demo; databases as in redis_workload.h.
-std::vector<keyspace::Promise> FirstKeyspaces() {
-  return {{.name = "cart",
-           .replication = keyspace::Replication::kLeaderless,
-           .read = 1,
-           .write = 1,
-           .conflict = keyspace::Conflict::kCrdt,
-           .redis_database = kCartDatabase},
-          {.name = "lock",
-           .replication = keyspace::Replication::kPaxos,
-           .redis_database = kLockDatabase}};
-}
-
 class EtcdCluster final : public Cluster {
  public:
   EtcdCluster(runtime::Simulation& simulation, const Plan& plan,

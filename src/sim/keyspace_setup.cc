@@ -4,13 +4,35 @@
 #include <string>
 
 #include "base/feature.h"
+#include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/sites.h"
+#include "keyspace/traits.h"
 #include "node/control/alter_keyspace.h"
 #include "node/control/control.h"
 #include "node/control/operator_control.h"
 #include "node/settings/leader_leases.h"
+#include "sim/redis_workload.h"
 
 namespace coterie::sim {
+
+bool IsMadeLater(const keyspace::Promise& promise) {
+  return keyspace::TraitsOf(promise).appointed || keyspace::IsByzantine(promise) ||
+         keyspace::HasSites(promise) ||
+         (promise.partition != keyspace::Partition::kUsual && !keyspace::HoldsRedis(promise));
+}
+
+std::vector<keyspace::Promise> FirstKeyspaces() {
+  return {{.name = "cart",
+           .replication = keyspace::Replication::kLeaderless,
+           .read = 1,
+           .write = 1,
+           .conflict = keyspace::Conflict::kCrdt,
+           .redis_database = kCartDatabase},
+          {.name = "lock",
+           .replication = keyspace::Replication::kPaxos,
+           .redis_database = kLockDatabase}};
+}
 
 runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces) {
   for (const keyspace::Promise& promise : keyspaces) {

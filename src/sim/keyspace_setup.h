@@ -9,6 +9,12 @@
 
 namespace coterie::sim {
 
+/// Whether the keyspace can be created only once all nodes are known to support its kind.
+bool IsMadeLater(const keyspace::Promise& promise);
+
+/// The keyspaces of a demo, with the databases of redis_workload.h.
+std::vector<keyspace::Promise> FirstKeyspaces();
+
 /// Creates the keyspaces through `node`, and retries until its map has them.
 runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces);
 

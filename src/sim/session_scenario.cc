@@ -24,11 +24,16 @@ std::string KeyOf(std::uint64_t i) { return fmt::format("key{}", i); }
 
 /// A cluster, a client node, and what that is to do: the main below, one command after another.
 struct Run {
-  explicit Run(std::uint64_t s) : seed(s), random(s), sim({.seed = s}) {
+  /// The client uses the keyspace `own` if there is one.
+  explicit Run(std::uint64_t s, const std::vector<keyspace::Promise>& own = {})
+      : seed(s),
+        database(own.empty() ? kCartDatabase : own.front().redis_database),
+        random(s),
+        sim({.seed = s}) {
     Plan plan;
     plan.seed = seed;
     plan.replicas = kNodes;
-    cluster = EtcdClusterFactory()(sim, plan);
+    cluster = EtcdClusterFactory(own)(sim, plan);
     for (std::uint32_t i = 0; i < kNodes; ++i) sim.Start(cluster->node(i), cluster->MainOf(i));
     at = static_cast<std::uint32_t>(random.Below(kNodes));
     client = sim.AddNode("client", "10.0.1.1");
@@ -36,7 +41,7 @@ struct Run {
   }
 
   static Task<void> Main(Run* run, World* world) {
-    const auto redis = run->cluster->NewRedisClient(*world, run->at, kCartDatabase);
+    const auto redis = run->cluster->NewRedisClient(*world, run->at, run->database);
     for (;;) {
       if (!run->next) {
         co_await runtime::Sleep(world->executor(), 1ms);
@@ -78,6 +83,7 @@ struct Run {
   }
 
   const std::uint64_t seed;
+  const std::uint32_t database;
   Random random;
   std::unique_ptr<Cluster> cluster;  // nodes that end with the simulation use it
   runtime::Simulation sim;
@@ -195,6 +201,38 @@ std::vector<std::string> RunLateWrites(std::uint64_t seed) {
   const std::vector<std::uint64_t> given_up = WriteTwice(run);
   run.sim.Resume(run.cluster->node(silent));
   run.sim.RunFor(3s);
+  return NotNewer(run, given_up);
+}
+
+std::vector<std::string> RunWritesThatWait(std::uint64_t seed) {
+  constexpr Duration kHop = 20ms;
+  Run run(seed, {{.name = "quorum",
+                  .replication = keyspace::Replication::kLeaderless,
+                  .read = 2,
+                  .write = 2,
+                  .conflict = keyspace::Conflict::kCrdt,
+                  .redis_database = 9}});
+  if (!run.Begin()) return {"the cluster does not serve"};
+  run.sim.SetAllLinks({.delay_min = kHop, .delay_max = kHop});
+  std::vector<std::uint64_t> given_up;
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    for (std::uint32_t node = 0; node < kNodes && given_up.size() < 2; ++node) {
+      if (node == run.at) continue;
+      run.reply.reset();
+      run.next = std::vector<std::string>{"SET", KeyOf(i), "older"};
+      run.sim.RunFor(3 * kHop);  // a forwarded write arrives after two
+      run.sim.Pause(run.cluster->node(node));
+      run.sim.RunUntil([&] { return run.reply.has_value(); }, 20s);
+      const bool replaced = run.reply && run.reply->kind == RedisReply::Kind::kError &&
+                            run.Ask({"SET", KeyOf(i), "newer"}).kind == RedisReply::Kind::kSimple;
+      run.sim.Resume(run.cluster->node(node));
+      run.sim.RunFor(replaced ? 5s : 100ms);
+      if (!replaced) continue;
+      given_up.push_back(i);
+      break;
+    }
+  }
+  if (given_up.empty()) return {"no write was given up"};
   return NotNewer(run, given_up);
 }
 

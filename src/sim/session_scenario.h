@@ -19,7 +19,11 @@ std::vector<std::string> RunSilentNode(std::uint64_t seed);
 /// their outcome is unknown, and has written anew. Tells which keys do not show the newer value.
 std::vector<std::string> RunLateWrites(std::uint64_t seed);
 
-/// The same, where all nodes lost their power, and one takes long to start.
+/// The same at R = W = 2, where the node stops after a write has arrived, while it reads the key
+/// from another replica.
+std::vector<std::string> RunWritesThatWait(std::uint64_t seed);
+
+/// As RunLateWrites, where all nodes lost their power, and one takes long to start.
 std::vector<std::string> RunSlowStart(std::uint64_t seed);
 
 }  // namespace coterie::sim

@@ -25,6 +25,9 @@ TEST(Session, WhatWasGivenUpDoesNotComeBack) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) ExpectNone(RunLateWrites(seed));
 }
 
+// Nor does a write that arrived in time, and then waited for another replica.
+TEST(Session, WhatWasGivenUpWhileItWaitedDoesNotComeBack) { ExpectNone(RunWritesThatWait(1)); }
+
 // Nor does a node that has just started, and does not know the others' time yet.
 TEST(Session, WhatWasGivenUpDoesNotComeBackWithASlowStart) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) ExpectNone(RunSlowStart(seed));

@@ -6,7 +6,7 @@ coterie_library(coterie_sql
           catalog/inferred_bindings.cc catalog/inheritance.cc catalog/inverted_layout.cc catalog/large_row.cc catalog/layout.cc catalog/listed_functions.cc
           catalog/names.cc catalog/object_descriptions.cc catalog/object_names.cc catalog/objects.cc catalog/partition_hash.cc catalog/partition_map.cc
           catalog/partition_text.cc catalog/privileges.cc catalog/routines.cc catalog/row_types.cc catalog/search_objects.cc catalog/secured.cc catalog/set_functions.cc
-          catalog/shown_text.cc catalog/system_keys.cc catalog/system_tables.cc catalog/type_nesting.cc catalog/view_options.cc
+          catalog/shown_text.cc catalog/system_keys.cc catalog/system_tables.cc catalog/tablespaces.cc catalog/type_nesting.cc catalog/view_options.cc
           logical/column_set.cc logical/equivalence.cc logical/expressions.cc logical/node.cc logical/properties.cc
           stats/analyze.cc stats/assumptions.cc stats/constant_evaluator.cc stats/distribution.cc stats/estimator.cc stats/key_statistics.cc stats/probe.cc
           stats/record.cc stats/refresh_policy.cc stats/refresher.cc stats/row_sample.cc stats/selectivity.cc stats/statistics_cache.cc stats/summary.cc
@@ -27,8 +27,8 @@ coterie_library(coterie_sql
           bind/system_columns.cc bind/table_tree.cc bind/trigger_binder.cc bind/variables.cc bind/windows.cc bind/with.cc bind/write.cc bind/write_target.cc
           state/actor.cc state/advisory_locks.cc state/catalog_lease.cc state/catalog_reader.cc state/channels.cc state/database.cc state/fiber.cc state/key_grants.cc
           state/nested.cc state/node_memory.cc state/object_rights.cc state/offloader.cc state/prepared.cc state/rights.cc state/routine_settings.cc
-          state/search_settings.cc state/sequences.cc state/session_state.cc state/settings.cc state/snapshot.cc state/stored_settings.cc state/sweeper.cc state/work.cc
-          state/work_catalog.cc state/work_ingest.cc state/work_large.cc state/work_short.cc state/work_storages.cc
+          state/search_settings.cc state/sequences.cc state/session_state.cc state/settings.cc state/snapshot.cc state/stored_settings.cc state/sweeper.cc
+          state/tablespaces.cc state/unused_tablespaces.cc state/work.cc state/work_catalog.cc state/work_ingest.cc state/work_large.cc state/work_short.cc state/work_storages.cc
           system/catalog_functions.cc system/describe_object.cc system/information_functions.cc system/privilege_functions.cc system/system_acls.cc
           system/system_built_ins.cc system/system_collations.cc system/system_dependencies.cc system/system_descriptions.cc system/system_extensions.cc
           system/system_functions.cc system/system_indexes.cc system/system_partitions.cc system/system_policies.cc system/system_ranges.cc system/system_relations.cc
@@ -56,7 +56,7 @@ coterie_library(coterie_sql
           define/materialized_views.cc define/objects.cc define/operators.cc define/ownership.cc define/partition_keys.cc define/partitioned_indexes.cc
           define/partitions.cc define/policies.cc define/range_types.cc define/reindex.cc define/rename.cc define/routine_clauses.cc define/routine_lookup.cc
           define/routine_statements.cc define/security.cc define/sequences.cc define/span_lock.cc define/statements.cc define/table_drafts.cc define/table_statements.cc
-          define/text_search.cc define/triggers.cc define/truncate_triggers.cc define/type_changes.cc define/types.cc define/view_options.cc
+          define/table_placement.cc define/text_search.cc define/triggers.cc define/truncate_triggers.cc define/type_changes.cc define/types.cc define/view_options.cc
           follow/row_feed.cc
           serve/activity_calls.cc serve/analyze.cc serve/commands.cc serve/commit.cc serve/copy.cc serve/create_table_as.cc serve/cursor_rows.cc serve/cursors.cc
           serve/databases.cc serve/explain.cc serve/grant_checks.cc serve/lease_calls.cc serve/lock_table.cc serve/nested_statements.cc serve/notifier.cc

@@ -8,10 +8,12 @@ coterie_library(coterie_storage
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
   SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_ingest.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
-          rocks_merge.cc rocks_table_file.cc
-  DEPS coterie_storage coterie_runtime_real)
+          rocks_crc32c.cc rocks_encryption.cc rocks_faults.cc rocks_merge.cc rocks_stored_file.cc rocks_table_file.cc
+  DEPS coterie_storage coterie_encryption coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.
 target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb)
+set(crc32c _ZN7rocksdb6crc32c6ExtendEjPKcm)  # rocksdb::crc32c::Extend, which rocks_crc32c.cc replaces
+target_link_options(coterie_storage_rocksdb INTERFACE LINKER:--wrap=${crc32c},--undefined=__wrap_${crc32c})
 
 coterie_library(coterie_storage_testing
   SOURCES testing/test_disk.cc testing/materialise.cc
@@ -22,8 +24,12 @@ coterie_test(storage_test
   DEPS coterie_storage_testing coterie_storage_rocksdb coterie_runtime_sim)
 
 coterie_test(storage_limits_test
-  SOURCES limits_test.cc rocks_costs_test.cc rocks_read_pool_test.cc
+  SOURCES limits_test.cc power_cut_test.cc rocks_costs_test.cc rocks_read_pool_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
+
+coterie_test(encryption_test SOURCES ../encryption/encryption_test.cc ../encryption/rotation_sim_test.cc rocks_encryption_test.cc
+  DEPS coterie_storage_rocksdb coterie_storage_testing coterie_runtime_sim
+  LONG "RotationSim.*WithMoreSeeds:RotationSim.FindsEveryMutant")
 
 coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc
   DEPS coterie_storage_testing)

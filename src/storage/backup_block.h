@@ -31,6 +31,10 @@ enum class BackupKind : std::uint8_t {
   kMoment = 15,   ///< all before it was so then (backup/archive.cc)
   kTableSchema = 16,  ///< of a wide-column keyspace, as is the next (service/backup/tables.cc)
   kTableRow = 17,
+  // Only in the archives of streams, events, tables and files (service/backup/archive_protocol.h):
+  kStateRow = 18,    ///< a row that is replaced or deleted by key
+  kStateReset = 19,  ///< all earlier state rows are void
+  kLogRow = 20,      ///< a row that is only appended
 };
 
 /// One thing that a keyspace holds. Views are into what it was read from.

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -7,6 +8,7 @@
 #include "runtime/sync.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
+#include "storage/engine_incremental.h"
 #include "storage/space.h"
 #include "storage/version_map.h"
 
@@ -17,9 +19,15 @@ using runtime::Task;
 using runtime::World;
 
 // The file: magic, format version, then count x (key, value) length-prefixed, then CRC32C of all
-// before.
+// before. In kIncrementalFormat, a generation follows the format version.
 constexpr std::string_view kMagic = "COTMEMEN";
 constexpr std::uint32_t kFormat = 1;
+constexpr std::uint32_t kIncrementalFormat = 2;
+// The file of changes: magic, the generation of the state that they follow, (kind, key, value) for
+// each change, then CRC32C. It is replaced, not appended to, so damage never looks like a torn
+// tail.
+constexpr std::string_view kChangesMagic = "COTMEMCH";
+constexpr std::size_t kBlockBytes = 4096;  // the least that writing a file costs
 constexpr std::size_t kFileBytesMax = std::size_t{16} << 30;
 
 class PinnedView final : public ReadView {
@@ -134,9 +142,11 @@ class MapIngestion final : public Ingestion {
 
 class MemoryEngine final : public Engine {
  public:
-  MemoryEngine(World& world, std::string dir)
+  MemoryEngine(World& world, const std::string& dir, std::function<bool()> incremental)
       : world_(world),
-        path_(std::move(dir) + "/state"),
+        path_(dir + "/state"),
+        changes_path_(dir + "/changes"),
+        incremental_(std::move(incremental)),
         flushed_(world.executor()),
         written_(world.metrics().counter(Metric::kEngineWrittenRecords)),
         ingested_(world.metrics().counter(Metric::kEngineIngestedRecords)),
@@ -149,10 +159,13 @@ class MemoryEngine final : public Engine {
 
   Status Write(Batch batch) override {
     written_.Add(batch.changes().size());
+    RecordChanges(batch);
     map_.Apply(std::move(batch));
     return Ok();
   }
   std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
+    incremental_ = nullptr;  // its records do not pass through Write
+    changes_.reset();
     return std::make_unique<MapIngestion>(map_, ingested_, std::move(records));
   }
   Result<std::optional<std::string>> Get(std::string_view key,
@@ -188,11 +201,11 @@ class MemoryEngine final : public Engine {
       MemoryEngine& engine;
     } const flushing(*this);
     VersionMap::Sequence sequence = map_.last();
-    Status replaced = co_await runtime::ReplaceFile(world_.disk(), path_, Encode());
+    Status replaced = co_await Persist();
     while (!replaced && IsForSpace(replaced.error().code)) {
       co_await AwaitSpace(world_, path_, replaced.error());
       sequence = map_.last();
-      replaced = co_await runtime::ReplaceFile(world_.disk(), path_, Encode());
+      replaced = co_await Persist();
     }
     world_.Clear(ConditionKind::kDiskFull, path_);
     if (replaced) durable_ = sequence;
@@ -206,13 +219,51 @@ class MemoryEngine final : public Engine {
     COT_CO_ASSIGN(auto content, co_await runtime::ReadFile(world_.disk(), path_, kFileBytesMax));
     // What the page cache shows need not be durable: the process before may have died between the
     // rename and the sync of the directory. The first Flush writes it again.
-    co_return Decode(content);
+    COT_CO_TRY(Decode(content));
+    if (generation_ == 0) co_return Ok();
+    COT_CO_ASSIGN(const bool changed, co_await world_.disk().Exists(changes_path_));
+    if (!changed) co_return Ok();
+    COT_CO_ASSIGN(content, co_await runtime::ReadFile(world_.disk(), changes_path_, kFileBytesMax));
+    co_return DecodeChanges(content);
   }
 
  private:
+  void RecordChanges(const Batch& batch) {
+    if (!changes_) return;
+    for (const Batch::Change& change : batch.changes()) {
+      changes_->push_back(static_cast<char>(change.kind));
+      PutLengthPrefixed(*changes_, change.key);
+      PutLengthPrefixed(*changes_, change.value);
+    }
+    if (changes_->size() > changes_budget_) changes_.reset();
+  }
+
+  // The whole state is written again once the files of changes have cost as much as that does.
+  Task<Status> Persist() {
+    if (state_durable_ && changes_ && changes_->size() + kBlockBytes <= changes_budget_) {
+      changes_budget_ -= changes_->size() + kBlockBytes;
+      std::string content(kChangesMagic);
+      PutFixed64(content, generation_);
+      content += *changes_;
+      PutFixed32(content, Crc32c(content));
+      co_return co_await runtime::ReplaceFile(world_.disk(), changes_path_, std::move(content));
+    }
+    const bool incremental = incremental_ && incremental_();
+    // A new generation also voids the file of changes that an earlier one has left.
+    if (incremental || generation_ != 0) ++generation_;
+    std::string content = Encode();
+    changes_ = incremental ? std::optional(std::string()) : std::nullopt;
+    changes_budget_ = content.size();
+    state_durable_ = false;
+    Status replaced = co_await runtime::ReplaceFile(world_.disk(), path_, std::move(content));
+    state_durable_ = replaced.has_value();
+    co_return replaced;
+  }
+
   std::string Encode() const {
     std::string out(kMagic);
-    PutFixed32(out, kFormat);
+    PutFixed32(out, generation_ == 0 ? kFormat : kIncrementalFormat);
+    if (generation_ != 0) PutFixed64(out, generation_);
     const std::size_t count_at = out.size();
     PutFixed64(out, 0);
     std::uint64_t count = 0;
@@ -239,8 +290,13 @@ class MemoryEngine final : public Engine {
     in.remove_suffix(4);
     if (Crc32c(in) != crc) return Corrupt("checksum mismatch");
     in.remove_prefix(kMagic.size());
-    if (*GetFixed32(in) > kFormat) {
+    const std::uint32_t format = *GetFixed32(in);
+    if (format > kIncrementalFormat) {
       return Fail(ErrorCode::kNewerData, path_ + " has a newer format");
+    }
+    if (format == kIncrementalFormat) {
+      generation_ = *GetFixed64(in);
+      if (in.size() < 8) return Corrupt("the header is cut off");
     }
     std::uint64_t left = *GetFixed64(in);
     Batch batch;
@@ -256,9 +312,52 @@ class MemoryEngine final : public Engine {
     return Ok();
   }
 
+  Status DecodeChanges(std::string_view in) {
+    const auto corrupt = [this](std::string_view what) -> Status {
+      return Fail(ErrorCode::kCorruptState, changes_path_ + ": " + std::string(what));
+    };
+    if (in.size() < kChangesMagic.size() + 8 + 4 || !in.starts_with(kChangesMagic)) {
+      return corrupt("not a file of changes");
+    }
+    const std::uint32_t crc = LoadFixed32(in.data() + in.size() - 4);
+    in.remove_suffix(4);
+    if (Crc32c(in) != crc) return corrupt("checksum mismatch");
+    in.remove_prefix(kChangesMagic.size());
+    const std::uint64_t generation = GetFixed64(in).value_or(0);
+    if (generation < generation_) return Ok();  // the state includes them
+    if (generation > generation_) return corrupt("it follows a state that is missing");
+    Batch batch;
+    while (!in.empty()) {
+      const auto kind = static_cast<Batch::Kind>(in.front());
+      in.remove_prefix(1);
+      const auto key = GetLengthPrefixed(in);
+      const auto value = GetLengthPrefixed(in);
+      if (!key || !value) return corrupt("a change is cut off");
+      if (kind == Batch::Kind::kPut) {
+        batch.Put(std::string(*key), std::string(*value));
+      } else if (kind == Batch::Kind::kDelete) {
+        batch.Delete(std::string(*key));
+      } else if (kind == Batch::Kind::kDeleteRange) {
+        batch.DeleteRange(std::string(*key), std::string(*value));
+      } else if (kind == Batch::Kind::kMerge) {
+        batch.Merge(std::string(*key), std::string(*value));
+      } else {
+        return corrupt("a change has an unknown kind");
+      }
+    }
+    map_.Apply(std::move(batch));
+    return Ok();
+  }
+
   World& world_;
   const std::string path_;
-  mutable VersionMap map_;  // pins come and go under const reads
+  const std::string changes_path_;
+  std::function<bool()> incremental_;   // may be empty
+  std::uint64_t generation_ = 0;        // of the state's file; 0: it has kFormat
+  bool state_durable_ = false;          // this process has written that generation
+  std::optional<std::string> changes_;  // since that file; nullopt: they are not recorded
+  std::size_t changes_budget_ = 0;      // bytes that files of changes may still cost
+  mutable VersionMap map_;              // pins come and go under const reads
   VersionMap::Sequence durable_ = 0;
   bool flushing_ = false;
   std::uint64_t flushes_ = 0;
@@ -268,15 +367,22 @@ class MemoryEngine final : public Engine {
   const std::shared_ptr<const Metrics::Source> told_;
 };
 
-Task<Result<std::unique_ptr<Engine>>> OpenMemoryEngine(World& world, std::string dir) {
+Task<Result<std::unique_ptr<Engine>>> OpenMemoryEngine(World& world, std::string dir,
+                                                       std::function<bool()> incremental) {
   COT_CO_TRY(co_await MakeDirDurable(world.disk(), dir));
-  auto engine = std::make_unique<MemoryEngine>(world, std::move(dir));
+  auto engine = std::make_unique<MemoryEngine>(world, dir, std::move(incremental));
   COT_CO_TRY(co_await engine->Load());
   co_return std::unique_ptr<Engine>(std::move(engine));
 }
 
 }  // namespace
 
-EngineFactory MemoryEngineFactory() { return OpenMemoryEngine; }
+EngineFactory MemoryEngineFactory() { return IncrementalEngineFactory(nullptr); }
+
+EngineFactory IncrementalEngineFactory(std::function<bool()> allowed) {
+  return [allowed = std::move(allowed)](World& world, std::string dir) {
+    return OpenMemoryEngine(world, std::move(dir), allowed);
+  };
+}
 
 }  // namespace coterie::storage

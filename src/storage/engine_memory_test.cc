@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "storage/engine_home.h"
+#include "storage/engine_incremental.h"
 #include "storage/testing/test_world.h"
 #include "storage/version_map.h"
 
@@ -86,6 +87,69 @@ TEST(MemoryEngine, AFlushMayBeGivenUp) {
 
 std::string Value(Engine& engine, const char* key) {
   return engine.Get(key).value().value_or("none");
+}
+
+/// An incremental engine in "d/e" whose state is durable, and much larger than the later changes.
+std::unique_ptr<Engine> OpenLargeEngine(TestWorld& world, bool incremental = true) {
+  const EngineFactory engines = IncrementalEngineFactory([incremental] { return incremental; });
+  auto engine = world.Run(engines(world, "d/e")).value();
+  EXPECT_TRUE(engine->Write(PutOne("large", std::string(20'000, 'x'))).has_value());
+  EXPECT_TRUE(world.Run(engine->Flush()).has_value());
+  return engine;
+}
+
+void PutAndFlush(TestWorld& world, Engine& engine, std::string value) {
+  EXPECT_TRUE(engine.Write(PutOne("key", std::move(value))).has_value());
+  EXPECT_TRUE(world.Run(engine.Flush()).has_value());
+}
+
+std::string StoredValue(TestWorld& world) {
+  return Value(*world.Run(MemoryEngineFactory()(world, "d/e")).value(), "key");
+}
+
+TEST(IncrementalEngine, KeepsTheFirstFormatUnlessAllowed) {
+  TestWorld world;
+  PutAndFlush(world, *OpenLargeEngine(world, /*incremental=*/false), "1");
+  EXPECT_FALSE(world.disk().Seen().files.contains("d/e/changes"));
+  EXPECT_EQ(world.disk().Content("d/e/state").substr(8, 4), std::string("\1\0\0\0", 4));
+}
+
+TEST(IncrementalEngine, NoticesDamagedChanges) {
+  TestWorld world;
+  PutAndFlush(world, *OpenLargeEngine(world), "1");
+  ASSERT_EQ(StoredValue(world), "1");
+  const std::string good = world.disk().Content("d/e/changes");
+  for (std::size_t i = 0; i < good.size(); ++i) {
+    std::string flipped = good;
+    flipped[i] ^= 0x10;
+    for (const std::string& damaged : {flipped, good.substr(0, i)}) {
+      world.disk().Content("d/e/changes") = damaged;
+      const auto opened = world.Run(MemoryEngineFactory()(world, "d/e"));
+      ASSERT_FALSE(opened.has_value()) << "byte " << i;
+      EXPECT_EQ(opened.error().code, ErrorCode::kCorruptState);
+    }
+  }
+}
+
+TEST(IncrementalEngine, IgnoresTheChangesOfAnEarlierState) {
+  TestWorld world;
+  PutAndFlush(world, *OpenLargeEngine(world), "1");
+  PutAndFlush(world, *world.Run(MemoryEngineFactory()(world, "d/e")).value(), "2");
+  ASSERT_TRUE(world.disk().Seen().files.contains("d/e/changes"));
+  EXPECT_EQ(StoredValue(world), "2");
+}
+
+// Claim: changes never follow a state whose flush was cancelled.
+TEST(IncrementalEngine, SurvivesCancelledFlushes) {
+  TestWorld world;
+  const auto engine = OpenLargeEngine(world);
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(
+        engine->Write(PutOne("other", std::string(i % 3 == 0 ? 30'000 : 1, 'y'))).has_value());
+    runtime::Scope().Spawn(FlushQuietly(engine.get()));
+    PutAndFlush(world, *engine, std::to_string(i));
+    ASSERT_EQ(StoredValue(world), std::to_string(i));
+  }
 }
 
 // Claim: at every crash point of creating a home, flushing, and switching to a new generation,

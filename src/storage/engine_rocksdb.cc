@@ -31,6 +31,8 @@
 #include "storage/engine.h"
 #include "storage/large_values.h"
 #include "storage/rocks_deletions.h"
+#include "storage/rocks_encryption.h"
+#include "storage/rocks_faults.h"
 #include "storage/rocks_files.h"
 #include "storage/rocks_garbage.h"
 #include "storage/rocks_ingest.h"
@@ -274,8 +276,13 @@ struct Database {
     space->patient = false;  // what waits for space ends, and closing with it
     db.reset();
   }
+  rocksdb::Env& base_env() const {
+    return encryption.env != nullptr ? *encryption.env : *BaseRocksEnv();
+  }
+
   const std::shared_ptr<RocksSpace> space = std::make_shared<RocksSpace>();
-  const std::unique_ptr<rocksdb::Env> env = FilesThatWaitForSpace(space);
+  RocksEncryption encryption;  // empty on a node without a key
+  std::unique_ptr<rocksdb::Env> env;
   const std::shared_ptr<Events> events = std::make_shared<Events>();
   std::unique_ptr<rocksdb::DB> db;
   StallLimits stall_limits;
@@ -322,7 +329,7 @@ class RocksEngine final : public Engine {
                 [this] { return !database_->events->error().ok(); }),
         told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })),
         ingester_(
-            world, *this, std::shared_ptr<rocksdb::DB>(database_, db_),
+            world, *this, std::shared_ptr<rocksdb::DB>(database_, db_), database_->base_env(),
             [this](const rocksdb::Status& status) { return Checked(status); },
             [this](std::uint64_t records, std::size_t bytes) { OnIngested(records, bytes); }) {
     database_->space->Attach(pool_.get());
@@ -512,6 +519,16 @@ struct Opening {
   std::shared_ptr<Database> database = std::make_shared<Database>();
 };
 
+Task<void> SetUpRocksFiles(World* world, std::string dir, Database* database) {
+  encryption::EncryptedDisk* const disk = encryption::EncryptedDisk::Of(*world);
+  if (disk != nullptr && disk->files()->keys.Covers(encryption::NormalPath(dir))) {
+    database->space->keys = {disk->files(), &disk->files()->keys};
+    database->encryption = EncryptRocksFiles(disk->files(), dir, database->space->descriptors);
+    co_await disk->Delegate(std::move(dir), database->encryption.rewriter);
+  }
+  database->env = FilesThatWaitForSpace(database->base_env(), database->space);
+}
+
 Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
     World& world, std::string dir, RocksOptions options, std::shared_ptr<rocksdb::Cache> cache,
     std::shared_ptr<DescriptorCache> descriptors) {
@@ -520,6 +537,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
   auto opening = std::make_shared<Opening>();
   opening->database->space->descriptors = std::move(descriptors);
+  co_await SetUpRocksFiles(&world, dir, opening->database.get());
   std::function<void()> work = [opening, dir, options, cache] {
     Database& database = *opening->database;
     rocksdb::Options db_options = DbOptions(options, cache);
@@ -527,6 +545,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
     database.stall_limits = TakeOverStalls(db_options);
     RocksIngester::Configure(db_options);
     db_options.env = database.env.get();
+    if (database.encryption.env != nullptr) DisableInfoLog(db_options);
     db_options.listeners.push_back(database.events);
     db_options.table_properties_collector_factories.push_back(
         CompactionOnDeletions(database.events->compact_next_flush));

@@ -1,6 +1,7 @@
 #include "storage/engine_space.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -206,6 +207,7 @@ Task<Result<std::unique_ptr<EngineSpace>>> EngineSpace::Open(World& world, Engin
 }
 
 Status EngineSpace::LoadDirectory() {
+  std::set<Region> seen;
   const auto it = engine_->Iterate(PrefixOf(kDirectory), PrefixOf(kDirectory + 1));
   for (it->SeekToFirst(); it->Valid(); it->Next()) {
     const std::string_view owner = it->key().substr(kRegionBytes);
@@ -214,10 +216,11 @@ Status EngineSpace::LoadDirectory() {
     const bool sound = owner.size() == 8 && region && *region > kDirectory &&
                        *region <= kRegionMax && value.empty();
     const auto number = static_cast<Region>(region.value_or(0));
-    if (!sound || !regions_.emplace(number, NumberOf(owner)).second) {
+    if (!sound || !seen.insert(number).second) {
       return Fail(ErrorCode::kCorruptState, "the directory of a shared engine");
     }
     current_[NumberOf(owner)] = number;
+    regions_.emplace(NumberOf(owner), number);
     next_ = std::max(next_, number + 1);
   }
   return it->status();
@@ -226,6 +229,8 @@ Status EngineSpace::LoadDirectory() {
 /// One search for each region that has anything; those that nobody's entry names go.
 Status EngineSpace::FindRegions() {
   std::vector<Region> leftovers;
+  std::set<Region> named;
+  for (const auto& [owner, region] : current_) named.insert(region);
   const auto it = engine_->Iterate(PrefixOf(kDirectory + 1), "");
   for (it->SeekToFirst(); it->Valid();) {
     if (it->key().size() < kRegionBytes) {
@@ -233,7 +238,7 @@ Status EngineSpace::FindRegions() {
     }
     const auto region = static_cast<Region>(NumberOf(it->key().substr(0, kRegionBytes)));
     next_ = std::max(next_, region + 1);
-    if (!regions_.contains(region)) leftovers.push_back(region);
+    if (!named.contains(region)) leftovers.push_back(region);
     it->Seek(PrefixOf(region + 1));
   }
   COT_TRY(it->status());
@@ -289,8 +294,17 @@ Task<Status> EngineSpace::Flush() {
 
 EngineSpace::Region EngineSpace::Begin(std::uint64_t owner) {
   COT_ASSERT(next_ <= kRegionMax);
-  regions_[next_] = owner;
+  regions_.emplace(owner, next_);
   return next_++;
+}
+
+std::vector<EngineSpace::Region> EngineSpace::RegionsOf(std::uint64_t owner) const {
+  std::vector<Region> found;
+  for (auto it = regions_.lower_bound({owner, 0}); it != regions_.end() && it->first == owner;
+       ++it) {
+    found.push_back(it->second);
+  }
+  return found;
 }
 
 Status EngineSpace::MakeCurrent(std::uint64_t owner, Region region) {
@@ -305,21 +319,18 @@ Status EngineSpace::MakeCurrent(std::uint64_t owner, Region region) {
 
 Status EngineSpace::RemoveOthers(std::uint64_t owner) {
   const Region kept = current_.at(owner);
-  std::vector<Region> others;
-  for (const auto& [region, whose] : regions_) {
-    if (whose == owner && region != kept) others.push_back(region);
-  }
-  for (const Region region : others) {
+  for (const Region region : RegionsOf(owner)) {
+    if (region == kept) continue;
     COT_TRY(Write(Removal(region)));
-    regions_.erase(region);
+    regions_.erase({owner, region});
   }
   return Ok();
 }
 
 Task<Status> EngineSpace::Remove(std::vector<std::uint64_t> owners) {
   std::vector<Region> gone;
-  for (const auto& [region, whose] : regions_) {
-    if (std::ranges::find(owners, whose) != owners.end()) gone.push_back(region);
+  for (const std::uint64_t owner : owners) {
+    std::ranges::copy(RegionsOf(owner), std::back_inserter(gone));
   }
   for (const std::uint64_t owner : owners) COT_CO_TRY(RemoveAll(owner));
   COT_CO_TRY(co_await Flush());
@@ -335,7 +346,7 @@ Status EngineSpace::RemoveAll(std::uint64_t owner) {
   Batch batch = Removal(found->second);
   batch.Delete(DirectoryKey(owner));
   COT_TRY(Write(std::move(batch)));
-  regions_.erase(found->second);
+  regions_.erase({owner, found->second});
   current_.erase(found);
   return Ok();
 }

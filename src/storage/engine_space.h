@@ -3,7 +3,9 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -56,6 +58,7 @@ class EngineSpace {
   Status Write(Batch batch);
   runtime::Task<Status> Flush();
   Region Begin(std::uint64_t owner);
+  std::vector<Region> RegionsOf(std::uint64_t owner) const;
   Status MakeCurrent(std::uint64_t owner, Region region);
   /// Removes the owner's regions but its current one.
   Status RemoveOthers(std::uint64_t owner);
@@ -63,10 +66,10 @@ class EngineSpace {
 
   const std::unique_ptr<Engine> engine_;
   std::map<std::uint64_t, Region> current_;
-  std::map<Region, std::uint64_t> regions_;  // all that have been begun, and whose
-  Region next_ = 1;                          // none is given twice by one process
-  std::uint64_t written_ = 0;                // batches
-  std::uint64_t durable_ = 0;                // of them
+  std::set<std::pair<std::uint64_t, Region>> regions_;  // all that have been begun, by owner
+  Region next_ = 1;                                     // none is given twice by one process
+  std::uint64_t written_ = 0;                           // batches
+  std::uint64_t durable_ = 0;                           // of them
   bool flushing_ = false;
   runtime::Notification flushed_;
 };

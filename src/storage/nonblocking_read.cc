@@ -1,4 +1,5 @@
 #include "storage/nonblocking_read.h"
+#include "runtime/span.h"
 
 #include <algorithm>
 
@@ -28,6 +29,10 @@ runtime::Task<void> ReadAttempts::Fetch() {
     held_.clear();
     held_bytes_ = 0;
   }
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::Span span;
+  if (!fetches_.empty()) span.StartChild(fetches_.front()->executor(), waits, "engine read");
+  span.SetNumber("coterie.reads", fetches_.size());
   for (const std::shared_ptr<DiskRead>& fetch : fetches_) {
     if (!fetch->done()) co_await fetch->finished().Wait();
     held_bytes_ += fetch->size();

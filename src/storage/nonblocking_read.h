@@ -20,8 +20,10 @@ namespace coterie::storage {
 /// One fetch in the background. The engine keeps its bytes at hand as long as anybody holds it.
 class DiskRead {
  public:
-  DiskRead(runtime::Executor& executor, std::size_t size) : size_(size), finished_(executor) {}
+  DiskRead(runtime::Executor& executor, std::size_t size)
+      : executor_(executor), size_(size), finished_(executor) {}
 
+  runtime::Executor& executor() const { return executor_; }
   std::size_t size() const { return size_; }
   bool done() const { return done_; }
   runtime::Notification& finished() { return finished_; }
@@ -36,6 +38,7 @@ class DiskRead {
   };
 
  private:
+  runtime::Executor& executor_;
   const std::size_t size_;
   bool done_ = false;
   runtime::Notification finished_;

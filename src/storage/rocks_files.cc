@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "storage/rocks_read_pool.h"
+#include "storage/rocks_stored_file.h"
 
 namespace coterie::storage {
 namespace {
@@ -95,14 +96,14 @@ class PooledFile final : public rocksdb::FSRandomAccessFile {
                     IODebugContext*) override {
     // This call may wait for the disk too, and the pool has read-ahead of its own.
     if (PoolOfThisThread(*space_) != nullptr) return IOStatus::OK();
-    if (const auto open = file_->Pin()) ::readahead(open->fd, static_cast<off_t>(offset), bytes);
+    if (const auto open = file_->Pin()) open->ReadAhead(offset, bytes);
     return IOStatus::OK();
   }
   void Hint(AccessPattern pattern) override {
     const int advice = pattern == kRandom       ? POSIX_FADV_RANDOM
                        : pattern == kSequential ? POSIX_FADV_SEQUENTIAL
                                                 : POSIX_FADV_NORMAL;
-    if (const auto open = file_->Pin()) ::posix_fadvise(open->fd, 0, 0, advice);
+    if (const auto open = file_->Pin()) open->Advise(advice);
   }
 
  private:
@@ -112,8 +113,8 @@ class PooledFile final : public rocksdb::FSRandomAccessFile {
 
 class PatientFiles final : public rocksdb::FileSystemWrapper {
  public:
-  explicit PatientFiles(std::shared_ptr<RocksSpace> space)
-      : FileSystemWrapper(rocksdb::FileSystem::Default()), space_(std::move(space)) {}
+  PatientFiles(rocksdb::Env& base, std::shared_ptr<RocksSpace> space)
+      : FileSystemWrapper(base.GetFileSystem()), space_(std::move(space)) {}
   const char* Name() const override { return "coterie.PatientFiles"; }
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
@@ -127,7 +128,7 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext* debug) override {
     if (ReadPool* const pool = PoolOfThisThread(*space_)) pool->OnOpen();
-    std::shared_ptr<TableFile> table = TableFile::Open(space_->descriptors, path);
+    std::shared_ptr<TableFile> table = TableFile::Open(space_->descriptors, space_->keys, path);
     // RocksDB's own attempt gives the error.
     if (table == nullptr) return target()->NewRandomAccessFile(path, options, file, debug);
     *file = std::make_unique<PooledFile>(std::move(table), space_);
@@ -159,8 +160,9 @@ void OpenTables(rocksdb::DB& db, std::size_t files_max) {
   }
 }
 
-std::unique_ptr<rocksdb::Env> FilesThatWaitForSpace(std::shared_ptr<RocksSpace> space) {
-  return rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(std::move(space)));
+std::unique_ptr<rocksdb::Env> FilesThatWaitForSpace(rocksdb::Env& base,
+                                                    std::shared_ptr<RocksSpace> space) {
+  return rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(base, std::move(space)));
 }
 
 }  // namespace coterie::storage

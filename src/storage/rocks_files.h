@@ -10,6 +10,10 @@ class DB;
 class Env;
 }  // namespace rocksdb
 
+namespace coterie::encryption {
+class FileKeys;
+}
+
 namespace coterie::storage {
 
 class DescriptorCache;
@@ -25,14 +29,16 @@ struct RocksSpace {
   /// The thread whose reads go through `reads`; none while the Engine opens or closes.
   std::atomic<std::thread::id> reactor;
   ReadPool* reads = nullptr;
-  std::shared_ptr<DescriptorCache> descriptors;  ///< set before the Engine opens
+  std::shared_ptr<DescriptorCache> descriptors;      ///< set before the Engine opens
+  std::shared_ptr<const encryption::FileKeys> keys;  ///< the same; null without encryption
 };
 
-/// The machine's files, but that writing one waits where there is no space: a flush or compaction
+/// The files of `base`, but that writing one waits where there is no space: a flush or compaction
 /// that failed would stop RocksDB for all writers, and nothing is lost by waiting. What a failed
 /// sync says is passed on. The reactor reads tables through its ReadPool. Outlives the database
 /// that uses it.
-std::unique_ptr<rocksdb::Env> FilesThatWaitForSpace(std::shared_ptr<RocksSpace> space);
+std::unique_ptr<rocksdb::Env> FilesThatWaitForSpace(rocksdb::Env& base,
+                                                    std::shared_ptr<RocksSpace> space);
 
 /// Opens up to `files_max` tables, for two seconds at most. RocksDB would open most of them at
 /// their first read, which then blocks the reactor. Blocks.

@@ -82,6 +82,7 @@ void RocksIngester::Configure(rocksdb::Options& options) {
 struct RocksIngester::Job {
   SortedRecords records;
   std::string path;
+  rocksdb::Env* env = nullptr;
   std::uint64_t count = 0;
   rocksdb::Status step{};
   std::optional<Status> result{};
@@ -104,10 +105,11 @@ class RocksIngester::Handle final : public Ingestion {
 };
 
 RocksIngester::RocksIngester(runtime::World& world, Engine& engine, std::shared_ptr<rocksdb::DB> db,
-                             Check check, Added added)
+                             rocksdb::Env& env, Check check, Added added)
     : world_(world),
       engine_(engine),
       db_(std::move(db)),
+      env_(env),
       check_(std::move(check)),
       added_(std::move(added)),
       path_(db_->GetName() + std::string(kIngestFileName)),
@@ -120,7 +122,7 @@ void RocksIngester::RemoveLeftovers(rocksdb::DB& db) {
 }
 
 std::unique_ptr<Ingestion> RocksIngester::Start(SortedRecords records) {
-  auto job = std::make_shared<Job>(Job{.records = std::move(records), .path = path_});
+  auto job = std::make_shared<Job>(Job{.records = std::move(records), .path = path_, .env = &env_});
   scope_.Spawn(Run(job));
   return std::make_unique<Handle>(std::move(job));
 }
@@ -175,7 +177,7 @@ Task<void> RocksIngester::RunWithSpace(std::shared_ptr<Job> job, void (*step)(ro
 
 void RocksIngester::WriteFile(rocksdb::DB& db, Job& job) {
   // If RocksDB has failed to unlink the last file, the name still leads to one of its tables.
-  rocksdb::Env* const env = rocksdb::Env::Default();
+  rocksdb::Env* const env = job.env;
   job.count = 0;
   job.step = env->FileExists(job.path).IsNotFound() ? rocksdb::Status() : env->DeleteFile(job.path);
   if (!job.step.ok()) return;

@@ -13,6 +13,7 @@
 
 namespace rocksdb {
 class DB;
+class Env;
 class Status;
 struct Options;
 }  // namespace rocksdb
@@ -27,9 +28,10 @@ class RocksIngester {
   using Check = std::function<Status(const rocksdb::Status&)>;
   /// Called on the reactor once a file's records can be read.
   using Added = std::function<void(std::uint64_t records, std::size_t bytes)>;
-  /// `engine` owns it. `db` is shared with work that may outlive both.
-  RocksIngester(runtime::World& world, Engine& engine, std::shared_ptr<rocksdb::DB> db, Check check,
-                Added added);
+  /// `engine` owns it. `db` is shared with work that may outlive both. `env` is the database's
+  /// own without its waiting for space, and lives as long as `db`.
+  RocksIngester(runtime::World& world, Engine& engine, std::shared_ptr<rocksdb::DB> db,
+                rocksdb::Env& env, Check check, Added added);
   ~RocksIngester();
 
   /// As Engine::Ingest.
@@ -54,6 +56,7 @@ class RocksIngester {
   runtime::World& world_;
   Engine& engine_;
   const std::shared_ptr<rocksdb::DB> db_;
+  rocksdb::Env& env_;
   const Check check_;
   const Added added_;
   const std::string path_;  // of the file that is being written

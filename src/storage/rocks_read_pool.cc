@@ -1,8 +1,5 @@
 #include "storage/rocks_read_pool.h"
 
-#include <sys/uio.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -10,6 +7,7 @@
 
 #include "runtime/real/offload_pool.h"
 #include "runtime/real/reactor.h"
+#include "storage/rocks_stored_file.h"
 
 namespace coterie::storage {
 namespace {
@@ -113,13 +111,11 @@ bool ReadPool::ReadPageCache(const TableFile& file, std::uint64_t offset, std::s
   if (!nowait_) return false;
   const TableFile::DescriptorPtr descriptor = file.Pin();
   if (descriptor == nullptr) return false;
-  const iovec buffer{out, bytes};
-  const ssize_t read =
-      ::preadv2(descriptor->fd, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
-  if (read == static_cast<ssize_t>(bytes)) return true;
-  if (read >= 0 || errno == EAGAIN) {
+  const std::int64_t read = descriptor->ReadWithoutWaiting(offset, bytes, out);
+  if (read == static_cast<std::int64_t>(bytes)) return true;
+  if (read >= 0 || read == -EAGAIN) {
     pressure_.NoteDiskRead();
-  } else if (errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL || errno == EPERM) {
+  } else if (read == -EOPNOTSUPP || read == -ENOSYS || read == -EINVAL || read == -EPERM) {
     nowait_ = false;
   }
   return false;

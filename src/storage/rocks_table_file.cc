@@ -1,12 +1,13 @@
 #include "storage/rocks_table_file.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <atomic>
 #include <cerrno>
 #include <utility>
+#include <vector>
+
+#include "storage/rocks_stored_file.h"
 
 namespace coterie::storage {
 namespace {
@@ -16,32 +17,40 @@ std::uint64_t NextTableFileId() {
   return ++last;
 }
 
-TableFile::DescriptorPtr OpenTableDescriptor(const std::string& path, struct stat& about) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return nullptr;
-  auto descriptor = std::make_shared<const TableFile::Descriptor>(fd);
-  return ::fstat(fd, &about) == 0 ? descriptor : nullptr;
+TableFile::DescriptorPtr OpenTableDescriptor(const TableFile::KeysPtr& keys,
+                                             const std::string& path) {
+  auto file = RocksStoredFile::Open(keys.get(), path, O_RDONLY);
+  if (!file) return nullptr;
+  return std::move(*file);
 }
 
 }  // namespace
 
-TableFile::Descriptor::~Descriptor() { ::close(fd); }
+void DescriptorCache::Evict(std::uint64_t inode) {
+  std::vector<TableFile::DescriptorPtr> evicted;  // are closed after the lock is released
+  const std::scoped_lock lock(mutex_);
+  open_.remove_if([&](const TableFile* file) {
+    if (file->descriptor_->inode() != inode) return false;
+    evicted.push_back(std::move(file->descriptor_));
+    return true;
+  });
+}
 
-TableFile::TableFile(std::shared_ptr<DescriptorCache> cache, std::string name, std::uint64_t bytes,
-                     std::uint64_t inode)
+TableFile::TableFile(std::shared_ptr<DescriptorCache> cache, KeysPtr keys, std::string name,
+                     const RocksStoredFile& opened)
     : path(std::move(name)),
-      size(bytes),
+      size(opened.size()),
       id(NextTableFileId()),
       cache_(std::move(cache)),
-      inode_(inode) {}
+      keys_(std::move(keys)),
+      inode_(opened.inode()) {}
 
-std::shared_ptr<TableFile> TableFile::Open(std::shared_ptr<DescriptorCache> cache,
+std::shared_ptr<TableFile> TableFile::Open(std::shared_ptr<DescriptorCache> cache, KeysPtr keys,
                                            std::string path) {
-  struct stat about{};
-  DescriptorPtr descriptor = OpenTableDescriptor(path, about);
+  DescriptorPtr descriptor = OpenTableDescriptor(keys, path);
   if (descriptor == nullptr) return nullptr;
-  std::shared_ptr<TableFile> file(new TableFile(
-      std::move(cache), std::move(path), static_cast<std::uint64_t>(about.st_size), about.st_ino));
+  std::shared_ptr<TableFile> file(
+      new TableFile(std::move(cache), std::move(keys), std::move(path), *descriptor));
   file->Cache(std::move(descriptor));
   return file;
 }
@@ -71,11 +80,10 @@ TableFile::DescriptorPtr TableFile::Pin() const {
       return descriptor_;
     }
   }
-  struct stat about{};
-  DescriptorPtr descriptor = OpenTableDescriptor(path, about);
+  DescriptorPtr descriptor = OpenTableDescriptor(keys_, path);
   if (descriptor == nullptr) return nullptr;
-  // Another engine may have been created in the same directory.
-  if (about.st_ino != inode_ || std::cmp_not_equal(about.st_size, size)) {
+  // Another engine may have been created in the same directory. A key rotation changes the inode.
+  if ((keys_ == nullptr && descriptor->inode() != inode_) || descriptor->size() != size) {
     descriptor.reset();
     errno = ESTALE;
     return nullptr;
@@ -86,16 +94,7 @@ TableFile::DescriptorPtr TableFile::Pin() const {
 
 std::int64_t TableFile::Read(std::uint64_t offset, std::size_t bytes, char* out) const {
   const DescriptorPtr descriptor = Pin();
-  if (descriptor == nullptr) return -errno;
-  std::size_t done = 0;
-  while (done < bytes) {
-    const ssize_t read =
-        ::pread(descriptor->fd, out + done, bytes - done, static_cast<off_t>(offset + done));
-    if (read == 0) break;
-    if (read < 0 && errno != EINTR) return -errno;
-    if (read > 0) done += static_cast<std::size_t>(read);
-  }
-  return static_cast<std::int64_t>(done);
+  return descriptor == nullptr ? -errno : descriptor->Read(offset, bytes, out);
 }
 
 }  // namespace coterie::storage

@@ -7,8 +7,13 @@
 #include <mutex>
 #include <string>
 
+namespace coterie::encryption {
+class FileKeys;
+}
+
 namespace coterie::storage {
 
+class RocksStoredFile;
 class TableFile;
 
 /// Bounds the descriptors of the table files of all engines in a process. The file that was read
@@ -18,6 +23,9 @@ class DescriptorCache {
  public:
   explicit DescriptorCache(std::size_t capacity) : capacity_(capacity) {}
 
+  /// Closes a file that a copy has replaced, so that its space is freed.
+  void Evict(std::uint64_t inode);
+
  private:
   friend class TableFile;
 
@@ -26,23 +34,17 @@ class DescriptorCache {
   std::list<const TableFile*> open_;  // the most recently read one last
 };
 
-/// A table or blob file. Such files never change. All calls may block, and are thread-safe.
+/// A table or blob file. Its content never changes. All calls may block, and are thread-safe.
 class TableFile {
  public:
   /// Keeps the file open while it exists.
-  struct Descriptor {
-    explicit Descriptor(int descriptor) : fd(descriptor) {}
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    Descriptor(Descriptor&&) = delete;
-    Descriptor& operator=(Descriptor&&) = delete;
-    ~Descriptor();
-    const int fd;
-  };
-  using DescriptorPtr = std::shared_ptr<const Descriptor>;
+  using DescriptorPtr = std::shared_ptr<const RocksStoredFile>;
+  /// Null on a node without an encryption key.
+  using KeysPtr = std::shared_ptr<const encryption::FileKeys>;
 
   /// Null: it cannot be opened.
-  static std::shared_ptr<TableFile> Open(std::shared_ptr<DescriptorCache> cache, std::string path);
+  static std::shared_ptr<TableFile> Open(std::shared_ptr<DescriptorCache> cache, KeysPtr keys,
+                                         std::string path);
   TableFile(const TableFile&) = delete;
   TableFile& operator=(const TableFile&) = delete;
   TableFile(TableFile&&) = delete;
@@ -61,11 +63,14 @@ class TableFile {
   std::uint64_t last_end = UINT64_MAX;
 
  private:
-  TableFile(std::shared_ptr<DescriptorCache> cache, std::string name, std::uint64_t bytes,
-            std::uint64_t inode);
+  friend class DescriptorCache;
+
+  TableFile(std::shared_ptr<DescriptorCache> cache, KeysPtr keys, std::string name,
+            const RocksStoredFile& opened);
   void Cache(DescriptorPtr descriptor) const;
 
   const std::shared_ptr<DescriptorCache> cache_;
+  const KeysPtr keys_;
   const std::uint64_t inode_;
   // The cache's mutex guards these. The place is valid while there is a descriptor.
   mutable DescriptorPtr descriptor_;

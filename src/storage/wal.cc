@@ -413,7 +413,9 @@ Task<Status> Wal::Impl::WriteFrame(std::string frame) {
   const Instant began = world_.BootNow();
   bool full = false;
   for (;;) {
-    Status written = co_await file_->WriteAndSync(offset_, frame);
+    Task<Status> write = COT_WAL_MUTANT(kNoFrameSync) ? file_->Write(offset_, frame)
+                                                      : file_->WriteAndSync(offset_, frame);
+    Status written = co_await std::move(write);
     if (COT_WAL_MUTANT(kRetriesFailedSync) && !written) written = co_await file_->Sync();
     if (written) break;
     // The whole frame again, over what was written of it: nothing rests on the first attempt, and

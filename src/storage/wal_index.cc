@@ -47,7 +47,9 @@ void Index::Compact(ShardId shard, LogIndex index, Term term) {
   s.compacted = index;
   s.compacted_term = term;
   if (s.runs.empty()) return;
-  while (s.runs.size() > 1 && s.runs[1].first <= index + 1) s.runs.pop_front();
+  auto kept = s.runs.begin();
+  while (std::next(kept) != s.runs.end() && std::next(kept)->first <= index + 1) ++kept;
+  s.runs.erase(s.runs.begin(), kept);
   if (s.last <= index) {
     s.runs.clear();
   } else if (s.runs.front().first <= index) {

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/ids.h"
 
@@ -40,7 +40,7 @@ class Index {
   };
   struct Shard {
     std::string hard_state;
-    std::deque<Run> runs;
+    std::vector<Run> runs;
     LogIndex last;  // of the runs; meaningless without any
     LogIndex compacted;
     Term compacted_term;

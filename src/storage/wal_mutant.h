@@ -13,6 +13,7 @@ enum class WalMutant {
   kNoDirectorySync,       ///< the directory is not synced after a new segment
   kFramesShareUnits,      ///< frames are aligned to less than the disk writes at once
   kTrustsTheEnd,          ///< a missing end of the log is not noticed
+  kNoFrameSync,           ///< a frame is acknowledged without a sync
 };
 inline WalMutant active_wal_mutant = WalMutant::kNone;
 }  // namespace coterie::storage

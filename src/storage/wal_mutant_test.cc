@@ -82,7 +82,8 @@ INSTANTIATE_TEST_SUITE_P(All, WalMutantTest,
                                            WalMutant::kChecksumWithoutPlace,
                                            WalMutant::kDamageIsTornTail,
                                            WalMutant::kNoDirectorySync,
-                                           WalMutant::kFramesShareUnits, WalMutant::kTrustsTheEnd));
+                                           WalMutant::kFramesShareUnits, WalMutant::kTrustsTheEnd,
+                                           WalMutant::kNoFrameSync));
 
 TEST_P(WalMutantTest, IsCaught) {
   active_wal_mutant = GetParam();

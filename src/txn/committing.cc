@@ -12,6 +12,10 @@ namespace coterie::txn {
 
 namespace {
 constexpr int kReadMax = 16;  // spans that the leader of a final write looks at again itself
+
+const keyspace::SharedPlacement& OwnPlacementOf(const Routes& routes, std::string_view key) {
+  return std::prev(routes.shards.UpperBound(key))->placement;
+}
 }  // namespace
 
 void Transaction::Guard(Span span, clock::HybridTime upto) {
@@ -129,7 +133,13 @@ void Transaction::LookElsewhere() {
 bool Transaction::MayStage() const {
   if (options_.coordinator == 0 || writes_.all().size() > options_.sizes.staged_keys) return false;
   std::size_t bytes = 0;
-  for (const auto& [key, value] : writes_.all()) bytes += key.size();
+  const keyspace::SharedPlacement& of_record = OwnPlacementOf(routes_, owner_.anchor());
+  for (const auto& [key, value] : writes_.all()) {
+    bytes += key.size();
+    // The record would take a confined key to other data centers.
+    const keyspace::SharedPlacement& own = OwnPlacementOf(routes_, key);
+    if (own && !own->confined_to.empty() && own != of_record) return false;
+  }
   return bytes <= options_.sizes.staged_bytes;
 }
 

@@ -1,36 +1,41 @@
 #include "txn/routes.h"
 
-#include <algorithm>
 #include <iterator>
 
 #include "base/assert.h"
 
 namespace coterie::txn {
 
-std::vector<Routes::Part>::const_iterator Routes::PartOf(std::string_view key) const {
-  const auto next = std::ranges::upper_bound(parts, key, {}, &Part::begin);
-  COT_ASSERT(next != parts.begin());
-  return std::prev(next);
+Routes::Routes(const std::vector<Part>& parts) {
+  for (const Part& part : parts) {
+    shards.push_back({.id = part.shard, .epoch = {}, .replicas = {}, .begin = part.begin});
+  }
+}
+
+ShardId Routes::ShardOf(std::string_view key) const {
+  const auto next = shards.UpperBound(key);
+  COT_ASSERT(next != shards.begin());
+  return std::prev(next)->id;
 }
 
 std::string Routes::EndOf(std::string_view key) const {
-  const auto next = std::next(PartOf(key));
-  return next == parts.end() ? std::string() : next->begin;
+  const auto next = shards.UpperBound(key);
+  return next == shards.end() ? std::string() : next->begin;
 }
 
 const std::string& Routes::BeginBefore(std::string_view end) const {
-  const auto next =
-      end.empty() ? parts.end() : std::ranges::lower_bound(parts, end, {}, &Part::begin);
-  COT_ASSERT(next != parts.begin());
-  return std::prev(next)->begin;
+  const auto next = end.empty() ? shards.end() : shards.UpperBound(end);
+  COT_ASSERT(next != shards.begin());
+  const auto last = std::prev(next);
+  return !end.empty() && last->begin == end ? std::prev(last)->begin : last->begin;
 }
 
 Span Routes::SpanOf(ShardId shard) const {
-  const auto here = std::ranges::find(parts, shard, &Part::shard);
-  COT_ASSERT(here != parts.end());
+  const auto here = shards.Locate(shard);
+  COT_ASSERT(here != shards.end());
   Span span;
   span.set_begin(here->begin);
-  if (std::next(here) != parts.end()) span.set_end(std::next(here)->begin);
+  if (std::next(here) != shards.end()) span.set_end(std::next(here)->begin);
   return span;
 }
 

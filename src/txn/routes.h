@@ -3,10 +3,12 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
 #include "coterie/txn.pb.h"
+#include "placement/shard_list.h"
 
 namespace coterie::txn {
 
@@ -19,18 +21,21 @@ struct Routes {
     std::string begin;
     ShardId shard;
   };
-  std::vector<Part> parts;  ///< ascending; the first begins at ""
+  Routes() = default;
+  /// Shares the list with the cluster map, so it takes constant time.
+  explicit Routes(placement::ShardList list) : shards(std::move(list)) {}
+  explicit Routes(const std::vector<Part>& parts);
 
-  ShardId ShardOf(std::string_view key) const { return PartOf(key)->shard; }
+  placement::ShardList shards;  ///< ascending; the first begins at ""
+
+  ShardId first_shard() const { return shards.front().id; }
+  ShardId ShardOf(std::string_view key) const;
   /// Where the shard of `key` ends; "": nowhere.
   std::string EndOf(std::string_view key) const;
   /// Where the shard begins that has the last keys before `end`; "": before all keys' end.
   const std::string& BeginBefore(std::string_view end) const;
   /// The keys of a shard. Requires: it is one of them.
   Span SpanOf(ShardId shard) const;
-
- private:
-  std::vector<Part>::const_iterator PartOf(std::string_view key) const;
 };
 
 /// Of two ends of spans the one that comes first; "" is after all keys.

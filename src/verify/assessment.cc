@@ -24,8 +24,11 @@ using keyspace::ReadLevel;
 constexpr std::size_t kConnectedOperationsMax = 5000;
 constexpr std::uint64_t kSequentialWorkMax = 20'000'000;
 
-/// The parts that share neither a key nor a client. A level holds if it holds for each.
-std::vector<History> IndependentParts(const History& history) {
+/// Indexes of operations. Only the part that is being checked is copied.
+using HistoryPart = std::vector<std::size_t>;
+
+/// The parts that share no key and, if `by_client`, no client. A level holds if it holds for each.
+std::vector<HistoryPart> IndependentParts(const History& history, bool by_client) {
   std::vector<std::size_t> parent(history.operations.size());
   std::iota(parent.begin(), parent.end(), 0);
   const auto root = [&parent](std::size_t i) {
@@ -38,21 +41,24 @@ std::vector<History> IndependentParts(const History& history) {
     const auto join = [&](const std::string& name) {
       parent[root(i)] = root(first_user.try_emplace(name, i).first->second);
     };
-    join(fmt::format("client {}", operation.process));
+    if (by_client) join(fmt::format("client {}", operation.process));
     for (const check::Compare& compare : operation.compares) join("key " + compare.key);
     for (const auto* const branch : {&operation.success, &operation.failure}) {
       for (const check::Step& step : *branch) {
-        if (!step.range_end.empty()) return {history};
+        if (!step.range_end.empty()) {
+          std::iota(parent.begin(), parent.end(), 0);
+          return {parent};
+        }
         join("key " + step.key);
       }
     }
   }
-  std::vector<History> parts;
+  std::vector<HistoryPart> parts;
   std::map<std::size_t, std::size_t> numbers;
   for (std::size_t i = 0; i < parent.size(); ++i) {
     const auto [number, added] = numbers.try_emplace(root(i), parts.size());
     if (added) parts.emplace_back();
-    parts[number->second].operations.push_back(history.operations[i]);
+    parts[number->second].push_back(i);
   }
   return parts;
 }
@@ -68,16 +74,21 @@ bool HasEvidence(const History& history) {
 }
 
 /// Also returns the part with the violation.
-std::pair<Verdict, const History*> CheckParts(const std::vector<History>& parts, Level level,
-                                              const Expired& expired) {
+std::pair<Verdict, History> CheckParts(const History& history, Level level,
+                                       const Expired& expired) {
+  const bool by_client =
+      level.level != ReadLevel::kLinearizable && level.level != ReadLevel::kEventual;
   Verdict all;
-  for (const History& part : parts) {
-    if (expired()) return {Verdict::Unknown("The time for checking ran out."), nullptr};
+  for (const HistoryPart& indexes : IndependentParts(history, by_client)) {
+    if (expired()) return {Verdict::Unknown("The time for checking ran out."), History()};
+    History part;
+    part.operations.reserve(indexes.size());
+    for (const std::size_t i : indexes) part.operations.push_back(history.operations[i]);
     Verdict one = CheckLevel(part, level);
-    if (one.answer == Answer::kViolation) return {std::move(one), &part};
+    if (one.answer == Answer::kViolation) return {std::move(one), std::move(part)};
     if (!one.ok()) all = std::move(one);
   }
-  return {all, nullptr};
+  return {all, History()};
 }
 
 Verdict CheckLinearizableWithin(const History& history) {
@@ -101,9 +112,9 @@ Verdict CheckLevel(const History& history, Level level) {
   if (level.level == ReadLevel::kBounded)
     return level.versions == 0 ? check::CheckBounded(history, level.age_ms)
                                : check::CheckBehind(history, level.versions);
-  return check::CheckGuarantees(history, level.level == ReadLevel::kCausal
-                                             ? check::kCausal
-                                             : check::kReadYourWrites | check::kMonotonicReads);
+  if (level.level == ReadLevel::kCausal) return check::CheckGuarantees(history, check::kCausal);
+  return check::CheckGuarantees(
+      history, check::kReadYourWrites | check::kMonotonicReads | check::kOrderedWrites);
 }
 
 std::optional<Level> Assessment::observed() const {
@@ -112,19 +123,18 @@ std::optional<Level> Assessment::observed() const {
 }
 
 Assessment Assess(const History& history, Level required, const std::optional<Verdict>& converged,
-                  const Expired& expired) {
-  const std::vector<History> parts = IndependentParts(history);
+                  const Expired& expired, const Expired& others_expired) {
   Verdict premise = converged.value_or(Verdict());
   if (premise.ok() && !HasEvidence(history))
     premise = Verdict::Unknown(
         "The history needs at least one successful write and one successful read.");
-  const auto [checked, part] = CheckParts(parts, required, expired);
+  auto [checked, part] = CheckParts(history, required, expired);
   Assessment assessment{required, checked};
-  if (part != nullptr) {
+  if (!part.operations.empty()) {
     const auto violates = [required](const History& smaller) {
       return CheckLevel(smaller, required).answer == Answer::kViolation;
     };
-    assessment.counterexample = *part;
+    assessment.counterexample = std::move(part);
     assessment.minimal = Shrink(assessment.counterexample, violates, expired);
     assessment.verdict = CheckLevel(assessment.counterexample, required);
   }
@@ -136,10 +146,13 @@ Assessment Assess(const History& history, Level required, const std::optional<Ve
   if (converged) levels.push_back({ReadLevel::kEventual});
   // The check of linearizability skips reads that are marked as stale, so then it implies nothing.
   const bool ordered = std::ranges::none_of(history.operations, &Operation::serializable);
+  // A stronger level that holds can still decide the required one.
+  const Expired& limit =
+      others_expired && checked.answer != Answer::kUnknown ? others_expired : expired;
   bool implied = false;
   for (const Level& level : levels) {
     Verdict verdict = level == required ? assessment.verdict : Verdict();
-    if (level != required && !implied) verdict = CheckParts(parts, level, expired).first;
+    if (level != required && !implied) verdict = CheckParts(history, level, limit).first;
     if (implied && verdict.answer == Answer::kUnknown && level.level != ReadLevel::kBounded)
       verdict = {};
     implied = ordered && verdict.ok();

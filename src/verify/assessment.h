@@ -29,8 +29,10 @@ struct Assessment {
 };
 
 /// `converged`: whether all endpoints agreed in the end, which every level needs. nullopt: that is
-/// not known, so `eventual` is not listed.
+/// not known, so `eventual` is not listed. `others_expired`, if given, limits the time for the
+/// other levels once the required one is decided.
 Assessment Assess(const check::History& history, Level required,
-                  const std::optional<check::Verdict>& converged, const Expired& expired);
+                  const std::optional<check::Verdict>& converged, const Expired& expired,
+                  const Expired& others_expired = {});
 
 }  // namespace coterie::verify

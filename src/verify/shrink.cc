@@ -69,6 +69,16 @@ History Without(const History& history, std::size_t begin, std::size_t end) {
 
 bool Shrink(History& history, const std::function<bool(const History&)>& violates,
             const std::function<bool()>& expired) {
+  // A comparison that failed may depend on any write, so with one of them no write could be
+  // removed.
+  const auto only_compared = [](const Operation& one) {
+    return one.outcome == Operation::Outcome::kOk && !one.succeeded && !one.wrote();
+  };
+  if (std::ranges::any_of(history.operations, only_compared)) {
+    History smaller = history;
+    std::erase_if(smaller.operations, only_compared);
+    if (violates(smaller)) history = std::move(smaller);
+  }
   for (std::size_t chunk = history.operations.size(); chunk > 0;) {
     const std::size_t before = history.operations.size();
     // From the end, since readers must go before the writes that they saw.

@@ -19,7 +19,8 @@ TEST(VerifyShrink, NeverCreatesAViolation) {
   for (int run = 0; run < 1000; ++run) {
     History history = check::ValidHistory(
         random, {.operations = 14, .values = run % 3 * 2, .multi_key = run % 5 == 0});
-    if (run % 5 > 1) history = ReadHistory(check::ToEdn(history).text).value_or(history);
+    if (const auto stored = ReadHistory(check::ToEdn(history).text); stored && run % 5 > 1)
+      history = stored->history;
     if (!CheckLevel(history, {}).ok()) continue;  // EDN leaves out what it cannot express
     const auto accept_some = [&](const History& smaller) {
       EXPECT_TRUE(CheckLevel(smaller, {}).ok()) << check::ToJsonLines(smaller);
@@ -33,8 +34,8 @@ TEST(VerifyShrink, NeverCreatesAViolation) {
 TEST(VerifyHistoryFile, NoticesEveryTruncation) {
   Random random(2);
   const History history = check::ValidHistory(random, {});
-  const std::string text = WriteHistory(history);
-  EXPECT_EQ(ReadHistory(text)->operations, history.operations);
+  const std::string text = WriteHistory({.history = history});
+  EXPECT_EQ(ReadHistory(text)->history.operations, history.operations);
   for (std::size_t size = 0; size + 1 < text.size(); ++size)
     EXPECT_FALSE(ReadHistory(text.substr(0, size))) << size;
 }
@@ -50,16 +51,19 @@ TEST(VerifyAssessment, FindsTheStrongestLevelAndASmallCounterexample) {
     add(0, "write", i);
     add(1, "read", i == 60 ? 59 : i);
   }
-  Report report{.history = *ReadHistory(edn)};
-  report.assessment = Assess(report.history, {}, std::nullopt, Never);
-  EXPECT_EQ(report.assessment.verdict.answer, Answer::kViolation);
-  EXPECT_EQ(report.assessment.observed(), Level{keyspace::ReadLevel::kSequential});
-  EXPECT_EQ(report.assessment.counterexample.operations.size(), 3u);
-  EXPECT_FALSE(ReportHtml(report).contains("<b>"));
+  const History history = ReadHistory(edn)->history;
+  const Assessment assessment = Assess(history, {}, std::nullopt, Never);
+  EXPECT_EQ(assessment.verdict.answer, Answer::kViolation);
+  EXPECT_EQ(assessment.observed(), Level{keyspace::ReadLevel::kSequential});
+  EXPECT_EQ(assessment.counterexample.operations.size(), 3u);
+  const std::string html =
+      ReportHtml({.workloads = {{.history = history, .assessment = assessment}}});
+  EXPECT_TRUE(html.contains("&#60;b&#62;59"));
+  EXPECT_FALSE(html.contains("<b>"));
   const Level causal{keyspace::ReadLevel::kCausal};
-  EXPECT_EQ(Assess(report.history, causal, std::nullopt, [] { return true; }).verdict.answer,
+  EXPECT_EQ(Assess(history, causal, std::nullopt, [] { return true; }).verdict.answer,
             Answer::kUnknown);
-  EXPECT_EQ(Assess(report.history, causal, check::Verdict::Violation(""), Never).verdict.answer,
+  EXPECT_EQ(Assess(history, causal, check::Verdict::Violation(""), Never).verdict.answer,
             Answer::kViolation);
 }
 

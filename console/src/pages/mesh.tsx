@@ -123,7 +123,7 @@ export function Mesh({ query }: PageProps) {
                 <a href={href("mesh", { name: one.name })}>{one.name}</a>,
                 `${one.available} of ${one.instances}`,
                 one.mtls ? "yes" : "no",
-                one.policy_version,
+                one.policy_version && <a href={href("policies", { name: one.name })}>{one.policy_version}</a>,
               ])}
             />
           </Card>

@@ -1,17 +1,11 @@
-import { useRef } from "preact/hooks";
-import { api, useLoad } from "../api";
-import { Chart, type Point } from "../chart";
-import { bytes, compact, sum } from "../format";
-import { visibleKeyspaces, type Cluster, type PageProps, type Session, type Totals } from "../model";
+import { useGet } from "../api";
+import { bytes } from "../format";
+import { History } from "../history";
+import { visibleKeyspaces, type Cluster, type PageProps, type Session } from "../model";
+import { NODES_ASKED_MAX } from "../node_scope";
 import { Topology } from "../topology";
 import { Await, Badge, Card, Table } from "../widgets";
-
-const SAMPLES_KEPT = 300;
-
-interface Sample {
-  seconds: number;
-  nodes: Map<string, Totals>;
-}
+import { NodeLink } from "./nodes";
 
 function Health({ cluster, session }: { cluster: Cluster; session: Session }) {
   const keyspaces = visibleKeyspaces(cluster, session);
@@ -44,7 +38,7 @@ function Health({ cluster, session }: { cluster: Cluster; session: Session }) {
       <Table
         columns={["Node", "State", "Site", "Leads", "Free disk", "Version"]}
         rows={cluster.nodes.map(({ name, state, status }) => [
-          name,
+          <NodeLink name={name} />,
           <Badge tone={status?.ready ? "good" : "bad"}>{status?.ready && !state.startsWith("draining") ? "ready" : state}</Badge>,
           cluster.sites[name] || null,
           status?.leads?.filter((shard) => shard !== 0).length,
@@ -93,74 +87,28 @@ function Health({ cluster, session }: { cluster: Cluster; session: Session }) {
   );
 }
 
-function Charts({ samples }: { samples: Sample[] }) {
-  const namesOf = (names: (sample: Sample) => string[]) => [...new Set(samples.flatMap(names))].sort();
-  const protocols = namesOf(({ nodes }) =>
-    [...nodes.values()].flatMap(({ requests }) => Object.keys(requests).filter((name) => requests[name] > 0)),
-  );
-  // A node counts only if both samples have it, and its counters start again when it restarts.
-  const points = (value: (rate: (kind: keyof Totals) => number) => number): Point[] =>
-    samples.slice(1).map(({ seconds, nodes }, i) => {
-      const before = samples[i];
-      const rateOf = (protocol: string) => (kind: keyof Totals) =>
-        sum(
-          [...nodes].map(([name, totals]) =>
-            Math.max(0, (totals[kind][protocol] ?? 0) - ((before.nodes.get(name) ?? totals)[kind][protocol] ?? 0)),
-          ),
-        ) /
-        (seconds - before.seconds);
-      return { seconds, values: Object.fromEntries(protocols.map((protocol) => [protocol, value(rateOf(protocol))])) };
-    });
-  const disk = samples.map(({ seconds, nodes }) => ({
-    seconds,
-    values: Object.fromEntries([...nodes].map(([name, totals]) => [name, totals.disk.used])),
-  }));
+export function Overview({ session, query }: PageProps) {
   return (
-    <>
-      <Card title="Requests per second">
-        <Chart names={protocols} points={points((rate) => rate("requests"))} format={compact} />
-      </Card>
-      <Card title="Mean latency">
-        <Chart
-          names={protocols}
-          points={points((rate) => (1000 * rate("seconds")) / rate("requests"))}
-          format={(ms) => `${compact(ms)} ms`}
-        />
-      </Card>
-      <Card title="Errors per second">
-        <Chart names={protocols} points={points((rate) => rate("errors"))} format={compact} />
-      </Card>
-      <Card title="Stored data">
-        <Chart names={namesOf(({ nodes }) => [...nodes.keys()])} points={disk} format={bytes} />
-      </Card>
-    </>
-  );
-}
-
-export function Overview({ session }: PageProps) {
-  const samples = useRef<Sample[]>([]);
-  const loaded = useLoad(
-    async () => {
-      const seconds = Date.now() / 1000;
-      const cluster = await api<Cluster>("/cluster?detail=1");
-      const nodes = new Map(cluster.nodes.flatMap(({ name, status }) => (status?.totals ? [[name, status.totals] as const] : [])));
-      samples.current = [...samples.current.slice(-SAMPLES_KEPT), { seconds, nodes }];
-      return cluster;
-    },
-    [],
-    2000,
-  );
-  return (
-    <Await of={loaded}>
-      {(cluster) => (
-        <div class="columns">
-          <Health cluster={cluster} session={session} />
-          <Card title={`Cluster ${cluster.cluster}`}>
-            <Topology cluster={cluster} />
-          </Card>
-          <Charts samples={samples.current} />
-        </div>
-      )}
+    <Await of={useGet<Cluster>("/cluster?detail=1", 2000)}>
+      {(cluster) => {
+        const large = cluster.nodes.length > NODES_ASKED_MAX;
+        return (
+          <>
+            <div class="columns">
+              <Health cluster={cluster} session={session} />
+              <Card title={`Cluster ${cluster.cluster}`}>
+                <Topology cluster={cluster} />
+              </Card>
+            </div>
+            {large && (
+              <p class="warn">
+                With more than {NODES_ASKED_MAX} nodes, these charts show only {session.node}. Each node's page has its own.
+              </p>
+            )}
+            <History page="overview" query={query} nodes={large ? [session.node] : cluster.nodes.map(({ name }) => name)} />
+          </>
+        );
+      }}
     </Await>
   );
 }

@@ -82,7 +82,8 @@ function Topic({ name, query }: { name: string; query: PageProps["query"] }) {
                 columns={["Group", "Partition", "Committed", "Lag"]}
                 rows={positions.map(({ group, partition, offset }) => {
                   const { start = 0, end } = partitions[partition] ?? {};
-                  return [group, partition, offset, end && Math.max(0, end - Math.max(offset, start))];
+                  const lag = end && Math.max(0, end - Math.max(offset, start));
+                  return [<a href={href("groups", { name: group })}>{group}</a>, partition, offset, lag];
                 })}
               />
             </Card>

@@ -12,11 +12,13 @@
 #include "backup/archive.h"
 #include "backup/cluster.h"
 #include "backup/create.h"
+#include "backup/destination.h"
 #include "backup/files.h"
 #include "backup/past.h"
 #include "backup/restore.h"
 #include "backup/sql_repair.h"
 #include "backup/text.h"
+#include "cli/backup/schedule_command.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -47,7 +49,10 @@ struct BackupOptions {
   std::string restore_rate;  ///< "": no limit
   std::string at;            ///< "": as the backup has it
   std::string scratch = ".";
+  bool latest = false;
   bool replace = false;
+  bool stage_anywhere = false;
+  bool ignore_placement = false;
   std::uint32_t replicas = 0;  ///< of keyspaces that are made; 0: as many as they had
   // What comes back beside the keyspaces that are named, or instead.
   bool users = false;
@@ -158,26 +163,6 @@ int ListBackups(const BackupOptions& options) {
   return code;
 }
 
-/// All that is wrong with a backup, and with those that it needs as far as it does.
-Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
-  std::vector<std::string> damage = OmissionsOf(backup.manifest);
-  for (const auto& earlier : backup.manifest.since) {
-    const auto found = backup.Earlier(earlier.id);
-    if (found) continue;
-    damage.push_back(found.error().message);
-    return damage;
-  }
-  for (const BackedUpKeyspace& keyspace : backup.manifest.keyspaces) {
-    std::vector<BackupPart> parts = keyspace.parts;
-    parts.insert(parts.end(), keyspace.changes.begin(), keyspace.changes.end());
-    for (const BackupPart& part : parts) {
-      COT_ASSIGN(std::vector<std::string> more, DamageOf(backup, keyspace.name, part));
-      std::ranges::move(more, std::back_inserter(damage));
-    }
-  }
-  return damage;
-}
-
 Result<std::unique_ptr<OpenBackup>> Opened(const Backups& backups, const BackupOptions& options) {
   COT_ASSIGN(auto backup, OpenBackup::Open(*backups.places, options.dir, backups.key));
   if (!backups.key.secret.empty() && backup->manifest.salt.empty()) {
@@ -210,21 +195,6 @@ int Verify(const BackupOptions& options) {
   return damage.empty() ? kExitOk : kExitCheckFailed;
 }
 
-/// So much is lost at most if the cluster is.
-constexpr Duration kKeepEvery = 10s;
-constexpr Duration kFollowEvery = 1s;
-
-Status FollowUntilStopped(BackupArchive& archive, SignalWatch& signals) {
-  for (Instant keep = MonotonicNow() + kKeepEvery;;) {
-    const Status followed = archive.Follow();
-    const bool ends = !followed || signals.Wait(kFollowEvery).has_value();
-    if (!ends && MonotonicNow() < keep) continue;
-    COT_TRY(archive.Keep());
-    keep = MonotonicNow() + kKeepEvery;
-    if (ends) return followed;
-  }
-}
-
 /// Names the keyspaces that get no point-in-time recovery from this archive, with the reason.
 Status ReportNotArchived(const BackupOptions& options, const BackupManifest& manifest,
                          const std::vector<std::string>& archived) {
@@ -254,17 +224,18 @@ int Archive(const BackupOptions& options) {
   const auto backup = Opened(*backups, options);
   if (!backup) return Complain(backup.error());
   const BackupCopy copy{.session = *backups->session, .cluster = options.cluster};
-  const auto archive = BackupArchive::Of(copy, **backup, options.keyspaces);
-  if (!archive) return Complain(archive.error());
-  const Status reported = ReportNotArchived(options, (*backup)->manifest, (*archive)->keyspaces());
+  BackupArchive archive(copy, **backup);
+  const Status added = archive.Add(options.keyspaces);
+  if (!added) return Complain(added.error());
+  const Status reported = ReportNotArchived(options, (*backup)->manifest, archive.keyspaces());
   if (!reported) return Complain(reported.error());
-  if ((*archive)->keyspaces().empty()) {
+  if (archive.keyspaces().empty()) {
     return Complain(Error{ErrorCode::kUnimplemented, Outcome::kNotApplied,
                           "No keyspace of the backup has an ordered change log to archive."});
   }
   fmt::print(stderr, "Archiving writes to {} in {} until interrupted.\n",
-             Listed((*archive)->keyspaces()), options.dir);
-  const Status done = FollowUntilStopped(**archive, signals);
+             Listed(archive.keyspaces()), options.dir);
+  const Status done = archive.FollowUntilStopped(signals);
   return done ? kExitOk : Complain(done.error());
 }
 
@@ -329,14 +300,15 @@ void ResumeViews(const BackupOptions& options, const std::vector<std::string>& k
 Status CheckRestoreOptions(const BackupOptions& options) {
   const auto refuse = [](const char* why) { return Fail(ErrorCode::kInvalidArgument, why); };
   const bool bucket = !options.bucket.empty(), table = !options.table.empty();
-  if (bucket && (table || !options.keyspaces.empty() || !options.at.empty()))
-    return refuse("--bucket cannot be combined with --table, --keyspace or --at.");
+  if (bucket && (table || !options.keyspaces.empty()))
+    return refuse("--bucket cannot be combined with --table or --keyspace.");
   if (table && options.keyspaces.size() != 1)
     return refuse("--table requires exactly one --keyspace.");
   if ((bucket || table) && (options.replace || options.everything))
     return refuse("--bucket and --table cannot be combined with --replace or --everything.");
   if (options.skip_foreign_keys && !table) return refuse("--skip-foreign-keys requires --table.");
-  if (!options.at.empty() && options.keyspaces.empty()) return refuse("--at requires --keyspace.");
+  if (!options.at.empty() && options.keyspaces.empty() && !bucket)
+    return refuse("--at requires --keyspace or --bucket.");
   if (!options.as.empty() && !bucket && options.keyspaces.size() != 1)
     return refuse("--as requires exactly one --keyspace.");
   return Ok();
@@ -392,7 +364,9 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
                          .bytes_per_second = rate,
                          .bucket = options.bucket,
                          .table = options.table,
-                         .skip_foreign_keys = options.skip_foreign_keys};
+                         .skip_foreign_keys = options.skip_foreign_keys,
+                         .ignore_placement = options.ignore_placement,
+                         .stage_anywhere = options.stage_anywhere};
   const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
@@ -419,11 +393,28 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   return restored;
 }
 
-int Restore(const BackupOptions& options) {
+/// Replaces the directory by that of the backup in it which --latest means.
+Status ChooseLatest(const Backups& backups, BackupOptions& options) {
+  COT_ASSIGN(const BackupMoment at,
+             options.at.empty() ? Result<BackupMoment>() : ParseMoment(options.at));
+  if (at.revision != 0)
+    return Fail(ErrorCode::kInvalidArgument, "With --latest, --at takes only a time.");
+  std::vector<std::string> names = options.keyspaces;
+  if (!options.bucket.empty()) names.emplace_back(keyspace::kFilesKeyspace);
+  COT_ASSIGN(options.dir,
+             LatestBackupIn(*backups.places, options.dir, backups.key, names, at.at_ms));
+  fmt::print(stderr, "Restoring from {}.\n", options.dir);
+  return Ok();
+}
+
+int Restore(const BackupOptions& given) {
+  BackupOptions options = given;
   const Status valid = CheckRestoreOptions(options);
   if (!valid) return Complain(valid.error());
   const Result<Backups> backups = BeginAt(options);
   if (!backups) return Complain(backups.error());
+  const Status chosen = options.latest ? ChooseLatest(*backups, options) : Ok();
+  if (!chosen) return Complain(chosen.error());
   const auto backup = Opened(*backups, options);
   if (!backup) return Complain(backup.error());
   const BackupManifest& manifest = (*backup)->manifest;
@@ -489,9 +480,12 @@ void TakeRestoreOptions(Command& c, BackupOptions& o) {
   c.AddOption("--as", o.as, "restore one keyspace, bucket or table under this name")
       ->TypeName("NAME");
   c.AddOption("--at", o.at,
-              "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
-              "and data from `backup archive`")
+              "point-in-time recovery to this time (UTC) or revision; requires an archive, "
+              "and --keyspace or --bucket")
       ->TypeName("TIME|REVISION");
+  c.AddFlag("--latest", o.latest,
+            "use the newest complete backup in the directory; with --at, the newest that covers "
+            "that time");
   c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
       ->TypeName("DIRECTORY")
       ->ShowDefault();
@@ -499,11 +493,15 @@ void TakeRestoreOptions(Command& c, BackupOptions& o) {
               "replica count of the restored keyspaces, for a smaller cluster (default: as "
               "in the backup)")
       ->InRange(1, 7);
+  c.AddFlag("--ignore-placement", o.ignore_placement,
+            "do not restore placements, for a cluster with other data centers");
+  c.AddFlag("--stage-anywhere", o.stage_anywhere,
+            "let the bytes of confined buckets pass through other data centers during the restore");
   c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
   c.AddFlag("--users", o.users,
             "restore the users, roles and grants that do not exist in the cluster");
   c.AddFlag("--settings", o.settings,
-            "restore run-time settings, quotas and certificate revocations");
+            "restore run-time settings, quotas, certificate revocations and backup schedules");
   c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
 }
 
@@ -515,7 +513,8 @@ void AddBackup(Command& app, Run& run) {
   command->SetFooter(
       R"(For s3://BUCKET/PREFIX, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and
 AWS_ENDPOINT_URL for a store other than Amazon S3. Point-in-time recovery, such as
-`restore --keyspace main --at '2026-12-20 14:05:10'`, needs `backup archive` to have been running.
+`restore --keyspace main --at '2026-12-20 14:05:10'`, needs an archive: see `backup archive`, or
+`backup schedule create --archive`.
 Examples:
   coterie backup create /backups/monday
   coterie backup create /backups/tuesday --since /backups/monday
@@ -550,6 +549,7 @@ Examples:
   AddBackupAction(*command, run, "restore",
                   "Restore keyspaces, or one bucket or table, into this or another cluster.",
                   Restore, TakeRestoreOptions);
+  AddBackupSchedules(*command, run);
 }
 
 }  // namespace coterie::cli

@@ -21,6 +21,7 @@
 #include "client/owner.h"
 #include "client/process.h"
 #include "clock/wall_interval.h"
+#include "encryption/key_source.h"
 #include "health/cluster_view.h"
 #include "node/host/memory.h"
 #include "runtime/disk.h"
@@ -152,6 +153,31 @@ void CheckCertificate(const std::string& certs, Findings& findings) {
        "Renew it with `coterie cert issue NAME`; the node reloads it without a restart."});
 }
 
+/// Whether the node could open its data directory with the keys that it is given now.
+void CheckEncryptionKey(const node::NodeConfig& config, Findings& findings) {
+  const bool has_key = node::HasEncryptionKey(config);
+  if (!has_key && !ReadTextFile(encryption::KeyRingPath(config.data_dir))) return;
+  const auto check = [&]() -> Status {
+    COT_ASSIGN(const auto world, runtime::RealWorld::Create());
+    encryption::MasterKeys masters;
+    if (has_key) {
+      const encryption::KeySource source{config.encryption_key_file, config.encryption_key_command};
+      COT_ASSIGN(masters,
+                 runtime::BlockOn(*world, encryption::LoadMasterKeys(world.get(), source)));
+    }
+    COT_TRY(runtime::BlockOn(*world,
+                             encryption::ReadKeyRing(&world->disk(), config.data_dir, masters)));
+    return Ok();
+  };
+  const Status fits = check();
+  // The node may get its key from flags or from its environment, which are not known here.
+  const Verdict unfit = has_key ? Verdict::kBad : Verdict::kWarning;
+  findings.push_back({"encryption key", fits ? Verdict::kGood : unfit,
+                      fits ? "it fits the data directory" : fits.error().message,
+                      "Pass the node's --config, and check encryption_key_file or "
+                      "encryption_key_command in it."});
+}
+
 void CheckKeyspaces(const std::vector<NodeView>& nodes, Findings& findings) {
   const Result<Json> map = NewestMapOf(nodes, "/keyspaces", kPatience);
   const ClusterView view = Judge(nodes, map ? (*map)["keyspaces"] : Json());
@@ -223,6 +249,7 @@ void CheckNode(const node::NodeConfig& config, const ClusterChoice& named, Findi
   const std::optional<runtime::Address> running = FindRunning(config);
   CheckPorts(config, running.has_value(), findings);
   CheckCertificate(config.security.certs, findings);
+  CheckEncryptionKey(config, findings);
   Result<ClusterChoice> cluster = Resolved(named);
   if (!cluster) return;
   if (cluster->endpoints.empty() && cluster->dir.empty()) {

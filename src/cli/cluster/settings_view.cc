@@ -9,12 +9,14 @@
 #include "cli/common/member_answers.h"
 #include "client/listed.h"
 #include "keyspace/quota.h"
+#include "node/control/large_cluster.h"
 #include "node/control/policy.h"
 #include "node/settings/leader_leases.h"
 #include "node/settings/quota.h"
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
 #include "node/settings/redis_cluster.h"
+#include "node/settings/split_bytes.h"
 #include "node/settings/tunables.h"
 
 namespace coterie::cli {
@@ -125,6 +127,7 @@ Json AvailableSettings() {
   }
   add(node::kJoinTokenSetting, "cluster", "optional, required", "optional",
       "whether a new node needs a token from `coterie node token` to join");
+  add(node::kLargeClusterSetting, "cluster", "yes, no", "no", node::kLargeClusterHelp);
   for (const node::QuotaSetting& one : node::QuotaSettings()) {
     add(one.name, "keyspace", one.form, "unlimited", one.help);
   }
@@ -135,6 +138,8 @@ Json AvailableSettings() {
   add(node::kRedisClusterSetting, "key-value keyspace", "yes, no, auto",
       "auto for the Redis model, but yes for database 0 with several shards; else no",
       node::kRedisClusterHelp);
+  add(node::kSplitBytesSetting, "CQL, crdt or siblings keyspace", "0, or at least 16KiB",
+      "4GiB, but 0 for a keyspace of one shard", node::kSplitBytesHelp);
   add(node::kHistorySetting, "range keyspace", "1m to 365d", "10m",
       node::HelpOfRangeSetting(node::kHistorySetting));
   add(node::kStrictSetting, "range keyspace", "yes, no", "no",

@@ -18,11 +18,11 @@ struct CommandTopic {
 
 constexpr auto kCommandTopics = std::to_array<CommandTopic>({
     {"Run nodes", "start,demo,etcd"},
-    {"Manage a cluster", "status,jobs,node,keyspace,shard,settings,set,context"},
+    {"Manage a cluster", "status,jobs,node,keyspace,shard,settings,set,upgrade,context"},
     {"Read and write data", "kv,fs,stream,group,queue,events,feed,view,bft"},
     {"Run workflows", "txn,saga,breakers"},
     {"Connect services", "mesh"},
-    {"Security", "auth,user,role,cert,audit"},
+    {"Security", "auth,login,logout,user,role,cert,encryption,audit"},
     {"Back up and migrate", "backup,recover,import"},
     {"Diagnose and test", "doctor,debug,errors,verify,bench,fault,sim"},
 });

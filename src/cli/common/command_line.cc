@@ -264,6 +264,8 @@ std::string Command::UsageError(const std::string& parser_message) const {
     return fmt::format("unknown command '{}'", rest.front());
   }
   if (is_root()) return "a command is required";
+  // A command that also runs by itself has failed on its own options.
+  if (app_->get_require_subcommand_min() == 0) return parser_message;
   std::vector<std::string> choices;
   choices.reserve(subcommands_.size());
   for (const auto& each : subcommands_) choices.push_back(each->name());

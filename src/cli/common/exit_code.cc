@@ -49,6 +49,7 @@ ExitCode ExitCodeFor(const Error& error) {
     case ErrorCode::kTooFewNodes:
     case ErrorCode::kRefusedOutsideDemo:
     case ErrorCode::kWrongCluster:
+    case ErrorCode::kEncryptionKey:
     case ErrorCode::kForeignData:
     case ErrorCode::kNewerData:
     case ErrorCode::kDataDirInUse:

@@ -12,10 +12,12 @@ void AddTxn(Command& app, Run& run);
 void AddSagas(Command& app, Run& run);
 void AddBreakers(Command& app, Run& run);
 void AddJobs(Command& app, Run& run);
+void AddUpgrade(Command& app, Run& run);
 void AddViews(Command& app, Run& run);
 void AddRecover(Command& app, Run& run);
 void AddSettings(Command& app, Run& run);  // settings, set
 void AddContexts(Command& app, Run& run);
+void AddEncryption(Command& app, Run& run);
 void AddDoctor(Command& app, Run& run);
 void AddCommandPages(Command& app, Run& run);
 

@@ -59,6 +59,11 @@ Status SetPart(std::string name, std::string_view value, keyspace::Promise& prom
     COT_ASSIGN(promise.on_timeout, keyspace::ParseOnTimeout(value));
   } else if (name == "redis_database") {
     COT_ASSIGN(promise.redis_database, ParseRedisDatabase(value));
+  } else if (name == "confine_to" || name == "leaders_in" || name == "non_voters") {
+    return Fail(ErrorCode::kInvalidConfig,
+                fmt::format("{} cannot be set for a new cluster, whose nodes have not reported "
+                            "their data centers yet. Use `coterie keyspace create` once it runs",
+                            name));
   } else {
     return Fail(ErrorCode::kInvalidConfig, fmt::format("a keyspace has no '{}'", name));
   }

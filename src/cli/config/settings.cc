@@ -10,6 +10,7 @@
 #include "base/user_text.h"
 #include "cli/config/keyspace_text.h"
 #include "client/items.h"
+#include "node/control/version_hold.h"
 #include "node/host/advertised.h"
 #include "node/host/memory.h"
 #include "node/settings/tunables.h"
@@ -284,7 +285,7 @@ const std::array kSettings = {
             [](Text t, NodeConfig& c) { return SetDomain(t, c.failure_domain); },
             [](const NodeConfig& c) { return c.failure_domain; }},
     Setting{"data_center", "NAME",
-            "data center of this node, for wide-column keyspaces; without one it is in datacenter1",
+            "data center of this node, by which data is placed; without one it is in datacenter1",
             [](Text t, NodeConfig& c) { return SetDomain(t, c.data_center); },
             [](const NodeConfig& c) { return c.data_center; }},
     Setting{"default_keyspaces", "NAME:PART=VALUE:...,...",
@@ -317,12 +318,30 @@ const std::array kSettings = {
           return Ok();
         },
         [](const NodeConfig& c) { return std::string(c.security.insecure ? "true" : "false"); }},
+    Setting{"encryption_key_file", "PATH",
+            "file with the master keys, the current one first; enables encryption at rest",
+            [](Text t, NodeConfig& c) {
+              c.encryption_key_file = t;
+              return Ok();
+            },
+            [](const NodeConfig& c) { return c.encryption_key_file; }},
+    Setting{"encryption_key_command", "COMMAND",
+            "shell command that prints the master keys, instead of encryption_key_file",
+            [](Text t, NodeConfig& c) {
+              c.encryption_key_command = t;
+              return Ok();
+            },
+            [](const NodeConfig& c) { return c.encryption_key_command; }},
     Setting{"demo", kTrueOrFalse, "allow fault injection with `coterie fault`",
             [](Text t, NodeConfig& c) -> Status {
               COT_ASSIGN(c.demo, ParseBool(t));
               return Ok();
             },
             [](const NodeConfig& c) { return std::string(c.demo ? "true" : "false"); }},
+    Setting{"demo_delay", "DURATION",
+            "with demo = true: round trip time that is added between data centers",
+            [](Text t, NodeConfig& c) { return SetDuration<0, 400>(t, c.demo_delay); },
+            [](const NodeConfig& c) { return DurationText(c.demo_delay); }},
     Setting{"heartbeat_interval", "DURATION", "interval between a leader's heartbeats",
             [](Text t, NodeConfig& c) { return SetDuration<1, 10'000>(t, c.heartbeat_interval); },
             [](const NodeConfig& c) { return DurationText(c.heartbeat_interval); }},
@@ -338,7 +357,17 @@ const std::array kSettings = {
     Setting{"wal_segment_bytes", "BYTES", "size of one write-ahead log file",
             [](Text t, NodeConfig& c) { return SetBytes<kMiB, 4 * kGiB>(t, c.wal_segment_bytes); },
             [](const NodeConfig& c) { return BytesText(c.wal_segment_bytes); }},
+    Setting{"hold_version", "NUMBER",
+            "format version that stays active until `coterie upgrade finalize`; 0 holds none",
+            [](Text t, NodeConfig& c) {
+              c.hold_version = 0;
+              return t == "0" ? Ok()
+                              : SetCount<node::kOldestHeldVersion, node::kNewestVersion>(
+                                    t, c.hold_version);
+            },
+            [](const NodeConfig& c) { return fmt::to_string(c.hold_version); }},
     Live("disk_reserve"),
+    Live("move_rate"),
     Setting{"chunk_dirs", "DIRECTORY,...",
             "one directory on each disk for the chunks of files; without it, one in data_dir",
             [](Text t, NodeConfig& c) {
@@ -420,6 +449,23 @@ const std::array kSettings = {
             [](const NodeConfig& c) { return fmt::to_string(c.knob_seed); }},
     Live("connections_max"),
     Live("slow_operation"),
+    Setting{"trace_endpoint", "URL",
+            "OpenTelemetry collector that receives traces as OTLP over HTTP; without it, none",
+            // The server checks it, because an error here would repeat a password in the URL.
+            [](Text t, NodeConfig& c) {
+              c.trace_endpoint = t;
+              return Ok();
+            },
+            [](const NodeConfig& c) { return c.trace_endpoint; }},
+    Setting{"trace_headers_file", "FILE",
+            "file with headers for the collector, one `Name: value` a line",
+            [](Text t, NodeConfig& c) {
+              c.trace_headers_file = t;
+              return Ok();
+            },
+            [](const NodeConfig& c) { return c.trace_headers_file; }},
+    Live("trace_sample_ratio"),
+    Live("trace_rate_max"),
     Live("log_level"),
     Setting{"log_format", "FORMAT", "log format: text, or json with one object per line",
             [](Text t, NodeConfig& c) { return SetLogFormat(t, c.log_format); },

@@ -1,6 +1,6 @@
 // `coterie stream`: streams, and their records, used without any client.
-#include "cli/common/cluster_command.h"
 #include "cli/data/stream_command.h"
+#include "cli/common/cluster_command.h"
 
 #include <fmt/format.h>
 
@@ -26,6 +26,8 @@ struct StreamOptions {
   ClusterChoice cluster;
   OutputFormat format = OutputFormat::kText;
   WantedStream wanted;
+  std::string confine_to;
+  std::string leaders_in;
   std::int64_t partition = -1;
   std::string key;
   std::vector<std::string> values;
@@ -69,8 +71,11 @@ int ListStreams(const StreamOptions& options) {
 }
 
 int Create(const StreamOptions& options) {
+  WantedStream wanted = options.wanted;
+  if (!options.confine_to.empty()) wanted.settings.push_back("confine.to=" + options.confine_to);
+  if (!options.leaders_in.empty()) wanted.settings.push_back("leaders.in=" + options.leaders_in);
   return Print(
-      options, MakeStream(options.cluster, options.wanted),
+      options, MakeStream(options.cluster, wanted),
       fmt::format("Created {}: {} partitions.", options.name(), options.wanted.partitions));
 }
 
@@ -285,6 +290,12 @@ void AddStreams(Command& app, Run& run) {
   create.AddOption(
       "--keyspace", options->wanted.keyspace,
       "keyspace that stores the stream and determines its guarantees (default: streams)");
+  create
+      .AddOption("--confine-to", options->confine_to,
+                 "store the records only in these data centers, separated by commas")
+      ->TypeName("NAMES");
+  create.AddOption("--leaders-in", options->leaders_in, "prefer leaders in this data center")
+      ->TypeName("NAME");
   create.AddOption("--set", options->wanted.settings,
                    "Kafka topic setting as name=value; repeatable");
   AddStreamAction(*command, run, "describe",

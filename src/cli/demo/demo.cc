@@ -70,6 +70,9 @@ Result<DemoState> PlanDemo(const DemoOptions& options) {
   if (options.data_centers > options.nodes) {
     return Fail(ErrorCode::kInvalidArgument, "Each data center needs a node.");
   }
+  if (options.delay != Duration::zero() && options.data_centers < 2) {
+    return Fail(ErrorCode::kInvalidArgument, "--delay requires --data-centers 2 or more.");
+  }
   if (options.sites > options.nodes) {
     return Fail(ErrorCode::kInvalidArgument, "Each site needs a node.");
   }
@@ -204,6 +207,7 @@ Status WriteConfigs(const DemoState& state, const DemoOptions& options) {
     }
     if (!state.production_defaults) config.default_keyspaces = keyspaces;
     config.log_level = options.log_level;
+    config.demo_delay = options.delay;
     COT_TRY(WriteConfig(node, config));
   }
   return Ok();
@@ -217,18 +221,6 @@ Status LaunchNode(DemoState& state, DemoNode& node, bool end_with_parent) {
   spec.end_with_parent = end_with_parent;
   COT_ASSIGN(node.process, Launch(spec));
   return Ok();
-}
-
-/// The node's reason, under the error code that its log names if it names one.
-Error EndedError(const DemoNode& node) {
-  const std::string words = LastWords(node.log_path);
-  Error error{ErrorCode::kStopped, Outcome::kNotApplied,
-              fmt::format("Node {} ({}) ended while starting: {}", node.name, node.host,
-                          words.empty() ? "its log is empty." : words)};
-  const std::size_t code = words.find("COT-");
-  if (code == std::string::npos) return error;
-  if (const ErrorInfo* info = FindError(words.substr(code, 8))) error.code = info->code;
-  return error;
 }
 
 /// Errors: kStopped or what its log says (a node ended), kCancelled, kTimedOut.
@@ -277,6 +269,24 @@ void WaitHealthy(const std::vector<DemoNode>& nodes, Duration limit,
   }
 }
 
+/// Nodes report their data centers a moment after they are ready, and a placement needs them.
+void WaitForDataCenters(const std::vector<DemoNode>& nodes,
+                        const std::function<bool()>& interrupted) {
+  std::vector<AdminRequest> requests;
+  requests.reserve(nodes.size());
+  for (const DemoNode& node : nodes) requests.push_back({node.admin(), "GET", "/nodes", "", ""});
+  const auto knows_all = [](const Result<Json>& map) {
+    const auto labeled = [](const Json& node) {
+      return node["data_center"].Text().starts_with("dc");
+    };
+    return !map || std::ranges::all_of((*map)["nodes"].items(), labeled);
+  };
+  for (const Instant until = MonotonicNow() + 10s; MonotonicNow() < until && !interrupted();) {
+    if (std::ranges::all_of(CallAdmin(requests, 2s), knows_all)) return;
+    SleepFor(50ms);
+  }
+}
+
 void StopProcesses(const DemoState& state) {
   // All of them get the signal before any is waited for.
   for (const DemoNode& node : state.nodes) (void)RequestStop(node.process);
@@ -309,6 +319,7 @@ Status LaunchAndWait(DemoState& state, const DemoOptions& options,
   COT_TRY(SaveDemo(state));
   COT_TRY(WaitReady(state.nodes, options.ready_within, interrupted));
   if (state.production_defaults) WaitHealthy(state.nodes, options.ready_within, interrupted);
+  if (options.data_centers > 0 && !state.Changed()) WaitForDataCenters(state.nodes, interrupted);
   return RememberDemo(state.dir);
 }
 
@@ -427,6 +438,17 @@ Status RetireDemoNode(const std::string& dir, std::string_view name) {
     Stop(node.process, kStopGrace);
     return false;
   });
+}
+
+Error EndedError(const DemoNode& node) {
+  const std::string words = LastWords(node.log_path);
+  Error error{ErrorCode::kStopped, Outcome::kNotApplied,
+              fmt::format("Node {} ({}) ended while starting: {}", node.name, node.host,
+                          words.empty() ? "its log is empty." : words)};
+  const std::size_t code = words.find("COT-");
+  if (code == std::string::npos) return error;
+  if (const ErrorInfo* info = FindError(words.substr(code, 8))) error.code = info->code;
+  return error;
 }
 
 std::string LastWords(const std::string& log_path) {

@@ -22,6 +22,7 @@ struct DemoOptions {
   bool production_defaults = false;  ///< the keyspaces of `coterie start`, not the demo's own
   int sites = 0;  ///< failure domains s1, s2, ... that the nodes are dealt to, in order; 0: none
   int data_centers = 0;  ///< the same for data centers dc1, dc2, ...
+  Duration delay{};      ///< the round trip time that is added between data centers
   bool end_with_parent = false;
   Duration ready_within = 30s;
   LogLevel log_level = LogLevel::kInfo;
@@ -51,6 +52,9 @@ Result<DemoNode> AddDemoNode(DemoState& state, Duration ready_within,
 
 /// Stops the process of a node that is no longer in the cluster, and forgets it; its data stays.
 Status RetireDemoNode(const std::string& dir, std::string_view name);
+
+/// Why a node exited while starting, under the error code that its log names, if any.
+Error EndedError(const DemoNode& node);
 
 /// What a node's log gives as its reason to end: its last line that names an error code, else its
 /// last; without the outcome and the hint.

@@ -13,6 +13,7 @@
 #include "cli/demo/tour.h"
 #include "client/json.h"
 #include "client/process.h"
+#include "node/settings/setting_text.h"
 
 namespace coterie::cli {
 namespace {
@@ -20,6 +21,7 @@ namespace {
 struct DemoCommandOptions {
   DemoOptions demo;
   std::string dir;
+  std::string delay;
   bool detach = false;
   bool stop = false;
   bool list = false;
@@ -117,6 +119,11 @@ int StartCommand(const DemoCommandOptions& options) {
   DemoOptions demo = options.demo;
   if (options.tour && demo.nodes < 3)
     return Complain(Fail(ErrorCode::kInvalidArgument, "--tour needs at least 3 nodes.").error());
+  if (!options.delay.empty() && !node::SetDuration<0, 400>(options.delay, demo.delay)) {
+    return Complain(
+        Fail(ErrorCode::kInvalidArgument, "--delay takes a duration up to 400ms, such as 80ms.")
+            .error());
+  }
   if (!options.dir.empty()) demo.dir = options.dir;
   demo.end_with_parent = !options.detach;
   const Result<DemoState> state =
@@ -158,10 +165,13 @@ void AddDemo(Command& app, Run& run) {
                   "multi-leader and primary keyspaces")
       ->InRange(1, 9);
   command
-      ->AddOption(
-          "--data-centers", options->demo.data_centers,
-          "spread the nodes over this many data centers (dc1, dc2 ...), for wide-column keyspaces")
+      ->AddOption("--data-centers", options->demo.data_centers,
+                  "spread the nodes over this many data centers (dc1, dc2 ...)")
       ->InRange(1, 9);
+  command
+      ->AddOption("--delay", options->delay,
+                  "with --data-centers: add this round trip time between them, such as 80ms")
+      ->TypeName("DURATION");
   command->AddFlag("--tls", options->demo.tls,
                    "create certificates, and require TLS and a client certificate on every port");
   command->AddFlag("--production-defaults", options->demo.production_defaults,

@@ -18,7 +18,45 @@ std::vector<std::string> Split(std::string_view text, char separator) {
   }
 }
 
+/// The links for which `cut` holds, given the positions of their nodes.
+Result<std::vector<Link>> LinksWhere(std::string_view fault, std::size_t nodes_min,
+                                     const std::vector<std::string>& nodes, const auto& cut) {
+  if (nodes.size() < nodes_min) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("The fault '{}' needs at least {} nodes, and the demo has {}.", fault,
+                            nodes_min, nodes.size()));
+  }
+  std::vector<Link> links;
+  for (std::size_t from = 0; from < nodes.size(); ++from) {
+    for (std::size_t to = 0; to < nodes.size(); ++to) {
+      if (cut(std::min(from, to), std::max(from, to))) links.push_back({nodes[from], nodes[to]});
+    }
+  }
+  return links;
+}
+
 }  // namespace
+
+Result<std::vector<Link>> RingLinks(const std::vector<std::string>& nodes) {
+  const std::size_t reach = ((nodes.size() / 2) + 1) / 2;
+  return LinksWhere("ring", 4, nodes, [&](std::size_t low, std::size_t high) {
+    return std::min(high - low, nodes.size() - (high - low)) > reach;
+  });
+}
+
+Result<std::vector<Link>> BridgeLinks(const std::vector<std::string>& nodes) {
+  const std::size_t half = nodes.size() / 2;
+  return LinksWhere("bridge", 3, nodes, [half](std::size_t low, std::size_t high) {
+    return low != 0 && low <= half && high > half;
+  });
+}
+
+Result<std::vector<Link>> MinorityLinks(const std::vector<std::string>& nodes) {
+  const std::size_t group = nodes.size() / 2;
+  return LinksWhere("lose-majority", 2, nodes, [group](std::size_t low, std::size_t high) {
+    return low / group != high / group;
+  });
+}
 
 Result<std::vector<Link>> PartitionLinks(std::string_view text,
                                          const std::vector<std::string>& nodes) {

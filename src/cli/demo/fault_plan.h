@@ -21,4 +21,15 @@ struct Link {
 Result<std::vector<Link>> PartitionLinks(std::string_view text,
                                          const std::vector<std::string>& nodes);
 
+/// The links that leave each node connected to a majority, and no two nodes to the same one: its
+/// nearest neighbors in the circular order of `nodes`. Error kInvalidArgument: fewer than 4 nodes.
+Result<std::vector<Link>> RingLinks(const std::vector<std::string>& nodes);
+
+/// The links between two halves of all nodes but the first, which still reaches both. Error
+/// kInvalidArgument: fewer than 3 nodes.
+Result<std::vector<Link>> BridgeLinks(const std::vector<std::string>& nodes);
+
+/// The links between groups of which none is a majority. Error kInvalidArgument: only one node.
+Result<std::vector<Link>> MinorityLinks(const std::vector<std::string>& nodes);
+
 }  // namespace coterie::cli

@@ -6,7 +6,8 @@
 #include "cli/verify/live_run.h"
 #include "client/admin_session.h"
 #include "runtime/real/real_world.h"
-#include "verify/connection.h"
+#include "security/base64.h"
+#include "verify/protocols/redis_client.h"
 
 namespace coterie::cli {
 namespace {
@@ -26,9 +27,9 @@ class Tour {
     COT_TRY(ShowProtocols());
     COT_TRY(Heading(
         fmt::format("2. The network cuts {} off from the other nodes.", demo_.nodes.back().name)));
-    COT_TRY(BeginNodeFault(demo_, NodeFault::kIsolate, last_));
+    COT_TRY(SetIsolated(demo_, demo_.nodes[last_].name, true));
     Status shown = ShowPartition();
-    COT_TRY(EndNodeFault(demo_, NodeFault::kIsolate, last_));
+    COT_TRY(SetIsolated(demo_, demo_.nodes[last_].name, false));
     COT_TRY(shown);
     COT_TRY(Heading("3. The network heals, and both sides agree again."));
     COT_TRY(ShowRead("redis", "main", last_, "green"));
@@ -53,24 +54,27 @@ class Tour {
     std::ignore = std::fflush(stdout);
   }
 
-  /// Writes `value`, or reads if it is empty.
+  /// Writes `value`, or reads if it is empty. etcd's protocol is used only to write.
   Result<std::string> Access(const std::string& door, const std::string& keyspace, std::size_t node,
                              const std::string& value) {
-    using verify::Target;
-    const Target target{
-        .protocol = door == "etcd" ? Target::Protocol::kEtcd : Target::Protocol::kRedis,
-        .endpoints = {demo_.nodes[node].at(door)},
-        .keyspace = keyspace,
-        .credentials = session_.credentials().get()};
-    runtime::RealWorld& world = session_.world();
-    COT_ASSIGN(const auto connection,
-               BlockOn(world, verify::Connection::Open(&world, &target, 0, kTourTimeout)));
-    if (!value.empty()) {
-      COT_TRY(BlockOn(world, connection->Put(kTourKey, value)));
+    if (door == "etcd") {
+      const Json put = Json::Object()
+                           .Set("key", security::ToBase64(kTourKey))
+                           .Set("value", security::ToBase64(value));
+      COT_TRY(Http(door, node, "POST", "/v3/kv/put", put.ToText()));
       return "OK";
     }
-    COT_ASSIGN(const auto read, BlockOn(world, connection->Get(kTourKey)));
-    return read.value_or("(nil)");
+    runtime::RealWorld& world = session_.world();
+    const verify::Target target{.world = &world,
+                                .endpoints = {demo_.nodes[node].at(door)},
+                                .credentials = session_.credentials().get(),
+                                .keyspace = keyspace::Promise{.name = keyspace}};
+    COT_ASSIGN(const auto client, BlockOn(world, verify::RedisClient::Connect(&target, 0)));
+    const verify::RedisCommand command = value.empty()
+                                             ? verify::RedisCommand{"GET", kTourKey}
+                                             : verify::RedisCommand{"SET", kTourKey, value};
+    COT_ASSIGN(const verify::RedisReply reply, BlockOn(world, client->Call(command)));
+    return reply.type == verify::RedisReply::Type::kNull ? "(nil)" : reply.text;
   }
 
   /// Repeats a request while the cluster elects or replicates, and shows the last response.
@@ -138,11 +142,20 @@ class Tour {
                     [&] { return Http("s3", 1, "GET", "/tour/color"); });
   }
 
+  /// Until a node has noticed that it is cut off, its clients time out instead of being refused.
+  Result<std::string> AwaitRefusal(std::size_t node) {
+    for (const Instant deadline = MonotonicNow() + kTourTimeout;;) {
+      Result<std::string> response = Access("redis", "main", node, "");
+      if (response || response.error().code != ErrorCode::kTimedOut || MonotonicNow() >= deadline)
+        return response;
+    }
+  }
+
   Status ShowPartition() {
     COT_TRY(
         Heading("   Keyspace main is CP (Raft). The majority goes on, and the minority refuses."));
     COT_TRY(ShowWrite("redis", "main", 0, "green"));
-    Show(last_, "redis: read from main", Access("redis", "main", last_, ""));
+    Show(last_, "redis: read from main", AwaitRefusal(last_));
     COT_TRY(Heading(
         "   Keyspace tour-ap is AP (leaderless). Both sides respond, and they can differ."));
     COT_TRY(ShowWrite("redis", kTourKeyspace, last_, "red"));
@@ -165,11 +178,12 @@ Result<bool> GiveTour(DemoState demo, SignalWatch& signals) {
   COT_ASSIGN(const verify::Report report,
              RunVerify({.cluster = {.dir = demo.dir}, .duration = 20s}, signals));
   fmt::print("\n{}\n", ReportText(report));
-  if (report.assessment.verdict.ok())
+  const bool valid = report.answer() == check::Answer::kOk;
+  if (valid)
     fmt::print("The cluster runs until Ctrl-C or `coterie demo --stop`. Console: {}\n",
                ConsoleUrl(demo));
   std::ignore = std::fflush(stdout);
-  return report.assessment.verdict.ok();
+  return valid;
 }
 
 }  // namespace coterie::cli

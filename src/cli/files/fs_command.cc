@@ -7,6 +7,7 @@
 #include "cli/common/exit_code.h"
 #include "cli/files/fs_command.h"
 #include "cli/files/transfer.h"
+#include "keyspace/placement_rules.h"
 #include "node/settings/setting_text.h"
 
 namespace coterie::cli {
@@ -24,6 +25,8 @@ struct FsOptions {
   bool deep = false;
   std::string redundancy;
   std::string quota;
+  std::string confine_to;
+  std::string leaders_in;
   std::string source_endpoint;
 
   /// Where only the cluster can be meant, the scheme is optional.
@@ -74,6 +77,21 @@ Status SumFiles(const FsOptions& options, const ObjectStore& store) {
                        fmt::format("{} objects, {} bytes", sum.files, sum.bytes));
 }
 
+/// The lines of `explain` for a bucket with a placement.
+std::string BucketPlacementText(const std::string& xml) {
+  std::string text;
+  if (const std::string names = ElementOf(xml, "ConfinedTo"); !names.empty()) {
+    text += fmt::format(
+        "\nConfined to  {}: the bytes of objects. Their names, tags and headers are in the "
+        "keyspace "
+        "coterie-files. The chunks {} the loss of a data center.",
+        names, ElementOf(xml, "ChunksSurviveDataCenter") == "true" ? "survive" : "do not survive");
+  }
+  if (const std::string name = ElementOf(xml, "LeadersIn"); !name.empty())
+    text += fmt::format("\nLeaders in   {}: the shards with the bucket's listing.", name);
+  return text;
+}
+
 Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
   const std::string bucket = BucketOf(FsOptions::Remote(options.path));
   COT_ASSIGN(const std::string xml, store.OptionsOf(bucket));
@@ -97,23 +115,29 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
                 "its metadata, with {} replica{}, can lose {}.",
                 survives, survives == 1 ? "" : "s", parity, replicas, replicas == 1 ? "" : "s",
                 spare);
+  const auto text_or_null = [&xml](const char* name) {
+    const std::string text = ElementOf(xml, name);
+    return text.empty() ? Json() : Json(text);
+  };
   return options.Print(
       Json::Object()
           .Set("bucket", bucket)
           .Set("layout", layout)
           .Set("redundancy", redundancy)
           .Set("can_lose", replicas == 0 ? Json() : Json(static_cast<std::int64_t>(survives)))
-          .Set("quota_bytes", quota),
+          .Set("quota_bytes", quota)
+          .Set("confined_to", text_or_null("ConfinedTo"))
+          .Set("leaders_in", text_or_null("LeadersIn")),
       fmt::format(
           "Bucket       s3://{}\nLayout       {}: {}.\n"
           "Redundancy   {}: a chunk is stored on {} nodes, and takes {:.3g} times its size.\n"
           "Failures     {} This holds while `coterie status` is healthy.\n"
           "Consistency  Reads, writes and listings are linearizable. They need a majority "
-          "of the keyspace coterie-files.\nQuota        {}",
+          "of the keyspace coterie-files.\nQuota        {}{}",
           bucket, layout,
           layout == "tree" ? "directories with atomic rename and append" : "keys as in S3",
           redundancy, width, static_cast<double>(width) / static_cast<double>(width - parity),
-          failures, quota == 0 ? "none" : node::BytesText(quota)));
+          failures, quota == 0 ? "none" : node::BytesText(quota), BucketPlacementText(xml)));
 }
 
 Status StatFile(const FsOptions& options, const ObjectStore& store) {
@@ -150,7 +174,21 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
     COT_ASSIGN(const std::uint64_t bytes, node::ParseBytes(options.quota));
     ask.headers.emplace_back("x-amz-coterie-quota", std::to_string(bytes));
   }
+  for (const auto& [header, names] : {std::pair("x-amz-coterie-confine-to", &options.confine_to),
+                                      std::pair("x-amz-coterie-leaders-in", &options.leaders_in)}) {
+    keyspace::Placement parsed;
+    COT_TRY(keyspace::SetConfinedTo(parsed, *names));  // the header must be printable
+    if (!names->empty()) ask.headers.emplace_back(header, *names);
+  }
   COT_TRY(store.Send(ask));
+  // An older node ignores the header.
+  if (!options.confine_to.empty() && options.confine_to != keyspace::kNoDataCenter) {
+    COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
+    if (ElementOf(xml, "ConfinedTo").empty()) {
+      return Fail(ErrorCode::kUnimplemented,
+                  "The bucket exists, but is not confined. Remove it, and upgrade all nodes.");
+    }
+  }
   return ExplainBucket(options, store);
 }
 
@@ -296,8 +334,8 @@ void AddFiles(Command& app, Run& run) {
   auto* mirror =
       add("mirror", WithStore<MirrorFiles>, "Copy new and changed objects from another S3 store.");
   auto* mb = add("mb", WithStore<ConfigureBucket<true>>, "Create a bucket.");
-  auto* alter =
-      add("alter", WithStore<ConfigureBucket<false>>, "Change a bucket's quota or redundancy.");
+  auto* alter = add("alter", WithStore<ConfigureBucket<false>>,
+                    "Change a bucket's quota, redundancy or leaders.");
   auto* rb = add("rb", WithStore<RemoveBucket>, "Delete an empty bucket.");
   auto* explain = add("explain", WithStore<ExplainBucket>, "Show what a bucket guarantees.");
   add("access-key", ShowAccessKey, "Show your access key for S3 and SQS clients.");
@@ -320,7 +358,13 @@ void AddFiles(Command& app, Run& run) {
                    "for new objects: replicas-1 to replicas-5, xor-2-1, rs-3-2 or rs-6-3");
     one->AddOption("--quota", options->quota, "size at which writes are refused; 0: none")
         ->TypeName("BYTES");
+    one->AddOption("--leaders-in", options->leaders_in,
+                   "prefer this data center for the leaders of the bucket's metadata; none: any")
+        ->TypeName("NAME");
   }
+  mb->AddOption("--confine-to", options->confine_to,
+                "store the objects' bytes only in these data centers, separated by commas")
+      ->TypeName("NAMES");
   mb->AddFlag("--tree", options->tree, "with directories, rename and append, also for WebHDFS");
   fsck->AddFlag("--deep", options->deep, "read and verify every byte");
   mirror

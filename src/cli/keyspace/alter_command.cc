@@ -15,6 +15,7 @@
 #include "cli/keyspace/keyspace_request.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
+#include "client/placement_view.h"
 #include "client/process.h"
 #include "keyspace/redis_database.h"
 
@@ -36,7 +37,8 @@ std::string BodyOf(const std::map<std::string, std::string>& given) {
     std::uint32_t number = 0;
     const char* const end = value.data() + value.size();
     const auto parsed = std::from_chars(value.data(), end, number);
-    if (!value.empty() && parsed.ec == std::errc() && parsed.ptr == end) {
+    const bool names = name == "confine_to" || name == "leaders_in" || name == "non_voters";
+    if (!names && !value.empty() && parsed.ec == std::errc() && parsed.ptr == end) {
       body.Set(name, number);
     } else {
       body.Set(name, value);
@@ -181,6 +183,9 @@ void TakeAlteration(Command& command, AlterOptions& options) {
   part("write", "leaderless: the number of replicas that a write waits for (W)");
   part("durability", "leaderless: quorum-fsync, one-fsync, interval or memory");
   part("replicas", "the number of replicas (N); data moves automatically");
+  part("confine_to", kConfineToHelp);
+  part("leaders_in", kLeadersInHelp);
+  part("non_voters", kNonVotersHelp);
   part("redis_database",
        "the number that Redis clients SELECT, or none; closes connections to the old number");
   part("model", "redis: convert a plain raft keyspace to the Redis model; it cannot be undone");

@@ -24,6 +24,7 @@
 #include "client/cluster_nodes.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
+#include "client/placement_view.h"
 #include "client/process.h"
 #include "keyspace/data_model.h"
 #include "keyspace/events.h"
@@ -65,6 +66,7 @@ struct KeyspaceOptions {
   std::uint32_t shards = 0;
   bool colocated = false;
   std::string redis_database;
+  PlacementFlags placement;
   bool replicas_given = false;
   bool yes = false;
 };
@@ -109,6 +111,7 @@ Result<keyspace::Promise> FromFlags(const KeyspaceOptions& options) {
     promise.replication = keyspace::TablesPromise({}, 0, {}).replication;
   }
   if (options.colocated) promise.write = 1;
+  COT_ASSIGN(promise.placement, ParsePlacement(options.placement));
   if (!options.redis_database.empty()) {
     COT_ASSIGN(promise.redis_database, ParseRedisDatabase(options.redis_database));
   }
@@ -262,11 +265,13 @@ int ListKeyspaces(const KeyspaceOptions& options) {
   return kExitOk;
 }
 
-/// The promise of a keyspace that exists.
-Result<keyspace::Promise> Existing(const KeyspaceOptions& options) {
+/// The promise of a keyspace that exists. `described`, unless null, gets its JSON.
+Result<keyspace::Promise> Existing(const KeyspaceOptions& options, Json* described = nullptr) {
   COT_ASSIGN(const Json map, NewestMap(options.cluster, "/keyspaces", kKeyspaceTimeout));
   for (const Json& keyspace : map["keyspaces"].items()) {
-    if (keyspace["name"].Text() == options.name) return PromiseFromJson(keyspace);
+    if (keyspace["name"].Text() != options.name) continue;
+    if (described != nullptr) *described = keyspace;
+    return PromiseFromJson(keyspace);
   }
   return Fail(ErrorCode::kNoKeyspace, fmt::format("'{}'.", options.name));
 }
@@ -321,11 +326,15 @@ std::string ReadLevelOf(const KeyspaceOptions& options) {
 
 int ExplainCommand(const KeyspaceOptions& options) {
   // With a declaration, a promise that nobody has made yet; no cluster is needed.
-  const auto promise = options.replication.empty() ? Existing(options) : Declared(options);
+  Json described;
+  const auto promise =
+      options.replication.empty() ? Existing(options, &described) : Declared(options);
   if (!promise) return ComplainOf(options, promise.error());
   keyspace::Explanation explanation = keyspace::Explain(*promise);
   const bool json = options.format == OutputFormat::kJson;
   if (options.tests && !json) keyspace::NameProofs(*promise, explanation);
+  for (keyspace::Explanation::Section& section : PlacementSections(described))
+    explanation.sections.push_back(std::move(section));
   const std::string read_level = ReadLevelOf(options);
   if (!read_level.empty()) {
     const auto read = keyspace::ParseReadConsistency(read_level);
@@ -344,8 +353,10 @@ int ExplainCommand(const KeyspaceOptions& options) {
       if (!quota.rows.empty()) explanation.sections.push_back(std::move(quota));
     }
   }
-  fmt::print("{}", json ? ToJson(explanation, *promise).ToText(/*indented=*/true) + "\n"
-                        : keyspace::ToText(explanation));
+  Json document = ToJson(explanation, *promise);
+  if (!described["placements"].IsNull()) document.Set("placements", described["placements"]);
+  fmt::print("{}",
+             json ? document.ToText(/*indented=*/true) + "\n" : keyspace::ToText(explanation));
   return kExitOk;
 }
 
@@ -447,6 +458,9 @@ void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
   part("--redis-database", options.redis_database,
        "the number that Redis clients SELECT, or none (default: the lowest free number)")
       ->TypeName("N|none");
+  part("--confine-to", options.placement.confine_to, kConfineToHelp)->TypeName("NAME,...");
+  part("--leaders-in", options.placement.leaders_in, kLeadersInHelp)->TypeName("NAME");
+  part("--non-voters", options.placement.non_voters, kNonVotersHelp)->TypeName("NAME,...");
 }
 
 using Perform = int (*)(const KeyspaceOptions& options);

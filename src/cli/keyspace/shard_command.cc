@@ -5,14 +5,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "base/coding.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/keyspace/keyspace_request.h"
 #include "client/byte_size.h"
+#include "client/placement_view.h"
+#include "keyspace/placement_rules.h"
 
 namespace coterie::cli {
 namespace {
@@ -24,6 +28,9 @@ struct ShardOptions : KeyspaceRequest {
   std::string split_bytes;
   std::string split_requests;
   std::string merge;
+  std::string end;
+  bool hex = false;
+  PlacementFlags placement;
 };
 
 std::string Reasons(const Json& limits) {
@@ -46,6 +53,15 @@ std::string BeginText(const Json& shard) {
   for (const char c : shard["begin"].Text()) {
     const auto byte = static_cast<unsigned char>(c);
     text += byte < 0x20 || byte == 0x7f ? fmt::format("\\x{:02x}", byte) : std::string(1, c);
+  }
+  return text;
+}
+
+std::string PlacedSpansText(const Json& spans) {
+  std::string text;
+  for (const Json& span : spans.items()) {
+    text += fmt::format("Keys from {} up to {} (hexadecimal): {}.\n", span["begin_hex"].Text(),
+                        span["end_hex"].Text(), keyspace::ToText(PlacementFromJson(span)));
   }
   return text;
 }
@@ -78,7 +94,7 @@ std::string HeatText(const Json& heat) {
   if (const std::int64_t moving = heat["moving"].Int(); moving > 0) {
     tail += fmt::format("Replicas of {} shards are moving to other nodes.\n", moving);
   }
-  return text + tail + Reasons(heat["limits"]);
+  return text + tail + PlacedSpansText(heat["spans"]) + Reasons(heat["limits"]);
 }
 
 int Show(const Result<Json>& heat, OutputFormat format) {
@@ -116,6 +132,30 @@ int Limit(const ShardOptions& options) {
   return Change(options, "limits", limits);
 }
 
+int PlaceKeys(const ShardOptions& options) {
+  constexpr Duration kMoveTimeout = std::chrono::minutes(5);
+  const PlacementFlags& flags = options.placement;
+  if (flags.confine_to.empty() && flags.leaders_in.empty() && flags.non_voters.empty()) {
+    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+                          "Pass --confine-to, --leaders-in or --non-voters. `--confine-to none` "
+                          "alone restores the keyspace's placement."});
+  }
+  const Result<keyspace::Placement> placement = ParsePlacement(flags);
+  if (!placement) return Complain(placement.error());
+  const Result<Json> spans =
+      PlaceSpan(options.cluster, options.keyspace, options.hex ? options.key : Hex(options.key),
+                options.hex ? options.end : Hex(options.end), *placement, kMoveTimeout);
+  if (!spans) return Complain(spans.error());
+  if (options.format == OutputFormat::kJson) {
+    fmt::print("{}\n",
+               Json::Object().Set("keyspace", options.keyspace).Set("spans", *spans).ToText());
+  } else {
+    fmt::print("{}", spans->items().empty() ? "All keys have the keyspace's placement.\n"
+                                            : PlacedSpansText(*spans));
+  }
+  return kExitOk;
+}
+
 Command& AddShardAction(Command& parent, Run& run, const std::string& name, const std::string& help,
                         std::function<int(const ShardOptions&)> perform,
                         const std::shared_ptr<ShardOptions>& options) {
@@ -147,12 +187,23 @@ void AddShards(Command& app, Run& run) {
       ->Required();
   AddShardAction(*command, run, "scatter", "Rebalance shard leaders across the nodes now.", Scatter,
                  options);
+  Command& place =
+      AddShardAction(*command, run, "place",
+                     "Give a span of keys its own placement in data centers.", PlaceKeys, options);
+  place.AddOption("begin", options->key, "first key of the span")->Required();
+  place.AddOption("end", options->end, "first key after the span")->Required();
+  place.AddFlag("--hex", options->hex, "the keys are hexadecimal, as `shard list` prints spans");
+  place.AddOption("--confine-to", options->placement.confine_to, kConfineToHelp)
+      ->TypeName("NAME,...");
+  place.AddOption("--leaders-in", options->placement.leaders_in, kLeadersInHelp)->TypeName("NAME");
+  place.AddOption("--non-voters", options->placement.non_voters, kNonVotersHelp)
+      ->TypeName("NAME,...");
   Command& limit =
       AddShardAction(*command, run, "limit", "Set the thresholds for automatic splits and merges.",
                      Limit, options);
   limit
       .AddOption("--split-bytes", options->split_bytes,
-                 "split shards larger than this; 0 disables it (default: 64MiB)")
+                 "split shards larger than this; 0 disables it (default: 512MiB)")
       ->ByteSize();
   limit
       .AddOption("--split-requests", options->split_requests,

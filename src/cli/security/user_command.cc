@@ -18,6 +18,7 @@
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
 #include "cli/config/settings.h"
+#include "cli/security/login_commands.h"
 #include "client/cluster_nodes.h"
 #include "client/listed.h"
 #include "client/process.h"
@@ -207,9 +208,10 @@ int ListCommand(const UserOptions& options) {
   for (const Json& user : (*users)["users"].items()) {
     std::vector<std::string> roles;
     for (const Json& role : user["roles"].items()) roles.push_back(role.Text());
-    const char* const password = user["disabled"].Bool()   ? "disabled"
-                                 : user["password"].Bool() ? "yes"
-                                                           : "no";
+    const char* const password = user["disabled"].Bool()      ? "disabled"
+                                 : !user["external"].IsNull() ? "oidc"
+                                 : user["password"].Bool()    ? "yes"
+                                                              : "no";
     fmt::print("{:<16} {:<10} {:<20} {}\n", user["name"].Text(), password,
                roles.empty() ? "-" : Listed(roles), GrantsText(user["grants"]));
     PrintUserLimits(user);
@@ -475,7 +477,9 @@ void AddUsers(Command& app, Run& run) {
   token.command.AddOption("--valid-for", token.options.valid_for, "validity period")
       ->TypeName("DURATION")
       ->ShowDefault();
+  AddAccessKeyCommands(*user, run);
   AddRoles(app, run);
+  AddLoginCommands(app, run);
 
   Command* auth = app.AddSubcommand("auth", "Enable or disable authentication.");
   auth->RequireSubcommand();
@@ -492,6 +496,7 @@ void AddUsers(Command& app, Run& run) {
       ->OneOf({"everybody", "users"});
   AddUserAction(*auth, run, "disable", "Disable authentication, giving every client full access.",
                 DisableCommand);
+  AddOidcCommands(*auth, run);
 
   const Added audit = AddUserAction(app, run, "audit",
                                     "Show the audit log, including denied requests.", AuditCommand);

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "backup/worker.h"
 #include "cli/common/exit_code.h"
 #include "cli/start/log_line.h"
 #include "client/process.h"
@@ -21,6 +22,7 @@
 #include "node/host/reactor_count.h"
 #include "node/settings/live_settings.h"
 #include "runtime/real/clock_bound.h"
+#include "runtime/real/disk_faults.h"
 #include "runtime/real/process_limits.h"
 #include "runtime/real/reactor_ground.h"
 #include "runtime/real/real_world.h"
@@ -124,6 +126,7 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
   const LogFormat log_format = config.log_format;
   LogStart(*world, config);
   Life life(*world, std::move(log_level));
+  const std::shared_ptr<node::BackupWorkers> backup_workers = NewBackupWorkers();
   std::unique_ptr<server::Server> server;
   std::unique_ptr<server::Probes> probes;  // destroyed first: its requests use the node
   if (config.health_listen.port != 0) {
@@ -144,6 +147,7 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
   }
   if (!*life.started) co_return EndWith(*world, log_format, life.started->error());
   server = std::move(**life.started);
+  server->RunBackupSchedules(*backup_workers);
   if (probes) probes->SetNode(&server->node());
   server->node().settings().Follow(
       [level = life.log_level](const node::NodeConfig& now) { level->store(now.log_level); });
@@ -203,6 +207,8 @@ int RunNode(node::NodeConfig config, EngineSizes engine) {
   runtime::RaiseDescriptorsMax();
   if (const Status enough = CheckAddressSpace(); !enough) return Complain(enough.error());
   if (const Status prepared = PrepareForLargeFiles(); !prepared) return Complain(prepared.error());
+  // Never destroyed, because RocksDB's threads may still write while the process exits.
+  if (config.demo) runtime::DiskFaults::Activate(new runtime::DiskFaults());
   const auto log_level = std::make_shared<std::atomic<LogLevel>>(config.log_level);
   runtime::RealOptions options = OptionsOf(config, log_level);
   options.handle_signals = true;

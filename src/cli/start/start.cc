@@ -59,7 +59,8 @@ Result<Configuration> Gather(const StartOptions& options) {
   // These are for commands that ask a node.
   std::erase_if(sources.environment, [](const auto& variable) {
     return variable.first == "COTERIE_USER" || variable.first == "COTERIE_JOIN_TOKEN" ||
-           variable.first.starts_with("COTERIE_PASSWORD");
+           variable.first.starts_with("COTERIE_PASSWORD") ||
+           variable.first.starts_with("COTERIE_TOKEN");
   });
   for (const auto& [name, value] : options.flags) {
     if (!value.empty()) sources.flags.emplace_back(name, value);
@@ -103,6 +104,7 @@ int Start(const StartOptions& options) {
     if (!kept) return Complain(kept.error());
   }
   AddProductionKeyspaces(configuration->node);
+  configuration->node.keeps_history = true;
   knob_seed = configuration->node.knob_seed;
   return RunNode(std::move(configuration->node), configuration->engine);
 }

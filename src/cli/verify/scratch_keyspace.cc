@@ -2,11 +2,12 @@
 
 #include <fmt/format.h>
 #include "base/coding.h"
-#include "base/text.h"
 #include "cli/bft/bft_client.h"
 #include "client/keyspace_view.h"
+#include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
 #include "security/scram.h"
+#include "verify/selection.h"
 
 namespace coterie::cli {
 namespace {
@@ -22,41 +23,44 @@ Status AllowReplicas(BftClient& owner, const std::string& keyspace) {
 
 }  // namespace
 
-Status ScratchKeyspace::CreateLike(const std::string& original) {
-  using enum keyspace::Replication;
-  COT_ASSIGN(const Json described,
-             AskCluster(cluster_, {{}, "GET", "/keyspaces/" + text::PercentEncode(original)},
-                        kChangePatience));
-  COT_ASSIGN(promise_, PromiseFromJson(described));
+Status ScratchKeyspace::CreateLike(const verify::Subject& original,
+                                   std::optional<keyspace::ReadConsistency> level) {
+  promise_ = original.promise;
   if (promise_.partition == keyspace::Partition::kRange) {
-    promise_.split_at = {"y"};  // between the workload's keys
+    // These lie between the first two SQL tables, and between the workloads' Redis keys.
+    promise_.split_at = {std::string("\x01t\0\0\0\x02", 6), "y"};
     promise_.shards = 0;
-  } else if (promise_.partition != keyspace::Partition::kUsual && !keyspace::HoldsRedis(promise_)) {
-    return Fail(ErrorCode::kUnimplemented,
-                fmt::format("Keyspace '{}' holds streams, events or wide columns; only keys and "
-                            "values can be verified.",
-                            original));
   }
-  promise_.name = "verify-" + Hex(security::RandomBytes(6));
+  promise_.name = std::string(verify::kScratchKeyspacePrefix) + Hex(security::RandomBytes(6));
   promise_.redis_database = keyspace::kNoRedisDatabase;
   COT_ASSIGN(Json declaration, Json::Parse(DeclarationOf(promise_, true)));
-  if (promise_.replication == kLeaderless) level_ = {keyspace::ReadLevel::kEventual};
-  if (promise_.replication == kMultiLeader) level_ = {keyspace::ReadLevel::kCausal};
-  if (const Json& chosen = described["read_level"]; !chosen.IsNull()) {
-    COT_ASSIGN(level_, keyspace::ParseReadConsistency(chosen.Text()));
-    declaration.Set("read_level", chosen);
-  }
+  const Json chosen = level ? Json(ToText(*level)) : original.described["read_level"];
+  if (!chosen.IsNull()) declaration.Set("read_level", chosen);
   Result<Json> created =
       AskCluster(cluster_, {{}, "POST", "/keyspaces", "", declaration.ToText()}, kChangePatience);
   may_exist_ = created || created.error().outcome == Outcome::kUnknown;
   COT_TRY(created);
-  if (promise_.replication != kPbft) return Ok();
+  COT_ASSIGN(promise_, keyspace::Complete(promise_));
+  if (original.strict) {
+    const Json setting =
+        Json::Object().Set("name", "strict").Set("value", "yes").Set("keyspace", promise_.name);
+    COT_TRY(AskCluster(cluster_, {{}, "POST", "/settings", "", setting.ToText()}, kChangePatience));
+  }
+  if (!keyspace::IsByzantine(promise_)) return Ok();
   COT_ASSIGN(BftClient owner, BftClient::Open(cluster_, ""));
   // The replicas first have to exchange their keys.
   for (const Instant deadline = MonotonicNow() + 60s;; SleepFor(200ms)) {
     Status allowed = AllowReplicas(owner, promise_.name);
     if (allowed || MonotonicNow() >= deadline) return allowed;
   }
+}
+
+std::optional<bool> ScratchKeyspace::Refuses(keyspace::ReadConsistency level) const {
+  const std::string body = Json::Object().Set("read_level", ToText(level)).ToText();
+  const Result<Json> altered =
+      AskCluster(cluster_, {{}, "POST", "/keyspaces/" + promise_.name, "", body}, kChangePatience);
+  if (altered) return false;
+  return altered.error().code == ErrorCode::kReadLevel ? std::optional(true) : std::nullopt;
 }
 
 ScratchKeyspace::~ScratchKeyspace() {

@@ -1,9 +1,10 @@
 #pragma once
 
-#include <string>
+#include <optional>
 #include <utility>
 #include "client/cluster_nodes.h"
 #include "keyspace/read_consistency.h"
+#include "verify/run/target.h"
 
 namespace coterie::cli {
 
@@ -15,16 +16,16 @@ class ScratchKeyspace {
   ScratchKeyspace& operator=(const ScratchKeyspace&) = delete;
   ~ScratchKeyspace();
 
-  /// Once. Errors: as AskCluster; kUnimplemented if the original holds no keys and values.
-  Status CreateLike(const std::string& original);
+  /// Call it once. `level` replaces the original's read level. Errors: as AskCluster.
+  Status CreateLike(const verify::Subject& original,
+                    std::optional<keyspace::ReadConsistency> level);
+  /// Tries to make `level` its read level. nullopt: the response shows neither outcome.
+  std::optional<bool> Refuses(keyspace::ReadConsistency level) const;
   const keyspace::Promise& promise() const { return promise_; }
-  /// What its reads guarantee by default.
-  keyspace::ReadConsistency level() const { return level_; }
 
  private:
   const ClusterChoice cluster_;
   keyspace::Promise promise_;
-  keyspace::ReadConsistency level_;
   bool may_exist_ = false;
 };
 

@@ -28,6 +28,10 @@ struct Config {
   /// quiesced_heartbeat_interval only, and its followers' patience is three times that. 0: never.
   Duration quiesce_after = Duration::zero();
   Duration quiesced_heartbeat_interval = 10s;
+  /// For nodes with many groups; all members should have the same. If it is not 0, it replaces
+  /// quiesced_heartbeat_interval while all members have the whole log, and the group also quiesces
+  /// without the members that do not respond.
+  Duration sparse_heartbeat_interval = Duration::zero();
   /// Bounds per AppendEntries message and per follower under way.
   std::size_t append_bytes_max = 1u << 20;
   std::size_t inflight_messages_max = 256;

@@ -119,7 +119,7 @@ bool Core::QuorumHeard(const Leader& leader) const {
     return counts ? std::max(at->second.heard(), leader.woken_at) : Instant::min();
   });
   if (heard == Instant::max()) return true;
-  const Duration unasked = leader.quiesced ? config_.quiesced_heartbeat_interval : Duration::zero();
+  const Duration unasked = leader.quiesced ? QuiescedSilenceMax() : Duration::zero();
   return heard > now_ - config_.election_timeout - unasked;
 }
 
@@ -135,7 +135,7 @@ void Core::Heartbeat() {
     return;
   }
   if (!leader.quiesced && MayQuiesce(leader)) leader.quiesced = true;
-  if (leader.quiesced) leader.heartbeat_at = now_ + config_.quiesced_heartbeat_interval;
+  if (leader.quiesced) leader.heartbeat_at = now_ + QuiescedInterval(leader);
   for (auto& [node, peer] : leader.peers) peer.must_send = true;
   // A round whose messages were lost is made up for by the heartbeat's.
   if (!leader.reads.waiting.empty() && log_.commit() >= leader.first_index) StartRound(leader);

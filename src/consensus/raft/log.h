@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <optional>
 #include <vector>
 
@@ -93,7 +94,7 @@ class RaftLog {
   LogIndex written_;
   bool reset_unwritten_ = false;
   LogIndex durable_;
-  std::deque<Write> writes_;  ///< under way, oldest first
+  std::list<Write> writes_;  ///< under way, oldest first
   LogIndex commit_;
   LogIndex emitted_;
 };

@@ -26,15 +26,33 @@ bool Core::quiesced() const {
   return follower != nullptr && follower->quiesced;
 }
 
-/// Nothing is under way, everybody has everything, and has answered lately.
+bool Core::IsLevel(const Progress& peer) const {
+  return peer.state() == Progress::State::kReplicate && peer.match() == log_.last() &&
+         peer.commit_sent == log_.commit() && !peer.recovering;
+}
+
+Duration Core::QuiescedSilenceMax() const {
+  return std::max(config_.quiesced_heartbeat_interval, config_.sparse_heartbeat_interval);
+}
+
+/// A member that is absent may be unable to campaign when it returns, so the leader probes it.
+Duration Core::QuiescedInterval(const Leader& leader) const {
+  const bool all_level =
+      std::ranges::all_of(leader.peers, [&](const auto& member) { return IsLevel(member.second); });
+  return all_level ? QuiescedSilenceMax() : config_.quiesced_heartbeat_interval;
+}
+
+/// Nothing is under way, and every member has the whole log and has responded lately. With sparse
+/// heartbeats, members that have been silent for an election timeout are not waited for.
 bool Core::MayQuiesce(const Leader& leader) const {
   if (config_.quiesce_after == Duration::zero()) return false;
   if (now_ < leader.busy_at + config_.quiesce_after) return false;
   if (log_.commit() != log_.last() || leader.reads.pending > 0 || leader.transfer) return false;
   return std::ranges::all_of(leader.peers, [&](const auto& member) {
     const Progress& peer = member.second;
-    return peer.state() == Progress::State::kReplicate && peer.match() == log_.last() &&
-           peer.commit_sent == log_.commit() && !peer.recovering && IsActive(peer);
+    if (IsActive(peer)) return IsLevel(peer);
+    return config_.sparse_heartbeat_interval != Duration::zero() &&
+           leader.woken_at <= now_ - config_.election_timeout;
   });
 }
 
@@ -45,8 +63,7 @@ void Core::Quiesce(const AppendEntries& message) {
                      message.prev_log_term == log_.last_term();
   if (!message.quiesce || follower == nullptr || !level) return;
   follower->quiesced = true;
-  follower->election_at =
-      NextElection() + kPatienceInHeartbeats * config_.quiesced_heartbeat_interval;
+  follower->election_at = NextElection() + (kPatienceInHeartbeats * QuiescedSilenceMax());
   if (COT_MUTANT(R23)) follower->election_at = now_ + 3600s;
 }
 

@@ -96,6 +96,15 @@ void Core::Tick() {
     return;
   }
   if (AwaitsLeaseEnd()) return AwaitLeaseEnd(std::get<Candidate>(role_));
+  // Another term would only add to the writes that this vote waits for. With thousands of groups,
+  // or in a group of one, a slow disk could keep that up for ever.
+  auto* const candidate = std::get_if<Candidate>(&role_);
+  if (candidate != nullptr && !HardStateDurable() &&
+      (config_.sparse_heartbeat_interval != Duration::zero() ||
+       MembersOf(configuration()).size() == 1)) {
+    candidate->retry_at = NextElection();
+    return;
+  }
   BecomePreCandidate();
 }
 
@@ -184,6 +193,9 @@ void Raft::OnUnreachable(NodeId peer, Instant now) {
   core_->OnUnreachable(peer);
 }
 void Raft::SetQuiesceAfter(Duration quiesce_after) { core_->config_.quiesce_after = quiesce_after; }
+void Raft::SetSparseHeartbeats(Duration interval) {
+  core_->config_.sparse_heartbeat_interval = interval;
+}
 // A group that begins with a state, and in which nobody has led since, has no leader to fall
 // silent: whoever wants something of it need not wait for an election's time. A poll may be
 // repeated.

@@ -86,6 +86,8 @@ class Raft {
   void OnUnreachable(NodeId peer, Instant now);
   /// Whether the group may quiesce; at first, as Config::quiesce_after says.
   void SetQuiesceAfter(Duration quiesce_after);
+  /// As Config::sparse_heartbeat_interval. It may only grow.
+  void SetSparseHeartbeats(Duration interval);
   /// A quiesced replica that has reason to doubt its leader, or its followers, wakes up: followers
   /// campaign unless they hear of a leader in time.
   void Wake(Instant now);

@@ -38,5 +38,20 @@ TEST(RaftScenario, TimeoutNowOfAnotherIsIgnored) {
   EXPECT_EQ(raft.role(), Role::kCandidate);
 }
 
+TEST(RaftScenario, ASoleCandidateKeepsItsTermWhileItsVoteIsWritten) {
+  Random random(1);
+  Restored restored;
+  restored.configuration.voters = {NodeId(1)};
+  Config config;
+  config.self = NodeId(1);
+  Raft raft(config, restored, random, Instant{});
+  raft.Tick(Instant{});
+  const std::uint64_t write = raft.TakeOutput().persist_id;
+  raft.Tick(Instant{} + 5s);
+  raft.OnPersisted(write, Instant{} + 6s);
+  EXPECT_EQ(raft.role(), Role::kLeader);
+  EXPECT_EQ(raft.term(), Term(1));
+}
+
 }  // namespace
 }  // namespace coterie::raft

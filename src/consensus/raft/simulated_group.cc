@@ -51,6 +51,9 @@ SimulatedGroup::SimulatedGroup(std::uint64_t seed, std::optional<double> lease_c
   if (random_.Chance(0.5)) {
     config_.quiesce_after = config_.heartbeat_interval * (1 + random_.Below(3));
     config_.quiesced_heartbeat_interval = config_.heartbeat_interval * (2 + random_.Below(8));
+    if (config_.quiesced_heartbeat_interval <= 3 * config_.heartbeat_interval) {
+      config_.sparse_heartbeat_interval = 9 * config_.heartbeat_interval;
+    }
   }
   if (random_.Chance(0.3)) weights_.disk = 15;
   if (random_.Chance(0.3)) weights_.deliver = 80;

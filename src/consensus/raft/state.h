@@ -1,7 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <utility>
@@ -53,8 +53,8 @@ struct ReadRounds {
     std::vector<ReadId> ids;
   };
   std::vector<ReadId> waiting;
-  std::deque<Round> under_way;  ///< ascending numbers
-  std::size_t pending = 0;      ///< waiting and under way
+  std::list<Round> under_way;  ///< ascending numbers
+  std::size_t pending = 0;     ///< waiting and under way
   std::uint64_t newest = 0;
   Instant hedge_at = Instant::max();  ///< when the members that were left out are asked
 };
@@ -143,6 +143,10 @@ class Core {
 
   // quiescence.cc
   bool quiesced() const;
+  bool IsLevel(const Progress& peer) const;
+  /// The longest time between two heartbeats of a quiesced leader.
+  Duration QuiescedSilenceMax() const;
+  Duration QuiescedInterval(const Leader& leader) const;
   bool MayQuiesce(const Leader& leader) const;
   void Quiesce(const AppendEntries& message);
   void Wake();

@@ -9,6 +9,7 @@
 #include "cql/parse/parse.h"
 #include "cql/schema/options.h"
 #include "cql/types/text.h"
+#include "placement/hash_range.h"
 
 namespace coterie::cql {
 namespace {
@@ -316,15 +317,16 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
 
 CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
   const placement::TableSchema& schema = *stored.schema;
-  Keyspace keyspace{.name = KeyspaceName(stored.promise.name),
-                    .stored_name = stored.promise.name,
-                    .first_shard = stored.shards.front().id,
-                    .replicas = stored.promise.replicas,
-                    .data_centers = stored.promise.data_centers,
-                    .shards = stored.shards.size(),
-                    .durable_writes = stored.promise.durability != keyspace::Durability::kMemory,
-                    .revision = schema.revision,
-                    .next_table = schema.next_table};
+  Keyspace keyspace{
+      .name = KeyspaceName(stored.promise.name),
+      .stored_name = stored.promise.name,
+      .first_shard = stored.shards.front().id,
+      .replicas = stored.promise.replicas,
+      .data_centers = stored.promise.data_centers,
+      .shards = placement::HasSplit(stored.shards) ? stored.promise.shards : stored.shards.size(),
+      .durable_writes = stored.promise.durability != keyspace::Durability::kMemory,
+      .revision = schema.revision,
+      .next_table = schema.next_table};
   if (schema.revision > 0) {
     VarintReader in(schema.definition);
     if (in.Varint() != kDefinitionFormat) return Malformed(keyspace);

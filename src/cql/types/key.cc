@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cmath>
 #include <limits>
 
 #include "base/coding.h"
 #include "cql/types/number.h"
 #include "model/tables/keys.h"
+#include "model/tables/token.h"
 
 namespace coterie::cql {
 namespace {
@@ -193,12 +193,6 @@ Value TakeAscending(std::string_view& in, const Type& type) {
   return bytes;
 }
 
-std::uint64_t Avalanche(std::uint64_t k) {
-  k = (k ^ k >> 33) * 0xff51afd7ed558ccdULL;
-  k = (k ^ k >> 33) * 0xc4ceb9fe1a85ec53ULL;
-  return k ^ k >> 33;
-}
-
 }  // namespace
 
 void AppendKey(std::string& out, const Type& type, std::string_view bytes, bool descending) {
@@ -248,32 +242,6 @@ std::vector<std::string> SplitPartitionKey(std::string_view key, std::size_t col
   return values;
 }
 
-// MurmurHash3 x64-128 with seed 0. Cassandra reads the bytes of the tail as signed, so no library's
-// implementation gives the same tokens.
-std::int64_t TokenOf(std::string_view partition_key) {
-  constexpr std::uint64_t kC1 = 0x87c37b91114253d5ULL;
-  constexpr std::uint64_t kC2 = 0x4cf5ad432745937fULL;
-  const auto mix_low = [](std::uint64_t k) { return std::rotl(k * kC1, 31) * kC2; };
-  const auto mix_high = [](std::uint64_t k) { return std::rotl(k * kC2, 33) * kC1; };
-  std::uint64_t low = 0;
-  std::uint64_t high = 0;
-  std::string_view rest = partition_key;
-  for (; rest.size() >= 16; rest.remove_prefix(16)) {
-    low = (std::rotl(low ^ mix_low(LoadFixed64(&rest.front())), 27) + high) * 5 + 0x52dce729;
-    high = (std::rotl(high ^ mix_high(LoadFixed64(&rest[8])), 31) + low) * 5 + 0x38495ab5;
-  }
-  std::array<std::uint64_t, 2> tail{};
-  for (std::size_t i = 0; i < rest.size(); ++i) {
-    const std::int64_t extended = DecodeInteger(rest.substr(i, 1));
-    tail[i / 8] ^= static_cast<std::uint64_t>(extended) << 8 * (i % 8);
-  }
-  low ^= mix_low(tail[0]) ^ partition_key.size();
-  high ^= mix_high(tail[1]) ^ partition_key.size();
-  low += high;
-  high += low;
-  const auto token = static_cast<std::int64_t>(Avalanche(low) + Avalanche(high));
-  if (partition_key.empty()) return INT64_MIN;
-  return token == INT64_MIN ? INT64_MAX : token;
-}
+std::int64_t TokenOf(std::string_view partition_key) { return tables::TokenOf(partition_key); }
 
 }  // namespace coterie::cql

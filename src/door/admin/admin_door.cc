@@ -4,9 +4,11 @@
 
 #include <algorithm>
 
+#include "door/admin/history.h"
 #include "door/admin/other_nodes.h"
 #include "door/admin/reply_memory.h"
 #include "door/admin/routes.h"
+#include "door/admin/verify_runs.h"
 #include "door/common/host.h"
 #include "node/access/logins.h"
 #include "node/route/shard_client.h"
@@ -37,9 +39,14 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
       {"/cluster", has_map},
       {"/session", has_map},
       {"/keyspaces/NAME/sql", parts.doors},
+      {"/keyspaces/NAME/cql", parts.doors},
+      {"/cql", parts.doors},
+      {"/statements", parts.doors},
+      {"/verify", has_map},
       {"/views", has_map && parts.directory->ranges() && parts.feeds},
       {"/nodes", parts.control},
       {"/settings", parts.control},
+      {"/backup-schedules", parts.control},
       {"/breakers", parts.outgoing},
       {"/streams", parts.streams && parts.control},
       {"/groups", parts.streams},
@@ -85,6 +92,7 @@ AdminParts PartsOf(const Host& host) {
           .streams = host.streams,
           .sagas = host.sagas,
           .outgoing = host.outgoing,
+          .encryption = host.encryption,
           .doors = &host.doors};
 }
 
@@ -103,6 +111,9 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
               Http()),
       acceptor_(node.world(), kName, server_, Acceptor::From::kOperator) {
   state_->live_reads = std::make_shared<sql::LiveReads>(node.world().executor());
+  state_->history = std::make_shared<HistorySampler>(node.world(), parts.lanes);
+  if (node.config().keeps_history) state_->history->Start();
+  state_->verify_runs = std::make_shared<VerifyRuns>(node.world());
   if (parts.shards != nullptr) {
     state_->backups = NewBackups(node, parts);
     state_->restore_marks = std::make_shared<node::RestoreMarks>(

@@ -17,6 +17,9 @@
 #include "runtime/scope.h"
 #include "security/owner_secret.h"
 
+namespace coterie::encryption {
+class NodeEncryption;
+}
 namespace coterie::net {
 class Outgoing;
 }
@@ -62,6 +65,7 @@ struct AdminParts {
   node::Streams* streams = nullptr;
   node::Sagas* sagas = nullptr;
   net::Outgoing* outgoing = nullptr;
+  encryption::NodeEncryption* encryption = nullptr;
   /// Of the whole process, for their counts.
   const std::vector<std::unique_ptr<Door>>* doors = nullptr;
 };

@@ -129,13 +129,16 @@ AsyncResponse BackUpKeyspace(Call* call) {
                            .prefix = std::string(call->Query("prefix").value_or("")),
                            .skip_unreadable = call->Query("skip_unreadable").has_value(),
                            .filter = std::move(*filter),
-                           .importing = call->Query("importing").has_value()};
+                           .importing = call->Query("importing").has_value(),
+                           .resumable = call->Query("resumable").has_value()};
+  if (call->Query("cursor")) what.cursor = std::move(call->request.body);
   COT_CO_ASSIGN(const auto begun, co_await backups.Begin(std::move(what), call->Now() + kPatience));
   co_return JsonReply({{"cut", fmt::to_string(begun.cut)},
                        {"moment", begun.moment},
                        {"revision", begun.revision},
                        {"at_ms", begun.at_ms},
                        {"redis_model", begun.redis_model},
+                       {"identity", begun.identity},
                        {"since", since.value_or(0)}});
 }
 

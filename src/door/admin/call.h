@@ -21,6 +21,9 @@
 
 namespace coterie::door::admin {
 
+class HistorySampler;
+class VerifyRuns;
+
 /// What handlers keep between requests.
 struct AdminState {
   /// A SCRAM login that awaits the client's second message.
@@ -34,6 +37,8 @@ struct AdminState {
   std::shared_ptr<node::RestoreMarks> restore_marks{};  ///< the same
   std::shared_ptr<sql::LiveReads> live_reads{};
   std::shared_ptr<net::Resolver> resolver{};
+  std::shared_ptr<HistorySampler> history{};
+  std::shared_ptr<VerifyRuns> verify_runs{};
   std::map<std::string, PendingLogin> logins{};   ///< by nonce
   std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
 };
@@ -92,6 +97,9 @@ struct Call {
 using AsyncResponse = runtime::Task<Result<net::HttpResponse>>;
 using Handler = AsyncResponse(Call* call);
 
+/// The member `encryption` of /status; empty on a node without a key.
+json::Object EncryptionStatus(const Call& call);
+
 /// What `?detail=1` adds to /status.
 json::Object StatusDetail(const Call& call);
 
@@ -101,17 +109,23 @@ runtime::Task<Status> CheckRemoval(Call* call, NodeId id);
 
 // The handlers. routes.cc has their paths, and docs/reference/http-api.md their parameters.
 Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, ListJobs, GetLog, InjectFault;
+Handler GetEncryption, RotateEncryptionKey;
 Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;
 Handler GetSettings, ChangeSetting, RevokeCertificates;
+Handler GetUpgrade, HoldVersion, FinalizeUpgrade;
 Handler ListUsers, ChangeUsers, LogIn, CreateToken, GetAccessKey, GetAudit;
 Handler GetConsoleAsset, GetSession, GetCluster, ExplainKeyspace, ControlDemoNode;
 Handler ListKeys, GetKeyValue, RunSql, ListBuckets, ListObjects, CheckBucket;
+Handler GetHistory, ListStatements, ListTopStatements, SignalStatement, ListCqlTables, RunCql;
+Handler DownloadObject, UploadObject;
+Handler BeginObjectUpload, UploadObjectPart, CompleteObjectUpload, AbortObjectUpload;
+Handler StartVerifyRun, ListVerifyRuns, GetVerifyRun, CancelVerifyRun;
 Handler ListMeshServices, GetMeshService, RegisterInstance, DeregisterInstance, DrainInstance;
 Handler ApplyMeshPolicy, DeleteMeshPolicy, RollBackMeshPolicy, GetMeshPolicies, IssueIdentity;
 Handler ListMeshProxies, GetMeshTraffic, GetMeshSettings, ChangeMeshSettings, RotateWorkloadCa;
 Handler ListKeyspaces, CreateKeyspace, GetKeyspace, AlterKeyspace, DropKeyspace, TransferLeader;
 Handler GetDigest, GetConflicts, GetLostWrites, BackUpKeyspace, RestoreKeyspace;
-Handler GetHeat, SplitShard, MergeShards, ScatterShards, SetShardLimits;
+Handler GetHeat, SplitShard, MergeShards, ScatterShards, SetShardLimits, PlaceShards;
 Handler TransactKeys, RemoveKeys, GetBftState, SendBftRequest, ReadFeed, FollowFeed;
 Handler BeginTransaction, ListTransactions, GetTransaction, AbandonTransaction;
 Handler DefineSaga, ListSagaDefinitions, StartSaga, ListSagas, GetSaga;

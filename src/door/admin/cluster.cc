@@ -8,11 +8,13 @@
 #include "keyspace/explain.h"
 #include "keyspace/labels.h"
 #include "node/kind/log_health.h"
+#include "placement/survival.h"
 #include "runtime/at_once.h"
 
 namespace coterie::door::admin {
 namespace {
 
+constexpr std::size_t kStatusRequestsMax = 128;  // at once
 constexpr Duration kNodeStatusTimeout = 800ms;
 
 runtime::Task<void> FetchNodeStatus(Call* call, cli::NodeView* node) {
@@ -70,7 +72,8 @@ json::Object StatusDetail(const Call& call) {
 }
 
 AsyncResponse GetCluster(Call* call) {
-  call->request.query = call->Query("detail") == "1" ? "fresh=1&detail=1" : "fresh=1";
+  call->request.query =
+      call->Query("detail") == "1" ? "fresh=1&brief=1&detail=1" : "fresh=1&brief=1";
   const placement::ClusterMapPtr map = call->parts.control->map();
   std::vector<cli::NodeView> nodes;
   json::Object sites;
@@ -82,7 +85,7 @@ AsyncResponse GetCluster(Call* call) {
     sites.Add(info.name, info.failure_domain);
   }
   const auto fetch = [&](std::size_t i) { return FetchNodeStatus(call, &nodes[i]); };
-  co_await runtime::ForEachAtOnce(&call->node.world().executor(), nodes.size(), nodes.size(),
+  co_await runtime::ForEachAtOnce(&call->node.world().executor(), nodes.size(), kStatusRequestsMax,
                                   &fetch);
   // With many shards this takes too long for a reactor.
   const auto body = std::make_shared<std::string>();
@@ -105,7 +108,9 @@ AsyncResponse ExplainKeyspace(Call* call) {
   const placement::ClusterMapPtr map = call->parts.control->map();
   const placement::Keyspace* const found = map->Find(call->name());
   if (found == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
-  const keyspace::Explanation explanation = keyspace::Explain(found->promise);
+  keyspace::Explanation explanation = keyspace::Explain(found->promise);
+  for (const placement::PlacementReport& report : placement::ReportPlacements(*map, *found))
+    explanation.sections.push_back(placement::ExplainPlacement(report));
   json::Array sections;
   for (const keyspace::Explanation::Section& section : explanation.sections) {
     json::Object rows;

@@ -8,9 +8,11 @@
 #include "clock/dot.h"
 #include "clock/hybrid.h"
 #include "door/admin/lost_records.h"
+#include "door/admin/placement_json.h"
 #include "keyspace/explain.h"
 #include "keyspace/redis_database.h"
 #include "placement/data_centers.h"
+#include "placement/hash_range.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -107,7 +109,18 @@ json::Object ShardJson(const ClusterMap& map, const placement::Shard& shard) {
                                        {"in_sync", in_sync},
                                        {"degrades", leadership.degrades}});
   }
-  if (!shard.begin.empty()) out.Add("begin", shard.begin);
+  if (!shard.non_voters.empty()) {
+    out.Add("non_voters", json::ArrayOf(shard.non_voters, [&](NodeId node) {
+              return json::Object{{"node", node.value}, {"name", map.NameOf(node)}};
+            }));
+  }
+  if (shard.begin.empty()) return out;
+  const Keyspace* const home = map.KeyspaceOf(shard.id);
+  if (home != nullptr && placement::SplitsByHash(home->promise)) {
+    out.Add("first_hash", fmt::format("{:016x}", placement::HashOfBound(shard.begin)));
+  } else {
+    out.Add("begin", shard.begin);
+  }
   return out;
 }
 
@@ -134,6 +147,7 @@ json::Object PromiseJson(const keyspace::Promise& promise) {
               return json::Object{{"name", entry.first}, {"replicas", entry.second}};
             }));
   }
+  out.Merge(PlacementJson(promise.placement));
   if (promise.ack == keyspace::Ack::kQuorum) return out;
   return out.Add({{"ack", ToText(promise.ack)},
                   {"copies", promise.copies},
@@ -150,6 +164,10 @@ json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace) {
                    {"shards", shards},
                    {"redis_database",
                     json::Value::Raw(keyspace::RedisDatabaseText(promise.redis_database, "null"))}};
+  out.Merge(KeyspacePlacementsJson(map, keyspace));
+  if (placement::SplitsByHash(promise) && placement::HasSplit(keyspace.shards)) {
+    out.Add("initial_shards", promise.shards);
+  }
   if (promise.partition == keyspace::Partition::kUsual) return out;
   return out.Add("partition", ToText(promise.partition));
 }
@@ -181,18 +199,20 @@ json::Object DataStatusJson(const node::DataStatus& data) {
                {"total_bytes", disk.total_bytes},
                {"problem", json::OrNull(disk.problem)}});
   }
-  return {{"keyspace", data.keyspace},
-          {"unit", data.unit},
-          {"hint", data.hint},
-          {"current", data.current},
-          {"counted_nodes", json::ArrayOf(data.counted_nodes, &NodeId::value)},
-          {"total", data.total},
-          {"can_lose", data.can_lose},
-          {"cluster", damage_json(data.cluster)},
-          {"local", damage_json(data.local)},
-          {"damaged_copies", data.damaged_copies},
-          {"pending", json::ArrayOf(data.pending)},
-          {"disks", disks}};
+  json::Object out{{"keyspace", data.keyspace},
+                   {"unit", data.unit},
+                   {"hint", data.hint},
+                   {"current", data.current},
+                   {"counted_nodes", json::ArrayOf(data.counted_nodes, &NodeId::value)},
+                   {"total", data.total},
+                   {"can_lose", data.can_lose},
+                   {"cluster", damage_json(data.cluster)},
+                   {"local", damage_json(data.local)},
+                   {"damaged_copies", data.damaged_copies},
+                   {"pending", json::ArrayOf(data.pending)},
+                   {"disks", disks}};
+  if (data.share) out.Add("share", damage_json(data.share->damage).Add("total", data.share->total));
+  return out;
 }
 
 json::Array HealthJson(const ClusterMap& map, const std::vector<node::NodeHealth>& health,

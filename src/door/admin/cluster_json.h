@@ -18,6 +18,9 @@ namespace coterie::door::admin {
 
 /// A JSON object whose members are texts. Error kInvalidArgument, which names what is not.
 Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_view body);
+/// The same for a body that may be larger than usual.
+Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_view body,
+                                                                   std::size_t bytes_max);
 
 // What the cluster's map and its keyspaces look like as JSON. Pure.
 

@@ -92,6 +92,9 @@ TEST(ParseDeclaration, RefusesWhatItCannotRead) {
     EXPECT_NE(refused.error().message.find(says), std::string::npos) << refused.error().message;
   }
   EXPECT_FALSE(ParseDeclaration(std::string(100'000, ' ') + R"({"name":"a"})").has_value());
+  const std::string with_keys = R"({"name":"a","split_at":["m"]})";
+  EXPECT_TRUE(ParseDeclaration(std::string(100'000, ' ') + with_keys).has_value());
+  EXPECT_FALSE(ParseDeclaration(std::string(4'000'000, ' ') + with_keys).has_value());
 }
 
 }  // namespace

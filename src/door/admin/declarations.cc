@@ -15,6 +15,7 @@
 #include "keyspace/alteration.h"
 #include "keyspace/data_model.h"
 #include "keyspace/files.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "model/redis/keys/key_record.h"
@@ -25,6 +26,7 @@
 #include "node/route/directory.h"
 #include "node/route/kv_reactor.h"
 #include "node/settings/read_default.h"
+#include "placement/confinement.h"
 
 namespace coterie::door::admin {
 
@@ -145,6 +147,9 @@ AsyncResponse CreateKeyspace(Call* call) {
   if (promise->redis_database == keyspace::kNoRedisDatabase) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
+  if (!keyspace::IsDefault(promise->placement)) {
+    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kPlacement, "A placement"));
+  }
   const std::string name = promise->name;
   if (takes_default) {
     COT_CO_TRY(co_await CreateWithDefaultDatabase(call, std::move(*promise)));
@@ -182,6 +187,9 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (!level) co_return Refuse(level.error());
   if (to->redis_database != before.redis_database) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
+  }
+  if (to->placement != before.placement) {
+    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kPlacement, "A placement"));
   }
   if (keyspace::ConvertsToRedis(before, *to)) {
     COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kRedisModel, "The Redis model"));
@@ -226,6 +234,12 @@ AsyncResponse TransferLeader(Call* call) {
                    fmt::format("'{}' has no leader that could be chosen: raft keyspaces of one "
                                "shard and primary ones have.",
                                name));
+  }
+  if (!placement::MayLead(*map, keyspace->promise.placement, keyspace->shards.front(),
+                          node->first)) {
+    co_return Fail(ErrorCode::kBadTransferee,
+                   fmt::format("Keyspace '{}' has leaders-in {}, and {} is not a replica there.",
+                               name, keyspace->promise.placement.leaders_in, wanted));
   }
   runtime::World* const world = &call->node.world();
   const auto status = co_await node::KvStatusOf(world, call->parts.directory, name, call->deadline);

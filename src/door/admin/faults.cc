@@ -1,4 +1,5 @@
 // Faults that a demo injects into its nodes.
+#include <charconv>
 #include <tuple>
 
 #include "client/demo_state.h"
@@ -6,12 +7,23 @@
 #include "door/admin/call.h"
 #include "door/admin/proven.h"
 #include "door/admin/reply.h"
+#include "node/control/control.h"
+#include "node/host/demo_delay.h"
 #include "node/host/transport.h"
+#include "runtime/real/clock_fault.h"
+#include "runtime/real/disk_faults.h"
 
 namespace coterie::door::admin {
 namespace {
 
 constexpr std::uint64_t kDelayMaxMs = 60'000;
+constexpr std::int64_t kClockOffsetMaxMs = 86'400'000;
+
+/// The distance between a demo's data centers is not a fault, so healing keeps it.
+void KeepDemoDelays(const Call& call) {
+  if (call.parts.control == nullptr) return;
+  node::ApplyDemoDelays(call.node.config(), *call.parts.control->map(), call.node.transport());
+}
 
 Status SetLinkFault(const Call& call) {
   const auto to = call.QueryNumber("to");
@@ -22,7 +34,8 @@ Status SetLinkFault(const Call& call) {
                         cut.value_or(0) <= 1 && delay_ms.value_or(0) <= kDelayMaxMs;
   if (!to || (!cut && !delay_ms) || !readable) {
     return Fail(ErrorCode::kInvalidArgument,
-                "to=<node id> with cut=0|1 or delay_ms=0..60000, byzantine=<how>, or heal=1");
+                "to=<node id> with cut=0|1 or delay_ms=0..60000, byzantine=<how>, "
+                "clock_offset_ms=<offset>, disk_full=0|1, power_cut=1, or heal=1");
   }
   for (const node::PeerStatus& peer : call.node.transport().peers()) {
     if (peer.id.value != *to) continue;
@@ -30,9 +43,38 @@ Status SetLinkFault(const Call& call) {
     if (cut) fault.cut = *cut != 0;
     if (delay_ms) fault.delay = std::chrono::milliseconds(*delay_ms);
     call.node.transport().SetFault(peer.id, fault);
+    KeepDemoDelays(call);
     return Ok();
   }
   return Fail(ErrorCode::kInvalidArgument, "no such peer");
+}
+
+Status SetClockOffset(std::string_view text) {
+  std::int64_t ms = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), ms);
+  if (error != std::errc() || end != text.data() + text.size() || ms < -kClockOffsetMaxMs ||
+      ms > kClockOffsetMaxMs) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("clock_offset_ms is a number from -{0} to {0}.", kClockOffsetMaxMs));
+  }
+  runtime::injected_clock_offset_ns = ms * 1'000'000;
+  return Ok();
+}
+
+/// A simulated node has no DiskFaults, and must not change the process that it shares.
+Status SetMachineFault(const Call& call) {
+  runtime::DiskFaults* const disk = runtime::DiskFaults::Active();
+  if (disk == nullptr) return Fail(ErrorCode::kUnimplemented, "This node is simulated.");
+  if (const auto offset = call.Query("clock_offset_ms")) return SetClockOffset(*offset);
+  if (const auto full = call.QueryNumber("disk_full"); full && *full <= 1) {
+    disk->SetFull(*full == 1);
+    return Ok();
+  }
+  if (call.QueryNumber("power_cut") != 1) {
+    return Fail(ErrorCode::kInvalidArgument, "Expected disk_full=0|1 or power_cut=1.");
+  }
+  call.node.world().log().Warn("node", "injected fault: the power is cut");
+  return std::unexpected(disk->CutPower(runtime::UndoLogPath(call.node.config().data_dir)));
 }
 
 net::HttpResponse PlainError(int status, const Error& error) {
@@ -83,12 +125,18 @@ AsyncResponse InjectFault(Call* call) {
   const node::Directory* const directory = call->parts.directory;
   if (call->QueryNumber("heal") == 1) {
     call->node.transport().Heal();
+    KeepDemoDelays(*call);
+    runtime::injected_clock_offset_ns = 0;
+    if (runtime::DiskFaults* const disk = runtime::DiskFaults::Active()) disk->SetFull(false);
     // It fails only on a node without a pbft replica, which has nothing to heal.
     if (directory != nullptr) std::ignore = Misbehave(*directory, "honest");
     co_return net::HttpResponse{.body = "healed\n"};
   }
   const auto behavior = call->Query("byzantine");
-  const Status done = !behavior              ? SetLinkFault(*call)
+  const bool machine =
+      call->Query("clock_offset_ms") || call->Query("disk_full") || call->Query("power_cut");
+  const Status done = machine                ? SetMachineFault(*call)
+                      : !behavior            ? SetLinkFault(*call)
                       : directory == nullptr ? Status(Fail(ErrorCode::kUnimplemented))
                                              : Misbehave(*directory, *behavior);
   co_return done ? net::HttpResponse{.body = "ok\n"} : PlainError(400, done.error());

@@ -14,13 +14,13 @@
 namespace coterie::door::admin {
 namespace {
 
-/// Gossip makes every peer speak about once a second.
+/// In a small cluster, gossip makes every peer speak about once a second.
 constexpr Duration kSilenceMax = 3s;
 
 std::set<NodeId> Reachable(node::Node& node) {
   std::set<NodeId> reachable{node.config().id};
   for (const node::PeerStatus& peer : node.transport().peers()) {
-    if (peer.connected && peer.silent_for <= kSilenceMax && !peer.fault.cut) {
+    if (peer.connected && peer.HeardWithin(kSilenceMax) && !peer.fault.cut) {
       reachable.insert(peer.id);
     }
   }
@@ -58,8 +58,7 @@ Status CheckReplicas(const placement::ClusterMap& map, const placement::Keyspace
 /// What the doors would meet: a read barrier of every ordered keyspace with a replica here, and of
 /// the others enough replicas that are reached.
 runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
-  const node::KvClient main = call->node.main_client();
-  COT_CO_TRY(co_await main.ReadBarrier({.deadline = deadline}));
+  COT_CO_TRY(co_await call->node.CheckQuorum(deadline));
   COT_CO_TRY(CheckKeyspaces(call->node, call->parts));
   if (call->parts.control == nullptr) co_return Ok();
   const placement::ClusterMapPtr map = call->parts.control->map();

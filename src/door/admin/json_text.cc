@@ -43,12 +43,14 @@ int HttpStatusOf(const Error& error) {
     case ErrorCode::kNoTransaction:
     case ErrorCode::kOffsetOutOfRange:
     case ErrorCode::kNoView:
+    case ErrorCode::kNoSchedule:
       return 404;
     case ErrorCode::kKeyspaceExists:
     case ErrorCode::kTooFewNodes:
     case ErrorCode::kTransactionExists:
     case ErrorCode::kStreamExists:
     case ErrorCode::kSagaState:
+    case ErrorCode::kScheduleExists:
       return 409;
     case ErrorCode::kFeedBehind:
     case ErrorCode::kFeedPosition:

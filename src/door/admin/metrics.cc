@@ -1,8 +1,11 @@
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -56,6 +59,41 @@ void AddVerdict(const cli::KeyspaceView& view, MetricSamples& out) {
   }
 }
 
+/// One report's verdict on a shard depends only on how many of its replicas the node reaches, and
+/// in how many failure domains. The result keeps one shard of each such kind, and the first two.
+placement::ClusterMap WithoutSimilarShards(placement::ClusterMap map,
+                                           const cli::NodeReport& report) {
+  std::map<NodeId, std::string> reached;  // with their failure domains
+  const auto add = [&](NodeId node) {
+    const auto info = map.nodes.find(node);
+    if (info == map.nodes.end()) return;
+    const std::string& domain = info->second.failure_domain;
+    reached[node] = domain.empty() ? "node " + info->second.name : "domain " + domain;
+  };
+  add(NodeId(report.id));
+  for (const cli::PeerReport& peer : report.peers) {
+    if (cli::Joined(report, peer, cli::Evidence())) add(NodeId(peer.id));
+  }
+  for (auto& [name, keyspace] : map.keyspaces) {
+    std::set<std::pair<std::size_t, std::size_t>> kinds;
+    placement::ShardList kept;
+    std::vector<std::string_view> domains;
+    for (const placement::Shard& shard : keyspace.shards) {
+      domains.clear();
+      for (const placement::ShardReplica& replica : shard.replicas) {
+        const auto found = reached.find(replica.node);
+        if (replica.phase == placement::Phase::kActive && found != reached.end())
+          domains.emplace_back(found->second);
+      }
+      std::ranges::sort(domains);
+      const std::size_t repeated = std::ranges::unique(domains).size();
+      if (kinds.emplace(domains.size(), repeated).second || kept.size() < 2) kept.push_back(shard);
+    }
+    keyspace.shards = std::move(kept);
+  }
+  return map;
+}
+
 /// The verdict of `coterie status` on this node's report alone, so a scrape waits for no other
 /// node.
 runtime::Task<std::vector<cli::KeyspaceView>> JudgeOwnStatus(Call* call) {
@@ -67,7 +105,8 @@ runtime::Task<std::vector<cli::KeyspaceView>> JudgeOwnStatus(Call* call) {
   std::function<void()> judge = [views, status = response->body, map = call->parts.control->map()] {
     const cli::NodeReport report =
         cli::ParseNodeReport(cli::Json::Parse(status).value_or(cli::Json()));
-    const cli::Json declared = cli::Json::Parse(KeyspacesJson(*map).text()).value_or(cli::Json());
+    const json::Object keyspaces = KeyspacesJson(WithoutSimilarShards(*map, report));
+    const cli::Json declared = cli::Json::Parse(keyspaces.text()).value_or(cli::Json());
     std::map<std::string, std::string> domains;
     for (const auto& [id, info] : map->nodes) domains[info.name] = info.failure_domain;
     *views = cli::JudgeAlone(report, declared["keyspaces"], std::move(domains));

@@ -13,6 +13,7 @@
 #include "runtime/at_once.h"
 #include "security/base64.h"
 #include "service/backup/backups.h"
+#include "sql/state/unused_tablespaces.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -20,6 +21,7 @@ namespace {
 constexpr std::size_t kSecretBytes = 24;
 constexpr std::uint64_t kValidForMax = 30 * 86'400;
 constexpr Duration kDamageReportTimeout = 1s;
+constexpr std::size_t kDamageReportsMax = 128;  // requested at once
 /// Long enough for the election that follows the failure of the node that is being removed.
 constexpr Duration kRemovalCheckTimeout = 7s;
 
@@ -43,6 +45,43 @@ runtime::Task<void> CountDamagedNode(Call* call, std::string name,
   }
 }
 
+runtime::Task<Result<sql::ReleasedTablespaces>> ReleaseUnusedPlacements(Call* call) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  sql::ReleasedTablespaces all;
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    if (call->parts.control->IsBeingRestored(name)) continue;
+    COT_CO_ASSIGN(const sql::ReleasedTablespaces one,
+                  co_await sql::ReleaseUnusedTablespaces(&call->node.world(), ranges, keyspace));
+    all.released += one.released;
+    all.waiting += one.waiting;
+  }
+  co_return all;
+}
+
+/// Drains or removes a node. If too few would be left, the placements of dropped tables give way.
+runtime::Task<Status> DrainOrRemove(Call* call, NodeId id, bool remove) {
+  node::Control* const control = call->parts.control;
+  const auto propose = [control, id, remove](Instant deadline) {
+    return remove ? control->RemoveNode(id, deadline) : control->DrainNode(id, deadline);
+  };
+  Status left = co_await propose(call->deadline);
+  if (left || left.error().code != ErrorCode::kTooFewNodes) co_return left;
+  const Result<sql::ReleasedTablespaces> unused = co_await ReleaseUnusedPlacements(call);
+  if (!unused) {
+    call->node.world().log().Info("admin", "releasing unused placements: {}",
+                                  Describe(unused.error()));
+    co_return left;
+  }
+  if (unused->released > 0)
+    left = co_await propose(call->Now() + call->node.config().request_timeout);
+  if (!left && left.error().code == ErrorCode::kTooFewNodes && unused->waiting > 0) {
+    left.error().message +=
+        " If its tables were dropped, retry once the database's `history` has passed.";
+  }
+  co_return left;
+}
+
 }  // namespace
 
 runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
@@ -61,7 +100,7 @@ runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
   const auto count = [&](std::size_t i) {
     return CountDamagedNode(call, others[i], &damaged_nodes);
   };
-  co_await runtime::ForEachAtOnce(&call->node.world().executor(), others.size(), others.size(),
+  co_await runtime::ForEachAtOnce(&call->node.world().executor(), others.size(), kDamageReportsMax,
                                   &count);
   const auto lost = co_await backups.FindLastCopies(id, std::move(damaged_nodes), deadline);
   if (!lost) {
@@ -106,7 +145,7 @@ AsyncResponse CreateJoinToken(Call* call) {
 
 AsyncResponse DrainNode(Call* call) {
   COT_CO_ASSIGN(const NodeId id, NodeInPath(*call));
-  COT_CO_TRY(co_await call->parts.control->DrainNode(id, call->deadline));
+  COT_CO_TRY(co_await DrainOrRemove(call, id, /*remove=*/false));
   co_return JsonReply({{"draining", call->name()}});
 }
 
@@ -122,7 +161,7 @@ AsyncResponse RemoveNode(Call* call) {
     COT_CO_TRY(co_await CheckRemoval(call, id));
     call->deadline = call->Now() + call->node.config().request_timeout;
   }
-  COT_CO_TRY(co_await call->parts.control->RemoveNode(id, call->deadline));
+  COT_CO_TRY(co_await DrainOrRemove(call, id, /*remove=*/true));
   co_return JsonReply({{"removed", call->name()}});
 }
 

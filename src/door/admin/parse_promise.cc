@@ -11,7 +11,9 @@
 #include "door/admin/declarations.h"
 #include "door/admin/reply.h"
 #include "keyspace/data_model.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
+#include "node/control/shard_limit.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -65,6 +67,33 @@ Status SetDataCenters(const element& value, keyspace::Promise& promise) {
   return Ok();
 }
 
+/// A part of a placement in the text form of its flag. It may also be null, or a list as in
+/// responses.
+Result<std::string> PlacementTextOf(const element& value, std::string_view name) {
+  if (value.is_null()) return std::string();
+  simdjson::dom::array items;
+  if (value.get(items) != simdjson::SUCCESS) {
+    COT_ASSIGN(const std::string_view text, TextOf(value, name));
+    return std::string(text);
+  }
+  std::string list;
+  for (const element item : items) {
+    if (!list.empty()) list += ',';
+    std::string_view data_center;
+    std::uint64_t replicas = 0;
+    if (item.get(data_center) == simdjson::SUCCESS && !data_center.empty() &&
+        data_center != keyspace::kNoDataCenter) {
+      list += data_center;
+    } else if (item["name"].get(data_center) == simdjson::SUCCESS &&
+               item["replicas"].get(replicas) == simdjson::SUCCESS) {
+      list += fmt::format("{}={}", data_center, replicas);
+    } else {
+      return Bad(fmt::format("'{}' must be a list of data centers.", name));
+    }
+  }
+  return list;
+}
+
 Status SetMember(std::string_view name, const element& value, keyspace::Promise& promise) {
   if (name == "replicas") return SetNumber(value, name, promise.replicas);
   if (name == "read") return SetNumber(value, name, promise.read);
@@ -73,6 +102,12 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
   if (name == "redis_database") return SetRedisDatabase(value, promise.redis_database);
   if (name == "copies") return SetNumber(value, name, promise.copies);
   if (name == "data_centers") return SetDataCenters(value, promise);
+  if (name == "confine_to" || name == "leaders_in" || name == "non_voters") {
+    COT_ASSIGN(const std::string text, PlacementTextOf(value, name));
+    if (name == "confine_to") return keyspace::SetConfinedTo(promise.placement, text);
+    return name == "leaders_in" ? keyspace::SetLeadersIn(promise.placement, text)
+                                : keyspace::SetNonVoters(promise.placement, text);
+  }
   if (name == "split_at") {
     simdjson::dom::array keys;
     if (value.get(keys) != simdjson::SUCCESS) return Bad("'split_at' must be a list of texts.");
@@ -117,8 +152,13 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
 }  // namespace
 
 Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_view body) {
-  if (body.size() > kBodyBytesMax)
-    return Bad(fmt::format("The request body exceeds the limit of {} bytes.", kBodyBytesMax));
+  return ParseTexts(body, kBodyBytesMax);
+}
+
+Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_view body,
+                                                                   std::size_t bytes_max) {
+  if (body.size() > bytes_max)
+    return Bad(fmt::format("The request body exceeds the limit of {} bytes.", bytes_max));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) {
@@ -133,8 +173,10 @@ Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_v
 }
 
 Result<Declaration> ParseDeclaration(std::string_view body, keyspace::Promise base) {
-  if (body.size() > kBodyBytesMax)
-    return Bad(fmt::format("The declaration is too long: the limit is {} bytes.", kBodyBytesMax));
+  const std::size_t bytes_max =
+      body.contains("\"split_at\"") ? node::kDeclarationBytesMax : kBodyBytesMax;
+  if (body.size() > bytes_max)
+    return Bad(fmt::format("The declaration is too long: the limit is {} bytes.", bytes_max));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) {

@@ -7,7 +7,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "door/admin/backup_schedules.h"
 #include "door/admin/cluster_json.h"
+#include "door/admin/logins.h"
+#include "door/admin/mesh_keys.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -39,8 +42,16 @@ bool KeepsGrants(const net::HttpRequest& request) {
   return Parameter(request.query, "keep_grants").has_value();
 }
 
+/// An archiver sends these every second, which would displace all else in the audit log.
+bool ContinuesCut(const net::HttpRequest& request) {
+  return Parameter(request.query, "cut").has_value();
+}
+bool ReadsChanges(const net::HttpRequest& request) {
+  return Parameter(request.query, "since").has_value();
+}
+
 bool ReadsLocalData(const net::HttpRequest& request) {
-  return Parameter(request.query, "alone") || Parameter(request.query, "cut");
+  return Parameter(request.query, "alone").has_value();
 }
 
 constexpr Route kRoutes[] = {
@@ -51,17 +62,31 @@ constexpr Route kRoutes[] = {
     {"GET", "/status", kAnyUser, GetStatus},
     {"GET", "/healthz", kMonitoring, GetHealth},
     {"GET", "/metrics", kMonitoring, GetMetrics},
+    {"GET", "/history", kAnyUser, GetHistory},
     {"GET", "/slow", kCluster, GetSlow},
     {"GET", "/breakers", kCluster, GetBreakers},
     {"GET", "/jobs", kCluster, ListJobs, Route::kForOwner},
     {"GET", "/log", kCluster, GetLog, Route::kForOwner},
     {"GET", "/audit", kCluster, GetAudit, Route::kForOwner},
+    {"GET", "/statements", kPerObject, ListStatements},
+    {"GET", "/statements/top", kPerObject, ListTopStatements},
+    {"POST", "/statements/PROCESS/cancel", kPerObject, SignalStatement},
+    {"POST", "/statements/PROCESS/terminate", kPerObject, SignalStatement},
+    {"GET", "/verify", kCluster, ListVerifyRuns},
+    {"POST", "/verify", kCluster, StartVerifyRun},
+    {"GET", "/verify/ID", kCluster, GetVerifyRun},
+    {"DELETE", "/verify/ID", kCluster, CancelVerifyRun},
 
     {"GET", "/nodes", kAnyUser, ListNodes},
     {"POST", "/nodes/token", kCluster, CreateJoinToken},
     {"POST", "/nodes/NAME/drain", kCluster, DrainNode},
     {"POST", "/nodes/NAME/undrain", kCluster, UndrainNode},
     {"DELETE", "/nodes/NAME", kCluster, RemoveNode},
+    {"GET", "/upgrade", kAnyUser, GetUpgrade},
+    {"POST", "/upgrade/hold", kCluster, HoldVersion},
+    {"POST", "/upgrade/finalize", kCluster, FinalizeUpgrade},
+    {"GET", "/encryption", kAnyUser, GetEncryption},
+    {"POST", "/encryption/rotate", kCluster, RotateEncryptionKey},
     {"GET", "/settings", kAnyUser, GetSettings},
     {"POST", "/settings", kCluster, ChangeSetting},
     {"POST", "/fault", kCluster, InjectFault, Route::kAnyOrigin},
@@ -72,12 +97,27 @@ constexpr Route kRoutes[] = {
     {"POST", "/users", kCluster, ChangeUsers, kRecovery, CopiesUsers},
     {"POST", "/users", kCluster, ChangeUsers},
     {"POST", "/login", kPublic, LogIn, Route::kAnyOrigin},
+    {"GET", "/login/oidc", kPublic, GetOidcLogin},
+    {"POST", "/login/oidc", kPublic, ContinueOidcLogin, Route::kAnyOrigin | Route::kRoutine},
+    {"POST", "/logout", kAnyUser, LogOut, Route::kAnyOrigin},
+    {"GET", "/oidc", kCluster, GetOidcSettings, Route::kForOwner},
+    {"POST", "/oidc", kCluster, ChangeOidcSettings},
     {"POST", "/token", kAnyUser, CreateToken, Route::kAnyOrigin},
     {"POST", "/certificates", kCluster, RevokeCertificates},
 
     {"POST", "/access-key", kAnyUser, GetAccessKey},
+    {"GET", "/access-keys", kAnyUser, ListAccessKeys},
+    {"POST", "/access-keys", kAnyUser, ChangeAccessKeys},
     {"GET", "/buckets", kPerObject, ListBuckets},
     {"GET", "/buckets/NAME", kPerObject, ListObjects},
+    {"GET", "/buckets/NAME/object", kPerObject, DownloadObject},
+    // These handlers audit an object with its key, once it is stored.
+    {"POST", "/buckets/NAME/object", kPerObject, UploadObject, Route::kRoutine},
+    {"POST", "/buckets/NAME/uploads", kPerObject, BeginObjectUpload, Route::kRoutine},
+    {"POST", "/buckets/NAME/uploads/ID", kPerObject, UploadObjectPart, Route::kRoutine},
+    {"POST", "/buckets/NAME/uploads/ID/complete", kPerObject, CompleteObjectUpload,
+     Route::kRoutine},
+    {"DELETE", "/buckets/NAME/uploads/ID", kPerObject, AbortObjectUpload, Route::kRoutine},
     {"POST", "/buckets/NAME/check", kCluster, CheckBucket, Route::kReadOnly},
     {"GET", "/keyspaces", kAnyUser, ListKeyspaces},
     {"POST", "/keyspaces", kCluster, CreateKeyspace},
@@ -90,19 +130,34 @@ constexpr Route kRoutes[] = {
     {"GET", "/keyspaces/NAME/conflicts", kRead, GetConflicts},
     {"GET", "/keyspaces/NAME/lost", kRead, GetLostWrites},
     {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, kRecovery, ReadsLocalData},
+    {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, kRecovery | Route::kRoutine,
+     ContinuesCut},
+    {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, Route::kReadOnly | Route::kRoutine,
+     ReadsChanges},
     {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, Route::kReadOnly},
     {"POST", "/keyspaces/NAME/restore", kAdmin, RestoreKeyspace},
+    {"GET", "/backup-schedules", kCluster, ListBackupSchedules},
+    {"POST", "/backup-schedules", kCluster, CreateBackupSchedule},
+    {"GET", "/backup-schedules/NAME", kCluster, GetBackupSchedule},
+    {"POST", "/backup-schedules/NAME", kCluster, AlterBackupSchedule},
+    {"DELETE", "/backup-schedules/NAME", kCluster, DropBackupSchedule},
+    {"POST", "/backup-schedules/NAME/run", kCluster, RunBackupSchedule},
+    {"POST", "/backup-schedules/NAME/pause", kCluster, PauseBackupSchedule},
+    {"POST", "/backup-schedules/NAME/resume", kCluster, ResumeBackupSchedule},
 
     {"GET", "/keyspaces/NAME/heat", kRead, GetHeat},
     {"POST", "/keyspaces/NAME/split", kAdmin, SplitShard},
     {"POST", "/keyspaces/NAME/merge", kAdmin, MergeShards},
     {"POST", "/keyspaces/NAME/scatter", kAdmin, ScatterShards},
     {"POST", "/keyspaces/NAME/limits", kAdmin, SetShardLimits},
+    {"POST", "/keyspaces/NAME/place", kAdmin, PlaceShards},
 
     {"GET", "/keyspaces/NAME/explain", kAnyUser, ExplainKeyspace},
     {"GET", "/keyspaces/NAME/keys", kPerObject, ListKeys},
     {"GET", "/keyspaces/NAME/value", kPerObject, GetKeyValue},
     {"POST", "/keyspaces/NAME/sql", kPerObject, RunSql},
+    {"GET", "/cql", kPerObject, ListCqlTables},
+    {"POST", "/keyspaces/NAME/cql", kPerObject, RunCql},
     {"POST", "/keyspaces/NAME/txn", kReadWrite, TransactKeys},
     {"POST", "/keyspaces/NAME/remove", kReadWrite, RemoveKeys},
     // The replicas authorize a signed request by its signature.
@@ -142,6 +197,10 @@ constexpr Route kRoutes[] = {
     {"POST", "/mesh/identities/NAME", kPerObject, IssueIdentity,
      Route::kReadOnly | Route::kRoutine},
     {"POST", "/mesh/ca", kCluster, RotateWorkloadCa},
+    {"GET", "/mesh/keys", kPerObject, ListMeshKeys},
+    {"GET", "/mesh/keys/KEY+", kPerObject, GetMeshKey},
+    {"POST", "/mesh/keys/KEY+", kPerObject, ChangeMeshKey},
+    {"DELETE", "/mesh/keys/KEY+", kPerObject, ChangeMeshKey},
     {"GET", "/mesh/proxies", kPerObject, ListMeshProxies},
     {"GET", "/mesh/traffic", kPerObject, GetMeshTraffic},
     {"GET", "/mesh/settings", kAnyUser, GetMeshSettings},

@@ -5,6 +5,7 @@
 #include "door/admin/cluster_json.h"
 #include "keyspace/quota.h"
 #include "keyspace/traits.h"
+#include "node/control/large_cluster.h"
 #include "node/control/operator_control.h"
 #include "node/node.h"
 #include "node/settings/leader_leases.h"
@@ -12,6 +13,7 @@
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
 #include "node/settings/redis_cluster.h"
+#include "node/settings/split_bytes.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -34,6 +36,16 @@ json::Object JoinTokenJson(const node::Policy& policy) {
           {"origin", cluster ? "cluster" : "default"}};
 }
 
+json::Object LargeClusterJson(const placement::ClusterMap& map) {
+  return {{"name", node::kLargeClusterSetting},
+          {"value", map.large ? "yes" : "no"},
+          {"default", "no"},
+          {"range", "yes, no"},
+          {"form", "WORD"},
+          {"help", node::kLargeClusterHelp},
+          {"origin", map.large ? "cluster" : "default"}};
+}
+
 json::Object SettingJson(const node::LiveSettings::InForce& one) {
   return {{"name", one.setting->name},     {"value", one.value},        {"default", one.usual},
           {"range", one.setting->range()}, {"form", one.setting->form}, {"help", one.setting->help},
@@ -48,6 +60,7 @@ json::Array OtherSettingsJson(const node::Policy& policy, const std::string& key
       {node::kStrictSetting, node::HelpOfRangeSetting(node::kStrictSetting)},
       {node::kReadLevelSetting, kHelpOfReadLevel},
       {node::kRedisClusterSetting, node::kRedisClusterHelp},
+      {node::kSplitBytesSetting, node::kSplitBytesHelp},
       {node::kLeaderLeasesSetting, node::kLeaderLeasesHelp}};
   for (const auto& [name, help] : all) {
     const auto set = policy.settings.find({keyspace, std::string(name)});
@@ -87,6 +100,11 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
     if (known) return value == node::kRequired ? value : std::string();
     return Fail(ErrorCode::kInvalidConfig, "join_token: it must be required or optional.");
   }
+  if (of.keyspace.empty() && of.name == node::kLargeClusterSetting) {
+    if (value == "yes") return value;
+    if (value.empty() || value == "no") return std::string();
+    return Fail(ErrorCode::kInvalidConfig, "large_cluster: it must be yes or no.");
+  }
   if (of.keyspace.empty()) {
     if (!value.empty()) return node::CheckedSetting(of.name, value);
     const std::string usual = node::FindTunable(of.name) == nullptr ? "" : of.name;
@@ -95,6 +113,7 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
   const placement::Keyspace* const keyspace = map.Find(of.keyspace);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, of.keyspace);
   if (of.name == node::kReadLevelSetting) return node::CheckedReadLevel(keyspace->promise, value);
+  if (of.name == node::kSplitBytesSetting) return node::CheckedSplitBytes(keyspace->promise, value);
   if (of.name == node::kRedisClusterSetting) {
     return node::CheckedRedisCluster(map, keyspace->promise, value);
   }
@@ -130,6 +149,7 @@ AsyncResponse GetSettings(Call* call) {
   const node::PolicyPtr policy = node.operators().policy();
   json::Array settings = json::ArrayOf(node.settings().all(), SettingJson);
   settings.Add(JoinTokenJson(*policy));
+  settings.Add(LargeClusterJson(*map));
   json::Array keyspaces, revocations;
   for (const auto& [name, keyspace] : map->keyspaces) {
     json::Array list = OtherSettingsJson(*policy, name);

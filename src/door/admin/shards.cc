@@ -4,8 +4,11 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/text.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
+#include "door/admin/placement_json.h"
+#include "keyspace/placement_rules.h"
 #include "node/kind/ranges.h"
 #include "placement/range_steps.h"
 
@@ -39,7 +42,8 @@ Result<net::HttpResponse> HeatReply(const Call& call, const node::Ranges::Heat& 
   return JsonReply({{"keyspace", call.name()},
                     {"limits", limits},
                     {"moving", std::ranges::count_if(keyspace->shards, placement::Moves)},
-                    {"shards", shards}});
+                    {"shards", shards},
+                    {"spans", PlacedSpansJson(keyspace->shards)}});
 }
 
 template <class Number>
@@ -78,7 +82,52 @@ AsyncResponse ChangeBorder(Call* call, bool merge) {
   co_return co_await GetHeat(call);
 }
 
+struct PlacedSpan {
+  txn::Span span;
+  keyspace::Placement placement;
+};
+
+Result<PlacedSpan> PlacedSpanIn(std::string_view body) {
+  COT_ASSIGN(const auto parts, ParseTexts(body));
+  PlacedSpan wanted;
+  for (const auto& [name, value] : parts) {
+    if (name == "begin_hex") {
+      wanted.span.set_begin(text::HexDecode(value).value_or(""));
+    } else if (name == "end_hex") {
+      wanted.span.set_end(text::HexDecode(value).value_or(""));
+    } else if (name == "confine_to") {
+      COT_TRY(keyspace::SetConfinedTo(wanted.placement, value));
+    } else if (name == "leaders_in") {
+      COT_TRY(keyspace::SetLeadersIn(wanted.placement, value));
+    } else if (name == "non_voters") {
+      COT_TRY(keyspace::SetNonVoters(wanted.placement, value));
+    } else {
+      return Fail(ErrorCode::kInvalidArgument,
+                  "The members are begin_hex, end_hex, confine_to, leaders_in and non_voters.");
+    }
+  }
+  if (wanted.span.begin().empty() || wanted.span.end() <= wanted.span.begin()) {
+    return Fail(ErrorCode::kInvalidArgument,
+                "A span needs a first key and a greater end key. In hexadecimal, each byte is two "
+                "digits.");
+  }
+  return wanted;
+}
+
 }  // namespace
+
+AsyncResponse PlaceShards(Call* call) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_ASSIGN(PlacedSpan wanted, PlacedSpanIn(call->request.body));
+  std::vector<txn::Span> spans(1, wanted.span);
+  COT_CO_TRY(co_await ranges->PlaceSpans(call->name(), std::move(spans),
+                                         std::move(wanted.placement), call->deadline));
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  const placement::Keyspace* const keyspace = map->Find(call->name());
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
+  json::Object out{{"keyspace", call->name()}};
+  co_return JsonReply(out.Add("spans", PlacedSpansJson(keyspace->shards)));
+}
 
 AsyncResponse GetHeat(Call* call) {
   COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());

@@ -10,6 +10,7 @@
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
+#include "node/host/demo_delay.h"
 #include "node/host/join.h"
 #include "node/host/transport.h"
 #include "node/kind/cells.h"
@@ -17,6 +18,7 @@
 #include "node/kind/site_copies.h"
 #include "node/route/kv_client.h"
 #include "node/route/shard_client.h"
+#include "placement/map_tree.h"
 #include "placement/sites.h"
 #include "runtime/turns.h"
 #include "service/backup/backups.h"
@@ -33,24 +35,33 @@ std::int64_t Millis(Duration d) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(d).count();
 }
 
-json::Object PeerJson(const node::PeerStatus& peer, const node::GroupView& group) {
+/// `distance`: the delay that is no fault (node::DemoDelayTo).
+json::Object PeerJson(const node::PeerStatus& peer, const node::GroupView& group,
+                      Duration distance) {
   json::Array faults;
   if (peer.fault.cut) faults.Add("cut");
-  if (peer.fault.delay > Duration::zero()) {
+  if (peer.fault.delay > distance) {
     faults.Add(fmt::format("delay {}ms", Millis(peer.fault.delay)));
   }
   const auto match = group.match.find(peer.id);
+  // In a large cluster most peers never send anything, and gossip speaks for them.
+  const Duration silent_for = peer.alive_by_gossip ? Duration::zero() : peer.silent_for;
   return {{"id", peer.id.value},
           {"name", peer.name},
           {"connected", peer.connected},
-          {"last_heard_ms", peer.silent_for == Duration::max() ? -1 : Millis(peer.silent_for)},
+          {"last_heard_ms", silent_for == Duration::max() ? -1 : Millis(silent_for)},
           {"match", match == group.match.end() ? 0 : match->second.value},
           {"faults", faults}};
 }
 
+/// Whether a brief status leaves the peer out.
+bool IsUnremarkable(const node::PeerStatus& peer, Duration distance) {
+  return peer.connected && peer.alive_by_gossip && !peer.fault.cut && peer.fault.delay <= distance;
+}
+
 json::Array SummariesJson(const placement::ClusterMap& map, const node::GroupView& group) {
   // `main` as its own replica knows it: true also before there is a map.
-  const std::size_t voters = group.voters.size();
+  const std::size_t voters = map.large ? placement::VotersOf(map).size() : group.voters.size();
   json::Array list;
   list.Add({{"name", "main"},
             {"replication", keyspace::TraitsOf(keyspace::Promise{}).name},
@@ -101,7 +112,7 @@ json::Array GroupsJson(node::Node& node, const AdminParts& parts,
   for (node::LogHealth& log : node::LogHealthOf(node.ordered())) {
     if (log.details) here[log.shard] = std::move(*log.details);
   }
-  list.Add(GroupJson("main", here[node::kMainShard], node.ready()));
+  if (node.serves_main()) list.Add(GroupJson("main", here[node::kMainShard], node.ready()));
   if (parts.directory == nullptr) return list;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if (name == "main" || keyspace.shards.empty()) continue;
@@ -277,16 +288,27 @@ AsyncResponse GetStatus(Call* call) {
   const json::Object survey = co_await SurveyJson(call);
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
-  const node::KvStatus status = *node.main_client().status();
-  const node::KvDetails details = *node.main_client().details();
+  node::KvStatus status = *node.main_client().status();
+  node::KvDetails details = *node.main_client().details();
+  if (!node.serves_main()) {
+    const node::Control::Leader leader = node.control().leader();
+    status.leader = leader.node;
+    status.term = leader.term;
+    details.group = {.role = "map follower"};
+  }
   const node::GroupView& group = details.group;
   const node::NodeConfig& config = node.config();
   json::Array peers;
-  for (const node::PeerStatus& peer : node.transport().peers()) peers.Add(PeerJson(peer, group));
   const placement::ClusterMapPtr map =
       parts.control == nullptr ? std::make_shared<placement::ClusterMap>() : parts.control->map();
-  const auto health =
-      parts.detector == nullptr ? std::vector<node::NodeHealth>() : parts.detector->view();
+  const bool brief = map->large && call->Query("brief") == "1";
+  for (const node::PeerStatus& peer : node.transport().peers()) {
+    const Duration distance = node::DemoDelayTo(config, *map, peer.id);
+    if (!brief || !IsUnremarkable(peer, distance)) peers.Add(PeerJson(peer, group, distance));
+  }
+  std::vector<node::NodeHealth> health;
+  if (parts.detector != nullptr)
+    health = brief ? parts.detector->Unhealthy() : parts.detector->view();
   json::Object out{{"node", config.name},
                    {"id", status.self.value},
                    {"version", call->state.version},
@@ -313,7 +335,9 @@ AsyncResponse GetStatus(Call* call) {
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
            {"state_bytes", details.bytes}});
+  if (brief) out.Add("omitted_below", map->next_node);
   out.Merge(survey);
+  if (parts.encryption != nullptr) out.Merge(EncryptionStatus(*call));
   if (call->Query("detail") == "1") out.Merge(StatusDetail(*call));
   co_return JsonReply(out);
 }

@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
+#include "door/admin/logins.h"
 #include "node/access/access_key.h"
 #include "node/control/users_codec.h"
 #include "security/base64.h"
@@ -27,6 +28,8 @@ constexpr Duration kNewClusterTimeout = 5s;
 constexpr std::size_t kExchangesMax = 256;
 constexpr std::size_t kLinesMax = 10'000;
 constexpr std::int64_t kTokenMax = 366 * 86'400;
+/// A restore sends all users in one request, in base64.
+constexpr std::size_t kUsersBodyBytesMax = 4 * access::kBytesMax;
 constexpr std::size_t kSecretBytes = 32;
 constexpr std::int64_t kUserLimitMax = 100'000'000;
 
@@ -146,22 +149,18 @@ json::Array GrantsJson(const std::vector<access::Grant>& grants) {
   return list;
 }
 
+json::Value ExternalAccountJson(const access::User& user) {
+  if (!user.is_external()) return {};
+  return json::Object{{"issuer", user.external.issuer},
+                      {"subject", user.external.subject},
+                      {"groups", json::ArrayOf(user.external.groups)}};
+}
+
 runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
   COT_CO_ASSIGN(const access::Refusal refusal,
                 co_await call->parts.access->Change(std::move(edit), call->deadline));
   if (refusal == access::Refusal::kNone) co_return Ok();
   co_return Bad(std::string(access::TextOf(refusal)));
-}
-
-/// Whether the cluster's version has the feature, which a new cluster's does within a moment.
-runtime::Task<bool> AwaitUserFeature(Call* call, Feature feature) {
-  node::Control* const cluster = call->parts.control;
-  if (cluster == nullptr) co_return false;
-  const Instant until = call->Now() + kNewClusterTimeout;
-  while (!HasFeature(cluster->map()->active_version, feature) && call->Now() < until)
-    co_await cluster->changed().WaitUntil(until);
-  call->deadline = call->Now() + call->node.config().request_timeout;
-  co_return HasFeature(cluster->map()->active_version, feature);
 }
 
 runtime::Task<Status> RequireUserLimits(Call* call) {
@@ -205,6 +204,7 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
                      "The backup's users need format version 11. Upgrade all nodes first.");
     }
   }
+  if (access::HasLoginRecords(from)) (void)co_await AwaitUserFeature(call, Feature::kLogins);
   access::Restored done;
   std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) {
@@ -218,13 +218,25 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
                        {"kept", json::ArrayOf(done.kept)},
                        {"withheld", json::ArrayOf(done.withheld)},
                        {"access_keys", json::ArrayOf(with_keys)},
+                       {"skipped_access_keys", json::ArrayOf(done.skipped_access_keys)},
                        {"enabled", done.enabled}});
 }
 
 }  // namespace
 
+runtime::Task<bool> AwaitUserFeature(Call* call, Feature feature) {
+  node::Control* const cluster = call->parts.control;
+  if (cluster == nullptr) co_return false;
+  const Instant until = call->Now() + kNewClusterTimeout;
+  while (!HasFeature(cluster->map()->active_version, feature) && call->Now() < until)
+    co_await cluster->changed().WaitUntil(until);
+  call->deadline = call->Now() + call->node.config().request_timeout;
+  co_return HasFeature(cluster->map()->active_version, feature);
+}
+
 AsyncResponse ListUsers(Call* call) {
   const Users& all = call->parts.access->users();
+  const std::int64_t now_s = call->parts.access->DateSeconds();
   json::Array users, roles;
   for (const auto& [name, user] : all.users) {
     users.Add({{"name", name},
@@ -234,7 +246,9 @@ AsyncResponse ListUsers(Call* call) {
                {"disabled", user.disabled},
                {"redis_rules", user.redis_rules},
                {"connections_max", user.connections_max},
-               {"requests_per_second", user.requests_per_second}});
+               {"requests_per_second", user.requests_per_second},
+               {"access_keys", AccessKeysJson(name, user, now_s)},
+               {"external", ExternalAccountJson(user)}});
   }
   for (const auto& [name, role] : all.roles) {
     roles.Add({{"name", name}, {"grants", GrantsJson(role.grants)}});
@@ -248,7 +262,7 @@ AsyncResponse ListUsers(Call* call) {
 }
 
 AsyncResponse ChangeUsers(Call* call) {
-  COT_CO_ASSIGN(const Texts texts, ParseTexts(call->request.body));
+  COT_CO_ASSIGN(const Texts texts, ParseTexts(call->request.body, kUsersBodyBytesMax));
   const std::string what = Get(texts, "do");
   if (what == "copy") {
     co_return CopyUsers(call->parts.access->users(), Get(texts, "passwords") == "yes");
@@ -302,15 +316,15 @@ AsyncResponse CreateToken(Call* call) {
 }
 
 AsyncResponse GetAccessKey(Call* call) {
-  const auto key =
-      call->user ? node::AccessKeyOf(call->parts.access->users(), call->user->user) : std::nullopt;
-  if (!key)
+  if (!call->user)
     co_return Fail(ErrorCode::kUnimplemented,
                    "Authentication is disabled, so any access key works.");
   if (call->user->passing)
     co_return Fail(ErrorCode::kPermissionDenied,
                    "A token cannot be exchanged for an access key; log in.");
-  co_return JsonReply({{"access_key_id", key->identity.user}, {"secret_access_key", key->secret}});
+  const auto key = node::PreferredAccessKey(*call->parts.access, call->user->user);
+  if (!key) co_return Bad("The user has no valid access key; run `coterie user key create`.");
+  co_return JsonReply({{"access_key_id", key->id}, {"secret_access_key", key->secret}});
 }
 
 AsyncResponse GetAudit(Call* call) {

@@ -5,6 +5,10 @@
 
 #include "door/common/acceptor.h"
 
+namespace coterie::cql {
+class Engine;
+}
+
 namespace coterie::node {
 class KeyCommands;
 }
@@ -35,6 +39,8 @@ class Door {
   virtual node::KeyCommands* key_commands(std::size_t /*reactor*/) { return nullptr; }
   /// Its databases on the first reactor; null: it does not serve SQL.
   virtual sql::Server* sql_server() { return nullptr; }
+  /// Its engine on the first reactor; null: it does not serve CQL.
+  virtual ::coterie::cql::Engine* cql_engine() { return nullptr; }
 };
 
 /// Of the first front end that offers them; null: none does.

@@ -48,7 +48,7 @@ runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpEx
   // Whole frames are read, however short the range is.
   const std::uint64_t bytes = head ? 0 : entry->object->size();
   files::Transfer transfer{.buffers = net::ReserveIn(exchange->memory())};
-  if (bytes > files::kInlineBytesMax) {
+  if (bytes > (entry->bucket.confined_to().empty() ? files::kInlineBytesMax : 0)) {
     COT_CO_ASSIGN(transfer,
                   co_await service->AdmitTransfer(exchange->memory(), entry->bucket.redundancy(),
                                                   bytes, entry->object->ByteSizeLong()));

@@ -16,6 +16,9 @@ class FileStorage;
 namespace coterie::mesh {
 class ControlPlane;
 }
+namespace coterie::encryption {
+class NodeEncryption;
+}
 namespace coterie::net {
 class Outgoing;
 }
@@ -62,7 +65,8 @@ struct Host {
   node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
   files::FileStorage* files = nullptr;
   mesh::ControlPlane* mesh = nullptr;
-  net::Outgoing* outgoing = nullptr;  ///< the way to services outside of the cluster
+  net::Outgoing* outgoing = nullptr;                 ///< the way to services outside of the cluster
+  encryption::NodeEncryption* encryption = nullptr;  ///< null: the node has no key
   /// The whole process's figures, as Prometheus reads them.
   std::function<std::string()> metrics;
   /// Whether a node can be removed without the last copies of any data. Errors: kTooFewNodes (it

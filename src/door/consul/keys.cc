@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 #include <utility>
 #include "door/consul/request.h"
+#include "mesh/entry_limits.h"
 #include "mesh/registration.h"
 #include "security/base64.h"
 
@@ -11,8 +12,6 @@ namespace {
 
 using mesh::KeyOperation;
 
-constexpr std::size_t kValueBytesMax = 512u << 10;
-constexpr std::size_t kKeyBytesMax = 4096;
 constexpr std::size_t kOperationsMax = 128;
 constexpr std::size_t kUnreservedValueBytes = 4U << 10;
 
@@ -23,13 +22,13 @@ Status CheckOperation(const KeyOperation& operation) {
     return BadRequest("Missing key name");
   if (entry.session().empty() && (verb == KeyOperation::LOCK || verb == KeyOperation::UNLOCK))
     return BadRequest("Missing session");
-  if (entry.key().size() > kKeyBytesMax)
+  if (entry.key().size() > mesh::kKeyBytesMax)
     return Fail(ErrorCode::kTooLarge, "A key has at most 4 KiB.");
   // Terraform and Vault recognize these words.
-  if (entry.value().size() > kValueBytesMax)
+  if (entry.value().size() > mesh::kValueBytesMax)
     return Fail(ErrorCode::kTooLarge,
                 fmt::format("Value for key \"{}\" is too large ({} > {} bytes)", entry.key(),
-                            entry.value().size(), kValueBytesMax));
+                            entry.value().size(), mesh::kValueBytesMax));
   return Ok();
 }
 

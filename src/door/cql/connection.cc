@@ -7,6 +7,7 @@
 #include "base/user_text.h"
 #include "base/utf8.h"
 #include "door/cql/messages.h"
+#include "runtime/span.h"
 #include "security/tls_stream.h"
 
 namespace coterie::door::cql {
@@ -150,13 +151,21 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request,
     co_return EncodePrepared(*prepared, version);
   }
   COT_CO_ASSIGN(DecodedRequest decoded, DecodeRequest(*request, version));
+  runtime::Waits waits;
+  runtime::Span span;
+  if (world_.tracer().enabled()) {
+    const std::string parent = CustomPayloadOf(*request, runtime::kTraceParentName);
+    span.StartRequest(world_, waits, "cql", runtime::ParseTraceParent(parent), world_.Now());
+  }
   std::string().swap(request->body);
   decoded.request.options.memory = memory;
   std::optional<::coterie::cql::Trace> trace;
   if ((request->flags & kTracingFlag) != 0)
     decoded.request.options.trace = &trace.emplace(door_.engine());
   const Instant began = world_.Now();
-  CqlResult<::coterie::cql::Response> response = co_await session_.Run(&decoded.request);
+  auto run = session_.Run(&decoded.request);
+  if (span) run.WorkFor(&waits);
+  CqlResult<::coterie::cql::Response> response = co_await std::move(run);
   const Duration took = world_.Now() - began;
   const auto* const prepared =
       decoded.request.batch ? nullptr : decoded.request.statements.front().prepared.get();
@@ -164,14 +173,18 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request,
                                 : prepared == nullptr ? "other"
                                                       : prepared->verb();
   door_.DurationOf(verb).Observe(took);
+  span.SetOperation(verb);
+  const std::string outcome =
+      response ? "OK" : fmt::format("{:#06x}", static_cast<int>(response.error().code));
+  if (!response) span.Fail(outcome);
   // Other statements may hold a password.
   const std::string_view text = prepared == nullptr || verb == "other" ? verb : prepared->text;
   if (world_.slow().IsSlow(took)) {
     runtime::SlowOperation slow{.door = "cql"};
     slow.words = {std::string(utf8::Prefix(text, kSlowTextBytesMax))};
     slow.took = took;
-    slow.outcome =
-        response ? "OK" : fmt::format("{:#06x}", static_cast<int>(response.error().code));
+    slow.waits = waits;
+    slow.outcome = outcome;
     slow.client = runtime::ToText(stream_->peer());
     world_.slow().Note(std::move(slow));
   }

@@ -28,6 +28,7 @@ class CqlDoor final : public Door, public net::StreamServer {
                                                         const Error& why) override;
 
   ::coterie::cql::Engine& engine() { return engine_; }
+  ::coterie::cql::Engine* cql_engine() override { return &engine_; }
 
  private:
   friend class cql::Connection;

@@ -39,7 +39,7 @@ std::unexpected<CqlError> Malformed() {
   return Refuse(Code::kProtocol, "The body of the message is malformed");
 }
 
-/// Coterie has no use for a custom payload.
+/// What follows the custom payload.
 BodyReader BodyOf(const Envelope& envelope) {
   BodyReader in(envelope.body);
   for (int count = (envelope.flags & kPayloadFlag) != 0 ? in.Short() : 0; count > 0 && in.ok();
@@ -182,6 +182,17 @@ CqlResult<DecodedRequest> DecodeRequest(const Envelope& envelope, std::uint8_t v
   ReadOptions(in, version, decoded);
   if (!in.ok()) return Malformed();
   return decoded;
+}
+
+std::string CustomPayloadOf(const Envelope& envelope, std::string_view key) {
+  if ((envelope.flags & kPayloadFlag) == 0) return "";
+  BodyReader in(envelope.body);
+  for (int count = in.Short(); count > 0 && in.ok(); --count) {
+    const std::string name = in.String();
+    const Value value = in.Bytes();
+    if (name == key) return value.value_or("");
+  }
+  return "";
 }
 
 CqlResult<DecodedPrepare> DecodePrepare(const Envelope& envelope, std::uint8_t version) {

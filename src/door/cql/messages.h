@@ -26,6 +26,8 @@ struct DecodedPrepare {
   std::optional<std::string> keyspace;
 };
 CqlResult<DecodedPrepare> DecodePrepare(const Envelope& envelope, std::uint8_t version);
+/// The value of a key of the request's custom payload; empty: it has none.
+std::string CustomPayloadOf(const Envelope& envelope, std::string_view key);
 CqlResult<std::map<std::string, std::string>> DecodeStartup(const Envelope& envelope);
 CqlResult<std::vector<std::string>> DecodeRegister(const Envelope& envelope);
 /// The user and the password of SASL PLAIN. Also kAuthentication.

@@ -2,7 +2,7 @@ find_package(OpenSSL REQUIRED)
 coterie_library(coterie_door_etcd
   SOURCES etcd_door.cc service.cc errors.cc range.cc read_level.cc kv.cc watch.cc lease.cc cluster.cc
           maintenance.cc auth.cc health_service.cc http.cc contender.cc lock.cc election.cc json.cc
-          gateway.cc metrics.cc bolt_file.cc snapshot.cc guard.cc touched.cc answer_memory.cc
+          gateway.cc metrics.cc bolt_file.cc snapshot.cc guard.cc touched.cc answer_memory.cc forwarded_calls.cc forwarder.cc
   DEPS coterie_json coterie_access coterie_node_access coterie_node_route coterie_session coterie_door_common coterie_net coterie_model_kv coterie_runtime coterie_proto_coterie OpenSSL::Crypto)
 # Its objects are compiled as if it were not there.
 target_link_libraries(coterie_door_etcd INTERFACE $<LINK_ONLY:coterie_node>)

@@ -49,6 +49,7 @@ EtcdError ErrorOf(access::Refusal refusal) {
     case Refusal::kNone:
     case Refusal::kBadGrant:
     case Refusal::kRootNeeded:
+    case Refusal::kExternalUser:
       break;
   }
   return EtcdError::kInvalidAuthManagement;

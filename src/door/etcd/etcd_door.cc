@@ -6,6 +6,8 @@
 
 #include "door/common/host.h"
 #include "door/common/spread_http.h"
+#include "door/etcd/forwarded_calls.h"
+#include "door/etcd/forwarder.h"
 #include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "node/control/control.h"
@@ -43,7 +45,10 @@ struct EtcdDoor::Services {
   Services(node::KvClient keyspace, EtcdDoorOptions options)
       : shared(std::move(keyspace), std::move(options)),
         methods(MethodsOf(shared)),
-        served(Guarded(shared, methods)),
+        guarded(Guarded(shared, methods)),
+        served(shared.options.forwarder == nullptr
+                   ? guarded
+                   : shared.options.forwarder->Wrap(guarded, shared.options.strangers)),
         pages(Guarded(shared, HealthPages(shared))),
         server(shared.keyspace.world(),
                {.message_bytes_max = shared.options.request_bytes_max + kMessageOverhead,
@@ -56,13 +61,18 @@ struct EtcdDoor::Services {
         acceptor(shared.keyspace.world(), kName, server) {
     shared.methods = &methods;
     shared.served = &served;
+    if (shared.options.forwarder != nullptr) {
+      forwarded.emplace(shared.options.forwarder->host(), guarded, server.limits(), acceptor);
+    }
   }
   Shared shared;
   const net::GrpcMethods methods;
+  const net::GrpcMethods guarded;
   const net::GrpcMethods served;
   const net::HttpHandler pages;
   net::HttpServer server;
-  Acceptor acceptor;  // last: its connections use everything above
+  Acceptor acceptor;  // these last: their connections use everything above
+  std::optional<ForwardedCalls> forwarded;
 };
 
 EtcdDoor::EtcdDoor(node::KvClient keyspace, EtcdDoorOptions options)
@@ -106,6 +116,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.metrics = host.metrics;
   if (host.lanes != nullptr) options.refresh_metrics = [&host] { return host.lanes->Refresh(); };
   options.access = &host.access;
+  options.forwarder = std::make_shared<Forwarder>(host);
   options.active_version = [&host] { return host.control.map()->active_version; };
   options.strangers = host.config.security.AnswersStrangers(
       node::AddressOf(host.config.listen, kName).host, /*nodes=*/false);

@@ -24,6 +24,8 @@ class KvClient;
 
 namespace coterie::door::etcd {
 
+class Forwarder;
+
 /// What clients may do to the cluster.
 struct Membership {
   using Change = std::function<runtime::Task<Status>(std::string peer, Instant deadline)>;
@@ -68,12 +70,15 @@ struct EtcdDoorOptions {
   std::function<runtime::Task<void>()> refresh_metrics;
   /// The cluster's active version. Empty: commands are proposed as the first version has them.
   std::function<std::uint32_t()> active_version;
+  /// Takes calls to a voter while this node is a map follower. Null: it never is one.
+  std::shared_ptr<Forwarder> forwarder;
 };
 
 /// Serves the etcd v3 API for one keyspace: KV, Watch, Lease, Cluster and Maintenance over gRPC,
 /// and the health pages over HTTP. README.md lists every method and limit.
 ///
-/// This node must have a replica of the keyspace for as long as the door lives.
+/// This node must have a replica of the keyspace for as long as the door lives, though it is empty
+/// while calls are forwarded.
 class EtcdDoor final : public Door {
  public:
   EtcdDoor(node::KvClient keyspace, EtcdDoorOptions options);

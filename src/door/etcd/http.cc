@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "door/etcd/forwarder.h"
 #include "door/etcd/services.h"
 #include "json/writer.h"
 
@@ -38,13 +39,18 @@ Task<std::optional<std::string>> SerializableRead(Shared* shared) {
 
 Task<std::optional<std::string>> LinearizableRead(Shared* shared) {
   const Instant deadline = shared->keyspace.world().Now() + shared->options.request_timeout;
+  if (Forwards(*shared)) {
+    const Status reached = co_await shared->options.forwarder->CheckQuorum(deadline);
+    if (!reached) co_return StatusOf(reached.error()).message;
+    co_return std::nullopt;
+  }
   auto failure = co_await Barrier(*shared, {.deadline = deadline, .for_leader = false});
   if (failure) co_return std::move(failure->message);
   co_return std::nullopt;
 }
 
 Task<std::optional<std::string>> NonLearner(Shared* shared) {
-  if (shared->status().learner) {
+  if (shared->status().learner && !Forwards(*shared)) {
     co_return std::string(TextOf(EtcdError::kNotSupportedForLearner));
   }
   co_return std::nullopt;
@@ -85,7 +91,7 @@ bool HasParameter(std::string_view query, std::string_view parameter) {
 Task<HttpResponse> Health(Shared* shared, std::string query) {
   std::string reason;
   const bool serializable = HasValue(query, "serializable", "true");
-  if (!serializable && shared->status().leader == NodeId(0)) {
+  if (!serializable && !HasLeader(*shared)) {
     reason = "RAFT NO LEADER";
   } else if (auto condition = CriticalCondition(*shared, query)) {
     reason = std::move(*condition);

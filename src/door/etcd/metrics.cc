@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "door/etcd/forwarder.h"
 #include "door/etcd/services.h"
 
 namespace coterie::door::etcd {
@@ -87,7 +88,7 @@ std::string OwnState(Shared& shared) {
                        std::string_view help) {
     AppendFamily(name, "gauge", help, fmt::format("{}{} {}\n", name, labels, value ? 1 : 0), out);
   };
-  add("etcd_server_has_leader", "", status.leader != NodeId(0), "1 if this node knows a leader.");
+  add("etcd_server_has_leader", "", HasLeader(shared), "1 if this node knows a leader.");
   add("etcd_server_is_learner", "", status.learner, "1 if this node is a learner.");
   add("etcd_server_id", fmt::format("{{server_id=\"{:x}\"}}", status.self.value), true,
       "The ID of this node.");

@@ -52,6 +52,60 @@ bool CountsTowardRate(Api api) {
          api != Api::kShareGroupHeartbeat;
 }
 
+/// Which reactor handles a request.
+enum class Route : std::uint8_t {
+  kConnection,   ///< the connection's, which has its sessions
+  kGroup,        ///< that of the group's coordinator
+  kTransaction,  ///< that of the transactional ID's coordinator
+  kFirst,
+};
+
+Route RouteOf(Api api) {
+  switch (api) {
+    case Api::kProduce:
+    case Api::kFetch:
+    case Api::kShareFetch:
+    case Api::kShareAcknowledge:
+      return Route::kConnection;
+    case Api::kJoinGroup:
+    case Api::kSyncGroup:
+    case Api::kHeartbeat:
+    case Api::kLeaveGroup:
+    case Api::kConsumerGroupHeartbeat:
+    case Api::kShareGroupHeartbeat:
+    case Api::kOffsetCommit:
+    case Api::kOffsetFetch:
+    case Api::kOffsetDelete:
+    case Api::kTxnOffsetCommit:
+    case Api::kAlterShareGroupOffsets:
+    case Api::kDeleteShareGroupOffsets:
+      return Route::kGroup;
+    case Api::kInitProducerId:
+    case Api::kAddPartitionsToTxn:
+    case Api::kAddOffsetsToTxn:
+    case Api::kEndTxn:
+      return Route::kTransaction;
+    default:
+      return IsForStrangers(api) ? Route::kConnection : Route::kFirst;
+  }
+}
+
+/// The group or transactional ID that decides where a request goes; "": there is none.
+template <class Request>
+std::string_view RoutingKeyOf(Route route, const Request& request) {
+  if constexpr (std::same_as<Request, OffsetFetchRequest>) {
+    if (!request.groups.empty()) return request.groups.front().group_id;
+  }
+  using Name = std::optional<std::string_view>;
+  if constexpr (requires { request.group_id; }) {
+    if (route == Route::kGroup) return Name(request.group_id).value_or("");
+  }
+  if constexpr (requires { request.transactional_id; }) {
+    if (route == Route::kTransaction) return Name(request.transactional_id).value_or("");
+  }
+  return {};
+}
+
 /// Delays a request until its user's rate allows it, and returns the delay. A connection's later
 /// requests wait behind it, as they do behind a broker's throttle.
 Task<Duration> Throttle(Call* call) {
@@ -81,12 +135,20 @@ Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
   const Reader fields = in;
   Request request;
   if (!Read(in, call->version, request)) co_return std::nullopt;
+  const node::ReactorShare& share = call->door.options.reactors.share();
+  const Route route = RouteOf(api);
+  if (const std::string_view key = RoutingKeyOf(route, request); !key.empty()) {
+    if (const std::size_t owner = share.OwnerOf(key); owner != share.index) {
+      request = {};
+      co_return co_await Forward(call, owner, static_cast<std::int16_t>(api), correlation, body);
+    }
+    (route == Route::kGroup ? call->door.group_requests : call->door.transaction_requests).Add();
+  }
   if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
   if constexpr (std::same_as<Request, FetchRequest>) {
-    if (call->forwarder != nullptr && ReadsChanges(call->door, request)) {
+    if (share.index != 0 && ReadsChanges(call->door, request)) {
       CloseFetchSession(*call, request);
-      co_return co_await call->forwarder->Answer(call, std::int16_t(Api::kFetch), correlation,
-                                                 body);
+      co_return co_await Forward(call, 0, static_cast<std::int16_t>(api), correlation, body);
     }
   }
   Duration throttled{};
@@ -142,10 +204,8 @@ Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key, std::int32_t co
     if (Api(key) != Api::kApiVersions) return Close();
     return Say(UnknownVersion(*call, correlation));
   }
-  const bool any_reactor =
-      Api(key) == Api::kProduce || Api(key) == Api::kFetch || IsForStrangers(Api(key));
-  if (call->forwarder != nullptr && !any_reactor)
-    return call->forwarder->Answer(call, key, correlation, body);
+  if (call->door.options.reactors.index() != 0 && RouteOf(Api(key)) == Route::kFirst)
+    return Forward(call, 0, key, correlation, body);
   switch (Api(key)) {
 #define COT_KAFKA_API(name, number, oldest, newest) \
   case Api::k##name:                                \

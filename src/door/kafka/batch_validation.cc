@@ -6,6 +6,7 @@
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "model/streams/records.h"
+#include "runtime/trace_parent.h"
 
 namespace coterie::door::kafka {
 namespace {
@@ -55,10 +56,25 @@ RecordScan ScanRecords(std::string_view plain, const streams::BatchHead& head,
   return scan;
 }
 
+std::string_view FindTraceParent(std::string_view plain) {
+  std::string_view first;
+  streams::RecordReader records(plain);
+  while (const auto record = records.Next()) {
+    if (!record->header_bytes.contains(runtime::kTraceParentName)) continue;
+    for (const auto& [name, value] : streams::HeadersOf(*record).value_or(streams::Headers())) {
+      if (name != runtime::kTraceParentName || !value) continue;
+      const auto parent = runtime::ParseTraceParent(*value);
+      if (parent && parent->sampled) return *value;
+      if (parent && first.empty()) first = *value;
+    }
+  }
+  return first;
+}
+
 }  // namespace
 
 BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, std::int64_t now_ms,
-                           std::size_t inflated_bytes_max) {
+                           std::size_t inflated_bytes_max, std::string* traceparent) {
   const streams::BatchHead head = *streams::ReadHead(batch);
   // The log verifies the checksum. Here that is needed only before a refusal or a rewrite.
   const auto unless_corrupt = [&batch](BatchVerdict verdict) {
@@ -75,6 +91,7 @@ BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, st
     }
     inflated = std::move(*plain);
   }
+  if (traceparent != nullptr) *traceparent = FindTraceParent(head.compressed() ? inflated : batch);
   RecordScan scan = ScanRecords(head.compressed() ? inflated : batch, head, limits, now_ms);
   if (!scan.whole && !head.compressed()) return {};
   if (!scan.whole) {

@@ -21,8 +21,9 @@ struct BatchVerdict {
 /// Checks a producer's batch against its topic's settings. An accepted batch is left as the topic
 /// stores it: in the topic's codec, and with the newest timestamp of its records in its head. An
 /// uncompressed batch whose records are damaged is left for the log to refuse. May run on any
-/// thread. Requires: `batch` is exactly one batch that streams::ReadHead knows.
+/// thread. Requires: `batch` is exactly one batch that streams::ReadHead knows. Unless it is null,
+/// `traceparent` gets the first sampled `traceparent` header of a record, or else the first one.
 BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, std::int64_t now_ms,
-                           std::size_t inflated_bytes_max);
+                           std::size_t inflated_bytes_max, std::string* traceparent = nullptr);
 
 }  // namespace coterie::door::kafka

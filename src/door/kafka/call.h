@@ -20,8 +20,6 @@ namespace coterie::door::kafka {
 
 inline constexpr std::size_t kOffsetMetadataBytesMax = 4096;
 
-class Forwarder;
-
 /// One request on its way through the door.
 struct Call {
   DoorState& door;
@@ -39,7 +37,6 @@ struct Call {
   runtime::Reservation input{account};  ///< the request and its copies
   runtime::Reservation held{account};   ///< the response, until the client has it
   std::size_t reserved = 0;             ///< what Reserve was asked for
-  Forwarder* forwarder = nullptr;       ///< null on the first reactor
   /// `waits` of a forwarded request, for the connection's reactor to read.
   std::shared_ptr<std::atomic<bool>> waits_elsewhere{};
 

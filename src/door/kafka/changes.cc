@@ -14,6 +14,7 @@
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
 #include "node/route/kv_reactor.h"
+#include "placement/hash_range.h"
 
 namespace coterie::door::kafka {
 
@@ -197,7 +198,7 @@ Task<Result<ChangeTopics::Read>> ChangeTopics::Fetch(StreamPartition partition, 
   const node::View view = Followed(partition.stream);
   if (view.keyspace == nullptr || partition.number != 0) co_return Fail(ErrorCode::kNoStream);
   const std::string& keyspace = view.keyspace->promise.name;
-  std::string position = fmt::format("{}-{}", view.keyspace->shards.front().id.value, from);
+  std::string position = fmt::format("{}-{}", placement::IdentityOf(*view.keyspace).value, from);
   if (ModelOf(view) == keyspace::Model::kRanges) position += node::kWithoutFilling;
   const auto page =
       co_await feeds_->Read(keyspace, std::move(position),

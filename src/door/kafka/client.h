@@ -53,7 +53,7 @@ struct Client {
 
   /// A log-in on its way.
   struct Sasl {
-    enum class Mechanism : std::uint8_t { kNone, kPlain, kScram };
+    enum class Mechanism : std::uint8_t { kNone, kPlain, kScram, kOAuthBearer };
     Mechanism mechanism = Mechanism::kNone;
     bool bare = false;  ///< what follows are no requests, but its words alone (version 0)
     std::optional<security::ScramServer> scram{};

@@ -4,8 +4,8 @@
 #include <cstring>
 #include <utility>
 
-#include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
+#include "runtime/span.h"
 #include "security/tls_stream.h"
 
 namespace coterie::door::kafka {
@@ -29,9 +29,7 @@ constexpr std::size_t kMiB = 1u << 20;
 }  // namespace
 
 struct Connection::Request {
-  explicit Request(Connection& connection) : call{connection.door_, connection.client_} {
-    call.forwarder = connection.forwarder_.get();
-  }
+  explicit Request(Connection& connection) : call{connection.door_, connection.client_} {}
 
   std::string bytes;
   std::int16_t key = 0;
@@ -55,11 +53,10 @@ Connection::Connection(DoorState& door, std::unique_ptr<runtime::Stream> stream)
       reading_(*this),
       answering_(*this) {
   const runtime::Address peer = stream_->peer();
-  client_.number = door_.next_client++;
+  client_.number = ++*door_.options.last_client;
   client_.address = runtime::ToText(peer);
   client_.host = peer.host;
   client_.certificate = security::PeerNameOf(*stream_);
-  if (door_.options.first) forwarder_ = std::make_unique<Forwarder>(door_, client_);
 }
 
 Connection::~Connection() = default;
@@ -191,6 +188,12 @@ bool Connection::ReadHead(Request& request) const {
 Task<void> Connection::Serve(Request* request) {
   // As at Kafka's connection limits, the connection is closed. An authentication error is fatal to
   // clients.
+  runtime::Span span;
+  // Each batch of a Produce request has its own span, whose parent is in its records.
+  if (door_.world.tracer().enabled() && !request->bare && Api(request->key) != Api::kProduce) {
+    span.StartRequest(door_.world, request->waits, "kafka", std::nullopt, request->arrived);
+    if (const ApiInfo* const api = FindApi(request->key)) span.SetOperation(api->name);
+  }
   if (request->call.CountConnection()) {
     const std::string_view bytes = request->bytes;
     Task<std::optional<Pieces>> answer =
@@ -203,6 +206,7 @@ Task<void> Connection::Serve(Request* request) {
   }
   request->answered = true;
   Record(*request);
+  span.End();
   if (!writing_) co_await WriteAnswers();
 }
 

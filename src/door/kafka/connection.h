@@ -64,7 +64,6 @@ class Connection final : public net::StreamServer::Connection {
   DoorState& door_;
   const std::unique_ptr<runtime::Stream> stream_;
   Client client_;
-  std::unique_ptr<Forwarder> forwarder_;  // null on the first reactor
   std::vector<char> input_;
   std::size_t begin_ = 0;  // of what is unread in input_
   std::size_t end_ = 0;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "door/kafka/forwarder.h"
 #include "door/kafka/heartbeats.h"
 
 namespace coterie::door::kafka {
@@ -159,7 +160,7 @@ Task<ConsumerGroupDescribeResponse> Handle(Call* call, ConsumerGroupDescribeRequ
     group.group_id = name;
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
-      const auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      const auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;
       if (!view) {
         error = view.error();

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <cstdint>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -35,11 +34,12 @@ struct DoorState final : net::StreamServer {
   const KafkaDoorOptions options;
   node::Streams& streams;
   Counter& wakeups;
+  Counter& group_requests;
+  Counter& transaction_requests;
   FetchSessions fetch_sessions;
-  Coordinator coordinator;
+  Coordinator coordinator;  ///< of this reactor's groups; forwarder.h reaches the others
   Transactions transactions;
   runtime::Scope returns;  ///< of records whose consumers have gone
-  std::uint64_t next_client = 1;
   std::array<Histogram*, std::size(kApis)> durations{};
   Acceptor acceptor;  // last: its clients use everything above
 };

@@ -1,79 +1,91 @@
 #include "door/kafka/forwarder.h"
 
 #include <memory>
-#include <string>
 #include <utility>
 
 namespace coterie::door::kafka {
 
 using runtime::Task;
 
-/// The connection as the first reactor knows it, with its share sessions.
-struct Forwarder::Counterpart {
-  struct Request {
-    std::int16_t key = 0;
-    int version = 0;
-    std::int32_t correlation = 0;
-    std::string body;
-    std::size_t reserved = 0;  // for it, on the connection's reactor until now
-    std::optional<node::Identity> identity;
-    bool resumes_commits = false;
-    std::shared_ptr<std::atomic<bool>> waits;
-  };
-  struct Response {
-    std::optional<Pieces> pieces;
-    bool closes = false;
-    bool waited = false;
-  };
+namespace {
 
-  explicit Counterpart(DoorState& the_door) : door(the_door), client(door.world.executor()) {
-    client.number = door.next_client++;
-  }
-
-  Task<Result<Response>> Serve(Request request) {
-    client.identity = std::move(request.identity);
-    client.resumes_commits = request.resumes_commits;
-    Call call{.door = door, .client = client, .version = request.version};
-    call.input.Resize(request.reserved);
-    call.waits_elsewhere = std::move(request.waits);
-    auto pieces = co_await kafka::Answer(&call, request.key, request.correlation, request.body);
-    co_return Response{std::move(pieces), call.closes, call.waited};
-  }
-
-  DoorState& door;
-  Client client;
+struct ForwardedRequest {
+  std::int16_t key = 0;
+  int version = 0;
+  std::int32_t correlation = 0;
+  std::string body;
+  std::size_t reserved = 0;  // for it, on the connection's reactor until now
+  std::shared_ptr<std::atomic<bool>> waits;
+  // Of the client:
+  std::uint64_t number = 0;
+  std::string address;
+  std::string host;
+  std::string certificate;
+  std::optional<node::Identity> identity;
+  bool resumes_commits = false;
 };
 
-Forwarder::Forwarder(DoorState& door, const Client& client)
-    : counterpart_(door.options.first->here, door.options.first->there,
-                   [first = door.options.first->door, address = client.address, host = client.host,
-                    certificate = client.certificate] {
-                     auto made = std::make_unique<Counterpart>(*first);
-                     made->client.address = address;
-                     made->client.host = host;
-                     made->client.certificate = certificate;
-                     return made;
-                   }) {}
+struct ForwardedResponse {
+  std::optional<Pieces> pieces;
+  bool closes = false;
+  bool waited = false;
+};
 
-Forwarder::~Forwarder() = default;
+Task<ForwardedResponse> ServeForwarded(DoorState* door, ForwardedRequest request) {
+  Client client(door->world.executor());
+  client.number = request.number;
+  client.address = std::move(request.address);
+  client.host = std::move(request.host);
+  client.certificate = std::move(request.certificate);
+  client.identity = std::move(request.identity);
+  client.resumes_commits = request.resumes_commits;
+  Call call{.door = *door, .client = client, .version = request.version};
+  call.input.Resize(request.reserved);
+  call.waits_elsewhere = std::move(request.waits);
+  auto pieces = co_await Answer(&call, request.key, request.correlation, request.body);
+  co_return ForwardedResponse{std::move(pieces), call.closes, call.waited};
+}
 
-Task<std::optional<Pieces>> Forwarder::Answer(Call* call, std::int16_t key,
-                                              std::int32_t correlation, std::string_view body) {
-  call->waits_elsewhere = std::make_shared<std::atomic<bool>>(false);
-  Counterpart::Request request{.key = key,
-                               .version = call->version,
-                               .correlation = correlation,
-                               .body = std::string(body),
-                               .reserved = call->input.bytes(),
-                               .identity = call->client.identity,
-                               .resumes_commits = call->client.resumes_commits,
-                               .waits = call->waits_elsewhere};
-  call->input.Resize(0);  // the request and its response must be in one account
-  auto serve = [request = std::move(request)](Counterpart& there) mutable {
-    return there.Serve(std::move(request));
+template <class T>
+using GroupMethod = Task<T> (Coordinator::*)(std::string group, Instant deadline);
+
+template <class T>
+Task<T> CallCoordinator(DoorState* door, GroupMethod<T> method, std::string group,
+                        Instant deadline) {
+  const node::PerReactor<DoorState>& reactors = door->options.reactors;
+  const std::size_t owner = reactors.share().OwnerOf(group);
+  auto run = [method, name = std::move(group), deadline](DoorState& there) {
+    return (there.coordinator.*method)(name, deadline);
   };
-  auto response =
-      co_await counterpart_.Call<Counterpart::Response>(Instant::max(), std::move(serve));
+  if (owner == reactors.index()) co_return co_await run(*door);
+  Result<T> result = co_await reactors.Ask<T>(owner, Instant::max(), std::move(run));
+  co_return std::move(*result);  // a call without a deadline does not fail
+}
+
+}  // namespace
+
+Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_t key,
+                                    std::int32_t correlation, std::string_view body) {
+  call->waits_elsewhere = std::make_shared<std::atomic<bool>>(false);
+  const Client& client = call->client;
+  ForwardedRequest request{.key = key,
+                           .version = call->version,
+                           .correlation = correlation,
+                           .body = std::string(body),
+                           .reserved = call->input.bytes(),
+                           .waits = call->waits_elsewhere,
+                           .number = client.number,
+                           .address = client.address,
+                           .host = client.host,
+                           .certificate = client.certificate,
+                           .identity = client.identity,
+                           .resumes_commits = client.resumes_commits};
+  call->input.Resize(0);  // the request and its response must be in one account
+  auto serve = [forwarded = std::move(request)](DoorState& there) mutable {
+    return ServeForwarded(&there, std::move(forwarded));
+  };
+  auto response = co_await call->door.options.reactors.Ask<ForwardedResponse>(
+      reactor, Instant::max(), std::move(serve));
   if (!response || !response->pieces) co_return std::nullopt;
   call->closes = response->closes;
   call->waited = response->waited;
@@ -82,6 +94,20 @@ Task<std::optional<Pieces>> Forwarder::Answer(Call* call, std::int16_t key,
   for (const std::string& piece : *response->pieces) bytes += piece.size();
   call->held.Resize(bytes);
   co_return std::move(response->pieces);
+}
+
+Task<Coordinator::Answer<Coordinator::View>> DescribeGroup(const Call& call,
+                                                           std::string_view group) {
+  return CallCoordinator(&call.door, &Coordinator::Describe, std::string(group), call.Until());
+}
+
+Task<Coordinator::Answer<Coordinator::Positions>> PositionsOfGroup(const Call& call,
+                                                                   std::string_view group) {
+  return CallCoordinator(&call.door, &Coordinator::PositionsOf, std::string(group), call.Until());
+}
+
+Task<KafkaError> RemoveGroup(const Call& call, std::string_view group) {
+  return CallCoordinator(&call.door, &Coordinator::Remove, std::string(group), call.Until());
 }
 
 }  // namespace coterie::door::kafka

@@ -1,29 +1,29 @@
 #pragma once
 
+// Each group and each transactional ID is coordinated by one reactor of its node, chosen by a hash
+// of the name. These functions take a connection's requests there.
+
+#include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "door/kafka/call.h"
-#include "runtime/remote.h"
 
 namespace coterie::door::kafka {
 
-/// Runs a connection's requests on the first reactor, which has the group and transaction
-/// coordinators. Only produce, fetch and authentication run on the connection's own reactor.
-class Forwarder {
- public:
-  /// `door` is the connection's, on another reactor than the first.
-  Forwarder(DoorState& door, const Client& client);
-  ~Forwarder();
+/// As kafka::Answer, on another reactor. That one gets a copy of the client's identity, but none of
+/// the connection's sessions. Destroying the task cancels a request that waits.
+runtime::Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_t key,
+                                             std::int32_t correlation, std::string_view body);
 
-  /// As kafka::Answer. Destroying the forwarder cancels a request that waits.
-  runtime::Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key,
-                                              std::int32_t correlation, std::string_view body);
+// The Coordinator's calls from any reactor, for requests that can name several groups.
 
- private:
-  struct Counterpart;
-  runtime::Remote<Counterpart> counterpart_;
-};
+runtime::Task<Coordinator::Answer<Coordinator::View>> DescribeGroup(const Call& call,
+                                                                    std::string_view group);
+runtime::Task<Coordinator::Answer<Coordinator::Positions>> PositionsOfGroup(const Call& call,
+                                                                            std::string_view group);
+runtime::Task<KafkaError> RemoveGroup(const Call& call, std::string_view group);
 
 }  // namespace coterie::door::kafka

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/kafka/call.h"
+#include "door/kafka/forwarder.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/share_offsets.h"
 
@@ -131,7 +132,7 @@ Task<DescribeGroupsResponse> Handle(Call* call, DescribeGroupsRequest request) {
     group.group_id = name;
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
-      auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;
       // Of a group that shares its partitions Kafka says here that there is none.
       if (view && view->consumers.together()) *view = {.state = "Dead", .consumers = Consumers()};
@@ -178,7 +179,7 @@ Task<ListGroupsResponse> Handle(Call* call, ListGroupsRequest request) {
   }
   for (const std::string& name : *names) {
     if (name.front() == kOwnRows || !call->May(access::kRead, name)) continue;
-    auto view = co_await call->door.coordinator.Describe(name, call->Until());
+    auto view = co_await DescribeGroup(*call, name);
     if (!view || view->state == "Dead" || !wanted(request.states_filter, view->state)) continue;
     const std::string_view type = view->consumers.together() ? kShare
                                   : view->consumers.empty()  ? kClassic
@@ -195,8 +196,7 @@ Task<DeleteGroupsResponse> Handle(Call* call, DeleteGroupsRequest request) {
   for (const std::string_view name : request.groups_names) {
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) error = co_await ForgetShares(call, std::string(name));
-    if (error == KafkaError::kNone)
-      error = co_await call->door.coordinator.Remove(std::string(name), call->Until());
+    if (error == KafkaError::kNone) error = co_await RemoveGroup(*call, name);
     response.results.push_back({std::string(name), call->Tell(error)});
   }
   co_return response;

@@ -60,10 +60,14 @@ DoorState::DoorState(runtime::World& the_world, KafkaDoorOptions the_options)
       options(std::move(the_options)),
       streams(*options.streams),
       wakeups(world.metrics().counter(Metric::kWakeups, {"kafka"})),
+      group_requests(node::WorkCounter(world, options.reactors.index(), "kafka_group")),
+      transaction_requests(node::WorkCounter(world, options.reactors.index(), "kafka_transaction")),
       fetch_sessions(world, streams, options.session_bytes, options.limits.idle_max),
       coordinator(world, streams, options.self, options.limits.groups),
-      transactions(world, streams, options.self, /*coordinates=*/!options.first),
-      acceptor(world, "kafka", *this) {}
+      transactions(world, streams, options.self, options.reactors.share()),
+      acceptor(world, "kafka", *this) {
+  options.reactors.Register(this);
+}
 
 std::unique_ptr<net::StreamServer::Connection> DoorState::Open(
     std::unique_ptr<runtime::Stream> stream) {
@@ -97,7 +101,6 @@ class NodesDoor final : public Door {
       : topics_(world, streams, feeds, directory),
         door_(world, With(std::move(options), topics_)) {}
   Acceptor& acceptor() override { return door_.acceptor(); }
-  DoorState& state() { return door_.state(); }
 
  private:
   static KafkaDoorOptions With(KafkaDoorOptions options, node::Streams& streams) {
@@ -133,18 +136,18 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.cluster_id = fmt::format("{:016x}", host.cluster_id);
   options.data_dir = host.config.data_dir;
   options.limits.request_timeout = host.config.request_timeout;
+  if (host.lanes != nullptr) options.reactors = node::PerReactor<DoorState>(host.lanes->reactors());
   auto door =
       std::make_unique<NodesDoor>(host.world, *host.streams, host.feeds, directory,
                                   OnReactor(options, directory, host.transport, *host.streams));
   if (host.lanes == nullptr) return door;
   const node::Reactors& reactors = host.lanes->reactors();
-  options.first = FirstReactor{.there = reactors.front().lane, .door = &door->state()};
-  door->acceptor().SpreadOver(reactors, [options](const node::Reactor& at, std::size_t) {
+  door->acceptor().SpreadOver(reactors, [options](const node::Reactor& at, std::size_t index) {
     const node::Directory& own_directory = at.shards->directory();
     KafkaDoorOptions own = OnReactor(options, own_directory, *at.endpoint, *at.streams);
     own.queues = at.streams;
     own.access = at.access;
-    own.first->here = at.lane;
+    own.reactors = options.reactors.SeenFrom(index);
     const auto made = std::make_shared<NodesDoor>(at.lane->world(), *at.streams, nullptr,
                                                   own_directory, std::move(own));
     at.lane->Keep(made);

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,11 +11,9 @@
 #include "base/time.h"
 #include "door/common/door.h"
 #include "door/kafka/groups/group.h"
+#include "node/host/per_reactor.h"
 #include "runtime/world.h"
 
-namespace coterie::runtime {
-class Lane;
-}
 namespace coterie::node {
 class AccessControl;
 class PartitionAdmin;
@@ -57,13 +54,6 @@ struct Broker {
 
 struct DoorState;
 
-/// The way from a door on another reactor to the first one's.
-struct FirstReactor {
-  runtime::Lane* here = nullptr;
-  runtime::Lane* there = nullptr;
-  DoorState* door = nullptr;  ///< used only there
-};
-
 /// What the door stands on. All outlive it.
 struct KafkaDoorOptions {
   node::Streams* streams = nullptr;              ///< never null
@@ -83,7 +73,10 @@ struct KafkaDoorOptions {
   /// The memory of the fetch sessions of all reactors.
   std::shared_ptr<std::atomic<std::size_t>> session_bytes =
       std::make_shared<std::atomic<std::size_t>>(0);
-  std::optional<FirstReactor> first{};  ///< nullopt: this is the first reactor
+  /// The number of the newest connection on any reactor.
+  std::shared_ptr<std::atomic<std::uint64_t>> last_client =
+      std::make_shared<std::atomic<std::uint64_t>>(0);
+  node::PerReactor<DoorState> reactors{};
 };
 
 /// Serves Kafka's protocol for streams. README.md lists the requests, and what differs.

@@ -41,7 +41,13 @@ bool IsAsked(const Call& call) {
 
 }  // namespace
 
-bool Call::IsStranger() const { return IsAsked(*this) && !Who(*this); }
+bool Call::IsStranger() const {
+  if (!IsAsked(*this)) return false;
+  // A session ends with its token. The client then connects again, with a new one.
+  if (client.identity && client.identity->token_id != 0)
+    return door.options.access->RightsOf(*client.identity) == nullptr;
+  return !Who(*this);
+}
 
 std::string Call::User() const {
   const auto identity = IsAsked(*this) ? Who(*this) : std::nullopt;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/kafka/call.h"
+#include "door/kafka/forwarder.h"
 
 namespace coterie::door::kafka {
 
@@ -141,7 +142,7 @@ Task<Coordinator::Answer<Known>> PositionsOf(Call* call, std::string_view group,
   Known known;
   if (stable)
     known.undecided = co_await call->door.transactions.Undecided(std::string(group), call->Until());
-  auto positions = co_await call->door.coordinator.PositionsOf(std::string(group), call->Until());
+  auto positions = co_await PositionsOfGroup(*call, group);
   if (!positions) co_return std::unexpected(positions.error());
   known.positions = std::move(*positions);
   co_return known;
@@ -241,8 +242,7 @@ Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
   KafkaError all = call->CheckGroup(request.group_id);
   std::set<std::string, std::less<>> subscribed;
   if (all == KafkaError::kNone) {
-    const auto view =
-        co_await call->door.coordinator.Describe(std::string(request.group_id), call->Until());
+    const auto view = co_await DescribeGroup(*call, request.group_id);
     if (!view) {
       all = view.error();
     } else if (view->state == "Dead") {

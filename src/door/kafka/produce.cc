@@ -11,6 +11,7 @@
 #include "model/streams/batch.h"
 #include "node/kind/stream_admin.h"
 #include "runtime/scope.h"
+#include "runtime/span.h"
 
 namespace coterie::door::kafka {
 
@@ -35,6 +36,7 @@ struct Part {
   Answered* answer;
   std::size_t in_sync_min = 1;
   bool lacks_memory = false;  ///< to check it, so Store refuses it
+  std::string traceparent{};  ///< of its records, if the node traces
 };
 
 /// The transaction that a request is of; nullopt: it is of none.
@@ -61,19 +63,22 @@ struct Gathering {
 };
 
 /// `charges`: the caller has not reserved the memory to inflate `most` bytes.
-Task<BatchVerdict> ValidateOffReactor(Call* call, std::string* batch, streams::Limits limits,
+Task<BatchVerdict> ValidateOffReactor(Call* call, Part* part, streams::Limits limits,
                                       std::size_t most, bool charges) {
   struct Work {
     std::string batch;
     runtime::MemoryCharge charge;
     BatchVerdict verdict{};
+    std::string traceparent{};
   };
+  const bool traces = call->door.world.tracer().enabled();
   const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
   const auto work = std::make_shared<Work>(
-      std::move(*batch), call->door.world.memory().Charge(runtime::MemoryConsumer::kKafka));
+      std::move(part->batch), call->door.world.memory().Charge(runtime::MemoryConsumer::kKafka));
   co_await call->door.world.Offload([=] {
     if (charges) work->charge.Resize(2 * most);
-    work->verdict = ValidateBatch(work->batch, limits, now_ms, most);
+    work->verdict =
+        ValidateBatch(work->batch, limits, now_ms, most, traces ? &work->traceparent : nullptr);
     work->charge.Resize(0);
     // The log would refuse it, and a request must not hold many batches that have grown.
     if (work->batch.size() <= limits.batch_bytes_max) return;
@@ -82,7 +87,8 @@ Task<BatchVerdict> ValidateOffReactor(Call* call, std::string* batch, streams::L
     work->verdict = {KafkaError::kMessageTooLarge,
                      "In the topic's compression.type, the batch exceeds max.message.bytes."};
   });
-  *batch = std::move(work->batch);
+  part->batch = std::move(work->batch);
+  part->traceparent = std::move(work->traceparent);
   co_return std::move(work->verdict);
 }
 
@@ -90,18 +96,20 @@ Task<BatchVerdict> ValidateOffReactor(Call* call, std::string* batch, streams::L
 Task<BatchVerdict> Validate(Call* call, Part* part, streams::Limits limits) {
   const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
   if (!limits.codec || *limits.codec == streams::ReadHead(part->batch)->codec()) {
-    BatchVerdict verdict = ValidateBatch(part->batch, limits, now_ms, kInflatedHere);
+    std::string* const traceparent =
+        call->door.world.tracer().enabled() ? &part->traceparent : nullptr;
+    BatchVerdict verdict = ValidateBatch(part->batch, limits, now_ms, kInflatedHere, traceparent);
     if (verdict.inflates) co_return verdict;
   }
   const std::size_t most = call->door.options.limits.inflated_bytes_max;
   BatchVerdict verdict = co_await ValidateOffReactor(
-      call, &part->batch, limits, std::min(most, kInflatedFreely), /*charges=*/true);
+      call, part, limits, std::min(most, kInflatedFreely), /*charges=*/true);
   if (verdict.inflates || most <= kInflatedFreely) co_return verdict;
   runtime::Reservation inflated(call->account);
   const Status granted = co_await inflated.Grow(2 * most, call->Until());
   part->lacks_memory = !granted;
   if (!granted) co_return BatchVerdict();
-  co_return co_await ValidateOffReactor(call, &part->batch, limits, most, /*charges=*/false);
+  co_return co_await ValidateOffReactor(call, part, limits, most, /*charges=*/false);
 }
 
 /// Checks the batch against its topic's settings, and converts it to the topic's codec.
@@ -206,7 +214,20 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
 
 Task<void> Append(Call* call, Part* part, Instant deadline, Gathering* gathering) {
   const streams::BatchHead head = *streams::ReadHead(part->batch);
-  const auto appended = co_await Store(call, part, head, deadline);
+  runtime::World& world = call->door.world;
+  runtime::Waits waits;
+  runtime::Span span;
+  if (world.tracer().enabled()) {
+    span.StartRequest(world, waits, "kafka", runtime::ParseTraceParent(part->traceparent),
+                      world.Now());
+    span.SetOperation("Produce");
+    span.Set("messaging.destination.name", part->partition.stream);
+    span.SetNumber("coterie.partition", part->partition.number);
+  }
+  auto store = Store(call, part, head, deadline);
+  if (span) store.WorkFor(&waits);
+  const auto appended = co_await std::move(store);
+  span.FailIfError(appended);
   Answered& answer = *part->answer;
   if (appended) {
     answer.base_offset = appended->first;

@@ -1,8 +1,14 @@
-// Who a client is: by a password of the cluster's users, said (PLAIN) or proved (SCRAM-SHA-256).
+// Who a client is: by a password of the cluster's users, said (PLAIN) or proved (SCRAM-SHA-256), or
+// by a token of the OpenID Connect provider (OAUTHBEARER).
+#include <algorithm>
 #include <utility>
 
+#include "base/text.h"
+#include "base/user_text.h"
+#include "clock/wall_interval.h"
 #include "door/kafka/call.h"
 #include "node/access/access_control.h"
+#include "node/access/oidc_logins.h"
 
 namespace coterie::door::kafka {
 
@@ -13,6 +19,7 @@ namespace {
 
 constexpr std::string_view kPlain = "PLAIN";
 constexpr std::string_view kScram = "SCRAM-SHA-256";
+constexpr std::string_view kOAuthBearer = "OAUTHBEARER";
 
 node::Origin OriginOf(const Call& call) { return {"kafka", call.client.address}; }
 
@@ -51,11 +58,42 @@ Result<std::string> Prove(Call& call, std::string_view words) {
   return proof;
 }
 
+/// "n,a=USER,\1auth=Bearer TOKEN\1\1", where the user is optional [RFC 7628 §3.1].
+Task<Status> LogInByToken(Call* call, std::string_view message) {
+  constexpr std::string_view kScheme = "auth=bearer ";
+  std::string_view header = text::Cut(message, '\1');
+  std::string_view token;
+  while (token.empty() && !message.empty()) {
+    const std::string_view pair = text::Cut(message, '\1');
+    if (user_text::Lowercase(pair.substr(0, kScheme.size())) == kScheme)
+      token = user_text::Trimmed(pair.substr(kScheme.size()));
+  }
+  const std::string_view binding = text::Cut(header, ',');
+  if ((binding != "n" && binding != "y") || token.empty())
+    co_return Fail(ErrorCode::kPermissionDenied, "The OAUTHBEARER message has no bearer token.");
+  node::OidcLogins::Options options;
+  if (header.starts_with("a=")) options.user = text::Cut(header, ',').substr(2);
+  // As in Kafka, reauthentication cannot change the user.
+  if (call->client.identity) options.user = call->client.identity->user;
+  auto identity = co_await call->door.options.access->oidc().LogIn(
+      std::string(token), OriginOf(*call), std::move(options));
+  co_return Finish(*call, std::move(identity));
+}
+
+/// Clients reauthenticate shortly before this time has passed. 0: the session does not expire.
+std::int64_t SessionLifetimeMs(const Call& call) {
+  const std::optional<node::Identity>& identity = call.client.identity;
+  if (!identity || identity->token_id == 0) return 0;
+  const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(call.door.world.DateNow()));
+  return std::max<std::int64_t>((identity->token_until_s * 1000) - now_ms, 1);
+}
+
 /// The next words of a log-in and what is said to them.
 Task<Result<std::string>> GoOn(Call* call, std::string_view words) {
   const Mechanism mechanism = call->client.sasl.mechanism;
   if (mechanism == Mechanism::kScram) co_return Prove(*call, words);
-  COT_CO_TRY(co_await LogInPlainly(call, words));
+  const auto log_in = mechanism == Mechanism::kOAuthBearer ? LogInByToken : LogInPlainly;
+  COT_CO_TRY(co_await log_in(call, words));
   co_return std::string();
 }
 
@@ -72,6 +110,10 @@ Task<SaslHandshakeResponse> Handle(Call* call, SaslHandshakeRequest request) {
   Client::Sasl sasl;
   if (request.mechanism == kPlain) sasl.mechanism = Mechanism::kPlain;
   if (request.mechanism == kScram) sasl.mechanism = Mechanism::kScram;
+  if (access->users().oidc.enabled()) {
+    response.mechanisms.emplace_back(kOAuthBearer);
+    if (request.mechanism == kOAuthBearer) sasl.mechanism = Mechanism::kOAuthBearer;
+  }
   if (sasl.mechanism == Mechanism::kNone) {
     response.error_code = call->Tell(KafkaError::kUnsupportedSaslMechanism);
     co_return response;
@@ -88,13 +130,18 @@ Task<SaslAuthenticateResponse> Handle(Call* call, SaslAuthenticateRequest reques
     response.error_message = "A handshake comes first.";
     co_return response;
   }
+  const bool by_token = call->client.sasl.mechanism == Mechanism::kOAuthBearer;
   auto answer = co_await GoOn(call, request.auth_bytes);
   if (answer) {
     response.auth_bytes = std::move(*answer);
+    response.session_lifetime_ms = SessionLifetimeMs(*call);
     co_return response;
   }
   response.error_code = call->Tell(KafkaError::kSaslAuthenticationFailed);
-  response.error_message = "Authentication failed: wrong name or password.";
+  response.error_message =
+      "Authentication failed: " + (by_token ? answer.error().message : "wrong name or password.");
+  // Clients take an authentication error as final, but retry after a closed connection.
+  call->silent = by_token && answer.error().code != ErrorCode::kPermissionDenied;
   call->closes = true;
   co_return response;
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "door/kafka/forwarder.h"
 #include "door/kafka/heartbeats.h"
 #include "node/kind/change_topics.h"
 
@@ -92,7 +93,7 @@ Task<ShareGroupDescribeResponse> Handle(Call* call, ShareGroupDescribeRequest re
     group.group_id = name;
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
-      const auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      const auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;
       if (!view) {
         error = view.error();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "door/kafka/epochs.h"
+#include "door/kafka/forwarder.h"
 #include "door/kafka/heartbeats.h"
 #include "node/kind/queues.h"
 
@@ -24,7 +25,7 @@ Task<Coordinator::Answer<Coordinator::View>> FindGroup(Call* call, std::string g
                                                        bool changes) {
   const KafkaError refused = call->CheckGroup(group);
   if (refused != KafkaError::kNone) co_return std::unexpected(refused);
-  auto view = co_await call->door.coordinator.Describe(std::move(group), call->Until());
+  auto view = co_await DescribeGroup(*call, group);
   if (!view) co_return std::unexpected(view.error());
   if (!view->consumers.together()) co_return std::unexpected(KafkaError::kGroupIdNotFound);
   if (changes && !view->consumers.empty()) co_return std::unexpected(KafkaError::kNonEmptyGroup);
@@ -56,7 +57,7 @@ Task<KafkaError> PrepareAlter(Call* call, const AlterShareGroupOffsetsRequest* r
   const std::string group(request->group_id);
   const KafkaError refused = call->CheckGroup(group);
   if (refused != KafkaError::kNone) co_return refused;
-  const auto view = co_await call->door.coordinator.Describe(group, call->Until());
+  const auto view = co_await DescribeGroup(*call, group);
   if (!view) co_return view.error();
   if (!view->consumers.together() && view->state != "Dead") co_return KafkaError::kGroupIdNotFound;
   std::map<std::string, Consumers::Topic> topics;

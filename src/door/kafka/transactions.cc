@@ -46,11 +46,12 @@ Task<void> EndOn(node::Streams* streams, node::StreamPartition partition,
 }  // namespace
 
 Transactions::Transactions(runtime::World& world, node::Streams& streams, NodeId self,
-                           bool coordinates)
-    : world_(world), streams_(streams), self_(self) {
-  if (!coordinates) return;
+                           node::ReactorShare share)
+    : world_(world), streams_(streams), self_(self), share_(share) {
+  std::string subject = "kafka transactions";
+  if (share_.index != 0) subject += " on reactor " + std::to_string(share_.index);
   scope_.Spawn(runtime::RunJob(
-      &world, {.kind = runtime::JobKind::kExpiry, .subject = "kafka transactions"},
+      &world, {.kind = runtime::JobKind::kExpiry, .subject = std::move(subject)},
       [this] { return Sweep(); }, kSweep));
 }
 
@@ -281,7 +282,8 @@ Task<Result<runtime::JobStep>> Transactions::Sweep() {
   if (unswept_.empty()) {
     COT_CO_ASSIGN(const auto rows, co_await streams_.Groups(world_.Now() + kSweepPatience));
     for (const std::string& row : rows) {
-      if (const auto id = TransactionOf(row)) unswept_.emplace_back(*id);
+      const auto id = TransactionOf(row);
+      if (id && share_.Owns(*id)) unswept_.emplace_back(*id);
     }
   }
   runtime::JobProgress progress;

@@ -10,6 +10,7 @@
 
 #include "door/kafka/protocol/errors.h"
 #include "door/kafka/transaction.h"
+#include "node/host/per_reactor.h"
 #include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
@@ -32,8 +33,9 @@ class Transactions {
   template <class T>
   using Answer = std::expected<T, KafkaError>;
 
-  /// `streams` outlives it. Unless it `coordinates`, it is only asked to Find.
-  Transactions(runtime::World& world, node::Streams& streams, NodeId self, bool coordinates = true);
+  /// `streams` outlives it. Begin, Add and End are called only for the IDs in `share`.
+  Transactions(runtime::World& world, node::Streams& streams, NodeId self,
+               node::ReactorShare share);
 
   /// A producer takes the id over: whoever had it is fenced, and what it left under way aborted.
   /// `before`: what the producer was so far; {-1, -1}: nothing.
@@ -56,7 +58,7 @@ class Transactions {
   runtime::Task<KafkaError> End(std::string id, Producer producer, Verdict verdict,
                                 std::uint64_t connection, Instant deadline);
 
-  // At any node:
+  // At any node and reactor:
 
   /// The newest transaction of that id, in whatever state. Error besides: there is no such id.
   runtime::Task<Answer<Transaction>> Find(std::string id, Instant deadline);
@@ -87,6 +89,7 @@ class Transactions {
   runtime::World& world_;
   node::Streams& streams_;
   const NodeId self_;
+  const node::ReactorShare share_;
   std::map<std::string, std::uint64_t, std::less<>> connections_;  // of who was added to last
   std::deque<std::string> unswept_;  // transactional IDs, of the pass under way
   runtime::Scope scope_;             // last

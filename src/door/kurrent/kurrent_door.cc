@@ -30,15 +30,12 @@ net::GrpcMethods MethodsOf(Shared& shared) {
 std::vector<KurrentDoorOptions::Member> MembersOf(const placement::ClusterMap& map,
                                                   const node::FailureDetector& detector) {
   std::vector<KurrentDoorOptions::Member> members;
-  const std::vector<node::NodeHealth> health = detector.view();
   for (const auto& [id, node] : map.nodes) {
     const auto listens = node.addresses.find(kName);
     if (listens == node.addresses.end()) continue;
     const auto address = runtime::ParseAddress(listens->second);
     if (!address) continue;
-    const bool dead = std::ranges::any_of(health, [&](const node::NodeHealth& one) {
-      return one.node == id && one.health == node::Health::kDead;
-    });
+    const bool dead = detector.HealthOf(id).health == node::Health::kDead;
     members.push_back({id, *address, !dead});
   }
   return members;

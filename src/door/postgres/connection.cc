@@ -356,11 +356,12 @@ Task<void> Connection::Serve() {
     if (passes_over_ && message->type != 'S') continue;
     if (!IsWelcome()) co_return End(Unwelcome());
     Task<void> obeying = Obey(*message);
-    waits_ = {};
+    ResetWaits();
     obeying.WorkFor(&waits_);
     running_ = true;
     co_await std::move(obeying);
     running_ = false;
+    if (span_ && (message->type != 'E' || !wire_.IsNext('S'))) span_.End();
     if (wire_.out().unsent() > door_.limits.unsent_bytes_max) {
       const bool open = co_await GiveWay();
       if (!open) co_return;
@@ -368,6 +369,18 @@ Task<void> Connection::Serve() {
     if (obeyed % kMessagesInTurn == 0) co_await runtime::Yield(door_.world.executor());
   }
   if (wire_.problem()) End(*wire_.problem());
+}
+
+void Connection::StartSpan(std::string_view statement) {
+  if (span_ || !door_.world.tracer().enabled()) return;
+  span_.StartRequest(door_.world, waits_, "postgres", runtime::TraceParentInComment(statement),
+                     record_.begun);
+}
+
+void Connection::ResetWaits() {
+  const runtime::TraceContext trace = waits_.trace();
+  waits_ = {};
+  waits_.set_trace(trace);
 }
 
 sql::SqlStatus Connection::Accept(Message& message, std::string& decoded) const {
@@ -442,6 +455,7 @@ void Connection::Report(const sql::SqlError& error, std::string_view where) {
   // A Flush that follows is skipped like any other message, so the error must not wait for one.
   wire_.out().Release();
   door_.records.Failed(record_, error.state, waits_);
+  span_.Fail(error.state);
 }
 
 void Connection::Failed(const sql::SqlError& error, std::string_view where) {

@@ -16,6 +16,7 @@
 #include "net/stream_server.h"
 #include "node/access/access_control.h"
 #include "runtime/scope.h"
+#include "runtime/span.h"
 #include "runtime/waits.h"
 #include "sql/session.h"
 
@@ -122,6 +123,9 @@ class Connection final : public net::StreamServer::Connection {
     return session_->transaction() != sql::Session::Transaction::kFailed &&
            statements_.Deallocate(text);
   }
+  /// Opens span_ if the statement is sampled.
+  void StartSpan(std::string_view statement);
+  void ResetWaits();
   /// "": the statement was empty.
   void AppendTag(std::string_view tag);
   /// Lets others have their turn, and the client take what it was sent; false: it has gone.
@@ -146,6 +150,7 @@ class Connection final : public net::StreamServer::Connection {
   std::vector<sql::Session::Told::Notification> notifications_;
   runtime::Reservation notifications_memory_{wire_.account()};
   runtime::Waits waits_;
+  runtime::Span span_;  // of a simple query, or of an Execute and the Sync that follows it
   Records::Statement record_;
   const OpenPortal* bound_last_ = nullptr;  // not to be looked into
   bool executed_ = false;                   // something, since the last Sync

@@ -128,6 +128,7 @@ Task<void> Connection::Execute(std::string_view body) {
         {.state = "55000", .message = fmt::format("portal \"{}\" cannot be run", name)});
   }
   record_.text = open->statement->text;
+  StartSpan(open->statement->text);
   style_->BeginStatement();
   const bool was_idle = session_->transaction() == sql::Session::Transaction::kIdle;
   if (Deallocated(open->statement->text)) co_return AppendTag("DEALLOCATE");
@@ -146,6 +147,7 @@ Task<void> Connection::Execute(std::string_view body) {
     co_return AppendMessage(wire_.out().bytes(), 's');
   }
   door_.records.Done(record_, open->tag, waits_);
+  if (span_) span_.SetOperation(std::string_view(open->tag).substr(0, open->tag.find(' ')));
   AppendTag(open->tag);
   if (open->tag == "DEALLOCATE ALL" || open->tag == "DISCARD ALL") statements_.DropAll();
   // A transaction's end is the end of its portals.

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "node/access/oidc_logins.h"
 #include "security/scram.h"
 #include "security/tls_stream.h"
 
@@ -15,7 +16,13 @@ using runtime::Task;
 
 constexpr std::string_view kMechanism = "SCRAM-SHA-256";
 /// What an Authentication message says [PG15 §55.7].
-enum Request : std::int32_t { kOk = 0, kSasl = 10, kSaslContinue = 11, kSaslFinal = 12 };
+enum Request : std::int32_t {
+  kOk = 0,
+  kCleartext = 3,
+  kSasl = 10,
+  kSaslContinue = 11,
+  kSaslFinal = 12
+};
 
 void Append(Wire& wire, Request request, std::string_view said = {}) {
   MessageWriter(wire.out().bytes(), 'R').Int32(request).Bytes(said);
@@ -75,6 +82,33 @@ Task<sql::SqlResult<bool>> Exchange(const node::AccessControl* access, Wire* wir
   co_return proof.has_value();
 }
 
+/// A user that does not exist may be logging in through the provider for the first time.
+bool LogsInByToken(const access::Users& users, const std::string& name) {
+  const access::User* const user = users.Find(name);
+  return users.oidc.enabled() && (user == nullptr || user->is_external());
+}
+
+/// The token comes as a password in clear text, which every driver can send.
+Task<sql::SqlResult<node::Identity>> LogInByToken(node::AccessControl* access, Wire* wire,
+                                                  std::string user) {
+  Append(*wire, kCleartext);
+  const sql::SqlResult<std::string_view> heard = co_await Hear(wire);
+  if (!heard) co_return std::unexpected(heard.error());
+  std::string token(heard->substr(0, heard->find('\0')));
+  const node::Origin origin{"postgres", runtime::ToText(wire->stream().peer())};
+  const node::OidcLogins::Options options{.user = user};
+  Result<node::Identity> identity =
+      co_await access->oidc().LogIn(std::move(token), origin, options);
+  if (identity) co_return std::move(*identity);
+  const bool refused = identity.error().code == ErrorCode::kPermissionDenied;
+  sql::SqlError error{
+      .state = refused ? "28P01" : "57P03",
+      .message = refused ? fmt::format("password authentication failed for user \"{}\"", user)
+                         : fmt::format("could not verify the token of user \"{}\"", user)};
+  error.detail = refused ? identity.error().message : Describe(identity.error());
+  co_return std::unexpected(std::move(error));
+}
+
 }  // namespace
 
 Task<sql::SqlResult<std::optional<node::Identity>>> LogIn(node::AccessControl* access, Wire* wire,
@@ -85,7 +119,12 @@ Task<sql::SqlResult<std::optional<node::Identity>>> LogIn(node::AccessControl* a
   }
   const std::string shown = security::PeerNameOf(wire->stream());
   std::optional<node::Identity> identity = access->ByCertificate(shown);
-  if (!identity || identity->user != user) {
+  const bool by_certificate = identity && identity->user == user;
+  if (!by_certificate && LogsInByToken(access->users(), user)) {
+    sql::SqlResult<node::Identity> logged_in = co_await LogInByToken(access, wire, user);
+    if (!logged_in) co_return std::unexpected(std::move(logged_in.error()));
+    identity = std::move(*logged_in);
+  } else if (!by_certificate) {
     const access::User* const known = access->users().Find(user);
     sql::SqlResult<bool> proved = false;
     if (known == nullptr || !known->any_password) proved = co_await Exchange(access, wire, user);

@@ -32,6 +32,7 @@ Task<void> Connection::Query(std::string_view body) {
     Failed(good.error());
     co_return co_await EndImplicit();
   }
+  StartSpan(text);
   auto statements = co_await session_->Split(text);
   if (!statements) {
     Failed(statements.error());
@@ -62,7 +63,7 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
                                     bool alone) {
   if (held_tag_) AppendTag(*std::exchange(held_tag_, std::nullopt));
   record_ = {text.substr(at, statement.size()), peer_, door_.world.Now()};
-  waits_ = {};
+  ResetWaits();
   style_->BeginStatement();
   if (Deallocated(statement)) {
     held_tag_ = "DEALLOCATE";
@@ -94,6 +95,7 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
   if (ran == Ran::kFailed) co_return false;
   Tell();
   door_.records.Done(record_, open.tag, waits_);
+  if (span_) span_.SetOperation(std::string_view(open.tag).substr(0, open.tag.find(' ')));
   held_tag_ = std::move(open.tag);
   co_return true;
 }

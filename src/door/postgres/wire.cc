@@ -15,6 +15,7 @@ constexpr std::size_t kHeadBytes = 1 + sizeof(std::int32_t);
 // PostgreSQL's own [PG15 src/include/libpq/libpq.h, pqcomm.h].
 constexpr std::uint32_t kLargeMax = 0x3ffffffe;
 constexpr std::uint32_t kSmallMax = 10'000;
+constexpr std::uint32_t kPasswordMax = 65'535;  // it may be a token
 constexpr std::uint32_t kStartUpMax = 10'000;
 constexpr std::size_t kLastBytesMax = 1u << 20;
 constexpr std::size_t kUnreservedMessageBytes = 96U << 10;
@@ -29,7 +30,8 @@ constexpr Duration kMessageMemoryTimeout = 30s;
 /// The longest that a message of that type may claim to be; 0: there is no such type.
 std::uint32_t LengthMax(char type) {
   constexpr std::string_view kLarge = "QPBFd";
-  constexpr std::string_view kSmall = "CDEHSXcfp";
+  constexpr std::string_view kSmall = "CDEHSXcf";
+  if (type == 'p') return kPasswordMax;
   if (kLarge.contains(type)) return kLargeMax;
   return kSmall.contains(type) ? kSmallMax : 0;
 }

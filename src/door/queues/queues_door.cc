@@ -7,11 +7,14 @@
 #include "access/rights.h"
 #include "clock/wall_interval.h"
 #include "door/common/host.h"
-#include "door/common/spread_http.h"
 #include "door/queues/http_reply.h"
+#include "door/queues/sqs_request.h"
 #include "keyspace/streams.h"
+#include "net/http_relay.h"
 #include "node/access/access_key.h"
+#include "node/kind/lanes.h"
 #include "security/aws_signature.h"
+#include "service/streams/stream_keyspaces.h"
 
 namespace coterie::door::queues {
 
@@ -43,6 +46,17 @@ bool Receives(const net::HttpRequest& request) {
          HeaderOf(request, "x-amz-target").ends_with(".ReceiveMessage");
 }
 
+bool IsSqs(const net::HttpRequest& request) { return !HeaderOf(request, "x-amz-target").empty(); }
+
+/// "": the request is about no single queue.
+std::string QueueOf(const net::HttpRequest& request) {
+  constexpr std::string_view kPrefix = "/v1/queues/";
+  if (IsSqs(request)) return QueueOfSqsRequest(request.body);
+  if (!request.path.starts_with(kPrefix)) return {};
+  const std::string_view rest = std::string_view(request.path).substr(kPrefix.size());
+  return std::string(rest.substr(0, rest.find('/')));
+}
+
 }  // namespace
 
 std::string_view HeaderOf(const net::HttpRequest& request, std::string_view name) {
@@ -52,23 +66,26 @@ std::string_view HeaderOf(const net::HttpRequest& request, std::string_view name
 }
 
 QueuesDoor::QueuesDoor(runtime::World& world, QueuesDoorOptions options)
-    : options_(options),
+    : options_(std::move(options)),
       world_(world),
-      messages_(world, *options.streams, *options.queues),
-      logins_(options.access == nullptr
+      requests_(node::WorkCounter(world, options_.reactors.index(), "queue")),
+      messages_(world, *options_.streams, *options_.queues),
+      logins_(options_.access == nullptr
                   ? nullptr
-                  : std::make_unique<node::Logins>(world, *options.access, std::string(kName))),
+                  : std::make_unique<node::Logins>(world, *options_.access, std::string(kName))),
       server_(world,
               {.body_bytes_max = kSqsBodyBytesMax,
                .door = kName,
                .consumer = runtime::MemoryConsumer::kQueues},
               no_methods_, [this](net::HttpRequest request) { return Handle(std::move(request)); }),
-      acceptor_(world, kName, server_) {}
+      acceptor_(world, kName, server_) {
+  options_.reactors.Register(this);
+}
 QueuesDoor::~QueuesDoor() = default;
 
 Task<net::HttpResponse> QueuesDoor::Handle(net::HttpRequest request) {
   Call call{world_, options_, messages_, std::move(request)};
-  const bool sqs = !HeaderOf(call.request, "x-amz-target").empty();
+  const bool sqs = IsSqs(call.request);
   const bool users = options_.access != nullptr && options_.access->on();
   if (IsStrangePage(call.request, users))
     co_return Refuse(ErrorCode::kPermissionDenied, "Web pages may not change anything.");
@@ -86,7 +103,26 @@ Task<net::HttpResponse> QueuesDoor::Handle(net::HttpRequest request) {
     if (const Status admitted = options_.access->AdmitRequest(*call.identity); !admitted)
       co_return sqs ? RefuseSqsOverload(call, admitted.error()) : Refuse(admitted.error());
   }
-  auto served = sqs ? ServeSqs(&call) : ServePlain(&call);
+  // A queue's long polls wait in one line, and its repeated receives are remembered in one place.
+  const node::PerReactor<QueuesDoor>& reactors = options_.reactors;
+  const std::string queue = reactors.share().count == 1 ? "" : QueueOf(call.request);
+  if (queue.empty() || reactors.share().Owns(queue))
+    co_return co_await Dispatch(std::move(call.request), std::move(call.identity));
+  const std::size_t owner = reactors.share().OwnerOf(queue);
+  net::HttpHandler dispatch = [door = reactors.slot(owner),
+                               identity = std::move(call.identity)](net::HttpRequest relayed) {
+    return (*door)->Dispatch(std::move(relayed), identity);
+  };
+  co_return co_await net::RelayRequest(reactors.lane(reactors.index()), reactors.lane(owner),
+                                       runtime::MemoryConsumer::kQueues, std::move(dispatch),
+                                       std::move(call.request));
+}
+
+Task<net::HttpResponse> QueuesDoor::Dispatch(net::HttpRequest request,
+                                             std::optional<node::Identity> identity) {
+  requests_.Add();
+  Call call{world_, options_, messages_, std::move(request), std::move(identity)};
+  auto served = IsSqs(call.request) ? ServeSqs(&call) : ServePlain(&call);
   net::HttpResponse answer = co_await std::move(served);
   co_return answer;
 }
@@ -102,7 +138,7 @@ Task<Result<node::Identity>> QueuesDoor::Identify(const net::HttpRequest* reques
     const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.WallNow()));
     if (std::abs(signature->at_ms - now_ms) > kSkewMaxMs)
       co_return Stranger("The signature is too old, or the clocks are too far apart.");
-    const auto key = node::AccessKeyOf(access.users(), signature->key_id);
+    const auto key = node::FindAccessKey(access, signature->key_id);
     if (key && security::IsSigned(signed_request, *signature, key->secret)) co_return key->identity;
     if (token.empty() || !security::IsSigned(signed_request, *signature, token))
       co_return Stranger(
@@ -148,13 +184,26 @@ void Call::Note(std::string_view action, std::string_view queue, const Status& d
 }
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
-  auto door = std::make_unique<QueuesDoor>(
-      host.world, QueuesDoorOptions{.streams = host.streams,
-                                    .queues = host.queues,
-                                    .control = &host.control,
-                                    .access = &host.access,
-                                    .request_timeout = host.config.request_timeout});
-  SpreadHttp(host, door->acceptor(), door->server());
+  QueuesDoorOptions options{.streams = host.streams,
+                            .queues = host.queues,
+                            .control = &host.control,
+                            .access = &host.access,
+                            .request_timeout = host.config.request_timeout};
+  if (host.lanes == nullptr) return std::make_unique<QueuesDoor>(host.world, std::move(options));
+  const node::Reactors& reactors = host.lanes->reactors();
+  options.reactors = node::PerReactor<QueuesDoor>(reactors);
+  auto door = std::make_unique<QueuesDoor>(host.world, options);
+  door->acceptor().SpreadOver(reactors, [options](const node::Reactor& at, std::size_t index) {
+    const auto own = std::make_shared<QueuesDoor>(
+        at.lane->world(), QueuesDoorOptions{.streams = at.streams,
+                                            .queues = at.streams,
+                                            .control = at.control,
+                                            .access = at.access,
+                                            .request_timeout = options.request_timeout,
+                                            .reactors = options.reactors.SeenFrom(index)});
+    at.lane->Keep(own);
+    return &own->acceptor();
+  });
   return door;
 }
 

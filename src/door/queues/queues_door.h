@@ -11,12 +11,15 @@
 #include "net/http.h"
 #include "node/access/access_control.h"
 #include "node/access/logins.h"
+#include "node/host/per_reactor.h"
 
 namespace coterie::node {
 class Control;
 }
 
 namespace coterie::door::queues {
+
+class QueuesDoor;
 
 /// What the door stands on. All outlive it.
 struct QueuesDoorOptions {
@@ -25,23 +28,27 @@ struct QueuesDoorOptions {
   node::Control* control = nullptr;       ///< never null
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
   Duration request_timeout = 5s;
+  node::PerReactor<QueuesDoor> reactors{};
 };
 
 /// Work queues and streams over plain HTTP, and Amazon SQS's protocol for the same queues.
-/// README.md has the requests.
+/// README.md has the requests. There is one on each reactor.
 class QueuesDoor final : public Door {
  public:
   QueuesDoor(runtime::World& world, QueuesDoorOptions options);
   ~QueuesDoor() override;
   Acceptor& acceptor() override { return acceptor_; }
-  const net::HttpServer& server() const { return server_; }
 
  private:
   runtime::Task<net::HttpResponse> Handle(net::HttpRequest request);
+  /// On the reactor of the request's queue.
+  runtime::Task<net::HttpResponse> Dispatch(net::HttpRequest request,
+                                            std::optional<node::Identity> identity);
   runtime::Task<Result<node::Identity>> Identify(const net::HttpRequest* request);
 
   const QueuesDoorOptions options_;
   runtime::World& world_;
+  Counter& requests_;
   Messages messages_;
   const std::unique_ptr<node::Logins> logins_;  // null: there are no users
   const net::GrpcMethods no_methods_;

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 
 #include "door/queues/http_reply.h"
 #include "json/writer.h"
+#include "runtime/span.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::queues {
@@ -76,6 +78,31 @@ net::HttpResponse Say(const Call& call, const SqsAnswer& answer) {
   return response;
 }
 
+std::optional<runtime::TraceParent> TraceParentOf(const SqsEntry& entry) {
+  const auto w3c = entry.attributes.find(std::string(runtime::kTraceParentName));
+  if (w3c != entry.attributes.end()) return runtime::ParseTraceParent(w3c->second.value);
+  const auto xray = entry.system_attributes.find("AWSTraceHeader");
+  if (xray == entry.system_attributes.end()) return std::nullopt;
+  return runtime::ParseXRayHeader(xray->second.value);
+}
+
+/// Continues the trace of the first sampled message, unless the HTTP request is in that trace.
+void StartSqsSpan(runtime::World& world, runtime::Waits& waits, const SqsRequest& request,
+                  runtime::Span& span) {
+  const std::span<const SqsEntry> entries =
+      request.entries ? std::span(*request.entries) : std::span(&request.one, 1);
+  for (const SqsEntry& entry : entries) {
+    const auto parent = TraceParentOf(entry);
+    if (!parent || !parent->sampled) continue;
+    const runtime::TraceContext& http = waits.trace();
+    if (http.trace_high != parent->trace_high || http.trace_low != parent->trace_low) {
+      span.StartRequest(world, waits, "sqs", parent, world.Now());
+    }
+    break;
+  }
+  if (!span) span.StartChild(world.executor(), &waits, "sqs");
+}
+
 Task<SqsAnswer> Serve(Call* call) {
   std::string_view name = HeaderOf(call->request, "x-amz-target");
   if (!name.starts_with(kTarget) || call->request.method != "POST")
@@ -105,7 +132,14 @@ Task<SqsAnswer> Serve(Call* call) {
   }
   // A batch action without a list of entries is an empty batch.
   if (name.ends_with("Batch") && !served.in.entries) served.in.entries.emplace();
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::Span span;
+  if (waits != nullptr && call->world.tracer().enabled()) {
+    StartSqsSpan(call->world, *waits, served.in, span);
+    span.SetOperation(action->name);
+  }
   SqsAnswer answer = co_await action->serve(&served);
+  if (!answer) span.Fail(answer.error().type);
   co_return answer;
 }
 

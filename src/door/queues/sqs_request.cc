@@ -137,6 +137,18 @@ Result<SqsRequest> ReadSqsRequest(std::string_view json) {
   return request;
 }
 
+std::string QueueOfSqsRequest(std::string_view json) {
+  simdjson::dom::parser parser;
+  object members;
+  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS) return {};
+  SqsRequest request;
+  for (const auto& [name, value] : members) {
+    const bool names_queue = (name == "QueueName" || name == "QueueUrl") && !value.is_null();
+    if (names_queue && !TakeMember(name, value, request)) return {};
+  }
+  return std::move(request.queue);
+}
+
 std::optional<RedrivePolicy> ReadRedrivePolicy(std::string_view json) {
   simdjson::dom::parser parser;
   object members;

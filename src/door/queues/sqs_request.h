@@ -50,6 +50,8 @@ struct SqsRequest {
 };
 /// Error kMalformed, with what is wrong.
 Result<SqsRequest> ReadSqsRequest(std::string_view json);
+/// Only its `queue`; "": it names none, or is malformed.
+std::string QueueOfSqsRequest(std::string_view json);
 
 /// Where a queue's dead letters go, and when a message is one.
 struct RedrivePolicy {

@@ -22,6 +22,17 @@ TEST(SqsRequest, HasOneMessageOrABatch) {
   EXPECT_EQ(batch->entries->front().receipt, "1-2-3");
 }
 
+TEST(SqsRequest, IsRoutedByTheQueueThatItIsServedFor) {
+  for (const char* const json : {R"({"MessageBody":"x","QueueUrl":"http://h:1/0/jobs"})",
+                                 R"({"QueueUrl":"http://h:1/0/other","QueueName":"jobs"})",
+                                 R"({"QueueName":"jobs","QueueUrl":null})"}) {
+    EXPECT_EQ(QueueOfSqsRequest(json), "jobs");
+    EXPECT_EQ(ReadSqsRequest(json).value_or(SqsRequest()).queue, "jobs");
+  }
+  for (const char* const json : {"", "[]", "{}", R"({"QueueName":7})"})
+    EXPECT_EQ(QueueOfSqsRequest(json), "");
+}
+
 TEST(SqsRequest, IsRefusedWhereItsTypesAreWrong) {
   for (const std::string_view json :
        {"", "[]", R"({"QueueUrl":7})", R"({"Entries":[7]})", R"({"Attributes":{"a":1}})",

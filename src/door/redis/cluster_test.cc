@@ -143,6 +143,20 @@ TEST_F(TwoOfThree, LateReplicasAreGoneAround) {
   second.Acknowledge();
 }
 
+// A second replica would store the value again, as another sibling.
+TEST_F(TwoOfThree, ASlowResolveGoesToOneReplica) {
+  Client one(world, NodeId(1));
+  StandInLeaderless& second = machine(2).leaderless;
+  second.hold_refreshes = true;
+  EXPECT_EQ(one.Ask("COTERIE RESOLVE k 00 v"), "(none)");
+  one.Run(300ms);
+  EXPECT_EQ(second.refreshed.size(), 1u);
+  EXPECT_EQ(machine(3).leaderless.refreshed.size(), 0u);
+  second.Acknowledge();
+  one.Run();
+  EXPECT_EQ(one.Take(), "+OK");
+}
+
 // Whichever node a client is connected to, every key is there: commands on one key go to its
 // replica, those that can be split are, and those about the whole keyspace ask every shard.
 TEST_F(TwoNodes, EveryNodeServesEveryKey) {
@@ -409,6 +423,11 @@ TEST(ForwardedCommand, Codec) {
   // What writes tells when it was sent instead.
   const ForwardedCommand write{.keyspace = "k", .sent_ms = 1'797'000'000'000, .words = {"SET"}};
   EXPECT_EQ(DecodeForwarded(Encode(write))->sent_ms, write.sent_ms);
+  ForwardedCommand resolve{.sent_ms = write.sent_ms, .words = {"COTERIE", "RESOLVE"}};
+  EXPECT_EQ(DecodeForwarded(Encode(resolve))->sent_ms, write.sent_ms);
+  resolve.sent_ms = 0;
+  resolve.fresh_ms = 2500;
+  EXPECT_EQ(DecodeForwarded(Encode(resolve))->sent_ms, 0u);
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "keyspace/sites.h"
 #include "model/redis/reply/reply_limits.h"
 #include "node/control/control.h"
+#include "runtime/span.h"
 #include "security/tls_stream.h"
 
 namespace coterie::door::redis {
@@ -309,6 +310,12 @@ runtime::Task<void> Connection::RunSuspended() {
   const std::vector<std::size_t> places = std::exchange(suspended_at_, {});
   const auto waited = CommandRecords::Of(requests);
   runtime::Waits waits;
+  runtime::Span span;
+  if (door_.world.tracer().enabled()) {
+    span.StartRequest(door_.world, waits, "redis", std::nullopt, last_command_at);
+    span.SetOperation(waited.size() == 1 ? waited.front().command->name : "pipeline");
+    span.SetNumber("coterie.commands", waited.size());
+  }
   std::vector<std::string> replies;
   if (requests.size() == 1) {
     const Command& command = *waited.front().command;
@@ -350,6 +357,7 @@ runtime::Task<void> Connection::RunSuspended() {
     if (replies[i].starts_with('-')) {
       ++door_.stats.errors;
       door_.records.Error(waited[i].command, replies[i]);
+      span.Fail("error");  // a script chooses all of its error's text
       AddCondition(door_.world.conditions(), replies[i]);
     }
     door_.records.Answered(waited[i], took, waits, replies[i], peer);

@@ -268,8 +268,12 @@ std::string StreamLines(const DoorState& door) {
     for (const placement::Shard& shard : keyspace.shards) {
       const node::LaneShard* const beside = BesideOf(door, shard.id);
       if (beside == nullptr && !door.directory.cells()->Serves(shard)) continue;
-      const std::uint64_t ms = clock::PhysicalMs(
-          beside != nullptr ? beside->stable : door.directory.cells()->StableTime(shard));
+      const bool quiescent = beside == nullptr && door.directory.cells()->IsQuiescent(shard.id);
+      const std::uint64_t ms =
+          quiescent
+              ? now_ms
+              : clock::PhysicalMs(beside != nullptr ? beside->stable
+                                                    : door.directory.cells()->StableTime(shard));
       if (waits_for && ms >= oldest_ms) continue;
       waits_for =
           beside != nullptr ? beside->waits_for : door.directory.cells()->StableWaitsFor(shard);

@@ -49,9 +49,8 @@ std::optional<runtime::Address> RedisAddressOf(const placement::ClusterMap& map,
 bool Sentinel::Reaches(NodeId node) const {
   if (node == door_.directory.self()) return true;
   if (door_.options.transport == nullptr) return false;
-  return std::ranges::any_of(door_.options.transport->peers(), [node](const auto& peer) {
-    return peer.id == node && peer.connected && peer.silent_for < kPeerSilenceMax;
-  });
+  const auto peer = door_.options.transport->StatusOf(node);
+  return peer && peer->connected && peer->HeardWithin(kPeerSilenceMax);
 }
 
 NodeId Sentinel::ChooseMaster(NodeId leader) const {

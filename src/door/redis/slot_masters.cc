@@ -86,7 +86,7 @@ ClusterTopology SlotMasters::TopologyOf(const Context& context, node::RedisClust
   masters.reserve(context.keyspace->shards.size());
   for (const placement::Shard& shard : context.keyspace->shards) {
     masters.push_back(MasterOf(map, shard));
-    // Clients that are not told apart all get the whole database from KEYS, SCAN and DBSIZE, which
+    // Clients that cannot be distinguished get the whole database from KEYS, SCAN and DBSIZE, which
     // a cluster client would count once for each master.
     if (mode != node::RedisClusterMode::kYes) masters.back().node = masters.front().node;
   }

@@ -1,7 +1,9 @@
 #include "door/s3/attributes.h"
 #include "base/user_text.h"
 #include "door/s3/body.h"
+#include "door/s3/encryption.h"
 #include "security/base64.h"
+#include "service/files/encryption_header.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -41,6 +43,11 @@ FileResult<Object> ReadAttributes(const Request& request) {
   }
   if (object.ByteSizeLong() > kStoredHeaderBytesMax)
     return Refuse({"MetadataTooLarge"}, "The metadata is larger than 16 KiB.");
+  if (EncryptsAtRest(request)) {
+    Pair& header = *object.add_headers();
+    header.set_name(std::string(kEncryptionHeader));
+    header.set_value(std::string(kAes256));
+  }
   for (const auto& [name, value] : net::ParseQuery(headers["x-amz-tagging"]))
     COT_TRY(AddTag(*object.mutable_tags(), name, value, kObjectTagsMax));
   COT_ASSIGN(const Acl acl, ParseAcl(headers["x-amz-acl"]));
@@ -104,6 +111,7 @@ FileResult<CopySource> ReadCopySource(const Request& request) {
   const bool changes = request.query.contains("uploadId") ||
                        request.Header("x-amz-metadata-directive") == "REPLACE" ||
                        request.http.Header("x-amz-storage-class") ||
+                       request.http.Header(kEncryptionHeader) ||
                        request.http.Header("x-amz-checksum-algorithm");
   const bool pointless =
       bucket == request.path.bucket && key == request.path.key && version.empty() && !changes;

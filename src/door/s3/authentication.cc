@@ -44,7 +44,7 @@ FileStatus Authenticate(Request& request) {
   if (!required) return {};
   if (!presigned && request.Header("x-amz-content-sha256").empty())
     return Refuse(kInvalidRequest, "The header x-amz-content-sha256 is required.");
-  const auto key = node::AccessKeyOf(request.caller.access.users(), signature->key_id);
+  const auto key = node::FindAccessKey(request.caller.access, signature->key_id);
   if (!key || !security::IsHeadSigned(signed_part, *signature, key->secret)) {
     request.caller.Audit("login", signature->key_id, true);
     return Refuse({key ? "SignatureDoesNotMatch" : "InvalidAccessKeyId", 403},

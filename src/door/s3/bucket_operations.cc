@@ -1,7 +1,10 @@
 #include "door/s3/body.h"
 #include "door/s3/documents.h"
+#include "door/s3/encryption.h"
 #include "door/s3/operations.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
+#include "service/files/bucket_placement.h"
 #include "service/files/buckets.h"
 
 namespace coterie::door::s3 {
@@ -28,6 +31,25 @@ FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
     bucket.set_bytes_max(*bytes);
     bucket.clear_full();
   }
+  if (const auto text = request.http.Header("x-amz-coterie-leaders-in"))
+    COT_TRY(SetLeadersIn(bucket, *text));
+  if (const auto text = request.http.Header("x-amz-coterie-confine-to"))
+    COT_TRY(SetConfinedTo(bucket, *text));
+  return {};
+}
+
+FileStatus AlterOptions(const Request& request, Bucket& bucket) {
+  const std::string confined_to = ConfinedToText(bucket);
+  COT_TRY(ApplyOptions(request, bucket));
+  if (ConfinedToText(bucket) != confined_to) {
+    return Refuse(kInvalidArgument,
+                  "A bucket's confinement cannot be changed. Copy the objects to a new bucket.");
+  }
+  // A quota can be changed while the data centers lack nodes.
+  if (request.http.Header("x-amz-coterie-redundancy") ||
+      request.http.Header("x-amz-coterie-leaders-in")) {
+    return CheckBucketPlacement(*request.service, bucket);
+  }
   return {};
 }
 
@@ -47,6 +69,9 @@ constexpr Configuration kConfigurations[] = {
        bucket.clear_cors();
        bucket.clear_cors_document();
      }},
+    {"encryption", SetEncryption, 200, EncryptionDocument,
+     "ServerSideEncryptionConfigurationNotFoundError",
+     [](Bucket& bucket) { bucket.clear_encrypted(); }},
     {"lifecycle", SetLifecycle, 200,
      [](const Bucket& bucket) { return bucket.lifecycle_document(); },
      "NoSuchLifecycleConfiguration",
@@ -94,7 +119,8 @@ AsyncReply OnCreateBucket(Request* request) {
   // As in S3's default region, creating one's own bucket again succeeds, unless options would be
   // lost.
   const bool plain = text.empty() && layout.empty() && acl == PRIVATE && !bucket.has_redundancy() &&
-                     bucket.bytes_max() == 0;
+                     bucket.bytes_max() == 0 && bucket.confined_to().empty() &&
+                     bucket.leaders_in().empty();
   if (!created && !(plain && created.error().code == kBucketExists))
     co_return std::unexpected(created.error());
   request->http.Add("Location", '/' + bucket.name());
@@ -103,6 +129,10 @@ AsyncReply OnCreateBucket(Request* request) {
 
 AsyncReply OnDeleteBucket(Request* request) {
   COT_CO_TRY(co_await Transact(request->service, DeleteBucket, &request->path));
+  // Its shards can then merge. After a failure, the next bucket of this name resets them.
+  Bucket deleted;
+  deleted.set_name(request->path.bucket);
+  std::ignore = co_await PlaceBucketRows(request->service, std::move(deleted));
   co_return NoContent();
 }
 
@@ -114,19 +144,30 @@ AsyncReply OnHeadBucket(Request* request) {
 
 AsyncReply OnGetBucketOptions(Request* request) {
   COT_CO_ASSIGN(const Bucket bucket, co_await LoadRequested(request));
+  const bool survives = ChunksSurviveDataCenter(*request->service->directory().map(), bucket);
+  std::string placement;
+  if (!bucket.confined_to().empty()) {
+    placement =
+        Element("ConfinedTo", ConfinedToText(bucket)) + Flag("ChunksSurviveDataCenter", survives);
+  }
+  if (!bucket.leaders_in().empty()) placement += Element("LeadersIn", bucket.leaders_in());
   co_return Reply{Document(
       "BucketOptions", Element("Layout", bucket.root().empty() ? "flat" : "tree") +
                            Element("Redundancy", ToText(bucket.redundancy())) +
                            Element("DataFragments", bucket.redundancy().data()) +
                            Element("ParityFragments", bucket.redundancy().parity()) +
                            Element("MetadataReplicas", CountMetadataReplicas(*request->service)) +
-                           Element("Quota", bucket.bytes_max()))};
+                           Element("Quota", bucket.bytes_max()) + placement)};
 }
 
 AsyncReply OnPutBucketOptions(Request* request) {
-  const auto edit = [request](Bucket& bucket) { return ApplyOptions(*request, bucket); };
+  const auto edit = [request](Bucket& bucket) { return AlterOptions(*request, bucket); };
   COT_CO_ASSIGN(Reply reply, co_await Reconfigure(request, 200, edit));
   if (request->http.Header("x-amz-coterie-redundancy")) request->service->NoteAlteration();
+  if (request->http.Header("x-amz-coterie-leaders-in")) {
+    COT_CO_ASSIGN(Bucket bucket, co_await LoadRequested(request));
+    COT_CO_TRY(co_await PlaceBucketRows(request->service, std::move(bucket)));
+  }
   co_return reply;
 }
 

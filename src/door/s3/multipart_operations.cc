@@ -1,5 +1,6 @@
 #include "door/s3/attributes.h"
 #include "door/s3/body.h"
+#include "door/s3/encryption.h"
 #include "door/s3/operations.h"
 #include "security/base64.h"
 #include "service/files/uploads.h"
@@ -40,6 +41,7 @@ AsyncReply CopyPart(Request* request, std::uint32_t number) {
   COT_CO_ASSIGN(const Object part,
                 co_await UploadPart(request->service, &request->path,
                                     request->Parameter("uploadId"), number, &body));
+  AddEncryptionHeader(*request);
   co_return Reply{Document("CopyPartResult", CopyXml(part))};
 }
 
@@ -85,6 +87,7 @@ AsyncReply OnCreateMultipartUpload(Request* request) {
     request->http.Add("x-amz-checksum-type", ChecksumType(write.attributes));
   }
   COT_CO_ASSIGN(const Object upload, co_await Transact(request->service, CreateUpload, &write));
+  AddEncryptionHeader(*request);
   co_return Reply{Document("InitiateMultipartUploadResult",
                            NameXml(request->path) + Element("UploadId", upload.upload()))};
 }
@@ -97,6 +100,7 @@ AsyncReply OnUploadPart(Request* request) {
                 co_await UploadPart(request->service, &request->path,
                                     request->Parameter("uploadId"), number, &body));
   request->http.Add("ETag", QuotedEtag(part));
+  AddEncryptionHeader(*request);
   AddChecksum(request->http, part);
   co_return Reply();
 }
@@ -107,6 +111,7 @@ AsyncReply OnCompleteMultipartUpload(Request* request) {
   COT_CO_ASSIGN(const Object object,
                 co_await Transact(request->service, CompleteUpload, &completion));
   AddVersion(request->http, object);
+  AddEncryptionHeader(*request);
   co_return Reply{Document("CompleteMultipartUploadResult",
                            Element("Location", RequestUrl(request->http)) + NameXml(request->path) +
                                Element("ETag", QuotedEtag(object)) + ChecksumXml(object))};

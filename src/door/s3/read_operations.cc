@@ -1,7 +1,9 @@
 #include <fmt/format.h>
 
 #include "door/s3/attributes.h"
+#include "door/s3/encryption.h"
 #include "door/s3/operations.h"
+#include "service/files/encryption_header.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -58,6 +60,9 @@ void DescribeObject(const Request& request, const Object& object, const Selectio
   net::HttpExchange& http = request.http;
   std::map<std::string_view, std::string_view> headers{{"content-type", "binary/octet-stream"}};
   for (const Pair& header : object.headers()) headers[header.name()] = header.value();
+  // It may have been restored into a cluster that does not encrypt.
+  if (headers.contains(kEncryptionHeader) && !EncryptsAtRest(request))
+    headers.erase(kEncryptionHeader);
   // Only a signed request may override them, or anyone could present a public object as a page.
   if (!request.query.empty() && (request.caller.identity || !request.caller.access.on())) {
     for (const std::string_view name : kStoredHeaders) {

@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 
+#include "door/s3/encryption.h"
 #include "door/s3/operations.h"
+#include "service/files/encryption_header.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -40,6 +42,21 @@ constexpr Operation kOnBucket[] = {
     {"GetBucketCors", "GET", "cors", OnGetConfiguration, {"GetBucketCORS"}},
     {"PutBucketCors", "PUT", "cors", OnPutConfiguration, {"PutBucketCORS", kAdmin}},
     {"DeleteBucketCors", "DELETE", "cors", OnDeleteConfiguration, {"PutBucketCORS", kAdmin}},
+    {"GetBucketEncryption",
+     "GET",
+     "encryption",
+     OnGetConfiguration,
+     {"GetEncryptionConfiguration"}},
+    {"PutBucketEncryption",
+     "PUT",
+     "encryption",
+     OnPutConfiguration,
+     {"PutEncryptionConfiguration", kAdmin}},
+    {"DeleteBucketEncryption",
+     "DELETE",
+     "encryption",
+     OnDeleteConfiguration,
+     {"PutEncryptionConfiguration", kAdmin}},
     {"GetBucketLifecycle", "GET", "lifecycle", OnGetConfiguration, {"GetLifecycleConfiguration"}},
     {"PutBucketLifecycle",
      "PUT",
@@ -112,14 +129,18 @@ bool IsSubresource(std::string_view name, std::string_view value,
          });
 }
 
-FileStatus CheckHeaders(const net::Headers& headers) {
+FileStatus CheckHeaders(const Request& request) {
   constexpr std::string_view kUnsupported[] = {"x-amz-server-side-encryption",
                                                "x-amz-object-lock-",
                                                "x-amz-bucket-object-lock-",
                                                "x-amz-grant-",
                                                "x-amz-website-",
                                                "x-amz-expected-bucket-owner"};
-  for (const auto& [name, value] : headers) {
+  for (const auto& [name, value] : request.http.headers()) {
+    if (name == kEncryptionHeader && value == kAes256) {
+      COT_TRY(CheckEncryption(request));
+      continue;
+    }
     for (const std::string_view prefix : kUnsupported) {
       if (name.starts_with(prefix) && value != "false" && value != "False")
         return Refuse(kNotImplemented, fmt::format("The header {} is not supported.", name));
@@ -133,7 +154,7 @@ FileStatus CheckHeaders(const net::Headers& headers) {
 FileResult<const Operation*> Route(const Request& request) {
   const std::string& method = request.http.method();
   if (method == kPreflight.method) return &kPreflight;
-  COT_TRY(CheckHeaders(request.http.headers()));
+  COT_TRY(CheckHeaders(request));
   std::span<const Operation> known = kOnObject;
   if (request.path.key.empty()) known = kOnBucket;
   if (request.path.key.empty() && request.path.bucket.empty()) known = kOnService;
@@ -143,6 +164,7 @@ FileResult<const Operation*> Route(const Request& request) {
   }
   if (method == "PUT" && subresource.empty() && request.query.contains("partNumber"))
     return Refuse(kInvalidArgument, "A part needs an uploadId.");
+  if (subresource == "encryption") COT_TRY(CheckEncryption(request));
   for (const Operation& operation : known) {
     if (operation.method == method && operation.subresource == subresource) return &operation;
   }

@@ -1,5 +1,6 @@
 #include "door/s3/attributes.h"
 #include "door/s3/body.h"
+#include "door/s3/encryption.h"
 #include "door/s3/operations.h"
 
 namespace coterie::door::s3 {
@@ -20,6 +21,7 @@ AsyncReply CopyRequested(Request* request, Write write) {
   COT_CO_ASSIGN(const CopyResult result, co_await CopyObject(request->service, &copy));
   AddSourceVersion(request->http, result.source);
   AddVersion(request->http, result.copy);
+  AddEncryptionHeader(*request);
   co_return Reply{Document("CopyObjectResult", CopyXml(result.copy))};
 }
 
@@ -81,6 +83,7 @@ AsyncReply OnPutObject(Request* request) {
   if (write.append) request->http.Add("x-amz-object-size", std::to_string(object.size()));
   AddVersion(request->http, object);
   AddChecksum(request->http, object);
+  AddEncryptionHeader(*request);
   co_return Reply();
 }
 

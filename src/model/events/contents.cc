@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <optional>
+#include <utility>
 
 #include "base/coding.h"
 #include "model/events/layout.h"
@@ -55,6 +56,14 @@ Result<bool> ContentsReader::Stays(const Event& event) {
   return stream.limits().max_age_ms() == 0 && event.revision() >= stream.first();
 }
 
+std::string ContentsReader::KeyAfterSkipped(std::string_view key) const {
+  if (!skipped_) return "";
+  const char space = key.front();
+  if (space == layout::kIds || space == layout::kPlaces) return {static_cast<char>(space + 1)};
+  if (space != layout::kEvents || layout::NumberIn(key) > *skipped_) return "";
+  return layout::EventKey(*skipped_) + '\0';
+}
+
 Result<bool> ContentsReader::ReadSome(const Visit& visit) {
   const auto at = engine_.Iterate(next_, {}, view_);
   std::size_t bytes = 0;
@@ -62,6 +71,10 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     if (++rows > kRowsAtOnce || bytes > kBytesAtOnce) {
       next_ = at->key();
+      return true;
+    }
+    if (std::string after = KeyAfterSkipped(at->key()); !after.empty()) {
+      next_ = std::move(after);
       return true;
     }
     if (at->key().front() == layout::kImports) continue;

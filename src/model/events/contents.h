@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,6 +23,10 @@ class ContentsReader {
   ContentsReader(const storage::Engine& engine, const storage::ReadView* view)
       : engine_(engine), view_(view) {}
 
+  /// Leaves out the events up to this position, and the rows that follow from events: their places
+  /// and IDs. Before the first read.
+  void SkipEventsTo(std::uint64_t position) { skipped_ = position; }
+
   /// `key`: of events, which one it is, for people; else "".
   using Visit = std::function<void(std::string_view key, const storage::BackupRecord& record)>;
   /// Goes on over some rows, for about a millisecond; false: that was all. Errors: kCorruptState,
@@ -30,9 +36,12 @@ class ContentsReader {
  private:
   /// False: it will be let go by itself.
   Result<bool> Stays(const Event& event);
+  /// Where to continue if this row is left out; "": it is not.
+  std::string KeyAfterSkipped(std::string_view key) const;
 
   const storage::Engine& engine_;
   const storage::ReadView* const view_;
+  std::optional<std::uint64_t> skipped_;
   std::string next_;  // the row to go on at
   std::map<std::string, StreamRecord> streams_;
 };

@@ -2,6 +2,7 @@
 
 #include "base/coding.h"
 #include "model/files/checksum.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
 #include "model/files/rules.h"
 #include "placement/test_map.h"
@@ -70,6 +71,32 @@ TEST(FilePlacement, FragmentsAvoidSharedFailureDomains) {
   std::vector<NodeId> holders;
   for (const int expected : {1, 3, 5, 2, 4, 0})
     EXPECT_EQ(holders.emplace_back(ChooseNode(map, all, holders)), NodeId(expected));
+}
+
+TEST(FilePlacement, ConfinedFragmentsSpreadOverTheirDataCenters) {
+  placement::ClusterMap map;
+  std::vector<NodeId> all;
+  for (const char* const data_center : {"x", "a", "a", "a", "b", "b"}) {
+    placement::testing::AddNode(map, all.emplace_back(all.size() + 1).value, "");
+    map.nodes[all.back()].data_center = data_center;
+  }
+  Chunk chunk;
+  chunk.add_confined_to("a");
+  chunk.add_confined_to("b");
+  std::vector<NodeId> holders;
+  for (const int expected : {2, 5, 3, 6, 4, 0})
+    EXPECT_EQ(holders.emplace_back(ChooseNodeFor(map, chunk, all, holders)), NodeId(expected));
+  EXPECT_EQ(AsRestored(chunk).confined_to_size(), 2);
+
+  Bucket bucket;
+  *bucket.mutable_confined_to() = chunk.confined_to();
+  EXPECT_EQ(CountNodesFor(map, bucket), 5U);
+  for (const auto& [redundancy, survives] : {std::pair(MakeRedundancy(1, 2), true),
+                                             {MakeRedundancy(2, 1), false},
+                                             {MakeRedundancy(3, 2), false}}) {
+    *bucket.mutable_redundancy() = redundancy;
+    EXPECT_EQ(ChunksSurviveDataCenter(map, bucket), survives) << ToText(redundancy);
+  }
 }
 
 }  // namespace

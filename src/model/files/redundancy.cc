@@ -75,6 +75,7 @@ Chunk AsRestored(const Chunk& chunk) {
   Chunk restored;
   restored.set_size(chunk.size());
   *restored.mutable_redundancy() = chunk.redundancy();
+  *restored.mutable_confined_to() = chunk.confined_to();
   restored.set_restored(true);
   return restored;
 }
@@ -100,8 +101,9 @@ NodeId ChooseNode(const placement::ClusterMap& map, std::span<const NodeId> cand
   NodeId best;
   for (const NodeId node : candidates) {
     if (RangeContains(holders, node)) continue;
-    if (best == NodeId() || CountInDomain(map, holders, node) < CountInDomain(map, holders, best))
-      best = node;
+    const std::size_t sharing = CountInDomain(map, holders, node);
+    if (sharing == 0) return node;
+    if (best == NodeId() || sharing < CountInDomain(map, holders, best)) best = node;
   }
   return best;
 }

@@ -27,6 +27,8 @@ enum class Table : char {
   kChunks = 'c',
   kGarbage = 'g',
   kInline = 'i',
+  kIndexedNodes = 'l',
+  kChunksByNode = 'n',
   kObjects = 'o',
   kParts = 'p',
   kRestored = 'r',

@@ -91,7 +91,7 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
     if (!partition_.emplace().ParseFromString(*bytes)) return Corrupt("streams: partition");
     for (const OpenTransaction& open : partition_->open())
       omitted_.try_emplace(open.producer(), open.first());
-    next_ = SlotKey(kSpaces.front(), partition_->slot());
+    next_ = SlotKey(kSpaces.front(), partition_->slot(), from_);
   }
   const std::uint64_t slot = partition_->slot();
   int rows = 0;
@@ -108,7 +108,7 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
   COT_TRY(at->status());
   if (kSpaces[space_] == layout::kBatches) GiveExtent(partition_->end(), visit);
   if (++space_ == kSpaces.size()) return false;
-  next_ = SlotKey(kSpaces[space_], slot);
+  next_ = SlotKey(kSpaces[space_], slot, kSpaces[space_] == layout::kAborted ? from_ : 0);
   return true;
 }
 

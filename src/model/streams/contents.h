@@ -42,6 +42,11 @@ class ContentsReader {
                  std::string partition, Omitted omitted = {})
       : engine_(engine), view_(view), name_(std::move(partition)), omitted_(std::move(omitted)) {}
 
+  /// Leaves out the batches and aborted transactions before this offset. Before the first read.
+  void SkipTo(std::int64_t offset) { from_ = offset; }
+  /// Once a row was read, it includes the open transactions.
+  const Omitted& omitted() const { return omitted_; }
+
   using Visit = std::function<void(const ContentRow& row)>;
   /// Goes on over some rows, for about a millisecond; false: that was all. Errors: kCorruptState,
   /// kIo.
@@ -56,6 +61,7 @@ class ContentsReader {
   const storage::ReadView* const view_;
   const std::string name_;
   Omitted omitted_;  // with the open transactions
+  std::int64_t from_ = 0;
   std::optional<PartitionRecord> partition_;
   std::optional<std::int64_t> first_;  // of the first batch, once that is known
   std::size_t space_ = 0;              // that it goes on in,

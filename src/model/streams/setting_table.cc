@@ -35,6 +35,12 @@ constexpr SettingInfo Obsolete(SettingInfo setting) {
   setting.obsolete = true;
   return Since10(setting);
 }
+/// Kafka has no such setting, so like an obsolete one it is listed only where it is set.
+constexpr SettingInfo OfPlacement(SettingInfo setting) {
+  setting.obsolete = true;
+  setting.since = MinVersionOf(Feature::kPlacement);
+  return setting;
+}
 
 constexpr std::array kSettingTable = {
     Text("cleanup.policy", "delete", "compact,delete",
@@ -44,6 +50,8 @@ constexpr std::array kSettingTable = {
     Text("compression.type", "producer", "producer,uncompressed,gzip,snappy,lz4,zstd",
          "The codec in which batches from Kafka producers are stored"),
     Since10(Int("compression.zstd.level", "3", -131072, "Level for compression.type=zstd", 22)),
+    OfPlacement(Text("confine.to", "", "", "The only data centers that store the stream's records",
+                     SettingType::kList)),
     Long("delete.retention.ms", "86400000", -1, "How long a compacted stream keeps a tombstone"),
     Since10(Long("file.delete.delay.ms", "60000", 0, kNoEffect)),
     Since10(Long("flush.messages", kLongMax, 1, kNoEffect)),
@@ -51,6 +59,7 @@ constexpr std::array kSettingTable = {
     Since10(Text("follower.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList)),
     Since10(Int("index.interval.bytes", "4096", 0, kNoEffect)),
     Since10(Text("leader.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList)),
+    OfPlacement(Text("leaders.in", "", "", "The data center whose replicas lead the partitions")),
     Since10(Long("local.retention.bytes", "-2", -2, kNoEffect)),
     Since10(Long("local.retention.ms", "-2", -2, kNoEffect)),
     Since10(Long("max.compaction.lag.ms", kLongMax, 1,

@@ -5,6 +5,10 @@
 namespace coterie::tables {
 namespace {
 
+constexpr std::uint64_t kSingleFlag = 1;
+/// Only sent for a shard that is being split, which needs format version 11.
+constexpr std::uint64_t kSalvageFlag = 2;
+
 void PutOptional(std::string& out, const std::optional<std::string>& bytes) {
   PutVarint(out, bytes.has_value());
   if (bytes) PutLengthPrefixed(out, *bytes);
@@ -108,7 +112,7 @@ void Put(std::string& out, const ReadRequest& request) {
   PutVersion(out, request.table);
   PutLengthPrefixed(out, request.from);
   PutLengthPrefixed(out, request.to);
-  PutVarint(out, request.single);
+  PutVarint(out, (request.single ? kSingleFlag : 0) | (request.salvage ? kSalvageFlag : 0));
   PutList(out, request.slices, [&](const Slice& slice) {
     PutLengthPrefixed(out, slice.begin);
     PutLengthPrefixed(out, slice.end);
@@ -121,16 +125,21 @@ void Put(std::string& out, const ReadRequest& request) {
 }
 
 ReadRequest GetReadRequest(VarintReader& in) {
-  return {.table = GetVersion(in),
-          .from = in.Bytes(),
-          .to = in.Bytes(),
-          .single = in.Flag(),
+  const TableVersion table = GetVersion(in);
+  std::string from = in.Bytes();
+  std::string to = in.Bytes();
+  const std::uint64_t flags = in.Varint();
+  return {.table = table,
+          .from = std::move(from),
+          .to = std::move(to),
+          .single = (flags & kSingleFlag) != 0,
           .slices = in.List([&] { return Slice{in.Bytes(), in.Bytes()}; }),
           .reverse = in.Flag(),
           .resume = GetOptional(in),
           .rows_max = in.Varint32(),
           .partition_rows_max = in.Varint32(),
-          .now_s = in.Varint()};
+          .now_s = in.Varint(),
+          .salvage = (flags & kSalvageFlag) != 0};
 }
 
 void Put(std::string& out, const ReadReply& reply) {

@@ -53,6 +53,8 @@ struct ReadRequest {
   std::uint32_t rows_max = UINT32_MAX;
   std::uint32_t partition_rows_max = UINT32_MAX;
   std::uint64_t now_s = 0;  ///< what has expired by then is left out
+  /// For `coterie recover`: a replica that has stopped serving for a split responds too.
+  bool salvage = false;
 };
 
 struct Cell {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/knob.h"
@@ -12,6 +13,7 @@
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
+#include "model/tables/token.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -99,6 +101,32 @@ Status Store::DropShard(ShardId id) {
   pending_.Delete(EngineKey(kStateSpace, id));
   COT_TRY(FlushPending());
   engine_->Reclaim(prefix, PrefixEnd(prefix));
+  return Ok();
+}
+
+Status Store::Trim(ShardId id, const std::string& end) {
+  COT_TRY(FlushPending());
+  Shard& shard = shards_.at(id);
+  std::vector<std::string> tables;
+  {
+    Cursor cursor(*engine_, shard.prefix, TablePrefix(kBatchLogTable + 1), "");
+    for (; cursor.Valid(); cursor.Seek(TablePrefix(cursor.record().table + 1))) {
+      if (IsIndexEntry(cursor.record())) {
+        shard.due_s = 0;
+      } else {
+        tables.push_back(shard.prefix + TablePrefix(cursor.record().table));
+      }
+    }
+    COT_TRY(Checked(cursor.status()));
+  }
+  for (const std::string& table : tables) pending_.DeleteRange(table + end, PrefixEnd(table));
+  ForgetPartition(shard, "");
+  // A pass that is in progress has not looked for the other half's index entries.
+  if (shard.pass) shard.due_s = 0;
+  shard.pass.reset();
+  PutState(id, shard);
+  COT_TRY(FlushPending());
+  for (const std::string& table : tables) engine_->Reclaim(table + end, PrefixEnd(table));
   return Ok();
 }
 

@@ -63,6 +63,9 @@ class Store final : public leaderless::ShardStore {
   Result<ReadReply> Read(ShardId id, const ReadRequest& request,
                          std::span<const ColumnId> dropped = {});
   static constexpr std::size_t kRowBytesMax = 28u << 20;
+  /// Removes the partitions from the token bound `end` on, after a split. Their index entries are
+  /// left to the next sweep. Errors: kCorruptState, kIo.
+  Status Trim(ShardId id, const std::string& end);
   /// Of the records whose keys begin with `within`.
   std::uint64_t ApproximateBytes(ShardId id, const std::string& within = "") const;
 
@@ -72,6 +75,7 @@ class Store final : public leaderless::ShardStore {
     const placement::TableSchema& schema;
     std::uint64_t now_s = 0;
     bool empties_expired = false;  ///< every node can read EncodeEmptied
+    std::string end{};  ///< the token bound at which a shard that was split ends; "": none
   };
   /// Does one step of removing deleted and expired data, and returns whether there was work. A
   /// cache miss undoes the step.

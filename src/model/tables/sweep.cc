@@ -10,6 +10,7 @@
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
+#include "model/tables/token.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::tables {
@@ -110,7 +111,7 @@ class SweepStep {
   /// Returns `hidden`, raised by the record's own deletion.
   Timestamp SweepRecord(Cursor& cursor, Timestamp hidden) {
     std::string kept;
-    crdt::LwwReader reader(cursor.fields());
+    crdt::LwwReader reader(IsOfOtherHalf(cursor.record()) ? std::string_view() : cursor.fields());
     for (crdt::LwwField field; reader.Next(field);) {
       const std::optional<CellView> cell = DecodeCell(field.value);
       if (!cell) break;
@@ -137,6 +138,10 @@ class SweepStep {
     EndRun();
     if (kept.size() != cursor.fields().size()) batch_.Put(key, std::move(kept));
     return hidden;
+  }
+
+  bool IsOfOtherHalf(const RecordKey& record) const {
+    return !options_.end.empty() && OwnerOf(record).value_or("") >= options_.end;
   }
 
   bool IsDropped(ColumnId column) const {

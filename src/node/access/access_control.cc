@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "access/membership.h"
+#include "node/access/in_flight.h"
+#include "node/access/oidc_logins.h"
 #include "resilience/backoff.h"
 #include "security/scram.h"
 
@@ -21,6 +23,9 @@ namespace {
 constexpr int kTriesMax = 20;
 constexpr Duration kNewestPatience = 5s;
 constexpr int kAsksOfPeriod = 4;  // so often what is known is made sure of while it is trusted
+/// How long after its expiry a revoked token is remembered. It covers AccessControl::kIdleMax, and
+/// nodes whose clocks are behind.
+constexpr std::int64_t kRevocationMarginSeconds = 900;
 Duration KeptOf(const access::Users& users) { return std::chrono::seconds(users.kept_s); }
 
 /// What runs off the reactor owns all it touches.
@@ -37,19 +42,27 @@ AccessControl::AccessControl(runtime::World& world, UserStore& store, std::strin
       store_(store),
       users_(store.users()),
       decoy_(std::to_string(world.random().Next())),
-      audit_(world, std::move(directory)) {
+      audit_(world, std::move(directory)),
+      oidc_(std::make_unique<OidcLogins>(world, *this)) {
   Refresh();
 }
+
+AccessControl::~AccessControl() = default;
 
 void AccessControl::Start() {
   scope_.Spawn(FollowUsers());
   scope_.Spawn(StayCurrent());
 }
 
+void AccessControl::WatchProvider() { scope_.Spawn(oidc_->Watch(&store_)); }
+
 void AccessControl::Refresh() {
   access::UsersPtr now = store_.users();
   const bool changed = now != users_;
-  if (changed) rights_.clear();
+  if (changed) {
+    rights_.clear();
+    key_owners_.reset();
+  }
   users_ = std::move(now);
   on_ = users_->enabled;
   if (changed && on_change_) on_change_();
@@ -72,10 +85,11 @@ Task<void> AccessControl::StayCurrent() {
       continue;
     }
     const Instant asked = world_.Now();
-    const Status newest = co_await store_.Newest(asked + kNewestPatience);
+    const Result<Duration> newest =
+        co_await store_.Recent(KeptOf(*users_) / kAsksOfPeriod, asked + kNewestPatience);
     if (newest) {
       Refresh();
-      current_at_ = asked;
+      current_at_ = asked - *newest;
       backoff.Reset();
     }
     co_await runtime::Sleep(world_.executor(),
@@ -119,7 +133,7 @@ Status AccessControl::AdmitRequest(const Identity& identity) {
                           identity.user, user->requests_per_second));
 }
 
-std::int64_t AccessControl::DateSeconds() {
+std::int64_t AccessControl::DateSeconds() const {
   const WallInterval date = world_.DateNow();
   return (date.earliest_ns / 2 + date.latest_ns / 2) / 1'000'000'000;
 }
@@ -128,7 +142,10 @@ std::int64_t AccessControl::DateSeconds() {
 
 const User* AccessControl::Find(const Identity& identity) const {
   const User* const user = users_->Find(identity.user);
-  return user == nullptr || user->disabled || user->since != identity.since ? nullptr : user;
+  if (user == nullptr || user->disabled || user->since != identity.since) return nullptr;
+  if (identity.token_id == 0) return user;
+  const bool expired = user->is_external() && identity.token_until_s <= DateSeconds();
+  return expired || user->revoked_tokens.contains(identity.token_id) ? nullptr : user;
 }
 
 access::Password AccessControl::PasswordOf(std::string_view name) const {
@@ -144,8 +161,8 @@ Result<Identity> AccessControl::LoggedIn(const std::string& name, bool proved,
   const User* const user = users_->Find(name);
   const bool expired =
       user != nullptr && user->sql.valid_until_s != 0 && user->sql.valid_until_s <= DateSeconds();
-  const bool good =
-      user != nullptr && !user->disabled && !expired && (proved || user->any_password);
+  const bool good = user != nullptr && !user->disabled && !user->is_external() && !expired &&
+                    (proved || user->any_password);
   audit_.Note({.door = origin.door,
                .client = origin.client,
                .user = name,
@@ -158,11 +175,7 @@ Result<Identity> AccessControl::LoggedIn(const std::string& name, bool proved,
 
 Task<Result<Identity>> AccessControl::LogIn(std::string name, std::string password, Origin origin) {
   if (logins_ >= kLoginsMax) co_return Fail(ErrorCode::kOverloaded, "log-ins");
-  struct Counted {
-    explicit Counted(std::size_t& the_count) : count(++the_count) {}
-    ~Counted() { --count; }
-    std::size_t& count;
-  } counted(logins_);
+  const InFlight counted(logins_);
   const auto work = std::make_shared<Comparison>(Comparison{PasswordOf(name), std::move(password)});
   co_await world_.Offload(
       [work] { work->same = security::FindPassword(work->known, work->password).has_value(); });
@@ -182,11 +195,11 @@ std::optional<Identity> AccessControl::ByToken(std::string_view text) {
       std::erase_if(tokens_, [&](const auto& one) { return one.second.idle_until <= now; });
     }
     if (tokens_.size() >= kTokensKept) tokens_.clear();  // they are read again
-    known = tokens_.emplace(text, KnownToken{std::move(*token)}).first;
+    known = tokens_.emplace(text, KnownToken{std::move(*token), security::TokenId(text)}).first;
   }
   const security::Token& token = known->second.token;
   const bool in_use = token.prolonged && now < known->second.idle_until;
-  Identity identity{token.user, token.since, !token.prolonged};
+  Identity identity{token.user, token.since, !token.prolonged, known->second.id, token.until_s};
   const bool good =
       (in_use || token.until_s > DateSeconds()) && Find(identity) != nullptr && users_->enabled;
   if (!good) {
@@ -203,14 +216,47 @@ std::optional<Identity> AccessControl::ByCertificate(std::string_view name) cons
   return Identity{std::string(name), user->since};
 }
 
+const std::string* AccessControl::OwnerOfAccessKey(std::string_view id) {
+  if (!key_owners_) {
+    key_owners_.emplace();
+    for (const auto& [name, user] : users_->users) {
+      for (const access::StoredAccessKey& key : user.access_keys)
+        key_owners_->emplace(key.id, name);
+    }
+  }
+  const auto found = key_owners_->find(id);
+  return found == key_owners_->end() ? nullptr : &found->second;
+}
+
 std::string AccessControl::MakeToken(const Identity& identity, std::optional<Duration> valid_for) {
   const auto seconds =
       std::chrono::duration_cast<std::chrono::seconds>(valid_for.value_or(kTokenLife)).count();
   return security::ToText({.user = identity.user,
                            .since = identity.since,
                            .until_s = DateSeconds() + seconds,
-                           .prolonged = !valid_for.has_value()},
+                           .prolonged = !valid_for.has_value(),
+                           .nonce = store_.stores_logins() ? world_.random().Next() : 0},
                           users_->secret);
+}
+
+Task<Status> AccessControl::LogOut(Identity identity, Instant deadline) {
+  if (identity.token_id == 0)
+    co_return Fail(ErrorCode::kInvalidArgument, "Only a login with a token can log out.");
+  const auto revoke = [&](access::Users& users) -> Status {
+    const std::int64_t now_s = DateSeconds();
+    for (auto& [name, user] : users.users)
+      std::erase_if(user.revoked_tokens, [&](const auto& one) { return one.second <= now_s; });
+    const auto found = users.users.find(identity.user);
+    if (found == users.users.end()) return Ok();
+    auto& revoked = found->second.revoked_tokens;
+    revoked[identity.token_id] = std::max(identity.token_until_s, now_s) + kRevocationMarginSeconds;
+    if (revoked.size() <= kRevokedTokensMax) return Ok();
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("User '{}' has reached the limit of {} revoked tokens that have not "
+                            "expired. Changing the password ends all of its tokens.",
+                            identity.user, kRevokedTokensMax));
+  };
+  co_return co_await TryChange(revoke, deadline);
 }
 
 // ---- what it may do
@@ -239,7 +285,12 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
     auto next = std::make_shared<access::Users>(*from);
     const Refusal refusal = edit(*next);
     if (refusal != Refusal::kNone) co_return refusal;
-    if (*next == *from) co_return Refusal::kNone;
+    if (*next == *from) break;
+    if (!store_.stores_logins() && access::HasLoginRecords(*next)) {
+      co_return Fail(ErrorCode::kUnimplemented,
+                     "OpenID Connect, further access keys and logout need format version 11. "
+                     "Finish the upgrade first.");
+    }
     if (store_.stores_sql_roles()) {
       access::AssignRoleIds(*from, *next, [this] { return world_.random().Next(); });
     } else {
@@ -258,6 +309,17 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
   Refresh();
   if (users_->enabled && !were_enabled) current_at_ = world_.Now();
   co_return Refusal::kNone;
+}
+
+Task<Status> AccessControl::TryChange(CheckedEdit edit, Instant deadline) {
+  Status edited = Ok();
+  const auto apply = [&](access::Users& users) {
+    edited = edit(users);
+    return edited ? Refusal::kNone : Refusal::kNoUser;  // any refusal discards the edit
+  };
+  COT_CO_ASSIGN(const Refusal refusal, co_await Change(apply, deadline));
+  if (!edited || refusal == Refusal::kNone) co_return edited;
+  co_return Fail(ErrorCode::kInvalidArgument, std::string(access::TextOf(refusal)));
 }
 
 }  // namespace coterie::node

@@ -23,11 +23,16 @@
 
 namespace coterie::node {
 
+class OidcLogins;
+
 /// As whom a client is served.
 struct Identity {
   std::string user;
-  std::uint64_t since = 0;  ///< access::User::since, when it was shown
-  bool passing = false;     ///< by a token with an end: it may not make others
+  std::uint64_t since = 0;     ///< access::User::since, when it was shown
+  bool passing = false;        ///< by a token with an end: it may not make others
+  std::uint64_t token_id = 0;  ///< security::TokenId of the token that it showed; 0: none
+  /// When that token expires, in seconds since 1970. An external user's login ends then.
+  std::int64_t token_until_s = 0;
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
@@ -46,7 +51,10 @@ class AccessControl {
   /// All outlive it. `directory`: of the audit log; "": none is written.
   AccessControl(runtime::World& world, UserStore& store, std::string directory);
   AccessControl(const AccessControl&) = delete;
+  ~AccessControl();
   void Start();
+  /// Watches the OpenID Connect provider's health. Call it after Start, on one reactor of a node.
+  void WatchProvider();
 
   /// Whether users are asked for: all that this costs a request while they are not. The
   /// only call that may be made on another reactor.
@@ -69,14 +77,22 @@ class AccessControl {
   std::optional<Identity> ByToken(std::string_view token);
   /// By the certificate that it showed, if there is a user of that name.
   std::optional<Identity> ByCertificate(std::string_view name) const;
+  /// By a token of the OpenID Connect provider (node/access/oidc_logins.h).
+  OidcLogins& oidc() { return *oidc_; }
+  /// The user that has a stored access key with this ID; null: none. Until the next suspension.
+  const std::string* OwnerOfAccessKey(std::string_view id);
 
   /// What stands for that identity at every node. Without `valid_for` it is for one program's use,
   /// and lasts as long as that goes on.
   std::string MakeToken(const Identity& identity, std::optional<Duration> valid_for = {});
+  /// Revokes the token that `identity` showed, on every node. Errors: kInvalidArgument (it showed
+  /// none), and those of TryChange.
+  runtime::Task<Status> LogOut(Identity identity, Instant deadline);
 
   // What it may do.
 
-  /// Null: the user is gone, or has another password. Until the next suspension.
+  /// Null: the user is gone or has another password, its token has logged out, or an external
+  /// user's token has expired. Until the next suspension.
   const access::Rights* RightsOf(const Identity& identity);
   /// What Redis's rules say of the user; "": nothing, and only then other doors may serve it.
   std::string_view RedisRulesOf(const Identity& identity) const;
@@ -98,18 +114,23 @@ class AccessControl {
   /// in force on this node when this answers. Errors: of UserStore::ReplaceUsers.
   using Edit = std::function<access::Refusal(access::Users&)>;
   runtime::Task<Result<access::Refusal>> Change(Edit edit, Instant deadline);
+  /// The same for an edit that fails with an error of its own. A Refusal is kInvalidArgument.
+  using CheckedEdit = std::function<Status(access::Users&)>;
+  runtime::Task<Status> TryChange(CheckedEdit edit, Instant deadline);
 
   security::AuditLog& audit() { return audit_; }
-  std::int64_t DateSeconds();
+  std::int64_t DateSeconds() const;
 
   static constexpr Duration kIdleMax = std::chrono::minutes(5);
   static constexpr Duration kTokenLife = std::chrono::minutes(10);
   static constexpr std::size_t kTokensKept = 20'000;
-  static constexpr std::size_t kLoginsMax = 64;  ///< at once
+  static constexpr std::size_t kLoginsMax = 64;           ///< at once
+  static constexpr std::size_t kRevokedTokensMax = 1000;  ///< of one user
 
  private:
   struct KnownToken {
     security::Token token;
+    std::uint64_t id = 0;
     Instant idle_until{};
   };
 
@@ -127,11 +148,14 @@ class AccessControl {
   std::optional<Instant> current_at_;  // what is known is all that there was then
   std::map<std::string, access::Rights, std::less<>> rights_;
   std::map<std::string, KnownToken, std::less<>> tokens_;  // that were shown here
+  /// The users' names by the IDs of their stored access keys; built on first use.
+  std::optional<std::map<std::string, std::string, std::less<>>> key_owners_;
   std::size_t logins_ = 0;
   std::shared_ptr<UserUsages> usages_ = std::make_shared<UserUsages>();
   std::map<std::string, UserUsage*, std::less<>> known_usages_;
   const std::string decoy_;  // of what unknown users are compared with
   security::AuditLog audit_;
+  const std::unique_ptr<OidcLogins> oidc_;
   runtime::Scope scope_;  // last
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "access/access_keys.h"
 #include "base/coding.h"
 #include "security/scram.h"
 
@@ -27,10 +28,35 @@ std::string MaskedKey(const access::Users& users, const std::string& name, std::
 
 }  // namespace
 
-std::optional<AccessKey> AccessKeyOf(const access::Users& users, const std::string& name) {
+std::optional<AccessKey> FindAccessKey(AccessControl& access, const std::string& id) {
+  const access::Users& users = access.users();
+  const std::string* const owner = access.OwnerOfAccessKey(id);
+  const std::string& name = owner == nullptr ? id : *owner;
   const access::User* const user = users.Find(name);
   if (user == nullptr || user->disabled || users.secret.empty()) return std::nullopt;
-  return AccessKey{{name, user->since}, Hex(MaskedKey(users, name, user->access_key_mask))};
+  const auto stored = std::ranges::find(user->access_keys, id, &access::StoredAccessKey::id);
+  const bool derived = stored == user->access_keys.end();
+  if (access::HasExpired(derived ? user->derived_key_until_s : stored->until_s,
+                         access.DateSeconds()))
+    return std::nullopt;
+  return AccessKey{{name, user->since},
+                   id,
+                   derived ? Hex(MaskedKey(users, name, user->access_key_mask)) : stored->secret};
+}
+
+std::optional<AccessKey> PreferredAccessKey(AccessControl& access, const std::string& user) {
+  const access::User* const found = access.users().Find(user);
+  if (found == nullptr) return std::nullopt;
+  const std::string* id = &user;
+  // Another user's stored key hides the derived key of a user who was later given that name.
+  std::int64_t until_s = access.OwnerOfAccessKey(user) == nullptr ? found->derived_key_until_s : 1;
+  for (const access::StoredAccessKey& key : found->access_keys) {
+    if (until_s == 0 || (key.until_s != 0 && key.until_s < until_s)) continue;
+    id = &key.id;
+    until_s = key.until_s;
+  }
+  std::optional<AccessKey> key = FindAccessKey(access, *id);
+  return key && key->identity.user == user ? key : std::nullopt;
 }
 
 void ExportAccessKeys(const access::Users& users, access::Users& copy) {

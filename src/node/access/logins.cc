@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/access/oidc_logins.h"
 #include "security/base64.h"
 #include "security/scram.h"
 
@@ -24,13 +25,21 @@ Logins::Logins(runtime::World& world, AccessControl& access, std::string door)
 runtime::Task<Result<Identity>> Logins::Identify(std::string authorization, std::string certificate,
                                                  std::string client) {
   if (authorization.starts_with(kBearer)) {
-    if (auto known = access_.ByToken(std::string_view(authorization).substr(kBearer.size()))) {
-      co_return std::move(*known);
+    const std::string_view token = std::string_view(authorization).substr(kBearer.size());
+    if (access_.users().oidc.enabled() && security::LooksLikeJwt(token)) {
+      co_return co_await access_.oidc().LogIn(std::string(token), {door_, std::move(client)},
+                                              {.per_request = true});
     }
+    if (auto known = access_.ByToken(token)) co_return std::move(*known);
     co_return Fail(ErrorCode::kPermissionDenied, "The token is not valid, or not any more.");
   }
   if (!authorization.starts_with(kBasic)) {
     if (auto known = access_.ByCertificate(certificate)) co_return std::move(*known);
+    if (access_.users().oidc.enabled()) {
+      co_return Fail(ErrorCode::kPermissionDenied,
+                     "A user is needed: `coterie login`, a bearer token, --user NAME, or a "
+                     "certificate of its name.");
+    }
     co_return Fail(ErrorCode::kPermissionDenied,
                    "A user is needed: --user NAME, COTERIE_USER, or a certificate of its name.");
   }

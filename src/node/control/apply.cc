@@ -3,7 +3,6 @@
 #include "node/control/apply.h"
 
 #include <fmt/format.h>
-#include <google/protobuf/message.h>
 
 #include <algorithm>
 
@@ -17,13 +16,18 @@
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_alter.h"
+#include "node/control/apply_placement.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/apply_schema.h"
+#include "node/control/apply_split.h"
 #include "node/control/default_replicas.h"
 #include "node/control/expected.h"
 #include "node/control/founding.h"
+#include "node/control/shard_limit.h"
 #include "node/control/users_codec.h"
+#include "node/control/voters.h"
+#include "placement/confinement.h"
 #include "placement/data_centers.h"
 #include "placement/plan.h"
 
@@ -48,37 +52,6 @@ ControlOutcome Changed() { return {.status = Ok(), .node = {}, .changed = true};
 std::size_t StayingNodes(const ClusterMap& map) {
   return static_cast<std::size_t>(std::count_if(map.nodes.begin(), map.nodes.end(),
                                                 [](const auto& n) { return !n.second.draining; }));
-}
-
-std::size_t VotersMax(const ClusterMap& map) {
-  return map.active_version >= 2 ? kVotersMax : kFirstVotersMax;
-}
-std::size_t NodesMax(const ClusterMap& map) {
-  return map.active_version >= 2 ? kNodesMax : kFirstNodesMax;
-}
-
-/// `main` is on every node; its shard names those that are to vote, in it and in the control group.
-/// Who does, keeps it; a place that is free goes to the node that is here the longest.
-void PlaceVoters(ClusterMap& map) {
-  Keyspace& main = map.keyspaces.find(kMainKeyspace)->second;
-  Shard& shard = main.shards.front();
-  std::vector<ShardReplica> voters;
-  const auto stays = [&](NodeId id) {
-    const auto found = map.nodes.find(id);
-    return found != map.nodes.end() && !found->second.draining;
-  };
-  for (const ShardReplica& replica : shard.replicas) {
-    if (stays(replica.node)) voters.push_back(replica);
-  }
-  for (const auto& [id, info] : map.nodes) {
-    const bool votes = std::any_of(voters.begin(), voters.end(),
-                                   [&](const ShardReplica& r) { return r.node == id; });
-    if (voters.size() < VotersMax(map) && stays(id) && !votes) voters.push_back({.node = id});
-  }
-  if (voters == shard.replicas) return;
-  shard.replicas = std::move(voters);
-  main.promise.replicas = static_cast<std::uint32_t>(shard.replicas.size());
-  ++shard.epoch;
 }
 
 /// Gives the promise a Redis database of its own: the one it asks for, or, if it did not choose,
@@ -108,9 +81,15 @@ ControlOutcome CreateKeyspace(ControlData& data, keyspace::Promise wanted) {
   if (map.Find(promise->name) != nullptr || promise->name == "control") {
     return Refused(ErrorCode::kKeyspaceExists, promise->name);
   }
+  if (promise->shards > RangeShardsMax(map)) {
+    return Refused(ErrorCode::kPromiseContradiction,
+                   fmt::format("A keyspace of more than {} shards needs cluster version 11.",
+                               keyspace::kShardsMax));
+  }
   if (auto chosen = ChooseDatabase(map, *promise); !chosen) {
     return {.status = std::move(chosen)};
   }
+  if (auto fits = CheckNewPlacement(map, *promise); !fits) return {.status = std::move(fits)};
   auto placed = placement::Place(map, *promise, ShardId(map.next_shard));
   if (!placed) return {.status = std::unexpected(std::move(placed.error()))};
   map.next_shard += placed->shards.size();
@@ -140,7 +119,8 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
     NodeInfo info = FromProto(node);
     if (info.id == NodeId() || info.id.value > kNodeIdMax) continue;
     map.next_node = std::max(map.next_node, info.id.value + 1);
-    map.nodes.emplace(info.id, std::move(info));
+    const NodeId id = info.id;
+    map.nodes.emplace(id, std::move(info));
   }
   map.version = 1;
   keyspace::Promise promise;
@@ -220,7 +200,10 @@ ControlOutcome Announce(ClusterMap& map, NodeInfo info) {
   info.name = self->second.name;
   info.draining = self->second.draining;
   if (self->second == info) return Unchanged();
-  self->second = std::move(info);
+  if (auto may = CheckRelabeling(map, info); !may) return {.status = std::move(may)};
+  NodeInfo& stored = map.nodes.at(info.id);
+  stored = std::move(info);
+  if (map.large) PlaceVoters(map);  // its data center may be new
   return Changed();
 }
 
@@ -241,7 +224,7 @@ ControlOutcome Apply(ControlData& data, const control::AddNode& command) {
   if (info.name.empty() || info.peer.empty()) {
     return Refused(ErrorCode::kInvalidArgument, "a node needs a name and a peer address");
   }
-  for (auto& [id, known] : map.nodes) {
+  for (const auto& [id, known] : map.nodes) {
     if (known.name == info.name) {
       const auto token = data.tokens.find(id);
       const bool same = command.token() == 0
@@ -253,9 +236,10 @@ ControlOutcome Apply(ControlData& data, const control::AddNode& command) {
       }
       info.id = id;
       info.draining = known.draining;
-      const bool moved = known != info;
-      known = std::move(info);
-      return {.status = Ok(), .node = id, .changed = moved};
+      if (auto may = CheckRelabeling(map, info); !may) return {.status = std::move(may)};
+      const ControlOutcome outcome{.status = Ok(), .node = id, .changed = known != info};
+      if (outcome.changed) map.nodes.at(outcome.node) = std::move(info);
+      return outcome;
     }
     if (known.peer == info.peer) {
       return Refused(ErrorCode::kInvalidArgument,
@@ -274,6 +258,7 @@ ControlOutcome Apply(ControlData& data, const control::AddNode& command) {
   info.draining = false;
   map.nodes.emplace(id, std::move(info));
   if (command.token() != 0) data.tokens[id] = command.token();
+  if (map.nodes.size() > kNodesMax) map.large = true;
   PlaceVoters(map);
   return {.status = Ok(), .node = id, .changed = true};
 }
@@ -297,7 +282,7 @@ Status CanSpare(const ClusterMap& map, const NodeInfo& node) {
                 fmt::format("{} would be left, keyspace '{}' needs {} replicas", left, name,
                             LeastReplicasOf(keyspace.promise)));
   }
-  return Ok();
+  return CheckPlacementsWithout(map, node);
 }
 
 /// Whether all that the node holds can move elsewhere.
@@ -325,7 +310,7 @@ ControlOutcome DrainNode(ControlData& data, NodeId id) {
   if (found->second.draining) return Unchanged();
   if (auto can = CanSpare(data.map, found->second); !can) return {.status = std::move(can)};
   if (auto can = CanLeave(data.map, id); !can) return {.status = std::move(can)};
-  found->second.draining = true;
+  data.map.nodes.at(id).draining = true;
   PlaceVoters(data.map);
   return Changed();
 }
@@ -336,7 +321,7 @@ ControlOutcome UndrainNode(ControlData& data, NodeId id) {
     return Refused(ErrorCode::kNoNode, fmt::format("node {}", id.value));
   }
   if (!found->second.draining) return Unchanged();
-  found->second.draining = false;
+  data.map.nodes.at(id).draining = false;
   PlaceVoters(data.map);
   return Changed();
 }
@@ -358,9 +343,8 @@ ControlOutcome ForgetNode(ControlData& data, NodeId id) {
   if (found == data.map.nodes.end() || !found->second.draining) return Unchanged();
   for (const auto& [name, keyspace] : data.map.keyspaces) {
     for (const Shard& shard : keyspace.shards) {
-      for (const ShardReplica& replica : shard.replicas) {
-        if (replica.node == id) return Refused(ErrorCode::kInvalidArgument, "it holds replicas");
-      }
+      if (placement::HasCopy(shard, id))
+        return Refused(ErrorCode::kInvalidArgument, "it holds replicas");
     }
   }
   data.map.nodes.erase(found);
@@ -369,12 +353,8 @@ ControlOutcome ForgetNode(ControlData& data, NodeId id) {
 }
 
 void RefoundLeadership(ClusterMap& map, ShardId id, const std::vector<NodeId>& replicas) {
-  for (auto& [name, keyspace] : map.keyspaces) {
-    for (Shard& shard : keyspace.shards) {
-      const bool appointed = shard.leadership.epoch != Term();
-      if (shard.id == id && appointed) primary::Refound(shard.leadership, replicas);
-    }
-  }
+  primary::Leadership& leadership = map.EditShard(id)->leadership;
+  if (leadership.epoch != Term()) primary::Refound(leadership, replicas);
 }
 
 ControlOutcome Apply(ControlData& data, const control::SetReplicas& command) {
@@ -397,6 +377,8 @@ ControlOutcome Apply(ControlData& data, const control::SetReplicas& command) {
     change.replicas.push_back(*replica);
   }
   if (change.replicas.empty()) return Refused(ErrorCode::kInvalidArgument, "no replicas");
+  if (auto may = CheckJoining(data.map, *shard, change.replicas); !may)
+    return {.status = std::move(may)};
   const bool lost =
       std::any_of(shard->replicas.begin(), shard->replicas.end(),
                   [&](const ShardReplica& r) { return !data.map.nodes.contains(r.node); });
@@ -409,14 +391,14 @@ ControlOutcome Apply(ControlData& data, const control::SetReplicas& command) {
   if (!placement::ApplyChange(data.map, change)) {
     return Refused(ErrorCode::kStaleEpoch, "the shard was changed meanwhile");
   }
-  if (const auto founders = data.founders.find(change.shard);
-      anew && founders != data.founders.end()) {  // every replica is lost: the group begins again
+  for (const ShardReplica& replica : change.replicas)  // a non-voter may be promoted
+    std::erase(data.map.EditShard(change.shard)->non_voters, replica.node);
+  // If every replica is lost, the group begins again.
+  if (Founders* const founders = anew ? data.founders.Edit(change.shard) : nullptr) {
     const bool told = HasFeature(data.map.active_version, Feature::kBirths);
-    founders->second = {.nodes = {},
-                        .birth = told ? data.map.FindShard(change.shard)->epoch : Epoch()};
-    for (const ShardReplica& replica : change.replicas)
-      founders->second.nodes.push_back(replica.node);
-    RefoundLeadership(data.map, change.shard, founders->second.nodes);
+    *founders = {.nodes = {}, .birth = told ? data.map.FindShard(change.shard)->epoch : Epoch()};
+    for (const ShardReplica& replica : change.replicas) founders->nodes.push_back(replica.node);
+    RefoundLeadership(data.map, change.shard, founders->nodes);
     BeginAnew(data, change.shard);
   }
   return Changed();
@@ -437,7 +419,7 @@ ControlOutcome Apply(ControlData& data, const control::ChangeLeadership& command
   const std::vector<NodeId> gone = data.map.GoneOf(*known);
   Keyspace& keyspace =
       data.map.keyspaces.find(data.map.KeyspaceOf(known->id)->promise.name)->second;
-  Shard& shard = keyspace.shards[known->id - keyspace.shards.front().id];
+  Shard& shard = *keyspace.shards.Edit(known->id);
   if (auto* const appoint = std::get_if<primary::Appoint>(&*change)) {
     appoint->merges_oldest = !HasFeature(data.map.active_version, Feature::kSparedCopies);
   }
@@ -496,118 +478,37 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
       return Apply(data, command.add_join_token());
     case control::Command::kRevoke:
       return Apply(data, command.revoke());
+    case control::Command::kChangeSplit:
+      return Apply(data, command.change_split());
     case control::Command::kChangeSchema:
       return Apply(data, command.change_schema());
+    case control::Command::kBatch:
+      return Refused(ErrorCode::kMalformed, "a batch inside a batch");
+    case control::Command::kPlaceSpan:
+      return Apply(data, command.place_span());
+    case control::Command::kSetNonVoters:
+      return Apply(data, command.set_non_voters());
+    case control::Command::kChangeBackupSchedule:
+      return Apply(data, command.change_backup_schedule());
     case control::Command::OPERATION_NOT_SET:
       break;
   }
   return Refused(ErrorCode::kMalformed, "a command without an operation");
 }
 
-bool HasUnknownFields(const google::protobuf::Message& message) {
-  const google::protobuf::Reflection& reflection = *message.GetReflection();
-  if (!reflection.GetUnknownFields(message).empty()) return true;
-  std::vector<const google::protobuf::FieldDescriptor*> fields;
-  reflection.ListFields(message, &fields);
-  for (const google::protobuf::FieldDescriptor* field : fields) {
-    if (field->cpp_type() != google::protobuf::FieldDescriptor::CPPTYPE_MESSAGE) continue;
-    const int count = field->is_repeated() ? reflection.FieldSize(message, field) : 1;
-    for (int i = 0; i < count; ++i) {
-      const auto& part = field->is_repeated() ? reflection.GetRepeatedMessage(message, field, i)
-                                              : reflection.GetMessage(message, field);
-      if (HasUnknownFields(part)) return true;
-    }
+ControlOutcome ApplyBatch(ControlData& data, const control::Batch& batch) {
+  bool changed = false;
+  for (const control::Command& command : batch.commands()) {
+    if (!command.has_bootstrap() && Dispatch(data, command).changed) changed = true;
   }
-  return false;
-}
-
-bool IsAppointed(const control::Promise& promise) {
-  const auto kind =
-      std::ranges::find(keyspace::AllTraits(), promise.replication(),
-                        [](const auto& k) { return static_cast<std::uint32_t>(k.replication); });
-  return kind != keyspace::AllTraits().end() && kind->appointed;
-}
-
-bool IsOf(const control::Promise& promise, keyspace::Replication kind) {
-  return promise.replication() == static_cast<std::uint32_t>(kind);
-}
-
-bool HasUnknownKinds(const control::Promise& promise) {
-  const auto above = [](std::uint32_t value, auto last) {
-    return value > static_cast<std::uint32_t>(last);
-  };
-  return above(promise.replication(), keyspace::AllTraits().back().replication) ||
-         above(promise.conflict(), keyspace::Conflict::kCrdt) ||
-         above(promise.durability(), keyspace::Durability::kMemory) ||
-         above(promise.ack(), keyspace::Ack::kAsync) ||
-         above(promise.on_timeout(), keyspace::OnTimeout::kDegrade) ||
-         above(promise.partition(), keyspace::Partition::kBySlot);
+  return changed ? Changed() : Unchanged();
 }
 
 }  // namespace
 
-Status Understands(const control::Command& command, std::uint32_t version) {
-  bool newer = HasUnknownFields(command) || command.raise_version() > version ||
-               (version < 2 && command.operation_case() == control::Command::kRaiseVersion) ||
-               HasUnknownKinds(command.create_keyspace());
-  for (const control::Promise& promise : command.bootstrap().keyspaces()) {
-    newer = newer || (IsMainEntry(promise) ? !HasFeature(version, Feature::kOptionalRedisDatabase)
-                                           : HasUnknownKinds(promise));
-  }
-  if (!HasFeature(version, Feature::kAppointedLeaders)) {
-    newer = newer || command.has_change_leadership() || IsAppointed(command.create_keyspace());
-    for (const control::Promise& promise : command.bootstrap().keyspaces()) {
-      newer = newer || IsAppointed(promise);
-    }
-  }
-  if (!HasFeature(version, Feature::kPbft)) {
-    newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kPbft);
-  }
-  if (!HasFeature(version, Feature::kMultiLeader)) {
-    newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kMultiLeader);
-  }
-  if (!HasFeature(version, Feature::kUsers)) newer = newer || command.has_change_users();
-  if (!HasFeature(version, Feature::kRangeShards)) {
-    newer = newer || command.create_keyspace().partition() != 0 || command.has_change_border() ||
-            command.has_end_border_work() || command.has_limit_ranges();
-  }
-  if (!HasFeature(version, Feature::kStreams)) {
-    newer = newer || command.create_keyspace().partition() >=
-                         static_cast<std::uint32_t>(keyspace::Partition::kByStream);
-  }
-  if (!HasFeature(version, Feature::kPolicies)) {
-    newer = newer || command.operation_case() >= control::Command::kUndrainNode ||
-            !command.add_node().join_token().empty();
-  }
-  if (!HasFeature(version, Feature::kTables)) {
-    const auto holds_tables = [](const control::Promise& promise) {
-      return promise.partition() == static_cast<std::uint32_t>(keyspace::Partition::kByToken);
-    };
-    newer = newer || command.has_change_schema() ||
-            !command.add_node().node().data_center().empty() ||
-            holds_tables(command.create_keyspace()) ||
-            std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
-  }
-  if (!HasFeature(version, Feature::kRedisModel)) {
-    newer = newer || DeclaresRedisModel(command.create_keyspace()) ||
-            std::ranges::any_of(command.bootstrap().keyspaces(), DeclaresRedisModel);
-  }
-  if (!HasFeature(version, Feature::kDefaultReplicas))
-    newer = newer || command.create_keyspace().default_replicas();
-  if (!HasFeature(version, Feature::kExpectations))
-    newer = newer || IsExpectation(command.change_setting());
-  if (!HasFeature(version, Feature::kAnyDoor)) {
-    newer = newer || !command.add_node().node().doors().empty();
-    for (const control::Node& node : command.bootstrap().nodes()) {
-      newer = newer || !node.doors().empty();
-    }
-  }
-  if (!newer) return Ok();
-  return Fail(ErrorCode::kNewerCommand, "a change of the cluster map");
-}
-
 ControlOutcome ApplyControl(ControlData& data, const control::Command& command) {
-  ControlOutcome outcome = Dispatch(data, command);
+  ControlOutcome outcome =
+      command.has_batch() ? ApplyBatch(data, command.batch()) : Dispatch(data, command);
   // The first map is made with its number.
   if (outcome.changed && command.operation_case() != control::Command::kBootstrap) {
     FitDefaultReplicas(data.map);

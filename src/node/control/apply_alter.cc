@@ -11,9 +11,11 @@
 #include "keyspace/alteration.h"
 #include "keyspace/data_model.h"
 #include "keyspace/pbft.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
+#include "node/control/apply_placement.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
 #include "placement/plan.h"
@@ -61,6 +63,18 @@ constexpr std::string_view kRedisModelPart = "redis_model";
 /// Followed by the name of a data center. No replicas remove it from the keyspace.
 constexpr std::string_view kDataCenterPart = "data_center:";
 
+/// The parts of the placement, whose values are text without spaces. From version 11 on.
+struct PlacementPart {
+  std::string_view name;
+  std::string (*get)(const keyspace::Placement& placement);
+  Status (*set)(keyspace::Placement& placement, std::string_view text);
+};
+constexpr PlacementPart kPlacementParts[] = {
+    {"confine_to", keyspace::ConfinedToText, keyspace::SetConfinedTo},
+    {"leaders_in", [](const keyspace::Placement& placement) { return placement.leaders_in; },
+     keyspace::SetLeadersIn},
+    {"non_voters", keyspace::NonVotersText, keyspace::SetNonVoters}};
+
 /// The inverse of AlterationText, as cluster `version` reads it. False: it is none.
 bool Change(std::string_view text, std::uint32_t version, Promise& promise,
             std::uint64_t& revision) {
@@ -70,6 +84,11 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     const std::size_t equals = word.find('=');
     if (equals == std::string_view::npos) return false;
     const std::string_view name = word.substr(0, equals);
+    const auto* const placed = std::ranges::find(kPlacementParts, name, &PlacementPart::name);
+    if (placed != std::end(kPlacementParts) && HasFeature(version, Feature::kPlacement)) {
+      if (!placed->set(promise.placement, word.substr(equals + 1))) return false;
+      continue;
+    }
     std::uint64_t value = 0;
     const char* const end = word.data() + word.size();
     const auto parsed = std::from_chars(word.data() + equals + 1, end, value);
@@ -125,7 +144,7 @@ Status ChangeAck(ControlData& data, const Promise& to, std::uint64_t revision,
 
 std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t revision) {
   std::string text;
-  const auto add = [&](std::string_view name, std::uint64_t value) {
+  const auto add = [&](std::string_view name, const auto& value) {
     text += fmt::format("{}{}={}", text.empty() ? "" : " ", name, value);
   };
   for (const Part& part : kParts) {
@@ -138,6 +157,9 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
     auto all = to.data_centers;
     for (const auto& [name, replicas] : from.data_centers) all.try_emplace(name, 0);
     for (const auto& [name, replicas] : all) add(std::string(kDataCenterPart) + name, replicas);
+  }
+  for (const PlacementPart& part : kPlacementParts) {
+    if (part.get(from.placement) != part.get(to.placement)) add(part.name, part.get(to.placement));
   }
   if (revision > 0) add(kRevision, revision);
   return text;
@@ -203,6 +225,8 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
     return Refused({ErrorCode::kUnimplemented, Outcome::kNotApplied,
                     "More replicas of a pbft keyspace: not before all nodes run this version."});
   }
+  if (Status fits = CheckAlteredPlacement(data.map, keyspace, *to); !fits)
+    return Refused(std::move(fits.error()));
   if (Status room = HasRoom(data.map, *to); !room) return Refused(std::move(room.error()));
   if (keyspace::ChangesAck(keyspace.promise, *to)) {
     Status changed = ChangeAck(data, *to, revision, keyspace.shards.front().leadership);
@@ -210,7 +234,7 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   }
   // Whoever works by the old numbers is told of the new ones.
   if (keyspace::TraitsOf(*to).has_quorums) {
-    for (placement::Shard& shard : keyspace.shards) ++shard.epoch;
+    for (std::size_t i = 0; i < keyspace.shards.size(); ++i) ++keyspace.shards[i].epoch;
   }
   keyspace.promise = std::move(*to);
   return {.status = Ok(), .node = {}, .changed = true};

@@ -9,6 +9,8 @@
 #include "node/control/apply_alter.h"
 #include "node/control/default_replicas.h"
 #include "node/control/expected.h"
+#include "node/control/large_cluster.h"
+#include "node/control/voters.h"
 
 namespace coterie::node {
 namespace {
@@ -63,6 +65,11 @@ void ToProto(const Policy& policy, control::Policy* out) {
     token->set_digest(digest);
     token->set_until_s(until_s);
   }
+  for (const auto& [name, value] : policy.backup_schedules) {
+    control::StoredSchedule* const schedule = out->add_backup_schedules();
+    schedule->set_name(name);
+    schedule->set_value(value);
+  }
   for (const auto& [name, before_s] : policy.revocations) {
     control::Revocation* const revocation = out->add_revocations();
     revocation->set_name(name);
@@ -81,11 +88,18 @@ Policy FromProto(const control::Policy& from) {
   for (const control::Revocation& one : from.revocations()) {
     policy.revocations[one.name()] = one.before_s();
   }
+  for (const control::StoredSchedule& one : from.backup_schedules()) {
+    policy.backup_schedules[one.name()] = one.value();
+  }
   return policy;
 }
 
 ControlOutcome Apply(ControlData& data, const control::Setting& command) {
   if (IsExpectation(command)) return ApplyExpectation(data, command);
+  if (command.name() == kLargeClusterSetting && command.keyspace().empty() &&
+      MayBeLarge(data.map)) {
+    return SetLargeCluster(data.map, command);
+  }
   if (command.name() == kPromiseSetting) return AlterPromise(data, command);
   if (command.name() == kNameSetting) return RenameKeyspace(data, command);
   if (command.name() == kRaiseReplicasSetting &&
@@ -114,6 +128,21 @@ ControlOutcome Apply(ControlData& data, const control::Revocation& command) {
   before_s = std::max(before_s, command.before_s());
   if (next.revocations.size() > kRevocationsMax || !Fits(command.name())) {
     return Refused(ErrorCode::kInvalidArgument, "a name of at most 256 bytes, and 10000 of them");
+  }
+  return Replace(data, std::move(next));
+}
+
+ControlOutcome Apply(ControlData& data, const control::StoredSchedule& command) {
+  Policy next = *data.policy;
+  std::string& value = next.backup_schedules[command.name()];
+  // A proposal that is repeated after a lost response succeeds again.
+  if (value != command.expected() && value != command.value())
+    return Refused(ErrorCode::kStaleEpoch, "the backup schedule has changed");
+  value = command.value();
+  if (value.empty()) next.backup_schedules.erase(command.name());
+  if (next.backup_schedules.size() > kBackupSchedulesMax) {
+    return Refused(ErrorCode::kInvalidArgument,
+                   fmt::format("A cluster has at most {} backup schedules.", kBackupSchedulesMax));
   }
   return Replace(data, std::move(next));
 }

@@ -13,6 +13,8 @@ ControlOutcome Apply(ControlData& data, const control::Setting& command);
 ControlOutcome Apply(ControlData& data, const control::JoinToken& command);
 /// Error kInvalidArgument: too many.
 ControlOutcome Apply(ControlData& data, const control::Revocation& command);
+/// Errors: kStaleEpoch: the schedule is not as expected; kInvalidArgument: too many.
+ControlOutcome Apply(ControlData& data, const control::StoredSchedule& command);
 
 /// Whether that machine may become a node; a token that it shows is used up. Error
 /// kPermissionDenied.

@@ -6,6 +6,8 @@
 #include <iterator>
 
 #include "keyspace/traits.h"
+#include "node/control/apply_placement.h"
+#include "node/control/shard_limit.h"
 
 namespace coterie::node {
 namespace {
@@ -13,8 +15,6 @@ namespace {
 using placement::Keyspace;
 using placement::Shard;
 using placement::ShardReplica;
-
-using Shards = std::vector<Shard>;
 
 ControlOutcome Refused(ErrorCode code, std::string message) {
   return {.status = Fail(code, std::move(message)), .node = {}, .changed = false};
@@ -33,11 +33,12 @@ bool IsAtRest(const ControlData& data, const Shard& shard) {
   });
 }
 
-ControlOutcome Split(ControlData& data, Keyspace& keyspace, Shards::iterator left,
+ControlOutcome Split(ControlData& data, Keyspace& keyspace, placement::ShardList::Iterator left,
                      const control::ChangeBorder& command) {
-  if (keyspace.shards.size() >= keyspace::kShardsMax) {
+  const std::uint32_t shards_max = RangeShardsMax(data.map);
+  if (keyspace.shards.size() >= shards_max) {
     return Refused(ErrorCode::kInvalidArgument,
-                   fmt::format("a keyspace has at most {} shards", keyspace::kShardsMax));
+                   fmt::format("a keyspace has at most {} shards", shards_max));
   }
   const ShardId made(data.map.next_shard++);
   const auto next = std::next(left);
@@ -45,6 +46,8 @@ ControlOutcome Split(ControlData& data, Keyspace& keyspace, Shards::iterator lef
   data.borders[made] = {.work = Border::Work::kSplit, .kept_until_ms = command.kept_until_ms()};
   Shard right{.id = made, .epoch = Epoch(1), .replicas = left->replicas};
   right.begin = command.at();
+  right.non_voters = left->non_voters;
+  right.placement = left->placement;
   keyspace.shards.insert(next, std::move(right));
   keyspace.promise.shards = static_cast<std::uint32_t>(keyspace.shards.size());
   return Changed();
@@ -58,7 +61,7 @@ bool IsAtWork(const ControlData& data, ShardId shard) {
   if (keyspace == nullptr || keyspace->promise.partition != keyspace::Partition::kRange) {
     return false;
   }
-  const auto here = std::ranges::find(keyspace->shards, shard, &Shard::id);
+  const auto here = keyspace->shards.Locate(shard);
   const auto next = std::next(here);
   return next != keyspace->shards.end() && HasWork(data, next->id);
 }
@@ -66,7 +69,7 @@ bool IsAtWork(const ControlData& data, ShardId shard) {
 void BeginAnew(ControlData& data, ShardId shard) {
   const Keyspace* const keyspace = data.map.KeyspaceOf(shard);
   if (keyspace == nullptr || keyspace->promise.partition != keyspace::Partition::kRange) return;
-  const auto here = std::ranges::find(keyspace->shards, shard, &Shard::id);
+  const auto here = keyspace->shards.Locate(shard);
   const auto next = std::next(here);
   const bool last = next == keyspace->shards.end();
   data.founders[shard].end = last ? std::string() : next->begin;
@@ -99,7 +102,7 @@ ControlOutcome Apply(ControlData& data, const control::ChangeBorder& command) {
         ErrorCode::kInvalidArgument,
         fmt::format("A shard begins at a key of 1 to {} bytes.", keyspace::kSplitKeyBytesMax));
   }
-  const auto here = std::prev(std::ranges::upper_bound(keyspace.shards, at, {}, &Shard::begin));
+  const auto here = std::prev(keyspace.shards.UpperBound(at));
   const bool begins = here->begin == at;
   if (begins != command.merge()) {
     const std::string_view said =
@@ -113,6 +116,8 @@ ControlOutcome Apply(ControlData& data, const control::ChangeBorder& command) {
     return Refused(ErrorCode::kStaleEpoch, "The shard is being moved, split or merged just now.");
   }
   if (!command.merge()) return Split(data, keyspace, left, command);
+  if (auto may = CheckMerge(data.map, keyspace, *left, *here); !may)
+    return {.status = std::move(may)};
   data.borders[here->id] = {.work = Border::Work::kMerge, .kept_until_ms = 0};
   return Changed();
 }
@@ -121,12 +126,15 @@ ControlOutcome EndBorderWork(ControlData& data, ShardId shard) {
   const auto found = data.borders.find(shard);
   if (found == data.borders.end() || found->second.work == Border::Work::kNone) return {};
   if (found->second.work == Border::Work::kSplit) {
-    found->second.work = Border::Work::kNone;
-    if (found->second.kept_until_ms == 0) data.borders.erase(found);
+    if (found->second.kept_until_ms == 0) {
+      data.borders.erase(found);
+    } else {
+      data.borders.at(shard).work = Border::Work::kNone;
+    }
     return Changed();
   }
   Keyspace& keyspace = data.map.keyspaces.find(data.map.KeyspaceOf(shard)->promise.name)->second;
-  std::erase_if(keyspace.shards, [&](const Shard& one) { return one.id == shard; });
+  keyspace.shards.erase(keyspace.shards.Locate(shard));
   keyspace.promise.shards = static_cast<std::uint32_t>(keyspace.shards.size());
   data.founders.erase(shard);
   data.borders.erase(found);
@@ -141,7 +149,9 @@ ControlOutcome Apply(ControlData& data, const control::RangeLimits& command) {
   }
   const RangeLimits limits = FromProto(command);
   const auto known = data.range_limits.find(command.keyspace());
-  const RangeLimits before = known == data.range_limits.end() ? RangeLimits() : known->second;
+  const RangeLimits before = known == data.range_limits.end()
+                                 ? DefaultRangeLimits(data.map.active_version)
+                                 : known->second;
   if (limits == before) return {};
   data.range_limits[command.keyspace()] = limits;
   return Changed();

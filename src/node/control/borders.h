@@ -2,10 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <string>
 
+#include "base/feature.h"
 #include "base/ids.h"
+#include "placement/shared_map.h"
 
 namespace coterie::node {
 
@@ -21,21 +22,32 @@ struct Border {
   std::uint64_t kept_until_ms = 0;
   bool operator==(const Border&) const = default;
 };
-using Borders = std::map<ShardId, Border>;
+using Borders = placement::SharedMap<ShardId, Border>;
 
 /// When the range shards of a keyspace split and merge by themselves.
 struct RangeLimits {
-  std::uint64_t split_bytes = 64u << 20;  ///< keys and values of all versions; 0: never for that
-  std::uint32_t split_requests = 1500;    ///< a second; 0: never for that
-  bool merge = true;                      ///< neighbours that are small and seldom asked
+  std::uint64_t split_bytes = 512u << 20;  ///< keys and values of all versions; 0: never for that
+  std::uint32_t split_requests = 1500;     ///< a second; 0: never for that
+  bool merge = true;                       ///< neighbours that are small and seldom asked
   bool operator==(const RangeLimits&) const = default;
 };
 
-/// The size at which shards split, given RangeLimits::split_bytes. A cluster of one node has much
-/// larger shards, unless somebody has said how large they are.
+/// The default of RangeLimits::split_bytes before format version 11.
+inline constexpr std::uint64_t kLegacySplitBytes = std::uint64_t{64} << 20U;
+
+/// The limits of a keyspace for which none are stored. Nodes of all versions must agree on them.
+inline RangeLimits DefaultRangeLimits(std::uint32_t active_version) {
+  if (HasFeature(active_version, Feature::kLoadReports)) return {};
+  return {.split_bytes = kLegacySplitBytes};
+}
+
+/// The size at which shards split, given RangeLimits::split_bytes. A cluster of one node has larger
+/// shards, unless an operator has chosen a size. Stored limits may contain either default.
 inline std::uint64_t SplitBytesInCluster(std::uint64_t split_bytes, std::size_t nodes) {
-  constexpr std::uint64_t kAloneFactor = 16;
-  return split_bytes * (nodes == 1 && split_bytes == RangeLimits().split_bytes ? kAloneFactor : 1);
+  constexpr std::uint64_t kSingleNodeBytes = std::uint64_t{1} << 30U;
+  const bool is_default =
+      split_bytes == RangeLimits().split_bytes || split_bytes == kLegacySplitBytes;
+  return nodes == 1 && is_default ? kSingleNodeBytes : split_bytes;
 }
 
 }  // namespace coterie::node

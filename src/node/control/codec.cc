@@ -7,6 +7,7 @@
 #include "base/feature.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_schema.h"
+#include "node/control/codec_parts.h"
 #include "node/control/users_codec.h"
 
 namespace coterie::node {
@@ -60,6 +61,7 @@ void ToProto(const NodeInfo& node, control::Node* out) {
   out->set_failure_domain(node.failure_domain);
   out->set_draining(node.draining);
   out->set_data_center(node.data_center);
+  out->set_encrypts(node.encrypts);
 }
 
 NodeInfo FromProto(const control::Node& node) {
@@ -75,7 +77,25 @@ NodeInfo FromProto(const control::Node& node) {
           .addresses = std::move(addresses),
           .failure_domain = node.failure_domain(),
           .draining = node.draining(),
-          .data_center = node.data_center()};
+          .data_center = node.data_center(),
+          .encrypts = node.encrypts()};
+}
+
+void ToProto(const keyspace::Placement& placement, control::Placement* out) {
+  for (const std::string& name : placement.confined_to) out->add_confined_to(name);
+  out->set_leaders_in(placement.leaders_in);
+  for (const auto& [name, replicas] : placement.non_voters) {
+    control::Promise::DataCenter* const entry = out->add_non_voters();
+    entry->set_name(name);
+    entry->set_replicas(replicas);
+  }
+}
+
+keyspace::Placement FromProto(const control::Placement& placement) {
+  keyspace::Placement out{.leaders_in = placement.leaders_in()};
+  out.confined_to.assign(placement.confined_to().begin(), placement.confined_to().end());
+  for (const auto& entry : placement.non_voters()) out.non_voters[entry.name()] = entry.replicas();
+  return out;
 }
 
 void ToProto(const keyspace::Promise& promise, control::Promise* out) {
@@ -99,6 +119,8 @@ void ToProto(const keyspace::Promise& promise, control::Promise* out) {
     entry->set_name(name);
     entry->set_replicas(replicas);
   }
+  if (promise.placement != keyspace::Placement())
+    ToProto(promise.placement, out->mutable_placement());
 }
 
 // Kinds of a newer version are kept as they are: keyspace::Complete refuses what it does not know.
@@ -122,6 +144,7 @@ keyspace::Promise FromProto(const control::Promise& promise) {
   out.split_at.assign(promise.split_at().begin(), promise.split_at().end());
   for (const auto& entry : promise.data_centers())
     out.data_centers[entry.name()] = entry.replicas();
+  out.placement = FromProto(promise.placement());
   return out;
 }
 
@@ -232,18 +255,50 @@ std::optional<primary::Change> FromProto(const control::ChangeLeadership& change
   return std::nullopt;
 }
 
+void ToProto(const Shard& shard, control::Shard* out) {
+  out->set_id(shard.id.value);
+  out->set_epoch(shard.epoch.value);
+  for (const ShardReplica& replica : shard.replicas) ToProto(replica, out->add_replicas());
+  if (shard.leadership.epoch != Term()) ToProto(shard.leadership, out->mutable_leadership());
+  out->set_begin(shard.begin);
+  for (const NodeId node : shard.non_voters) out->add_non_voters(node.value);
+  if (shard.placement) ToProto(*shard.placement, out->mutable_placement());
+  out->set_origin(shard.origin.value);
+  if (shard.split.upper == ShardId()) return;
+  control::ShardSplit* const split = out->mutable_split();
+  split->set_epoch(shard.split.epoch.value);
+  split->set_lower(shard.split.lower.value);
+  split->set_upper(shard.split.upper.value);
+  split->set_sealed(shard.split.sealed);
+  for (const NodeId node : shard.split.ready) split->add_ready(node.value);
+}
+
+std::optional<Shard> FromProto(const control::Shard& from) {
+  if (from.id() == 0) return std::nullopt;
+  Shard shard{
+      ShardId(from.id()), Epoch(from.epoch()), {}, FromProto(from.leadership()), from.begin()};
+  shard.replicas.reserve(static_cast<std::size_t>(from.replicas_size()));
+  for (const control::Replica& replica : from.replicas()) {
+    const auto known = FromProto(replica);
+    if (!known) return std::nullopt;
+    shard.replicas.push_back(*known);
+  }
+  for (const std::uint64_t node : from.non_voters()) shard.non_voters.emplace_back(node);
+  if (from.has_placement())
+    shard.placement = keyspace::SharedPlacement(FromProto(from.placement()));
+  shard.origin = ShardId(from.origin());
+  const control::ShardSplit& split = from.split();
+  shard.split = {Epoch(split.epoch()), ShardId(split.lower()), ShardId(split.upper()),
+                 split.sealed()};
+  for (const std::uint64_t node : split.ready()) shard.split.ready.emplace_back(node);
+  return shard;
+}
+
 namespace {
 
 void ToProto(const Keyspace& keyspace, control::Keyspace* out) {
   node::ToProto(keyspace.promise, out->mutable_promise());
-  for (const Shard& shard : keyspace.shards) {
-    control::Shard* const to = out->add_shards();
-    to->set_id(shard.id.value);
-    to->set_epoch(shard.epoch.value);
-    for (const ShardReplica& replica : shard.replicas) node::ToProto(replica, to->add_replicas());
-    if (shard.leadership.epoch != Term()) ToProto(shard.leadership, to->mutable_leadership());
-    to->set_begin(shard.begin);
-  }
+  for (const Shard& shard : keyspace.shards) node::ToProto(shard, out->add_shards());
   if (keyspace.schema->revision > 0) node::ToProto(*keyspace.schema, out->mutable_schema());
 }
 
@@ -255,36 +310,40 @@ std::optional<Keyspace> FromProto(const control::Keyspace& keyspace) {
     out.schema = placement::SharedTableSchema(node::FromProto(keyspace.schema()));
   }
   for (const control::Shard& from : keyspace.shards()) {
-    Shard shard{
-        ShardId(from.id()), Epoch(from.epoch()), {}, FromProto(from.leadership()), from.begin()};
-    if (from.id() == 0) return std::nullopt;
-    for (const control::Replica& replica : from.replicas()) {
-      const auto known = node::FromProto(replica);
-      if (!known) return std::nullopt;
-      shard.replicas.push_back(*known);
-    }
-    out.shards.push_back(std::move(shard));
+    auto shard = node::FromProto(from);
+    if (!shard) return std::nullopt;
+    out.shards.push_back(std::move(*shard));
   }
   return out;
 }
 
 }  // namespace
 
-void ToProto(const ClusterMap& map, control::Map* out) {
+void EncodeMapHeader(const ClusterMap& map, control::Map* out) {
   out->set_version(map.version);
   out->set_next_shard(map.next_shard);
   out->set_next_node(map.next_node);
+  out->set_large(map.large);
   if (map.active_version > 1) out->set_active_version(map.active_version);
+}
+
+void DecodeMapHeader(const control::Map& from, ClusterMap& map) {
+  map.version = from.version();
+  map.next_shard = from.next_shard();
+  map.next_node = from.next_node();
+  map.large = from.large();
+  map.active_version = from.active_version() == 0 ? 1 : from.active_version();
+}
+
+void ToProto(const ClusterMap& map, control::Map* out) {
+  EncodeMapHeader(map, out);
   for (const auto& [id, node] : map.nodes) ToProto(node, out->add_nodes());
   for (const auto& [name, keyspace] : map.keyspaces) ToProto(keyspace, out->add_keyspaces());
 }
 
 std::optional<ClusterMap> FromProto(const control::Map& map) {
   ClusterMap out;
-  out.version = map.version();
-  out.next_shard = map.next_shard();
-  out.next_node = map.next_node();
-  out.active_version = map.active_version() == 0 ? 1 : map.active_version();
+  DecodeMapHeader(map, out);
   for (const control::Node& node : map.nodes()) {
     NodeInfo info = FromProto(node);
     if (info.id == NodeId() || !out.nodes.emplace(info.id, info).second) return std::nullopt;
@@ -298,60 +357,55 @@ std::optional<ClusterMap> FromProto(const control::Map& map) {
   return out;
 }
 
+ClusterMap AddressBookOf(const ClusterMap& map) {
+  ClusterMap book = map;
+  std::erase_if(book.keyspaces, [](const auto& entry) { return entry.first != kMainKeyspace; });
+  return book;
+}
+
 RangeLimits FromProto(const control::RangeLimits& limits) {
   return {.split_bytes = limits.split_bytes(),
           .split_requests = limits.split_requests(),
           .merge = limits.merge()};
 }
 
-std::string EncodeControlData(const ControlData& data) {
-  control::State state;
-  ToProto(data.map, state.mutable_map());
-  for (const auto& [shard, of] : data.founders) {
-    control::Founders* const founders = state.add_founders();
-    founders->set_shard(shard.value);
-    for (const NodeId node : of.nodes) founders->add_nodes(node.value);
-    founders->set_birth(of.birth.value);
-    founders->set_end(of.end);
-  }
-  for (const auto& [shard, border] : data.borders) {
-    control::Border* const to = state.add_borders();
-    to->set_shard(shard.value);
-    to->set_work(static_cast<std::uint32_t>(border.work));
-    to->set_kept_until_ms(border.kept_until_ms);
-  }
-  for (const auto& [keyspace, limits] : data.range_limits) {
-    control::RangeLimits* const to = state.add_range_limits();
-    to->set_keyspace(keyspace);
-    to->set_split_bytes(limits.split_bytes);
-    to->set_split_requests(limits.split_requests);
-    to->set_merge(limits.merge);
-  }
-  for (const auto& [node, token] : data.tokens) {
-    control::Token* const entry = state.add_tokens();
-    entry->set_node(node.value);
-    entry->set_token(token);
-  }
-  if (*data.users != access::Users()) ToProto(*data.users, state.mutable_users());
-  if (*data.policy != Policy()) ToProto(*data.policy, state.mutable_policy());
-  return state.SerializeAsString();
+void AddEntry(ShardId shard, const Founders& founders, control::State& state) {
+  control::Founders* const to = state.add_founders();
+  to->set_shard(shard.value);
+  for (const NodeId node : founders.nodes) to->add_nodes(node.value);
+  to->set_birth(founders.birth.value);
+  to->set_end(founders.end);
 }
 
-std::optional<ControlData> DecodeControlData(std::string_view bytes) {
-  control::State state;
-  if (!state.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
-  ControlData data;
-  auto map = FromProto(state.map());
-  if (!map) return std::nullopt;
-  data.map = std::move(*map);
-  for (const control::Founders& founders : state.founders()) {
-    Founders& of = data.founders[ShardId(founders.shard())];
-    for (const std::uint64_t node : founders.nodes()) of.nodes.push_back(NodeId(node));
-    of.birth = Epoch(founders.birth());
-    of.end = founders.end();
+void AddEntry(ShardId shard, const Border& border, control::State& state) {
+  control::Border* const to = state.add_borders();
+  to->set_shard(shard.value);
+  to->set_work(static_cast<std::uint32_t>(border.work));
+  to->set_kept_until_ms(border.kept_until_ms);
+}
+
+void AddEntry(const std::string& keyspace, const RangeLimits& limits, control::State& state) {
+  control::RangeLimits* const to = state.add_range_limits();
+  to->set_keyspace(keyspace);
+  to->set_split_bytes(limits.split_bytes);
+  to->set_split_requests(limits.split_requests);
+  to->set_merge(limits.merge);
+}
+
+void AddEntry(NodeId node, std::uint64_t token, control::State& state) {
+  control::Token* const to = state.add_tokens();
+  to->set_node(node.value);
+  to->set_token(token);
+}
+
+bool DecodeEntries(const control::State& state, ControlData& data) {
+  for (const control::Founders& from : state.founders()) {
+    Founders founders{.nodes = {}, .birth = Epoch(from.birth()), .end = from.end()};
+    for (const std::uint64_t node : from.nodes()) founders.nodes.emplace_back(node);
+    data.founders[ShardId(from.shard())] = std::move(founders);
   }
   for (const control::Border& border : state.borders()) {
-    if (border.work() > static_cast<std::uint32_t>(Border::Work::kMerge)) return std::nullopt;
+    if (border.work() > static_cast<std::uint32_t>(Border::Work::kMerge)) return false;
     data.borders[ShardId(border.shard())] = {.work = static_cast<Border::Work>(border.work()),
                                              .kept_until_ms = border.kept_until_ms()};
   }
@@ -364,6 +418,30 @@ std::optional<ControlData> DecodeControlData(std::string_view bytes) {
   if (state.has_users())
     data.users = std::make_shared<const access::Users>(FromProto(state.users()));
   if (state.has_policy()) data.policy = std::make_shared<const Policy>(FromProto(state.policy()));
+  return true;
+}
+
+std::string EncodeControlData(const ControlData& data) {
+  google::protobuf::Arena arena;
+  control::State& state = *google::protobuf::Arena::CreateMessage<control::State>(&arena);
+  ToProto(data.map, state.mutable_map());
+  for (const auto& [shard, founders] : data.founders) AddEntry(shard, founders, state);
+  for (const auto& [shard, border] : data.borders) AddEntry(shard, border, state);
+  for (const auto& [keyspace, limits] : data.range_limits) AddEntry(keyspace, limits, state);
+  for (const auto& [node, token] : data.tokens) AddEntry(node, token, state);
+  if (*data.users != access::Users()) ToProto(*data.users, state.mutable_users());
+  if (*data.policy != Policy()) ToProto(*data.policy, state.mutable_policy());
+  return state.SerializeAsString();
+}
+
+std::optional<ControlData> DecodeControlData(std::string_view bytes) {
+  google::protobuf::Arena arena;
+  control::State& state = *google::protobuf::Arena::CreateMessage<control::State>(&arena);
+  if (!state.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return std::nullopt;
+  ControlData data;
+  auto map = FromProto(state.map());
+  if (!map || !DecodeEntries(state, data)) return std::nullopt;
+  data.map = std::move(*map);
   return data;
 }
 

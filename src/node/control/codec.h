@@ -31,13 +31,14 @@ struct Founders {
 /// What may be said of `addresses` in a command while `version` is active.
 placement::DoorAddresses KnownAt(std::uint32_t version, placement::DoorAddresses addresses);
 
-/// All that the control keyspace holds.
+/// All that the control keyspace holds. A copy shares what grows with nodes and shards. A new
+/// member needs its encoding in codec.cc and its difference in delta.cc.
 struct ControlData {
   placement::ClusterMap map;
   Borders borders;  ///< of range shards, where there is something to say
   std::map<std::string, RangeLimits, std::less<>> range_limits;  ///< that are not the usual ones
-  std::map<ShardId, Founders> founders;    ///< of raft keyspaces made after `main`
-  std::map<NodeId, std::uint64_t> tokens;  ///< of nodes that joined
+  placement::SharedMap<ShardId, Founders, 32> founders;  ///< of raft keyspaces made after `main`
+  placement::SharedMap<NodeId, std::uint64_t> tokens;    ///< of nodes that joined
   access::UsersPtr users = std::make_shared<const access::Users>();  ///< never null
   PolicyPtr policy = std::make_shared<const Policy>();               ///< never null
 };
@@ -46,6 +47,8 @@ struct ControlData {
 // an unknown phase or kind, an id of 0, or a name twice.
 void ToProto(const placement::NodeInfo& node, control::Node* out);
 placement::NodeInfo FromProto(const control::Node& node);
+void ToProto(const keyspace::Placement& placement, control::Placement* out);
+keyspace::Placement FromProto(const control::Placement& placement);
 void ToProto(const keyspace::Promise& promise, control::Promise* out);
 keyspace::Promise FromProto(const control::Promise& promise);
 void ToProto(const placement::ShardReplica& replica, control::Replica* out);
@@ -54,6 +57,8 @@ void ToProto(const primary::Change& change, control::ChangeLeadership* out);
 std::optional<primary::Change> FromProto(const control::ChangeLeadership& change);
 void ToProto(const placement::ClusterMap& map, control::Map* out);
 std::optional<placement::ClusterMap> FromProto(const control::Map& map);
+/// What a joining node needs to reach the others: the map without any keyspace but `main`.
+placement::ClusterMap AddressBookOf(const placement::ClusterMap& map);
 
 RangeLimits FromProto(const control::RangeLimits& limits);
 

@@ -40,6 +40,11 @@ class Control {
   // Errors of all: kNoLeader, kTimedOut and those of Replica::Propose; and, not applied, what is
   // named. They answer once this node knows the map that has the change.
 
+  /// Any serialized control::Command, from any node. The caller checks that the active version has
+  /// it. Errors: those of the command.
+  virtual runtime::Task<Status> ProposeCommand(std::string /*command*/, Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
   /// kKeyspaceExists, kPromiseContradiction, kTooFewNodes.
   virtual runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) = 0;
   /// kNoKeyspace; kPromiseContradiction for `main`.

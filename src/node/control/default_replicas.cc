@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "keyspace/traits.h"
+#include "placement/confinement.h"
 #include "placement/data_centers.h"
 
 namespace coterie::node {
@@ -37,8 +38,12 @@ void FitDefaultReplicas(placement::ClusterMap& map) {
   const std::uint32_t nodes = placement::CountOpenNodes(map, "");
   if (nodes < kDefaultReplicas) return;
   for (auto& [name, one] : map.keyspaces) {
-    if (one.promise.default_replicas)
-      one.promise.replicas = std::clamp(one.promise.replicas, kDefaultReplicas, nodes);
+    if (!one.promise.default_replicas) continue;
+    const std::uint32_t allowed = keyspace::IsDefault(one.promise.placement)
+                                      ? nodes
+                                      : placement::CountAllowedNodes(map, one.promise.placement);
+    if (allowed >= kDefaultReplicas)
+      one.promise.replicas = std::clamp(one.promise.replicas, kDefaultReplicas, allowed);
   }
 }
 
@@ -53,6 +58,7 @@ ControlOutcome RaiseDefaultReplicas(placement::ClusterMap& map, const control::S
   if (!promise.default_replicas || promise.replicas >= *replicas) return {};
   if (*replicas > placement::CountOpenNodes(map, ""))
     return {.status = Fail(ErrorCode::kTooFewNodes, "a node has left meanwhile")};
+  if (*replicas > placement::CountAllowedNodes(map, promise.placement)) return {};
   promise.replicas = static_cast<std::uint32_t>(*replicas);
   return {.status = Ok(), .node = {}, .changed = true};
 }

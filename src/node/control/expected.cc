@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "node/control/voters.h"
 
 namespace coterie::node {
 namespace {
@@ -75,8 +76,8 @@ ControlOutcome ApplyExpectation(ControlData& data, const control::Setting& comma
     return Refused(fmt::format("{} is node '{}''s address", peer, node.name));
   }
   if (command.name().size() > kSettingBytesMax || next.settings.size() >= kSettingsMax ||
-      data.map.nodes.size() + ExpectedIn(next).size() >= kNodesMax) {
-    return Refused(fmt::format("a cluster has at most {} nodes", kNodesMax));
+      data.map.nodes.size() + ExpectedIn(next).size() >= NodesMax(data.map)) {
+    return Refused(fmt::format("a cluster has at most {} nodes", NodesMax(data.map)));
   }
   next.settings[NameOf(peer)] = kYes;
   return Changed(data, std::move(next));

@@ -48,6 +48,14 @@ class OperatorControl {
   virtual runtime::Task<Status> Revoke(std::string name, std::uint64_t before_s,
                                        Instant deadline) = 0;
 
+  /// The format version at which the cluster is held (version_hold.h); 0: it is not held.
+  virtual std::uint32_t held_version() const = 0;
+  /// Holds the active version. Error kInvalidArgument: it is too old, or has risen meanwhile.
+  virtual runtime::Task<Status> HoldVersion(Instant deadline) = 0;
+  /// Activates the version of this node, and ends a hold. Error kInvalidArgument: a node is older,
+  /// or its version is not known.
+  virtual runtime::Task<Status> FinalizeUpgrade(Instant deadline) = 0;
+
  private:
   std::function<bool(NodeId)> retains_;
 };

@@ -13,6 +13,7 @@ inline constexpr std::size_t kSettingsMax = 2'000;
 inline constexpr std::size_t kSettingBytesMax = 256;  ///< of a name, and of a value
 inline constexpr std::size_t kJoinTokensMax = 1'000;
 inline constexpr std::size_t kRevocationsMax = 10'000;
+inline constexpr std::size_t kBackupSchedulesMax = 100;
 
 struct SettingName {
   std::string keyspace;  ///< "": of every node
@@ -31,6 +32,8 @@ struct Policy {
   std::map<std::string, std::uint64_t> join_tokens;
   /// By the name in them: certificates that begin to be valid before are void.
   std::map<std::string, std::uint64_t> revocations;
+  /// By name; the records are those of service/backup/schedule.h.
+  std::map<std::string, std::string> backup_schedules;
   bool operator==(const Policy&) const = default;
 };
 using PolicyPtr = std::shared_ptr<const Policy>;

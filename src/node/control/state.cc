@@ -1,22 +1,22 @@
 #include "node/control/state.h"
 
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"
 #include "node/control/apply.h"
+#include "node/control/records.h"
+#include "storage/engine_incremental.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr std::string_view kDataKey = "data";
 constexpr std::string_view kAppliedKey = "applied";
 }  // namespace
 
 ControlState::ControlState(runtime::Executor& executor, std::uint32_t version)
     : data_(std::make_unique<ControlData>()),
+      records_(std::make_unique<ControlRecords>()),
       published_(std::make_shared<const ControlData>()),
       map_(published_, &published_->map),
       version_(version),
@@ -24,6 +24,10 @@ ControlState::ControlState(runtime::Executor& executor, std::uint32_t version)
       applied_more_(executor) {}
 
 ControlState::~ControlState() = default;
+
+storage::EngineFactory ControlState::EngineFactory() const {
+  return storage::IncrementalEngineFactory([this] { return records_->stores_deltas(); });
+}
 
 std::shared_ptr<const ControlData> ControlState::unpublished() const {
   if (data_->map.version <= map_->version) return nullptr;
@@ -49,8 +53,6 @@ void ControlState::PublishShared(std::shared_ptr<const ControlData> durable) {
 
 Status ControlState::Load(storage::Engine& engine) {
   COT_ASSIGN(const auto applied, engine.Get(kAppliedKey));
-  COT_ASSIGN(const auto bytes, engine.Get(kDataKey));
-  ControlData data;
   LogIndex index;
   if (applied) {
     std::string_view rest = *applied;
@@ -58,18 +60,13 @@ Status ControlState::Load(storage::Engine& engine) {
     if (!number || !rest.empty()) return Fail(ErrorCode::kCorruptState, "control: applied index");
     index = LogIndex(*number);
   }
-  if (bytes) {
-    auto decoded = DecodeControlData(*bytes);
-    if (!decoded || !applied) return Fail(ErrorCode::kCorruptState, "control: cluster map");
-    data = std::move(*decoded);
-    if (data.map.active_version > version_) {
-      return Fail(ErrorCode::kNewerCommand, fmt::format("the cluster's version is {}, this one {}",
-                                                        data.map.active_version, version_));
-    }
+  COT_TRY(records_->Load(engine, version_));
+  if (!applied && records_->data().map.version != 0) {
+    return Fail(ErrorCode::kCorruptState, "control: cluster map");
   }
   const bool at_start = std::exchange(engine_, &engine) == nullptr;
   applied_ = index;
-  *data_ = std::move(data);
+  *data_ = records_->data();
   // A snapshot is published as any change is, because other reactors must get it too.
   if (at_start) Publish(std::make_shared<const ControlData>(*data_));
   if (!at_start) applied_more_.NotifyAll();
@@ -102,7 +99,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> ControlState::
   std::string index;
   PutFixed64(index, upto.value);
   batch.Put(std::string(kAppliedKey), std::move(index));
-  if (changed) batch.Put(std::string(kDataKey), EncodeControlData(*data_));
+  if (changed) records_->Write(*data_, batch);
   COT_TRY(engine_->Write(std::move(batch)));
   applied_ = upto;
   if (changed) applied_more_.NotifyAll();
@@ -118,7 +115,8 @@ const Borders& ControlState::borders() const { return published_->borders; }
 
 RangeLimits ControlState::RangeLimitsOf(const std::string& keyspace) const {
   const auto found = published_->range_limits.find(keyspace);
-  return found == published_->range_limits.end() ? RangeLimits() : found->second;
+  return found == published_->range_limits.end() ? DefaultRangeLimits(map_->active_version)
+                                                 : found->second;
 }
 
 }  // namespace coterie::node

@@ -16,12 +16,13 @@ struct Users;
 
 namespace coterie::node {
 
+class ControlRecords;
 struct ControlData;
 struct Founders;
 
-/// What the control keyspace holds: the cluster map, folded from its log. The whole of it is one
-/// record of the Engine; it is small. Everything that follows the map sees only what is durable
-/// here: a replica that a map gave must not answer anybody before a restart would find that map.
+/// What the control keyspace holds: the cluster map, folded from its log, and stored in the Engine
+/// as records.h describes. Everything that follows the map sees only what is durable here: a
+/// replica that a map gave must not answer anybody before a restart would find that map.
 class ControlState final : public model::StateMachine {
  public:
   struct Answer final : model::StateMachine::Answer {
@@ -33,6 +34,9 @@ class ControlState final : public model::StateMachine {
   /// `version`: what this node knows.
   ControlState(runtime::Executor& executor, std::uint32_t version);
   ~ControlState() override;
+
+  /// Opens the engines for this state, which must not be flushed after it is destroyed.
+  storage::EngineFactory EngineFactory() const;
 
   // model::StateMachine
   Status Load(storage::Engine& engine) override;
@@ -69,6 +73,7 @@ class ControlState final : public model::StateMachine {
 
  private:
   std::unique_ptr<ControlData> data_;             // as applied
+  std::unique_ptr<ControlRecords> records_;       // as in the engine
   std::shared_ptr<const ControlData> published_;  // as durable
   placement::ClusterMapPtr map_;                  // published_'s
   const std::uint32_t version_;

@@ -16,11 +16,19 @@ class UserStore {
   virtual access::UsersPtr users() const = 0;
   /// Whether all nodes store access::SqlRole and Users::databases.
   virtual bool stores_sql_roles() const = 0;
+  /// Whether the cluster's active version has Feature::kLogins.
+  virtual bool stores_logins() const = 0;
   /// Notified after every change of them, and of the cluster map.
   virtual runtime::Notification& changed() = 0;
   /// Answers once users() has every change that was made anywhere before this call. Errors:
   /// kNoLeader, kTimedOut.
   virtual runtime::Task<Status> Newest(Instant deadline) = 0;
+  /// As Newest, but changes of the last `age_max` may be missing, which lets the nodes of a large
+  /// cluster share one check. Returns how long before the call users() was complete.
+  virtual runtime::Task<Result<Duration>> Recent(Duration /*age_max*/, Instant deadline) {
+    COT_CO_TRY(co_await Newest(deadline));
+    co_return Duration::zero();
+  }
   /// Puts `next`, made of the users of the revision that it still names, in their place; answers
   /// once users() has it. Errors: kStaleEpoch: they were changed meanwhile; kUnimplemented: not
   /// every node knows of users yet; and those of Replica::Propose.

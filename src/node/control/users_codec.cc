@@ -58,6 +58,76 @@ void ToProto(const std::string& keyspace, const std::string& record, control::Sq
   out->set_record(record);
 }
 
+void PutLogins(const User& user, control::User& out) {
+  for (const access::StoredAccessKey& key : user.access_keys) {
+    control::AccessKey* const to = out.add_access_keys();
+    to->set_id(key.id);
+    to->set_secret(key.secret);
+    to->set_created_s(key.created_s);
+    to->set_until_s(key.until_s);
+  }
+  out.set_derived_key_until_s(user.derived_key_until_s);
+  for (const auto& [id, until_s] : user.revoked_tokens) {
+    control::RevokedToken* const to = out.add_revoked_tokens();
+    to->set_id(id);
+    to->set_until_s(until_s);
+  }
+  if (!user.is_external()) return;
+  control::ExternalAccount* const to = out.mutable_external();
+  to->set_issuer(user.external.issuer);
+  to->set_subject(user.external.subject);
+  for (const std::string& group : user.external.groups) to->add_groups(group);
+  for (const std::string& role : user.external.roles) to->add_roles(role);
+  to->set_issued_s(user.external.issued_s);
+}
+
+void GetLogins(const control::User& from, User& user) {
+  for (const control::AccessKey& key : from.access_keys())
+    user.access_keys.push_back({key.id(), key.secret(), key.created_s(), key.until_s()});
+  user.derived_key_until_s = from.derived_key_until_s();
+  for (const control::RevokedToken& token : from.revoked_tokens())
+    user.revoked_tokens[token.id()] = token.until_s();
+  const control::ExternalAccount& account = from.external();
+  user.external = {.issuer = account.issuer(),
+                   .subject = account.subject(),
+                   .groups = {account.groups().begin(), account.groups().end()},
+                   .roles = {account.roles().begin(), account.roles().end()},
+                   .issued_s = account.issued_s()};
+}
+
+template <class Holder>
+void PutOidc(const access::OidcSettings& oidc, Holder& out) {
+  if (!oidc.enabled()) return;
+  control::OidcSettings* const to = out.mutable_oidc();
+  to->set_issuer(oidc.issuer);
+  to->set_client_id(oidc.client_id);
+  to->set_client_secret(oidc.client_secret);
+  for (const std::string& audience : oidc.audiences) to->add_audiences(audience);
+  to->set_user_claim(oidc.user_claim);
+  to->set_groups_claim(oidc.groups_claim);
+  to->set_scopes(oidc.scopes);
+  to->set_session_s(oidc.session_s);
+  for (const auto& [group, roles] : oidc.group_roles) {
+    control::GroupRoles* const mapping = to->add_group_roles();
+    mapping->set_name(group);
+    for (const std::string& role : roles) mapping->add_roles(role);
+  }
+}
+
+access::OidcSettings FromProto(const control::OidcSettings& from) {
+  access::OidcSettings oidc{.issuer = from.issuer(),
+                            .client_id = from.client_id(),
+                            .client_secret = from.client_secret(),
+                            .audiences = {from.audiences().begin(), from.audiences().end()},
+                            .user_claim = from.user_claim(),
+                            .groups_claim = from.groups_claim(),
+                            .scopes = from.scopes(),
+                            .session_s = from.session_s()};
+  for (const control::GroupRoles& mapping : from.group_roles())
+    oidc.group_roles[mapping.name()].insert(mapping.roles().begin(), mapping.roles().end());
+  return oidc;
+}
+
 void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_name(name);
   for (const std::string& role : user.roles) out->add_roles(role);
@@ -76,6 +146,7 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_connections_max(user.connections_max);
   out->set_requests_per_second(user.requests_per_second);
   PutSqlRole(user.sql, *out);
+  PutLogins(user, *out);
 }
 
 User FromProto(const control::User& from) {
@@ -96,6 +167,7 @@ User FromProto(const control::User& from) {
   user.connections_max = from.connections_max();
   user.requests_per_second = from.requests_per_second();
   user.sql = FromProto(from.sql());
+  GetLogins(from, user);
   return user;
 }
 
@@ -129,6 +201,7 @@ void ToProto(const access::Users& users, control::Users* out) {
   out->set_secret(users.secret);
   out->set_kept_s(users.kept_s);
   out->set_closed_metrics(users.closed_metrics);
+  PutOidc(users.oidc, *out);
   for (const auto& [name, user] : users.users) ToProto(name, user, out->add_users());
   for (const auto& [name, role] : users.roles) ToProto(name, role, out->add_roles());
   for (const auto& [name, record] : users.databases) ToProto(name, record, out->add_databases());
@@ -141,6 +214,7 @@ access::Users FromProto(const control::Users& from) {
   users.secret = from.secret();
   users.kept_s = from.kept_s();
   users.closed_metrics = from.closed_metrics();
+  users.oidc = FromProto(from.oidc());
   for (const control::User& user : from.users()) users.users[user.name()] = FromProto(user);
   for (const control::Role& role : from.roles()) users.roles[role.name()] = FromProto(role);
   for (const control::SqlDatabase& one : from.databases())
@@ -154,6 +228,7 @@ void ToProto(const access::Users& from, const access::Users& next, control::Chan
   out->set_secret(next.secret);
   out->set_kept_s(next.kept_s);
   out->set_closed_metrics(next.closed_metrics);
+  PutOidc(next.oidc, *out);
   Compare(
       from.users, next.users,
       [&](const auto& name, const User& user) { ToProto(name, user, out->add_put_users()); },
@@ -175,6 +250,7 @@ access::Users UsersAfter(const access::Users& from, const control::ChangeUsers& 
   next.secret = change.secret();
   next.kept_s = change.kept_s();
   next.closed_metrics = change.closed_metrics();
+  next.oidc = FromProto(change.oidc());
   for (const std::string& name : change.remove_users()) next.users.erase(name);
   for (const std::string& name : change.remove_roles()) next.roles.erase(name);
   for (const control::User& user : change.put_users()) next.users[user.name()] = FromProto(user);

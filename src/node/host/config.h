@@ -77,6 +77,7 @@ struct NodeConfig {
   Duration chunk_repair_delay = std::chrono::minutes(10);  ///< before a silent node counts as lost
   Duration chunk_scrub_interval = std::chrono::days(7);
   Duration chunk_delete_delay = std::chrono::minutes(10);  ///< for downloads of deleted objects
+  std::uint64_t move_rate = std::uint64_t{256} << 20U;     ///< bytes a second, for moves and splits
   std::string s3_domain;  ///< below which a host name is that of a bucket
   runtime::Address peer_listen;
   DoorAddresses listen;  ///< of the doors that are open
@@ -100,8 +101,16 @@ struct NodeConfig {
   std::vector<keyspace::Promise> default_keyspaces;
   /// What this node knows; below kNewestVersion it stands for an earlier program, in tests.
   std::uint32_t version = kNewestVersion;
-  std::uint64_t knob_seed = 0;  ///< see base/knob.h
-  bool demo = false;            ///< faults may be injected through the admin door
+  std::uint64_t hold_version = 0;  ///< see node/control/version_hold.h; 0: none
+  std::uint64_t knob_seed = 0;     ///< see base/knob.h
+  bool demo = false;               ///< faults may be injected through the admin door
+  /// Whether it samples its metrics in the background for the console. Simulated nodes do not.
+  bool keeps_history = false;
+  /// Of a demo: the round trip time that is added between nodes of different data centers.
+  Duration demo_delay{};
+  /// The source of the master keys for encryption at rest. At most one of the two is set.
+  std::string encryption_key_file;
+  std::string encryption_key_command;
   security::Config security;
   /// Read from `security.certs` when the process starts; nullptr: all is plain text.
   std::shared_ptr<security::Credentials> credentials;
@@ -136,9 +145,17 @@ struct NodeConfig {
   /// ClockBound's daemon in `clock_bound_file`, if that is named; else the kernel.
   Duration clock_error_max{};
   std::string clock_bound_file;
+  std::string trace_endpoint;          ///< the URL of an OTLP collector; "": nothing is traced
+  std::string trace_headers_file;      ///< further headers of the requests to it
+  double trace_sample_ratio = 0.001;   ///< of the requests that belong to no client's trace
+  std::uint64_t trace_rate_max = 100;  ///< traced requests a second
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kText;
 };
+
+inline bool HasEncryptionKey(const NodeConfig& config) {
+  return !config.encryption_key_file.empty() || !config.encryption_key_command.empty();
+}
 
 inline std::size_t RequestMemoryOf(const NodeConfig& config) {
   return config.request_memory == 0 ? config.memory : config.request_memory;

@@ -24,7 +24,25 @@ struct NodeHealth {
 class FailureDetector {
  public:
   virtual ~FailureDetector() = default;
+  /// All other nodes. Request paths and timers use HealthOf or Unhealthy instead.
   virtual std::vector<NodeHealth> view() const = 0;
+  /// This node and unknown ones are alive.
+  virtual NodeHealth HealthOf(NodeId node) const {
+    for (const NodeHealth& known : view()) {
+      if (known.node == node) return known;
+    }
+    NodeHealth unknown;
+    unknown.node = node;
+    return unknown;
+  }
+  /// The suspected and dead nodes.
+  virtual std::vector<NodeHealth> Unhealthy() const {
+    std::vector<NodeHealth> nodes = view();
+    std::erase_if(nodes, [](const NodeHealth& node) { return node.health == Health::kAlive; });
+    return nodes;
+  }
+  /// When a node's state last changed, or a request was last reported; max() if that is unknown.
+  virtual Instant changed_at() const { return Instant::max(); }
   /// Lower is better to ask: 0 this node, then by round trip, the suspected last.
   virtual std::uint64_t Cost(NodeId node) const = 0;
   /// Every data request reports how it went.

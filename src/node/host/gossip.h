@@ -10,6 +10,7 @@
 #include "node/host/failure_detector.h"
 #include "node/host/route_suspicion.h"
 #include "node/host/transport.h"
+#include "placement/cluster_map.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -29,6 +30,9 @@ class Gossip final : public FailureDetector {
 
   /// Who the others are; `self` may be among them. At any time.
   void SetMembers(std::vector<NodeId> members);
+  /// Takes the members from `map`, and makes gossip sparse if it is large. It costs little while
+  /// the nodes stay the same. `start`: this process's incarnation, from 1.
+  void FollowMap(const placement::ClusterMap& map, std::uint16_t start);
   /// Begins to probe. Once.
   void Start();
   /// Called when gossip has changed its mind about a node; at most one. Not for routing: that is in
@@ -39,6 +43,9 @@ class Gossip final : public FailureDetector {
 
   /// The other members, ascending.
   std::vector<NodeHealth> view() const override;
+  NodeHealth HealthOf(NodeId node) const override;
+  std::vector<NodeHealth> Unhealthy() const override;
+  Instant changed_at() const override { return changed_at_; }
   std::uint64_t Cost(NodeId node) const override;
   void OnAnswer(NodeId node, Duration round_trip) override;
   void OnLate(NodeId node) override;
@@ -49,6 +56,8 @@ class Gossip final : public FailureDetector {
   runtime::Task<void> Run();
   void OnMessage(NodeId from, std::string_view body);
   void Flush();
+  void ReplaceMembers(std::vector<NodeId> members);
+  void OnStateChanged(const membership::Member& member);
   NodeHealth HealthOf(const membership::Member& member) const;
   void Tell(MetricSamples& out) const;
 
@@ -57,6 +66,10 @@ class Gossip final : public FailureDetector {
   const NodeId self_;
   membership::Swim swim_;
   std::map<NodeId, RouteSuspicion> routes_;  // of members only
+  std::map<NodeId, membership::State> unhealthy_;
+  placement::NodeMap nodes_;  // of the last FollowMap
+  Instant changed_at_;
+  Instant first_map_at_ = Instant::max();
   std::function<void(const NodeHealth&)> on_change_;
   Instant waits_until_ = Instant::max();
   runtime::Notification sooner_;

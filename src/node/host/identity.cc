@@ -191,13 +191,19 @@ runtime::Task<Result<std::unique_ptr<KnownBirths>>> KnownBirths::Open(runtime::W
 
 runtime::Task<Status> KnownBirths::Learn(NodeId node, std::uint64_t birth) {
   if (birth == 0) co_return Ok();  // an earlier version's
+  // Hundreds of new peers may connect at once, so one write stores all that are waiting.
+  if (writing_ && !births_.contains(node)) queued_.emplace(node, birth);
   while (writing_) co_await written_.Wait();
   const auto known = births_.find(node);
   if (known != births_.end()) {
     if (known->second == birth) co_return Ok();
     co_return Fail(ErrorCode::kForgottenNode, fmt::format("node {}", node.value));
   }
-  births_[node] = birth;
+  queued_[node] = birth;
+  std::vector<NodeId> added;
+  for (const auto& [id, number] : std::exchange(queued_, {})) {
+    if (births_.emplace(id, number).second) added.push_back(id);
+  }
   std::string content;
   for (const auto& [id, number] : births_) content += fmt::format("{} {:016x}\n", id.value, number);
   struct Writing {
@@ -209,7 +215,9 @@ runtime::Task<Status> KnownBirths::Learn(NodeId node, std::uint64_t birth) {
     }
   } writing(*this);
   Status written = co_await runtime::ReplaceFile(world_.disk(), path_, WithSum(std::move(content)));
-  if (!written) births_.erase(node);
+  if (!written) {
+    for (const NodeId id : added) births_.erase(id);
+  }
   co_return written;
 }
 

@@ -66,6 +66,7 @@ class KnownBirths {
   runtime::World& world_;
   const std::string path_;
   std::map<NodeId, std::uint64_t> births_;
+  std::map<NodeId, std::uint64_t> queued_;  // for the next write
   bool writing_ = false;
   runtime::Notification written_;
 };

@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
+#include "runtime/at_once.h"
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node {
@@ -141,6 +144,37 @@ TEST_F(IdentityTest, EveryBitCounts) {
     }
   }
   EXPECT_TRUE(As("red", NodeId(1)).has_value());
+}
+
+Task<void> LearnBirth(World* world, KnownBirths* births, std::uint64_t id,
+                      std::set<Instant>* completions) {
+  const Status learned = co_await births->Learn(NodeId(id), kBirth + id);
+  EXPECT_TRUE(learned.has_value());
+  completions->insert(world->Now());
+}
+
+Task<void> LearnManyBirths(World* world, std::uint64_t count) {
+  const Status created = co_await world->disk().MakeDir("/data");
+  COT_ASSERT(created.has_value());
+  const auto births = co_await KnownBirths::Open(world, "/data");
+  COT_ASSERT(births.has_value());
+  std::set<Instant> completions;
+  const auto learn = [&](std::size_t i) {
+    return LearnBirth(world, births->get(), i + 1, &completions);
+  };
+  co_await runtime::ForEachAtOnce(&world->executor(), count, count, &learn);
+  EXPECT_LE(completions.size(), 2U);  // the first, and then all that waited for it
+  const auto reopened = co_await KnownBirths::Open(world, "/data");
+  COT_ASSERT(reopened.has_value());
+  for (std::uint64_t id = 1; id <= count; ++id) {
+    const Status other = co_await (*reopened)->Learn(NodeId(id), kBirth + id + 1);
+    EXPECT_TRUE(!other && other.error().code == ErrorCode::kForgottenNode) << id;
+  }
+}
+
+TEST_F(IdentityTest, BirthsThatArriveTogetherAreStoredTogether) {
+  sim_.Start(node_, [](World& world) { return LearnManyBirths(&world, 500); });
+  EXPECT_TRUE(sim_.RunUntil([&] { return sim_.finished(node_); }, 60s));
 }
 
 }  // namespace

@@ -160,6 +160,7 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
   control::AddNode request;
   placement::NodeInfo self = SelfInfo(*config);
   if (!config->data_center.empty()) self.addresses[kJoinDataCenterEntry] = config->data_center;
+  if (HasEncryptionKey(*config)) self.addresses[kJoinEncryptsEntry] = "yes";
   ToProto(self, request.mutable_node());
   request.set_token(token);
   request.set_version(config->version);

@@ -15,6 +15,8 @@ namespace coterie::node {
 /// A joining node sends its data center as the address of a listener with this name. A node before
 /// version 10 would copy an unknown field into the log, where it stops the other old nodes.
 inline constexpr char kJoinDataCenterEntry[] = "data_center";
+/// In the same way, a joining node says that it has an encryption key.
+inline constexpr char kJoinEncryptsEntry[] = "encrypts";
 
 /// This node as `config` describes it, for the cluster map. The id is `config`'s, or 0.
 placement::NodeInfo SelfInfo(const NodeConfig& config);

@@ -10,6 +10,7 @@
 #include "base/coding.h"
 #include "node/host/disk_watch.h"
 #include "runtime/scope.h"
+#include "runtime/span.h"
 #include "runtime/sync.h"
 
 namespace coterie::node {
@@ -206,6 +207,9 @@ LogIndex Journal::last() const { return state_->last(); }
 LogIndex Journal::durable() const { return state_->durable; }
 
 Task<void> Journal::Durable(LogIndex position) {
+  if (state_->durable >= position) co_return;
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span span(state_->world.executor(), waits, "wait log");
   while (state_->durable < position) co_await state_->moved.Wait();
 }
 

@@ -78,6 +78,14 @@ void LaneReports::Tell(MetricSamples& out) const {
   }
 }
 
+NodeHealth LaneDetector::HealthOf(NodeId node) const {
+  const auto found = std::ranges::lower_bound(health_, node, {}, &NodeHealth::node);
+  if (found != health_.end() && found->node == node) return *found;
+  NodeHealth unknown;
+  unknown.node = node;
+  return unknown;
+}
+
 // The first lane publishes last, so this one has whatever that one has when it replies.
 Task<Status> LaneControl::Newest(Instant deadline) {
   return runtime::Ask<void>(&lane_, &home_, deadline,
@@ -88,6 +96,13 @@ Task<Status> LaneControl::ReplaceUsers(access::UsersPtr next, Instant deadline) 
   return runtime::Ask<void>(&lane_, &home_, deadline,
                             [&there = users_at_home_, next = std::move(next), deadline] {
                               return there.ReplaceUsers(next, deadline);
+                            });
+}
+
+Task<Status> LaneControl::ProposeCommand(std::string command, Instant deadline) {
+  return runtime::Ask<void>(&lane_, &home_, deadline,
+                            [&there = at_home_, command = std::move(command), deadline] {
+                              return there.ProposeCommand(command, deadline);
                             });
 }
 

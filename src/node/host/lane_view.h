@@ -36,7 +36,11 @@ class LaneControl final : public Control, public UserStore {
   bool stores_sql_roles() const override {
     return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
   }
+  bool stores_logins() const override {
+    return HasFeature(state_.map()->active_version, Feature::kLogins);
+  }
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
+  runtime::Task<Status> ProposeCommand(std::string command, Instant deadline) override;
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;
   runtime::Task<Status> ChangeSchema(std::string keyspace, ShardId first_shard,
@@ -65,8 +69,9 @@ runtime::Task<Result<std::size_t>> CountLanes(runtime::World* world, std::string
 /// What a lane is told again and again of the other nodes.
 struct Surroundings {
   clock::ClusterDate date;
-  std::vector<NodeHealth> health;
+  std::vector<NodeHealth> health;  ///< ascending
   std::map<NodeId, std::uint64_t> costs;
+  bool has_health = true;  ///< false: `health` and `costs` are left out, and stay as they were
   Duration slow_threshold{};
   std::string disk_full;  ///< the particulars; "": it is not
 };
@@ -107,6 +112,7 @@ class LaneDetector final : public FailureDetector {
   }
 
   std::vector<NodeHealth> view() const override { return health_; }
+  NodeHealth HealthOf(NodeId node) const override;
   std::uint64_t Cost(NodeId node) const override {
     const auto found = costs_.find(node);
     return found == costs_.end() ? UINT64_MAX : found->second;

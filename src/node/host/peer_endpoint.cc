@@ -6,6 +6,7 @@
 
 #include "coterie/peer.pb.h"
 #include "node/host/bulk_connection.h"
+#include "node/host/call_trace.h"
 #include "node/host/shard_locator.h"
 #include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
@@ -14,7 +15,8 @@
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kReactorReadBytes = std::size_t{128} << 10;
+constexpr std::size_t kReactorReadBytesMin = std::size_t{2} << 10;
+constexpr std::size_t kReactorReadBytesMax = std::size_t{128} << 10;
 constexpr std::chrono::milliseconds kDefaultCallTimeout = 10s;
 constexpr std::chrono::milliseconds kCallTimeoutMax = std::chrono::hours(1);
 // The parts of one client's request arrive as several calls, and must all run if it is alone.
@@ -32,8 +34,10 @@ bool CarriesClientRequest(Method method) {
 }
 
 /// Frees the body, which the caller would otherwise hold until the reply.
-std::string EncodeCall(std::uint64_t id, Method method, ShardId shard, std::string body) {
+std::string EncodeCall(std::uint64_t id, Method method, ShardId shard, std::string body,
+                       const runtime::TraceContext& trace) {
   peer::Call call;
+  if (trace) call.set_traceparent(runtime::FormatTraceParent(trace));
   call.set_id(id);
   call.set_method(static_cast<std::uint32_t>(method));
   call.set_shard(shard.value);
@@ -128,32 +132,60 @@ runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, 
   if (left.count() <= 0) co_return Fail(ErrorCode::kTimedOut);
   // The reply may arrive on any reactor, which finds this one's index in the ID.
   const std::uint64_t id = next_call_++ * kReactorIndexes + index();
-  std::string call = EncodeCall(id, method, shard, std::move(body));
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::Span span(world_.executor(), waits, "call", runtime::SpanKind::kClient);
+  DescribeCall(span, method, to, shard);
+  const bool propagates = span && world_.tracer().propagates();
+  std::string call = EncodeCall(id, method, shard, std::move(body),
+                                propagates ? waits->trace() : runtime::TraceContext());
   const auto left_ms = static_cast<std::uint32_t>(std::min(left, kCallTimeoutMax).count());
   const bool bulk = IsBulkMethod(method) && to != self_;
   const bool sent = bulk ? EnqueueBulk(to, std::move(call), left_ms)
                          : Post(to, FrameType::kCall, std::move(call), left_ms);
-  if (!sent) co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
+  if (!sent) {
+    span.Fail(ErrorCode::kConnectFailed);
+    co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
+  }
   runtime::Slot<Result<std::string>> slot(world_.executor());
   struct Registration {  // withdrawn also when this frame is destroyed
     PeerEndpoint& owner;
     std::uint64_t id;
     ~Registration() { owner.calls_.erase(id); }
   } const registration{*this, id};
-  calls_.emplace(id, PendingCall{to, bulk, &slot});
-  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  calls_.emplace(id, PendingCall{to, bulk, !bulk && IsConnecting(to), &slot});
   runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
   auto answer = co_await slot.WaitUntil(deadline);
   runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
-  if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer from the other node");
+  if (!answer) answer.emplace(FailUnknown(ErrorCode::kTimedOut, "no answer from the other node"));
+  span.FailIfError(*answer);
   co_return std::move(*answer);
 }
 
 void PeerEndpoint::FailCalls(NodeId to, bool only_bulk) {
   for (auto& [id, call] : calls_) {
     if (call.to != to || (only_bulk && !call.bulk)) continue;
-    call.slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
+    if (call.unsent) {
+      call.slot->Set(Fail(ErrorCode::kConnectFailed, "no connection to that node"));
+    } else {
+      call.slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
+    }
   }
+}
+
+void PeerEndpoint::MarkCallsSent(NodeId to) {
+  for (auto& [id, call] : calls_) {
+    if (call.to == to) call.unsent = false;
+  }
+}
+
+bool PeerEndpoint::HasCalls(NodeId to) const {
+  return std::ranges::any_of(calls_, [to](const auto& entry) { return entry.second.to == to; });
+}
+
+void PeerEndpoint::GrowIfFilled(std::vector<char>& buffer, std::size_t read,
+                                std::size_t bytes_max) {
+  constexpr std::size_t kGrowthFactor = 4;
+  if (read == buffer.size()) buffer.resize(std::min(read * kGrowthFactor, bytes_max));
 }
 
 // ---- receiving
@@ -180,6 +212,7 @@ void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
     case FrameType::kPing:
     case FrameType::kPong:
     case FrameType::kRefusal:
+    case FrameType::kGoodbye:
       return;
   }
   // One without a handler is a newer version's: it does without an answer of ours.
@@ -198,6 +231,10 @@ void PeerEndpoint::OnCallFrame(NodeId from, const net::Frame& frame) {
       .shard = ShardId(parsed.shard()),
       .body = std::move(*parsed.mutable_body()),
       .deadline = world_.Now() + (timeout.count() == 0 ? kDefaultCallTimeout : timeout)};
+  if (!parsed.traceparent().empty()) {
+    const auto parent = runtime::ParseTraceParent(parsed.traceparent());
+    if (parent) call.trace = world_.tracer().Continue(*parent, world_.Now());
+  }
   if (locator_ != nullptr && locator_->IsHeld(call.shard)) {
     serving_.Spawn(RouteWhenReleased(std::move(call)));
   } else {
@@ -262,7 +299,13 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler)
   }
   const TransitMemory::Held held(forwarded ? forwarded_memory_ : transit_memory_,
                                  kServedCopies * call.body.size());
-  auto answer = co_await (*handler)(call.from, std::move(call.body), call.deadline);
+  auto served = (*handler)(call.from, std::move(call.body), call.deadline);
+  if (call.trace) {
+    served = ServeTraced(&world_.executor(), call.trace, call.method, call.from, call.shard,
+                         std::move(served));
+  }
+  auto answer = co_await std::move(served);
+  served = {};  // frees the request
   std::string reply = EncodeReply(call.id, std::move(answer));
   if (call.from == self_) {
     Post(call.from, FrameType::kReply, std::move(reply), 0);
@@ -341,33 +384,37 @@ runtime::Task<void> PeerEndpoint::ReadConnection(NodeId from, std::size_t sender
   bool heard = true;
   runtime::Scope watch;
   watch.Spawn(CloseIfSilent(stream->get(), &heard));
-  co_await ReadFrames(from, stream->get(), &decoder, &heard);
+  const bool idle = co_await ReadFrames(from, stream->get(), &decoder, &heard);
   const auto newest = incoming_.find(key);
   if (newest == incoming_.end() || newest->second != stream->get()) co_return;
   incoming_.erase(newest);
+  if (idle) co_return;
   // Its last frames may have come after the main connection was lost, and looked like signs of
   // life.
   ReportLost(from);
 }
 
-runtime::Task<void> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* stream,
+runtime::Task<bool> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* stream,
                                              net::FrameDecoder* decoder, bool* heard) {
-  std::vector<char> buffer(kReactorReadBytes);
+  std::vector<char> buffer(kReactorReadBytesMin);
   TransitMemory::Held received(transit_memory_);
   for (;;) {
     const auto next = decoder->Next();
-    if (!next) co_return;
+    if (!next) co_return false;
     if (!*next) {
       const auto read = co_await stream->Read(buffer);
-      if (!read || *read == 0) co_return;
+      if (!read || *read == 0) co_return false;
       *heard = true;
       decoder->Feed(std::string_view(buffer.data(), *read));
       received.Resize(decoder->buffer_bytes());
+      GrowIfFilled(buffer, *read, kReactorReadBytesMax);
+    } else if (static_cast<FrameType>((*next)->type) == FrameType::kGoodbye) {
+      co_return true;
     } else if (static_cast<FrameType>((*next)->type) == FrameType::kPing) {
       std::string pong;
       net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, {}, pong);
       const Status written = co_await stream->Write(std::move(pong));
-      if (!written) co_return;
+      if (!written) co_return false;
     } else {
       OnFrame(from, **next);
     }

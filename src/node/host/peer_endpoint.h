@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "net/frame.h"
 #include "node/host/peers.h"
@@ -50,7 +51,8 @@ class PeerEndpoint : public Peers {
   /// Takes a shard's handlers away, but lets the calls under way go on while the result is held.
   std::shared_ptr<void> DetachShard(ShardId shard);
   /// Called when a connection to or from a peer is lost or silent. This is all that groups which
-  /// have quiesced know of each other's machines.
+  /// have quiesced know of each other's machines. In a large cluster, it is also called when gossip
+  /// reports that a peer has died or restarted.
   void OnLost(std::function<void(NodeId)> handler) { on_lost_ = std::move(handler); }
 
   void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {}) override;
@@ -72,6 +74,8 @@ class PeerEndpoint : public Peers {
   virtual bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) = 0;
   /// Of the frames that wait for this reactor's connection to a peer.
   virtual std::size_t QueuedBytes(NodeId to) const = 0;
+  /// Whether frames for the peer wait for a connection, and are discarded if it cannot be opened.
+  virtual bool IsConnecting(NodeId /*to*/) const { return false; }
   /// Counts a frame. False: the sender is no peer any more.
   virtual bool NoteReceived(NodeId from, std::size_t bytes) = 0;
 
@@ -80,7 +84,13 @@ class PeerEndpoint : public Peers {
   /// `decoder` has what followed its first frame.
   void DealConnection(NodeId from, std::size_t sender, std::unique_ptr<runtime::Stream>* stream,
                       net::FrameDecoder decoder);
+  /// Calls that still wait for a connection fail as not applied, and others as unknown.
   void FailCalls(NodeId to, bool only_bulk = false);
+  /// The connection that the calls to a peer have waited for is open.
+  void MarkCallsSent(NodeId to);
+  bool HasCalls(NodeId to) const;
+  /// Enlarges a connection's buffer if a read has filled it, so that quiet connections stay small.
+  static void GrowIfFilled(std::vector<char>& buffer, std::size_t read, std::size_t bytes_max);
   /// Calls the OnLost handlers of all reactors.
   void ReportLost(NodeId peer);
   /// Ends the calls that are being served, and the connections that are being read.
@@ -100,6 +110,7 @@ class PeerEndpoint : public Peers {
   struct PendingCall {
     NodeId to;
     bool bulk;
+    bool unsent;
     runtime::Slot<Result<std::string>>* slot;
   };
   struct IncomingCall {
@@ -109,6 +120,7 @@ class PeerEndpoint : public Peers {
     ShardId shard;
     std::string body;
     Instant deadline;
+    runtime::TraceContext trace{};
   };
 
   std::size_t index() const;
@@ -129,7 +141,8 @@ class PeerEndpoint : public Peers {
   runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
                                      std::unique_ptr<runtime::MovingStream> moving,
                                      net::FrameDecoder decoder);
-  runtime::Task<void> ReadFrames(NodeId from, runtime::Stream* stream, net::FrameDecoder* decoder,
+  /// True if the peer closed the connection because it was idle.
+  runtime::Task<bool> ReadFrames(NodeId from, runtime::Stream* stream, net::FrameDecoder* decoder,
                                  bool* heard);
   runtime::Task<void> CloseIfSilent(runtime::Stream* stream, bool* heard);
 

@@ -22,6 +22,7 @@ enum class FrameType : std::uint16_t {
   kBulkHello = 13,     ///< the first frame of a bulk connection: a Hello
   kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
   kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
+  kGoodbye = 24,       ///< ends an idle connection, which is no loss; since version 11
 };
 
 /// Every RPC between nodes. Numbers never change. IsShardMethod has a case for each, so a number
@@ -62,6 +63,12 @@ enum class Method : std::uint32_t {
   kTables = 64,             ///< a TableCall, to any replica; since version 10
   kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
   kMesh = 70,               ///< a mesh::PeerRequest; since version 10
+  kMapFeed = 90,            ///< a map_feed::Request; since version 11
+  kEtcdCalls = 91,          ///< a map follower's etcd calls, by Transport::OpenStream; version 11
+  kCatalogVersion = 92,     ///< a tree::VersionPoll about the stream catalog; since version 11
+  kMeshVersion = 93,        ///< a tree::VersionPoll about the service registry; since version 11
+  kPrimaryLeases = 94,      ///< a tree::LeaseRequests, for the control leader; since version 11
+  kLoadReport = 96,         ///< a load::Reports, for the control leader; since version 11
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that
@@ -104,6 +111,12 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kTables:
     case Method::kChunks:
     case Method::kMesh:
+    case Method::kLoadReport:
+    case Method::kMapFeed:
+    case Method::kEtcdCalls:
+    case Method::kCatalogVersion:
+    case Method::kMeshVersion:
+    case Method::kPrimaryLeases:
       return false;
   }
   return false;  // a method of a newer version

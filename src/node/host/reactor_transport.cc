@@ -6,6 +6,7 @@
 #include "node/host/send_queue.h"
 #include "node/host/shard_locator.h"
 #include "node/host/transport.h"
+#include "node/host/transport_connections.h"
 #include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
 
@@ -14,6 +15,7 @@ namespace coterie::node {
 namespace {
 constexpr Duration kLinkConnectTimeout = 3s;
 constexpr std::size_t kLinkQueueBytesMax = Transport::Limits{}.queue_bytes_max;
+constexpr Duration kLinkIdleTimeout = Transport::Limits{}.idle_timeout;
 }  // namespace
 
 struct ReactorTransport::Link {
@@ -30,11 +32,9 @@ struct ReactorTransport::Link {
   runtime::Notification wake;
   bool lost = false;
   bool answered = false;
-  std::uint64_t sent_messages = 0;
-  std::uint64_t sent_bytes = 0;
-  std::uint64_t received_messages = 0;
-  std::uint64_t received_bytes = 0;
-  std::uint64_t dropped = 0;
+  bool closing = false;  // its last frame, kGoodbye, is queued
+  Instant last_used{};   // to within kReactorPingInterval; kept only in a large cluster
+  Traffic traffic;
   resilience::Backoff backoff{resilience::kBackgroundRetry};
   runtime::Scope scope;  // empty: no connection, and none is being made
 };
@@ -57,6 +57,7 @@ void ReactorTransport::SetPeer(NodeId id, PeerState state) {
   std::unique_ptr<Link>& link = links_[id];
   if (link == nullptr) link = std::make_unique<Link>(world().executor(), transit_memory());
   const bool lost = link->state.connected && !state.connected;
+  sparse_ = state.sparse;
   link->state = std::move(state);
   if (!lost) return;
   link->scope.Cancel();
@@ -78,9 +79,25 @@ bool ReactorTransport::connected(NodeId peer) const {
 bool ReactorTransport::NoteReceived(NodeId from, std::size_t bytes) {
   const auto found = links_.find(from);
   if (found == links_.end()) return false;
-  ++found->second->received_messages;
-  found->second->received_bytes += bytes;
+  Traffic& traffic = CountersOf(*found->second);
+  ++traffic.received_messages;
+  traffic.received_bytes += bytes;
+  NoteUse(from, *found->second);
   return true;
+}
+
+// The first reactor's connection must stay open too, because its pings tell whether the peer is
+// reachable, and the peer's date.
+void ReactorTransport::NoteUse(NodeId peer, Link& link) {
+  if (!sparse_) return;
+  const Instant now = world().Now();
+  if (now - link.last_used < kReactorPingInterval) return;
+  link.last_used = now;
+  locator()->reactor(0).lane->Post([&first = first_, peer] { first.NoteUse(peer); });
+}
+
+ReactorTransport::Traffic& ReactorTransport::CountersOf(Link& link) {
+  return sparse_ ? total_ : link.traffic;
 }
 
 std::size_t ReactorTransport::QueuedBytes(NodeId to) const {
@@ -94,13 +111,15 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
   if (found == links_.end()) return false;
   Link& link = *found->second;
   const std::size_t bytes = body.size() + rest.size();
-  if (link.stream != nullptr && !link.lost && !link.state.faulty) {
+  if (link.state.connected) NoteUse(to, link);
+  if (link.stream != nullptr && !link.lost && !link.closing && !link.state.faulty) {
+    Traffic& traffic = CountersOf(link);
     if (link.queue.size() + bytes > kLinkQueueBytesMax) {
-      ++link.dropped;
+      ++traffic.dropped;
       return false;
     }
-    ++link.sent_messages;
-    link.sent_bytes += bytes;
+    ++traffic.sent_messages;
+    traffic.sent_bytes += bytes;
     link.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
                     rest);
     link.wake.NotifyAll();
@@ -144,21 +163,24 @@ runtime::Task<void> ReactorTransport::Connect(NodeId to, Link* link) {
   }
   if (link->stream != nullptr) {
     link->lost = false;
-    co_await WriteUntilLost(link);
+    link->closing = false;
+    co_await WriteUntilClosed(to, link);
     link->stream.reset();
     link->queue.Clear();
+    if (link->closing) co_return;
     FailCalls(to);
     ReportLost(to);
   }
   co_await runtime::Sleep(world().executor(), link->backoff.Next());
 }
 
-runtime::Task<void> ReactorTransport::WriteUntilLost(Link* link) {
+runtime::Task<void> ReactorTransport::WriteUntilClosed(NodeId to, Link* link) {
   runtime::Scope liveness;
   liveness.Spawn(ReadPongs(link));
-  liveness.Spawn(Ping(link));
+  liveness.Spawn(Ping(to, link));
   while (!link->lost) {
     if (link->queue.empty()) {
+      if (link->closing) co_return;
       co_await link->wake.Wait();
       continue;
     }
@@ -180,25 +202,32 @@ runtime::Task<void> ReactorTransport::ReadPongs(Link* link) {
   link->Close();
 }
 
-runtime::Task<void> ReactorTransport::Ping(Link* link) {
+runtime::Task<void> ReactorTransport::Ping(NodeId to, Link* link) {
   for (int silent = 0; silent < kReactorSilentPings; silent = link->answered ? 0 : silent + 1) {
     link->answered = false;
     link->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)}, {});
     link->wake.NotifyAll();
     co_await runtime::Sleep(world().executor(), kReactorPingInterval);
+    const bool unused = sparse_ && world().Now() - link->last_used >= kLinkIdleTimeout;
+    if (!unused || !link->answered || !link->queue.empty() || HasCalls(to)) continue;
+    link->closing = true;
+    link->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kGoodbye)}, {});
+    link->wake.NotifyAll();
+    co_return;
   }
   link->Close();
 }
 
 void ReactorTransport::Tell(MetricSamples& out) const {
-  for (const auto& [id, link] : links_) {
-    const std::string_view name = link->state.name;
-    out.Add(Metric::kPeerSentMessages, link->sent_messages, {name});
-    out.Add(Metric::kPeerSentBytes, link->sent_bytes, {name});
-    out.Add(Metric::kPeerReceivedMessages, link->received_messages, {name});
-    out.Add(Metric::kPeerReceivedBytes, link->received_bytes, {name});
-    out.Add(Metric::kPeerDroppedMessages, link->dropped, {name});
-  }
+  const auto add = [&out](std::string_view name, const Traffic& traffic) {
+    out.Add(Metric::kPeerSentMessages, traffic.sent_messages, {name});
+    out.Add(Metric::kPeerSentBytes, traffic.sent_bytes, {name});
+    out.Add(Metric::kPeerReceivedMessages, traffic.received_messages, {name});
+    out.Add(Metric::kPeerReceivedBytes, traffic.received_bytes, {name});
+    out.Add(Metric::kPeerDroppedMessages, traffic.dropped, {name});
+  };
+  if (sparse_) return add(kAllPeersLabel, total_);
+  for (const auto& [id, link] : links_) add(link->state.name, link->traffic);
 }
 
 }  // namespace coterie::node

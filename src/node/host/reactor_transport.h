@@ -27,6 +27,7 @@ class ReactorTransport final : public PeerEndpoint {
     std::string name;
     bool connected = false;
     bool faulty = false;  ///< a fault is injected, which only the first reactor applies
+    bool sparse = false;  ///< the cluster is large, so an idle connection is closed
   };
   void SetPeer(NodeId id, PeerState state);
   void RemovePeer(NodeId id);
@@ -37,6 +38,13 @@ class ReactorTransport final : public PeerEndpoint {
 
  private:
   struct Link;
+  struct Traffic {
+    std::uint64_t sent_messages = 0;
+    std::uint64_t sent_bytes = 0;
+    std::uint64_t received_messages = 0;
+    std::uint64_t received_bytes = 0;
+    std::uint64_t dropped = 0;
+  };
 
   bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                std::string_view rest) override;
@@ -45,14 +53,18 @@ class ReactorTransport final : public PeerEndpoint {
   bool NoteReceived(NodeId from, std::size_t bytes) override;
 
   runtime::Task<void> Connect(NodeId to, Link* link);
-  runtime::Task<void> WriteUntilLost(Link* link);
+  runtime::Task<void> WriteUntilClosed(NodeId to, Link* link);
   runtime::Task<void> ReadPongs(Link* link);
-  runtime::Task<void> Ping(Link* link);
+  runtime::Task<void> Ping(NodeId to, Link* link);
+  void NoteUse(NodeId peer, Link& link);
+  Traffic& CountersOf(Link& link);
   void Tell(MetricSamples& out) const;
 
   Transport& first_;
   const std::function<bool()> may_connect_;
   std::map<NodeId, std::unique_ptr<Link>> links_;
+  bool sparse_ = false;
+  Traffic total_;  // of all peers, once the cluster is large
   const std::shared_ptr<const Metrics::Source> metrics_;
 };
 

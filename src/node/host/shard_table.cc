@@ -6,22 +6,28 @@
 #include <charconv>
 #include <iterator>
 #include <utility>
+#include <vector>
 
 #include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/codec.h"
 #include "node/host/reactors.h"
 #include "node/host/summed_text.h"
+#include "placement/confinement.h"
+#include "placement/hash_range.h"
 
 namespace coterie::node {
 
 namespace {
 
-// The file has this line, a line "SHARD REACTOR" for each entry, and a checksum line.
+// The file has this line, a line "SHARD REACTOR" for each entry, a line "r SHARD REACTOR" for the
+// registers of each shard of tables, and a checksum line.
 constexpr std::string_view kShardTableHead = "coterie shard table 1\n";
+constexpr std::string_view kRegistersMark = "r ";
 constexpr std::size_t kShardTableBytesMax = std::size_t{64} << 20;
 
 bool UsesAnyReactor(const keyspace::Promise& promise) {
@@ -41,6 +47,21 @@ bool BeginsOnFirstReactor(const keyspace::Promise& promise) {
          promise.redis_database == keyspace::kNoRedisDatabase;
 }
 
+bool HasEntries(const placement::Keyspace* keyspace, const placement::ClusterMap& map) {
+  return keyspace != nullptr && keyspace != map.Find(kMainKeyspace) &&
+         UsesAnyReactor(keyspace->promise);
+}
+
+/// Whether a keyspace was altered so that its shards gain or lose their entries.
+bool ChangesWhichHaveEntries(const placement::ClusterMap& before,
+                             const placement::ClusterMap& after) {
+  return std::ranges::any_of(after.keyspaces, [&](const auto& named) {
+    const placement::Keyspace* const earlier = before.Find(named.first);
+    return earlier != nullptr &&
+           UsesAnyReactor(earlier->promise) != UsesAnyReactor(named.second.promise);
+  });
+}
+
 /// Takes a decimal number and the `separator` after it off `text`.
 std::optional<std::uint64_t> TakeTableNumber(std::string_view& text, char separator) {
   std::uint64_t number = 0;
@@ -55,49 +76,100 @@ std::optional<std::uint64_t> TakeTableNumber(std::string_view& text, char separa
 
 std::size_t ShardTable::ReactorsNeeded() const {
   std::size_t highest = 0;
-  for (const auto& [shard, entry] : entries_) highest = std::max(highest, entry.reactor);
+  for (const auto& [shard, entry] : entries_) {
+    if (!entry.provisional) highest = std::max(highest, entry.reactor);
+  }
+  for (const auto& [shard, entry] : table_registers_) highest = std::max(highest, entry.reactor);
   return highest + 1;
 }
 
-bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reactors) {
-  if (!HasFeature(data.map.active_version, Feature::kShardTable)) reactors = 1;
-  // After a damaged log the map may be older than this table.
-  std::map<ShardId, Entry> next(entries_.lower_bound(ShardId(data.map.next_shard)), entries_.end());
-  bool added = false;
-  for (const auto& [name, keyspace] : data.map.keyspaces) {
-    const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
-    if (!UsesAnyReactor(keyspace.promise) || name == kMainKeyspace) continue;
-    std::optional<std::size_t> previous;
-    for (const placement::Shard& shard : keyspace.shards) {
-      Entry& entry = next[shard.id];
-      if (const Entry* const known = Find(shard.id)) {
-        entry = *known;
-      } else {
-        // A split creates the new shard's state in the engine of the shard before it. Any other
-        // shard goes by its ID, so that nodes agree and messages arrive on the right reactor.
-        const auto founders = data.founders.find(shard.id);
-        const bool founded = founders != data.founders.end() && !founders->second.nodes.empty();
-        const bool split_off = model == keyspace::Model::kRanges && previous && !founded;
-        entry.reactor = split_off ? *previous : shard.id.value % reactors;
-        // Commands on several registers need all of them on one reactor.
-        if (model == keyspace::Model::kRegisters) {
-          entry.reactor = previous.value_or(shard.id.value / keyspace.shards.size() % reactors);
-        }
-        if (BeginsOnFirstReactor(keyspace.promise)) entry.reactor = 0;
-        added = true;
-      }
-      entry.local = std::ranges::count(shard.replicas, self, &placement::ShardReplica::node) != 0;
-      previous = entry.reactor;
+bool ShardTable::AssignRegisters(const ControlData& data, ShardId shard, std::size_t reactors) {
+  // After a split, all registers are still with the initial shard.
+  if (table_registers_.contains(shard) || placement::OriginOf(*data.map.FindShard(shard)) != shard)
+    return false;
+  const bool spreads = HasFeature(data.map.active_version, Feature::kTableRegisterReactors);
+  table_registers_[shard] =
+      Entry{.reactor = spreads ? shard.value % reactors : 0, .provisional = !spreads};
+  return spreads;
+}
+
+bool ShardTable::Assign(const ControlData& data, ShardId shard, NodeId self, std::size_t reactors) {
+  const placement::Keyspace& keyspace = *data.map.KeyspaceOf(shard);
+  const auto placed = keyspace.shards.Locate(shard);
+  const bool local = placement::HasCopy(*placed, self);
+  const Entry* const known = Find(shard);
+  if (known != nullptr && (!known->provisional || !local)) {
+    if (known->local != local) entries_.at(shard).local = local;
+    return false;
+  }
+  const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
+  const Entry* const previous =
+      placed == keyspace.shards.begin() ? nullptr : Find(std::prev(placed)->id);
+  // A split creates the new shard's state in the engine of the shard before it. Any other shard
+  // goes by its ID, so that nodes agree and messages arrive on the right reactor.
+  const auto founders = data.founders.find(shard);
+  const bool founded = founders != data.founders.end() && !founders->second.nodes.empty();
+  const bool split_off =
+      model == keyspace::Model::kRanges && previous != nullptr && !founded && known == nullptr;
+  Entry entry{.reactor = split_off ? previous->reactor : shard.value % reactors,
+              .local = local,
+              .provisional = data.map.large && model == keyspace::Model::kRanges && !local};
+  // Commands on several registers need all of them on one reactor.
+  if (model == keyspace::Model::kRegisters) {
+    entry.reactor =
+        previous != nullptr ? previous->reactor : shard.value / keyspace.shards.size() % reactors;
+  }
+  if (BeginsOnFirstReactor(keyspace.promise)) entry.reactor = 0;
+  entries_[shard] = entry;
+  return !entry.provisional;
+}
+
+bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reactors,
+                        const ControlData* followed) {
+  const placement::ClusterMap& map = data.map;
+  if (!HasFeature(map.active_version, Feature::kShardTable)) reactors = 1;
+  std::vector<ShardId> shards;
+  if (followed != nullptr && !ChangesWhichHaveEntries(followed->map, map)) {
+    shards = placement::ChangedShards(followed->map, map);
+  } else {
+    shards = placement::ChangedShards({}, map);
+    for (const auto& [shard, entry] : entries_) {
+      if (map.FindShard(shard) == nullptr) shards.push_back(shard);
+    }
+    for (const auto& [shard, entry] : table_registers_) {
+      if (map.FindShard(shard) == nullptr) shards.push_back(shard);
     }
   }
-  entries_ = std::move(next);
+  bool added = false;
+  std::vector<std::pair<std::size_t, ShardId>> by_position;
+  for (const ShardId shard : shards) {
+    const placement::Keyspace* const keyspace = map.KeyspaceOf(shard);
+    if (HasEntries(keyspace, map)) {
+      by_position.emplace_back(keyspace->shards.Locate(shard).position(), shard);
+    } else if (keyspace != nullptr && keyspace::HoldsTables(keyspace->promise)) {
+      added = AssignRegisters(data, shard, reactors) || added;
+    } else if (shard.value < map.next_shard) {  // after a damaged log the map may be an old one
+      entries_.erase(shard);
+      table_registers_.erase(shard);
+    }
+  }
+  std::ranges::sort(by_position);  // a shard's reactor may depend on that of the one before it
+  for (const auto& [position, shard] : by_position) {
+    added = Assign(data, shard, self, reactors) || added;
+  }
   return added;
 }
 
 std::string ShardTable::Encode() const {
   std::string text(kShardTableHead);
   for (const auto& [shard, entry] : entries_) {
+    if (entry.provisional) continue;
     fmt::format_to(std::back_inserter(text), "{} {}\n", shard.value, entry.reactor);
+  }
+  for (const auto& [shard, entry] : table_registers_) {
+    if (entry.provisional) continue;
+    fmt::format_to(std::back_inserter(text), "{}{} {}\n", kRegistersMark, shard.value,
+                   entry.reactor);
   }
   return WithSum(std::move(text));
 }
@@ -109,10 +181,12 @@ std::optional<ShardTable> ShardTable::Decode(std::string_view text) {
   }
   ShardTable table;
   for (std::string_view rest = checked->substr(kShardTableHead.size()); !rest.empty();) {
+    const bool of_registers = rest.starts_with(kRegistersMark);
+    if (of_registers) rest.remove_prefix(kRegistersMark.size());
     const auto shard = TakeTableNumber(rest, ' ');
     const auto reactor = shard ? TakeTableNumber(rest, '\n') : std::nullopt;
     if (!reactor || *reactor >= kReactorIndexes) return std::nullopt;
-    table.entries_[ShardId(*shard)].reactor = *reactor;
+    (of_registers ? table.table_registers_ : table.entries_)[ShardId(*shard)].reactor = *reactor;
   }
   return table;
 }

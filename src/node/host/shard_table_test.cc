@@ -2,8 +2,12 @@
 
 #include <gtest/gtest.h>
 
+#include <utility>
+
 #include "base/feature.h"
+#include "base/random.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/tables.h"
 #include "node/control/codec.h"
 
 namespace coterie::node {
@@ -74,10 +78,48 @@ TEST(ShardTable, SpreadsLastWriterShardsAndKeepsAPaxosKeyspaceTogether) {
   lww.Follow(data, kSelf, 3);
   EXPECT_EQ(ReactorsOfRanges(lww, data), (std::vector<std::size_t>{2, 0, 1, 2}));
   promise = {.replication = keyspace::Replication::kPaxos};
-  for (placement::Shard& shard : data.map.keyspaces["bank"].shards) shard.id.value += 4;
+  placement::ShardList& shards = data.map.keyspaces["bank"].shards;
+  for (const placement::Shard& shard : std::exchange(shards, {})) {
+    shards.push_back({.id = shard.id + 4, .replicas = shard.replicas});
+  }
   ShardTable paxos;
   paxos.Follow(data, kSelf, 3);
   EXPECT_EQ(ReactorsOfRanges(paxos, data), (std::vector<std::size_t>{1, 1, 1, 1}));
+}
+
+std::vector<std::size_t> ReactorsOfRegisters(const ShardTable& table) {
+  std::vector<std::size_t> reactors;
+  for (std::uint64_t id = 2; id <= 5; ++id)
+    reactors.push_back(table.ReactorOfRegisters(ShardId(id)));
+  return reactors;
+}
+
+TEST(ShardTable, SpreadsTheRegistersOfNewTablesAndStoresThem) {
+  ControlData data = FourRanges();
+  data.map.active_version = MinVersionOf(Feature::kTableRegisterReactors);
+  data.map.keyspaces["bank"].promise = keyspace::TablesPromise("bank", 1, {});
+  ShardTable table;
+  EXPECT_TRUE(table.Follow(data, kSelf, 3));
+  EXPECT_EQ(table.Find(ShardId(2)), nullptr);
+  table = ShardTable::Decode(table.Encode()).value_or(ShardTable());
+  EXPECT_FALSE(table.Follow(data, kSelf, 1));
+  EXPECT_EQ(ReactorsOfRegisters(table), (std::vector<std::size_t>{2, 0, 1, 2}));
+  EXPECT_EQ(table.ReactorsNeeded(), 3U);
+  data.map.keyspaces.erase("bank");
+  table.Follow(data, kSelf, 3);
+  EXPECT_EQ(table.Encode(), ShardTable().Encode());
+}
+
+TEST(ShardTable, LeavesTheRegistersOfOlderTablesOnTheFirstReactor) {
+  ControlData data = FourRanges();
+  data.map.active_version = MinVersionOf(Feature::kTableRegisterReactors) - 1;
+  data.map.keyspaces["bank"].promise = keyspace::TablesPromise("bank", 1, {});
+  ShardTable table;
+  EXPECT_FALSE(table.Follow(data, kSelf, 3));
+  EXPECT_EQ(table.Encode(), ShardTable().Encode()) << "the previous release could not read it";
+  ++data.map.active_version;
+  table.Follow(data, kSelf, 3);
+  EXPECT_EQ(ReactorsOfRegisters(table), std::vector<std::size_t>(4, 0));
 }
 
 TEST(ShardTable, UsesOneReactorWhileAnOlderReleaseMayReturn) {
@@ -101,7 +143,7 @@ TEST(ShardTable, PutsAShardThatWasSplitOffBesideItsParent) {
   ShardTable table;
   table.Follow(data, kSelf, 3);
   table.Move(ShardId(3), 1);
-  std::vector<placement::Shard>& shards = data.map.keyspaces["bank"].shards;
+  placement::ShardList& shards = data.map.keyspaces["bank"].shards;
   shards.insert(shards.begin() + 2, {.id = ShardId(data.map.next_shard++)});
   EXPECT_TRUE(table.Follow(data, kSelf, 3));
   EXPECT_EQ(ReactorsOfRanges(table, data), (std::vector<std::size_t>{2, 1, 1, 1, 2}));
@@ -116,6 +158,57 @@ TEST(ShardTable, ForgetsDroppedShardsButNotThoseThatAnOldMapLacks) {
   table.Follow(data, kSelf, 3);
   EXPECT_EQ(table.Find(ShardId(2)), nullptr);
   EXPECT_EQ(table.ReactorOf(ShardId(5)), 2U);
+}
+
+TEST(ShardTable, FollowingChangesEqualsFollowingAllShards) {
+  Random random(1);
+  ControlData data = FourRanges();
+  ShardTable by_changes;
+  by_changes.Follow(data, kSelf, 3);
+  ShardTable by_all = by_changes;
+  for (int round = 0; round < 200; ++round) {
+    const ControlData before = data;
+    data.map.large = round >= 100;
+    placement::ShardList& shards = data.map.keyspaces["bank"].shards;
+    for (std::uint64_t left = 1 + random.Below(4); left > 0; --left) {
+      const std::size_t at = random.Below(shards.size());
+      const auto shard = shards.begin() + static_cast<std::ptrdiff_t>(at);
+      if (random.Chance(0.5)) {
+        shards.insert(shard + 1,
+                      {.id = ShardId(data.map.next_shard++), .replicas = shard->replicas});
+      } else if (at > 0 && random.Chance(0.5)) {
+        shards.erase(shard);
+      } else {
+        shards[at].replicas = {{.node = NodeId(1 + random.Below(2))}};
+      }
+    }
+    ASSERT_EQ(by_changes.Follow(data, kSelf, 3, &before), by_all.Follow(data, kSelf, 3));
+    ASSERT_EQ(by_changes.Encode(), by_all.Encode());
+    for (const placement::Shard& shard : std::as_const(shards)) {
+      ASSERT_EQ(by_changes.Find(shard.id)->local, shard.replicas.front().node == kSelf);
+    }
+  }
+}
+
+TEST(ShardTable, StoresOnlyTheRangeShardsThatANodeOfALargeClusterHasHad) {
+  ControlData data = FourRanges();
+  data.map.large = true;
+  const auto is_stored = [](const ShardTable& table) { return table.Encode().contains("\n5 "); };
+  ShardTable table;
+  table.Follow(data, kSelf, 1);
+  EXPECT_FALSE(is_stored(table));
+  ShardTable with_vote = table;
+  with_vote.Pin(ShardId(5));
+
+  data.map.EditShard(ShardId(5))->replicas.front().node = kSelf;
+  EXPECT_TRUE(table.Follow(data, kSelf, 3));
+  EXPECT_EQ(table.ReactorOf(ShardId(5)), 2U);
+  with_vote.Follow(data, kSelf, 3);
+  EXPECT_EQ(with_vote.ReactorOf(ShardId(5)), 0U);
+
+  data.map.EditShard(ShardId(5))->replicas.front().node = NodeId(2);
+  EXPECT_FALSE(table.Follow(data, kSelf, 3));
+  EXPECT_TRUE(is_stored(table));
 }
 
 TEST(ShardTable, DecodesWhatItEncodesAndRefusesAnyDamage) {

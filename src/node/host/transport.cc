@@ -7,6 +7,7 @@
 #include "coterie/peer.pb.h"
 #include "node/host/mutants.h"
 #include "node/host/transport_connections.h"
+#include "placement/cluster_map.h"
 #include "resilience/backoff.h"
 #include "security/credentials.h"
 
@@ -46,19 +47,39 @@ std::vector<runtime::Address> Transport::Peer::Addresses(bool guess) const {
   return all;
 }
 
+std::string Transport::Peer::Hello(const Transport& owner) const {
+  peer::Hello hello;
+  hello.set_cluster_id(owner.cluster_id_);
+  hello.set_from(owner.self_.value);
+  hello.set_to(member.id.value);
+  hello.set_name(owner.self_info_.name);
+  hello.set_address(ToText(owner.self_info_.peer));
+  hello.set_birth(owner.manifest_.birth);
+  if (owner.manifest_.version > 1) hello.set_version(owner.manifest_.version);
+  return hello.SerializeAsString();
+}
+
+Transport::Peer& Transport::AddPeer(const MemberConfig& member) {
+  auto& peer = peers_[member.id];
+  peer = std::make_unique<Peer>(world_.executor(), transit_memory(), member);
+  peer->guesses = seeds_;
+  if (!sparse()) world_.date().Expect(member.id);
+  return *peer;
+}
+
 void Transport::SetPeer(const MemberConfig& member) {
   if (member.id == self_) {
     self_info_ = member;
     return;
   }
-  auto& peer = peers_[member.id];
-  if (peer == nullptr) {
-    world_.date().Expect(member.id);
-    peer = std::make_unique<Peer>(world_.executor(), transit_memory(), member);
+  const auto found = peers_.find(member.id);
+  if (found == peers_.end()) {
+    Peer& added = AddPeer(member);
     SharePeer(member.id);
-    if (started_) peer->loop.Spawn(ConnectLoop(peer.get()));
+    if (NeedsConnection(added)) Dial(added);
     return;
   }
+  Peer* const peer = found->second.get();
   const bool moved = peer->member.peer != member.peer;
   if (moved && !started_) peer->guesses.push_back(peer->member.peer);
   peer->member = member;
@@ -73,6 +94,7 @@ void Transport::RemovePeer(NodeId id) {
   if (found == peers_.end()) return;
   const std::unique_ptr<Peer> peer = std::move(found->second);
   peers_.erase(found);
+  dead_.erase(id);
   world_.date().Forget(id);
   peer->loop.Cancel();
   peer->reader.Cancel();
@@ -88,6 +110,7 @@ void Transport::RemovePeer(NodeId id) {
 Transport::~Transport() { Stop(); }
 
 void Transport::Stop() {
+  started_ = false;
   scope_.Cancel();
   StopServing();
   for (auto& [id, peer] : peers_) {
@@ -101,78 +124,104 @@ void Transport::Stop() {
 void Transport::Start(std::shared_ptr<runtime::Listener> listener) {
   started_ = true;
   for (const auto& [id, peer] : peers_) SharePeer(id);
+  if (sparse()) {
+    for (const auto& [id, info] : large_map_->nodes) SharePeer(id);
+    scope_.Spawn(EvictLoop());
+  }
   scope_.Spawn(AcceptLoop(std::move(listener)));
   world_.date().Begin(world_.BootNow());
   for (auto& [id, peer] : peers_) {
-    // A new node whose connection was waiting has just become a peer, and has its loop already.
-    if (peer->loop.empty()) peer->loop.Spawn(ConnectLoop(peer.get()));
+    if (NeedsConnection(*peer)) Dial(*peer);
   }
 }
 
+void Transport::Dial(Peer& peer) {
+  if (!started_ || std::exchange(peer.dialing, true)) return;
+  world_.date().Expect(peer.member.id);
+  peer.loop.Spawn(ConnectLoop(&peer));
+}
+
 runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
+  // Connecting may fail at once, and the sender of the first frame must have returned by then.
+  if (sparse()) co_await runtime::Yield(world_.executor());
   resilience::Backoff backoff(resilience::kPeerRetry);
-  const auto reached = [](const auto& one) { return one.second->reached; };
-  for (std::size_t turn = 0, failures = 0;; ++failures) {
-    const std::vector<runtime::Address> addresses = peer->Addresses(
-        failures >= kFailuresBeforeGuessing && std::ranges::none_of(peers_, reached));
-    const runtime::Address to = addresses[turn % addresses.size()];
+  for (std::size_t failures = 0; NeedsConnection(*peer); ++failures) {
+    const std::vector<runtime::Address> addresses =
+        peer->Addresses(failures >= kFailuresBeforeGuessing && !reached_);
+    const runtime::Address to = addresses[peer->address_index % addresses.size()];
     auto connected =
         co_await security::Connect(&world_, to, kConnectTimeout, CredentialsFor(*peer));
     if (!connected) {
-      ++turn;
+      ++peer->address_index;
       NoteUnconnected(*peer, connected.error());
+      OnDialFailed(*peer);
       co_await runtime::Sleep(world_.executor(), backoff.Next());
       continue;
     }
-    peer::Hello hello;
-    hello.set_cluster_id(cluster_id_);
-    hello.set_from(self_.value);
-    hello.set_to(peer->member.id.value);
-    hello.set_name(self_info_.name);
-    hello.set_address(ToText(self_info_.peer));
-    hello.set_birth(manifest_.birth);
-    if (manifest_.version > 1) hello.set_version(manifest_.version);
     peer->stream = std::move(*connected);
-    ++peer->connects;
-    peer->lost = false;
-    peer->refused = false;
-    peer->spoke = false;
-    peer->queue.PushFront({.type = static_cast<std::uint16_t>(FrameType::kHello)},
-                          hello.SerializeAsString());
     peer->bulk_options = {
-        .address = to, .credentials = CredentialsFor(*peer), .hello = hello.SerializeAsString()};
-    SharePeer(peer->member.id);
-    peer->reader.Spawn(ReadUntilClosed(peer));
-    peer->reader.Spawn(Ping(peer));
-    while (!peer->lost) {
-      if (peer->queue.empty()) {
-        co_await peer->wake.Wait();
-        continue;
-      }
-      // Everything queued in this turn leaves in one write.
-      co_await runtime::Yield(world_.executor());
-      auto written = co_await peer->stream->Write(peer->queue.Take());
-      peer->queue.Written();
-      if (!written) peer->lost = true;
-    }
-    peer->reader.Cancel();
-    peer->stream.reset();
-    peer->bulk.reset();
-    peer->queue.Clear();
-    FailCalls(peer->member.id);
-    SharePeer(peer->member.id);
-    ReportLost(peer->member.id);
+        .address = to, .credentials = CredentialsFor(*peer), .hello = peer->Hello(*this)};
+    const bool idle = co_await RunConnection(peer);
     // A proxy takes connections for a machine that is gone, too, and ends them at once.
     if (peer->spoke) {
       backoff.Reset();
       failures = 0;
     }
-    if (!peer->spoke || peer->refused) ++turn;
+    if (idle) continue;
+    if (!peer->spoke || peer->refused) ++peer->address_index;
     // Both nodes log each refusal, which usually lasts until an operator acts.
     const Duration pause =
         peer->refused ? resilience::kBackgroundRetry.max_backoff : backoff.Next();
     co_await runtime::Sleep(world_.executor(), pause);
   }
+  peer->dialing = false;
+  peer->failed = false;
+  world_.date().Forget(peer->member.id);
+  SharePeer(peer->member.id);
+}
+
+runtime::Task<bool> Transport::RunConnection(Peer* peer) {
+  const NodeId id = peer->member.id;
+  ++peer->CountersIn(*this).connects;
+  peer->lost = false;
+  peer->failed = false;
+  peer->refused = false;
+  peer->spoke = false;
+  peer->pings_unanswered = 0;
+  peer->queue.PushFront({.type = static_cast<std::uint16_t>(FrameType::kHello)},
+                        peer->bulk_options.hello);
+  MarkCallsSent(id);
+  SharePeer(id);
+  peer->reader.Spawn(ReadUntilClosed(peer));
+  peer->reader.Spawn(Ping(peer));
+  while (!peer->lost && !IsIdle(*peer)) {
+    if (peer->queue.empty()) {
+      co_await peer->wake.Wait();
+      continue;
+    }
+    // Everything queued in this turn leaves in one write.
+    co_await runtime::Yield(world_.executor());
+    auto written = co_await peer->stream->Write(peer->queue.Take());
+    peer->queue.Written();
+    if (!written) peer->lost = true;
+  }
+  peer->reader.Cancel();
+  // Frames that are queued from now on wait for the next connection.
+  std::unique_ptr<runtime::Stream> stream = std::move(peer->stream);
+  peer->bulk.reset();
+  if (!peer->lost) {
+    SharePeer(id);
+    std::string goodbye;
+    net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kGoodbye)}, {}, goodbye);
+    (void)co_await stream->Write(std::move(goodbye));
+    co_return true;
+  }
+  stream.reset();
+  peer->failed = true;
+  DropQueued(*peer);
+  SharePeer(id);
+  ReportLost(id);
+  co_return false;
 }
 
 /// Where TLS is optional, each peer is spoken to as it wants it.
@@ -198,7 +247,7 @@ runtime::Task<void> Transport::ReadUntilClosed(Peer* peer) {
       peer->refused = true;  // it has said so before it heard anything
     }
     if (!read || *read == 0) break;
-    peer->answered = peer->spoke = peer->reached = true;
+    peer->answered = peer->spoke = reached_ = true;
     peer->distrust.clear();
     decoder.Feed(std::string_view(bytes, *read));
     for (auto next = decoder.Next(); next && *next; next = decoder.Next()) {
@@ -207,6 +256,8 @@ runtime::Task<void> Transport::ReadUntilClosed(Peer* peer) {
       }
       if ((*next)->type == static_cast<std::uint16_t>(FrameType::kPong)) {
         OnPong(peer->member.id, (*next)->body);
+        if (peer->pings_unanswered > 0) --peer->pings_unanswered;
+        if (IsIdle(*peer)) peer->wake.NotifyAll();
       }
     }
   }
@@ -249,8 +300,11 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
     ping.set_sent_ns(static_cast<std::uint64_t>(world_.BootNow().time_since_epoch().count()));
     peer->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)},
                      ping.SerializeAsString());
+    ++peer->pings_unanswered;
     peer->wake.NotifyAll();
-    co_await runtime::Sleep(world_.executor(), limits_.ping_interval);
+    const bool slow = sparse() && silent == 0;
+    co_await runtime::Sleep(world_.executor(),
+                            slow ? limits_.sparse_ping_interval : limits_.ping_interval);
     silent = peer->answered ? 0 : silent + 1;
     if (silent == limits_.silent_pings_late) ReportLost(peer->member.id);
     if (silent < limits_.silent_pings_max) continue;
@@ -263,13 +317,15 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
 }
 
 bool Transport::NoteReceived(NodeId from, std::size_t bytes) {
-  const auto known = peers_.find(from);
-  if (known == peers_.end()) return false;  // removed while this was on its way
-  Peer& peer = *known->second;
-  peer.heard = true;
-  peer.last_heard = world_.Now();
-  ++peer.received.messages;
-  peer.received.bytes += bytes;
+  Peer* const peer = Activate(from);
+  if (peer == nullptr) return false;  // removed while this was on its way
+  peer->heard = true;
+  peer->last_heard = world_.Now();
+  Traffic& traffic = peer->CountersIn(*this);
+  ++traffic.received_messages;
+  traffic.received_bytes += bytes;
+  // A response usually follows, and its handler may need the peer's date, which only pings tell.
+  NoteUse(*peer);
   return true;
 }
 
@@ -280,13 +336,17 @@ std::size_t Transport::QueuedBytes(NodeId to) const {
 
 bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                         std::string_view rest) {
-  const auto found = peers_.find(to);
-  if (found == peers_.end()) return false;
-  Peer& peer = *found->second;
+  Peer* const found = Activate(to);
+  if (found == nullptr) return false;
+  Peer& peer = *found;
   // Who was started again asks before this node is connected to it: the answer waits for that.
   const bool waits =
       type == FrameType::kReply && peer.stream == nullptr && peer.accepted != nullptr;
-  if (!waits && (peer.stream == nullptr || peer.lost)) return false;
+  if (waits) {
+    NoteUse(peer);
+  } else if (!peer.Acquire(*this)) {
+    return false;
+  }
   if (peer.fault.cut) return true;  // as the network would: it looks sent
   if (peer.fault.delay > Duration::zero()) {
     std::string whole(body);
@@ -300,12 +360,13 @@ bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::u
 bool Transport::Push(Peer& peer, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                      std::string_view rest) {
   const std::size_t bytes = body.size() + rest.size();
+  Traffic& traffic = peer.CountersIn(*this);
   if (peer.queue.size() + bytes > limits_.queue_bytes_max) {
-    ++peer.dropped;
+    ++traffic.dropped;
     return false;
   }
-  ++peer.sent.messages;
-  peer.sent.bytes += bytes;
+  ++traffic.sent_messages;
+  traffic.sent_bytes += bytes;
   peer.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
                   rest);
   peer.wake.NotifyAll();
@@ -315,27 +376,33 @@ bool Transport::Push(Peer& peer, FrameType type, std::string_view body, std::uin
 runtime::Task<void> Transport::SendLater(Peer* peer, FrameType type, std::string body,
                                          std::uint32_t deadline_ms, Duration delay) {
   co_await runtime::Sleep(world_.executor(), delay);
-  if (peer->stream != nullptr && !peer->lost && !peer->fault.cut)
-    Push(*peer, type, body, deadline_ms);
+  if (!peer->fault.cut && peer->Acquire(*this)) Push(*peer, type, body, deadline_ms);
 }
 
 void Transport::Tell(MetricSamples& out) const {
+  const auto add = [&out](std::string_view name, const Traffic& traffic) {
+    out.Add(Metric::kPeerConnects, traffic.connects, {name});
+    out.Add(Metric::kPeerSentMessages, traffic.sent_messages, {name});
+    out.Add(Metric::kPeerSentBytes, traffic.sent_bytes, {name});
+    out.Add(Metric::kPeerReceivedMessages, traffic.received_messages, {name});
+    out.Add(Metric::kPeerReceivedBytes, traffic.received_bytes, {name});
+    out.Add(Metric::kPeerDroppedMessages, traffic.dropped, {name});
+  };
   for (const auto& [id, peer] : peers_) {
     const std::string_view name = peer->member.name;
-    out.Add(Metric::kPeerConnected, connected(id) ? 1 : 0, {name});
-    out.Add(Metric::kPeerConnects, peer->connects, {name});
-    out.Add(Metric::kPeerSentMessages, peer->sent.messages, {name});
-    out.Add(Metric::kPeerSentBytes, peer->sent.bytes, {name});
-    out.Add(Metric::kPeerReceivedMessages, peer->received.messages, {name});
-    out.Add(Metric::kPeerReceivedBytes, peer->received.bytes, {name});
-    out.Add(Metric::kPeerDroppedMessages, peer->dropped, {name});
+    out.Add(Metric::kPeerConnected, IsReachable(*peer) ? 1 : 0, {name});
+    if (!sparse()) add(name, peer->traffic);
   }
+  if (sparse()) add(kAllPeersLabel, total_);
+  const auto is_open = [](const auto& entry) { return entry.second->stream != nullptr; };
+  out.Add(Metric::kPeerOpenConnections,
+          static_cast<double>(std::ranges::count_if(peers_, is_open)));
 }
 
 void Transport::SetFault(NodeId to, LinkFault fault) {
-  const auto found = peers_.find(to);
-  if (found == peers_.end()) return;
-  found->second->fault = fault;
+  Peer* const peer = Activate(to);
+  if (peer == nullptr) return;
+  peer->fault = fault;
   SharePeer(to);
   // Where nothing is said, nothing is missed: a real cut would have ended the connection.
   if (fault.cut) ReportLost(to);
@@ -348,23 +415,53 @@ void Transport::Heal() {
   }
 }
 
+PeerStatus Transport::StatusOf(const Peer& peer) const {
+  return {.id = peer.member.id,
+          .name = peer.member.name,
+          .connected = IsReachable(peer),
+          .silent_for = peer.heard ? world_.Now() - peer.last_heard : Duration::max(),
+          .fault = peer.fault,
+          .version = peer.accepted == nullptr ? 0 : peer.version,
+          .refused = peer.refused,
+          .alive_by_gossip = sparse() && !dead_.contains(peer.member.id)};
+}
+
+std::optional<PeerStatus> Transport::StatusOf(NodeId id) const {
+  if (const auto found = peers_.find(id); found != peers_.end()) return StatusOf(*found->second);
+  if (!sparse() || id == self_) return std::nullopt;
+  const auto info = large_map_->nodes.find(id);
+  if (info == large_map_->nodes.end()) return std::nullopt;
+  const bool alive = !dead_.contains(id);
+  return PeerStatus{.id = id,
+                    .name = info->second.name,
+                    .connected = alive,
+                    .silent_for = Duration::max(),
+                    .fault = {},
+                    .alive_by_gossip = alive};
+}
+
+std::vector<PeerStatus> Transport::ActivePeers() const {
+  std::vector<PeerStatus> active;
+  active.reserve(peers_.size());
+  for (const auto& [id, peer] : peers_) active.push_back(StatusOf(*peer));
+  return active;
+}
+
 std::vector<PeerStatus> Transport::peers() const {
-  std::vector<PeerStatus> all;
-  for (const auto& [id, peer] : peers_) {
-    all.push_back({.id = id,
-                   .name = peer->member.name,
-                   .connected = peer->stream != nullptr && !peer->lost,
-                   .silent_for = peer->heard ? world_.Now() - peer->last_heard : Duration::max(),
-                   .fault = peer->fault,
-                   .version = peer->accepted == nullptr ? 0 : peer->version,
-                   .refused = peer->refused});
+  std::vector<PeerStatus> all = ActivePeers();
+  if (!sparse()) return all;
+  for (const auto& [id, info] : large_map_->nodes) {
+    if (peers_.contains(id)) continue;
+    if (auto status = StatusOf(id)) all.push_back(std::move(*status));
   }
+  std::ranges::sort(all, {}, &PeerStatus::id);
   return all;
 }
 
 bool Transport::connected(NodeId peer) const {
-  const auto found = peers_.find(peer);
-  return found != peers_.end() && found->second->stream != nullptr && !found->second->lost;
+  if (const auto found = peers_.find(peer); found != peers_.end())
+    return IsReachable(*found->second);
+  return sparse() && peer != self_ && !dead_.contains(peer) && large_map_->nodes.contains(peer);
 }
 
 }  // namespace coterie::node

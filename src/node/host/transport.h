@@ -3,6 +3,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +21,10 @@
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
+namespace coterie::placement {
+struct ClusterMap;
+}
+
 namespace coterie::security {
 class Credentials;
 }
@@ -34,17 +40,24 @@ struct LinkFault {
 struct PeerStatus {
   NodeId id;
   std::string name;
-  bool connected = false;  ///< our connection to it stands
+  bool connected = false;  ///< as Transport::connected
   Duration silent_for{};   ///< since anything came from it; max() if never
   LinkFault fault;
   std::uint32_t version = 0;  ///< what it knows, while its connection stands; 0: it does not
   bool refused = false;       ///< it said that this node is not of its cluster (any more)
+  /// The cluster is large, so silence means nothing, and gossip has not declared the peer dead.
+  bool alive_by_gossip = false;
+
+  bool HeardWithin(Duration limit) const { return alive_by_gossip || silent_for <= limit; }
 };
 
 /// The first reactor's messages to and from the other nodes. One connection per direction and peer;
 /// a node speaks only on the one it made, and answers pings on the other's; the answers tell what
 /// time it is there (World::date). Messages may be lost (no connection, a full queue, a fault) but
 /// are whole, in order per connection, and come from a node of the same cluster.
+///
+/// In a small cluster, it stays connected to every peer. In a large one (FollowLargeMap), it stays
+/// connected only to its neighbors; other connections open on demand and close when they are idle.
 class Transport final : public PeerEndpoint {
  public:
   struct Limits {
@@ -58,7 +71,13 @@ class Transport final : public PeerEndpoint {
         5;  ///< then the peer counts as lost, though the connection may come back
     /// Connections from others at once. For one more the oldest that is no peer's gives way; if
     /// there is none, it is refused.
+    /// In a large cluster, the connections of known peers do not count.
     std::size_t accepted_max = 256;
+    /// In a large cluster, a connection is pinged this often while its pings are answered.
+    Duration sparse_ping_interval = 1s;
+    /// In a large cluster, a connection to a peer that is no neighbor closes after this long
+    /// unused.
+    Duration idle_timeout = 10s;
   };
 
   /// `members` may include this node: what it tells strangers about itself.
@@ -71,6 +90,19 @@ class Transport final : public PeerEndpoint {
   void SetPeer(const MemberConfig& member);
   /// Ends all connections with it. Not from inside one of its handlers.
   void RemovePeer(NodeId id);
+
+  /// The nodes of `map` are peers, and connections are sparse from now on. It costs the change
+  /// since the last call. A node that has left the map stays a peer until RemovePeer.
+  void FollowLargeMap(std::shared_ptr<const placement::ClusterMap> map);
+  /// Addresses to try for any peer of a large cluster while no peer has been reached.
+  void SetSeeds(std::vector<runtime::Address> seeds) { seeds_ = std::move(seeds); }
+  /// The peers to which a node of a large cluster stays connected.
+  void SetNeighbors(std::vector<NodeId> neighbors);
+  /// Gossip has declared a peer dead, or has withdrawn that.
+  void SetDead(NodeId id, bool dead);
+  /// Gossip reports that a peer has restarted.
+  void NoteRestart(NodeId id) { ReportLost(id); }
+  bool sparse() const { return large_map_ != nullptr; }
 
   /// Connections are TLS from both sides, and only nodes with a certificate of the cluster's
   /// authority are heard. Outlives this; nullptr: plain text. Before Start.
@@ -114,15 +146,35 @@ class Transport final : public PeerEndpoint {
 
   void SetFault(NodeId to, LinkFault fault);
   void Heal();
+  /// All peers, ascending. Request paths and timers use ActivePeers or StatusOf instead.
   std::vector<PeerStatus> peers() const;
+  /// As peers(), but without the nodes of a large cluster's map that are not in use.
+  std::vector<PeerStatus> ActivePeers() const;
+  std::optional<PeerStatus> StatusOf(NodeId id) const;
+  /// Whether there is a connection to the peer or, in a large cluster, no reason to expect that
+  /// opening one would fail.
   bool connected(NodeId peer) const override;
 
  private:
   struct Peer;
   struct Accepted;
+  struct Traffic {
+    std::uint64_t connects = 0;
+    std::uint64_t sent_messages = 0;
+    std::uint64_t sent_bytes = 0;
+    std::uint64_t received_messages = 0;
+    std::uint64_t received_bytes = 0;
+    std::uint64_t dropped = 0;  // messages that found the queue full
+  };
   friend class ReactorTransport;
 
+  Peer& AddPeer(const MemberConfig& member);
+  /// Starts ConnectLoop, unless it is running.
+  void Dial(Peer& peer);
   runtime::Task<void> ConnectLoop(Peer* peer);
+  /// Runs a new connection until it ends. True if it was closed because it was idle.
+  runtime::Task<bool> RunConnection(Peer* peer);
+  PeerStatus StatusOf(const Peer& peer) const;
   security::Credentials* CredentialsFor(const Peer& peer) const;
   void NoteUnconnected(Peer& peer, const Error& why);
   runtime::Task<bool> Know(Accepted* connection);
@@ -158,10 +210,27 @@ class Transport final : public PeerEndpoint {
                std::string_view rest) override;
   bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
   std::size_t QueuedBytes(NodeId to) const override;
+  bool IsConnecting(NodeId to) const override;
   bool NoteReceived(NodeId from, std::size_t bytes) override;
   bool Push(Peer& peer, FrameType type, std::string_view body, std::uint32_t deadline_ms,
             std::string_view rest = {});
   void Tell(MetricSamples& out) const;
+
+  // transport_sparse.cc
+  /// Creates the state of a node of the large map if it has none. Null: it is no peer.
+  Peer* Activate(NodeId id);
+  /// Keeps the connection to a peer of a large cluster open, or opens it.
+  void NoteUse(Peer& peer);
+  void NoteUse(NodeId id);
+  bool IsReachable(const Peer& peer) const;
+  bool IsNeighbor(NodeId id) const;
+  bool NeedsConnection(const Peer& peer) const;
+  bool IsIdle(const Peer& peer) const;
+  void OnDialFailed(Peer& peer);
+  /// Discards the frames that wait for a connection, and fails the calls to the peer.
+  void DropQueued(Peer& peer);
+  /// Frees the state of peers that are no longer in use.
+  runtime::Task<void> EvictLoop();
 
   // transport_reactors.cc
   /// Tells the other reactors how a peer stands now.
@@ -176,7 +245,13 @@ class Transport final : public PeerEndpoint {
   security::Credentials* credentials_ = nullptr;
   MemberConfig self_info_;
   bool started_ = false;
-  std::map<NodeId, std::unique_ptr<Peer>> peers_;
+  bool reached_ = false;  // some peer has responded since this node started
+  std::map<NodeId, std::unique_ptr<Peer>> peers_;  // in a large cluster, only those in use
+  std::shared_ptr<const placement::ClusterMap> large_map_;
+  std::vector<runtime::Address> seeds_;
+  std::vector<NodeId> neighbors_;  // ascending
+  std::set<NodeId> dead_;
+  Traffic total_;  // of all peers, once the cluster is large
   std::function<Status(const MemberConfig&)> on_stranger_;
   std::map<Method, CallHandler> on_guest_;
   std::map<Method, StreamHandler> on_stream_;

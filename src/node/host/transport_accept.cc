@@ -17,6 +17,15 @@ constexpr Duration kGuestPatience = 4s;  // less than silence may last
 constexpr Duration kHandshakePatience = 4s;
 constexpr std::size_t kReadBytes = 256u << 10;
 constexpr std::size_t kStrangersReadBytes = 4u << 10;  // there may be hundreds that say nothing
+// A node of a large cluster may have a connection from each of 2,000 peers.
+constexpr std::size_t kSparseReadBytes = std::size_t{1} << 10;
+constexpr int kSparseSilenceStep = 5;  // ping intervals between two checks for silence
+
+std::string PongFrame(std::string_view body) {
+  std::string frame;
+  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, body, frame);
+  return frame;
+}
 }  // namespace
 
 runtime::Task<void> Transport::AcceptLoop(std::shared_ptr<runtime::Listener> listener) {
@@ -46,8 +55,9 @@ void Transport::NoteRefusal(const runtime::Stream& whose, std::string_view why) 
 runtime::Task<void> Transport::CloseWhenSilent(Accepted* connection) {
   for (int silent = 0; silent < limits_.silent_pings_max;) {
     connection->heard = false;
-    co_await runtime::Sleep(world_.executor(), limits_.ping_interval);
-    silent = connection->heard ? 0 : silent + 1;
+    const int intervals = sparse() ? kSparseSilenceStep : 1;
+    co_await runtime::Sleep(world_.executor(), limits_.ping_interval * intervals);
+    silent = connection->heard ? 0 : silent + intervals;
   }
   connection->stream->Close();
 }
@@ -81,7 +91,7 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   if (hello.cluster_id() != cluster_id_ || hello.to() != self_.value || from == self_) return {};
   const auto address = runtime::ParseAddress(hello.address());
   const Manifest manifest{hello.birth(), std::max(1U, hello.version())};
-  if (peers_.contains(from)) {
+  if (Activate(from) != nullptr) {
     const auto told = address.value_or(runtime::Address{});
     return {.kind = Kind::kPeer,
             .from = from,
@@ -113,7 +123,7 @@ void Transport::Welcome(Accepted* connection, const Introduction& who) {
       std::exchange(connection->bulk ? peer.accepted_bulk : peer.accepted, connection);
   if (before != nullptr) before->stream->Close();
   // Each peer has a descriptor reserved for it, so that it never crowds out a main connection.
-  if (connection->bulk) --accepted_;
+  if (connection->bulk) connection->Uncount();
 }
 
 runtime::Task<void> Transport::Refuse(Accepted* connection, Error refusal) {
@@ -198,7 +208,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
     if (!known) co_return;
   }
   net::FrameDecoder decoder;
-  std::vector<char> buffer(kStrangersReadBytes);
+  std::vector<char> buffer(sparse() ? kSparseReadBytes : kStrangersReadBytes);
   TransitMemory::Held received(transit_memory());
   for (;;) {
     auto read = co_await connection.stream->Read(buffer);
@@ -206,6 +216,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
     connection.heard = true;
     decoder.Feed(std::string_view(buffer.data(), *read));
     received.Resize(decoder.buffer_bytes());
+    if (connection.from != NodeId()) GrowIfFilled(buffer, *read, kReadBytes);
     for (;;) {
       auto next = decoder.Next();
       if (!next) {
@@ -217,44 +228,41 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
       }
       if (!*next) break;
       net::Frame frame = std::move(**next);
+      const auto type = static_cast<FrameType>(frame.type);
       if (connection.from == NodeId()) {
-        connection.bulk = static_cast<FrameType>(frame.type) == FrameType::kBulkHello;
+        connection.bulk = type == FrameType::kBulkHello;
         Introduction who = Introduced(frame);
         if (who.kind == Introduction::Kind::kPeer) {
           connection.stranger.Leave();
+          if (sparse()) connection.Uncount();
           Status known = Ok();
           if (on_introduced_) known = co_await on_introduced_(who.from, who.manifest);
-          if (known && !peers_.contains(who.from)) co_return;  // removed meanwhile
+          if (known && Activate(who.from) == nullptr) co_return;  // removed meanwhile
           if (known && who.stream != Method()) co_return co_await HandOver(&connection, who.stream);
-          if (known && who.reactor != 0) {
+          if (known && who.reactor != 0)
             co_return DealConnection(who.from, who.reactor, &connection.stream, std::move(decoder));
-          }
           if (known) {
             Welcome(&connection, who);
-            buffer.resize(kReadBytes);
+            if (!sparse()) buffer.resize(kReadBytes);
             continue;
           }
           who.kind = Introduction::Kind::kRefused;
           who.refusal = std::move(known.error());
         }
-        if (who.kind == Introduction::Kind::kGuest) {
-          co_await ServeGuest(&connection, &decoder);
-          co_return;
-        }
+        const bool guest = who.kind == Introduction::Kind::kGuest;
+        if (guest) co_return co_await ServeGuest(&connection, &decoder);
         const bool polite = who.kind == Introduction::Kind::kRefused;
         NoteRefusal(*connection.stream,
                     polite ? Describe(who.refusal) : InfoOf(ErrorCode::kWrongCluster).cause);
         if (polite) co_await Refuse(&connection, std::move(who.refusal));
         co_return;
       }
-      if (frame.type == static_cast<std::uint16_t>(FrameType::kPing)) {
-        std::string pong;
-        net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, PongTo(frame.body),
-                         pong);
-        auto written = co_await connection.stream->Write(std::move(pong));
+      if (type == FrameType::kPing) {
+        auto written = co_await connection.stream->Write(PongFrame(PongTo(frame.body)));
         if (!written) co_return;
         continue;
       }
+      if (type == FrameType::kGoodbye) co_return;
       OnFrame(connection.from, frame);
     }
   }

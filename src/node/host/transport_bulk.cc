@@ -9,12 +9,20 @@
 namespace coterie::node {
 
 bool Transport::EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) {
-  const auto found = peers_.find(to);
-  return found != peers_.end() && found->second->EnqueueBulk(*this, std::move(call), deadline_ms);
+  Peer* const peer = Activate(to);
+  return peer != nullptr && peer->EnqueueBulk(*this, std::move(call), deadline_ms);
+}
+
+BulkConnection::Options Transport::Peer::ConnectOptions(const Transport& owner) const {
+  if (stream != nullptr) return bulk_options;
+  const std::vector<runtime::Address> addresses = Addresses(/*guess=*/false);
+  return {.address = addresses[address_index % addresses.size()],
+          .credentials = owner.CredentialsFor(*this),
+          .hello = Hello(owner)};
 }
 
 bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms) {
-  if (stream == nullptr || lost) return false;
+  if (!Acquire(owner)) return false;
   if (fault.cut) return true;  // as on a real network, it looks sent
   if (fault.delay == Duration::zero()) return PushBulk(owner, call, deadline_ms);
   loop.Spawn(SendBulkLater(&owner, std::move(call), deadline_ms));
@@ -24,23 +32,24 @@ bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint3
 runtime::Task<void> Transport::Peer::SendBulkLater(Transport* owner, std::string call,
                                                    std::uint32_t deadline_ms) {
   co_await runtime::Sleep(owner->world_.executor(), fault.delay);
-  if (stream != nullptr && !lost && !fault.cut) PushBulk(*owner, call, deadline_ms);
+  if (!fault.cut && Acquire(*owner)) PushBulk(*owner, call, deadline_ms);
 }
 
 bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uint32_t deadline_ms) {
   const Limits& limits = owner.limits_;
   if (bulk == nullptr || bulk->closed()) {
-    BulkConnection::Options options = bulk_options;
+    BulkConnection::Options options = ConnectOptions(owner);
     options.idle_timeout = limits.ping_interval * limits.silent_pings_max / 2;
     options.on_failed = [this, &owner] { owner.FailBulkCalls(member.id); };
     bulk = std::make_unique<BulkConnection>(owner.world_, std::move(options));
   }
+  Traffic& counters = CountersIn(owner);
   if (bulk->queued_bytes() + call.size() > limits.queue_bytes_max) {
-    ++dropped;
+    ++counters.dropped;
     return false;
   }
-  ++sent.messages;
-  sent.bytes += call.size();
+  ++counters.sent_messages;
+  counters.sent_bytes += call.size();
   std::string frame;
   net::EncodeFrame(
       {.type = static_cast<std::uint16_t>(FrameType::kCall), .deadline_ms = deadline_ms}, call,
@@ -52,8 +61,11 @@ bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uin
 runtime::Task<Result<std::unique_ptr<runtime::Stream>>> Transport::OpenStream(NodeId to,
                                                                               Method method) {
   constexpr Duration kTimeout = 4s;
-  if (!connected(to) || peers_.at(to)->fault.cut) co_return Fail(ErrorCode::kConnectFailed);
-  const BulkConnection::Options as_main = peers_.at(to)->bulk_options;
+  const Peer* const target = Activate(to);
+  if (target == nullptr || !IsReachable(*target) || target->fault.cut) {
+    co_return Fail(ErrorCode::kConnectFailed);
+  }
+  const BulkConnection::Options as_main = target->ConnectOptions(*this);
   peer::Hello hello;
   hello.ParseFromString(as_main.hello);
   hello.set_method(static_cast<std::uint32_t>(method));

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "node/host/bulk_connection.h"
@@ -18,12 +19,21 @@ namespace coterie::node {
 /// What a node is told that speaks plain text where TLS is needed: a code that every version knows.
 inline constexpr ErrorCode kPlainTextRefused = ErrorCode::kPermissionDenied;
 
+/// The `peer` label under which a node of a large cluster counts its traffic with all peers.
+inline constexpr std::string_view kAllPeersLabel = "*";
+
 /// Another node, and our connection to it.
 struct Transport::Peer {
   Peer(runtime::Executor& executor, TransitMemory& memory, MemberConfig m)
       : member(std::move(m)), queue(memory), wake(executor) {}
   /// Where to look for it, in turn. `guess`: no peer at all has been reached for a while.
   std::vector<runtime::Address> Addresses(bool guess) const;
+  /// How to open a further connection to it: as `stream` was opened, or would be.
+  BulkConnection::Options ConnectOptions(const Transport& owner) const;
+  std::string Hello(const Transport& owner) const;
+  /// Whether a frame can be queued for it. In a large cluster this opens the connection.
+  bool Acquire(Transport& owner);
+  Traffic& CountersIn(Transport& owner) { return owner.sparse() ? owner.total_ : traffic; }
   /// Sends the body of a kCall frame on the bulk connection. False if it was dropped for sure.
   bool EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms);
   runtime::Task<void> SendBulkLater(Transport* owner, std::string call, std::uint32_t deadline_ms);
@@ -37,25 +47,24 @@ struct Transport::Peer {
   std::unique_ptr<runtime::Stream> stream;     // our connection to it, while it stands
   SendQueue queue;                             // encoded frames not yet given to the stream
   runtime::Notification wake;                  // queue filled, or connection lost
+  std::size_t address_index = 0;               // into Addresses, modulo their number
+  bool dialing = false;                        // ConnectLoop is running
+  bool failed = false;  // its connection broke or could not be opened, and is being retried
+  std::size_t pings_unanswered = 0;
+  Instant last_used{};  // by a frame in either direction; kept only in a large cluster
   bool lost = false;
   bool refused = false;
   bool takes_tls = false;        // it refused plain text; asked where TLS is optional only
   std::string distrust;          // why there was no secure connection the last time; "": there was
   bool answered = false;         // a sign of life since the last ping
-  bool reached = false;          // one since this node started
   bool spoke = false;            // one since it was connected
   Accepted* accepted = nullptr;  // its newest connection to us
   bool heard = false;
   Instant last_heard{};
-  struct Traffic {
-    std::uint64_t messages = 0;
-    std::uint64_t bytes = 0;
-  } sent, received;
-  std::uint64_t connects = 0;
-  std::uint64_t dropped = 0;  // messages for which there was no room
+  Traffic traffic;
   LinkFault fault;
   BulkConnection::Options bulk_options;  // to connect as `stream` did
-  std::unique_ptr<BulkConnection> bulk;  // only while `stream` stands
+  std::unique_ptr<BulkConnection> bulk;  // closes with `stream`
   Accepted* accepted_bulk = nullptr;     // its newest bulk connection to us
   runtime::Scope reader;
   runtime::Scope loop;  // goes before the reader, whose tasks it starts
@@ -68,11 +77,15 @@ struct Transport::Accepted {
     ++owner.accepted_;
   }
   ~Accepted() {
-    if (!bulk || from == NodeId()) --owner.accepted_;
+    Uncount();
     const auto peer = owner.peers_.find(from);
     if (peer == owner.peers_.end()) return;
     Accepted*& newest = bulk ? peer->second->accepted_bulk : peer->second->accepted;
     if (newest == this) newest = nullptr;
+  }
+  /// From now on it uses a descriptor that is reserved for its peer.
+  void Uncount() {
+    if (std::exchange(counted, false)) --owner.accepted_;
   }
   Accepted(const Accepted&) = delete;
   Accepted& operator=(const Accepted&) = delete;
@@ -82,6 +95,7 @@ struct Transport::Accepted {
   runtime::Newcomers::One stranger;
   NodeId from;  // 0 until its Hello came
   bool bulk = false;
+  bool counted = true;  // against Limits::accepted_max
   bool heard = false;
   runtime::Scope watch;
 };

@@ -21,15 +21,15 @@ ReactorTransport& TransportOf(const Reactor& reactor) {
 
 void Transport::SharePeer(NodeId id) {
   if (locator() == nullptr || !started_) return;
-  const auto found = peers_.find(id);
-  if (found == peers_.end()) {
+  const std::optional<PeerStatus> peer = StatusOf(id);
+  if (!peer) {
     return locator()->Broadcast([id](const Reactor& there) { TransportOf(there).RemovePeer(id); });
   }
-  const Peer& peer = *found->second;
   const ReactorTransport::PeerState state{
-      .name = peer.member.name,
-      .connected = connected(id),
-      .faulty = peer.fault.cut || peer.fault.delay != Duration::zero()};
+      .name = peer->name,
+      .connected = peer->connected,
+      .faulty = peer->fault.cut || peer->fault.delay != Duration::zero(),
+      .sparse = sparse()};
   locator()->Broadcast(
       [id, state](const Reactor& there) { TransportOf(there).SetPeer(id, state); });
 }
@@ -43,8 +43,9 @@ void Transport::FailBulkCalls(NodeId to) {
 
 runtime::Task<Result<std::unique_ptr<runtime::MovingStream>>> Transport::ConnectReactor(
     NodeId to, std::size_t reactor) {
-  if (!connected(to)) co_return Fail(ErrorCode::kConnectFailed);
-  const BulkConnection::Options as_main = peers_.at(to)->bulk_options;
+  const Peer* const target = Activate(to);
+  if (target == nullptr || !IsReachable(*target)) co_return Fail(ErrorCode::kConnectFailed);
+  const BulkConnection::Options as_main = target->ConnectOptions(*this);
   peer::Hello hello;
   hello.ParseFromString(as_main.hello);
   hello.set_reactor(static_cast<std::uint32_t>(reactor));

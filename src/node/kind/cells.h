@@ -79,6 +79,11 @@ class Cells {
                                                 std::uint32_t read, Instant deadline) = 0;
   /// Every mutation stamped before this time, by any replica, is applied here.
   virtual clock::HybridTime StableTime(const placement::Shard& shard) const = 0;
+  /// In a large cluster, StableTime stands still once it has passed a shard's last mutation. This
+  /// lets it advance for a few seconds.
+  virtual void RenewStableTime(ShardId /*shard*/) {}
+  /// Whether it stands still for that reason.
+  virtual bool IsQuiescent(ShardId /*shard*/) const { return false; }
   /// The replica that StableTime waits for the most; 0: none.
   virtual NodeId StableWaitsFor(const placement::Shard& shard) const {
     (void)shard;

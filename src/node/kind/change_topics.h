@@ -8,6 +8,7 @@
 
 #include "node/kind/streams.h"
 #include "placement/cluster_map.h"
+#include "placement/hash_range.h"
 
 // What changes in a keyspace is a stream to Kafka's clients, though nobody stores one: its name,
 // and the id by which positions in it are kept.
@@ -25,7 +26,7 @@ inline constexpr std::array<std::uint8_t, 8> kIdOfChanges{'c', 'd', 'c', 0, 0, 0
 inline StreamId IdOfChanges(const placement::Keyspace& keyspace) {
   StreamId id{};
   std::ranges::copy(kIdOfChanges, id.begin());
-  std::uint64_t shard = keyspace.shards.front().id.value;
+  std::uint64_t shard = placement::IdentityOf(keyspace).value;
   for (std::size_t i = id.size(); i-- > kIdOfChanges.size(); shard >>= 8) {
     id[i] = static_cast<std::uint8_t>(shard);
   }
@@ -36,8 +37,10 @@ inline std::string NameOfChanges(const placement::ClusterMap& map, const StreamI
   if (!std::equal(kIdOfChanges.begin(), kIdOfChanges.end(), id.begin())) return {};
   std::uint64_t shard = 0;
   for (std::size_t i = kIdOfChanges.size(); i < id.size(); ++i) shard = shard << 8 | id[i];
-  const placement::Keyspace* const keyspace = map.KeyspaceOf(ShardId(shard));
-  return keyspace == nullptr ? "" : std::string(kChangesOf) + keyspace->promise.name;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    if (placement::IdentityOf(keyspace).value == shard) return std::string(kChangesOf) + name;
+  }
+  return {};
 }
 
 }  // namespace coterie::node

@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "keyspace/placement.h"
 #include "node/control/borders.h"
 #include "runtime/task.h"
 #include "txn/options.h"
@@ -277,6 +278,17 @@ class Ranges {
   /// As ChangeBorder, for keys that are about to be loaded: the shards may merge again soon.
   virtual runtime::Task<Status> SplitBeforeLoad(std::string /*keyspace*/, std::string /*at*/,
                                                 Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// Gives the spans shards of their own with that placement, and returns when no replica of those
+  /// is outside its data centers. The default placement stands for the keyspace's. It sends no
+  /// request if this node's map shows the result already. Without spans, it only validates the
+  /// placement. Requires: each span has both ends. Errors: kNoKeyspace, kUnimplemented,
+  /// kPromiseContradiction, kTooFewNodes, kTimedOut; after each, some of the spans may be placed.
+  virtual runtime::Task<Status> PlaceSpans(std::string /*keyspace*/,
+                                           std::vector<txn::Span> /*spans*/,
+                                           keyspace::Placement /*placement*/,
+                                           Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
   struct SingleRead {

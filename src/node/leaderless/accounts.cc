@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "node/leaderless/state.h"
@@ -39,38 +40,82 @@ void LeaderlessReplicas::State::NoteDurable(Slot& slot) {
   }
 }
 
+// Such an account was sent after all mutations that are here, so the stable time has passed them.
+bool LeaderlessReplicas::State::IsInStep(const Slot& slot, const Remote& remote) const {
+  if (adopted == nullptr || !adopted->large || slot.site || world.Now() < slot.renewed_until) {
+    return false;
+  }
+  const auto* const account = slot.knowledge.Of(remote.node);
+  const VersionVector& applied = slot.tracker.applied();
+  return remote.reached && account != nullptr && account->epoch == slot.epoch &&
+         account->time != HybridTime() && account->applied == applied &&
+         account->durable.Covers(applied) && slot.durable.Covers(applied);
+}
+
+void LeaderlessReplicas::State::Renew(Slot& slot) {
+  if (adopted == nullptr || !adopted->large) return;
+  const Instant now = world.Now();
+  if (std::exchange(slot.renewed_until, now + (2 * options.account_interval)) <= now) {
+    SendAccountsOf(slot);
+  }
+}
+
 void LeaderlessReplicas::State::SendAccounts() {
-  for (auto& [id, slot] : slots) NoteDurable(*slot);
-  for (auto& [node, link] : links) {
-    if (link.up) SendAccount(link);
+  std::map<NodeId, std::vector<const Slot*>> due;
+  for (auto& [id, slot] : slots) {
+    NoteDurable(*slot);
+    if (!slot->placed) continue;
+    for (const Remote& remote : slot->others) {
+      if (!IsInStep(*slot, remote)) due[remote.node].push_back(slot.get());
+    }
+  }
+  for (const auto& [node, of] : due) {
+    if (LinkTo(node).up) SendAccount(node, of, false);
+  }
+}
+
+void LeaderlessReplicas::State::SendAccountsOf(Slot& slot) {
+  NoteDurable(slot);
+  for (const Remote& remote : slot.others) {
+    if (LinkTo(remote.node).up) SendAccount(remote.node, {&slot}, false);
   }
 }
 
 void LeaderlessReplicas::State::SendAccount(Link& link) {
-  leaderless::Account account;
-  account.from = host.actor;
-  account.time = TimeToTell();
-  const auto send = [&] {
-    host.transport.Send(link.node, FrameType::kMutationAcks, leaderless::Encode(account));
-    account.shards.clear();
-  };
+  std::vector<const Slot*> shared;
   for (auto& [id, slot] : slots) {
-    if (!slot->placed || slot->Find(link.node) == nullptr) continue;
-    account.shards.push_back({id, slot->epoch, slot->tracker.applied(), slot->durable});
-    if (account.shards.size() == kAccountShardsMax) send();
+    if (slot->placed && slot->Find(link.node) != nullptr) shared.push_back(slot.get());
   }
-  if (!account.shards.empty()) send();
+  SendAccount(link.node, shared, false);
+}
+
+void LeaderlessReplicas::State::SendAccount(NodeId to, const std::vector<const Slot*>& of,
+                                            bool is_reply) {
+  if (of.empty()) return;
+  leaderless::Account account{.from = host.actor, .time = TimeToTell(), .is_reply = is_reply};
+  for (const Slot* const slot : of) {
+    account.shards.push_back({slot->id, slot->epoch, slot->tracker.applied(), slot->durable});
+    if (account.shards.size() < kAccountShardsMax && slot != of.back()) continue;
+    host.transport.Send(to, FrameType::kMutationAcks, leaderless::Encode(account));
+    account.shards.clear();
+  }
+  stats.accounts += of.size();
 }
 
 void LeaderlessReplicas::State::OnAccount(NodeId from, const leaderless::Account& account) {
   // A time that is far ahead promises nothing: once it is right again, it stamps earlier ones.
   const bool believed = clock.Observe(account.time, Turn()).has_value();
   const HybridTime time = believed ? account.time : HybridTime();
+  std::vector<const Slot*> replies;
   for (const leaderless::Account::OfShard& of : account.shards) {
     Slot* slot = Find(of.shard);
     Remote* remote = slot == nullptr || !slot->placed ? nullptr : slot->Find(from);
-    if (remote != nullptr) Hear(from, *slot, *remote, time, of, account.from);
+    if (remote == nullptr) continue;
+    Hear(from, *slot, *remote, time, of, account.from);
+    // Otherwise the next periodic account is the reply.
+    if (!account.is_reply && slot->placed && IsInStep(*slot, *remote)) replies.push_back(slot);
   }
+  SendAccount(from, replies, true);
   Link& link = LinkTo(from);
   if (link.behind) Pump(link);
 }
@@ -98,7 +143,8 @@ void LeaderlessReplicas::State::Hear(NodeId from, Slot& slot, Remote& remote, Hy
   // What it had an account ago and is not here is not just on its way.
   const bool lacking = !slot.tracker.applied().Covers(remote.heard);
   remote.heard = of.applied;
-  if (lacking && !slot.repairing && repairs < kRepairsMax) scope.Spawn(CatchUp(slot.id, from));
+  if (lacking && !slot.repairing && !slot.frozen && repairs < kRepairsMax)
+    scope.Spawn(CatchUp(slot.id, from));
   Settle(slot);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/knob.h"
+#include "node/host/move_rate.h"
 #include "node/leaderless/state.h"
 
 // The answering side of whole cells, dot ranges and digests. It keeps nothing between requests.
@@ -26,7 +27,8 @@ Task<Result<std::string>> LeaderlessReplicas::State::OnCells(NodeId from, std::s
   if (auto* dots = std::get_if<leaderless::DotsRequest>(&*request)) co_return AnswerDots(*dots);
   if (auto* dots = std::get_if<leaderless::RangeDotsRequest>(&*request))
     co_return AnswerRangeDots(*dots);
-  if (auto* fetch = std::get_if<leaderless::FetchRequest>(&*request)) co_return AnswerFetch(*fetch);
+  if (auto* fetch = std::get_if<leaderless::FetchRequest>(&*request))
+    co_return co_await AnswerFetchAtRate(from, std::move(*fetch), deadline);
   if (auto* object = std::get_if<leaderless::ObjectRequest>(&*request))
     co_return AnswerObject(*object);
   if (auto* digests = std::get_if<leaderless::DigestsRequest>(&*request))
@@ -40,7 +42,7 @@ Task<Result<std::string>> LeaderlessReplicas::State::OnCells(NodeId from, std::s
 
 Result<Slot*> LeaderlessReplicas::State::SlotFor(ShardId shard, Epoch epoch) {
   Slot* slot = Find(shard);
-  if (slot == nullptr || !slot->placed) {
+  if (slot == nullptr || !slot->placed || (slot->frozen && epoch > slot->epoch)) {
     return coterie::Fail(ErrorCode::kNotReplica, fmt::format("shard {} is not here", shard.value));
   }
   if (epoch < slot->epoch) {
@@ -125,6 +127,23 @@ Result<std::string> LeaderlessReplicas::State::AnswerFetch(
     if (full) break;
   }
   return leaderless::Encode(reply);
+}
+
+// It waits before it reads, so the cells are as new as without the limit. Reads and repairs of
+// active replicas fetch cells too, and clients may be waiting for those.
+Task<Result<std::string>> LeaderlessReplicas::State::AnswerFetchAtRate(
+    NodeId from, leaderless::FetchRequest request, Instant deadline) {
+  Slot* const slot = Find(request.shard);
+  const Remote* const remote = slot == nullptr ? nullptr : slot->Find(from);
+  const bool joins = remote == nullptr || remote->phase == placement::Phase::kJoining;
+  if (!joins || options.move_rate == nullptr) co_return AnswerFetch(request);
+  const Instant now = world.Now();
+  // A response after the deadline would make the whole comparison start again.
+  const Instant allowed = std::min(options.move_rate->Charge(0, now), now + ((deadline - now) / 2));
+  if (allowed > now) co_await runtime::SleepUntil(world.executor(), allowed);
+  Result<std::string> response = AnswerFetch(request);
+  if (response) options.move_rate->Charge(response->size(), world.Now());
+  co_return response;
 }
 
 Task<Result<std::string>> LeaderlessReplicas::State::AnswerGive(leaderless::GiveRequest request) {

@@ -76,10 +76,11 @@ Task<Status> CellChanges::AwaitSeen(const Request* request, Instant deadline) co
   runtime::World& world = state_.world;
   std::optional<Instant> nowhere;
   for (;;) {
-    COT_CO_ASSIGN(const Slot* const slot, Find(request->shard));
+    COT_CO_ASSIGN(Slot* const slot, Find(request->shard));
     const Instant now = world.Now();
     const bool has = slot->tracker.applied().Covers(request->seen);
     if (has && !IsAhead(*slot)) co_return Ok();
+    state_.Renew(*slot);  // IsNowhere needs recent accounts
     if (has || !IsNowhere(*slot, request->seen)) {
       nowhere.reset();
     } else if (!nowhere) {
@@ -136,11 +137,16 @@ Task<void> CellChanges::Watch(std::shared_ptr<CellChanges> self) {
   LeaderlessReplicas::State& state = self->state_;
   for (;;) {
     co_await runtime::Sleep(state.world.executor(), kMarkEvery);
+    for (const auto& [id, slot] : state.slots) {
+      const auto inherited = self->marks_.find(slot->parent);
+      if (inherited != self->marks_.end()) self->marks_.try_emplace(id, inherited->second);
+    }
     std::erase_if(self->marks_, [&](const auto& one) { return !state.slots.contains(one.first); });
     if (!state.world.date().settled()) continue;
     const std::uint64_t now_ms = clock::MiddleMs(state.Turn());
     for (const auto& [id, slot] : state.slots) {
       auto& marks = self->marks_[id];
+      if (!slot->placed && slot->parent != ShardId()) continue;
       if (!marks.empty() && marks.back().second == slot->stable) continue;
       marks.emplace_back(now_ms, slot->stable);
       if (marks.size() > kMarksMax) marks.pop_front();
@@ -151,7 +157,9 @@ Task<void> CellChanges::Watch(std::shared_ptr<CellChanges> self) {
 /// What everybody had by then, whichever replica was asked.
 VersionVector CellChanges::StableAt(ShardId shard, std::uint64_t date_ms) const {
   VersionVector stable;
-  const auto marks = marks_.find(shard);
+  auto marks = marks_.find(shard);
+  // Watch may not have seen a new half yet.
+  if (marks == marks_.end()) marks = marks_.find(state_.Find(shard)->parent);
   if (marks == marks_.end()) return stable;
   for (const auto& [since_ms, had] : marks->second) {
     if (since_ms + kDatesApartMs <= date_ms) stable = had;

@@ -47,10 +47,9 @@ Status LeaderlessReplicas::State::CheckStamp(Slot& slot, HybridTime time) {
   }
   return coterie::Fail(
       ErrorCode::kClockTooFarAhead,
-      fmt::format(
-          "this node's clock is {} ms ahead of those of {} of the other {} replicas, which "
-          "would refuse its timestamps; the limit is {} ms",
-          furthest, refusing, slot.others.size(), Ms(options.drift_max)));
+      fmt::format("this node's clock is {} ms ahead of those of {} of the other {} replicas, which "
+                  "would refuse its timestamps; the limit is {} ms",
+                  furthest, refusing, slot.others.size(), Ms(options.drift_max)));
 }
 
 /// The time by the clock, for others to know; it binds this node to nothing that they would refuse.

@@ -171,6 +171,15 @@ Status LeaderlessReplicas::State::RecallConflicts() {
   return at->status();
 }
 
+void LeaderlessReplicas::State::InheritConflicts(ShardId from, ShardId to) {
+  const auto found = conflicts.find(from);
+  if (found == conflicts.end()) return;
+  ShardConflicts& heir = conflicts[to] = found->second;
+  heir.written = 0;
+  heir.marks.assign(1, {LogIndex(0), heir.count});
+  for (cells::Conflict& conflict : heir.newest) conflict.shard = to;
+}
+
 /// Of shards that are of no keyspace any more nobody can ask.
 Status LeaderlessReplicas::State::ForgetConflicts(const placement::ClusterMap& map) {
   storage::Batch batch;
@@ -188,11 +197,10 @@ Status LeaderlessReplicas::State::ForgetConflicts(const placement::ClusterMap& m
 LeaderlessReplicas::Conflicts LeaderlessReplicas::conflicts(
     const placement::Keyspace& keyspace) const {
   Conflicts all;
-  for (const placement::Shard& shard : keyspace.shards) {
-    const auto found = state_->conflicts.find(shard.id);
-    if (found == state_->conflicts.end()) continue;
-    all.count += found->second.count;
-    std::ranges::copy_if(found->second.newest, std::back_inserter(all.newest),
+  for (const auto& [shard, of] : state_->conflicts) {
+    if (keyspace.shards.Find(shard) == nullptr) continue;
+    all.count += of.count;
+    std::ranges::copy_if(of.newest, std::back_inserter(all.newest),
                          [](const cells::Conflict& one) { return one.dot.counter != 0; });
   }
   std::ranges::sort(all.newest, {},

@@ -5,6 +5,7 @@
 
 #include "keyspace/traits.h"
 #include "node/host/shard_locator.h"
+#include "placement/hash_range.h"
 
 namespace coterie::node {
 
@@ -53,20 +54,27 @@ Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
       .ask_followed =
           [cells](ShardId shard, Epoch epoch) {
             const Host& host = cells->host_;
-            return runtime::Ask<bool>(&host.lane, &host.home, cells->world().Now() + kTell,
-                                      [&all = host.all, shard, epoch] {
-                                        return runtime::Ready<bool>(all.HasFollowed(shard, epoch));
-                                      });
+            return runtime::Ask<bool>(
+                &host.lane, &host.home, cells->world().Now() + kTell,
+                [&all = host.all, shard, epoch] { return all.AskFollowed(shard, epoch); });
           },
       .lost = at.base.lost,
       .lane = at.number,
       .takes = [cells](ShardId shard,
                        bool here) { return here || cells->LaneOf(shard) == cells->host_.number; },
-      .admission = &cells->admission_};
+      .admission = &cells->admission_,
+      .policy = at.base.policy};
   COT_CO_ASSIGN(cells->replicas_,
                 co_await LeaderlessReplicas::Open(std::move(replicas), at.options));
   cells->scope_.Spawn(cells->Tell());
   co_return made;
+}
+
+bool LaneCells::HasFollowed(ShardId shard, Epoch epoch) const {
+  const placement::ClusterMapPtr map = host_.base.control->map();
+  const placement::Shard* const found = map->FindShard(shard);
+  return found != nullptr && found->epoch == epoch && protocols_.paxos != nullptr &&
+         protocols_.paxos->HasFollowed(*found);
 }
 
 LaneShards LaneCells::Served() const {
@@ -75,8 +83,11 @@ LaneShards LaneCells::Served() const {
     placement::Shard shard;
     shard.id = id;
     if (!replicas_->Serves(shard)) continue;
+    const clock::HybridTime stable = replicas_->IsQuiescent(id)
+                                         ? clock::MakeHybridTime(replicas_->WallMs(), 0)
+                                         : replicas_->StableTime(shard);
     served[id] = {.keys = replicas_->Holds(id) ? replicas_->store().KeyCount(id) : 0,
-                  .stable = replicas_->StableTime(shard),
+                  .stable = stable,
                   .waits_for = replicas_->StableWaitsFor(shard)};
   }
   return served;
@@ -192,20 +203,28 @@ const ShardTable& CellLanes::table() const { return *host_.reactors.front().loca
 
 /// Gives each new shard to the lane that `table` names, or else to the one with the fewest.
 void CellLanes::Deal(const placement::ClusterMap& map, const ShardTable& table) {
+  bool changed = false;
+  for (const ShardId id : placement::ChangedShards(dealt_map_, map)) {
+    const placement::Keyspace* const keyspace = map.KeyspaceOf(id);
+    const bool here =
+        keyspace != nullptr &&
+        keyspace::TraitsOf(keyspace->promise).agreement == keyspace::Agreement::kNone &&
+        std::ranges::count(keyspace->shards.Find(id)->replicas, host_.self,
+                           &placement::ShardReplica::node) != 0;
+    if (here) local_.insert(id);
+    if (here || local_.erase(id) != 0) changed = true;
+  }
+  dealt_map_ = map;
+  must_assign_ = must_assign_ || changed;
+  if (!changed) return;
   std::vector<std::size_t> shards(CountActive(host_.reactors));
   std::vector<ShardId> fresh;
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
-    for (const placement::Shard& shard : keyspace.shards) {
-      const bool here = std::ranges::any_of(
-          shard.replicas, [this](const auto& replica) { return replica.node == host_.self; });
-      if (!here) continue;
-      if (const auto* entry = table.Find(shard.id)) exchange_.Deal(shard.id, entry->reactor);
-      if (!exchange_.IsDealt(shard.id)) {
-        fresh.push_back(shard.id);
-      } else if (const std::size_t lane = exchange_.LaneOf(shard.id); lane < shards.size()) {
-        ++shards[lane];
-      }
+  for (const ShardId id : local_) {
+    if (const auto* entry = table.Find(id)) exchange_.Deal(id, entry->reactor);
+    if (!exchange_.IsDealt(id)) {
+      fresh.push_back(id);
+    } else if (const std::size_t lane = exchange_.LaneOf(id); lane < shards.size()) {
+      ++shards[lane];
     }
   }
   for (const ShardId shard : fresh) {
@@ -213,12 +232,26 @@ void CellLanes::Deal(const placement::ClusterMap& map, const ShardTable& table) 
     exchange_.Deal(shard, static_cast<std::size_t>(fewest - shards.begin()));
     ++*fewest;
   }
+  // The halves of a split are built in the engine of its lane.
+  for (const ShardId id : local_) {
+    const placement::Shard& shard = *map.FindShard(id);
+    if (!placement::IsSplitting(shard)) continue;
+    exchange_.Deal(shard.split.lower, exchange_.LaneOf(id));
+    exchange_.Deal(shard.split.upper, exchange_.LaneOf(id));
+  }
 }
 
-bool CellLanes::HasFollowed(ShardId shard, Epoch epoch) const {
+Task<Result<bool>> CellLanes::AskFollowed(ShardId shard, Epoch epoch) {
+  if (const std::size_t lane = table().ReactorOfRegisters(shard); lane != 0) {
+    return runtime::Ask<bool>(host_.reactors[0].lane, host_.reactors[lane].lane,
+                              world_.Now() + kTell, [cells = &of(lane), shard, epoch] {
+                                return runtime::Ready<bool>(cells->HasFollowed(shard, epoch));
+                              });
+  }
   const placement::ClusterMapPtr map = host_.control.map();
   const placement::Shard* const found = map->FindShard(shard);
-  return found != nullptr && found->epoch == epoch && host_.has_followed(*found);
+  return runtime::Ready<bool>(found != nullptr && found->epoch == epoch &&
+                              host_.has_followed(*found));
 }
 
 void CellLanes::Serve() {
@@ -228,13 +261,9 @@ void CellLanes::Serve() {
 
 void CellLanes::Assign(const placement::ClusterMap& map, const ShardTable& table) {
   Deal(map, table);
+  if (!std::exchange(must_assign_, false)) return;
   std::map<ShardId, std::size_t> lanes;
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
-    for (const placement::Shard& shard : keyspace.shards) {
-      lanes[shard.id] = exchange_.LaneOf(shard.id);
-    }
-  }
+  for (const ShardId id : local_) lanes[id] = exchange_.LaneOf(id);
   for (std::size_t i = 1; i < host_.reactors.size(); ++i) {
     host_.reactors[i].lane->Post([&cells = of(i), lanes] { cells.Take(lanes); });
   }

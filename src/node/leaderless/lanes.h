@@ -30,6 +30,7 @@ struct LaneBase {
   storage::Wal* wal = nullptr;
   LostMemory* lost = nullptr;
   std::function<storage::WalShard()> take_journal;
+  std::function<PolicyPtr()> policy = {};
 };
 
 /// The leaderless replicas of one lane beside the first, with an engine and a journal of their own.
@@ -67,6 +68,8 @@ class LaneCells final : public ShardLanes {
     std::function<std::optional<QuotaUse>(ShardId)> use_of_registers;
   };
   void SetProtocols(Protocols protocols) { protocols_ = std::move(protocols); }
+  /// Whether the registers that this lane has of the shard have moved as `epoch` requires.
+  bool HasFollowed(ShardId shard, Epoch epoch) const;
 
   /// Where the leaderless shards of the next map are.
   void Take(std::map<ShardId, std::size_t> lanes);
@@ -118,8 +121,8 @@ class CellLanes {
   Peers& peers() { return exchange_.of(0); }
   bool Takes(ShardId shard, bool here);
 
-  /// Whether the shard's registers, which the first lane has, have moved as `epoch` requires.
-  bool HasFollowed(ShardId shard, Epoch epoch) const;
+  /// Whether the shard's registers, on whichever lane, have moved as `epoch` requires.
+  runtime::Task<Result<bool>> AskFollowed(ShardId shard, Epoch epoch);
 
   /// Once those are open.
   void Serve();
@@ -148,6 +151,9 @@ class CellLanes {
   const Host host_;
   runtime::World& world_;
   LaneExchange exchange_;
+  placement::ClusterMap dealt_map_;
+  std::set<ShardId> local_;        // this node's leaderless shards in `dealt_map_`
+  bool must_assign_ = true;        // the lanes do not know all of them yet
   std::vector<LaneCells*> cells_;  // kept by their lanes
   std::map<std::size_t, LaneShards> served_;
   std::map<std::size_t, std::map<ShardId, QuotaUse>> uses_;

@@ -146,12 +146,11 @@ void LeaderlessReplicas::State::Rewind(Link& link) {
 }
 
 void LeaderlessReplicas::State::WatchLinks() {
-  for (auto& [id, slot] : slots) {
-    for (const Remote& remote : slot->others) LinkTo(remote.node);
-  }
+  bool any_changed = false;
   for (auto& [node, link] : links) {
     const bool up = host.transport.connected(node);
     if (up != link.up) {
+      any_changed = true;
       link.up = up;
       link.timeouts = 0;
       Rewind(link);
@@ -167,6 +166,7 @@ void LeaderlessReplicas::State::WatchLinks() {
     }
     if (link.up && link.behind) Pump(link);
   }
+  if (!any_changed) return;
   for (auto& [id, slot] : slots) WatchReach(*slot);
 }
 

@@ -40,8 +40,8 @@ void LeaderlessReplicas::Tell(MetricSamples& out) const {
       out.Add(Metric::kLeaderlessPendingBytes, lag.bytes, {name, peer});
     }
     double tombstones = 0;
-    for (const placement::Shard& shard : keyspace.shards) {
-      if (state_->store.HasShard(shard.id)) tombstones += state_->store.tombstones(shard.id);
+    for (const auto& [id, slot] : state_->slots) {
+      if (keyspace.shards.Find(id) != nullptr) tombstones += state_->store.tombstones(id);
     }
     out.Add(Metric::kLeaderlessTombstones, tombstones, {name});
   }

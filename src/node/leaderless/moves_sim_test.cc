@@ -239,7 +239,9 @@ TEST(Leaderless, ReplicasMoveUnderWrites) {
     };
     write(1000);
     cluster.control.Change([](placement::ClusterMap& map) {
-      for (auto& shard : map.keyspaces["ks"].shards) {
+      auto& shards = map.keyspaces["ks"].shards;
+      for (std::size_t i = 0; i < shards.size(); ++i) {
+        placement::Shard& shard = shards[i];
         ++shard.epoch;
         shard.replicas.push_back({kD, placement::Phase::kJoining});
       }
@@ -257,7 +259,9 @@ TEST(Leaderless, ReplicasMoveUnderWrites) {
     };
     ASSERT_TRUE(cluster.RunUntil([&] { return phase_of(kD) == std::set<int>{1}; }, 20s));
     cluster.control.Change([](placement::ClusterMap& map) {
-      for (auto& shard : map.keyspaces["ks"].shards) {
+      auto& shards = map.keyspaces["ks"].shards;
+      for (std::size_t i = 0; i < shards.size(); ++i) {
+        placement::Shard& shard = shards[i];
         ++shard.epoch;
         for (auto& replica : shard.replicas)
           if (replica.node == kC) replica.phase = placement::Phase::kLeaving;
@@ -298,7 +302,9 @@ TEST(Leaderless, AShardComesBackToItsWriter) {
   const auto move = [&](NodeId from, NodeId to) {
     const auto change = [&](auto edit) {
       cluster.control.Change([&](placement::ClusterMap& map) {
-        for (auto& shard : map.keyspaces["ks"].shards) {
+        auto& shards = map.keyspaces["ks"].shards;
+        for (std::size_t i = 0; i < shards.size(); ++i) {
+          placement::Shard& shard = shards[i];
           ++shard.epoch;
           edit(shard.replicas);
         }

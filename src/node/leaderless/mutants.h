@@ -19,6 +19,8 @@ enum class LeaderlessMutant {
   kShowWhatMayGo,         ///< a site's leader shows what no other copy of the site has
   kWriteWithoutReading,   ///< a write is made on this replica's state, however far behind that is
   kExpireWithoutReading,  ///< a key is removed by a deadline that other replicas have extended
+  kSplitMissesWrites,     ///< a split does not copy a cell again that has changed
+  kSplitForgetsHalves,    ///< a restart loses the halves that were reported
 };
 inline LeaderlessMutant active_leaderless_mutant = LeaderlessMutant::kNone;
 }  // namespace coterie::node

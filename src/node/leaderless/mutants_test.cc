@@ -59,7 +59,8 @@ TEST_F(LeaderlessMutants, CountingFailureDomainsTwiceIsFound) {
         mutant ? LeaderlessMutant::kCountFailureDomains : LeaderlessMutant::kNone;
     testing::ReplicaCluster cluster(1, 3);
     cluster.control.Change([](placement::ClusterMap& map) {
-      for (auto& [id, node] : map.nodes) node.failure_domain = id == NodeId(3) ? "b" : "a";
+      for (const auto& [id, node] : placement::NodeMap(map.nodes))
+        map.nodes.at(id).failure_domain = id == NodeId(3) ? "b" : "a";
     });
     cluster.AddKeyspace(testing::ReplicaCluster::Promise("ks", 1, 2, keyspace::Conflict::kCrdt,
                                                          keyspace::Durability::kMemory),
@@ -135,7 +136,8 @@ class LedCopies : public testing::ReplicaCluster {
   /// `site`: of all three; "": each is a site of its own.
   LedCopies(const std::string& site, const std::vector<NodeId>& leaders) : ReplicaCluster(1, 3) {
     control.Change([&](placement::ClusterMap& map) {
-      for (auto& [id, node] : map.nodes) node.failure_domain = site;
+      for (const auto& [id, node] : placement::NodeMap(map.nodes))
+        map.nodes.at(id).failure_domain = site;
     });
     AddKeyspace(*keyspace::Complete({.name = "ks",
                                      .replication = keyspace::Replication::kMultiLeader,

@@ -3,6 +3,7 @@
 #include "base/coding.h"
 #include "node/leaderless/changes.h"
 #include "node/leaderless/mutants.h"
+#include "node/leaderless/splits.h"
 #include "node/leaderless/state.h"
 #include "node/leaderless/table_service.h"
 
@@ -16,6 +17,7 @@ LeaderlessReplicas::State::State(Host h, LeaderlessOptions o)
       home(host.world, host.engines, host.dir),
       store(o.store),
       table_service(std::make_unique<TableService>(*this)),
+      splits(std::make_unique<ShardSplits>(*this)),
       clock(o.drift_max),
       history(o.history_bytes_max),
       turn_end(*this),
@@ -36,7 +38,13 @@ Task<Status> LeaderlessReplicas::State::Open() {
   COT_CO_TRY(store.Load(*engine));
   tables.Attach(*engine);
   COT_CO_TRY(Recall());
+  COT_CO_TRY(splits->Recall());
   COT_CO_TRY(RecallConflicts());
+  // The lanes must know what is here before they are given any new shard.
+  if (host.takes) {
+    for (const auto& [id, slot] : slots) host.takes(id, true);
+    for (const ShardId half : splits->Halves()) host.takes(half, true);
+  }
   for (auto& [id, slot] : slots) {
     slot->tracker.RaiseTo(StoreOf(*slot).Applied(id));
     slot->began_empty = StoreOf(*slot).Applied(id).empty();
@@ -141,6 +149,7 @@ void LeaderlessReplicas::State::Serve() {
   scope.Spawn(FollowMap());
   scope.Spawn(Tick());
   scope.Spawn(AccountLoop());
+  scope.Spawn(WatchShardSizes(this));
   scope.Spawn(WriteBackLoop());
   StartJobs();
 }

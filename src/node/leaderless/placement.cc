@@ -8,6 +8,7 @@
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/leaderless/mutants.h"
+#include "node/leaderless/splits.h"
 #include "node/leaderless/state.h"
 #include "placement/data_centers.h"
 #include "placement/plan.h"
@@ -26,12 +27,28 @@ constexpr std::uint64_t kOfTables = 256;  // stored in the place of a shard's co
 constexpr Duration kReportPatience = 5s;
 constexpr std::size_t kSlotsEverMax = 1u << 20;  // what a ticket can name
 
-/// A replica that the cluster map places on this reactor.
-struct Wanted {
-  const placement::Keyspace* keyspace;
-  const placement::Shard* shard;
-  placement::Phase phase;
-};
+bool IsLeaderless(const placement::Keyspace& keyspace) {
+  return keyspace::TraitsOf(keyspace.promise).agreement == keyspace::Agreement::kNone;
+}
+
+/// What a slot needs to know about splits. Some of it changes without a new epoch.
+void PlaceForSplits(Slot& slot, NodeId self, const placement::Keyspace& keyspace,
+                    const placement::Shard& shard) {
+  slot.sealed = placement::IsSealed(shard);
+  slot.proposes_splits =
+      placement::SplitsByHash(keyspace.promise) && shard.replicas.front().node == self;
+  if (shard.origin == ShardId()) return;
+  slot.range = placement::HashRangeOf(keyspace.shards, keyspace.shards.Locate(shard.id).position());
+}
+
+/// A split ends only when all replicas have all of this node's mutations.
+void CountInheritedMutations(Slot& slot) {
+  slot.acks.OwnUpTo(slot.last);
+  for (Remote& remote : slot.others) {
+    remote.sent = slot.last;
+    slot.acks.UpTo(remote.node, slot.last);
+  }
+}
 
 /// Whether a shard of this node is on this lane.
 bool Takes(const LeaderlessReplicas::Host& host, ShardId shard, const Slot* slot) {
@@ -66,13 +83,15 @@ Status LeaderlessReplicas::State::OpenInStore(const Slot& slot) {
 
 Status LeaderlessReplicas::State::Remember(std::uint64_t version) {
   std::string value(1, kPlacementFormat);
-  PutVarint(value, version);
+  remembered_version = std::max(remembered_version, version);
+  PutVarint(value, remembered_version);
   for (const auto& [id, slot] : slots) {
     PutVarint(value, id.value);
     PutVarint(value, slot->tables ? kOfTables : static_cast<std::uint64_t>(slot->conflict));
   }
   storage::Batch batch;
   batch.Put(kPlacementKey, std::move(value));
+  splits->Remember(batch);
   return engine->Write(std::move(batch));
 }
 
@@ -88,7 +107,7 @@ Status LeaderlessReplicas::State::Recall() {
   in.remove_prefix(1);
   const auto version = GetVarint(in);
   if (!version) return corrupt();
-  map_version = *version;
+  map_version = remembered_version = *version;
   while (!in.empty()) {
     const auto shard = GetVarint(in);
     const auto conflict = shard ? GetVarint(in) : std::nullopt;
@@ -108,9 +127,9 @@ Task<void> LeaderlessReplicas::State::FollowMap() {
     const placement::ClusterMapPtr map = host.control.map();
     // After a start the control keyspace may know an older map than the one adopted before.
     if (map->version > seen && map->version >= map_version) {
-      const Status adopted = co_await Adopt(map);
-      if (!adopted) {
-        Fail("following the cluster map", adopted.error());
+      const Status followed = co_await Adopt(map);
+      if (!followed) {
+        Fail("following the cluster map", followed.error());
         co_return;
       }
       seen = map->version;
@@ -120,20 +139,88 @@ Task<void> LeaderlessReplicas::State::FollowMap() {
   }
 }
 
-Task<Status> LeaderlessReplicas::State::Adopt(placement::ClusterMapPtr map) {
-  std::map<ShardId, Wanted> wanted;
-  for (const auto& [name, keyspace] : map->keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
-    for (const placement::Shard& shard : keyspace.shards) {
-      for (const placement::ShardReplica& replica : shard.replicas) {
-        if (replica.node == host.self && Takes(host, shard.id, Find(shard.id)))
-          wanted.emplace(shard.id, Wanted{&keyspace, &shard, replica.phase});
-      }
+std::vector<ShardId> LeaderlessReplicas::State::ShardsToExamine(const placement::ClusterMap& map) {
+  std::vector<ShardId> examined;
+  if (adopted != nullptr) {
+    examined = placement::ChangedShards(*adopted, map);
+  } else {
+    for (const auto& [id, slot] : slots) examined.push_back(id);
+    for (const auto& [name, keyspace] : map.keyspaces) {
+      if (!IsLeaderless(keyspace)) continue;
+      for (const placement::Shard& shard : keyspace.shards) examined.push_back(shard.id);
     }
   }
+  for (const ShardId id : declined) {
+    if (Takes(host, id, nullptr)) examined.push_back(id);
+  }
+  std::ranges::sort(examined);
+  examined.erase(std::ranges::unique(examined).begin(), examined.end());
+  stats.examined += examined.size();
+  return examined;
+}
+
+Task<Status> LeaderlessReplicas::State::Adopt(placement::ClusterMapPtr map) {
+  COT_CO_ASSIGN(const bool has_split, co_await splits->EndSplits(map));
+  const std::vector<ShardId> examined = ShardsToExamine(*map);
+  std::map<ShardId, Wanted> wanted;
+  for (const ShardId id : examined) {
+    declined.erase(id);
+    const placement::Keyspace* const keyspace = map->KeyspaceOf(id);
+    if (keyspace == nullptr || !IsLeaderless(*keyspace)) continue;
+    const placement::Shard* const shard = keyspace->shards.Find(id);
+    const auto self = std::ranges::find(shard->replicas, host.self, &placement::ShardReplica::node);
+    if (self == shard->replicas.end()) continue;
+    if (Takes(host, id, Find(id))) {
+      wanted.emplace(id, Wanted{keyspace, shard, self->phase});
+    } else {
+      declined.insert(id);
+    }
+  }
+  COT_CO_ASSIGN(const bool changed, co_await AdoptSlots(&examined, &wanted, map->version));
+  const bool any_dropped = std::ranges::any_of(examined, [&](ShardId id) {
+    return conflicts.contains(id) && map->FindShard(id) == nullptr;
+  });
+  if (any_dropped || adopted == nullptr) COT_CO_TRY(ForgetConflicts(*map));
+  if (changed || has_split) {
+    // A journal with mutations of shards that the engine does not know would be replayed in vain.
+    if (!WriteBack()) co_return Ok();
+    COT_CO_TRY(co_await FlushEngine());
+  }
+  map_version = map->version;
+  adopted = map;
+  may_report = true;
+  if (wanted.empty()) co_return Ok();
+  std::map<NodeId, std::vector<const Slot*>> shared;
+  for (const auto& [id, want] : wanted) {
+    Slot& slot = *Find(id);
+    const bool is_new_half = !slot.placed && slot.parent != ShardId();
+    PlaceForSplits(slot, host.self, *want.keyspace, *want.shard);
+    Place(*map, *want.keyspace, *want.shard);
+    if (is_new_half) CountInheritedMutations(slot);
+    for (const Remote& remote : slot.others) {
+      LinkTo(remote.node).behind = true;
+      shared[remote.node].push_back(&slot);
+    }
+    NoteDurable(slot);
+    WatchReach(slot);
+    COT_CO_TRY(splits->Start(slot, *want.keyspace, *want.shard));
+  }
+  WatchLinks();
+  for (const auto& [node, of] : shared) {
+    if (LinkTo(node).up) SendAccount(node, of, false);
+  }
+  co_return Ok();
+}
+
+Task<Result<bool>> LeaderlessReplicas::State::AdoptSlots(const std::vector<ShardId>* examined,
+                                                         const std::map<ShardId, Wanted>* placed,
+                                                         std::uint64_t version) {
+  const std::map<ShardId, Wanted>& wanted = *placed;
   std::vector<ShardId> gone;
   std::vector<ShardId> anew;
-  for (const auto& [id, slot] : slots) {
+  for (const ShardId id : *examined) {
+    const Slot* const slot = Find(id);
+    if (slot == nullptr) continue;
     const auto want = wanted.find(id);
     if (want == wanted.end()) {
       gone.push_back(id);
@@ -169,24 +256,13 @@ Task<Status> LeaderlessReplicas::State::Adopt(placement::ClusterMapPtr map) {
     COT_CO_TRY(StoreOf(slot).DropShard(id));  // left behind by a crash in the middle of this
     COT_CO_TRY(OpenInStore(slot));
   }
-  if (changed || map->version != map_version) COT_CO_TRY(Remember(map->version));
-  COT_CO_TRY(ForgetConflicts(*map));
+  if (changed || !wanted.empty()) COT_CO_TRY(Remember(version));
   for (const ShardId id : gone) {
     if (wanted.contains(id)) continue;
     COT_CO_TRY(store.DropShard(id));
     if (tables.HasShard(id)) COT_CO_TRY(tables.DropShard(id));
   }
-  if (changed) {
-    // A journal with mutations of shards that the engine does not know would be replayed in vain.
-    if (!WriteBack()) co_return Ok();
-    COT_CO_TRY(co_await FlushEngine());
-  }
-  map_version = map->version;
-  for (const auto& [id, want] : wanted) Place(*map, *want.keyspace, *want.shard);
-  for (auto& [node, link] : links) link.behind = true;
-  WatchLinks();
-  SendAccounts();
-  co_return Ok();
+  co_return changed;
 }
 
 void LeaderlessReplicas::State::NoteDrop(ShardId shard) {
@@ -221,7 +297,9 @@ Status LeaderlessReplicas::State::Reopen(Slot& slot) {
 void LeaderlessReplicas::State::Forget(ShardId shard) {
   Slot* slot = Find(shard);
   for (auto& [w, waiters] : slot->waiters) WakeUpTo(waiters, UINT64_MAX, false);
-  world.log().Info("leaderless", "shard {} has left this node", shard.value);
+  if (slot->split_copy == nullptr) {
+    world.log().Info("leaderless", "shard {} has left this node", shard.value);
+  }
   if (slot->last > 0 || slot->actor != host.actor) left.insert(shard);
   // Answers that are under way are about the slot that goes.
   for (auto& [node, link] : links) {
@@ -310,10 +388,7 @@ void LeaderlessReplicas::State::Place(const placement::ClusterMap& map,
 bool LeaderlessReplicas::State::IsDead(NodeId node) const {
   // A removed machine may keep its place in a shard for a while.
   if (!host.control.map()->nodes.contains(node)) return true;
-  for (const NodeHealth& health : host.detector.view()) {
-    if (health.node == node) return health.health == Health::kDead;
-  }
-  return false;
+  return host.detector.HealthOf(node).health == Health::kDead;
 }
 
 /// A joining replica may be counted when it has what every active one had after it learned of the
@@ -370,7 +445,10 @@ bool LeaderlessReplicas::State::IsAsked(const Slot& slot) const {
 }
 
 void LeaderlessReplicas::State::ConsiderReports() {
+  may_report = false;
   for (auto& [id, slot] : slots) {
+    if (slot->phase == Phase::kActive && !slot->settling && !IsAsked(*slot)) continue;
+    may_report = true;
     if (slot->settling && HasSettled(*slot)) slot->settling = false;  // those left out are dead
     if (!slot->placed || slot->reporting || slot->recovering) continue;
     const bool ready = (slot->phase == Phase::kJoining && HasEverything(*slot)) ||

@@ -11,6 +11,7 @@ using leaderless::KeyCell;
 namespace {
 constexpr Duration kEpochPatience = 2s;
 constexpr Duration kEpochLook = 5ms;
+constexpr Duration kSplitLook = 25ms;
 }  // namespace
 
 std::vector<NodeId> LeaderlessReplicas::State::Others(const Slot& slot) const {
@@ -58,11 +59,14 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
   const Epoch epoch = slot->epoch;
   Refreshing reading(world.executor(), std::move(agree));
   runtime::Scope asking;  // ends before what it refers to
+  const runtime::TraceContext trace = runtime::TraceContextOf(co_await runtime::CurrentWaits());
+  const auto ask = [&](NodeId node) {
+    asking.Spawn(runtime::Traced(trace, RefreshFrom(&reading, node)));
+  };
   std::size_t asked = 0;
   Instant again = world.Now() + options.read_again;
   while (reading.agreed.size() < need) {
-    while (asked < others.size() && asked < need + reading.failed())
-      asking.Spawn(RefreshFrom(&reading, others[asked++]));
+    while (asked < others.size() && asked < need + reading.failed()) ask(others[asked++]);
     if (reading.agreed.size() >= need) break;
     if (others.size() - reading.failed() < need) {
       // The cluster map that they have is on its way here, and says who is to be asked.
@@ -72,6 +76,12 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
         co_await runtime::Sleep(world.executor(), kEpochLook);
       if (reading.stale && Find(id) != nullptr && Find(id)->epoch != epoch)
         co_return co_await AskQuorum(id, quorum, reading.agree, deadline);
+      // The others may not have seen yet that the shard was split.
+      if (Find(id) != nullptr &&
+          world.Now() < std::min(deadline, Find(id)->split_at + kEpochPatience)) {
+        co_await runtime::Sleep(world.executor(), kSplitLook);
+        co_return co_await AskQuorum(id, quorum, reading.agree, deadline);
+      }
       co_return coterie::Fail(ErrorCode::kTooFewReplicas, "too few of the others answered");
     }
     if (world.Now() >= deadline) co_return coterie::Fail(ErrorCode::kTimedOut);
@@ -82,11 +92,11 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
       for (std::size_t i = 0; i < asked; ++i) {
         if (!reading.HasAgreed(others[i])) host.detector.OnLate(others[i]);
       }
-      asking.Spawn(RefreshFrom(&reading, others[asked++]));
+      ask(others[asked++]);
     } else if (world.Now() >= again) {
       again = world.Now() + options.read_again;
       for (const NodeId node : others) {
-        if (!reading.HasAgreed(node)) asking.Spawn(RefreshFrom(&reading, node));
+        if (!reading.HasAgreed(node)) ask(node);
       }
     }
   }

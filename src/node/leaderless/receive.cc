@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "node/leaderless/mutants.h"
+#include "node/leaderless/splits.h"
 #include "node/leaderless/state.h"
 #include "replication/leaderless/after.h"
 #include "storage/nonblocking_read.h"
@@ -60,6 +61,8 @@ bool LeaderlessReplicas::State::TakeArriving(std::size_t i, leaderless::Acks& ac
     return true;
   };
   if (!here) return refuse(leaderless::Refusal::kNotReplica);
+  // Its sender has the lower half, and this replica will soon.
+  if (slot->frozen && one.epoch > slot->epoch) return refuse(leaderless::Refusal::kNotReplica);
   if (one.epoch < slot->epoch) return refuse(leaderless::Refusal::kStaleEpoch);
   arriving.synced |= slot->synced();
   switch (Take(*slot, view, one.bytes)) {
@@ -145,6 +148,8 @@ LeaderlessReplicas::State::Taken LeaderlessReplicas::State::Take(
     case Tracker::Verdict::kNext:
       break;
   }
+  // The sender retries, as after a timestamp that is too far ahead.
+  if (slot.frozen) return Taken::kTooFarAhead;
   const Status seen = clock.Observe(view.time, Turn());
   if (!seen) {
     ++stats.clock_refused;
@@ -180,6 +185,9 @@ bool LeaderlessReplicas::State::Apply(Slot& slot, const leaderless::MutationView
   AppendChange(slot.id, !slot.synced());
   slot.tracker.Include(view.dot);
   history.Add(slot.id, view.dot, bytes);
+  if (slot.split_copy != nullptr) {
+    for (const auto& cell : view.cells) slot.split_copy->NoteChange(cell.key);
+  }
   if (view.dot.actor == slot.actor) slot.last = std::max(slot.last, view.dot.counter);
   ++stats.applied;
   return true;
@@ -227,6 +235,7 @@ bool LeaderlessReplicas::State::JoinCell(Slot& slot, const leaderless::KeyCell& 
     world.log().Error("leaderless", "shard {}: {}", slot.id.value, Describe(joined.error()));
     return false;
   }
+  if (slot.split_copy != nullptr) slot.split_copy->NoteChange(cell.key);
   record.assign(1, static_cast<char>(RecordKind::kCell));
   PutVarint(record, slot.id.value);
   PutLengthPrefixed(record, cell.key);

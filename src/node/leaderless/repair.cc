@@ -4,6 +4,7 @@
 #include <set>
 
 #include "node/leaderless/mutants.h"
+#include "node/leaderless/splits.h"
 #include "node/leaderless/state.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -236,6 +237,7 @@ bool LeaderlessReplicas::State::JoinWithKnowledge(Slot& slot, KeyCell cell,
   auto with_context = StoreOf(slot).WithContext(
       cell.cell, COT_LEADERLESS_MUTANT(kKeepForgotten) ? VersionVector() : theirs);
   if (!with_context) return false;
+  if (slot.tables && slot.split_copy != nullptr) slot.split_copy->must_restart = true;
   cell.cell = std::move(*with_context);
   return JoinCell(slot, cell);
 }

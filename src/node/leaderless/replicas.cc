@@ -10,11 +10,13 @@
 #include "model/cells/layout.h"
 #include "model/cells/value.h"
 #include "node/leaderless/mutants.h"
+#include "node/leaderless/splits.h"
 #include "node/leaderless/state.h"
 #include "node/leaderless/table_service.h"
 #include "node/quota/admission.h"
 #include "node/quota/census.h"
 #include "replication/leaderless/after.h"
+#include "runtime/span.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -189,6 +191,9 @@ WriteTicket LeaderlessReplicas::State::Publish(Slot& slot, const leaderless::Mut
   leaderless::Encode(mutation, after, record);
   const LogIndex position = host.journal.Append(record, !slot.own_synced());
   slot.tracker.Include(mutation.dot);
+  if (slot.split_copy != nullptr) {
+    for (const auto& cell : mutation.cells) slot.split_copy->NoteChange(cell.key);
+  }
   Made(slot, mutation.dot.counter, std::string_view(record).substr(1), position);
   if (slot.acks.Promised(w) >= mutation.dot.counter) return WriteTicket{};
   return TicketOf(slot, w, mutation.dot.counter);
@@ -268,7 +273,11 @@ Task<void> LeaderlessReplicas::PrepareToStop(Instant deadline) {
 
 bool LeaderlessReplicas::Serves(const placement::Shard& shard) const {
   const Slot* slot = state_->Find(shard.id);
-  return slot != nullptr && slot->active() && state_->Leads(*slot) && !state_->stopping &&
+  if (slot == nullptr) return false;
+  // A shard of tables keeps its ID when it splits, so an older map may give it other keys.
+  const bool stale =
+      slot->tables && slot->range && shard.epoch != Epoch() && shard.epoch < slot->epoch;
+  return !stale && slot->active() && state_->Leads(*slot) && !state_->stopping &&
          !state_->damaged();
 }
 
@@ -352,6 +361,8 @@ Task<Status> LeaderlessReplicas::State::AwaitQuorum(std::uint32_t slot_number,
   const Named named{slot_number, quorum.replicas, counter};
   Slot* slot = by_number[named.slot];
   if (slot != nullptr && slot->acks.Promised(quorum) >= counter && Leads(*slot)) co_return Ok();
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span span(world.executor(), waits, "wait quorum");
   while (slot != nullptr) {
     // The map may have changed since: it was promised by those who counted then.
     const Instant until = std::min(deadline, world.Now() + kLossCheck);
@@ -403,6 +414,18 @@ clock::HybridTime LeaderlessReplicas::StableTime(const placement::Shard& shard) 
   return slot->knowledge.StableTime(state_->TimeToTell());
 }
 
+void LeaderlessReplicas::RenewStableTime(ShardId shard) {
+  Slot* const slot = state_->Find(shard);
+  if (slot != nullptr && slot->placed) state_->Renew(*slot);
+}
+
+bool LeaderlessReplicas::IsQuiescent(ShardId shard) const {
+  const Slot* const slot = state_->Find(shard);
+  return slot != nullptr && !slot->others.empty() &&
+         std::ranges::all_of(slot->others,
+                             [&](const Remote& remote) { return state_->IsInStep(*slot, remote); });
+}
+
 NodeId LeaderlessReplicas::StableWaitsFor(const placement::Shard& shard) const {
   const Slot* slot = state_->Find(shard.id);
   return slot == nullptr || !slot->placed ? NodeId() : slot->knowledge.Slowest();
@@ -420,9 +443,8 @@ std::map<NodeId, clock::HybridTime> LeaderlessReplicas::HeardUntil(ShardId shard
 std::vector<LeaderlessReplicas::Lag> LeaderlessReplicas::lag(
     const placement::Keyspace& keyspace) const {
   std::map<NodeId, Lag> all;
-  for (const placement::Shard& shard : keyspace.shards) {
-    const Slot* slot = state_->Find(shard.id);
-    if (slot == nullptr) continue;
+  for (const auto& [id, slot] : state_->slots) {
+    if (keyspace.shards.Find(id) == nullptr) continue;
     for (const Remote& remote : slot->others) {
       Lag& lag = all[remote.node];
       lag.node = remote.node;
@@ -454,7 +476,7 @@ LeaderlessReplicas::Stats LeaderlessReplicas::stats() const {
 }
 
 std::vector<ShardId> LeaderlessReplicas::shards() const {
-  std::vector<ShardId> all;
+  std::vector<ShardId> all = state_->splits->Halves();
   for (const auto& [id, slot] : state_->slots) all.push_back(id);
   return all;
 }

@@ -10,6 +10,7 @@
 #include "clock/dot.h"
 #include "model/cells/store.h"
 #include "node/control/control.h"
+#include "node/control/policy.h"
 #include "node/host/failure_detector.h"
 #include "node/host/journal.h"
 #include "node/host/lost_memory.h"
@@ -25,6 +26,7 @@ namespace coterie::node {
 
 class Admission;
 class Census;
+class MoveRate;
 
 struct LeaderlessOptions {
   cells::StoreOptions store;
@@ -46,6 +48,9 @@ struct LeaderlessOptions {
   Duration expiry_patience = 5s;    ///< of those that do not own an expired object
   Duration removal_patience = 60s;  ///< the same for one that goes in parts
   Duration scrub_interval = 600s;   ///< between comparisons of whole shards; one shard each time
+  Duration scrub_cycle = std::chrono::hours(7 * 24);  ///< shortens that for many shards
+  std::size_t scrub_part_cells = 100'000;             ///< a scrub stores its position after so many
+  std::shared_ptr<MoveRate> move_rate{};  ///< paces the cells that joining replicas fetch, if set
 };
 
 /// This node's replicas of all keyspaces that hold cells: in memory over an engine of their own, a
@@ -71,7 +76,7 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
     /// epoch: asked before a joining or leaving replica of a last-writer-wins keyspace is reported.
     /// Empty: there is nothing else. Must not suspend.
     std::function<bool(const placement::Shard&)> has_followed = {};
-    /// The same as of `epoch`, for a lane whose registers are on the first lane.
+    /// The same as of `epoch`, for a shard of tables, whose registers may be on another lane.
     std::function<runtime::Task<Result<bool>>(ShardId, Epoch)> ask_followed = {};
     /// Null: the journal has lost nothing.
     LostMemory* lost = nullptr;
@@ -82,6 +87,8 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
     std::function<bool(ShardId shard, bool here)> takes = {};
     /// What its keyspaces may take; null: whatever there is room for.
     Admission* admission = nullptr;
+    /// The cluster's settings. Empty: all have their defaults.
+    std::function<PolicyPtr()> policy = {};
   };
   /// Loads the state, replays the journal, takes the transport's handlers of mutations, answers and
   /// cells, and follows the cluster map from then on. Errors: kCorruptLog, kCorruptState, kIo,
@@ -114,6 +121,8 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
   runtime::Task<Status> RefreshForWrite(ShardId shard, std::vector<std::string> keys,
                                         std::uint32_t read, Instant deadline) override;
   clock::HybridTime StableTime(const placement::Shard& shard) const override;
+  void RenewStableTime(ShardId shard) override;
+  bool IsQuiescent(ShardId shard) const override;
   NodeId StableWaitsFor(const placement::Shard& shard) const override;
   runtime::Task<Result<std::vector<ShardDigest>>> Digests(const placement::Keyspace& keyspace,
                                                           Instant deadline) override;
@@ -152,6 +161,9 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
     std::uint64_t reconciled = 0;     ///< cells that came by reconciliation
     std::uint64_t clock_refused = 0;  ///< mutations from clocks too far ahead
     std::uint64_t clock_writes = 0;   ///< writes refused because this clock is
+    std::uint64_t accounts = 0;       ///< sent, one for each shard and peer
+    std::uint64_t scrubbed = 0;       ///< cells that scrubs have compared
+    std::uint64_t examined = 0;       ///< shards of the cluster map that were read to follow it
     std::uint64_t tombstones = 0;
     std::size_t history_bytes = 0;
   };
@@ -160,6 +172,8 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
   std::vector<ShardId> shards() const;
   /// What a shard holds, without tombstones; nullopt: it is not here, or not counted yet.
   std::optional<QuotaUse> UseOf(ShardId shard);
+  /// The engine's estimate for a shard, with overwritten data. Error kNotReplica: it is not here.
+  Result<std::uint64_t> ApproximateBytes(ShardId shard) const;
   /// The mutations of this shard that all its replicas have for good.
   clock::VersionVector stable(ShardId shard) const;
 

@@ -158,7 +158,8 @@ TEST(Leaderless, ReadsPassOnWhatReadsHaveJoined) {
   cluster.control.deaf = {kB, kC};
   // A refuses nobody, but B and C are told to be behind A's epoch: A's mutations reach them not.
   cluster.control.Change([](placement::ClusterMap& map) {
-    for (auto& shard : map.keyspaces["ks"].shards) shard.epoch = Epoch(2);
+    auto& shards = map.keyspaces["ks"].shards;
+    for (std::size_t i = 0; i < shards.size(); ++i) shards[i].epoch = Epoch(2);
   });
   cluster.sim().RunFor(1s);
   cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
@@ -240,7 +241,8 @@ TEST(Leaderless, AStaleMapIsWaitedFor) {
   Three cluster(11, 1, 2);
   cluster.control.deaf = {kA};
   cluster.control.Change([](placement::ClusterMap& map) {
-    for (auto& shard : map.keyspaces["ks"].shards) ++shard.epoch;
+    auto& shards = map.keyspaces["ks"].shards;
+    for (std::size_t i = 0; i < shards.size(); ++i) ++shards[i].epoch;
   });
   cluster.sim().RunFor(100ms);
   const auto answer = cluster.WriteLater(

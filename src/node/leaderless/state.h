@@ -16,6 +16,7 @@
 #include "model/tables/store.h"
 #include "node/leaderless/replicas.h"
 #include "node/leaderless/site_copy.h"
+#include "placement/hash_range.h"
 #include "replication/leaderless/acknowledgements.h"
 #include "replication/leaderless/history.h"
 #include "replication/leaderless/knowledge.h"
@@ -35,7 +36,9 @@ using clock::VersionVector;
 using leaderless::Tracker;
 using runtime::Task;
 
+class ShardSplits;
 class TableService;
+struct SplitCopy;
 
 /// First byte of each record in the journal.
 enum class RecordKind : char { kMutation = 1, kCell = 2, kRaise = 3, kDrop = 4, kConflicts = 5 };
@@ -111,6 +114,18 @@ struct Slot {
   bool clock_warned = false;
   VersionVector leaving_with;  ///< what the others must have before this replica may go
 
+  /// In a large cluster accounts are exchanged until then, even if nothing changes.
+  Instant renewed_until{};
+
+  bool proposes_splits = false;     ///< it is the first replica of a shard that can split
+  SplitCopy* split_copy = nullptr;  ///< null: it is not splitting
+  bool sealed = false;              ///< it is about to be replaced by its halves
+  bool frozen = false;              ///< they have its vector, so it takes no more mutations
+  ShardId parent;                   ///< the shard that this process has split it from
+  Instant split_at = Instant::min();
+  /// Its hashes, if it came from a split. A request under an older epoch may then be for others.
+  std::optional<placement::HashRange> range;
+
   std::unique_ptr<SiteCopy> site;  ///< null: any replica takes writes
   bool covering = false;           ///< the site's copies are asked to have what is here
   bool awaiting = false;           ///< what a mutation rests on may be on its way
@@ -120,7 +135,7 @@ struct Slot {
   /// This node's own copy counts only once it is on disk.
   bool own_synced() const { return durability <= keyspace::Durability::kOneFsync; }
   bool active() const {
-    return placed && phase == placement::Phase::kActive && !settling && !recovering;
+    return placed && phase == placement::Phase::kActive && !settling && !recovering && !sealed;
   }
   Remote* Find(NodeId node);
 };
@@ -263,12 +278,18 @@ struct LeaderlessReplicas::State {
   Status ReplayConflicts(std::string_view& bytes);
   Status WriteConflicts(LogIndex durable);
   Status RecallConflicts();
+  void InheritConflicts(ShardId from, ShardId to);
   Status ForgetConflicts(const placement::ClusterMap& map);
 
   // -- accounts and catching up (accounts.cc) ----------------------------------------------------
   void NoteDurable(Slot& slot);
   void SendAccounts();
   void SendAccount(Link& link);
+  void SendAccountsOf(Slot& slot);
+  void SendAccount(NodeId to, const std::vector<const Slot*>& of, bool is_reply);
+  /// Whether this replica has no reason to ask that one for an account. Never in a small cluster.
+  bool IsInStep(const Slot& slot, const Remote& remote) const;
+  void Renew(Slot& slot);
   void OnAccount(NodeId from, const leaderless::Account& account);
   void Hear(NodeId from, Slot& slot, Remote& remote, HybridTime time,
             const leaderless::Account::OfShard& of, clock::Actor process);
@@ -331,6 +352,9 @@ struct LeaderlessReplicas::State {
   Result<std::string> AnswerDots(const leaderless::DotsRequest& request);
   Task<Result<std::string>> AnswerSummaries(leaderless::SummariesRequest request);
   Result<std::string> AnswerFetch(const leaderless::FetchRequest& request);
+  /// AnswerFetch, within the node's move rate if `from` is joining the shard.
+  Task<Result<std::string>> AnswerFetchAtRate(NodeId from, leaderless::FetchRequest request,
+                                              Instant deadline);
   Task<Result<std::string>> AnswerGive(leaderless::GiveRequest request);
   Result<std::string> AnswerObject(const leaderless::ObjectRequest& request);
   Result<std::string> AnswerDigests(const leaderless::DigestsRequest& request);
@@ -379,10 +403,22 @@ struct LeaderlessReplicas::State {
   leaderless::ShardStore& StoreOf(const Slot& slot) {
     return slot.tables ? static_cast<leaderless::ShardStore&>(tables) : store;
   }
+  std::uint64_t ApproximateBytes(const Slot& slot) const;
   Status OpenInStore(const Slot& slot);
   Slot& MakeSlot(ShardId shard, clock::Actor actor);
   Task<void> FollowMap();
   Task<Status> Adopt(placement::ClusterMapPtr map);
+  /// The shards that may differ between this reactor's slots and `map`, in ascending order.
+  std::vector<ShardId> ShardsToExamine(const placement::ClusterMap& map);
+  /// A replica that the cluster map places on this reactor.
+  struct Wanted {
+    const placement::Keyspace* keyspace;
+    const placement::Shard* shard;
+    placement::Phase phase;
+  };
+  /// Creates and drops slots. Returns whether it has changed any.
+  Task<Result<bool>> AdoptSlots(const std::vector<ShardId>* examined,
+                                const std::map<ShardId, Wanted>* placed, std::uint64_t version);
   Status Remember(std::uint64_t version);
   Status Recall();
   void Place(const placement::ClusterMap& map, const placement::Keyspace& keyspace,
@@ -407,7 +443,7 @@ struct LeaderlessReplicas::State {
   Task<Result<runtime::JobStep>> ExpiryStep();
   Task<Result<runtime::JobStep>> PurgeStep();
   Task<void> WriteBackLoop();
-  Task<void> ScrubLoop();
+  Task<void> ScrubLoop();  // scrub.cc
   /// Returns how many expired keys it has found.
   std::size_t Expire(Slot& slot);
   bool IsDueHere(const Slot& slot, const std::string& key, bool owned);
@@ -429,6 +465,7 @@ struct LeaderlessReplicas::State {
   cells::Store store;
   tables::Store tables;
   const std::unique_ptr<TableService> table_service;
+  const std::unique_ptr<ShardSplits> splits;
   clock::HybridClock clock;
   HybridTime used;  ///< the newest that a mutation has
   leaderless::History history;
@@ -438,7 +475,12 @@ struct LeaderlessReplicas::State {
   std::set<clock::Actor> actors;  ///< of this process
   /// Shards that this process has written to and that have left it.
   std::set<ShardId> left;
-  std::uint64_t map_version = 0;  ///< adopted; remembered in the engine
+  std::uint64_t map_version = 0;         ///< adopted
+  std::uint64_t remembered_version = 0;  ///< in the engine: of the last map that changed a slot
+  placement::ClusterMapPtr adopted;      ///< null: none since the start
+  /// This node's shards that are on other lanes, as far as this one was told.
+  std::set<ShardId> declined;
+  bool may_report = false;  ///< some replica is moving, or the map waits for its report
   std::map<ShardId, ShardConflicts> conflicts;
   std::vector<cells::Conflict> lost;  ///< by the change under way
   Stats stats;

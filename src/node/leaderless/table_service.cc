@@ -7,6 +7,7 @@
 #include "base/prefix_end.h"
 #include "clock/wall_interval.h"
 #include "model/tables/mutants.h"
+#include "model/tables/token.h"
 #include "node/quota/admission.h"
 #include "replication/leaderless/after.h"
 #include "resilience/backoff.h"
@@ -29,6 +30,43 @@ leaderless::KeyRange RangeOf(const tables::ReadRequest& request) {
   return {table + request.from, request.to.empty() ? PrefixEnd(table) : table + request.to};
 }
 
+/// The token bound at which a shard that came from a split ends; "": there is none.
+std::string EndOfHalf(const Slot& slot) {
+  return slot.range ? placement::HashBound(slot.range->last + 1) : "";
+}
+
+/// Whether the request is for this shard alone. It may have waited here while the shard was split.
+bool IsWithinHalf(const Slot& slot, const tables::WriteRequest& request) {
+  if (!slot.range) return true;
+  const auto has_record = [&](const tables::RecordUpdate& update) {
+    const auto record = tables::ParseRecordKey(update.key);
+    const auto owner = record ? tables::OwnerOf(*record) : std::nullopt;
+    return !owner || slot.range->Contains(placement::HashOfBound(*owner));
+  };
+  const auto has_counter = [&](const tables::CounterUpdate& update) {
+    const std::string_view row = update.row;
+    return slot.range->Contains(
+        placement::HashOfBound(row.substr(std::min(row.size(), tables::kTableBytes))));
+  };
+  return std::ranges::all_of(request.records, has_record) &&
+         std::ranges::all_of(request.counters, has_counter);
+}
+
+/// Index entries of the upper half stay in the lower one until a sweep removes them.
+void HideOtherHalf(const Slot& slot, const tables::ReadRequest& request, tables::ReadReply& reply) {
+  const std::string end = EndOfHalf(slot);
+  if (end.empty()) return;
+  for (tables::Partition& partition : reply.partitions) {
+    const auto is_beyond = [&](const tables::Row& row) {
+      const tables::RecordKey record{
+          .table = request.table.id, .partition = partition.id, .clustering = row.clustering};
+      return tables::OwnerOf(record).value_or("") >= end;
+    };
+    // Entries sort by their rows' tokens, so none of this shard follows.
+    if (std::erase_if(partition.rows, is_beyond) > 0 && request.single) partition.resume.reset();
+  }
+}
+
 }  // namespace
 
 const placement::TableSchema& TableService::SchemaOf(const Slot& slot,
@@ -36,15 +74,19 @@ const placement::TableSchema& TableService::SchemaOf(const Slot& slot,
   static const placement::SharedTableSchema none;
   const placement::Keyspace* const keyspace = map.Find(slot.keyspace);
   // The name may belong to a new keyspace before this replica has been dropped.
-  const bool same = keyspace != nullptr && keyspace->shards.front().id <= slot.id &&
-                    slot.id <= keyspace->shards.back().id;
+  const bool same = keyspace != nullptr && keyspace->shards.Find(slot.id) != nullptr;
   return same ? *keyspace->schema : *none;
 }
 
 Result<Slot*> TableService::Coordinating(ShardId shard,
-                                         std::span<const tables::TableVersion> versions) const {
+                                         std::span<const tables::TableVersion> versions,
+                                         bool salvage) const {
   Slot* const slot = state_.Find(shard);
-  if (slot == nullptr || !slot->tables || !slot->active() || state_.stopping || state_.damaged()) {
+  // A sealed replica keeps all of its rows until its halves have replaced it.
+  const bool serves =
+      slot != nullptr && (slot->active() || (salvage && slot->sealed && slot->placed &&
+                                             slot->phase == placement::Phase::kActive));
+  if (!serves || !slot->tables || state_.stopping || state_.damaged()) {
     return Fail(ErrorCode::kNotReplica, "the shard is not active here");
   }
   const placement::ClusterMapPtr map = state_.host.control.map();
@@ -65,6 +107,7 @@ Result<TableService::Appended> TableService::Append(ShardId shard,
                                                     TableWriteReply& reply) {
   COT_ASSIGN(Slot* const slot, Coordinating(shard, request.tables));
   if (request.empty()) return Appended();
+  if (!IsWithinHalf(*slot, request)) return Fail(ErrorCode::kNotReplica, "the shard was split");
   if (request.Bytes() > kMutationBytesMax) {
     return Fail(ErrorCode::kTooLarge, "A write to one shard exceeds 31 MiB.");
   }
@@ -173,19 +216,25 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
   QuorumRead read{.shard = shard, .single = request->single, .deadline = deadline};
   std::vector<NodeId> agreed;
   const bool alone = quorums->size() == 1 && quorums->front().replicas == 1;
+  COT_CO_ASSIGN(const Slot* const begun, Coordinating(shard, versions, request->salvage));
+  // Both halves of a split get new slots.
+  const auto has_ended = [this, number = begun->number, salvage = request->salvage] {
+    return state_.by_number[number] == nullptr || (state_.by_number[number]->sealed && !salvage);
+  };
   if (!alone && !COT_TABLES_MUTANT(kReadAlone)) {
-    COT_CO_TRY(Coordinating(shard, versions));
     read.range = RangeOf(*request);
     const auto exchange = [this, &read](NodeId node) { return Exchange(&read, node); };
     for (const leaderless::Quorum& quorum : *quorums) {
-      COT_CO_ASSIGN(const std::vector<NodeId> nodes,
-                    co_await state_.AskQuorum(shard, quorum, exchange, deadline));
-      agreed.insert(agreed.end(), nodes.begin(), nodes.end());
+      const auto nodes = co_await state_.AskQuorum(shard, quorum, exchange, deadline);
+      if (has_ended()) co_return Fail(ErrorCode::kNotReplica, "the shard was split or has moved");
+      if (!nodes) co_return std::unexpected(nodes.error());
+      agreed.insert(agreed.end(), nodes->begin(), nodes->end());
     }
   }
   VersionVector shown;
   const auto read_here = [&]() -> Result<tables::ReadReply> {
-    COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions));
+    COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions, request->salvage));
+    if (has_ended()) return Fail(ErrorCode::kNotReplica, "the shard was split");
     if (!agreed.empty()) shown = slot->tracker.applied();
     const placement::ClusterMapPtr map = state_.host.control.map();
     const placement::TableSchema& schema = SchemaOf(*slot, *map);
@@ -194,11 +243,14 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
     return state_.tables.Read(shard, *request, table->second.dropped_columns);
   };
   COT_CO_ASSIGN(tables::ReadReply reply, co_await storage::ReadWithoutBlocking(read_here));
+  if (has_ended()) co_return Fail(ErrorCode::kNotReplica, "the shard was split");
+  HideOtherHalf(*state_.Find(shard), *request, reply);
   statistics_.CountRead(shard, *request, reply);
   if (agreed.empty()) co_return reply;
   if (reply.next) read.range.to = tables::TablePrefix(request->table.id) + *reply.next;
   const Status written = co_await WriteBack(&read, std::move(shown), std::move(agreed));
   // A read has no effect, whatever became of its calls, so another replica may try.
+  if (has_ended()) co_return Fail(ErrorCode::kNotReplica, "the shard was split or has moved");
   if (!written) co_return Fail(written.error().code, written.error().message);
   co_return reply;
 }
@@ -216,6 +268,13 @@ Task<Status> TableService::AwaitSchema(ShardId shard, std::uint64_t revision, In
   }
 }
 
+Status TableService::CheckEpoch(ShardId shard, VarintReader& in) const {
+  const Epoch epoch(in.ok() && !in.rest().empty() ? in.Varint() : 0);
+  const Slot* const slot = state_.Find(shard);
+  if (slot == nullptr || !slot->range || epoch >= slot->epoch) return Ok();
+  return Fail(ErrorCode::kStaleEpoch, "the shard may have been split since");
+}
+
 Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadline) {
   VarintReader in(body);
   const ShardId shard(in.Varint());
@@ -227,6 +286,7 @@ Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadlin
   std::string out;
   if (call == TableCall::kWrite) {
     const tables::WriteRequest request = tables::GetWriteRequest(in);
+    COT_CO_TRY(CheckEpoch(shard, in));
     if (in.Finished()) {
       COT_CO_ASSIGN(const TableWriteReply reply,
                     co_await Write(shard, &request, &quorums, deadline));
@@ -234,6 +294,7 @@ Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadlin
     }
   } else if (call == TableCall::kRead) {
     const tables::ReadRequest request = tables::GetReadRequest(in);
+    COT_CO_TRY(CheckEpoch(shard, in));
     if (in.Finished()) {
       COT_CO_ASSIGN(const tables::ReadReply reply,
                     co_await Read(shard, &request, &quorums, deadline));
@@ -251,7 +312,7 @@ Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadlin
 Result<bool> TableService::Sweep(ShardId shard) {
   const Slot* const slot = state_.Find(shard);
   const bool whole = slot != nullptr && slot->placed && !slot->recovering &&
-                     slot->phase != placement::Phase::kJoining;
+                     slot->phase != placement::Phase::kJoining && slot->split_copy == nullptr;
   if (!whole || !state_.world.date().settled()) return false;
   if (state_.host.control.IsBeingRestored(slot->keyspace)) return false;
   if (storage::StallOf(state_.world) == storage::WriteStall::kStop) return false;
@@ -260,7 +321,8 @@ Result<bool> TableService::Sweep(ShardId shard) {
       shard, {.stable = slot->stable,
               .schema = SchemaOf(*slot, *map),
               .now_s = clock::MiddleMs(state_.Turn()) / 1000,
-              .empties_expired = HasFeature(map->active_version, Feature::kEmptiedCells)});
+              .empties_expired = HasFeature(map->active_version, Feature::kEmptiedCells),
+              .end = EndOfHalf(*slot)});
 }
 
 Task<Result<runtime::JobStep>> TableService::SweepStep() {

@@ -4,17 +4,17 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "base/text.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 #include "node/leaderless/table_service.h"
-#include "storage/job_position.h"
 
-// What happens by the clock: links, accounts, expiry, purging, writing back, scrubbing.
+// What happens by the clock: links, accounts, expiry, purging, writing back.
 namespace coterie::node {
 
 namespace {
 constexpr Duration kTick = 100ms;
+/// In a large cluster the peers' clocks are compared once in so many rounds of accounts.
+constexpr std::uint64_t kLargeClockRounds = 60;
 constexpr Duration kExpiryInterval = 250ms;
 constexpr Duration kExpiryReadTimeout = 5s;
 /// While keys that other replicas remove are first in line.
@@ -44,15 +44,16 @@ Task<void> LeaderlessReplicas::State::Tick() {
     if (const Status sound = store.failure(); !sound) Fail("reading", sound.error());
     if (const Status sound = tables.failure(); !sound) Fail("reading", sound.error());
     WatchLinks();
-    ConsiderReports();
+    if (may_report) ConsiderReports();
   }
 }
 
 Task<void> LeaderlessReplicas::State::AccountLoop() {
-  for (;;) {
+  for (std::uint64_t round = 0;; ++round) {
     co_await runtime::Sleep(world.executor(), options.account_interval);
     SendAccounts();
-    if (host.lane == 0) WatchClocks();
+    const bool large = adopted != nullptr && adopted->large;
+    if (host.lane == 0 && (!large || round % kLargeClockRounds == 0)) WatchClocks();
     for (auto& [id, slot] : slots) {
       if (!slot->placed) continue;
       Settle(*slot);
@@ -99,7 +100,7 @@ void LeaderlessReplicas::State::Purge(Slot& slot) {
   slot.purging = false;
   const std::uint64_t before = store.tombstones(slot.id);
   const bool whole = slot.placed && slot.phase != placement::Phase::kJoining && !slot.recovering;
-  if (!whole || before == 0) return;
+  if (!whole || before == 0 || slot.split_copy != nullptr) return;
   const auto more = store.Purge(slot.id, slot.stable, kPurgedAtOnce.value());
   if (!more) return Fail("purging", more.error());
   slot.purging = *more && store.tombstones(slot.id) < before;
@@ -249,37 +250,6 @@ Task<void> LeaderlessReplicas::State::WriteBackLoop() {
       co_return;
     }
     host.journal.Trim(position);
-  }
-}
-
-/// Compares a whole shard with one of its other replicas now and then: disks forget, too.
-Task<void> LeaderlessReplicas::State::ScrubLoop() {
-  // Beside the engine's directory, which each reactor has in a folder of its own.
-  storage::JobPosition position(world, host.dir.substr(0, host.dir.rfind('/')), "leaderless-scrub");
-  const std::string stored = co_await position.Load();
-  ShardId next(text::ParseUnsigned(stored).value_or(0));
-  for (std::uint64_t round = 0;; ++round) {
-    co_await runtime::Sleep(world.executor(), options.scrub_interval);
-    auto at = slots.lower_bound(next);
-    if (at == slots.end()) at = slots.begin();
-    if (at == slots.end()) continue;
-    Slot& slot = *at->second;
-    next = slot.id + 1;
-    const std::vector<NodeId> others = Others(slot);
-    // Of sites that order their own writes cells may not come ahead of their mutations.
-    if (!slot.active() || slot.repairing || slot.site || others.empty()) continue;
-    SlotFlag repairing(*this, slot, &Slot::repairing);
-    const NodeId with = others[round % others.size()];
-    const ShardId id = slot.id;
-    const std::uint64_t before = stats.reconciled;
-    CellTransfer job(world, runtime::JobKind::kScrub, id);
-    const Status done = co_await Reconcile(id, with, {"", ""}, true, nullptr, Instant::max(), &job);
-    co_await position.Save(std::to_string(next.value));
-    if (!done || stats.reconciled != before) {
-      world.log().Info("leaderless", "shard {}: compared with node {}: {}", id.value, with.value,
-                       done ? fmt::format("{} cells differed", stats.reconciled - before)
-                            : Describe(done.error()));
-    }
   }
 }
 

@@ -115,14 +115,14 @@ runtime::Task<Status> RaftReplica::Rewind(LogIndex last, Keep keep) {
     Schedule();
     co_return Ok();
   }
-  Status begun = co_await BeginAnew();
+  Status begun = co_await BeginAnew(core_.configuration());
   if (!begun) OnDamage(begun.error());
   co_return begun;
 }
 
 // First the log is forgotten, then the state: a restart in between finds a state behind the end of
 // its log, and begins anew as well (RaftGroup::Open).
-runtime::Task<Status> RaftReplica::BeginAnew() {
+runtime::Task<Status> RaftReplica::BeginAnew(raft::Configuration configuration) {
   frozen_ = true;
   while (!writes_.empty() || snapshots_->busy()) {
     co_await runtime::Sleep(world_.executor(), kLook);
@@ -133,7 +133,7 @@ runtime::Task<Status> RaftReplica::BeginAnew() {
   const std::weak_ptr<storage::Engine> before = engine_;
   engine_ = std::move(fresh);
   COT_CO_TRY(machine_.Load(*engine_));
-  log_begin_ = {{}, {}, core_.configuration()};
+  log_begin_ = {{}, {}, std::move(configuration)};
   hard_state_.commit = LogIndex();
   storage::WalBatch batch;
   batch.PutReset(options_.shard);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/control/apply.h"
+
 namespace coterie::node {
 
 namespace {
@@ -11,6 +13,8 @@ constexpr std::uint64_t kCaughtUpEntries = 256;
 constexpr Duration kPause = 200ms;
 constexpr Duration kIdle = 1s;
 constexpr Duration kPatience = 10s;
+// A node that is stopping has just given its leaderships away, and is gone before this ends.
+constexpr Duration kPreferredLeaderDelay = 3s;
 
 bool Has(const std::vector<NodeId>& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
@@ -57,14 +61,37 @@ std::optional<raft::Configuration> NextConfiguration(const raft::Configuration& 
   return next;
 }
 
-Membership::Membership(runtime::World& world, RaftGroup& group, runtime::Notification& map_changed,
-                       Wanted wanted)
-    : world_(world), group_(group), map_changed_(map_changed), wanted_(std::move(wanted)) {}
+Membership::Membership(runtime::World& world, RaftGroup& group, Wanted wanted)
+    : world_(world), group_(group), wanted_(std::move(wanted)) {}
+
+void Membership::Wake() {
+  RaftReplica& replica = group_.replica();
+  if (replica.status().leading) replica.leadership_changed().NotifyAll();
+}
 
 bool Membership::CaughtUp(NodeId node) const {
   const raft::Raft& core = group_.replica().core();
   return core.IsReplicating(node) && core.MatchIndex(node) > LogIndex() &&
          core.MatchIndex(node).value + kCaughtUpEntries >= core.last_index().value;
+}
+
+runtime::Task<bool> Membership::SeekPreferredLeader(std::vector<NodeId> leaders) {
+  const raft::Raft& core = group_.replica().core();
+  const bool misplaced = !leaders.empty() && !Has(leaders, core.self());
+  std::erase_if(leaders, [&](NodeId node) { return !misplaced || !CaughtUp(node); });
+  if (leaders.empty()) {
+    transfer_term_ = Term();
+  } else if (transfer_term_ != core.term()) {
+    transfer_term_ = core.term();
+    transfer_at_ = world_.Now() + kPreferredLeaderDelay;
+  } else if (world_.Now() >= transfer_at_) {
+    transfer_term_ = Term();
+    // By shard, so that the leaders of a keyspace are spread over the data center.
+    std::vector<NodeId> chosen(1, leaders[group_.shard().value % leaders.size()]);
+    const Instant deadline = world_.Now() + kPreferredLeaderDelay;
+    co_await group_.HandOver(std::move(chosen), deadline);
+  }
+  co_return misplaced;
 }
 
 runtime::Task<bool> Membership::Step() {
@@ -74,9 +101,11 @@ runtime::Task<bool> Membership::Step() {
   if (!plan) co_return false;
   const raft::Configuration current = replica.core().configuration();
   auto next = NextConfiguration(current, *plan, [this](NodeId node) { return CaughtUp(node); });
-  if (!next)
-    co_return !std::equal(current.voters.begin(), current.voters.end(), plan->voters.begin(),
-                          plan->voters.end());
+  if (!next && !plan->leaders.empty()) {
+    const bool misplaced = co_await SeekPreferredLeader(plan->leaders);
+    if (misplaced) co_return true;
+  }
+  if (!next) co_return Sorted(current.voters) != Sorted(plan->voters);
   const NodeId self = replica.core().self();
   const Instant deadline = world_.Now() + kPatience;
   if (Has(current.voters, self) && !Has(next->voters, self)) {
@@ -95,14 +124,18 @@ runtime::Task<bool> Membership::Step() {
 }
 
 runtime::Task<void> Membership::Loop() {
+  // The control group changes also while this node follows no map, as after a damaged log.
+  const bool polls = group_.shard() == kControlShard || group_.shard() == kMainShard;
+  runtime::Notification& changed = group_.replica().leadership_changed();
   for (;;) {
-    if (!group_.replica().status().leading) {
-      co_await group_.replica().leadership_changed().Wait();
-      continue;
+    const bool leads = group_.replica().status().leading;
+    bool soon = false;
+    if (leads) soon = co_await Step();
+    if (soon || (leads && polls)) {
+      co_await changed.WaitUntil(world_.Now() + (soon ? kPause : kIdle));
+    } else {
+      co_await changed.Wait();
     }
-    const bool soon = co_await Step();
-    const Instant next = world_.Now() + (soon ? kPause : kIdle);
-    co_await map_changed_.WaitUntil(next);
   }
 }
 

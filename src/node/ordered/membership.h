@@ -7,7 +7,6 @@
 #include "consensus/raft/configuration.h"
 #include "node/ordered/raft_group.h"
 #include "runtime/scope.h"
-#include "runtime/sync.h"
 
 namespace coterie::node {
 
@@ -18,6 +17,8 @@ struct GroupPlan {
   /// May keep a vote until every voter to be has one.
   std::vector<NodeId> leaving;
   bool leases = false;  ///< as in raft::Configuration
+  /// The voters that should lead while one of them can; empty: any.
+  std::vector<NodeId> leaders{};
   friend bool operator==(const GroupPlan&, const GroupPlan&) = default;
 };
 
@@ -35,21 +36,27 @@ class Membership {
   /// nullopt: leave the group as it is.
   using Wanted = std::function<std::optional<GroupPlan>()>;
 
-  /// `map_changed` is notified when the plan may have changed. All outlive this.
-  Membership(runtime::World& world, RaftGroup& group, runtime::Notification& map_changed,
-             Wanted wanted);
+  /// All outlive this.
+  Membership(runtime::World& world, RaftGroup& group, Wanted wanted);
   void Start() { scope_.Spawn(Loop()); }
+  /// The plan may have changed. A group that matches its plan does not look at it otherwise.
+  void Wake();
 
  private:
   runtime::Task<void> Loop();
   /// Something may have to be done again soon.
   runtime::Task<bool> Step();
   bool CaughtUp(NodeId node) const;
+  /// Transfers leadership to one of `leaders` once one has kept up for a while. False: this
+  /// replica may go on leading.
+  runtime::Task<bool> SeekPreferredLeader(std::vector<NodeId> leaders);
 
   runtime::World& world_;
   RaftGroup& group_;
-  runtime::Notification& map_changed_;
   const Wanted wanted_;
+  /// When leadership goes to a preferred leader that keeps up until then, and in which term.
+  Instant transfer_at_{};
+  Term transfer_term_;
   runtime::Scope scope_;
 };
 

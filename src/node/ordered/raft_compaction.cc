@@ -4,6 +4,7 @@
 // goes to the log archive (log_replay.h).
 
 #include <algorithm>
+#include <chrono>
 
 #include "base/assert.h"
 #include "consensus/raft/configuration.h"
@@ -18,6 +19,7 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kQuietGroupLooks = 10s;
+constexpr Duration kSparseHeartbeatInterval = std::chrono::hours(1);
 // A state machine writes its checkpoints by itself, in steps. One that is later is made at once.
 constexpr Duration kCheckpointWaitMax = 15s;
 constexpr int kForgottenMax = 4096;  // entries in one turn
@@ -114,14 +116,29 @@ void RaftReplica::LetSegmentsGo(LogIndex applied) {
   }
 }
 
+void RaftReplica::UseSparseTimers() {
+  sparse_ = true;
+  core_.SetSparseHeartbeats(kSparseHeartbeatInterval);
+}
+
+void RaftReplica::CheckLog() {
+  if (!sparse_ || frozen_) return;
+  ForgetEntries();
+  snapshots_->replay().Trim();
+  if (SnapshotDue(machine_.applied())) applied_changed_.NotifyAll();
+}
+
 runtime::Task<void> RaftReplica::CompactionLoop() {
   for (;;) {
     const LogIndex applied = machine_.applied();
     if (!frozen_) ForgetEntries();  // what a member that lagged has by now
     snapshots_->replay().Trim();
     if (frozen_ || !SnapshotDue(applied)) {
-      const Instant look_again = world_.Now() + kQuietGroupLooks;
-      co_await applied_changed_.WaitUntil(look_again);
+      if (sparse_) {
+        co_await applied_changed_.Wait();
+      } else {
+        co_await applied_changed_.WaitUntil(world_.Now() + kQuietGroupLooks);
+      }
       continue;
     }
     LetSegmentsGo(applied);

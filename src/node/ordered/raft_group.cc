@@ -40,6 +40,7 @@ RaftReplicaOptions OptionsOf(const GroupHost& host, ShardId shard) {
   options.leader_patience = 3 * config.election_timeout;
   options.log_memory = host.log_memory;
   options.read_scheduler = host.read_scheduler;
+  options.move_rate = host.move_rate;
   options.snapshot_every_entries = config.snapshot_every_entries;
   options.wal_bytes_behind_max = 8 * config.wal_segment_bytes;
   return options;
@@ -93,9 +94,11 @@ runtime::Task<Result<std::unique_ptr<RaftGroup>>> RaftGroup::Open(
     COT_CO_TRY(co_await host->wal.Append(std::move(batch)));
   }
   group->committed_at_start_ = restored.hard_state.commit;
-  world.log().Info("node", "shard {} recovered: term {}, log ({}, {}], applied {}", shard.value,
-                   restored.hard_state.term.value, restored.compacted.value,
-                   restored.compacted.value + restored.entries.size(), restored.applied.value);
+  if (!start.quiet) {
+    world.log().Info("node", "shard {} recovered: term {}, log ({}, {}], applied {}", shard.value,
+                     restored.hard_state.term.value, restored.compacted.value,
+                     restored.compacted.value + restored.entries.size(), restored.applied.value);
+  }
   RaftReplicaOptions options = OptionsOf(*host, shard);
   options.raft.appointed = start.appointed;
   if (start.clock != nullptr || start.asked_at_leader)

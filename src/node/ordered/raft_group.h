@@ -30,6 +30,7 @@ struct GroupHost {
   LostMemory* lost;
   std::shared_ptr<LogMemory> log_memory;
   std::shared_ptr<kv::KeyCacheMemory> key_cache;
+  std::shared_ptr<MoveRate> move_rate{};  ///< shared by all reactors of the node
   std::shared_ptr<ReadScheduler> read_scheduler = std::make_shared<ReadScheduler>(world.executor());
 };
 
@@ -41,6 +42,7 @@ struct GroupStart {
   bool appointed = false;        ///< as raft::Config
   bool asked_at_leader = false;  ///< its other replicas need not hurry to apply what is written
   clock::HybridClock* clock = nullptr;  ///< as RaftReplicaOptions
+  bool quiet = false;                   ///< one of so many that its recovery is not logged
 };
 
 /// Where a group has its state if that is in a directory of its own: `<data_dir>/shards/<shard>`.

@@ -1,4 +1,4 @@
-// Transfers of leadership and changes of membership.
+// The pace of elections, transfers of leadership and changes of membership.
 
 #include <algorithm>
 #include <utility>
@@ -7,6 +7,33 @@
 #include "node/ordered/raft_replica.h"
 
 namespace coterie::node {
+
+namespace {
+constexpr std::uint64_t kLateElectionsPart = 32;  // one in so many starts all the same
+
+/// How late `timer` has fired. Timer::at may be on another time line than Executor::Now.
+Duration LatenessOf(runtime::Executor& executor, runtime::Timer& timer) {
+  const Instant due = timer.at();
+  executor.Arm(timer, executor.Now());
+  executor.Disarm(timer);
+  return timer.at() - due;
+}
+}  // namespace
+
+// A late timer shows an overloaded reactor. Thousands of elections at once, as after a restart,
+// would all time out and start again, so most of them wait.
+void RaftReplica::Tick() {
+  const bool postponed = sparse_ && !leading() && !core_.AwaitsLeaseEnd() &&
+                         LatenessOf(world_.executor(), timer_) > options_.raft.heartbeat_interval &&
+                         random_.Below(kLateElectionsPart) != 0;
+  if (postponed) {
+    const Duration pause(random_.Between(0, options_.raft.election_timeout.count()));
+    world_.executor().Arm(timer_, world_.Now() + pause);
+    return;
+  }
+  if (!frozen_) core_.AwaitsLeaseEnd() ? TickAsElected() : core_.Tick(world_.Now());
+  Schedule();
+}
 
 runtime::Task<Status> RaftReplica::TransferLeadership(NodeId to, Instant deadline) {
   COT_CO_TRY(core_.TransferLeadership(to, world_.Now()));

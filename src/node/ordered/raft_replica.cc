@@ -15,6 +15,7 @@
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "resilience/backoff.h"
+#include "runtime/span.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -44,6 +45,17 @@ constexpr std::size_t kFrameRoom = 4096 + 64;
 std::string_view WordFor(raft::Role role) {
   constexpr std::string_view kWords[] = {"follower", "pre-candidate", "candidate", "leader"};
   return kWords[static_cast<std::size_t>(role)];
+}
+
+void LogLeadership(runtime::World& world, ShardId shard, const raft::Raft& core, bool debug) {
+  const std::string line = fmt::format(
+      "shard {}: {} in term {}, leader {}", shard.value, WordFor(core.role()), core.term().value,
+      core.leader() == NodeId() ? "unknown" : fmt::to_string(core.leader().value));
+  if (debug) {
+    world.log().Debug("raft", "{}", line);
+  } else {
+    world.log().Info("raft", "{}", line);
+  }
 }
 }  // namespace
 
@@ -96,11 +108,6 @@ void RaftReplica::Start() {
 
 void RaftReplica::Schedule() {
   if (!pump_.linked()) world_.executor().Post(pump_);
-}
-
-void RaftReplica::Tick() {
-  if (!frozen_) core_.AwaitsLeaseEnd() ? TickAsElected() : core_.Tick(world_.Now());
-  Schedule();
 }
 
 void RaftReplica::SetQuiesceAfter(Duration quiesce_after) { core_.SetQuiesceAfter(quiesce_after); }
@@ -173,6 +180,7 @@ void RaftReplica::OnDamage(const Error& error) {
 }
 
 void RaftReplica::Pump() {
+  if (!core_.quiesced() || damaged_) NoteActivity();
   if (damaged_) return Stop();
   if (frozen_) return;
   CheckLease();
@@ -201,10 +209,7 @@ void RaftReplica::Pump() {
                          options_.shard.value, peer.value);
     }
     if (output.leadership_changed) {
-      world_.log().Info(
-          "raft", "shard {}: {} in term {}, leader {}", options_.shard.value, WordFor(core_.role()),
-          core_.term().value,
-          core_.leader() == NodeId() ? "unknown" : fmt::to_string(core_.leader().value));
+      LogLeadership(world_, options_.shard, core_, /*debug=*/sparse_);
       if (core_.leader() != NodeId()) {
         refused_from_ = Instant::max();
         counted_.leaders.Add();
@@ -432,6 +437,8 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   const Instant patience = std::min(deadline, began + options_.leader_patience);
   const Instant stall_limit = std::min(deadline, began + storage::kStallWaitMax);
   Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::Span span(world_.executor(), waits, "raft propose");
+  span.SetNumber("coterie.shard", options_.shard.value);
   const TransitMemory::Held held(transport_.transit_memory(), command.size());
   for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
@@ -493,12 +500,16 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   payload.insert(0, WithHeader({options_.raft.self, number}, {}));
   COT_CO_TRY(CheckSpaceFor(payload));
   const TransitMemory::Held held(transport_.transit_memory(), payload.size());
-  Proposals::Waiter waiter(proposals_, world_.executor(), number);
+  Waits* const request = co_await runtime::CurrentWaits();
+  runtime::Span span(world_.executor(), request, "raft propose");
+  span.SetNumber("coterie.shard", options_.shard.value);
+  Proposals::Waiter waiter(proposals_, world_.executor(), number, span ? request : nullptr);
   auto index = core_.Propose(std::move(payload), awaited_elsewhere);
   if (!index) co_return std::unexpected(std::move(index.error()));
   waiter.PlacedAt(*index, term);
   Schedule();
   auto answer = co_await waiter.Wait(deadline);
+  waiter.WaitFor(Waits::For::kNothing);
   if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "the command is in the log");
   co_return std::move(*answer);
 }
@@ -539,30 +550,6 @@ runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::s
     co_return FailUnknown(ErrorCode::kMalformed, "proposal place");
   waiter->PlacedAt(LogIndex(place.index()), Term(place.term()));
   co_return true;
-}
-
-runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::string body,
-                                                                  Instant deadline) {
-  peer::ForwardProposal request;
-  if (!request.ParseFromString(body) || !Split(request.command()))
-    co_return Fail(ErrorCode::kMalformed);
-  if (request.command().size() > options_.command_bytes_max + kProposalHeaderBytes)
-    co_return Fail(ErrorCode::kTooLarge, "command");
-  if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
-    core_.Wake(world_.Now());  // the sender has woken up, and expects heartbeats
-    Schedule();
-    COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
-  }
-  if (frozen_ || !leading() || IsCutOff()) co_return Fail(ErrorCode::kNotLeader);
-  if (Term(request.term()) != core_.term()) co_return Fail(ErrorCode::kNotLeader);
-  COT_CO_TRY(CheckSpaceFor(request.command()));
-  auto index = core_.Propose(std::move(*request.mutable_command()), true);
-  if (!index) co_return std::unexpected(std::move(index.error()));
-  peer::ProposalPlace place;
-  place.set_term(core_.term().value);
-  place.set_index(index->value);
-  Schedule();
-  co_return place.SerializeAsString();
 }
 
 void RaftReplica::Stop() {

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <atomic>
-#include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clock/hybrid.h"
@@ -29,6 +31,7 @@
 
 namespace coterie::node {
 
+class MoveRate;
 class SnapshotTransfer;
 
 /// What the raft groups of a node hold of their logs in memory, over all reactors.
@@ -47,6 +50,7 @@ struct RaftReplicaOptions {
   std::shared_ptr<LogMemory> log_memory = std::make_shared<LogMemory>();
   /// Shared by the groups of its reactor. Never nullptr.
   std::shared_ptr<ReadScheduler> read_scheduler;
+  std::shared_ptr<MoveRate> move_rate;  ///< paces the snapshots that it sends; null: nothing does
   /// So much of the log stays in memory though no member is known to lack it: the next leader does
   /// not know yet who does.
   std::size_t log_bytes_kept = 4u << 20;
@@ -88,6 +92,17 @@ class RaftReplica final : public Replica, public AppointedReplica {
   void SendRecords() { sends_records_ = true; }
   /// As raft::Config::quiesce_after: 0 at first.
   void SetQuiesceAfter(Duration quiesce_after);
+  /// For clusters with many groups: an idle replica then has a heartbeat only once an hour, and
+  /// checks its log only in CheckLog. Changes of leader are logged at debug level.
+  void UseSparseTimers();
+  /// With sparse timers: releases the entries that are no longer needed, and starts a compaction if
+  /// one is due.
+  void CheckLog();
+  /// `active` is called at the first message, command or read after each TakeActivity. The
+  /// heartbeats of a quiesced group do not count.
+  void OnActivity(std::function<void()> active) { on_activity_ = std::move(active); }
+  /// Whether there has been any since the last call.
+  bool TakeActivity() { return std::exchange(active_, false); }
   /// Asked before a command that adds something is taken; its error refuses that.
   void SetAdmission(std::function<Status()> admit) { admit_ = std::move(admit); }
   /// Given each committed command before it is applied, while reads need the disk: reads what
@@ -147,6 +162,9 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// An error of the stored state, kCorruptState or kIo: stops this replica, with the next turn,
   /// and raises kStateDamaged. Any other error ends the process.
   void OnDamage(const Error& error);
+  /// Deletes the log and the state, and keeps the vote. The replica then waits for a leader, as a
+  /// new one does. Requires: the group has removed it. Errors: kIo, kDiskFull.
+  runtime::Task<Status> Erase() { return BeginAnew({}); }
   /// What a replica that was taken out must still remember: its vote, and that it is no member.
   std::string HardStateOfNonMember() const;
 
@@ -208,6 +226,9 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// Whether the core may take the command of `payload`, as this node's memory and disk and the
   /// keyspace's quota are.
   Status CheckSpaceFor(std::string_view payload) const;
+  void NoteActivity() {
+    if (!std::exchange(active_, true) && on_activity_) on_activity_();
+  }
   void Schedule();
   void Tick();
   void Pump();
@@ -255,7 +276,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
   void CheckLease();
   /// It leads, and has not been confirmed for so long that another may lead by now.
   bool IsCutOff() const;
-  runtime::Task<Status> BeginAnew();
+  runtime::Task<Status> BeginAnew(raft::Configuration configuration);
 
   /// As long as the core recovers: asks the leader what it must have, until it has it.
   runtime::Task<void> RecoveryLoop();
@@ -315,8 +336,8 @@ class RaftReplica final : public Replica, public AppointedReplica {
   LogBegin
       log_begin_;  // the last entry that the WAL has forgotten; the core may have forgotten more
 
-  std::deque<PendingWrite> writes_;   // given to the WAL, in order
-  std::deque<PendingWrite> written_;  // durable, but the core stood still
+  std::list<PendingWrite> writes_;   // given to the WAL, in order
+  std::list<PendingWrite> written_;  // durable, but the core stood still
   Unapplied to_apply_;
   std::size_t apply_at_once_ = 64;   // entries
   bool apply_due_ = false;           // what is gathered has waited long enough
@@ -328,12 +349,15 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// What it had written when this group last made room on a full disk.
   std::optional<std::uint64_t> emptied_at_;
   std::function<Status()> admit_;
+  std::function<void()> on_activity_;
   std::function<void(std::string_view)> prefetch_;
   std::optional<LogIndex> kept_after_;
   std::uint64_t work_ = 0;
   LogIndex prefetched_;
   bool prefetching_ = false;
   bool sends_records_ = false;
+  bool sparse_ = false;
+  bool active_ = false;
   bool damaged_ = false;  // it stops with the next turn
   bool frozen_ = false;   // a snapshot is being installed: the core stands still
 

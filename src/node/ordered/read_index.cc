@@ -11,6 +11,7 @@
 #include "node/host/mutants.h"
 #include "node/ordered/raft_replica.h"
 #include "resilience/backoff.h"
+#include "runtime/span.h"
 
 namespace coterie::node {
 
@@ -33,6 +34,7 @@ struct RaftReplica::ReadRound {
 
 runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Instant deadline) {
   ++work_;
+  NoteActivity();
   // A leader that votes alone, or holds a lease, knows that all acknowledged writes are here.
   const LogIndex committed = core_.commit_index();
   if (leading() && !IsAppointed() && !frozen_ && !damaged_ && machine_.applied() >= committed &&
@@ -50,6 +52,8 @@ runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Inst
   }
   const std::shared_ptr<ReadRound> round = gathering_;
   Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::Span span(world_.executor(), waits, "raft read");
+  span.SetNumber("coterie.shard", options_.shard.value);
   const auto elsewhere = core_.leader() == NodeId() ? Waits::For::kLeader : Waits::For::kNode;
   runtime::NoteWait(waits, leading() ? Waits::For::kQuorum : elsewhere, world_.Now());
   const auto near = [&] {

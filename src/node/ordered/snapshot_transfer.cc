@@ -3,12 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"
 #include "consensus/raft/configuration.h"
 #include "coterie/peer.pb.h"
+#include "node/control/apply.h"
 #include "node/host/bulk_connection.h"
+#include "node/host/move_rate.h"
 #include "node/ordered/log_replay.h"
 #include "node/ordered/raft_replica.h"
 #include "resilience/backoff.h"
@@ -22,6 +25,28 @@ constexpr std::size_t kChunkBytes = 1u << 20;
 // A receiver may be away for so long, restart included, before its transfer is given up.
 constexpr Duration kPatience = 30s;
 constexpr char kMarkVersion = 1;
+
+peer::SnapshotChunk ChunkHeaderAt(const raft::Raft& core, LogIndex index) {
+  const auto term = core.TermAt(index);
+  COT_ASSERT(term.has_value());
+  peer::SnapshotChunk message;
+  message.set_last_index(index.value);
+  message.set_last_term(term->value);
+  message.set_configuration(raft::Encode(core.ConfigurationAt(index)));
+  return message;
+}
+
+/// Waits until the node's rate allows it to send `bytes`, and returns how long that took. A node
+/// cannot serve without the cluster map and `main`, so these do not wait behind moves.
+runtime::Task<Duration> AwaitMoveRate(runtime::World* world, const RaftReplicaOptions* options,
+                                      std::uint64_t bytes) {
+  const bool exempt = options->shard == kControlShard || options->shard == kMainShard;
+  if (exempt || options->move_rate == nullptr) co_return Duration();
+  const Instant now = world->Now();
+  const Instant allowed = options->move_rate->Charge(bytes, now);
+  if (allowed > now) co_await runtime::SleepUntil(world->executor(), allowed);
+  co_return allowed - now;
+}
 }  // namespace
 
 std::string_view SnapshotMarkKey() {
@@ -131,13 +156,7 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     co_return std::unexpected(written.error());
   }
   const LogIndex index = sending_.at(to) = replica_.machine_.applied();
-  const auto term = replica_.core_.TermAt(index);
-  COT_ASSERT(term.has_value());
-  peer::SnapshotChunk message;
-  message.set_last_index(index.value);
-  message.set_last_term(term->value);
-  message.set_configuration(raft::Encode(replica_.core_.ConfigurationAt(index)));
-
+  peer::SnapshotChunk message = ChunkHeaderAt(replica_.core_, index);
   const std::shared_ptr<storage::Engine> engine = replica_.engine_;
   storage::SnapshotReader reader(*engine, {}, {}, kChunkBytes);
   std::vector<std::string> cursors{std::string()};  // where each chunk begins
@@ -153,6 +172,7 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
                                            replica_.options_.shard.value, to.value)});
   std::uint64_t backlog = engine->ApproximateBytes({}, {});
   job.Report({.backlog = backlog});
+  bool charged = false;  // retries to an unreachable node must not use up the rate
   TransitMemory::Held held(replica_.transport_.transit_memory());
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const bool follows = replica_.core_.leader() == leader && replica_.core_.term() == began;
@@ -163,7 +183,10 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     message.set_sequence(sequence);
     message.set_chunk(std::move(chunk.bytes));
     message.set_last(chunk.last);
-    held.Resize(message.chunk().size());
+    const std::uint64_t done = message.chunk().size();
+    held.Resize(done);
+    if (!std::exchange(charged, true))
+      give_up += co_await AwaitMoveRate(&replica_.world_, &replica_.options_, done);
     const Instant deadline = replica_.world_.Now() + kTimeout;
     const Method method = replay_->enabled() ? Method::kBulkSnapshotChunk : Method::kSnapshotChunk;
     auto answer = co_await replica_.transport_.Call(to, method, message.SerializeAsString(),
@@ -178,10 +201,10 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     }
     give_up = replica_.world_.Now() + kPatience;
     backoff.Reset();
+    charged = false;
     peer::SnapshotProgress progress;
     if (!progress.ParseFromString(*answer))
       co_return Fail(ErrorCode::kMalformed, "snapshot progress");
-    const std::uint64_t done = message.chunk().size();
     backlog -= std::min(backlog, done);
     job.Report({.done = done,
                 .backlog = backlog,

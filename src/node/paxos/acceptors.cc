@@ -182,11 +182,9 @@ void Acceptors::FollowMap() {
   }
   if (before == nullptr) return;
   // Keyspaces that were dropped.
-  for (const auto& [name, keyspace] : before->keyspaces) {
-    for (const placement::Shard& shard : keyspace.shards) {
-      if (map->FindShard(shard.id) != nullptr || store_.fence(shard.id) == Epoch(0)) continue;
-      store_.Drop(shard.id, shard.epoch + 1);
-    }
+  for (const ShardId id : placement::ChangedShards(*before, *map)) {
+    if (store_.fence(id) == Epoch(0) || map->FindShard(id) != nullptr) continue;
+    store_.Drop(id, before->FindShard(id)->epoch + 1);
   }
 }
 

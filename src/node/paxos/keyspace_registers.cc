@@ -10,6 +10,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/tables.h"
 #include "node/paxos/mutants.h"
+#include "placement/hash_range.h"
 
 namespace coterie::node::registers {
 
@@ -45,7 +46,8 @@ Result<ShardId> KeyspaceRegisters::ShardOf(std::string_view key) const {
       keyspace != nullptr && (keyspace->promise.replication == keyspace::Replication::kPaxos ||
                               keyspace::HoldsTables(keyspace->promise));
   if (!paxos) return Fail(ErrorCode::kNoKeyspace, keyspace_);
-  return keyspace->ShardOf(key).id;
+  // Registers do not follow the splits of a wide-column shard.
+  return placement::OriginOf(keyspace->ShardOf(key));
 }
 
 bool KeyspaceRegisters::IsPast(const Value& value) const {
@@ -105,7 +107,11 @@ Task<Result<std::optional<Registers::Value>>> KeyspaceRegisters::Update(std::str
     calls->refused = refusal(decide(calls->given.at(changed->call)));
   }
   if (calls->refused) co_return std::unexpected(std::move(*calls->refused));
-  if (calls->adds && admission_ != nullptr) admission_->Count(keyspace_);
+  // The write of a table's transaction is counted by the reactor that has its rows.
+  const placement::ClusterMapPtr map = control_.map();
+  const placement::Keyspace* const home = map->Find(keyspace_);
+  const bool counts = calls->adds && home != nullptr && !keyspace::HoldsTables(home->promise);
+  if (counts && admission_ != nullptr) admission_->Count(keyspace_);
   co_return Decode(changed->bytes);
 }
 

@@ -164,7 +164,11 @@ Task<void> Moves::CarryOne(std::shared_ptr<Sweep> sweep, ShardId shard, std::str
   auto carried = co_await rounds_.Carry(shard, std::move(key), deadline);
   if (carried) {
     ++carried_;
-    sweep->bytes += key_bytes + (*carried ? (*carried)->size() : 0);
+    const std::uint64_t bytes = key_bytes + (*carried ? (*carried)->size() : 0);
+    sweep->bytes += bytes;
+    const Instant now = world_.Now();
+    const Instant allowed = move_rate_ == nullptr ? now : move_rate_->Charge(bytes, now);
+    if (allowed > now) co_await runtime::SleepUntil(world_.executor(), allowed);
   } else {
     sweep->status = std::unexpected(std::move(carried.error()));
   }

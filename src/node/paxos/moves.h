@@ -7,6 +7,7 @@
 #include <string>
 
 #include "node/control/control.h"
+#include "node/host/move_rate.h"
 #include "node/paxos/register_store.h"
 #include "node/paxos/rounds.h"
 #include "runtime/jobs.h"
@@ -20,14 +21,16 @@ namespace coterie::node::registers {
 /// keyspace.
 class Moves {
  public:
+  /// `move_rate` null: there is no limit.
   Moves(runtime::World& world, NodeId self, Control& control, RegisterStore& store, Rounds& rounds,
-        std::size_t carries_at_once)
+        std::size_t carries_at_once, MoveRate* move_rate)
       : world_(world),
         self_(self),
         control_(control),
         store_(store),
         rounds_(rounds),
-        carries_at_once_(carries_at_once) {}
+        carries_at_once_(carries_at_once),
+        move_rate_(move_rate) {}
 
   /// Starts what the newest map asks for, and ends what it no longer does.
   void FollowMap();
@@ -60,6 +63,7 @@ class Moves {
   RegisterStore& store_;
   Rounds& rounds_;
   const std::size_t carries_at_once_;
+  MoveRate* const move_rate_;
   std::uint64_t carried_ = 0;
   std::map<ShardId, std::unique_ptr<Move>> moves_;
 };

@@ -131,7 +131,7 @@ void PaxosKeyspaces::Parts::Begin() {
   rounds = std::make_unique<registers::Rounds>(world, self, control, transport, acceptors, proposer,
                                                host.detector, RoundsOptionsOf(options));
   moves = std::make_unique<registers::Moves>(world, self, control, store, *rounds,
-                                             options.carries_at_once);
+                                             options.carries_at_once, options.move_rate.get());
   if (host.lost.lost() && !COT_REGISTERS_MUTANT(kAnswerAfterLogCut)) {
     store.NoteLoss();
     recall = std::make_unique<registers::Recall>(world, self, control, transport, store, proposer,
@@ -152,7 +152,7 @@ Task<Result<std::string>> PaxosKeyspaces::Parts::Route(Handler handler, NodeId /
   std::string_view in = body;
   const ShardId shard(GetVarint(in).value_or(0));
   if (store.Owns(shard)) return (this->*handler)(std::move(body));
-  const std::size_t owner = host.locator->ReactorOf(shard);
+  const std::size_t owner = host.locator->table()->ReactorOfRegisters(shard);
   return host.locator->Ask<std::string>(
       owner, deadline,
       [all = host.siblings, owner, handler, body = std::move(body)](const Reactor&) mutable {
@@ -225,10 +225,11 @@ Registers* PaxosKeyspaces::registers(std::string_view name) {
     if (known != all.end()) return known->second.get();
     return all.emplace(std::string(name), make()).first->second.get();
   };
-  // A wide-column keyspace has a register for each partition with conditional writes.
-  if (keyspace->promise.replication == keyspace::Replication::kPaxos ||
-      keyspace::HoldsTables(keyspace->promise)) {
-    if (!parts.store.Owns(keyspace->shards.front().id)) {
+  // A wide-column keyspace has a register for each partition with conditional writes. Each reactor
+  // serves only those of its own shards.
+  const bool tables = keyspace::HoldsTables(keyspace->promise);
+  if (keyspace->promise.replication == keyspace::Replication::kPaxos || tables) {
+    if (!tables && !parts.store.Owns(keyspace->shards.front().id)) {
       return find(parts.elsewhere, [&] {
         return std::make_unique<ReactorRegisters>(*parts.host.locator, std::string(name));
       });
@@ -251,6 +252,10 @@ Registers* PaxosKeyspaces::registers(std::string_view name) {
 }
 
 std::optional<QuotaUse> PaxosKeyspaces::UseOf(ShardId shard) { return parts_->census.Of(shard); }
+
+std::uint64_t PaxosKeyspaces::ApproximateBytes(ShardId shard) const {
+  return parts_->store.ApproximateBytes(shard);
+}
 
 bool PaxosKeyspaces::HasFollowed(const placement::Shard& shard) const {
   return parts_->moves->HasFollowed(shard);

@@ -22,6 +22,7 @@
 namespace coterie::node {
 
 class Admission;
+class MoveRate;
 class ShardLocator;
 namespace registers {
 class Rounds;
@@ -32,9 +33,10 @@ struct PaxosOptions {
   std::size_t dirty_bytes = 16u << 20;      ///< changed registers, before they go to the engine
   std::uint64_t journal_bytes = 64u << 20;  ///< kept for a replay, at most about
   Duration write_back_interval = 30s;
-  Duration reach_patience = 1s;      ///< without a majority's answers, a request is refused
-  std::size_t queue_max = 1024;      ///< changes of one key that wait on this node
-  std::size_t carries_at_once = 16;  ///< registers of a moving replica under way
+  Duration reach_patience = 1s;           ///< without a majority's answers, a request is refused
+  std::size_t queue_max = 1024;           ///< changes of one key that wait on this node
+  std::size_t carries_at_once = 16;       ///< registers of a moving replica under way
+  std::shared_ptr<MoveRate> move_rate{};  ///< paces those, if set
 };
 
 struct PaxosStats {
@@ -93,6 +95,8 @@ class PaxosKeyspaces final : public Kind {
   PaxosStats stats() const;
   /// What the registers of a shard hold, if its replica is here; nullopt: that is not known yet.
   std::optional<QuotaUse> UseOf(ShardId shard);
+  /// The engine's estimate for the registers of a shard, with overwritten data.
+  std::uint64_t ApproximateBytes(ShardId shard) const;
 
  private:
   struct Parts;

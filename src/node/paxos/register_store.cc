@@ -58,6 +58,10 @@ Status RegisterStore::Load(std::unique_ptr<storage::Engine> engine, std::uint64_
   return Ok();
 }
 
+std::uint64_t RegisterStore::ApproximateBytes(ShardId shard) const {
+  return engine_->ApproximateBytes(ShardKey('r', shard), ShardKey('r', ShardId(shard.value + 1)));
+}
+
 void RegisterStore::RecordStart() {
   Record start;
   start.kind = Record::Kind::kStart;

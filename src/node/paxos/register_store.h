@@ -48,7 +48,7 @@ class RegisterStore {
   /// Whether this reactor has the node's proposer of the shard, and its acceptor if there is one.
   bool Owns(ShardId shard) const {
     return options_.locator == nullptr ||
-           options_.locator->ReactorOf(shard) == options_.locator->index();
+           options_.locator->table()->ReactorOfRegisters(shard) == options_.locator->index();
   }
 
   /// The register, to be changed in place; call Save right after a change. Valid until the next
@@ -89,6 +89,9 @@ class RegisterStore {
   /// Registers of the shard with key > `after` (or from the first) in order, until false.
   using Visit = std::function<bool(std::string_view key, const paxos::Register& state)>;
   Status VisitAll(ShardId shard, std::string_view after, bool from_start, const Visit& visit) const;
+
+  /// Of the registers that have been written back.
+  std::uint64_t ApproximateBytes(ShardId shard) const;
 
   Journal& journal() { return journal_; }
   /// Changed registers fill the memory: nothing more should be changed until some are written.

@@ -1,5 +1,5 @@
 coterie_library(coterie_node_primary
-  SOURCES lost_writes.cc primary_keyspaces.cc primary_replicas.cc rulings.cc
+  SOURCES lease_uplink.cc lost_writes.cc primary_keyspaces.cc primary_replicas.cc rulings.cc
   DEPS coterie_replication_primary coterie_node_host coterie_node_control coterie_model_kv coterie_placement
        coterie_storage coterie_runtime coterie_proto_coterie)
 

@@ -6,6 +6,7 @@
 
 #include "base/feature.h"
 #include "coterie/peer.pb.h"
+#include "keyspace/traits.h"
 #include "model/kv/store.h"
 #include "node/kind/kv_keyspace.h"
 
@@ -36,10 +37,9 @@ runtime::Task<Result<std::unique_ptr<PrimaryKeyspaces>>> PrimaryKeyspaces::Open(
   std::unique_ptr<PrimaryKeyspaces> made(new PrimaryKeyspaces(std::move(host)));
   PrimaryKeyspaces* const self = made.get();
   COT_CO_ASSIGN(self->lost_, co_await LostTails::Open(&self->host_.world, self->host_.dir));
-  self->host_.transport.OnCall(Method::kPrimaryLease,
-                               [self](NodeId from, std::string body, Instant deadline) {
-                                 return self->rulings_.Confirm(from, std::move(body), deadline);
-                               });
+  self->uplink_ =
+      std::make_unique<LeaseUplink>(self->host_.world, self->host_.self, self->host_.control,
+                                    self->host_.transport, self->rulings_, self->host_.lease);
   self->host_.transport.OnCall(Method::kLostWrites, [self](NodeId, std::string body, Instant) {
     return self->OnLostWrites(std::move(body));
   });
@@ -131,6 +131,7 @@ runtime::Task<Result<std::string>> PrimaryKeyspaces::OnLostWrites(std::string pi
 bool PrimaryKeyspaces::Leads() const {
   const placement::ClusterMapPtr map = host_.control.map();
   return std::ranges::any_of(map->keyspaces, [&](const auto& keyspace) {
+    if (!keyspace::TraitsOf(keyspace.second.promise).appointed) return false;
     return std::ranges::any_of(keyspace.second.shards, [&](const placement::Shard& shard) {
       return shard.leadership.primary == host_.self;
     });
@@ -140,33 +141,23 @@ bool PrimaryKeyspaces::Leads() const {
 runtime::Task<void> PrimaryKeyspaces::LeaseLoop() {
   for (;;) {
     const bool leads = Leads();
+    const Instant began = host_.world.Now();
     if (leads) {
       const Status renewed = co_await Renew();
       if (!renewed) host_.world.log().Debug("primary", "lease: {}", Describe(renewed.error()));
     }
-    const Instant next = host_.world.Now() + (leads ? host_.lease / 5 : kIdle);
+    // The time that a renewal spends in the map tree must not lengthen the interval.
+    const Instant from = host_.control.map()->large ? began : host_.world.Now();
+    const Instant next = from + (leads ? host_.lease / 5 : kIdle);
     co_await host_.control.changed().WaitUntil(next);
   }
 }
 
 runtime::Task<Status> PrimaryKeyspaces::Renew() {
   const Instant asked = host_.world.BootNow();
-  const Instant deadline = host_.world.Now() + host_.lease / 2;
-  peer::PrimaryLeaseQuestion question;
-  question.set_seen(seen_);
-  const NodeId leader = host_.control.leader().node;
-  if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
-  std::string body = question.SerializeAsString();
-  Result<std::string> answer = Fail(ErrorCode::kNoLeader);
-  if (leader == host_.self) {
-    answer = co_await rulings_.Confirm(host_.self, std::move(body), deadline);
-  } else {
-    answer =
-        co_await host_.transport.Call(leader, Method::kPrimaryLease, std::move(body), deadline);
-  }
-  if (!answer) co_return std::unexpected(std::move(answer.error()));
+  COT_CO_ASSIGN(const std::string answer, co_await uplink_->Renew(seen_));
   peer::PrimaryLeaseAnswer confirmed;
-  if (!confirmed.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "lease answer");
+  if (!confirmed.ParseFromString(answer)) co_return Fail(ErrorCode::kMalformed, "lease answer");
   seen_ = confirmed.number();
   for (const auto& held : confirmed.held()) {
     const ShardId shard(held.shard());

@@ -11,6 +11,7 @@
 #include "node/host/transport.h"
 #include "node/kind/appointed.h"
 #include "node/kind/kind.h"
+#include "node/primary/lease_uplink.h"
 #include "node/primary/lost_writes.h"
 #include "node/primary/primary_replicas.h"
 #include "node/primary/rulings.h"
@@ -21,7 +22,6 @@ namespace coterie::node {
 
 /// Keyspaces with one primary, on one node: carries out what the cluster map says of who leads,
 /// keeps this node's leases, and minds who is in sync where it leads. The logs are another kind's.
-/// Serves Method::kPrimaryLease.
 class PrimaryKeyspaces final : public Kind {
  public:
   /// What it stands on; all of it outlives it.
@@ -66,6 +66,7 @@ class PrimaryKeyspaces final : public Kind {
 
   const Host host_;
   Rulings rulings_;
+  std::unique_ptr<LeaseUplink> uplink_;
   std::unique_ptr<LostTails> lost_;
   std::unique_ptr<PrimaryReplicas> replicas_;  // the other reactors keep their own
   std::map<NodeId, std::uint64_t> handed_;     // who has, or is being sent, all of LostTails::kept

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/feature.h"
+#include "keyspace/traits.h"
 #include "node/control/apply_alter.h"
 #include "placement/sites.h"
 #include "replication/primary/succession.h"
@@ -44,6 +45,7 @@ Duration PrimaryReplicas::FollowMap() {
   Duration pause = kReplicasIdle;
   const placement::ClusterMapPtr map = host_.control.map();
   for (const auto& [name, keyspace] : map->keyspaces) {
+    if (!keyspace::TraitsOf(keyspace.promise).appointed) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       if (shard.leadership.epoch == Term()) continue;
       if (host_.locator != nullptr && host_.locator->ReactorOf(shard.id) != host_.locator->index())

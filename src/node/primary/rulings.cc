@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "coterie/peer.pb.h"
+#include "keyspace/traits.h"
 #include "replication/primary/succession.h"
 
 namespace coterie::node {
@@ -28,26 +29,33 @@ Rulings::Reign* Rulings::Reigning() {
   return reign_ ? &*reign_ : nullptr;
 }
 
-runtime::Task<Result<std::string>> Rulings::Confirm(NodeId from, std::string question,
-                                                    Instant deadline) {
-  peer::PrimaryLeaseQuestion asked;
-  if (!asked.ParseFromString(question)) co_return Fail(ErrorCode::kMalformed, "lease question");
+runtime::Task<Result<std::vector<std::string>>> Rulings::Confirm(tree::LeaseRequests requests,
+                                                                 Instant deadline) {
   if (Reigning() == nullptr) co_return Fail(ErrorCode::kNotLeader);
   COT_CO_TRY(co_await control_.Newest(deadline));
   Reign* const reign = Reigning();
   if (reign == nullptr) co_return Fail(ErrorCode::kNotLeader);
-  peer::PrimaryLeaseAnswer answer;
-  answer.set_number(reign->leases.Give(from, asked.seen(), world_.BootNow()));
+  std::map<NodeId, peer::PrimaryLeaseAnswer> answers;
+  for (const auto& request : requests.requests()) answers.try_emplace(NodeId(request.node()));
   const placement::ClusterMapPtr map = control_.map();
   for (const auto& [name, keyspace] : map->keyspaces) {
+    if (!keyspace::TraitsOf(keyspace.promise).appointed) continue;
     for (const placement::Shard& shard : keyspace.shards) {
-      if (shard.leadership.primary != from || from == NodeId()) continue;
-      auto& held = *answer.add_held();
+      const auto answer = answers.find(shard.leadership.primary);
+      if (answer == answers.end() || answer->first == NodeId()) continue;
+      auto& held = *answer->second.add_held();
       held.set_shard(shard.id.value);
       held.set_epoch(shard.leadership.epoch.value);
     }
   }
-  co_return answer.SerializeAsString();
+  std::vector<std::string> grants;
+  for (const auto& request : requests.requests()) {
+    const NodeId node(request.node());
+    peer::PrimaryLeaseAnswer& answer = answers[node];
+    answer.set_number(reign->leases.Give(node, request.seen(), world_.BootNow()));
+    grants.push_back(answer.SerializeAsString());
+  }
+  co_return grants;
 }
 
 /// False: there is nothing to rule over.
@@ -56,6 +64,7 @@ bool Rulings::RuleAll(Reign& reign) {
   const Instant now = world_.BootNow();
   const placement::ClusterMapPtr map = control_.map();
   for (const auto& [name, keyspace] : map->keyspaces) {
+    if (!keyspace::TraitsOf(keyspace.promise).appointed) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       const primary::Leadership& leadership = shard.leadership;
       if (leadership.epoch == Term()) continue;

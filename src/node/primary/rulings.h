@@ -5,7 +5,9 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "coterie/tree.pb.h"
 #include "node/control/control.h"
 #include "node/host/transport.h"
 #include "replication/primary/leases.h"
@@ -22,9 +24,11 @@ class Rulings {
   Rulings(runtime::World& world, Control& control, NodeId self, Duration lease);
   void Start() { scope_.Spawn(RuleLoop()); }
 
-  /// `from` asks which shards it leads (peer.proto PrimaryLeaseQuestion). Errors: kNotLeader,
-  /// kMalformed, and those of Control::Newest.
-  runtime::Task<Result<std::string>> Confirm(NodeId from, std::string question, Instant deadline);
+  /// Renews the leases of the nodes. Returns a serialized peer::PrimaryLeaseAnswer for each
+  /// request, with the shards that its node leads. Errors: kNotLeader, and those of
+  /// Control::Newest.
+  runtime::Task<Result<std::vector<std::string>>> Confirm(tree::LeaseRequests requests,
+                                                          Instant deadline);
 
  private:
   struct Reign {  // from when this node leads the control keyspace until it does not

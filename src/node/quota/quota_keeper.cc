@@ -1,6 +1,7 @@
 #include "node/quota/quota_keeper.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "keyspace/quota.h"
 #include "node/host/peer_types.h"
 #include "node/settings/full.h"
+#include "runtime/at_once.h"
 
 namespace coterie::node {
 
@@ -19,6 +21,35 @@ namespace {
 constexpr Duration kLook = 1s;
 constexpr Duration kTellWithin = 1s;
 constexpr Duration kPatience = 5s;
+constexpr std::size_t kQuotaRequestsAtOnce = 32;
+// In a large cluster, the control leader pauses this long for each node that it has asked.
+constexpr Duration kPausePerNode = 20ms;
+
+std::vector<NodeId> NodesToAsk(const placement::ClusterMap& map, std::string_view name) {
+  std::set<NodeId> nodes;
+  if (!map.large) {
+    for (const auto& [node, info] : map.nodes) nodes.insert(node);
+  } else if (const Keyspace* const keyspace = map.Find(name)) {
+    for (const Shard& shard : keyspace->shards) {
+      for (const placement::ShardReplica& replica : shard.replicas) nodes.insert(replica.node);
+    }
+  }
+  return {nodes.begin(), nodes.end()};
+}
+
+Task<void> AddHeldBy(const QuotaKeeper::Host* host, NodeId node, std::string keyspace,
+                     HeldByShard* all) {
+  if (node == host->self || !host->peers.connected(node)) co_return;
+  const Instant deadline = host->world.Now() + kTellWithin;
+  const auto answer =
+      co_await host->peers.Call(node, Method::kQuotaUse, std::move(keyspace), deadline);
+  const auto held = answer ? DecodeHeld(*answer) : std::nullopt;
+  if (!held) co_return;
+  for (const auto& [shard, use] : *held) {
+    QuotaUse& most = (*all)[shard];
+    most = {.bytes = std::max(most.bytes, use.bytes), .keys = std::max(most.keys, use.keys)};
+  }
+}
 }  // namespace
 
 std::string EncodeHeld(const HeldByShard& held) {
@@ -83,8 +114,12 @@ Task<void> QuotaKeeper::JudgeLoop() {
       host_.found(one.first, std::nullopt);
       return true;
     });
-    for (std::string& name : names) co_await Judge(std::move(name));
-    co_await runtime::Sleep(host_.world.executor(), kLook);
+    std::int64_t asked = 0;
+    for (std::string& name : names) {
+      if (host_.control.map()->large) asked += std::ssize(NodesToAsk(*host_.control.map(), name));
+      co_await Judge(std::move(name));
+    }
+    co_await runtime::Sleep(host_.world.executor(), std::max(kLook, asked * kPausePerNode));
   }
 }
 
@@ -118,17 +153,10 @@ HeldByShard QuotaKeeper::HeldHere(std::string_view name) const {
 Task<HeldByShard> QuotaKeeper::HeldByAll(std::string keyspace) {
   HeldByShard all = HeldHere(keyspace);
   const placement::ClusterMapPtr map = host_.control.map();
-  for (const auto& [node, info] : map->nodes) {
-    if (node == host_.self || !host_.peers.connected(node)) continue;
-    const Instant deadline = host_.world.Now() + kTellWithin;
-    const auto answer = co_await host_.peers.Call(node, Method::kQuotaUse, keyspace, deadline);
-    const auto held = answer ? DecodeHeld(*answer) : std::nullopt;
-    if (!held) continue;
-    for (const auto& [shard, use] : *held) {
-      QuotaUse& most = all[shard];
-      most = {.bytes = std::max(most.bytes, use.bytes), .keys = std::max(most.keys, use.keys)};
-    }
-  }
+  const std::vector<NodeId> nodes = NodesToAsk(*map, keyspace);
+  const auto ask = [&](std::size_t i) { return AddHeldBy(&host_, nodes[i], keyspace, &all); };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(),
+                                  map->large ? kQuotaRequestsAtOnce : 1, &ask);
   co_return all;
 }
 

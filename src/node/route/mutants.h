@@ -11,6 +11,7 @@ enum class RouteMutant {
   kWaitForSilent,   ///< a write waits for whoever has it, heard or not
   kMakeWhatIsLate,  ///< a write is made whenever it comes
   kBoundedForever,  ///< a log's replica that was up to date once stays so, however far it is behind
+  kCheckAgeOnArrivalOnly,  ///< a write that arrived in time is applied after any wait
 };
 inline RouteMutant active_route_mutant = RouteMutant::kNone;
 }  // namespace coterie::node

@@ -1,11 +1,15 @@
 // ShardClient's requests of the data models: the choice of a replica, and the leader cache.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
+#include "base/contains.h"
 #include "node/kind/event_replica.h"
 #include "node/kind/ranges.h"
 #include "node/kind/stream_replica.h"
 #include "node/route/shard_client.h"
+#include "placement/confinement.h"
+#include "placement/data_centers.h"
 
 namespace coterie::node {
 
@@ -172,6 +176,21 @@ NodeId ShardClient::ChooseNode(ShardId shard, Method method, Target target) {
   for (const placement::ShardReplica& replica : placed->replicas) {
     if (IsConnected(replica.node)) nodes.push_back(replica.node);
   }
+  const auto prefer = [&nodes](const auto& better) {
+    if (std::ranges::any_of(nodes, better)) std::erase_if(nodes, std::not_fn(better));
+  };
+  const std::string_view here = placement::DataCenterOf(*map, directory_.self());
+  const auto is_near = [&](NodeId node) { return placement::DataCenterOf(*map, node) == here; };
+  if (target == Target::kLeader) {
+    const std::vector<NodeId> leaders =
+        placement::PreferredLeaders(*map, map->KeyspaceOf(shard)->PlacementOf(*placed), *placed);
+    prefer([&](NodeId node) { return RangeContains(leaders, node); });
+  } else {
+    for (const NodeId node : placed->non_voters) {
+      if (is_near(node) && IsConnected(node)) nodes.push_back(node);
+    }
+  }
+  prefer(is_near);
   return nodes.empty() ? NodeId() : nodes[world_.random().Below(nodes.size())];
 }
 

@@ -6,6 +6,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/contains.h"
 #include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/sites.h"
@@ -13,6 +14,9 @@
 #include "node/kind/cells.h"
 #include "node/kind/site_copies.h"
 #include "node/route/mutants.h"
+#include "placement/confinement.h"
+#include "placement/data_centers.h"
+#include "placement/hash_range.h"
 #include "placement/sites.h"
 #include "resilience/backoff.h"
 #include "runtime/scope.h"
@@ -81,10 +85,57 @@ void KeepSiteOf(NodeId self, const placement::ClusterMap& map, const placement::
   if (has_copies) std::erase_if(nodes, std::not_fn(here));
 }
 
+/// Keeps the order within both parts.
+template <class Predicate>
+void MoveToFront(std::vector<NodeId>& nodes, const Predicate& preferred) {
+  auto front = nodes.begin();
+  for (auto node = nodes.begin(); node != nodes.end(); ++node) {
+    if (preferred(*node)) std::rotate(front++, node, node + 1);
+  }
+}
+
+/// Orders the replicas of a log so that a request leaves this data center as seldom as possible. A
+/// read that any replica can serve also goes to the non-voters here.
+void PreferNearby(const View& view, const placement::Shard& shard, NodeId self, bool stale_read,
+                  const std::function<bool(NodeId)>& usable, std::vector<NodeId>& nodes) {
+  const placement::ClusterMap& map = *view.map;
+  const std::string_view here = placement::DataCenterOf(map, self);
+  const auto is_near = [&](NodeId node) { return placement::DataCenterOf(map, node) == here; };
+  for (const NodeId node : shard.non_voters) {
+    if (stale_read && node != self && is_near(node)) nodes.push_back(node);
+  }
+  if (!std::ranges::all_of(nodes, is_near))
+    MoveToFront(nodes, [&](NodeId node) { return is_near(node) && usable(node); });
+  if (stale_read) return;
+  const std::vector<NodeId> leaders =
+      placement::PreferredLeaders(map, view.keyspace->PlacementOf(shard), shard);
+  MoveToFront(nodes, [&](NodeId node) { return RangeContains(leaders, node) && usable(node); });
+}
+
 /// The copies of this site may be about to agree on a leader.
 bool LacksLeader(const View& view, const Error& error) {
   return keyspace::HasSites(view.keyspace->promise) && error.outcome == Outcome::kNotApplied &&
          error.code == ErrorCode::kTooFewReplicas;
+}
+
+/// The only reachable replica may be this node's, which pauses while the shard is split.
+bool WaitsForSplit(const Directory& directory, const View& view, const placement::Shard& shard,
+                   const Error& error) {
+  if (error.outcome != Outcome::kNotApplied || error.code != ErrorCode::kTooFewReplicas ||
+      !placement::SplitsByHash(view.keyspace->promise)) {
+    return false;
+  }
+  const placement::ClusterMapPtr map = directory.map();
+  const placement::Shard* const now = map->FindShard(shard.id);
+  if (now == nullptr || placement::IsSealed(shard)) return true;
+  return (placement::IsSealed(*now) || now->origin != ShardId()) &&
+         std::ranges::count(now->replicas, directory.self(), &placement::ShardReplica::node) != 0;
+}
+
+/// A replica could not apply a write within kLate, so it needs a newer send time.
+bool WasLate(const ForwardedRequest& request, const View& view, const Error& error) {
+  return request.writes && Merges(view) && error.outcome == Outcome::kNotApplied &&
+         error.code == ErrorCode::kTimedOut;
 }
 
 }  // namespace
@@ -100,8 +151,10 @@ Task<Result<std::string>> ShardClient::Run(ForwardedRequest request, View view, 
     }
     Result<std::string> answer = co_await PassOn(request, view, shard);
     if (answer) co_return answer;
-    const bool again =
-        LacksLeader(view, answer.error()) ? retrier.HasTime() : retrier.Allows(answer.error());
+    const bool passes = LacksLeader(view, answer.error()) ||
+                        WasLate(request, view, answer.error()) ||
+                        WaitsForSplit(directory_, view, shard, answer.error());
+    const bool again = passes ? retrier.HasTime() : retrier.Allows(answer.error());
     if (!again) co_return answer;
     co_await retrier.Pause();
     const std::string name = view.keyspace->promise.name;
@@ -121,6 +174,14 @@ Task<Result<std::string>> ShardClient::PassOn(ForwardedRequest request, View vie
     request.session->unnoted.insert(shard.id);
   }
   asking.replicas = OthersOf(view, shard, request.method);
+  if (IsLog(view)) {
+    const auto usable = [this](NodeId node) {
+      return node == directory_.self() || !IsSuspected(node);
+    };
+    const bool weak = request.session != nullptr && request.session->read &&
+                      request.session->read->level != keyspace::ReadLevel::kLinearizable;
+    PreferNearby(view, shard, directory_.self(), weak && !request.writes, usable, asking.replicas);
+  }
   // Its call fails before that.
   if (request.listens) asking.patience = request.deadline - world_.Now() + kPatienceMax;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
@@ -166,18 +227,14 @@ std::vector<NodeId> ShardClient::OthersOf(const View& view, const placement::Sha
 
 bool ShardClient::IsSilent(NodeId node) const {
   if (!peers_->connected(node)) return true;
-  if (detector_ == nullptr) return false;
-  return std::ranges::any_of(detector_->view(), [&](const NodeHealth& of) {
-    return of.node == node && of.health != Health::kAlive;
-  });
+  return detector_ != nullptr && detector_->HealthOf(node).health != Health::kAlive;
 }
 
 bool ShardClient::IsSuspected(NodeId node) const {
   if (!peers_->connected(node)) return true;
   if (detector_ == nullptr) return false;
-  return std::ranges::any_of(detector_->view(), [&](const NodeHealth& of) {
-    return of.node == node && (of.route_around || of.health != Health::kAlive);
-  });
+  const NodeHealth known = detector_->HealthOf(node);
+  return known.route_around || known.health != Health::kAlive;
 }
 
 /// Asks the replicas in order: the next when one has refused or, for what only reads, is late. The
@@ -185,8 +242,10 @@ bool ShardClient::IsSuspected(NodeId node) const {
 Task<Result<std::string>> ShardClient::AskOneOf(Asking* asking) {
   runtime::Scope scope;  // ends before this returns, with whoever has not answered
   std::size_t next = 0;
-  const Instant begun = world_.Now();
-  const auto ask_next = [&] { scope.Spawn(AskFor(asking, asking->replicas[next++])); };
+  const runtime::TraceContext trace = runtime::TraceContextOf(co_await runtime::CurrentWaits());
+  const auto ask_next = [&] {
+    scope.Spawn(runtime::Traced(trace, AskFor(asking, asking->replicas[next++])));
+  };
   while (!asking->answer) {
     const bool maybe =
         asking->request.writes && asking->last && asking->last->outcome == Outcome::kUnknown;
@@ -206,7 +265,7 @@ Task<Result<std::string>> ShardClient::AskOneOf(Asking* asking) {
     for (const NodeId node : asking->waiting)
       if (detector_ != nullptr) detector_->OnLate(node);
     const bool silent = asking->request.writes && !COT_ROUTE_MUTANT(kWaitForSilent) &&
-                        world_.Now() - begun >= kSilentPatience &&
+                        world_.Now() - asking->last_sent >= kSilentPatience &&
                         std::ranges::all_of(asking->waiting, [&](NodeId n) { return IsSilent(n); });
     if (silent) {
       co_return FailUnknown(ErrorCode::kTimedOut,
@@ -221,10 +280,12 @@ Task<Result<std::string>> ShardClient::AskOneOf(Asking* asking) {
 
 Task<void> ShardClient::AskFor(Asking* asking, NodeId node) {
   asking->waiting.insert(node);
-  const Instant asked = world_.Now();
+  const Instant asked = asking->last_sent = world_.Now();
   ++passed_on_;
   const ForwardedRequest& request = asking->request;
-  const std::uint64_t sent_ms = request.writes ? clock::MiddleMs(world_.DateNow()) : 0;
+  // This node never gives up on its own reactors before the deadline.
+  const bool may_give_up = request.writes && node != directory_.self();
+  const std::uint64_t sent_ms = may_give_up ? clock::MiddleMs(world_.DateNow()) : 0;
   std::string body = request.encode(asking->shard, sent_ms, asking->known);
   Result<std::string> answer = co_await peers_->Call(node, request.method, std::move(body),
                                                      request.deadline, asking->shard.id);
@@ -249,12 +310,16 @@ void ShardClient::Note(NodeId node, const Result<std::string>& answer, Instant a
   }
 }
 
-Task<Status> ShardClient::InTime(NodeId from, std::uint64_t sent_ms, std::string keyspace) {
-  // Lanes of one node lose nothing that is on its way.
-  const bool here = from == directory_.self();
-  if (sent_ms == 0 || here || COT_ROUTE_MUTANT(kMakeWhatIsLate)) co_return Ok();
+Task<Result<Instant>> ShardClient::ApplyBy(NodeId from, std::uint64_t sent_ms,
+                                           std::string keyspace) {
+  if (sent_ms == 0 || COT_ROUTE_MUTANT(kMakeWhatIsLate)) co_return Instant::max();
   const auto sent_ns = static_cast<std::int64_t>(sent_ms) * 1'000'000;
-  const auto ahead = [&] { return world_.date().AheadOfDate(from, sent_ns, world_.BootNow()); };
+  const auto ahead = [&]() -> std::optional<Duration> {
+    if (from != directory_.self())
+      return world_.date().AheadOfDate(from, sent_ns, world_.BootNow());
+    const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.DateNow()));
+    return Duration(sent_ns - (now_ms * 1'000'000));
+  };
   const auto merges = [&] {
     const View view = directory_.Find(keyspace);
     return view.keyspace != nullptr && Merges(view);
@@ -267,18 +332,28 @@ Task<Status> ShardClient::InTime(NodeId from, std::uint64_t sent_ms, std::string
     co_await runtime::Sleep(world_.executor(), backoff.Next());
     sent = ahead();
   }
-  if ((sent && -*sent < kLate) || !merges()) co_return Ok();
+  if (!merges()) co_return Instant::max();
+  if (sent && -*sent < kLate) {
+    if (COT_ROUTE_MUTANT(kCheckAgeOnArrivalOnly)) co_return Instant::max();
+    co_return world_.BootNow() + kLate + std::min(*sent, Duration::zero());
+  }
   const std::string after =
       sent ? fmt::format("it came after {} ms", -*sent / 1ms)
            : fmt::format("when it was sent is not known before node {} was heard", from.value);
   co_return Fail(ErrorCode::kTimedOut, after + ": whoever sent it may have given it up");
 }
 
+std::uint64_t ShardClient::SentMsFor(Instant apply_by) const {
+  if (apply_by == Instant::max()) return 0;
+  const Duration age = world_.BootNow() + kLate - apply_by;
+  return clock::MiddleMs(world_.DateNow()) - static_cast<std::uint64_t>(age / 1ms);
+}
+
 Task<Result<std::string>> ShardClient::Serve(Passed passed, Work work) {
   const View view = directory_.Find(passed.keyspace, passed.read, passed.write);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, passed.keyspace);
   const auto& shards = view.keyspace->shards;
-  const auto shard = std::ranges::find(shards, passed.shard, &placement::Shard::id);
+  const auto shard = shards.Locate(passed.shard);
   if (shard == shards.end() || shard->epoch != passed.epoch)
     co_return Fail(ErrorCode::kStaleEpoch, passed.keyspace);
   if (!directory_.Serves(*view.keyspace, *shard))
@@ -294,7 +369,8 @@ Task<Result<std::string>> ShardClient::Serve(Passed passed, Work work) {
 }
 
 clock::VersionVector ShardClient::SeenHere(const View& view, ShardId shard) const {
-  if (!Merges(view)) return {};
+  // The shard may have been split or moved while the request waited.
+  if (!Merges(view) || !directory_.cells()->Holds(shard)) return {};
   const bool sites = keyspace::HasSites(view.keyspace->promise);
   SiteCopies* const copies = sites ? directory_.cells()->site_copies() : nullptr;
   return copies != nullptr ? copies->Shown(shard) : directory_.cells()->store().Applied(shard);

@@ -47,7 +47,7 @@ struct ForwardedRequest {
   bool listens = false;
   ClientSession* session = nullptr;  ///< null: the client is promised nothing by it
   /// The request as bytes; it names the shard and its epoch. `sent_ms`, unless 0, goes with it for
-  /// InTime, and `seen`, if there is one, for Serve. Called for each replica that is asked.
+  /// ApplyBy, and `seen`, if there is one, for Serve. Called for each replica that is asked.
   std::function<std::string(const placement::Shard& shard, std::uint64_t sent_ms,
                             std::optional<clock::VersionVector> seen)>
       encode;
@@ -148,11 +148,13 @@ class ShardClient {
   runtime::Task<Result<std::string>> PassOn(ForwardedRequest request, View view,
                                             placement::Shard shard);
 
-  /// Whether a write that `from` sent at `sent_ms`, by its date, may still be made: not where
-  /// replicas merge, if that is so long ago that it may have been given up, say because this node
-  /// stood still: it would win over what was written since. A node that has just started waits
-  /// until it knows the others' time, half a second at most. 0: yes. Error kTimedOut (not applied).
-  runtime::Task<Status> InTime(NodeId from, std::uint64_t sent_ms, std::string keyspace);
+  /// The BootNow until which a write may take effect that `from` sent at its date `sent_ms`. In a
+  /// convergent keyspace a later one would override what was written after `from` gave up. There is
+  /// no limit in other keyspaces, or if `sent_ms` is 0. A node that has just started waits up to
+  /// half a second to learn the sender's date. Error kTimedOut (not applied): the time has passed.
+  runtime::Task<Result<Instant>> ApplyBy(NodeId from, std::uint64_t sent_ms, std::string keyspace);
+  /// The `sent_ms` that passes a result of ApplyBy on to another reactor of this node.
+  std::uint64_t SentMsFor(Instant apply_by) const;
 
   /// What another node has passed on, as its request says.
   struct Passed {
@@ -214,6 +216,7 @@ class ShardClient {
     std::optional<clock::VersionVector> known;
     std::vector<NodeId> replicas;
     Duration patience;
+    Instant last_sent{};
     std::set<NodeId> waiting;
     std::optional<std::string> answer;
     std::optional<Error> last;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <cmath>
 
 #include "base/user_text.h"
 #include "node/settings/setting_text.h"
@@ -57,6 +59,16 @@ Status SetLogLevel(std::string_view text, NodeConfig& config) {
   return Fail(ErrorCode::kInvalidConfig, "it must be debug, info, warn or error");
 }
 
+Status SetSampleRatio(std::string_view text, NodeConfig& config) {
+  text = user_text::Trimmed(text);
+  double ratio = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), ratio);
+  const bool valid = error == std::errc() && end == text.end() && ratio >= 0 && ratio <= 1;
+  if (!valid) return NotWithin("0 to 1, such as 0.01");
+  config.trace_sample_ratio = std::abs(ratio);
+  return Ok();
+}
+
 constexpr std::array kTunables = {
     CountRow<&NodeConfig::connections_max, 1, 1'000'000>(
         "connections_max",
@@ -67,10 +79,19 @@ constexpr std::array kTunables = {
     Tunable{"log_level", "LEVEL", "lowest level that is logged: debug, info, warn or error",
             [] { return std::string("debug, info, warn, error"); }, SetLogLevel,
             [](const NodeConfig& config) { return std::string(NameOf(config.log_level)); }},
+    BytesRow<&NodeConfig::move_rate, kMiB, 64 * kGiB>(
+        "move_rate",
+        "bytes a second that this node copies for moves, repairs and splits of shards"),
     DurationRow<&NodeConfig::request_timeout, 100, 300'000>(
         "request_timeout", "timeout of a request that has no deadline of its own"),
     DurationRow<&NodeConfig::slow_operation, 0, 3'600'000>(
         "slow_operation", "requests slower than this are recorded in the slow log; 0s disables it"),
+    CountRow<&NodeConfig::trace_rate_max, 0, 10'000>(
+        "trace_rate_max", "most requests a second that a node traces; 0 turns tracing off"),
+    Tunable{"trace_sample_ratio", "RATIO",
+            "fraction of the requests without a trace context that are traced",
+            [] { return std::string("0 to 1"); }, SetSampleRatio,
+            [](const NodeConfig& config) { return fmt::to_string(config.trace_sample_ratio); }},
     DurationRow<&NodeConfig::watch_progress_interval, 100, 86'400'000>(
         "watch_progress_interval",
         "interval of progress notifications to idle etcd watchers that request them"),

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/recovery.h"
+#include "node/shards/group_monitor.h"
 #include "node/shards/lost_state.h"
 #include "node/shards/raft_groups.h"
 
@@ -33,6 +34,7 @@ runtime::Task<Status> ApplyRest(runtime::World* world, const RaftReplica* replic
 ModelGroup& RaftGroups::TakeOut(ShardId shard) {
   memberships_.erase(shard);
   announcers_.erase(shard);
+  monitor_->Remove(shard);
   auto taken = groups_.extract(shard);
   COT_ASSERT(!taken.empty());
   ModelGroup& group = *(retired_[shard] = std::move(taken.mapped()));
@@ -71,6 +73,7 @@ runtime::Task<void> RaftGroups::Retire(ShardId shard) {
     recovered_[shard] = std::move(kept);
   }
   retired_.erase(shard);
+  pending_.insert(shard);
   control_state_.changed().NotifyAll();
 }
 

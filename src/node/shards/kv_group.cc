@@ -23,7 +23,7 @@ constexpr std::uint64_t kReclaimBytesMin = 256U << 10;
 constexpr std::uint64_t kPurgedRecordBytes = 128;
 constexpr Duration kReclaimInterval = 10s;
 // The Redis model purges a record for nearly each write, and the engine's own compactions keep pace
-// with that. Rewriting the whole store as often as in the etcd model would double their work.
+// with that. A forced compaction of the whole store is then needed only rarely.
 constexpr Duration kReclaimIntervalUnderWrites = 120s;
 // A record that changes many times in this interval is written once.
 constexpr Duration kCheckpointInterval = 5s;

@@ -1,66 +1,51 @@
-// Which groups lack a leader, and which replicas lag, for `GET /status`. Lag is measured in time: a
-// count of entries says nothing about how long catching up takes.
+// The periodic checks of a reactor's groups, and their health for `GET /status`.
 
 #include "node/kind/log_health.h"
 
-#include <utility>
-
-#include "node/control/apply.h"
+#include "node/host/disk_watch.h"
 #include "node/kind/logged_shard.h"
+#include "node/shards/group_monitor.h"
 #include "node/shards/raft_groups.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kSampleLogsEvery = 1s;
-constexpr int kLeaderlessAfterElections = 5;
+constexpr Duration kCheckIdleLogsEvery = 10s;
+// Idle groups are sampled in rotation, because an engine's compactions change their sizes.
+constexpr std::size_t kSweptGroups = 64;
+constexpr std::size_t kSparseSweepSamples = 600;
 }  // namespace
 
 void RaftGroups::SampleLogs() {
   const Instant now = host_.world.Now();
   if (now < sample_logs_at_) return;
   sample_logs_at_ = now + kSampleLogsEvery;
-  std::map<ShardId, LogSample> samples;
-  const auto sample = [&](ShardId shard, RaftGroup& group) {
-    const ReplicaStatus status = group.replica().status();
-    LogSample next{.earlier_commit = status.commit, .commit = status.commit, .led_at = now};
-    if (const auto last = log_samples_.find(shard); last != log_samples_.end()) {
-      next.earlier_commit = last->second.commit;
-      if (status.leader == NodeId()) next.led_at = last->second.led_at;
-    }
-    samples.emplace(shard, next);
-  };
-  if (control_ != nullptr) sample(kControlShard, *control_);
-  for (const auto& [shard, here] : groups_) sample(shard, here->group());
-  log_samples_ = std::move(samples);
+  const std::size_t swept = sparse_ ? 1 + (groups_.size() / kSparseSweepSamples) : kSweptGroups;
+  for (const ShardId shard : monitor_->Sample(control_.get(), swept)) pending_.insert(shard);
+  if (sparse_ && now >= check_logs_at_) CheckIdleLogs();
 }
 
+void RaftGroups::CheckIdleLogs() {
+  check_logs_at_ = host_.world.Now() + kCheckIdleLogsEvery;
+  const std::uint64_t wal_bytes = host_.wal.stats().bytes;
+  const bool due = wal_bytes - checked_wal_bytes_ >= host_.config.wal_segment_bytes ||
+                   host_.log_memory->bytes > host_.log_memory->bytes_max ||
+                   !CheckDiskSpace(host_.world);
+  if (!due) return;
+  checked_wal_bytes_ = wal_bytes;
+  for (const auto& [shard, here] : groups_) here->group().replica().CheckLog();
+}
+
+const std::set<ShardId>& RaftGroups::active() const { return monitor_->active(); }
+
 std::vector<LogHealth> RaftGroups::log_health() const {
-  std::vector<LogHealth> all;
-  const Instant long_ago =
-      host_.world.Now() - kLeaderlessAfterElections * host_.config.election_timeout;
-  const auto judge = [&](ShardId shard, RaftGroup& group) {
-    const ReplicaStatus status = group.replica().status();
-    const auto sample = log_samples_.find(shard);
-    const bool sampled = sample != log_samples_.end();
-    LogHealth& health = all.emplace_back(shard, status.leading);
-    health.leaderless = status.leader == NodeId() && sampled && sample->second.led_at < long_ago;
-    if (!status.leading) return;
-    const LogIndex needed = sampled ? sample->second.earlier_commit : status.commit;
-    const raft::Raft& core = group.replica().core();
-    for (const NodeId voter : core.configuration().voters) {
-      if (voter != host_.self && core.MatchIndex(voter) < needed) health.behind.push_back(voter);
-    }
-  };
-  if (control_ != nullptr) judge(kControlShard, *control_);
-  for (const auto& [shard, here] : groups_) {
-    judge(shard, here->group());
-    if (here->kv() == nullptr) continue;
-    const Replica& replica = here->group().replica();
-    all.back().details = {replica.status(), replica.group(), replica.relays()};
+  std::vector<LogHealth> all = monitor_->Health(control_.get());
+  if (control_ != nullptr && !ServesMain()) {
+    std::erase_if(all, [this](const LogHealth& one) { return one.shard <= main_shard_; });
   }
   for (const auto& [reactor, report] : reports_) {
-    all.insert(all.end(), report.health.begin(), report.health.end());
+    for (const auto& [shard, summary] : report.summaries->groups) all.push_back(summary.health);
   }
   return all;
 }

@@ -78,11 +78,14 @@ std::string ManifestOf(runtime::World& world, const std::string& cluster,
                        const Written& written) {
   const keyspace::Promise& promise = keyspace.promise;
   constexpr std::int64_t kSecond = 1'000'000'000;
+  json::Object settings{{"replicas", promise.replicas},
+                        {"conflict", ToText(promise.conflict)},
+                        {"durability", ToText(promise.durability)}};
+  if (!promise.placement.confined_to.empty())
+    settings.Add("confine_to", json::ArrayOf(promise.placement.confined_to));
   const json::Object declared{{"name", promise.name},
                               {"replication", ToText(promise.replication)},
-                              {"promise", json::Object{{"replicas", promise.replicas},
-                                                       {"conflict", ToText(promise.conflict)},
-                                                       {"durability", ToText(promise.durability)}}},
+                              {"promise", settings},
                               {"shards", json::Array().Add(json::Object())},
                               {"redis_database", json::Value::Raw(keyspace::RedisDatabaseText(
                                                      promise.redis_database, "null"))}};
@@ -132,10 +135,12 @@ Task<Status> KeepAsBackup(runtime::World* world, const NodeConfig* config, const
   COT_CO_TRY(co_await disk.Rename(fresh, dir));
   COT_CO_TRY(co_await disk.SyncDir(all));
   COT_CO_TRY(co_await disk.SyncDir(config->data_dir));
-  world->log().Warn("node",
-                    "all replicas of '{}' were lost and it began anew; what this node had of it "
-                    "is kept: coterie backup restore {} --as NAME",
-                    keyspace->promise.name, dir);
+  world->log().Warn(
+      "node",
+      "all replicas of '{}' were lost and it began anew; what this node had of it "
+      "is kept: coterie backup restore {} --as NAME{}",
+      keyspace->promise.name, dir,
+      HasEncryptionKey(*config) ? " (of a copy by `coterie encryption decrypt`)" : "");
   co_return Ok();
 }
 

@@ -1,29 +1,35 @@
 // What operators see of the raft groups: of all of them together, and more of `main`.
 
+#include "node/shards/group_monitor.h"
 #include "node/shards/raft_groups.h"
 
 namespace coterie::node {
 
 void RaftGroups::Tell(MetricSamples& out) const {
-  std::vector<const RaftReplica*> replicas;
-  if (control_ != nullptr) replicas.push_back(&control_->replica());
-  for (const auto& [shard, here] : groups_) {
-    replicas.push_back(&here->group().replica());
-    if (here->kv() == nullptr) continue;
-    out.Add(Metric::kWatchers, here->kv()->store().watchers());
-    out.Add(Metric::kLeases, here->kv()->store().leases());
+  for (const ShardId shard : active()) {
+    KvGroup* const kv = groups_.at(shard)->kv();
+    if (kv == nullptr) continue;
+    out.Add(Metric::kWatchers, kv->store().watchers());
+    out.Add(Metric::kLeases, kv->store().leases());
   }
-  out.Add(Metric::kRaftGroups, replicas.size());
-  out.Add(Metric::kLaneRaftGroups, replicas.size(), {std::to_string(locator_.index())});
-  for (const RaftReplica* replica : replicas) {
-    const raft::Raft& core = replica->core();
-    out.Add(Metric::kRaftGroupsLed, core.role() == raft::Role::kLeader ? 1 : 0);
-    out.Add(Metric::kRaftGroupsWithoutLeader, core.leader() == NodeId() ? 1 : 0);
-    out.Add(Metric::kRaftGroupsQuiesced, core.quiesced() ? 1 : 0);
-    out.Add(Metric::kRaftProposalsWaiting, replica->proposals());
-    out.Add(Metric::kRaftLogBytes, core.log_bytes());
-    out.Add(Metric::kRaftMalformed, replica->malformed_messages());
+  GroupTotals totals = monitor_->Totals();
+  if (control_ != nullptr && ServesMain()) {
+    totals.Add(GroupTotals::Of(control_->replica()));
+  } else if (control_ != nullptr) {  // a map follower is a member of neither group
+    totals.Add(GroupTotals::Of(groups_.at(main_shard_)->group().replica()), -1);
   }
+  const auto add = [&](Metric metric, std::int64_t value) {
+    if (totals.groups > 0) out.Add(metric, static_cast<double>(value));
+  };
+  out.Add(Metric::kRaftGroups, static_cast<double>(totals.groups));
+  out.Add(Metric::kLaneRaftGroups, static_cast<double>(totals.groups),
+          {std::to_string(locator_.index())});
+  add(Metric::kRaftGroupsLed, totals.led);
+  add(Metric::kRaftGroupsWithoutLeader, totals.without_leader);
+  add(Metric::kRaftGroupsQuiesced, totals.quiesced);
+  add(Metric::kRaftProposalsWaiting, totals.proposals);
+  add(Metric::kRaftLogBytes, totals.log_bytes);
+  add(Metric::kRaftMalformed, totals.malformed);
   if (control_ == nullptr) return;
   KvGroup& main = *groups_.at(main_shard_)->kv();
   const ReplicaStatus status = main.group().replica().status();

@@ -5,7 +5,6 @@
 
 #include "base/feature.h"
 #include "keyspace/events.h"
-#include "keyspace/redis_database.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
@@ -15,11 +14,12 @@
 #include "node/ordered/log_replay.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/recovery.h"
-#include "node/settings/full.h"
 #include "node/settings/leader_leases.h"
-#include "node/settings/range_settings.h"
 #include "node/shards/event_group.h"
+#include "node/shards/group_monitor.h"
 #include "node/shards/range_group.h"
+#include "placement/confinement.h"
+#include "runtime/at_once.h"
 #include "storage/large_values.h"
 #include "storage/snapshot_stream.h"
 
@@ -27,30 +27,9 @@ namespace coterie::node {
 
 namespace {
 
-constexpr Duration kMoveReportTimeout = 5s;
+constexpr std::size_t kSparseHandOversAtOnce = 256;
 constexpr Duration kSpaceOpenPoll = 10ms;
 constexpr std::size_t kTakenOverBytes = 256u << 10;  // in one turn
-
-/// A shard of a keyspace that is at its quota takes nothing that adds data.
-void SetFull(ModelGroup& shard, const std::string& keyspace, bool full) {
-  std::function<Status()> admission;
-  if (full) admission = [keyspace]() -> Status { return Fail(ErrorCode::kQuota, keyspace); };
-  shard.group().replica().SetAdmission(std::move(admission));
-}
-
-void NoteQuota(runtime::World& world, const std::string& keyspace, bool full) {
-  if (full) world.Raise(ConditionKind::kQuota, keyspace, "Its shards hold as much as it may.");
-  if (!full) world.Clear(ConditionKind::kQuota, keyspace);
-}
-
-void ForgetQuotasOfDropped(runtime::World& world, const placement::ClusterMap& map) {
-  std::vector<std::string> dropped;
-  for (const auto& [key, condition] : world.conditions().all()) {
-    const bool quota = key.first == ConditionKind::kQuota;
-    if (quota && map.Find(key.second) == nullptr) dropped.push_back(key.second);
-  }
-  for (const std::string& name : dropped) world.Clear(ConditionKind::kQuota, name);
-}
 
 /// Terms of a group that began anew in epoch E lie above E << 32: so whatever is left somewhere of
 /// the one that was lost is told from it. 0: it never began anew.
@@ -60,6 +39,11 @@ Epoch BirthOf(Term term) { return Epoch(term.value >> kTermBits); }
 
 Term TermOf(const raft::Message& message) {
   return std::visit([](const auto& any) { return any.term; }, message);
+}
+
+bool HasMember(const RaftReplica& replica, NodeId node) {
+  const raft::Configuration& members = replica.core().configuration();
+  return raft::IsVoter(members, node) || std::ranges::count(members.learners, node) != 0;
 }
 
 bool IsEmpty(const storage::Engine& engine) {
@@ -95,7 +79,8 @@ RaftGroups::RaftGroups(const GroupHost& host, ControlState& control_state, Shard
       recovered_(std::move(recovered)),
       control_state_(control_state),
       locator_(locator),
-      archive_(host.world, host.config, host.log_memory->bytes_max) {
+      archive_(host.world, host.config, host.log_memory->bytes_max),
+      monitor_(std::make_unique<GroupMonitor>(host)) {
   host_.transport.OnMessage(FrameType::kRaft,
                             [this](NodeId from, std::string_view body) { OnRaft(from, body); });
   host_.transport.OnLost([this](NodeId peer) { OnUnreachable(peer); });
@@ -111,9 +96,8 @@ storage::WalShard RaftGroups::TakeRecovered(ShardId shard) {
 storage::WalShard RaftGroups::TakeJournal(ShardId place) { return TakeRecovered(place); }
 
 runtime::Task<Status> RaftGroups::OpenControl() {
-  // A few records, rewritten whole when they change: no database is needed for them.
   auto control = std::make_unique<storage::DirectoryHome>(
-      host_.world, storage::MemoryEngineFactory(), GroupDir(host_.config, kControlShard));
+      host_.world, control_state_.EngineFactory(), GroupDir(host_.config, kControlShard));
   COT_CO_ASSIGN(control_,
                 co_await RaftGroup::Open(&host_, kControlShard, &control_state_, std::move(control),
                                          TakeRecovered(kControlShard), GroupStart{first_}));
@@ -137,7 +121,10 @@ runtime::Task<Status> RaftGroups::Open(bool map_may_be_old) {
                             : HasFeature(host_.config.version, Feature::kSharedEngine);
     if (wanted) COT_CO_TRY(co_await SpaceFor(streams));
   }
-  if (control_ != nullptr) COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
+  if (control_ != nullptr) {
+    COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
+    monitor_->Add(kMainShard, *groups_.at(kMainShard));
+  }
   co_await archive_.Open();
   COT_CO_TRY(co_await Follow());
   archive_.RemoveUnattached();
@@ -153,7 +140,7 @@ void RaftGroups::Start() {
     control_->Start();
     scope_.Spawn(PublishLoop());
     memberships_[kControlShard] = std::make_unique<Membership>(
-        host_.world, *control_, control_state_.changed(), [this] { return PlanOf(kControlShard); });
+        host_.world, *control_, [this] { return PlanOf(kControlShard); });
     memberships_[kControlShard]->Start();
   }
   if (map_may_be_old_) scope_.Spawn(AwaitNewestMap());
@@ -173,11 +160,7 @@ runtime::Task<void> RaftGroups::PublishLoop() {
     Status durable = Ok();
     if (!COT_NODE_MUTANT(kFollowBeforeDurable)) durable = co_await control_->Flush();
     if (!durable) co_return control_->replica().OnDamage(durable.error());
-    if (publish_) {
-      co_await publish_(std::move(next));
-    } else {
-      control_state_.Publish(std::move(next));
-    }
+    co_await PublishDurable(std::move(next));
   }
 }
 
@@ -262,7 +245,7 @@ void RaftGroups::StartGroup(ShardId shard) {
   ModelGroup& here = *groups_.at(shard);
   here.Start();
   auto& membership = memberships_[shard];
-  membership = std::make_unique<Membership>(host_.world, here.group(), control_state_.changed(),
+  membership = std::make_unique<Membership>(host_.world, here.group(),
                                             [this, shard] { return PlanOf(shard); });
   membership->Start();
   if (locator_.count() > 1 && locator_.table()->Find(shard) != nullptr) {
@@ -283,6 +266,7 @@ std::optional<LoggedShard> LoggedShardOf(Kind& ordered, ShardId shard) {
 }
 
 KvGroup* RaftGroups::kv(ShardId shard) {
+  if (shard == kMainShard && !ServesMain()) return nullptr;
   ModelGroup* const here = Find(shard);
   return here == nullptr ? nullptr : here->kv();
 }
@@ -293,6 +277,7 @@ EventReplica* RaftGroups::events(ShardId shard) {
 }
 
 Replica* RaftGroups::log_replica(ShardId shard) {
+  if (shard == kMainShard && !ServesMain()) return nullptr;
   ModelGroup* const here = Find(shard);
   return here == nullptr ? nullptr : &here->group().replica();
 }
@@ -323,6 +308,11 @@ void RaftGroups::OnRaft(NodeId from, std::string_view body) {
 }
 
 void RaftGroups::Deliver(NodeId from, DecodedRaft decoded) {
+  if (decoded.shard <= kMainShard &&
+      (std::holds_alternative<raft::AppendEntries>(decoded.message) ||
+       std::holds_alternative<raft::InstallSnapshot>(decoded.message))) {
+    control_heard_at_ = host_.world.Now();
+  }
   if (decoded.shard == kControlShard) {
     if (control_ != nullptr) control_->replica().OnMessage(from, std::move(decoded.message));
     return;
@@ -341,31 +331,38 @@ void RaftGroups::OnUnreachable(NodeId peer) {
   if (control_ != nullptr) control_->replica().OnUnreachable(peer);
   for (auto& [shard, here] : groups_) {
     RaftReplica& replica = here->group().replica();
+    if (replica.core().leader() != peer && !HasMember(replica, peer)) continue;
     replica.OnUnreachable(peer);
     replica.snapshots().replay().OnUnreachable(peer);
   }
 }
 
 bool RaftGroups::IsMember(NodeId node) const {
-  const auto in = [node](RaftGroup& group) {
-    const auto members = raft::MembersOf(group.replica().core().configuration());
-    return std::binary_search(members.begin(), members.end(), node);
-  };
-  const auto reported = [node](const auto& one) { return one.second.members.contains(node); };
-  if (std::ranges::any_of(reports_, reported)) return true;
-  return in(*control_) || std::any_of(groups_.begin(), groups_.end(),
-                                      [&](const auto& here) { return in(here.second->group()); });
+  for (const auto& [reactor, report] : reports_) {
+    for (const auto& [shard, summary] : report.summaries->groups) {
+      if (std::ranges::binary_search(summary.members, node)) return true;
+    }
+  }
+  return HasMember(control_->replica(), node) ||
+         std::ranges::any_of(groups_, [node](const auto& here) {
+           return HasMember(here.second->group().replica(), node);
+         });
 }
 
 void RaftGroups::TakeOverFromRemoved() {
   const placement::ClusterMapPtr map = control_state_.map();
-  for (auto& [shard, here] : groups_) {
-    RaftReplica& replica = here->group().replica();
+  const auto take_over = [&](ModelGroup& here) {
+    RaftReplica& replica = here.group().replica();
     const raft::Raft& core = replica.core();
     const NodeId leader = core.leader();
     const bool removed =
         leader != NodeId() && leader.value < map->next_node && !map->nodes.contains(leader);
     if (removed && map->version != 0) replica.OnMessage(leader, raft::TimeoutNow{core.term()});
+  };
+  if (std::exchange(node_removed_, false)) {
+    for (const auto& [shard, here] : groups_) take_over(*here);
+  } else {
+    for (const ShardId shard : active()) take_over(*groups_.at(shard));
   }
 }
 
@@ -376,13 +373,18 @@ bool RaftGroups::HasVote(NodeId node) const {
   return in(*control_) || in(groups_.at(kMainShard)->group());
 }
 
+runtime::Task<void> RaftGroups::HandOverGroup(ShardId shard, Instant deadline) {
+  ModelGroup* const here = Find(shard);
+  if (here == nullptr || (sparse_ && host_.world.Now() >= deadline)) co_return;
+  co_await here->group().HandOver({}, deadline);
+}
+
 runtime::Task<void> RaftGroups::HandOver(Instant deadline) {
   std::vector<ShardId> shards;
   for (const auto& [shard, here] : groups_) shards.push_back(shard);
-  for (const ShardId shard : shards) {
-    ModelGroup* const here = Find(shard);
-    if (here != nullptr) co_await here->group().HandOver({}, deadline);
-  }
+  const auto hand_over = [&](std::size_t i) { return HandOverGroup(shards[i], deadline); };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), shards.size(),
+                                  sparse_ ? kSparseHandOversAtOnce : 1, &hand_over);
   if (control_ != nullptr) co_await control_->HandOver({}, deadline);
 }
 
@@ -400,7 +402,20 @@ std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
   plan.leases = id != kControlShard && HasFeature(map->active_version, Feature::kLeaderLeases) &&
                 host_.config.election_timeout >= 5 * raft::kLeaseDuration &&
                 WantsLeaderLeases(*control_state_.policy(), map->KeyspaceOf(id)->promise.name);
-  if (!everywhere) return plan;
+  if (!everywhere) {
+    plan.learners = shard->non_voters;
+    plan.leaders =
+        placement::PreferredLeaders(*map, map->KeyspaceOf(id)->PlacementOf(*shard), *shard);
+    return plan;
+  }
+  if (map->large) {  // a former voter keeps its vote until its successor has one, and then leaves
+    RaftGroup& group = id == kControlShard ? *control_ : groups_.at(id)->group();
+    for (const NodeId node : group.replica().core().configuration().voters) {
+      const bool stays = std::ranges::find(plan.voters, node) != plan.voters.end();
+      if (!stays && map->nodes.contains(node)) plan.learners.push_back(node);
+    }
+    return plan;
+  }
   for (const auto& [node, info] : map->nodes) {
     const bool votes = std::find(plan.voters.begin(), plan.voters.end(), node) != plan.voters.end();
     if (!votes) plan.learners.push_back(node);
@@ -408,45 +423,10 @@ std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
   return plan;
 }
 
-std::vector<RaftGroups::Move> RaftGroups::FinishedMoves() {
-  std::vector<Move> moves;
-  const placement::ClusterMapPtr map = control_state_.map();
-  for (const auto& [id, here] : groups_) {
-    RaftReplica& replica = here->group().replica();
-    const placement::Shard* const shard = map->FindShard(id);
-    if (id == kMainShard || shard == nullptr) continue;
-    if (!replica.status().leading || !replica.ConfigurationSettled()) continue;
-    const raft::Configuration& now = replica.core().configuration();
-    // Whom an appointed leader counts may alone have what was acknowledged, unless all have it.
-    const std::vector<NodeId>& in_sync = shard->leadership.in_sync;
-    const auto counts = [&](NodeId node) {
-      return !replica.core().quiesced() && std::ranges::find(in_sync, node) != in_sync.end();
-    };
-    for (const placement::ShardReplica& placed : shard->replicas) {
-      const bool votes = raft::IsVoter(now, placed.node);
-      const bool joined = placed.phase == placement::Phase::kJoining && votes;
-      const bool left =
-          placed.phase == placement::Phase::kLeaving && !votes && !counts(placed.node);
-      if (!placed.ready && (joined || left)) moves.push_back({id, shard->epoch, placed.node});
-    }
-  }
-  return moves;
-}
-
-runtime::Task<void> RaftGroups::ReportMoves(Control* control) {
-  for (const Move& move : FinishedMoves()) {
-    const Instant deadline = host_.world.Now() + kMoveReportTimeout;
-    auto told = co_await control->ReportReplica(move.shard, move.epoch, move.node, deadline);
-    if (!told) host_.world.log().Warn("node", "report: {}", Describe(told.error()));
-  }
-}
-
 bool RaftGroups::IsHere(ShardId id) const {
   if (locator_.ReactorOf(id) != locator_.index()) return false;
   const placement::Shard* const shard = control_state_.map()->FindShard(id);
-  return shard != nullptr &&
-         std::any_of(shard->replicas.begin(), shard->replicas.end(),
-                     [&](const placement::ShardReplica& r) { return r.node == host_.self; });
+  return shard != nullptr && placement::HasCopy(*shard, host_.self);
 }
 
 // An appointed leader has replicas drop what is not its own.
@@ -469,48 +449,11 @@ runtime::Task<Status> RaftGroups::BeginAnew(ShardId shard, Epoch birth, const Gr
   co_return removed;
 }
 
-runtime::Task<Status> RaftGroups::Follow() {
-  if (started_ && map_may_be_old_) co_return Ok();
-  if (!map_may_be_old_ && !std::exchange(leftovers_removed_, true)) {
-    COT_CO_TRY(co_await RemoveLeftovers());
-  }
-  std::vector<ShardId> gone;
-  for (const auto& [shard, here] : groups_) {
-    if (shard == kMainShard) continue;
-    const RaftReplica& replica = here->group().replica();
-    const ReplicaStatus status = replica.status();
-    const bool lost = IsOfLostGroup(shard, replica);  // first it applies what it knows
-    if (lost ? status.applied >= status.commit : !IsHere(shard)) gone.push_back(shard);
-  }
-  for (const ShardId shard : gone) scope_.Spawn(Retire(shard));
-  const placement::ClusterMapPtr map = control_state_.map();
-  for (const auto& [name, keyspace] : map->keyspaces) {
-    const keyspace::Traits& kind = keyspace::TraitsOf(keyspace.promise);
-    if (kind.agreement != keyspace::Agreement::kLog) continue;
-    for (const placement::Shard& shard : keyspace.shards) {
-      const bool wanted = shard.id != kMainShard && IsHere(shard.id);
-      if (!wanted || groups_.contains(shard.id) || retired_.contains(shard.id)) continue;
-      if (importing_.contains(shard.id)) continue;
-      if (kind.model == keyspace::Model::kRanges && BeforeSplit(shard.id) != nullptr) {
-        COT_CO_ASSIGN(const bool made, HasState(shard.id));
-        if (!made) {
-          AnswerBeforeSplit(shard.id);
-          continue;
-        }
-      }
-      COT_CO_TRY(co_await OpenGroup(&keyspace, shard.id));
-    }
-  }
-  ApplyMap(*map);
-  followed_ = map->version;
-  co_return Ok();
-}
-
 runtime::Task<Status> RaftGroups::OpenGroup(const placement::Keyspace* keyspace, ShardId shard) {
   const keyspace::Traits& kind = keyspace::TraitsOf(keyspace->promise);
   const bool streams = kind.model == keyspace::Model::kStreams;
   if (streams || control_ == nullptr) COT_CO_TRY(co_await SpaceFor(streams));
-  GroupStart start{.first = {}, .appointed = kind.appointed};
+  GroupStart start{.first = {}, .appointed = kind.appointed, .quiet = sparse_};
   const Founders founders = control_state_.FoundersOf(shard);
   if (std::ranges::find(founders.nodes, host_.self) != founders.nodes.end()) {
     start.first.voters = founders.nodes;
@@ -521,54 +464,13 @@ runtime::Task<Status> RaftGroups::OpenGroup(const placement::Keyspace* keyspace,
                 : kind.model == keyspace::Model::kEvents ? OpenEvents(shard, std::move(start))
                                                          : OpenKv(shard, std::move(start));
   COT_CO_TRY(co_await std::move(opened));
-  if (started_ && groups_.contains(shard)) StartGroup(shard);
+  ModelGroup* const here = Find(shard);
+  if (here == nullptr) co_return Ok();
+  monitor_->Add(shard, *here);
+  if (started_) StartGroup(shard);
+  Configure(shard);
+  pending_.insert(shard);  // it may be of a lost group, or have left meanwhile
   co_return Ok();
-}
-
-void RaftGroups::ApplyMap(const placement::ClusterMap& map) {
-  const auto use_version = [&](RaftReplica& replica) {
-    if (HasFeature(map.active_version, Feature::kRecordsOnWire)) replica.SendRecords();
-    if (HasFeature(map.active_version, Feature::kBulkConnections))
-      replica.snapshots().replay().Enable(archive_);
-  };
-  if (control_ != nullptr) use_version(control_->replica());
-  for (const auto& [shard, here] : groups_) use_version(here->group().replica());
-  if (HasFeature(map.active_version, Feature::kQuiescence)) {
-    for (const auto& [shard, here] : groups_) {
-      here->group().replica().SetQuiesceAfter(host_.config.quiesce_after);
-    }
-  }
-  ObeySettings(map);
-}
-
-void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
-  ForgetQuotasOfDropped(host_.world, map);
-  const PolicyPtr policy = control_state_.policy();
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    const bool being_restored = HasRestoreMark(*policy, name);
-    if (keyspace::TraitsOf(keyspace.promise).model == keyspace::Model::kKv) {
-      for (const placement::Shard& shard : keyspace.shards) {
-        KvGroup* const here = kv(shard.id);
-        if (here == nullptr) continue;
-        here->SetBeingRestored(being_restored);
-        here->SetQuota(name, QuotaOf(*policy, name));
-        if (keyspace::HoldsRedis(keyspace.promise)) here->UseRedisModel();
-      }
-      continue;
-    }
-    const bool full = IsFull(*policy, name);
-    const RangeSettings told = RangeSettingsOf(*policy, name);
-    for (const placement::Shard& shard : keyspace.shards) {
-      ModelGroup* const here = Find(shard.id);
-      if (here == nullptr) continue;
-      SetFull(*here, name, full);
-      here->SetBeingRestored(being_restored);
-      if (RangeGroup* const range = here->range()) {
-        range->SetHistory(told.history_ms, told.held_until_ms);
-      }
-    }
-    if (control_ != nullptr) NoteQuota(host_.world, name, full);
-  }
 }
 
 }  // namespace coterie::node

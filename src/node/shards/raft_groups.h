@@ -29,6 +29,9 @@
 
 namespace coterie::node {
 
+class GroupMonitor;
+struct GroupSummaries;
+
 /// Who is waited for where the log has lost its end, beside the groups that were found.
 inline constexpr char kGroupsOfNewestMap[] = "the groups of the newest map";
 
@@ -54,17 +57,26 @@ class RaftGroups final : public Kind {
   /// Has `publish` make durable control data visible, instead of ControlState::Publish.
   using Publish = std::function<runtime::Task<void>(std::shared_ptr<const ControlData>)>;
   void PublishWith(Publish publish) { publish_ = std::move(publish); }
+  /// Publishes control data that is durable on this node, unless newer data is published already.
+  runtime::Task<void> PublishDurable(std::shared_ptr<const ControlData> data);
   /// On reactors other than the first: where operators look for what is kept of lost groups.
   void SetNodeDirectory(std::string dir) { node_dir_ = std::move(dir); }
   void Start();
 
+  const GroupHost& host() const { return host_; }
   ControlState& control_state() { return control_state_; }
   RangeBorders& borders() { return *borders_; }
   /// Both only on the first reactor.
   RaftGroup& control() { return *control_; }
   KvGroup& main() { return *groups_.at(main_shard_)->kv(); }
+  /// False on a map follower, whose replica of `main` gets no entries. On the first reactor.
+  bool ServesMain() const;
+  /// When a leader last sent entries or a heartbeat of the control group or of `main`.
+  Instant control_heard_at() const { return control_heard_at_; }
   // Kind. Their leaderships are handed over while doors still ask: see HandOver.
-  bool Serves(const placement::Shard& shard) const override { return groups_.contains(shard.id); }
+  bool Serves(const placement::Shard& shard) const override {
+    return groups_.contains(shard.id) && (shard.id != main_shard_ || ServesMain());
+  }
   /// Null: there is none here, or it is control's.
   ModelGroup* Find(ShardId shard) const;
   KvGroup* kv(ShardId shard) override;
@@ -94,10 +106,7 @@ class RaftGroups final : public Kind {
   // reactor_groups.cc
   /// What the first reactor needs to know about another one's groups.
   struct Report {
-    std::vector<LogHealth> health;
-    std::set<NodeId> members;
-    std::map<ShardId, std::uint64_t> bytes;
-    std::map<ShardId, QuotaUse> quota_use;
+    std::shared_ptr<const GroupSummaries> summaries;  ///< never null
   };
   Report MakeReport() const;
   void SetReport(std::size_t reactor, Report report) { reports_[reactor] = std::move(report); }
@@ -105,14 +114,23 @@ class RaftGroups final : public Kind {
   std::optional<std::uint64_t> BytesOf(ShardId shard) const;
   /// As KvGroup::quota_use, on this or a reporting reactor.
   std::optional<QuotaUse> QuotaUseOf(ShardId shard) const;
-  /// Each `load` is RaftReplica::work, a running total.
-  std::vector<placement::ReplicaLoad> TotalLoads() const;
+  /// Of the active groups, or of all. Each `load` is RaftReplica::work, a running total.
+  std::vector<placement::ReplicaLoad> TotalLoads(bool only_active = false) const;
+  /// The shards that the WAL held at the start and that no group has opened.
+  std::vector<ShardId> RecoveredShards() const;
 
   // log_health.cc
-  /// Notes how far each group has committed. To be called at least once a second.
+  /// Samples the active groups and some idle ones. To be called at least once a second.
   void SampleLogs();
   std::vector<LogHealth> log_health() const;
+  /// The open groups that have had a message, a command or a read in the last 5 s, or have no
+  /// leader, and all key-value groups. The leader, members and size of the others are unchanged.
+  const std::set<ShardId>& active() const;
+  const GroupMonitor& monitor() const { return *monitor_; }
+  /// Whether the cluster has so many shards or nodes that idle groups have no timers.
+  bool sparse() const { return sparse_; }
 
+  // group_changes.cc
   /// Opens and closes groups until they are those of the map. Errors: as Open.
   runtime::Task<Status> Follow();
 
@@ -128,7 +146,24 @@ class RaftGroups final : public Kind {
     NodeId node;
   };
 
+  // group_changes.cc
+  /// Adds the shards that the newest map concerns to pending_.
+  void NoteChanges();
+  /// Retires an open group if it has left, and otherwise configures it.
+  void Review(ShardId shard);
+  /// A shard that cannot be opened yet stays pending.
+  runtime::Task<Status> OpenIfReady(const placement::Keyspace* keyspace, ShardId shard);
+  /// Gives an open group what the map's version and settings say.
+  void Configure(ShardId shard);
+  void UseFeatures(RaftReplica& replica, const placement::ClusterMap& map);
+  void UpdateQuotaConditions(const placement::ClusterMap& map);
   std::vector<Move> FinishedMoves();
+  runtime::Task<void> ReportMove(Control* control, Move move, Instant deadline);
+  // log_health.cc
+  /// Has all groups check their logs if the WAL has grown, or the disk or memory is full.
+  void CheckIdleLogs();
+
+  runtime::Task<void> HandOverGroup(ShardId shard, Instant deadline);
   runtime::Task<void> PublishLoop();
   void Deliver(NodeId from, DecodedRaft decoded);
   // reactor_groups.cc
@@ -143,10 +178,6 @@ class RaftGroups final : public Kind {
   /// Stops a group, and keeps it in retired_ for the requests that still hold it.
   ModelGroup& TakeOut(ShardId shard);
   runtime::Task<Status> OpenGroup(const placement::Keyspace* keyspace, ShardId shard);
-  /// Gives the open groups what the map's version and settings say.
-  void ApplyMap(const placement::ClusterMap& map);
-  /// Quotas, and how long range shards keep their past.
-  void ObeySettings(const placement::ClusterMap& map);
   /// After the log has lost its end: follows maps from the newest on.
   runtime::Task<void> AwaitNewestMap();
   runtime::Task<Status> OpenKv(ShardId shard, GroupStart start);
@@ -155,6 +186,8 @@ class RaftGroups final : public Kind {
   // range_shards.cc
   runtime::Task<Status> OpenRange(ShardId shard, GroupStart start);
   RangeGroup* FindRange(ShardId shard) const;
+  /// The nearest range shard before `shard` that is open here, if `shard` may have been split off.
+  RangeGroup* OpenPredecessor(ShardId shard) const;
   /// Who has the keys that will be the shard's once the one before it is split here; null: nobody.
   RangeGroup* BeforeSplit(ShardId shard) const;
   /// Until the shard is opened, who has its keys answers others' requests for it.
@@ -192,6 +225,8 @@ class RaftGroups final : public Kind {
   ControlState& control_state_;
   ShardLocator& locator_;
   Publish publish_;
+  bool publishing_ = false;
+  Instant control_heard_at_ = host_.world.Now();
   std::string node_dir_ = host_.config.data_dir;
   LogArchive archive_;                                   // outlives the groups
   std::unique_ptr<storage::EngineSpace> space_;          // null: none has needed it yet
@@ -214,13 +249,15 @@ class RaftGroups final : public Kind {
   bool map_may_be_old_ = false;
   bool awaits_newest_map_ = false;  // until that one is followed
   bool leftovers_removed_ = false;
-  std::uint64_t followed_ = 0;  // the version of the newest map whose groups are here
-  struct LogSample {
-    LogIndex earlier_commit;  // of the sample before
-    LogIndex commit;
-    Instant led_at;  // when the group last had a leader, or was first seen
-  };
-  std::map<ShardId, LogSample> log_samples_;
+  std::uint64_t followed_ = 0;                // the version of the newest map whose groups are here
+  std::shared_ptr<const ControlData> noted_;  // by NoteChanges; null: none yet
+  std::set<ShardId> pending_;                 // the next Follow compares these with the map
+  std::set<ShardId> moving_;                  // open groups with a replica that joins or leaves
+  bool sparse_ = false;
+  bool node_removed_ = false;  // since the last TakeOverFromRemoved
+  const std::unique_ptr<GroupMonitor> monitor_;
+  std::uint64_t checked_wal_bytes_ = 0;  // by CheckIdleLogs
+  Instant check_logs_at_{};
   Instant sample_logs_at_{};
   std::shared_ptr<const Metrics::Source> told_;
   runtime::Scope scope_;

@@ -8,9 +8,11 @@
 
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
+#include "node/host/move_rate.h"
 #include "node/route/shard_client.h"
 #include "node/shards/raft_groups.h"
 #include "node/shards/range_group.h"
+#include "placement/confinement.h"
 #include "resilience/backoff.h"
 #include "runtime/jobs.h"
 
@@ -22,7 +24,6 @@ namespace {
 constexpr Duration kLook = 10ms;
 constexpr Duration kFileLook = 1ms;  // for a file that is written off the reactor
 constexpr Duration kPatience = 2s;
-constexpr Duration kElection = 3s;  // longer than one takes
 }  // namespace
 
 Border::Work RangeBorders::WorkAt(ShardId right) const {
@@ -34,7 +35,7 @@ std::optional<RangeBorders::Place> RangeBorders::PlaceOf(ShardId right) const {
   const placement::ClusterMapPtr map = state_.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(right);
   if (keyspace == nullptr) return std::nullopt;
-  const auto here = std::ranges::find(keyspace->shards, right, &Shard::id);
+  const auto here = keyspace->shards.Locate(right);
   if (here == keyspace->shards.begin()) return std::nullopt;
   return Place{map->version, std::prev(here)->id, right, here->begin};
 }
@@ -46,15 +47,15 @@ void RangeBorders::Start() {
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
-  scope_.Spawn(DecideLoop());
 }
 
 runtime::Task<void> RangeBorders::Loop() {
-  for (;;) {
-    for (const auto& [right, border] : state_.borders()) {
-      if (border.work == Border::Work::kNone || !carried_.insert(right).second) continue;
-      scope_.Spawn(Carry(right));
-    }
+  for (Borders seen;;) {
+    const Borders before = std::exchange(seen, state_.borders());
+    Borders::ForEachChange(before, seen, [this](ShardId right, const Border*, const Border* now) {
+      if (now == nullptr || now->work == Border::Work::kNone) return;
+      if (carried_.insert(right).second) scope_.Spawn(Carry(right));
+    });
     co_await state_.changed().Wait();
   }
 }
@@ -64,6 +65,13 @@ runtime::Task<void> RangeBorders::Carry(ShardId right) {
     const Border::Work work = WorkAt(right);
     const auto place = PlaceOf(right);
     if (work == Border::Work::kNone || !place) break;
+    const auto has_copy = [this](ShardId shard) {
+      return placement::HasCopy(*state_.map()->FindShard(shard), host_.self);
+    };
+    if (!has_copy(place->left) && !has_copy(right)) {
+      co_await state_.changed().Wait();
+      continue;
+    }
     auto step = work == Border::Work::kSplit ? Split(*place) : Merge(*place);
     const Status done = co_await std::move(step);
     if (done) backoff.Reset();
@@ -129,6 +137,11 @@ runtime::Task<Result<bool>> RangeBorders::CopyRightSide(Place place, txn::Split 
     runtime::JobProgress progress{
         .done = std::max<std::uint64_t>(after - std::min(after, before), 1),
         .backlog = 1 + half - std::min(half, after)};
+    // Only the leader waits for the rate, so that the followers are done before it.
+    const Instant now = host_.world.Now();
+    const Instant allowed = host_.move_rate->Charge(progress.done, now);
+    if (allowed > now && left->leading())
+      co_await runtime::SleepUntil(host_.world.executor(), allowed);
     co_await job->Pace(std::move(progress));
   }
 }
@@ -183,11 +196,9 @@ runtime::Task<Result<txn::Transaction::Verdict>> RangeBorders::Inquire(ShardId s
   const placement::ClusterMapPtr map = state_.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   if (keyspace == nullptr) co_return Fail(ErrorCode::kStaleEpoch, "the shard is gone");
-  txn::Routes routes;
-  for (const Shard& one : keyspace->shards) routes.parts.push_back({one.begin, one.id});
   txn::Id id;
   id.set_number(host_.world.random().Next() | 1);
-  txn::Transaction inquiry(id, std::move(routes));
+  txn::Transaction inquiry(id, txn::Routes(keyspace->shards));
   inquiry.Inquire(std::move(owner));
   const Instant deadline = host_.world.Now() + kPatience;
   while (inquiry.busy()) {
@@ -224,23 +235,7 @@ runtime::Task<Status> RangeBorders::Propose(std::string command, Instant deadlin
       return first.groups->borders().Propose(command, deadline);
     });
   }
-  const Instant give_up = std::min(deadline, host_.world.Now() + kElection);
-  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
-    auto answer = co_await control_->replica().Propose(command, deadline);
-    if (answer) {
-      auto& made = static_cast<ControlState::Answer&>(**answer);
-      if (!made.status) co_return std::unexpected(std::move(made.status.error()));
-      while (state_.map()->version < made.version) {
-        const bool notified = co_await state_.changed().WaitUntil(deadline);
-        if (!notified) co_return FailUnknown(ErrorCode::kTimedOut, "the change is not durable yet");
-      }
-      co_return Ok();
-    }
-    const bool again = answer.error().code == ErrorCode::kNoLeader &&
-                       answer.error().outcome == Outcome::kNotApplied;
-    if (!again || host_.world.Now() >= give_up) co_return std::unexpected(answer.error());
-    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
-  }
+  co_return co_await proposer_->ProposeCommand(std::move(command), deadline);
 }
 
 runtime::Task<Result<std::string>> RangeBorders::OnAsk(std::string body, Instant deadline) {
@@ -311,8 +306,8 @@ runtime::Task<Status> RangeBorders::AwaitWork(std::string name, std::string at, 
     const placement::ClusterMapPtr map = state_.map();
     const placement::Keyspace* const keyspace = map->Find(name);
     if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, name);
-    const auto here = std::ranges::find(keyspace->shards, at, &Shard::begin);
-    if (here == keyspace->shards.end() || WorkAt(here->id) == Border::Work::kNone) co_return Ok();
+    const Shard& here = keyspace->ShardOf(at);
+    if (here.begin != at || WorkAt(here.id) == Border::Work::kNone) co_return Ok();
     const bool notified = co_await state_.changed().WaitUntil(deadline);
     if (!notified) co_return FailUnknown(ErrorCode::kTimedOut, "it is taken, and goes on");
   }

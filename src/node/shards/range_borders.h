@@ -10,12 +10,12 @@
 #include "node/host/shard_locator.h"
 #include "node/kind/ranges.h"
 #include "node/ordered/raft_group.h"
-#include "placement/range_steps.h"
 #include "runtime/scope.h"
 #include "txn/transaction.h"
 
 namespace coterie::node {
 
+class Control;
 class RangeGroup;
 
 /// Brings range shards from where they begin and end to where the cluster map says: one task for
@@ -30,6 +30,8 @@ class RangeBorders final : public RangeReplica {
                RaftGroup* control, Find find)
       : host_(host), state_(state), locator_(locator), control_(control), find_(std::move(find)) {}
   void Start();
+  /// On the first reactor, before Start. `proposer` outlives this object's tasks.
+  void SetControl(Control& proposer) { proposer_ = &proposer; }
   /// Merges and balancing wait for this call. `shards` is this reactor's, and lives as long as
   /// the reactor runs this object's tasks.
   void SetShardClient(ShardClient& shards) { shards_ = &shards; }
@@ -43,6 +45,7 @@ class RangeBorders final : public RangeReplica {
   runtime::Task<Result<txn::Transaction::Verdict>> Inquire(ShardId shard, txn::Owner owner);
 
  private:
+  friend class RangeDecider;
   /// A border that is worked on.
   struct Place {
     std::uint64_t map;
@@ -68,15 +71,6 @@ class RangeBorders final : public RangeReplica {
   runtime::Task<Result<txn::Reply>> Tell(std::string keyspace);
   txn::Reply TellHere(const std::string& keyspace) const;
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
-
-  // What the control group's leader decides (range_decider.cc).
-  runtime::Task<void> DecideLoop();
-  runtime::Task<void> HoldHistory(std::string keyspace);
-  runtime::Task<void> Decide(std::string keyspace);
-  runtime::Task<std::map<ShardId, txn::ShardLoad>> Loads(std::string keyspace);
-  /// `bytes`: that its shards hold; `all`: each has told.
-  runtime::Task<Status> JudgeQuota(std::string keyspace, std::uint64_t bytes, bool all);
-  runtime::Task<Status> Do(std::string keyspace, placement::RangeStep step);
   runtime::Task<Status> AwaitWork(std::string keyspace, std::string at, Instant deadline);
 
   const GroupHost& host_;
@@ -84,6 +78,7 @@ class RangeBorders final : public RangeReplica {
   ShardLocator& locator_;
   RaftGroup* const control_;
   const Find find_;
+  Control* proposer_ = nullptr;
   ShardClient* shards_ = nullptr;
   std::set<ShardId> carried_;
   runtime::Scope scope_;

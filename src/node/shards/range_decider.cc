@@ -1,51 +1,96 @@
-// Who leads the control group decides when range shards split, merge and change hands, by what all
-// nodes tell of those that they lead. Whoever carries it out is told by the cluster map.
+#include "node/shards/range_decider.h"
 
-#include <algorithm>
-#include <iterator>
-#include <string>
+#include <set>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
-#include "coterie/control.pb.h"
 #include "node/control/apply.h"
+#include "node/control/batch.h"
 #include "node/settings/full.h"
 #include "node/settings/range_settings.h"
-#include "node/shards/range_borders.h"
-#include "node/shards/range_group.h"
+#include "node/shards/compute.h"
+#include "runtime/at_once.h"
 
 namespace coterie::node {
 
 using placement::RangeStep;
 
 namespace {
-constexpr Duration kLook = 1s;
-constexpr Duration kTellWithin = 1s;
-constexpr Duration kPatience = 5s;
+constexpr Duration kDecideInterval = 1s;
+constexpr Duration kLoadPollTimeout = 1s;
+constexpr Duration kDecisionTimeout = 5s;
+constexpr std::size_t kRangeStepsAtOnce = 64;
 /// A border that balances a load stays for so long after that has ceased: it may come back.
 constexpr std::uint64_t kKeptAfterLoadMs = 30 * 60 * 1000;
-/// Both halves of a shard with one gateway stay on that node, so a split helps only near the
-/// capacity of a reactor. A limit that an operator has set is used as it is.
-constexpr std::uint32_t kGatewayFactor = 32;
 /// As long as a backup holds the history for, so that neither shortens the other's hold.
 constexpr std::uint64_t kHistoryHeldMs = 10 * 60 * 1000;
 }  // namespace
 
-runtime::Task<void> RangeBorders::DecideLoop() {
+runtime::Task<void> RangeDecider::Loop() {
   for (;;) {
-    co_await runtime::Sleep(host_.world.executor(), kLook);
-    if (!control_->replica().status().leading) continue;
-    std::vector<std::string> names;
-    for (const auto& [name, keyspace] : state_.map()->keyspaces) {
-      if (keyspace.promise.partition == keyspace::Partition::kRange) names.push_back(name);
-    }
+    co_await runtime::Sleep(host_.world.executor(), kDecideInterval);
+    LoadTable* const table = uplink_.table();
+    if (table == nullptr) continue;
+    std::vector<std::string> names = DueKeyspaces(*table);
+    if (!names.empty()) uplink_.ProbeNodes();
     for (std::string& name : names) co_await Decide(std::move(name));
   }
 }
 
-runtime::Task<std::map<ShardId, txn::ShardLoad>> RangeBorders::Loads(std::string keyspace) {
-  std::map<ShardId, txn::ShardLoad> loads;
-  bool old_reader = false;
+std::vector<std::string> RangeDecider::DueKeyspaces(LoadTable& table) {
+  const placement::ClusterMapPtr map = state_.map();
+  if (map->version != planned_map_version_ || table.major_revision() != planned_major_revision_) {
+    planned_map_version_ = map->version;
+    planned_major_revision_ = table.major_revision();
+    due_ms_.clear();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      if (keyspace.promise.partition == keyspace::Partition::kRange) due_ms_[name] = 0;
+    }
+  }
+  const std::set<std::string> changed = table.TakeChangedKeyspaces();
+  const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
+  std::vector<std::string> names;
+  for (auto& [name, due_ms] : due_ms_) {
+    if (changed.contains(name)) due_ms = 0;
+    if (due_ms <= now_ms) names.push_back(name);
+  }
+  return names;
+}
+
+runtime::Task<void> RangeDecider::Decide(std::string name) {
+  placement::ClusterLoad load;
+  if (!HasFeature(state_.map()->active_version, Feature::kLoadReports)) {
+    load = co_await PollLoads(name);
+  } else if (const LoadTable* const table = uplink_.table()) {
+    load = table->Snapshot(host_.world.Now());
+  } else {
+    co_return;
+  }
+  const placement::Keyspace* const keyspace = state_.map()->Find(name);
+  if (keyspace == nullptr || keyspace->promise.partition != keyspace::Partition::kRange) co_return;
+  auto compute = [data = state_.published(), keyspace, limits = state_.RangeLimitsOf(name), load,
+                  now_ms = clock::MiddleMs(host_.world.WallNow())] {
+    return PlanRanges(data->map, *keyspace, data->borders, limits, load, now_ms);
+  };
+  RangePlan plan =
+      co_await ComputePlan<RangePlan>(&host_.world, keyspace->shards.size(), std::move(compute));
+  if (plan.old_reader) co_await HoldHistory(name);
+  const Status judged = co_await JudgeQuota(name, plan.bytes, plan.all_known);
+  if (!judged) LogFailure(name, judged.error());
+  // A new leader that knows only some nodes' shards would take those nodes for overloaded.
+  if (!load.complete) {
+    std::erase_if(plan.steps,
+                  [](const RangeStep& step) { return step.what == RangeStep::What::kLead; });
+  }
+  const bool finished =
+      load.from_reports && load.complete && judged && plan.steps.empty() && !plan.old_reader;
+  due_ms_[name] = finished ? plan.next_release_ms : 0;
+  co_await CarryOut(std::move(name), std::move(plan.steps), &load);
+}
+
+runtime::Task<placement::ClusterLoad> RangeDecider::PollLoads(std::string keyspace) {
+  placement::ClusterLoad load;
   const placement::ClusterMapPtr map = state_.map();
   txn::Request request;
   request.mutable_tell()->set_keyspace(keyspace);
@@ -53,22 +98,29 @@ runtime::Task<std::map<ShardId, txn::ShardLoad>> RangeBorders::Loads(std::string
   for (const auto& [node, info] : map->nodes) {
     txn::Reply reply;
     if (node == host_.self) {
-      reply = (co_await Tell(keyspace)).value_or(txn::Reply());
+      reply = (co_await borders_.Tell(keyspace)).value_or(txn::Reply());
     } else if (host_.transport.connected(node)) {
-      const Instant deadline = host_.world.Now() + kTellWithin;
-      const auto answer =
+      const Instant deadline = host_.world.Now() + kLoadPollTimeout;
+      const auto response =
           co_await host_.transport.Call(node, Method::kRange, body, deadline, kControlShard);
-      if (!answer || !reply.ParseFromString(*answer)) continue;
+      if (!response || !reply.ParseFromString(*response)) continue;
+    } else {
+      load.nodes[node].unreachable = true;
     }
-    for (const txn::ShardLoad& load : reply.loads()) loads[ShardId(load.shard())] = load;
-    old_reader = old_reader || reply.wanted();
+    for (const txn::ShardLoad& shard : reply.loads()) {
+      load.shards[ShardId(shard.shard())] = {.leader = NodeId(shard.leader()),
+                                             .bytes = shard.bytes(),
+                                             .requests = shard.requests(),
+                                             .balanced = shard.balanced(),
+                                             .gateway = NodeId(shard.gateway()),
+                                             .old_reader = reply.wanted()};
+    }
   }
-  if (old_reader) co_await HoldHistory(std::move(keyspace));
-  co_return loads;
+  co_return load;
 }
 
 // A statement that is still reading must find its snapshot in the shards that it comes to later.
-runtime::Task<void> RangeBorders::HoldHistory(std::string keyspace) {
+runtime::Task<void> RangeDecider::HoldHistory(std::string keyspace) {
   const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
   const std::uint64_t held_until_ms = RangeSettingsOf(*state_.policy(), keyspace).held_until_ms;
   if (held_until_ms > now_ms + kHistoryHeldMs / 2) co_return;
@@ -76,106 +128,77 @@ runtime::Task<void> RangeBorders::HoldHistory(std::string keyspace) {
   command.mutable_change_setting()->set_keyspace(std::move(keyspace));
   command.mutable_change_setting()->set_name(std::string(kHeldSetting));
   command.mutable_change_setting()->set_value(std::to_string(now_ms + kHistoryHeldMs));
-  // If it fails, the next look tries again.
-  (void)co_await Propose(command.SerializeAsString(), host_.world.Now() + kPatience);
+  // If it fails, the next round tries again.
+  (void)co_await control_.ProposeCommand(command.SerializeAsString(),
+                                         host_.world.Now() + kDecisionTimeout);
 }
 
-runtime::Task<void> RangeBorders::Decide(std::string name) {
-  const std::map<ShardId, txn::ShardLoad> told = co_await Loads(name);
-  const placement::ClusterMapPtr map = state_.map();
-  const placement::Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) co_return;
-  const RangeLimits limits = state_.RangeLimitsOf(name);
-  const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
-  // One node alone has the same to do for two halves, and more where a transaction writes in both.
-  const bool alone = map->nodes.size() == 1;
-  std::vector<placement::RangeLoad> loads;
-  for (const placement::Shard& shard : keyspace->shards) {
-    placement::RangeLoad& load = loads.emplace_back();
-    if (const auto found = told.find(shard.id); found != told.end()) {
-      load = {.leader = NodeId(found->second.leader()),
-              .bytes = found->second.bytes(),
-              .requests = found->second.requests(),
-              .balanced = alone ? std::string() : found->second.balanced(),
-              .gateway = NodeId(found->second.gateway())};
-    }
-    load.busy = std::ranges::any_of(shard.replicas, [&](const placement::ShardReplica& replica) {
-      return replica.phase != placement::Phase::kActive || !map->nodes.contains(replica.node);
-    });
-    const auto border = state_.borders().find(shard.id);
-    if (border == state_.borders().end()) continue;
-    load.kept = border->second.kept_until_ms > now_ms;
-    if (border->second.work == Border::Work::kNone) continue;
-    load.busy = true;
-    if (loads.size() > 1) std::prev(loads.end(), 2)->busy = true;
-  }
-  std::uint64_t bytes = 0;
-  for (const placement::RangeLoad& load : loads) bytes += load.bytes;
-  const bool all = std::ranges::all_of(
-      keyspace->shards, [&told](const placement::Shard& shard) { return told.contains(shard.id); });
-  const Status judged = co_await JudgeQuota(name, bytes, all);
-  if (!judged) host_.world.log().Info("ranges", "{}: {}", name, Describe(judged.error()));
-  const std::uint64_t split_bytes = SplitBytesInCluster(limits.split_bytes, map->nodes.size());
-  const bool default_rate = limits.split_requests == RangeLimits().split_requests;
-  const placement::RangeRules rules{.split_bytes = split_bytes,
-                                    .split_requests = limits.split_requests,
-                                    .merge = limits.merge,
-                                    .gateway_factor = default_rate ? kGatewayFactor : 1};
-  const auto reached = [this](NodeId node) {
-    return node == host_.self || host_.transport.connected(node);
-  };
-  const placement::Keyspace here = placement::OnlyOn(reached, *keyspace);
-  for (RangeStep& step : placement::NextRangeSteps(here, loads, rules)) {
-    const Status done = co_await Do(name, std::move(step));
-    if (!done) host_.world.log().Info("ranges", "{}: {}", name, Describe(done.error()));
-  }
-}
-
-runtime::Task<Status> RangeBorders::JudgeQuota(std::string keyspace, std::uint64_t bytes,
+runtime::Task<Status> RangeDecider::JudgeQuota(std::string keyspace, std::uint64_t bytes,
                                                bool all) {
   const PolicyPtr policy = state_.policy();
   const std::uint64_t most = QuotaOf(*policy, keyspace).bytes;
   const bool was_full = IsFull(*policy, keyspace);
   const bool full = IsFull(most, bytes, was_full);
-  // Who has not told may hold the rest; without a quota that does not matter.
+  // Shards of unknown size may hold the rest; without a quota that does not matter.
   if (full == was_full || (!full && most != 0 && !all)) co_return Ok();
   control::Command command;
   command.mutable_change_setting()->set_keyspace(std::move(keyspace));
   command.mutable_change_setting()->set_name(std::string(kFullSetting));
   command.mutable_change_setting()->set_value(full ? "yes" : "");
-  const Status done = co_await Propose(command.SerializeAsString(), host_.world.Now() + kPatience);
+  const Status done = co_await control_.ProposeCommand(command.SerializeAsString(),
+                                                       host_.world.Now() + kDecisionTimeout);
   co_return done;
 }
 
-runtime::Task<Status> RangeBorders::Do(std::string keyspace, RangeStep step) {
+runtime::Task<void> RangeDecider::CarryOut(std::string keyspace, std::vector<RangeStep> steps,
+                                           const placement::ClusterLoad* load) {
+  std::vector<control::Command> commands;
+  const auto prepare = [&](std::size_t n) {
+    const Term term = load->shards.at(steps[n].shard).term;
+    return Prepare(std::move(steps[n]), term, keyspace, &commands);
+  };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), steps.size(), kRangeStepsAtOnce,
+                                  &prepare);
+  for (std::string& entry : EncodeBatches(std::move(commands), state_.map()->active_version)) {
+    const Status done =
+        co_await control_.ProposeCommand(std::move(entry), host_.world.Now() + kDecisionTimeout);
+    // kStaleEpoch: another change of the shard was first, which the next round sees.
+    if (!done && done.error().code != ErrorCode::kStaleEpoch) LogFailure(keyspace, done.error());
+  }
+}
+
+runtime::Task<void> RangeDecider::Prepare(RangeStep step, Term term, std::string keyspace,
+                                          std::vector<control::Command>* commands) {
+  control::ChangeBorder change;
   txn::Request request;
   if (step.what == RangeStep::What::kLead) {
     request.mutable_lead()->set_node(step.to.value);
-    COT_CO_TRY(co_await AskShard(step.shard, std::move(request)));
-    co_return Ok();
+    const auto moved = co_await borders_.AskShard(step.shard, std::move(request));
+    if (!moved) co_return LogFailure(keyspace, moved.error());
+    if (LoadTable* const table = uplink_.table()) table->NoteTransfer(step.shard, term, step.to);
+    co_return;
   }
-  control::Command command;
-  control::ChangeBorder& change = *command.mutable_change_border();
-  change.set_keyspace(std::move(keyspace));
-  change.set_at(std::move(step.at));
   if (step.what == RangeStep::What::kHalve) {
     request.mutable_halve();
-    COT_CO_ASSIGN(const txn::Reply middle, co_await AskShard(step.shard, std::move(request)));
-    if (middle.next().empty()) co_return Ok();  // it is still looking, or has only one key
-    change.set_at(middle.next());
+    const auto middle = co_await borders_.AskShard(step.shard, std::move(request));
+    if (!middle) co_return LogFailure(keyspace, middle.error());
+    if (middle->next().empty()) co_return;  // it is still looking, or has only one key
+    change.set_at(middle->next());
   } else if (step.what == RangeStep::What::kSplit) {
+    change.set_at(std::move(step.at));
     change.set_kept_until_ms(clock::MiddleMs(host_.world.WallNow()) + kKeptAfterLoadMs);
   } else {
     const placement::Shard* const shard = state_.map()->FindShard(step.shard);
-    if (shard == nullptr) co_return Ok();
+    if (shard == nullptr) co_return;
     change.set_at(shard->begin);
     change.set_merge(true);
   }
-  const Instant deadline = host_.world.Now() + kPatience;
-  const Status done = co_await Propose(command.SerializeAsString(), deadline);
-  // Somebody else was faster: the next look shows it.
-  if (!done && done.error().code != ErrorCode::kStaleEpoch) co_return done;
-  co_return Ok();
+  change.set_keyspace(std::move(keyspace));
+  *commands->emplace_back().mutable_change_border() = std::move(change);
+}
+
+void RangeDecider::LogFailure(const std::string& keyspace, const Error& error) const {
+  host_.world.log().Info("ranges", "{}: {}", keyspace, Describe(error));
 }
 
 }  // namespace coterie::node

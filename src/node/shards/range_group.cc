@@ -360,7 +360,10 @@ runtime::Task<void> RangeGroup::Hurry(txn::Owner owner) {
 runtime::Task<Result<txn::Reply>> RangeGroup::Propose(Decision decision, Term term,
                                                       Instant deadline) {
   const auto proposal = std::make_shared<Proposal>(world_.executor());
-  scope_.Spawn(Settle(decision.command.SerializeAsString(), term, decision.write, proposal));
+  const runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  scope_.Spawn(runtime::Traced(
+      runtime::TraceContextOf(waits),
+      Settle(decision.command.SerializeAsString(), term, decision.write, proposal)));
   auto reply = co_await proposal->reply.WaitUntil(deadline);
   if (!reply) co_return FailUnknown(ErrorCode::kTimedOut, "the command is in the log");
   co_return std::move(*reply);

@@ -40,7 +40,9 @@ runtime::Task<Result<txn::Reply>> RangeGroup::ReadPast(txn::Request request, Ins
   const clock::HybridTime at = TimeOf(request);
   const std::uint64_t now_ms = clock::PhysicalMs(Tick());
   const clock::HybridTime old = clock::MakeHybridTime(now_ms - kClosedAfterMs, 0);
-  if (at <= old && at > closed_) COT_CO_TRY(co_await CloseUpTo(old, deadline));
+  // A new non-voter or joining replica would keep the reader waiting for its first snapshot.
+  const bool has_state = replica().status().applied != LogIndex();
+  if (has_state && at <= old && at > closed_) COT_CO_TRY(co_await CloseUpTo(old, deadline));
   if (request.has_many() && at <= closed_) {
     txn::Reply all;
     std::size_t bytes = 0;

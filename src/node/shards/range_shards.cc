@@ -7,6 +7,7 @@
 
 #include "consensus/raft/configuration.h"
 #include "node/control/apply.h"
+#include "node/control/codec.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/settings/range_settings.h"
 #include "node/shards/raft_groups.h"
@@ -30,24 +31,29 @@ RangeReplica* RaftGroups::range(ShardId shard) {
   return splits ? BeforeSplit(shard) : nullptr;
 }
 
-RangeGroup* RaftGroups::BeforeSplit(ShardId shard) const {
+RangeGroup* RaftGroups::OpenPredecessor(ShardId shard) const {
   const placement::ClusterMapPtr map = control_state_.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   if (keyspace == nullptr || keyspace->promise.partition != keyspace::Partition::kRange) {
     return nullptr;
   }
+  const Founders founders = control_state_.FoundersOf(shard);
+  if (!founders.nodes.empty() && founders.birth == Epoch()) return nullptr;  // of the first ones
+  // It may lag behind several splits.
+  auto here = keyspace->shards.Locate(shard);
+  while (here != keyspace->shards.begin()) {
+    if (RangeGroup* const left = FindRange((--here)->id)) return left;
+  }
+  return nullptr;
+}
+
+RangeGroup* RaftGroups::BeforeSplit(ShardId shard) const {
   const auto border = control_state_.borders().find(shard);
   const bool merges =
       border != control_state_.borders().end() && border->second.work == Border::Work::kMerge;
-  if (merges) return nullptr;
-  // It may lag behind several splits.
-  auto here = std::ranges::find(keyspace->shards, shard, &Shard::id);
-  const std::string& begin = here->begin;
-  while (here != keyspace->shards.begin()) {
-    RangeGroup* const left = FindRange((--here)->id);
-    if (left != nullptr) return left->store().Has(begin) ? left : nullptr;
-  }
-  return nullptr;
+  RangeGroup* const left = merges ? nullptr : OpenPredecessor(shard);
+  if (left == nullptr) return nullptr;
+  return left->store().Has(control_state_.map()->FindShard(shard)->begin) ? left : nullptr;
 }
 
 void RaftGroups::AnswerBeforeSplit(ShardId shard) {
@@ -101,10 +107,8 @@ runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
       .active_version = [this] { return control_state_.map()->active_version; },
       .inquire = [this,
                   shard](txn::Owner owner) { return borders_->Inquire(shard, std::move(owner)); }};
-  for (const auto& [id, group] : groups_) {
-    RangeGroup* const left = group->range();
-    if (left != nullptr && !among.first_locks) among.first_locks = left->TakeLocksFor(shard);
-  }
+  if (RangeGroup* const left = OpenPredecessor(shard))
+    among.first_locks = left->TakeLocksFor(shard);
   COT_CO_ASSIGN(auto home, co_await HomeOf(shard));
   if (const auto engine = space_->Find(shard.value)) {
     COT_CO_ASSIGN(const bool made, HasState(shard));

@@ -21,6 +21,9 @@ using runtime::Task;
 namespace {
 constexpr Duration kBalanceInterval = 2s;
 constexpr std::size_t kMovesInRound = 8;
+// With many shards, the idle ones are measured only this often, for the rounds that a move needs.
+constexpr Duration kIdleShardsInterval = std::chrono::minutes(5);
+constexpr int kRoundsUntilMove = 3;
 // Longer than a reactor keeps a replica that has left it.
 constexpr Duration kStayAfterMove = std::chrono::minutes(1);
 constexpr Duration kStayAfterFailure = std::chrono::minutes(5);
@@ -100,7 +103,8 @@ Task<void> ReactorBalancer::Publish(std::shared_ptr<const ControlData> data) {
   co_await AwaitExclusive();
   const Exclusive exclusive(*this);
   auto table = std::make_shared<ShardTable>(*host_.locator.table());
-  const bool added = table->Follow(*data, host_.self, host_.active);
+  const bool added = table->Follow(*data, host_.self, host_.active, followed_.get());
+  followed_ = data;
   if (added && table->ReactorsNeeded() > 1) {
     const Status stored = co_await Store(table.get());
     if (!stored) co_return host_.world.Crash(Describe(stored.error()));
@@ -221,7 +225,7 @@ Task<Status> ReactorBalancer::Switch(ShardId shard, std::size_t to, Export* sour
 
 // ---- when to move
 
-Task<std::vector<placement::ReplicaLoad>> ReactorBalancer::MeasureLoads() {
+Task<std::vector<placement::ReplicaLoad>> ReactorBalancer::MeasureLoads(bool only_active) {
   using Loads = std::vector<placement::ReplicaLoad>;
   const Instant now = host_.world.Now();
   const auto elapsed_ms = static_cast<std::uint64_t>(
@@ -230,8 +234,10 @@ Task<std::vector<placement::ReplicaLoad>> ReactorBalancer::MeasureLoads() {
   const auto before = std::exchange(work_, {});
   Loads loads;
   for (std::size_t i = 0; i < host_.locator.count(); ++i) {
-    const auto totals = co_await host_.locator.Ask<Loads>(
-        i, kNoDeadline, [](const Reactor& at) { return Ready<Loads>(at.groups->TotalLoads()); });
+    const auto totals =
+        co_await host_.locator.Ask<Loads>(i, kNoDeadline, [only_active](const Reactor& at) {
+          return Ready<Loads>(at.groups->TotalLoads(only_active));
+        });
     for (placement::ReplicaLoad load : *totals) {
       work_[{load.shard, i}] = load.load;
       const auto earlier = before.find({load.shard, i});
@@ -247,12 +253,23 @@ Task<std::vector<placement::ReplicaLoad>> ReactorBalancer::MeasureLoads() {
 
 Task<void> ReactorBalancer::BalanceLoop() {
   bool uneven_before = false;
+  int full_rounds = 0;  // that are left
+  Instant full_at = host_.world.Now() + kIdleShardsInterval;
   while (!paused_) {
     co_await runtime::Sleep(host_.world.executor(), kBalanceInterval);
-    const std::vector<placement::ReplicaLoad> loads = co_await MeasureLoads();
+    if (host_.world.Now() >= full_at) {
+      full_at = host_.world.Now() + kIdleShardsInterval;
+      full_rounds = kRoundsUntilMove;
+    }
+    const bool only_active = full_rounds == 0 && host_.locator.reactor(0).groups->sparse();
+    if (full_rounds > 0) --full_rounds;
+    const std::vector<placement::ReplicaLoad> loads = co_await MeasureLoads(only_active);
     std::vector<placement::ReactorMove> moves =
         placement::PlanReactorMoves(loads, host_.active, kMovesInRound);
-    if (moves.empty()) moves = SpreadMovesOf(*host_.state.map(), loads, host_.active);
+    if (moves.empty() && !only_active) {
+      moves = SpreadMovesOf(*host_.state.map(), loads, host_.active);
+      if (!moves.empty()) full_rounds = kRoundsUntilMove;
+    }
     // A short burst is not worth a move.
     if (!std::exchange(uneven_before, !moves.empty()) || moves.empty()) continue;
     for (const placement::ReactorMove& move : moves) {
@@ -264,7 +281,7 @@ Task<void> ReactorBalancer::BalanceLoop() {
                              Describe(moved.error()));
     }
     // The moves have disturbed this interval.
-    std::ignore = co_await MeasureLoads();
+    std::ignore = co_await MeasureLoads(only_active);
   }
 }
 

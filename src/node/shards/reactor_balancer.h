@@ -62,10 +62,11 @@ class ReactorBalancer {
   runtime::Task<Status> Switch(ShardId shard, std::size_t to, Export* source, Import* target);
   runtime::Task<void> SetHeld(ShardId shard, bool held);
   runtime::Task<void> BalanceLoop();
-  /// The loads since the last call; empty at the first.
-  runtime::Task<std::vector<placement::ReplicaLoad>> MeasureLoads();
+  /// The loads since the last call, of the replicas that both calls have measured.
+  runtime::Task<std::vector<placement::ReplicaLoad>> MeasureLoads(bool only_active);
 
   const Host host_;
+  std::shared_ptr<const ControlData> followed_;  // by the table; null: unknown
   bool paused_ = false;
   bool moving_ = false;
   bool stored_ = false;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "node/shards/group_monitor.h"
 #include "node/shards/raft_groups.h"
 #include "node/shards/range_group.h"
 
@@ -39,7 +40,7 @@ bool RaftGroups::CanMove(ShardId shard) const {
   const placement::ClusterMapPtr map = control_state_.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   if (keyspace == nullptr) return false;
-  const auto placed = std::ranges::find(keyspace->shards, shard, &placement::Shard::id);
+  const auto placed = keyspace->shards.Locate(shard);
   const auto is_active = [](const placement::ShardReplica& replica) {
     return replica.phase == placement::Phase::kActive;
   };
@@ -58,10 +59,9 @@ bool RaftGroups::CanMove(ShardId shard) const {
          (last || !has_work(next->id));
 }
 
-std::vector<placement::ReplicaLoad> RaftGroups::TotalLoads() const {
+std::vector<placement::ReplicaLoad> RaftGroups::TotalLoads(bool only_active) const {
   std::vector<placement::ReplicaLoad> loads;
-  loads.reserve(groups_.size());
-  for (const auto& [shard, group] : groups_) {
+  const auto add = [&](ShardId shard, ModelGroup* group) {
     RaftReplica& replica = group->group().replica();
     const bool idle = replica.core().quiesced();
     const bool spreads = group->range() != nullptr && group->bytes() >= placement::kSpreadBytesMin;
@@ -71,35 +71,40 @@ std::vector<placement::ReplicaLoad> RaftGroups::TotalLoads() const {
                      .load = replica.work(),
                      .movable = movable,
                      .bytes = spreads ? group->bytes() : 0});
+  };
+  if (only_active) {
+    for (const ShardId shard : active()) add(shard, Find(shard));
+  } else {
+    for (const auto& [shard, group] : groups_) add(shard, group.get());
   }
   return loads;
 }
 
-RaftGroups::Report RaftGroups::MakeReport() const {
-  Report report{.health = log_health(), .members = {}, .bytes = {}, .quota_use = {}};
-  for (const auto& [shard, group] : groups_) {
-    const auto members = raft::MembersOf(group->group().replica().core().configuration());
-    report.members.insert(members.begin(), members.end());
-    report.bytes[shard] = group->bytes();
-    if (const auto use = QuotaUseOf(shard)) report.quota_use[shard] = *use;
-  }
-  return report;
+std::vector<ShardId> RaftGroups::RecoveredShards() const {
+  std::vector<ShardId> shards;
+  shards.reserve(recovered_.size());
+  for (const auto& [shard, log] : recovered_) shards.push_back(shard);
+  return shards;
 }
+
+RaftGroups::Report RaftGroups::MakeReport() const { return {.summaries = monitor_->Summaries()}; }
 
 std::optional<QuotaUse> RaftGroups::QuotaUseOf(ShardId shard) const {
   if (ModelGroup* const group = Find(shard)) {
     return group->kv() == nullptr ? std::nullopt : group->kv()->quota_use();
   }
   const auto report = reports_.find(locator_.ReactorOf(shard));
-  if (report == reports_.end() || !report->second.quota_use.contains(shard)) return std::nullopt;
-  return report->second.quota_use.at(shard);
+  if (report == reports_.end()) return std::nullopt;
+  const auto& summaries = report->second.summaries->groups;
+  return summaries.contains(shard) ? summaries.at(shard).quota_use : std::nullopt;
 }
 
 std::optional<std::uint64_t> RaftGroups::BytesOf(ShardId shard) const {
   if (ModelGroup* const group = Find(shard)) return group->bytes();
   const auto report = reports_.find(locator_.ReactorOf(shard));
-  if (report == reports_.end() || !report->second.bytes.contains(shard)) return std::nullopt;
-  return report->second.bytes.at(shard);
+  if (report == reports_.end()) return std::nullopt;
+  const auto& summaries = report->second.summaries->groups;
+  return summaries.contains(shard) ? std::optional(summaries.at(shard).bytes) : std::nullopt;
 }
 
 }  // namespace coterie::node

@@ -157,7 +157,6 @@ Task<Status> ReplicaImport::Open() {
   groups_.recovered_[shard_] = std::move(moved_.log);
   const placement::ClusterMapPtr map = groups_.control_state_.map();
   COT_CO_TRY(co_await groups_.OpenGroup(map->KeyspaceOf(shard_), shard_));
-  groups_.ApplyMap(*map);
   RaftReplica& replica = groups_.Find(shard_)->group().replica();
   if (!moved_.led) co_return Ok();
   replica.Campaign();

@@ -8,6 +8,7 @@ namespace {
 constexpr char kBatchFormat = 1;
 constexpr char kAcks = 1;
 constexpr char kAccount = 2;
+constexpr char kAccountReply = 3;
 
 Acks ReadAcks(wire::Reader& in) {
   Acks acks;
@@ -88,7 +89,7 @@ std::string Encode(const Acks& acks) {
 }
 
 std::string Encode(const Account& account) {
-  std::string out(1, kAccount);
+  std::string out(1, account.is_reply ? kAccountReply : kAccount);
   PutVarint(out, account.from.value);
   PutFixed64(out, account.time.value);
   wire::PutMany(out, account.shards, [&](const Account::OfShard& of) {
@@ -106,8 +107,10 @@ std::optional<std::variant<Acks, Account>> DecodeAnswer(std::string_view bytes) 
   std::variant<Acks, Account> answer;
   if (bytes.front() == kAcks) {
     answer = ReadAcks(in);
-  } else if (bytes.front() == kAccount) {
-    answer = ReadAccount(in);
+  } else if (bytes.front() == kAccount || bytes.front() == kAccountReply) {
+    Account account = ReadAccount(in);
+    account.is_reply = bytes.front() == kAccountReply;
+    answer = std::move(account);
   } else {
     return std::nullopt;
   }

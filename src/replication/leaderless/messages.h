@@ -79,6 +79,8 @@ struct Account {
   Actor from;
   HybridTime time;
   std::vector<OfShard> shards;
+  /// In a large cluster every other account asks for a reply. From version 11 on.
+  bool is_reply = false;
   friend bool operator==(const Account&, const Account&) = default;
 };
 std::string Encode(const Acks& acks);

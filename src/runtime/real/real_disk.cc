@@ -19,6 +19,7 @@
 #include <optional>
 
 #include "runtime/real/direct_writer.h"
+#include "runtime/real/disk_faults.h"
 #include "runtime/real/system_error.h"
 
 namespace coterie::runtime {
@@ -46,6 +47,10 @@ struct Descriptor {
 using DescriptorPtr = std::shared_ptr<const Descriptor>;
 
 Status WriteAll(const Descriptor& file, std::uint64_t offset, std::string_view data) {
+  DiskOperation operation;
+  if (!operation.Write(operation.NameOf(file.fd), offset, data.size())) {
+    return FromErrno(ENOSPC, "pwrite", file.path, Outcome::kUnknown);
+  }
   while (!data.empty()) {
     const ssize_t n = ::pwrite(file.fd, data.data(), data.size(), static_cast<off_t>(offset));
     if (n < 0 && errno == EINTR) continue;
@@ -53,12 +58,34 @@ Status WriteAll(const Descriptor& file, std::uint64_t offset, std::string_view d
     data.remove_prefix(static_cast<std::size_t>(n));
     offset += static_cast<std::uint64_t>(n);
   }
+  operation.Succeeded();
   return Ok();
 }
 
 Status SyncData(const Descriptor& file) {
-  if (::fdatasync(file.fd) == 0) return Ok();
-  return FailUnknown(ErrorCode::kSyncFailed, file.path + ": fdatasync: " + std::strerror(errno));
+  DiskOperation operation;
+  operation.Sync(operation.NameOf(file.fd));
+  if (::fdatasync(file.fd) != 0) {
+    return FailUnknown(ErrorCode::kSyncFailed, file.path + ": fdatasync: " + std::strerror(errno));
+  }
+  operation.Succeeded();
+  return Ok();
+}
+
+/// Returns what DirectWriter::WriteAndSync does.
+int WriteDirectly(const Descriptor& file, std::uint64_t offset, std::string_view data) {
+  DiskOperation operation;
+  if (!operation.DurableWrite(operation.NameOf(file.fd), offset, data)) return ENOSPC;
+  const int error = file.direct.WriteAndSync(file.fd, offset, data);
+  if (error == 0) operation.Succeeded();
+  return error;
+}
+
+/// Returns 0 or an errno.
+int AllocateBlocks(const Descriptor& file, std::uint64_t size) {
+  DiskOperation operation;
+  if (!operation.Allocate(operation.NameOf(file.fd), size)) return ENOSPC;
+  return ::posix_fallocate(file.fd, 0, static_cast<off_t>(size));
 }
 
 Result<std::string> ReadAll(const Descriptor& file, std::uint64_t offset, std::size_t size) {
@@ -89,7 +116,7 @@ std::int64_t NowNs() {
 }
 
 Status WriteAndSync(const Descriptor& file, std::uint64_t offset, std::string_view data) {
-  const int error = file.direct.WriteAndSync(file.fd, offset, data);
+  const int error = WriteDirectly(file, offset, data);
   if (error == 0) return Ok();
   if (error != EINVAL) return FromErrno(error, "pwritev2", file.path, Outcome::kUnknown);
   COT_TRY(WriteAll(file, offset, data));
@@ -128,15 +155,20 @@ class RealFile final : public File {
   Task<Status> WriteAndSync(std::uint64_t offset, std::string data) override;
   Task<Status> Truncate(std::uint64_t size) override {
     return pool_.Run([file = file_, size]() -> Status {
-      if (::ftruncate(file->fd, static_cast<off_t>(size)) == 0) return Ok();
-      return FromErrno(errno, "ftruncate", file->path);
+      DiskOperation operation;
+      operation.Truncate(operation.NameOf(file->fd), size);
+      if (::ftruncate(file->fd, static_cast<off_t>(size)) != 0) {
+        return FromErrno(errno, "ftruncate", file->path);
+      }
+      operation.Succeeded();
+      return Ok();
     });
   }
   Task<Status> Preallocate(std::uint64_t size) override {
     return pool_.Run([file = file_, size]() -> Status {
       struct stat before{};
       if (::fstat(file->fd, &before) != 0) return FromErrno(errno, "fstat", file->path);
-      const int error = ::posix_fallocate(file->fd, 0, static_cast<off_t>(size));
+      const int error = AllocateBlocks(*file, size);
       if (error != 0) return FromErrno(error, "fallocate", file->path);
       // Blocks that were only reserved cost a journal commit at their first write, which doubles
       // the time of each fdatasync; so they are written once here, off everybody's path.
@@ -195,12 +227,15 @@ Task<Status> RealFile::Write(std::uint64_t offset, std::string data) {
 }
 
 Result<DescriptorPtr> OpenDescriptor(const std::string& path, int flags) {
+  DiskOperation operation;
+  if ((flags & O_CREAT) != 0) operation.Create(path);
   int fd = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
   // What others keep for a node, its certificates, may be there for reading only.
   if (fd < 0 && flags == O_RDWR && (errno == EACCES || errno == EROFS)) {
     fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   }
   if (fd < 0) return FromErrno(errno, "open", path);
+  operation.Succeeded();
   return std::make_shared<const Descriptor>(fd, path);
 }
 
@@ -245,15 +280,21 @@ Task<Result<std::unique_ptr<File>>> RealDisk::Open(std::string path, Mode mode) 
 
 Task<Status> RealDisk::Rename(std::string from, std::string to) {
   return pool_.Run([from, to]() -> Status {
-    if (::rename(from.c_str(), to.c_str()) == 0) return Ok();
-    return FromErrno(errno, "rename", from);
+    DiskOperation operation;
+    operation.Rename(from, to);
+    if (::rename(from.c_str(), to.c_str()) != 0) return FromErrno(errno, "rename", from);
+    operation.Succeeded();
+    return Ok();
   });
 }
 
 Task<Status> RealDisk::Remove(std::string path) {
   return pool_.Run([path] {
     std::error_code error;
+    DiskOperation operation;
+    operation.Remove(path);
     std::filesystem::remove_all(path, error);
+    if (!error) operation.Succeeded();
     return FromErrorCode(error, "remove", path);
   });
 }
@@ -261,7 +302,10 @@ Task<Status> RealDisk::Remove(std::string path) {
 Task<Status> RealDisk::MakeDir(std::string path) {
   return pool_.Run([path] {
     std::error_code error;
+    DiskOperation operation;
+    operation.Create(path);
     std::filesystem::create_directories(path, error);
+    if (!error) operation.Succeeded();
     return FromErrorCode(error, "mkdir", path);
   });
 }
@@ -269,8 +313,13 @@ Task<Status> RealDisk::MakeDir(std::string path) {
 Task<Status> RealDisk::SyncDir(std::string path) {
   return pool_.Run([path]() -> Status {
     COT_ASSIGN(const DescriptorPtr dir, OpenDescriptor(path, O_RDONLY | O_DIRECTORY));
-    if (::fsync(dir->fd) == 0) return Ok();
-    return FailUnknown(ErrorCode::kSyncFailed, path + ": fsync: " + std::strerror(errno));
+    DiskOperation operation;
+    operation.SyncDirectory(path);
+    if (::fsync(dir->fd) != 0) {
+      return FailUnknown(ErrorCode::kSyncFailed, path + ": fsync: " + std::strerror(errno));
+    }
+    operation.Succeeded();
+    return Ok();
   });
 }
 
@@ -303,7 +352,10 @@ Task<Result<DiskSpace>> RealDisk::Space(std::string path) {
     const std::uint64_t block = status.f_frsize;
     // What is kept for root is neither: `df` counts in the same way.
     const std::uint64_t used = status.f_blocks - status.f_bfree;
-    return DiskSpace{.free = status.f_bavail * block, .total = (used + status.f_bavail) * block};
+    const DiskFaults* const faults = DiskFaults::Active();
+    const bool full = faults != nullptr && faults->full();
+    return DiskSpace{.free = full ? 0 : status.f_bavail * block,
+                     .total = (used + status.f_bavail) * block};
   });
 }
 

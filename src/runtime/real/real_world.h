@@ -49,7 +49,7 @@ class RealWorld final : public World {
   Instant BootNow() override;
   Random& random() override { return random_; }
   Network& network() override { return network_; }
-  Disk& disk() override { return disk_; }
+  Disk& disk() override { return DiskLayerOr(disk_); }
   Logger& log() override { return log_; }
   ProcessUsage Usage() override;
   std::size_t DescriptorsMax() override;

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <ctime>
 
+#include "runtime/real/clock_fault.h"
+
 namespace coterie::runtime {
 namespace {
 
@@ -49,7 +51,9 @@ WallInterval WallClock::Read(ClockReading now) {
   const std::int64_t bound = discipline_.synchronized
                                  ? discipline_.error_max_ns + elapsed * kStrayPerMillion / 1'000'000
                                  : kUnknownBoundNs;
-  return {now.wall_ns - bound, now.wall_ns + bound, discipline_.synchronized};
+  const std::int64_t offset = injected_clock_offset_ns.load(std::memory_order_relaxed);
+  const std::int64_t error = bound + std::abs(offset);
+  return {now.wall_ns + offset - error, now.wall_ns + offset + error, discipline_.synchronized};
 }
 
 }  // namespace coterie::runtime

@@ -44,6 +44,10 @@ void Connection::Send(int side, std::string_view bytes) {
   COT_ASSERT(!pipe.fin_sent);
   fabric_.trace().Note(fabric_.scheduler().now(), ends_[side].node, EventKind::kSend,
                        ends_[1 - side].node, bytes.size());
+  ++fabric_.traffic[ends_[side].node].writes_sent;
+  Traffic& receiver = fabric_.traffic[ends_[1 - side].node];
+  ++receiver.writes_received;
+  receiver.bytes_received += bytes.size();
   if (bytes.size() > 1 && fabric_.random().Chance(fabric_.streams().split)) {
     const std::size_t cut = 1 + fabric_.random().Below(bytes.size() - 1);
     pipe.bytes.append(bytes.substr(0, cut));

@@ -26,17 +26,13 @@ Fabric::~Fabric() { COT_ASSERT(connections_.front() == nullptr); }
 void Fabric::AddHost(std::uint32_t node, const std::string& host) {
   COT_ASSERT(node == hosts_.size());
   COT_ASSERT(!by_host_.contains(host));
-  const std::size_t before = hosts_.size();
   hosts_.push_back(host);
   by_host_.emplace(host, node);
   next_port_.push_back(32768);
   open_sockets.push_back(0);
   sockets_max.push_back(1 << 20);
-  std::vector<Link> links((before + 1) * (before + 1), Link{default_link_, false});
-  for (std::size_t i = 0; i < before; ++i) {
-    for (std::size_t j = 0; j < before; ++j) links[i * (before + 1) + j] = links_[i * before + j];
-  }
-  links_ = std::move(links);
+  traffic.emplace_back();
+  links_.resize(hosts_.size() * hosts_.size(), Link{default_link_, false});
   up_.push_back(false);
   powered_.push_back(true);
 }

@@ -17,6 +17,13 @@ class Connection;
 class SimListener;
 class SimDatagramSocket;
 
+/// What a node's streams have carried. A write counts for its receiver when it is sent.
+struct Traffic {
+  std::uint64_t writes_sent = 0;
+  std::uint64_t writes_received = 0;
+  std::uint64_t bytes_received = 0;
+};
+
 /// The network between all nodes of a simulation: hosts, links per ordered pair of nodes, and what
 /// is under way. Node numbers start at 1.
 class Fabric {
@@ -66,6 +73,7 @@ class Fabric {
   std::vector<std::int64_t> open_sockets;
   /// How many each may have: a node's process limit.
   std::vector<std::int64_t> sockets_max;
+  std::vector<Traffic> traffic;  ///< of each node
   bool OutOfSockets(std::uint32_t node) const { return open_sockets[node] >= sockets_max[node]; }
 
  private:
@@ -75,10 +83,12 @@ class Fabric {
   };
   struct Packet;
 
-  Link& At(std::uint32_t from, std::uint32_t to) { return links_[from * up_.size() + to]; }
-  const Link& At(std::uint32_t from, std::uint32_t to) const {
-    return links_[from * up_.size() + to];
+  /// The links of node n follow those of all earlier nodes, so a new node only appends.
+  static std::size_t IndexOf(std::size_t from, std::size_t to) {
+    return from >= to ? (from * from) + to : (to * to) + to + 1 + from;
   }
+  Link& At(std::uint32_t from, std::uint32_t to) { return links_[IndexOf(from, to)]; }
+  const Link& At(std::uint32_t from, std::uint32_t to) const { return links_[IndexOf(from, to)]; }
   void Launch(std::uint32_t from, std::uint32_t target, Datagram datagram, const Address& to);
   void Land(Packet& packet);
 

@@ -32,7 +32,7 @@ class SimWorld final : public World {
   WallInterval WallNow() override;
   Random& random() override { return random_; }
   Network& network() override { return network_; }
-  Disk& disk() override { return disk_; }
+  Disk& disk() override { return DiskLayerOr(disk_); }
   Logger& log() override { return log_; }
   std::size_t DescriptorsMax() override;
   Task<void> Offload(std::function<void()> work) override;

@@ -108,6 +108,7 @@ class Simulation {
   /// Everything that happened so far, and the state of the random streams.
   std::uint64_t trace_hash() const;
   std::uint64_t events() const { return scheduler_.trace_events(); }
+  const Traffic& traffic(NodeHandle node) const { return fabric_.traffic[node.index]; }
   /// For the harness's own draws.
   Random& random() { return random_; }
 

@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "keyspace/files.h"
 #include "node/kind/stream_admin.h"
+#include "placement/hash_range.h"
 #include "runtime/memory_budget.h"
 #include "service/backup/cut.h"
 #include "service/backup/operations.h"
@@ -49,7 +50,7 @@ Backups::Backups(Host host) : host_(host) {
     const placement::ClusterMapPtr map = host_.shards.directory().map();
     for (const auto& [name, keyspace] : map->keyspaces) {
       if (keyspace.shards.empty()) continue;
-      const auto found = completed_s_.find(keyspace.shards.front().id);
+      const auto found = completed_s_.find(placement::IdentityOf(keyspace));
       if (found == completed_s_.end()) continue;
       out.Add(Metric::kBackupTime, static_cast<double>(found->second), {name});
     }
@@ -82,6 +83,9 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   place.alone = what.alone;
   place.skip_unreadable = what.skip_unreadable;
   place.filter = std::move(what.filter);
+  place.cursor = std::move(what.cursor);
+  place.resumable = what.resumable;
+  const ShardId identity = placement::IdentityOf(*view.keyspace);
   const auto held = std::make_shared<Held>(host_.world, place.keyspace);
   place.job = &held->job;
   const backup::IdleAtExit step(held->job);
@@ -104,7 +108,8 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
               .moment = (*cut)->moment(),
               .revision = (*cut)->revision(),
               .at_ms = (*cut)->at_ms(),
-              .redis_model = (*cut)->redis_model()};
+              .redis_model = (*cut)->redis_model(),
+              .identity = identity.value};
   held->cut = std::move(*cut);
   held->asked_at = host_.world.Now();
   held_[begun.cut] = held;
@@ -148,7 +153,7 @@ void Backups::RecordCompleted(std::string_view keyspace, std::uint64_t age_s) {
   const View view = host_.shards.directory().Find(keyspace);
   if (view.keyspace == nullptr || view.keyspace->shards.empty()) return;
   const std::uint64_t now_s = clock::MiddleMs(host_.world.WallNow()) / 1000;
-  std::uint64_t& newest = completed_s_[view.keyspace->shards.front().id];
+  std::uint64_t& newest = completed_s_[placement::IdentityOf(*view.keyspace)];
   newest = std::max(newest, now_s - std::min(age_s, now_s));
 }
 

@@ -59,6 +59,7 @@ class Backups {
     std::int64_t revision = 0;  ///< of a kv keyspace
     std::uint64_t at_ms = 0;    ///< of one that is partitioned by range
     bool redis_model = false;
+    std::uint64_t identity = 0;  ///< differs for a keyspace that is created again
   };
   struct What {
     std::string keyspace;
@@ -71,6 +72,9 @@ class Backups {
     bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
     backup::ExportFilter filter{};
     bool importing = false;  ///< of the Redis model: also what an unfinished restore has written
+    /// With `since`: where the last cut of streams, events or tables ended (archive_protocol.h).
+    std::string cursor{};
+    bool resumable = false;  ///< of streams: each partition's extent says where an archive resumes
   };
   /// Fixes a moment of the keyspace. Errors:
   /// kNoKeyspace, kNotReplica, kOverloaded, kTooFewReplicas, kCompacted, those of a read.

@@ -8,6 +8,7 @@
 
 #include "clock/wall_interval.h"
 #include "model/cells/contents.h"
+#include "placement/hash_range.h"
 #include "service/backup/cut.h"
 #include "service/backup/mutants.h"
 
@@ -24,6 +25,16 @@ constexpr std::size_t kEditsAtOnce = 200;
 
 bool Has(const std::vector<ShardId>& shards, ShardId shard) {
   return std::ranges::find(shards, shard) != shards.end();
+}
+
+/// Error kNotReplica: one of them has been split, so the caller must choose the shards again.
+Status CheckShardsExist(const placement::Keyspace& keyspace, const std::vector<ShardId>& shards) {
+  for (const ShardId shard : shards) {
+    if (keyspace.shards.Find(shard) != nullptr) continue;
+    return Fail(ErrorCode::kNotReplica,
+                fmt::format("Keyspace '{}' has no shard {}.", keyspace.promise.name, shard.value));
+  }
+  return Ok();
 }
 
 class CellsCut final : public Cut {
@@ -79,8 +90,10 @@ Task<Status> AwaitStable(const Place* place, const std::vector<placement::Shard>
   Cells& cells = *place->directory.cells();
   const std::uint64_t asked_ms = clock::MiddleMs(place->world.DateNow());
   resilience::Backoff backoff(resilience::kRoutingRetry);
+  for (const placement::Shard& shard : *shards) cells.RenewStableTime(shard.id);
   for (const placement::Shard& shard : *shards) {
     while (clock::PhysicalMs(cells.StableTime(shard)) <= asked_ms) {
+      cells.RenewStableTime(shard.id);
       if (!cells.Serves(shard)) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
       if (place->world.Now() >= deadline) {
         co_return Fail(ErrorCode::kTooFewReplicas,
@@ -111,6 +124,7 @@ Task<Status> WriteBack(runtime::Job* job, cells::Store* store) {
 Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant deadline) {
   const View view = place.directory.Find(place.keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place.keyspace);
+  COT_CO_TRY(CheckShardsExist(*view.keyspace, shards));
   std::vector<placement::Shard> wanted;
   for (const placement::Shard& shard : view.keyspace->shards) {
     if (shards.empty() || Has(shards, shard.id)) wanted.push_back(shard);
@@ -122,7 +136,9 @@ Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant 
   // One turn from here on: what is in the engine then is one state.
   shards.clear();
   for (const placement::Shard& shard : wanted) {
-    if (!cells.Serves(shard)) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
+    // Without a quorum, nothing ends a split that has sealed the shard.
+    const bool stranded = place.alone && placement::IsSealed(shard) && cells.Holds(shard.id);
+    if (!cells.Serves(shard) && !stranded) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
     (void)cells.store().Keys(shard.id, {}, 0);  // the rest of what changed
     shards.push_back(shard.id);
   }
@@ -134,6 +150,7 @@ Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant 
 Task<Status> RestoreCells(const Place* place, const Returned* returned, Instant deadline) {
   const View view = place->directory.Find(place->keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place->keyspace);
+  COT_CO_TRY(CheckShardsExist(*view.keyspace, returned->shards));
   Cells& cells = *place->directory.cells();
   std::map<ShardId, WriteTicket> last;
   std::size_t edits = 0;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "model/kv/import.h"
 #include "node/kind/feeds.h"
 #include "node/route/kv_client.h"
+#include "service/backup/committed_blobs.h"
 #include "service/backup/cut.h"
 
 namespace coterie::node::backup {
@@ -23,7 +25,8 @@ namespace {
 
 constexpr std::size_t kReadBytes = 256u << 10;
 constexpr Duration kReadPatience = 10s;
-const std::string kAll(1, '\0');  // as a key and as range_end
+constexpr Duration kFeedPoll = 105ms;  // a feed's shortest window is 100 ms
+const std::string kAll(1, '\0');       // as a key and as range_end
 /// Of a lease that has ended since: so is what came back with it, soon.
 constexpr std::int64_t kEndsSoon = 60;
 
@@ -91,26 +94,40 @@ class KvChanges final : public Cut {
   bool over_;
 };
 
-/// Not the cluster's own records: feeds do not tell them.
+/// Not the cluster's own records: feeds do not tell them. Of file storage, the rows of chunks are
+/// replaced by the bytes of each blob that an object takes.
 class RangeChanges final : public Cut {
  public:
   RangeChanges(Place place, std::unique_ptr<Feed> feed, std::uint64_t until_ms)
-      : place_(std::move(place)), feed_(std::move(feed)), until_ms_(until_ms) {}
+      : place_(std::move(place)), feed_(std::move(feed)), until_ms_(until_ms) {
+    if (place_.files != nullptr) blobs_.emplace(*place_.files, place_.skip_unreadable);
+  }
 
   std::string moment() const override { return fmt::format("{} ms", until_ms_); }
   std::uint64_t at_ms() const override { return until_ms_; }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
-    const Instant deadline = place_.world.Now() + kReadPatience;
-    while (!over_ && !block->full()) {
-      COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kReadBytes, deadline));
+    runtime::World& world = place_.world;
+    const Instant deadline = world.Now() + kReadPatience;
+    while (!block->full()) {
+      if (blobs_ && !blobs_->empty()) {
+        if (world.Now() >= deadline) break;  // the client waits for a block
+        COT_CO_TRY(co_await blobs_->ReadSome(block));
+        co_await NextStep(*place_.job);
+        continue;
+      }
+      if (over_) co_return false;
+      if (world.Now() >= deadline && !block->empty()) break;
+      if (world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut);
+      // Given more time, the feed of an idle keyspace would spend all of it waiting for a write.
+      COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kReadBytes, world.Now()));
       for (const feed::Change& change : page.changes()) {
-        if (change.time_ms() < until_ms_) Add(change, *block);
+        if (change.time_ms() < until_ms_ && (!blobs_ || blobs_->Keeps(change))) Add(change, *block);
       }
       over_ = page.resolved_ms() >= until_ms_;
-      if (!over_ && place_.world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut);
+      if (!over_ && page.changes().empty()) co_await runtime::Sleep(world.executor(), kFeedPoll);
     }
-    co_return !over_;
+    co_return true;
   }
 
  private:
@@ -126,6 +143,7 @@ class RangeChanges final : public Cut {
   const Place place_;
   const std::unique_ptr<Feed> feed_;
   const std::uint64_t until_ms_;
+  std::optional<CommittedBlobs> blobs_;
   bool over_ = false;
 };
 

@@ -71,6 +71,8 @@ struct Place {
   std::string prefix{};          ///< of the names of its streams, which backups do not have
   bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
   ExportFilter filter{};
+  std::string cursor{};         ///< as in Backups::What
+  bool resumable = false;       ///< the same
   runtime::Job* job = nullptr;  ///< for a cut, which it outlives; of the same reactor
 };
 
@@ -110,6 +112,7 @@ CutPtr CutSurvivingRegisters(Place place, std::vector<ShardId> shards);
 Result<CutPtr> CutTables(const Place& place);
 runtime::Task<Result<CutPtr>> CutRanges(Place place, Instant deadline);
 runtime::Task<Result<CutPtr>> CutEvents(Place place, Instant deadline);
+/// With `place.cursor`, this is also the cut of changes.
 runtime::Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards,
                                          Instant deadline);
 
@@ -117,6 +120,11 @@ runtime::Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shard
 /// millisecond on. Errors: and kCompacted, ErrorCode::kFeedBehind: that is not kept any more.
 runtime::Task<Result<CutPtr>> CutKvChanges(Place place, std::int64_t since, Instant deadline);
 runtime::Task<Result<CutPtr>> CutRangeChanges(Place place, std::uint64_t since_ms);
+/// archive_protocol.h has the records of these two.
+runtime::Task<Result<CutPtr>> CutEventChanges(Place place, std::uint64_t position,
+                                              std::string cursor, Instant deadline);
+runtime::Task<Result<CutPtr>> CutTableChanges(Place place, std::uint64_t since_ms,
+                                              Instant deadline);
 
 /// Takes the next off `records` that one command, or one write, may have: with more a replica would
 /// take longer than a turn is to be. One alone may be of any size. Views are into `records`.

@@ -35,6 +35,12 @@ struct DataStatus {
     std::string problem;  ///< why it takes no data; "": it does
   };
 
+  /// The items that one node is responsible for. The shares of all nodes are disjoint.
+  struct Share {
+    std::uint64_t total = 0;
+    Damage damage{};
+  };
+
   std::string keyspace;
   std::string unit;       ///< what the items are, in the plural
   std::string copy_unit;  ///< and their copies
@@ -50,6 +56,8 @@ struct DataStatus {
   std::vector<std::string> pending{};  ///< other work, for people
   std::vector<Disk> disks{};           ///< of this node
   std::vector<DrainStep> drains{};
+  /// In a large cluster, where `total` and `cluster` may cover only the items on this node.
+  std::optional<Share> share{};
 };
 
 /// One node's answers about a keyspace of any data model.

@@ -30,6 +30,13 @@ class EventsCut final : public Cut {
         reader_(*engine_, view_.get()),
         last_(last) {}
 
+  /// Makes it a cut of changes. `unchanged`: it has only the next cursor.
+  void FollowFrom(std::uint64_t position, std::string next_cursor, bool unchanged) {
+    reader_.SkipEventsTo(position);
+    next_cursor_ = std::move(next_cursor);
+    unchanged_ = unchanged;
+  }
+
   std::string moment() const override { return fmt::format("event {}", last_); }
   std::int64_t revision() const override { return static_cast<std::int64_t>(last_); }
   bool IsHere() const override {
@@ -43,7 +50,9 @@ class EventsCut final : public Cut {
     };
     while (!block->full()) {
       if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      COT_CO_ASSIGN(const bool more, reader_.ReadSome(visit));
+      COT_CO_ASSIGN(const bool more, unchanged_ ? Result<bool>(false) : reader_.ReadSome(visit));
+      if (!more && !next_cursor_.empty())
+        block->Add("", {.kind = BackupKind::kMoment, .bytes = next_cursor_});
       if (!more) co_return false;
       co_await NextStep(*place_.job);
     }
@@ -58,6 +67,8 @@ class EventsCut final : public Cut {
   const std::unique_ptr<storage::ReadView> view_;
   events::ContentsReader reader_;
   const std::uint64_t last_;
+  std::string next_cursor_;
+  bool unchanged_ = false;
 };
 
 /// Errors: kNoKeyspace, kNotReplica.
@@ -78,17 +89,34 @@ Task<Status> ProposeEventImport(Replica* replica, std::string command, Instant d
   co_return Ok();
 }
 
-}  // namespace
-
-Task<Result<CutPtr>> CutEvents(Place place, Instant deadline) {
+/// Also returns the shard's record as of the cut.
+Task<Result<std::unique_ptr<EventsCut>>> OpenEventsCut(Place place, events::ShardRecord* shard,
+                                                       Instant deadline) {
   COT_CO_ASSIGN(auto here, Here(place));
   if (!place.alone) COT_CO_TRY(co_await here.second.replica->ReadBarrier(deadline));
   COT_CO_ASSIGN(here, Here(place));
-  events::ShardRecord shard;
   COT_CO_ASSIGN(const auto meta, here.second.engine->Get(std::string(1, events::layout::kMeta)));
-  if (meta && !shard.ParseFromString(*meta)) co_return Fail(ErrorCode::kCorruptState, "events");
+  if (meta && !shard->ParseFromString(*meta)) co_return Fail(ErrorCode::kCorruptState, "events");
   co_return std::make_unique<EventsCut>(std::move(place), here.first, std::move(here.second),
-                                        shard.last());
+                                        shard->last());
+}
+
+}  // namespace
+
+Task<Result<CutPtr>> CutEvents(Place place, Instant deadline) {
+  events::ShardRecord shard;
+  COT_CO_ASSIGN(auto cut, co_await OpenEventsCut(std::move(place), &shard, deadline));
+  co_return CutPtr(std::move(cut));
+}
+
+// The cursor is the index of the log.
+Task<Result<CutPtr>> CutEventChanges(Place place, std::uint64_t position, std::string cursor,
+                                     Instant deadline) {
+  events::ShardRecord shard;
+  COT_CO_ASSIGN(auto cut, co_await OpenEventsCut(std::move(place), &shard, deadline));
+  const std::string next = fmt::to_string(shard.index());
+  cut->FollowFrom(position, next, next == cursor);
+  co_return CutPtr(std::move(cut));
 }
 
 Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant deadline) {

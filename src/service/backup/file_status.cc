@@ -7,6 +7,7 @@
 
 #include "model/files/redundancy.h"
 #include "service/files/census.h"
+#include "service/files/chunk_index.h"
 
 namespace coterie::node::backup {
 namespace {
@@ -33,12 +34,13 @@ void AddCounts(const ChunkCensus& census, const chunks::Store& store, DataStatus
   }
 }
 
-void AddConversions(const files::Converter& converter, DataStatus& status) {
+/// `whole`: the counts are those of all chunks.
+void AddConversions(const files::Converter& converter, bool whole, DataStatus& status) {
   for (const auto& [bucket, progress] : converter.buckets()) {
     if (progress.raised) status.current = false;
     if (progress.checked_ms == 0) {
       status.pending.push_back(fmt::format("the redundancy of bucket {} is being checked", bucket));
-    } else if (progress.unconverted > 0) {
+    } else if (whole && progress.unconverted > 0) {
       status.pending.push_back(fmt::format("{} chunks of bucket {} are being converted to {}",
                                            progress.unconverted, bucket,
                                            files::ToText(progress.redundancy)));
@@ -86,11 +88,17 @@ runtime::Task<DataStatus> SurveyChunks(const Place* place, std::optional<Instant
                     .copy_unit = "fragments",
                     .hint = "`coterie fs fsck BUCKET` names the affected objects.",
                     .current = census.IsCurrent()};
-  if (census.last() != nullptr) AddCounts(*census.last(), place->files->store(), status);
-  AddConversions(census.converter(), status);
+  const ChunkCensus* const last = census.last();
+  if (last != nullptr) AddCounts(*last, place->files->store(), status);
+  if (last != nullptr && files::UsesChunkIndex(*place->files))
+    status.share = {.total = last->chunks_in_care, .damage = ToDamage(last->by_rows_in_care)};
+  const bool whole = last == nullptr || last->whole;
+  AddConversions(census.converter(), whole, status);
+  // The first node and the control leader see all chunks, and report the drains.
+  if (!whole) co_return status;
   const placement::ClusterMapPtr map = place->directory.map();
   for (const auto& [id, node] : map->nodes) {
-    if (node.draining && census.Retains(id)) AddDrain(census.last(), id, status);
+    if (node.draining && census.Retains(id)) AddDrain(last, id, status);
   }
   co_return status;
 }
@@ -99,10 +107,11 @@ runtime::Task<Result<std::string>> FindLastFragments(const Place* place,
                                                      Operations::Removal removal,
                                                      Instant deadline) {
   files::Census& census = *place->files->census();
-  const bool recounted = co_await census.Recount(deadline);
+  const bool recounted = co_await census.Recount(deadline, /*whole=*/true);
   // A large store takes longer. A node that has been down since the last census has got nothing
   // new.
-  if (!recounted && (!census.IsCurrent() || census.last()->membership.up.contains(removal.node))) {
+  if (!recounted && (!census.IsCurrent() || !census.last()->whole ||
+                     census.last()->membership.up.contains(removal.node))) {
     co_return Fail(ErrorCode::kTimedOut, "its chunks have not been counted yet");
   }
   const auto holder = census.last()->holders.find(removal.node);

@@ -56,7 +56,7 @@ std::string UpgradeCaveat(const Place& place, std::string_view deletes) {
 
 KeyspaceStatus SurveyShards(const std::string& name, const Operations::SurveyInput& input) {
   KeyspaceStatus status{.keyspace = name};
-  const std::vector<placement::Shard>& shards = input.map->Find(name)->shards;
+  const placement::ShardList& shards = input.map->Find(name)->shards;
   for (const placement::Shard& shard : shards) {
     const auto log = input.logs.find(shard.id);
     if (log == input.logs.end()) continue;
@@ -285,7 +285,7 @@ std::vector<std::string> FindStreamCatalogLosses(const Place& place) {
   std::vector<std::string> losses;
   const View view = place.directory.Find(keyspace::kStreamKeyspace);
   if (view.keyspace == nullptr || view.keyspace->shards.empty()) return losses;
-  const std::vector<placement::Shard>& shards = view.keyspace->shards;
+  const placement::ShardList& shards = view.keyspace->shards;
   const auto here = std::ranges::count_if(shards, [&](const placement::Shard& shard) {
     return place.directory.IsOpen(*view.keyspace, shard);
   });
@@ -319,8 +319,9 @@ class StreamOperations final : public CutOperations {
   CutTask Export(Place place, Selection selection, Instant deadline) const override {
     return CutStreams(std::move(place), std::move(selection.shards), deadline);
   }
-  CutTask ExportChanges(Place, Selection, std::uint64_t, Instant) const override {
-    return RefuseChanges();
+  CutTask ExportChanges(Place place, Selection selection, std::uint64_t,
+                        Instant deadline) const override {
+    return CutStreams(std::move(place), std::move(selection.shards), deadline);
   }
   Task<Status> Import(const Place* place, Returned returned, const std::string*,
                       Instant deadline) const override {
@@ -342,8 +343,13 @@ class EventOperations final : public CutOperations {
     };
     return CutOnReactors(std::move(place), std::move(selection.all_shards), open);
   }
-  CutTask ExportChanges(Place, Selection, std::uint64_t, Instant) const override {
-    return RefuseChanges();
+  CutTask ExportChanges(Place place, Selection selection, std::uint64_t since,
+                        Instant deadline) const override {
+    const auto open = [since, cursor = place.cursor, deadline](Place at,
+                                                               const std::vector<ShardId>&) {
+      return CutEventChanges(std::move(at), since, cursor, deadline);
+    };
+    return CutOnReactors(std::move(place), std::move(selection.all_shards), open);
   }
   Task<Status> Import(const Place* place, Returned returned, const std::string* bytes,
                       Instant deadline) const override {
@@ -371,8 +377,9 @@ class TableOperations final : public CutOperations {
     }
     co_return CutTables(place);
   }
-  CutTask ExportChanges(Place, Selection, std::uint64_t, Instant) const override {
-    return RefuseChanges();
+  CutTask ExportChanges(Place place, Selection, std::uint64_t since,
+                        Instant deadline) const override {
+    return CutTableChanges(std::move(place), since, deadline);
   }
   Task<Status> Import(const Place* place, Returned returned, const std::string*,
                       Instant deadline) const override {
@@ -409,8 +416,9 @@ class FileOperations final : public Operations {
   CutTask Export(Place place, Selection, Instant deadline) const override {
     return CutRanges(std::move(place), deadline);
   }
-  CutTask ExportChanges(Place, Selection, std::uint64_t, Instant) const override {
-    return RefuseChanges();
+  CutTask ExportChanges(Place place, Selection, std::uint64_t since, Instant) const override {
+    if (place.files == nullptr) return RefuseChanges();
+    return CutRangeChanges(std::move(place), since);
   }
   SalvageMethod DescribeSalvage(const Place&) const override {
     return {.source = SalvageSource::kPages, .contents = "objects"};

@@ -90,7 +90,8 @@ class RangesCut final : public Cut {
       for (txn::Item& item : page.items) {
         if (place_.files != nullptr && files::ChunkExport::IsChunkRow(item.key())) {
           chunks_.push_back(std::move(item));
-        } else if (place_.files == nullptr || !files::ChunkExport::IsCellRow(item.key())) {
+        } else if (place_.files == nullptr || (!files::ChunkExport::IsCellRow(item.key()) &&
+                                               !files::ChunkExport::IsIndexRow(item.key()))) {
           Add(item, *block);
         }
       }

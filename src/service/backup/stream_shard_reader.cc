@@ -2,9 +2,26 @@
 
 #include <utility>
 
+#include "model/streams/layout.h"
 #include "node/kind/stream_replica.h"
 
 namespace coterie::node::backup {
+namespace {
+
+/// An import ignores these fields, also in earlier releases.
+std::string ResumableExtent(std::string_view plain, std::uint64_t incarnation,
+                            const streams::ContentsReader::Omitted& omitted) {
+  streams::PartitionRecord extent;
+  extent.set_slot(incarnation);
+  for (const auto& [producer, first] : omitted) {
+    streams::OpenTransaction& transaction = *extent.add_open();
+    transaction.set_producer(producer);
+    transaction.set_first(first);
+  }
+  return std::string(plain) + extent.SerializeAsString();  // protobuf merges the two
+}
+
+}  // namespace
 
 runtime::Task<Status> StreamShardReader::CatchUp(Instant deadline) {
   const auto here = LoggedShardOf(ordered_, shard_);
@@ -41,17 +58,26 @@ Status StreamShardReader::TakeView(const StreamPlaces::Decisions& decisions) {
   return Ok();
 }
 
-runtime::Task<Result<StreamShardReader::Rows>> StreamShardReader::ReadSome(std::string partition) {
+runtime::Task<Result<StreamShardReader::Rows>> StreamShardReader::ReadSome(
+    std::string partition, std::optional<PartitionCursor> from) {
   co_await NextStep(job_);
   const IdleAtExit step(job_);
   COT_CO_TRY(CheckSameReplica());
+  // The name contains the stream's random ID.
+  const std::uint64_t incarnation = Crc32c(partition);
   if (reader_ == nullptr) {
     streams::ContentsReader::Omitted omitted = omitted_[partition];
     reader_ = std::make_unique<streams::ContentsReader>(*here_.engine, view_.get(),
                                                         std::move(partition), std::move(omitted));
+    if (from && from->incarnation == incarnation) reader_->SkipTo(from->offset);
   }
   Rows read;
-  const auto visit = [&read](const streams::ContentRow& row) {
+  const auto visit = [&](streams::ContentRow row) {
+    std::string extent;
+    if (from && row.space == streams::layout::kPartitions) {
+      extent = ResumableExtent(row.value, incarnation, reader_->omitted());
+      row.value = extent;
+    }
     Append(row, read.rows.emplace_back(row.space, std::string()).bytes);
   };
   COT_CO_ASSIGN(read.more, reader_->ReadSome(visit));

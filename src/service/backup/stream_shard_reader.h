@@ -2,12 +2,14 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "model/streams/contents.h"
 #include "model/streams/store.h"
 #include "node/kind/stream_admin.h"
+#include "service/backup/archive_protocol.h"
 #include "service/backup/cut.h"
 
 namespace coterie::node::backup {
@@ -38,8 +40,10 @@ class StreamShardReader {
     std::vector<Row> rows;
     bool more = false;  ///< of the same partition
   };
-  /// The next rows of a partition. Once it has no more, another one may be read.
-  runtime::Task<Result<Rows>> ReadSome(std::string partition);
+  /// The next rows of a partition. Once it has no more, another one may be read. With `from`, its
+  /// batches begin there, and its extents have the incarnation as `slot` and the omitted
+  /// transactions as `open`.
+  runtime::Task<Result<Rows>> ReadSome(std::string partition, std::optional<PartitionCursor> from);
 
  private:
   Status CheckSameReplica() const;

@@ -11,6 +11,7 @@
 #include "base/coding.h"
 #include "base/feature.h"
 #include "clock/wall_interval.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/streams.h"
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
@@ -93,9 +94,10 @@ std::optional<StreamPartition> TakePartition(std::string_view& in) {
 /// and the positions of consumers: these are read first, so no position is behind the end.
 class StreamsCut final : public Cut {
  public:
-  StreamsCut(Place place, std::vector<ShardId> shards, bool lists)
+  StreamsCut(Place place, std::vector<ShardId> shards, bool lists, StreamCursor cursor)
       : place_(std::move(place)),
         shards_(std::move(shards)),
+        cursor_(std::move(cursor)),
         lists_(lists),
         streams_(place_.places->In(place_.keyspace)) {}
 
@@ -300,15 +302,17 @@ class StreamsCut final : public Cut {
       co_return Fail(ErrorCode::kNotFound, "a read of this backup was interrupted");
     }
     const Partition& partition = partitions_[next_];
-    const auto read = [name = partition.where.name](StreamShardReader& at) {
-      return at.ReadSome(name);
+    const std::string_view name = NameOf(partition.stream);
+    const std::string head = PartitionText(name, partition.number);
+    std::optional<PartitionCursor> from;
+    if (place_.resumable) from = cursor_.contains(head) ? cursor_.at(head) : PartitionCursor();
+    const auto read = [where = partition.where.name, from](StreamShardReader& at) {
+      return at.ReadSome(where, from);
     };
     COT_CO_ASSIGN(const StreamShardReader::Rows some,
                   co_await here_.at(partition.where.shard)
                       .reader->Call<StreamShardReader::Rows>(Instant::max(), read));
     reading_ = false;
-    const std::string_view name = NameOf(partition.stream);
-    const std::string head = PartitionText(name, partition.number);
     const std::string key = fmt::format("{}/{}", name, partition.number);
     const bool compacts = streams::LimitsOf(streams_[partition.stream].settings).compacts;
     for (const StreamShardReader::Rows::Row& row : some.rows) {
@@ -325,6 +329,7 @@ class StreamsCut final : public Cut {
 
   const Place place_;
   const std::vector<ShardId> shards_;
+  const StreamCursor cursor_;
   bool lists_;
   std::vector<StreamInfo> streams_;
   std::map<std::string, std::size_t, std::less<>> by_name_;
@@ -436,6 +441,14 @@ class Restoring {
     const auto letters = info.settings.find(kDeadLetters);
     if (letters != info.settings.end() && names_.contains(letters->second))
       letters->second.insert(0, place_.prefix);
+    // The keyspace may have been altered since the stream was created.
+    if (const View home = place_.directory.Find(place_.keyspace); home.keyspace != nullptr) {
+      const auto adopt = [&info](const char* name, std::string value) {
+        if (info.settings.erase(name) > 0 && !value.empty()) info.settings[name] = std::move(value);
+      };
+      adopt("confine.to", keyspace::ConfinedToText(home.keyspace->promise.placement));
+      adopt("leaders.in", home.keyspace->promise.placement.leaders_in);
+    }
     const auto made = co_await place_.streams->Create(info, place_.keyspace, deadline_);
     if (made) co_return Ok();
     if (made.error().code != ErrorCode::kStreamExists) co_return std::unexpected(made.error());
@@ -490,7 +503,10 @@ Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards, Instan
   // If the first shard is lost, a client names it last, to say which survivor saves the lists.
   const placement::Shard& first = view.keyspace->shards.front();
   if (place.alone && shards.size() > 1 && shards.back() == first.id) shards.pop_back();
-  auto cut = std::make_unique<StreamsCut>(std::move(place), std::move(shards), lists);
+  std::optional<StreamCursor> cursor = DecodeStreamCursor(std::exchange(place.cursor, {}));
+  if (!cursor) co_return Fail(ErrorCode::kInvalidArgument, "The cursor is not one of streams.");
+  auto cut =
+      std::make_unique<StreamsCut>(std::move(place), std::move(shards), lists, std::move(*cursor));
   co_await cut->FindPartitions();
   co_return CutPtr(std::move(cut));
 }

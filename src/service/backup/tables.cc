@@ -5,10 +5,15 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
+#include "clock/hybrid.h"
 #include "model/tables/row_writer.h"
+#include "node/kind/feeds.h"
+#include "placement/hash_range.h"
+#include "service/backup/archive_protocol.h"
 #include "service/backup/cut.h"
 #include "service/tables/table_client.h"
 
@@ -19,12 +24,23 @@ using runtime::Task;
 
 constexpr Duration kReadTimeout = 30s;
 
+/// A storage::BackupKind::kTableRow is the bound of its initial shard and a write. Index entries
+/// belong to the shard of their row, and not to that of their own token.
+void PutTableRow(std::string& bytes, const placement::Keyspace& keyspace, std::uint64_t shard_hash,
+                 const tables::WriteRequest& write) {
+  PutVarint(bytes, keyspace.promise.shards);
+  const std::uint64_t within_shard = UINT64_MAX / keyspace.promise.shards;
+  PutLengthPrefixed(bytes, placement::HashBound(shard_hash & ~within_shard));
+  tables::Put(bytes, write);
+}
+
 class TablesCut final : public Cut {
  public:
   TablesCut(const Place& place, const placement::Keyspace& keyspace)
       : job_(*place.job),
         client_(place.world, place.shards),
         keyspace_(keyspace),
+        alone_(place.alone),
         key_prefixes_(place.filter.key_prefixes),
         table_(keyspace_.schema->tables.begin()) {
     if (!place.filter.with_expired)
@@ -59,11 +75,20 @@ class TablesCut final : public Cut {
       }
       request_.table = {table_->first, table_->second.revision};
       tables::ReadReply reply;
-      if (const std::uint32_t replicas = replicas_[shard_bound_]; replicas > 0) {
-        COT_CO_ASSIGN(
-            reply, co_await client_.ReadShard(keyspace_.promise.name, shard_bound_, &request_,
-                                              AnyReplicas(replicas), world.Now() + kReadTimeout));
+      std::string shard_end = NextShardBound(keyspace_, shard_bound_);
+      // The shard may have been split since the backup began.
+      const std::uint32_t replicas = std::prev(replicas_.upper_bound(shard_bound_))->second;
+      const placement::Shard& shard = keyspace_.ShardOf(shard_bound_);
+      request_.salvage = alone_ && placement::IsSealed(shard);
+      if (replicas > 0 && request_.salvage) {
+        COT_CO_ASSIGN(reply,
+                      co_await client_.ReadSealed(shard, &request_, world.Now() + kReadTimeout));
+      } else if (replicas > 0) {
+        COT_CO_ASSIGN(reply, co_await client_.ReadShard(keyspace_.promise.name, shard_bound_,
+                                                        &request_, AnyReplicas(replicas),
+                                                        world.Now() + kReadTimeout, &shard_end));
       }
+      NoteShardEnd(std::move(shard_end));
       Advance(reply, *block);
       co_await NextStep(job_);
     }
@@ -73,6 +98,14 @@ class TablesCut final : public Cut {
  private:
   bool IsWanted(std::string_view prefix) const {
     return key_prefixes_.empty() || std::ranges::count(key_prefixes_, prefix) > 0;
+  }
+
+  /// If the shard was split since its last page, the other half continues from that page too.
+  void NoteShardEnd(std::string end) {
+    if (shard_end_ && *shard_end_ != end) {
+      split_off_.push_back({*shard_end_, request_.from, request_.resume});
+    }
+    shard_end_ = std::move(end);
   }
 
   void Advance(const tables::ReadReply& reply, storage::BackupBlockWriter& block) {
@@ -88,12 +121,15 @@ class TablesCut final : public Cut {
     request_.resume.reset();
     request_.from = reply.next.value_or("");
     if (reply.next) return;
-    shard_bound_ = NextShardBound(keyspace_, shard_bound_);
+    shard_bound_ = std::exchange(shard_end_, std::nullopt).value_or("");
     if (shard_bound_.empty()) ++table_;
+    if (split_off_.empty()) return;
+    shard_end_ = std::move(split_off_.back().end);
+    request_.from = std::move(split_off_.back().from);
+    request_.resume = std::move(split_off_.back().resume);
+    split_off_.pop_back();
   }
 
-  /// A record is the bound of its shard and a write of one row. Index entries belong to the shard
-  /// of their row, and not to that of their own token.
   void Add(const std::string& partition, const tables::Row& row, bool is_static,
            storage::BackupBlockWriter& block) const {
     if (row.empty()) return;
@@ -102,9 +138,7 @@ class TablesCut final : public Cut {
                       is_static ? std::nullopt : std::optional<std::string_view>(row.clustering))
         .Copy(row);
     std::string bytes;
-    PutVarint(bytes, keyspace_.shards.size());
-    PutLengthPrefixed(bytes, shard_bound_);
-    tables::Put(bytes, write);
+    PutTableRow(bytes, keyspace_, placement::HashOfBound(shard_bound_), write);
     const bool expires =
         (row.marker && row.marker->expires_s != 0) ||
         std::ranges::any_of(row.cells, [](const auto& cell) { return cell.expires_s != 0; });
@@ -114,13 +148,71 @@ class TablesCut final : public Cut {
   runtime::Job& job_;
   TableClient client_;
   const placement::Keyspace keyspace_;
+  const bool alone_;
   const std::vector<std::string> key_prefixes_;
   std::map<std::string, std::uint32_t> replicas_;  // to read from, by the bound of the shard
   std::vector<std::uint64_t> lost_;                // shards
   std::map<std::uint64_t, placement::TableSchema::Table>::const_iterator table_;
   std::string shard_bound_;
+  std::optional<std::string> shard_end_;  // as of the shard's last page
+  struct Remainder {
+    std::string end;
+    std::string from;
+    std::optional<std::string> resume;
+  };
+  std::vector<Remainder> split_off_;  // the last one begins at `shard_end_`
   tables::ReadRequest request_;
   bool has_schema_ = false;
+};
+
+/// The records that mutations have written, until all shards have caught up.
+class TableChanges final : public Cut {
+ public:
+  TableChanges(Place place, std::unique_ptr<Feed> feed)
+      : place_(std::move(place)), feed_(std::move(feed)) {}
+
+  std::string moment() const override { return "the writes that the replicas have"; }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    constexpr std::size_t kPageBytes = 1U << 20;
+    const Instant deadline = place_.world.Now() + 10s;
+    while (!block->full()) {
+      if (place_.world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "a shard's writes");
+      COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kPageBytes, place_.world.Now()));
+      const View view = place_.directory.Find(place_.keyspace);
+      if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place_.keyspace);
+      for (const feed::Change& change : page.changes()) Add(*view.keyspace, change, *block);
+      if (page.resolved_ms() != 0) {
+        const std::string schema = EncodeSchemaRecord(*view.keyspace->schema);
+        if (view.keyspace->schema->revision > 0)
+          block->Add("", {.kind = storage::BackupKind::kTableSchema, .bytes = schema});
+        block->Add("", {.kind = storage::BackupKind::kMoment, .bytes = page.next()});
+        co_return false;
+      }
+      co_await NextStep(*place_.job);
+    }
+    co_return true;
+  }
+
+ private:
+  static void Add(const placement::Keyspace& keyspace, const feed::Change& change,
+                  storage::BackupBlockWriter& block) {
+    const auto key = tables::ParseRecordKey(change.key());
+    if (!key || key->table == tables::kBatchLogTable) return;
+    // A shard of tables keeps its ID when it splits, so only a new keyspace lacks it.
+    const ShardId shard(change.shard());
+    if (keyspace.shards.Find(shard) == nullptr) return;
+    const std::size_t position = keyspace.shards.Locate(shard).position();
+    tables::WriteRequest write;
+    write.records.push_back({change.key(), change.after()});
+    std::string bytes;
+    PutFixed64(bytes, clock::PhysicalMs(clock::HybridTime(change.at())));
+    PutTableRow(bytes, keyspace, placement::HashRangeOf(keyspace.shards, position).first, write);
+    block.Add("", {.kind = storage::BackupKind::kLogRow, .bytes = bytes});
+  }
+
+  const Place place_;
+  const std::unique_ptr<Feed> feed_;
 };
 
 Task<Status> RestoreSchema(Control* control, View view, std::string_view record, Instant deadline) {
@@ -140,6 +232,16 @@ Result<CutPtr> CutTables(const Place& place) {
   const View view = place.directory.Find(place.keyspace);
   if (view.keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, place.keyspace);
   return std::make_unique<TablesCut>(place, *view.keyspace);
+}
+
+Task<Result<CutPtr>> CutTableChanges(Place place, std::uint64_t since_ms, Instant deadline) {
+  if (place.feeds == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
+  // A node that is cut off would report an old schema, and no writes.
+  COT_CO_TRY(co_await place.directory.control().Newest(deadline));
+  static_assert(kCursorNow == Feeds::kNow);
+  const std::string from = place.cursor.empty() ? fmt::to_string(since_ms) : place.cursor;
+  COT_CO_ASSIGN(auto feed, place.feeds->OpenStored(place.keyspace, from));
+  co_return std::make_unique<TableChanges>(std::move(place), std::move(feed));
 }
 
 Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant deadline) {
@@ -163,7 +265,7 @@ Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant
     if (record->kind != storage::BackupKind::kTableRow || !in.Finished()) {
       co_return Fail(ErrorCode::kMalformed, "a record of another model");
     }
-    if (shards != view.keyspace->shards.size()) {
+    if (shards != view.keyspace->promise.shards) {
       co_return Fail(ErrorCode::kInvalidArgument,
                      "A wide-column keyspace must be restored with the same number of shards.");
     }

@@ -31,9 +31,7 @@ bool KeepsNoRecords(const Error& error) {
 
 std::set<NodeId> Commits::Away() const {
   std::set<NodeId> away;
-  for (const NodeHealth& node : host_.detector.view()) {
-    if (node.health != Health::kAlive) away.insert(node.node);
-  }
+  for (const NodeHealth& node : host_.detector.Unhealthy()) away.insert(node.node);
   return away;
 }
 

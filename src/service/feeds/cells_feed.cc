@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "placement/hash_range.h"
 #include "runtime/at_once.h"
 #include "service/feeds/mutants.h"
 
@@ -21,6 +22,36 @@ constexpr std::uint64_t kStillMs = 61'000;
 /// Offsets are numbered from 1 while all that is there is told, and by time from then on.
 constexpr std::uint64_t kAnyTimeMs = 1'000'000'000;
 
+/// Gives a position one entry for each shard. Both halves of a split continue from the entry of the
+/// shard that they came from. Errors: kFeedPosition; kStaleEpoch: it is of a later map.
+Status FollowSplits(const placement::Keyspace& keyspace, std::vector<ShardPosition>& positions) {
+  const placement::ShardList& shards = keyspace.shards;
+  const bool has_hashes = positions.back().first_hash != 0;
+  if (!has_hashes && positions.size() != keyspace.promise.shards &&
+      positions.size() != shards.size()) {
+    return Fail(ErrorCode::kFeedPosition, "of another number of shards");
+  }
+  if (!has_hashes && !placement::HasSplit(shards)) return Ok();
+  const auto first_of = [&](std::size_t i) {
+    return has_hashes || i == 0 ? positions[i].first_hash
+                                : i * ((UINT64_MAX / positions.size()) + 1);
+  };
+  std::vector<ShardPosition> followed;
+  followed.reserve(shards.size());
+  std::size_t from = 0;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    const placement::HashRange range = placement::HashRangeOf(shards, i);
+    if (from + 1 < positions.size() && first_of(from + 1) == range.first) ++from;
+    if (from + 1 < positions.size() && first_of(from + 1) <= range.last) {
+      return Fail(ErrorCode::kStaleEpoch, "this node has not seen a split that the position has");
+    }
+    followed.push_back(positions[from]);
+    followed.back().first_hash = range.first;
+  }
+  positions = std::move(followed);
+  return Ok();
+}
+
 }  // namespace
 
 CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from,
@@ -32,15 +63,17 @@ CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string key
       render_(std::move(render)),
       position_(from.position.value_or(CellsPosition{.shard = from.shard})),
       start_(from.start || (from.offset && from.offset->at < kAnyTimeMs)),
-      offset_(std::move(from.offset)) {}
+      offset_(std::move(from.offset)),
+      since_ms_(from.since_ms),
+      resolves_(from.resolves) {}
 
 Task<Result<feed::Page>> CellsFeed::Next(std::size_t bytes, Instant until) {
   if (position_.shards.empty()) COT_CO_TRY(co_await Begin());
   for (;;) {
-    CellsPosition from = position_;
     const std::uint64_t began_ms = clock::MiddleMs(world_.DateNow());
     Round round{.bytes = bytes};
     COT_CO_TRY(co_await AskAll(&round));
+    CellsPosition from = position_;
     feed::Page page;
     const bool more = Take(round, page);
     if (page.changes_size() > 0) Place(page, std::move(from));
@@ -54,6 +87,7 @@ Task<Result<feed::Page>> CellsFeed::Next(std::size_t bytes, Instant until) {
     }
     if (!page.changes().empty() || over) {
       page.set_next(Text());
+      if (resolves_) page.set_resolved_ms(caught_up_ms_);
       co_return page;
     }
     const Instant again = std::min(until, world_.Now() + (more ? Duration::zero() : kLook));
@@ -66,9 +100,14 @@ std::string CellsFeed::Text() const { return offset_ ? ToText(*offset_) : ToText
 /// What each shard's replicas have by now; by an offset, what all of them had then.
 Task<Status> CellsFeed::Begin() {
   Round round{.since_ms = offset_ && !start_ ? offset_->at : ChangesRequest::kNow};
+  if (since_ms_ != 0) round.since_ms = since_ms_;
   COT_CO_TRY(co_await AskAll(&round));
   if (round.failure) co_return std::unexpected(std::move(*round.failure));
   position_.shards.resize(round.told.size());
+  const placement::ShardList& shards = round.keyspace->shards;
+  for (std::size_t i = 0; placement::HasSplit(shards) && i < shards.size(); ++i) {
+    position_.shards[i].first_hash = placement::HashRangeOf(shards, i).first;
+  }
   feed::Page none;
   Take(round, none);
   for (ShardPosition& shard : position_.shards) {
@@ -80,12 +119,17 @@ Task<Status> CellsFeed::Begin() {
 /// Errors: those after which there is nothing more to be had. Others are in the round.
 Task<Status> CellsFeed::AskAll(Round* round) {
   const View view = directory_.Find(keyspace_);
-  if (view.keyspace == nullptr || view.keyspace->shards.front().id.value != position_.shard) {
+  if (view.keyspace == nullptr || placement::IdentityOf(*view.keyspace).value != position_.shard) {
     co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
   }
   const std::size_t count = view.keyspace->shards.size();
-  if (!position_.shards.empty() && position_.shards.size() != count) {
-    co_return Fail(ErrorCode::kFeedPosition, "of another number of shards");
+  if (!position_.shards.empty()) {
+    Status followed = FollowSplits(*view.keyspace, position_.shards);
+    if (!followed && IsOver(followed.error())) co_return followed;
+    if (!followed) {
+      round->failure = std::move(followed.error());
+      co_return Ok();
+    }
   }
   if (round->bytes > 0) round->bytes = round->bytes / count + 1;
   round->keyspace = view.keyspace;

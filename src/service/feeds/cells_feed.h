@@ -28,6 +28,8 @@ class CellsFeed final : public Feed {
     /// Instead: behind a position; or behind an offset, and then positions are such.
     std::optional<CellsPosition> position{};
     std::optional<Position> offset{};
+    std::uint64_t since_ms = 0;  ///< instead: with what some replica lacked at that time
+    bool resolves = false;       ///< pages say when the feed had last caught up
   };
   /// Appends what users see of a changed cell. After an error the cell is requested again.
   using Render = std::function<Status(const placement::Keyspace& keyspace,
@@ -65,6 +67,8 @@ class CellsFeed final : public Feed {
   CellsPosition position_;  // without shards: it has not begun
   bool start_;
   std::optional<Position> offset_;
+  const std::uint64_t since_ms_;
+  const bool resolves_;
   std::uint64_t caught_up_ms_ = 0;  // when those who were asked had nothing more
 };
 

@@ -11,6 +11,9 @@
 namespace coterie::node {
 
 namespace {
+constexpr std::uint64_t kScans = 1;
+constexpr std::uint64_t kHasHash = 2;
+
 /// Takes the mark of what may be there or not.
 std::optional<bool> TakeMark(std::string_view& in) {
   const auto mark = GetVarint(in);
@@ -23,8 +26,14 @@ bool TakeShard(std::string_view& in, ShardPosition& shard) {
   const auto apart = TakeMark(in);
   if (!apart || (*apart && !clock::Get(in, shard.seen))) return false;
   if (!*apart) shard.seen = shard.told;
-  const auto scans = TakeMark(in);
-  if (!scans || !*scans) return scans.has_value();
+  const auto mark = GetVarint(in);
+  if (!mark || *mark > (kScans | kHasHash)) return false;
+  if ((*mark & kHasHash) != 0) {
+    const auto hash = GetBigEndian64(in);
+    if (!hash || *hash == 0) return false;
+    shard.first_hash = *hash;
+  }
+  if ((*mark & kScans) == 0) return true;
   const auto from = GetLengthPrefixed(in);
   if (from) shard.scan.emplace(*from);
   return from.has_value();
@@ -37,7 +46,8 @@ std::string ToText(const CellsPosition& position) {
     clock::Put(bytes, shard.told);
     PutVarint(bytes, shard.seen == shard.told ? 0 : 1);
     if (shard.seen != shard.told) clock::Put(bytes, shard.seen);
-    PutVarint(bytes, shard.scan ? 1 : 0);
+    PutVarint(bytes, (shard.scan ? kScans : 0) | (shard.first_hash != 0 ? kHasHash : 0));
+    if (shard.first_hash != 0) PutBigEndian64(bytes, shard.first_hash);
     if (shard.scan) PutLengthPrefixed(bytes, *shard.scan);
   }
   return fmt::format("{}~{}", position.shard, Hex(bytes));

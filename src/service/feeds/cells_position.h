@@ -16,6 +16,7 @@ struct ShardPosition {
   /// What was told rests on these: at least `told`. Who tells more must have them.
   clock::VersionVector seen;
   std::optional<std::string> scan{};  ///< before that comes all that is there, from this cell on
+  std::uint64_t first_hash = 0;       ///< of the shard, once the keyspace has been split
   friend bool operator==(const ShardPosition&, const ShardPosition&) = default;
 };
 
@@ -28,7 +29,7 @@ struct CellsPosition {
 };
 
 /// "17~", then in hexadecimal each shard's `told`, 1 and `seen` if that is another, else 0, and the
-/// same of `scan`.
+/// same of `scan`. The mark of `scan` is greater by 2 if `first_hash` follows it.
 std::string ToText(const CellsPosition& position);
 std::optional<CellsPosition> ParseCellsPosition(std::string_view text);
 

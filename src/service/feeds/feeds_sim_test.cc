@@ -126,7 +126,7 @@ Task<void> RunSplitter(Node* node, Parts* parts, std::shared_ptr<Shared> shared)
   while (!shared->stop) {
     co_await runtime::Sleep(node->world().executor(), std::chrono::milliseconds(random.Below(500)));
     const placement::ClusterMapPtr map = node->control().map();
-    const std::vector<placement::Shard>& shards = map->Find("bank")->shards;
+    const placement::ShardList& shards = map->Find("bank")->shards;
     const bool merge = shards.size() > 1 && random.Chance(0.1 * static_cast<double>(shards.size()));
     const std::string at = merge ? shards[1 + random.Below(shards.size() - 1)].begin
                                  : std::string(1, static_cast<char>('a' + random.Below(26)));

@@ -7,9 +7,11 @@
 #include <functional>
 #include <utility>
 
+#include "base/text.h"
 #include "keyspace/data_model.h"
 #include "keyspace/traits.h"
 #include "node/route/kv_reactor.h"
+#include "placement/hash_range.h"
 #include "runtime/remote.h"
 #include "service/feeds/cell_row.h"
 #include "service/feeds/kv_feed.h"
@@ -114,9 +116,51 @@ class ReactorFeed final : public Feed {
   std::unique_ptr<runtime::Remote<KvFeed>> feed_;
 };
 
+/// A feed that the first reactor opens, for `main` and for keyspaces without a replica here.
+class FirstReactorFeed final : public Feed {
+ public:
+  FirstReactorFeed(const ShardLocator& locator, Feeds& first, std::string keyspace,
+                   std::string position)
+      : locator_(locator),
+        first_(first),
+        keyspace_(std::move(keyspace)),
+        position_(std::move(position)) {}
+
+  Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override {
+    // After a cancelled or failed call the feed is opened again at position_.
+    auto feed = feed_ != nullptr ? std::move(feed_) : Open();
+    const auto next = [bytes, until](Opened& there) {
+      if (!there) return runtime::Ready<feed::Page>(std::unexpected(there.error()));
+      return (*there)->Next(bytes, until);
+    };
+    COT_CO_ASSIGN(feed::Page page, co_await feed->Call<feed::Page>(Instant::max(), next));
+    position_ = page.next();
+    feed_ = std::move(feed);
+    co_return page;
+  }
+
+ private:
+  using Opened = Result<std::unique_ptr<Feed>>;
+
+  std::unique_ptr<runtime::Remote<Opened>> Open() const {
+    auto open = [first = &first_, keyspace = keyspace_, position = position_] {
+      return std::make_unique<Opened>(first->Open(keyspace, position));
+    };
+    return std::make_unique<runtime::Remote<Opened>>(locator_.reactor(locator_.index()).lane,
+                                                     locator_.reactor(0).lane, std::move(open));
+  }
+
+  const ShardLocator& locator_;
+  Feeds& first_;
+  const std::string keyspace_;
+  std::string position_;
+  std::unique_ptr<runtime::Remote<Opened>> feed_;
+};
+
 /// Behind a position, or an offset; or where its word says.
 Result<CellsFeed::From> CellsFrom(const placement::Keyspace& keyspace, const std::string& text) {
-  CellsFeed::From from{.shard = keyspace.shards.front().id.value, .start = text == Feeds::kStart};
+  CellsFeed::From from{.shard = placement::IdentityOf(keyspace).value,
+                       .start = text == Feeds::kStart};
   if (from.start || text == Feeds::kNow) return from;
   from.position = ParseCellsPosition(text);
   if (!from.position) from.offset = ParsePosition(text);
@@ -132,6 +176,17 @@ Status RenderCell(const placement::Keyspace&, const leaderless::ChangesReply::Ch
   auto change = RowOfCell(cell, scanned);
   if (!change) return Fail(ErrorCode::kMalformed, "a changed cell");
   out.push_back(std::move(*change));
+  return Ok();
+}
+
+/// A record of a table as it is stored: its key, and the fields that one mutation wrote.
+Status RenderStored(const placement::Keyspace&, const leaderless::ChangesReply::Change& record,
+                    bool, std::vector<feed::Change>& out) {
+  if (!record.text) return Fail(ErrorCode::kMalformed, "a changed record");
+  feed::Change& change = out.emplace_back();
+  change.set_key(record.cell);
+  change.set_after(*record.text);
+  change.set_at(record.at);
   return Ok();
 }
 
@@ -156,7 +211,18 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::Open(const std::string& keyspace,
 
 Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenStored(const std::string& keyspace,
                                                         const std::string& position) {
-  return OpenHere(keyspace, position, /*asked=*/false, nullptr);
+  const View view = directory_.Find(keyspace);
+  if (view.keyspace == nullptr ||
+      keyspace::TraitsOf(view.keyspace->promise).model != Model::kTables) {
+    return OpenHere(keyspace, position, /*asked=*/false, nullptr);
+  }
+  // A plain number is a time in milliseconds.
+  const auto since_ms = text::ParseUnsigned(position);
+  COT_ASSIGN(CellsFeed::From from,
+             CellsFrom(*view.keyspace, since_ms ? std::string(kNow) : position));
+  from.since_ms = since_ms.value_or(0);
+  from.resolves = true;
+  return std::make_unique<CellsFeed>(world_, shards_, keyspace, std::move(from), RenderStored);
 }
 
 Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspace,
@@ -203,6 +269,8 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
       return std::make_unique<KvFeed>(std::move(local), std::move(from), traits.appointed);
     }
     if (asked) return Fail(ErrorCode::kNotReplica, keyspace);
+    if (first_ != nullptr)
+      return std::make_unique<FirstReactorFeed>(*directory_.locator(), *first_, keyspace, position);
     return std::make_unique<DistantFeed>(world_, shards_, keyspace, position);
   }
   return Fail(

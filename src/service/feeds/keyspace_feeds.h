@@ -16,12 +16,15 @@
 
 namespace coterie::node {
 
-/// The feeds of a node: see README.md. Single reactor.
+/// The feeds of one reactor: see README.md.
 class KeyspaceFeeds final : public Feeds {
  public:
   /// All outlive it, and so do the kinds that the directory knows. Before anything comes from
   /// `peers`.
   KeyspaceFeeds(runtime::World& world, ShardClient& shards, Peers& peers);
+  /// For another reactor than the first, whose feeds are `first`. It serves no other nodes.
+  KeyspaceFeeds(runtime::World& world, ShardClient& shards, Feeds& first)
+      : world_(world), directory_(shards.directory()), shards_(shards), first_(&first) {}
 
   /// Makes what users see of the changes of a keyspace that is partitioned by range. `within`: what
   /// its positions have behind the first '.'. Before anybody asks; without it they are as they are.
@@ -61,6 +64,7 @@ class KeyspaceFeeds final : public Feeds {
   runtime::World& world_;
   const Directory& directory_;
   ShardClient& shards_;
+  Feeds* const first_ = nullptr;  // used only on the first reactor
   CellsFeed::Render render_tables_;
   Show show_;
   std::deque<Kept> kept_;  // the oldest first

@@ -24,7 +24,7 @@ void Merge::Begin(const txn::Routes& routes, std::uint64_t from, std::uint64_t b
   COT_ASSERT(over() && from < before);
   parts_.clear();
   before_ = before;
-  for (const txn::Routes::Part& shard : routes.parts) {
+  for (const placement::Shard& shard : routes.shards) {
     parts_.push_back(
         {.begin = shard.begin, .end = routes.EndOf(shard.begin), .next = {.at = from}});
   }

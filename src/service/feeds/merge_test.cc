@@ -22,10 +22,10 @@ txn::Routes RandomRoutes(Random& random) {
   for (std::uint64_t n = random.Below(5); n > 0; --n) {
     begins.insert(std::string(1, static_cast<char>('a' + random.Below(26))));
   }
-  txn::Routes routes;
-  for (const std::string& begin : begins)
-    routes.parts.push_back({begin, ShardId(routes.parts.size() + 1)});
-  return routes;
+  std::vector<txn::Routes::Part> parts;
+  parts.reserve(begins.size());
+  for (const std::string& begin : begins) parts.push_back({begin, ShardId(parts.size() + 1)});
+  return txn::Routes(parts);
 }
 
 /// Some of what a shard has of what is wanted, as a replica would tell it.

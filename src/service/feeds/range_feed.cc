@@ -11,7 +11,6 @@
 #include "resilience/backoff.h"
 #include "runtime/at_once.h"
 #include "service/feeds/mutants.h"
-#include "service/txn/routes.h"
 
 namespace coterie::node {
 
@@ -67,7 +66,7 @@ Result<std::shared_ptr<const txn::Routes>> RangeFeed::RoutesNow() {
     return Fail(ErrorCode::kNoKeyspace, keyspace_);
   }
   if (routes_ != nullptr && routes_map_ == view.map->version) return routes_;
-  routes_ = MakeRoutes(*view.keyspace);
+  routes_ = std::make_shared<const txn::Routes>(view.keyspace->shards);
   routes_map_ = view.map->version;
   return routes_;
 }
@@ -132,8 +131,8 @@ Task<Status> RangeFeed::Begin() {
   std::uint64_t begin_ms = clock::MiddleMs(world_.DateNow());
   std::uint64_t latest_ms = 0;
   COT_CO_ASSIGN(const auto routes, RoutesNow());
-  for (const txn::Routes::Part& part : routes->parts) {
-    const auto found = co_await Call(part.shard, feed::Wanted(), kSettleWithin);
+  for (const placement::Shard& part : routes->shards) {
+    const auto found = co_await Call(part.id, feed::Wanted(), kSettleWithin);
     if (!found) continue;
     const std::uint64_t known_ms = clock::PhysicalMs(clock::HybridTime(found->at())) + 1;
     if (known_ms < begin_ms + kLagMs) begin_ms = std::max(begin_ms, known_ms);
@@ -206,14 +205,14 @@ Task<void> RangeFeed::AwaitWrite(Instant until) {
   for (written_ = false; !written_ && world_.Now() < until;) {
     const auto routes = RoutesNow();
     if (!routes) co_return;
-    for (const txn::Routes::Part& part : (*routes)->parts) {
-      if (!watched_.insert(part.shard).second) continue;
+    for (const placement::Shard& part : (*routes)->shards) {
+      if (!watched_.insert(part.id).second) continue;
       feed::Wanted wanted;
       wanted.set_begin(part.begin);
       wanted.set_end((*routes)->EndOf(part.begin));
       wanted.set_at(TimeOf(position_.at));
       wanted.set_wait_ms(kShardWatchFor / 1ms);
-      scope_.Spawn(WatchShard(part.shard, std::move(wanted)));
+      scope_.Spawn(WatchShard(part.id, std::move(wanted)));
     }
     if (!written_) std::ignore = co_await watch_ended_.WaitUntil(until);
   }

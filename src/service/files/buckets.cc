@@ -9,10 +9,12 @@
 #include "base/prefix_end.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
 #include "node/control/default_replicas.h"
 #include "node/control/needed_keyspace.h"
 #include "placement/data_centers.h"
+#include "service/files/bucket_placement.h"
 #include "service/files/listing.h"
 #include "service/files/uploads.h"
 
@@ -72,14 +74,15 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
   COT_CO_TRY(co_await node::MakeNeededKeyspace(&service->world().executor(), &control, promise,
                                                deadline, keyspace::kNoRedisDatabase));
   if (!bucket.has_redundancy()) {
-    *bucket.mutable_redundancy() = DefaultRedundancy(CountOpenNodes(*control.map(), ""));
+    *bucket.mutable_redundancy() = DefaultRedundancy(CountNodesFor(*control.map(), bucket));
     bucket.set_default_redundancy(service->Supports(Feature::kDefaultReplicas));
   }
   COT_CO_TRY(CheckRedundancy(*service, bucket.redundancy()));
+  COT_CO_TRY(CheckBucketPlacement(*service, bucket));
   if (tree) bucket.set_root(service->NewId());
-  FileStatus inserted = co_await Transact(service, InsertBucket, bucket);
-  if (inserted && NeedsGrowth(*service, bucket)) service->NoteAlteration();
-  co_return inserted;
+  COT_CO_TRY(co_await Transact(service, InsertBucket, bucket));
+  if (NeedsGrowth(*service, bucket)) service->NoteAlteration();
+  co_return co_await PlaceBucketRows(service, std::move(bucket));
 }
 
 Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
@@ -121,19 +124,20 @@ Task<FileResult<std::vector<Bucket>>> ListBuckets(Service* service) {
 
 bool NeedsGrowth(const Service& service, const Bucket& bucket) {
   const placement::ClusterMapPtr map = service.directory().map();
-  return CanGrow(bucket, CountOpenNodes(*map, "")) || MissingMetadataReplicas(*map, bucket) > 0;
+  return CanGrow(bucket, CountNodesFor(*map, bucket)) || MissingMetadataReplicas(*map, bucket) > 0;
 }
 
 Task<FileStatus> GrowBuckets(Service* service, node::OperatorControl* operators) {
   COT_CO_ASSIGN(std::vector<Bucket> buckets, co_await ListBuckets(service));
-  const std::uint32_t nodes = CountOpenNodes(*service->directory().map(), "");
-  const auto grow = [nodes](Bucket& bucket) {
+  const placement::ClusterMapPtr map = service->directory().map();
+  const auto grow = [&map](Bucket& bucket) {
+    const std::uint32_t nodes = CountNodesFor(*map, bucket);
     if (CanGrow(bucket, nodes)) *bucket.mutable_redundancy() = DefaultRedundancy(nodes);
     return FileStatus();
   };
   std::uint32_t replicas = 0;
   for (Bucket& bucket : buckets) {
-    if (CanGrow(bucket, nodes)) {
+    if (CanGrow(bucket, CountNodesFor(*map, bucket))) {
       const Path path{bucket.name()};
       COT_CO_TRY(co_await Transact(service, EditBucket, &path, grow));
       COT_CO_TRY(grow(bucket));

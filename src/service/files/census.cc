@@ -3,15 +3,21 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/prefix_end.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
 #include "service/files/buckets.h"
+#include "service/files/chunk_index.h"
+#include "service/files/paths.h"
 #include "service/files/rebuild.h"
 
 namespace coterie::files {
 namespace {
 
 constexpr Duration kWatchInterval = 250ms;
+constexpr Duration kWatchIntervalWhenLarge = 60s;
+constexpr Duration kIdlePauseWhenLargeMax = std::chrono::minutes(10);
+/// An operator whose request has timed out repeats it, and must then find a whole census.
+constexpr Duration kWholeAfterRequest = std::chrono::hours(1);
 constexpr Duration kRestAfterChange = 50ms;
 // Rests follow the number of rows, not the time taken, which includes waits for elections.
 constexpr Duration kRequestedRestMin = 100ms;
@@ -41,31 +47,22 @@ Membership MembershipOf(const Service& service) {
     if (service.IsReachable(id)) membership.up.insert(id);
     if (node.draining) membership.draining.insert(id);
   }
+  if (!UsesChunkIndex(service)) return membership;
+  membership.is_first = service.IsFirstReachable();
+  membership.ends_drains =
+      !membership.draining.empty() && service.directory().control().leader().node == service.self();
   return membership;
 }
 
-struct CensusPage {
-  txn::ScanPage chunks;
-  std::vector<bool> committed;  ///< for each of them: its blob had no garbage row
-};
+Task<FileResult<bool>> HasRestoredRows(Metadata* metadata) {
+  COT_CO_ASSIGN(const bool any, co_await HasRows(metadata, RowKey(Table::kRestored)));
+  co_return any;
+}
 
-Task<FileResult<CensusPage>> ReadCensusPage(Metadata* metadata, txn::ScanPart part) {
-  CensusPage page;
-  COT_CO_ASSIGN(page.chunks, co_await ReadPage(metadata, std::move(part)));
-  const auto& rows = page.chunks.items;
-  if (rows.empty()) co_return page;
-  const auto garbage_key = [](const txn::Item& row) {
-    return RowKey(Table::kGarbage, RestOf(row.key()).substr(0, kIdBytes));
-  };
-  RowCursor garbage(*metadata, garbage_key(rows.front()), garbage_key(rows.back()) + '\0',
-                    PageRowsMax());
-  for (const txn::Item& row : rows) {
-    const std::string key = garbage_key(row);
-    garbage.SkipTo(key);
-    COT_CO_ASSIGN(const txn::Item* const next, co_await garbage.Peek());
-    page.committed.push_back(next == nullptr || next->key() != key);
-  }
-  co_return page;
+void AddDamage(const ChunkCensus::Damage& more, ChunkCensus::Damage& sum) {
+  sum.degraded += more.degraded;
+  sum.unreadable += more.unreadable;
+  sum.repair_bytes += more.repair_bytes;
 }
 
 /// Adds the rows of chunks, in their order, to a census.
@@ -142,21 +139,24 @@ class CensusPass {
       ++census_.in_care.degraded;
       if (unreadable) ++census_.in_care.unreadable;
     }
+    if (carer == service_.self()) ++census_.chunks_in_care;
     if (chunk.restored()) {
       ++census_.restored;
       return;
     }
     const std::uint64_t fragment_bytes = chunk.size() / chunk.redundancy().data();
     census_.can_lose = std::min(census_.can_lose, margin);
-    if (degraded) ++census_.by_rows.degraded;
-    if (margin < 0) ++census_.by_rows.unreadable;
-    census_.by_rows.repair_bytes += lacking * fragment_bytes;
+    ChunkCensus::Damage damage{.degraded = degraded ? 1U : 0U,
+                               .unreadable = margin < 0 ? 1U : 0U,
+                               .repair_bytes = lacking * fragment_bytes};
     if (weak) {
       const bool adds_replicas = wanted->data() == chunk.redundancy().data();
       const std::uint64_t fragments =
           WidthOf(*wanted) - (adds_replicas ? WidthOf(chunk.redundancy()) : 0);
-      census_.by_rows.repair_bytes += fragments * chunk.size() / wanted->data();
+      damage.repair_bytes += fragments * chunk.size() / wanted->data();
     }
+    AddDamage(damage, census_.by_rows);
+    if (carer == service_.self()) AddDamage(damage, census_.by_rows_in_care);
     if (!damaged) return;
     ++census_.damaged;
     if (!degraded) ++census_.by_files.degraded;
@@ -170,7 +170,8 @@ class CensusPass {
                     bool damaged) {
     const Membership& membership = census_.membership;
     const auto could_take = [&](NodeId node) {
-      return !membership.draining.contains(node) && std::ranges::count(holders, node) == 0;
+      return !membership.draining.contains(node) && std::ranges::count(holders, node) == 0 &&
+             MayStoreOn(*map_, chunk.confined_to(), node);
     };
     const bool movable = std::ranges::any_of(membership.up, could_take);
     for (const NodeId node : holders) {
@@ -188,11 +189,16 @@ class CensusPass {
   Service& service_;
   ChunkCensus& census_;
   ConversionCounts& conversions_;
+  const placement::ClusterMapPtr map_ = service_.directory().map();
   unsigned partition_ = chunks::kPartitions;
   chunks::Store::Listing files_;  // of that partition
 };
 
 }  // namespace
+
+Duration IdlePauseWhenLarge(const Service& service) {
+  return std::min(service.config().chunk_repair_delay, kIdlePauseWhenLargeMax);
+}
 
 Census::Census(Service& service, runtime::Notification& map_changed, chunks::Owner owner)
     : service_(service),
@@ -248,9 +254,18 @@ void Census::Observe() {
 // if no client requests the census until it is back.
 Task<void> Census::Watch() {
   for (;;) {
+    const placement::ClusterMapPtr seen = service_.directory().map();
     Observe();
     while (service_.generation() == 0) co_await map_changed_.Wait();
     co_await runtime::Sleep(service_.world().executor(), kWatchInterval);
+    if (!UsesChunkIndex(service_)) continue;
+    // Observe walks all nodes, and a large cluster has others to write to while one is away.
+    const Instant until = service_.world().Now() +
+                          std::min(kWatchIntervalWhenLarge, service_.config().chunk_repair_delay);
+    while (service_.world().Now() < until && service_.directory().map()->nodes == seen->nodes &&
+           service_.generation() == membership_.generation) {
+      co_await map_changed_.WaitUntil(until);
+    }
   }
 }
 
@@ -264,7 +279,7 @@ bool Census::IsCurrent() {
 bool Census::Retains(NodeId node) const {
   if (service_.generation() == 0) return false;
   const auto since = draining_since_.find(node);
-  return !last_ || last_->membership.generation != service_.generation() ||
+  return !last_ || !last_->whole || last_->membership.generation != service_.generation() ||
          since == draining_since_.end() || last_->began < since->second + kDrainSettleTime ||
          last_->holders.contains(node);
 }
@@ -289,10 +304,11 @@ Task<void> Census::Refresh(Instant deadline) {
   if (IsCurrent() && now < ended_ + RestOnRequest()) co_return;
   const bool slow = failed_ || (last_ && last_->rows > kQuickPassRowsMax) ||
                     (running_since_ && now > *running_since_ + kQuickPassMax);
-  std::ignore = co_await Recount(slow ? now : deadline);
+  std::ignore = co_await Recount(slow ? now : deadline, /*whole=*/false);
 }
 
-Task<bool> Census::Recount(Instant deadline) {
+Task<bool> Census::Recount(Instant deadline, bool whole) {
+  if (whole) whole_until_ = service_.world().Now() + kWholeAfterRequest;
   const std::uint64_t before = passes_;
   requested_ = true;
   wanted_.NotifyAll();
@@ -303,6 +319,25 @@ Task<bool> Census::Recount(Instant deadline) {
   co_return true;
 }
 
+Task<FileResult<bool>> Census::IsIndexed() {
+  const std::uint64_t generation = service_.generation();
+  if (!UsesChunkIndex(service_)) co_return false;
+  if (indexed_generation_ == generation) co_return true;
+  const std::vector<NodeId> self(1, service_.self());
+  COT_CO_ASSIGN(const auto found,
+                co_await Transact<kReadOnly>(&service_, ReadIndexedNodes, cluster(), self));
+  if (!found.empty()) indexed_generation_ = generation;
+  co_return !found.empty();
+}
+
+Task<FileResult<bool>> Census::NeedsWholePass(const std::vector<Bucket>* buckets) {
+  COT_CO_ASSIGN(const bool indexed, co_await IsIndexed());
+  if (!indexed || membership_.ends_drains || service_.world().Now() < whole_until_) co_return true;
+  if (!membership_.is_first) co_return false;
+  if (settled_epoch_ != epoch_ || converter_.IsAnyAltered(*buckets)) co_return true;
+  co_return co_await Transact<kReadOnly>(&service_, HasRestoredRows);
+}
+
 Duration Census::RestOnRequest() const {
   const auto rows = static_cast<std::int64_t>(last_ ? last_->rows : 0);
   return std::clamp(rows * kRequestedRestPerRow, kRequestedRestMin, kCensusRestMax);
@@ -310,8 +345,13 @@ Duration Census::RestOnRequest() const {
 
 Duration Census::RestWhenIdle() const {
   const auto rows = static_cast<std::int64_t>(last_ ? last_->rows : 0);
-  const bool busy = repairing_ || !membership_.draining.empty() || (last_ && last_->damaged > 0);
-  return std::clamp(rows * kIdleRestPerRow, busy ? kBusyRestMin : kIdleRestMin, kCensusRestMax);
+  const bool partial = last_ && !last_->whole;
+  const bool drains =
+      partial ? membership_.draining.contains(service_.self()) : !membership_.draining.empty();
+  const bool busy = repairing_ || drains || (last_ && last_->damaged > 0);
+  const Duration rest =
+      std::clamp(rows * kIdleRestPerRow, busy ? kBusyRestMin : kIdleRestMin, kCensusRestMax);
+  return partial && !busy ? std::max(rest, IdlePauseWhenLarge(service_)) : rest;
 }
 
 Instant Census::NextPassAt() const {
@@ -358,16 +398,16 @@ Task<FileResult<bool>> Census::Count(ChunkCensus* census, PassJob* job) {
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(&service_));
   ConversionCounts conversions(buckets);
   CensusPass pass(service_, *census, conversions);
-  const std::string all = RowKey(Table::kChunks);
-  for (txn::ScanPart part{all, PrefixEnd(all), PageRowsMax()};
+  COT_CO_ASSIGN(census->whole, co_await NeedsWholePass(&buckets));
+  for (txn::ScanPart part = ChunkScan(service_, !census->whole);
        !part.begin.empty() && part.begin < part.end;) {
-    COT_CO_ASSIGN(CensusPage page, co_await Transact<kReadOnly>(&service_, ReadCensusPage, part));
+    COT_CO_ASSIGN(ChunkPage page, co_await Transact<kReadOnly>(&service_, ReadChunkPage, part));
     Observe();
     if (census->epoch != epoch_ && ++restarts_ <= kCensusRestartsMax) co_return false;
-    COT_ASSERT(page.committed.size() == page.chunks.items.size());
+    COT_ASSERT(page.committed.size() == page.rows.size());
     for (std::size_t i = 0; i < page.committed.size(); ++i)
-      COT_CO_TRY(co_await pass.Add(&page.chunks.items[i], page.committed[i]));
-    part.begin = std::move(page.chunks.next);
+      COT_CO_TRY(co_await pass.Add(&page.rows[i], page.committed[i]));
+    part.begin = std::move(page.next);
     const std::uint64_t expected = last_ ? last_->rows : 0;
     job->set_backlog(expected - std::min(expected, census->rows));
     // The result is not held up for the turn of a step that will not come.
@@ -378,6 +418,12 @@ Task<FileResult<bool>> Census::Count(ChunkCensus* census, PassJob* job) {
     }
   }
   census->new_conversions = converter_.Observe(buckets, conversions);
+  if (census->whole) {
+    const bool settled = census->by_rows.degraded == 0 && census->restored == 0 &&
+                         census->membership.draining.empty() && conversions.unconverted.empty() &&
+                         !converter_.has_work() && !service_.IsBeingRestored();
+    settled_epoch_ = settled ? std::optional(census->epoch) : std::nullopt;
+  }
   restarts_ = 0;
   co_return true;
 }

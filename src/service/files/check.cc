@@ -60,7 +60,7 @@ Task<FileResult<CheckReport>> CheckObjects(Service* service, ListRequest request
   CheckReport report;
   for (const Listed& listed : listing.entries) {
     const Path path{request.path.bucket, listed.key};
-    if (listed.object.size() > kInlineBytesMax)
+    if (listed.object.size() > (listing.bucket.confined_to().empty() ? kInlineBytesMax : 0))
       COT_CO_TRY(co_await CheckObject(service, path, VersionOf(listed.object), deep, &report));
     report.objects += listed.object.delete_marker() ? 0 : 1;
     report.bytes += listed.object.size();

@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "base/contains.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
+#include "service/files/chunk_index.h"
 #include "service/files/fragments.h"
 #include "service/files/metadata.h"
 #include "service/files/rebuild.h"
@@ -52,6 +54,8 @@ Task<FileResult<bool>> EditIfWanted(Metadata* metadata, std::string id, const Re
     COT_CO_TRY(metadata->RemoveRestored(id, before));
     chunk.set_restored(false);
   }
+  for (const Fragment& fragment : chunk.converting())
+    COT_CO_TRY(IndexFragment(*metadata, id, fragment));
   COT_CO_TRY(metadata->Put(key, chunk));
   co_return true;
 }
@@ -73,6 +77,7 @@ bool ListsAll(const google::protobuf::RepeatedPtrField<Fragment>& listed, const 
 Chunk EmptyLayout(const Chunk& chunk, const Redundancy& target) {
   Chunk layout;
   layout.set_size(chunk.size());
+  *layout.mutable_confined_to() = chunk.confined_to();
   *layout.mutable_redundancy() = target;
   return layout;
 }
@@ -94,7 +99,8 @@ Task<Chunk> ChooseReplicasToKeep(Service* service, std::string id, const Chunk* 
   Chunk layout = EmptyLayout(*chunk, target);
   std::vector<NodeId> candidates = service->OpenNodes();
   while (HoldersOf(layout).size() < WidthOf(target)) {
-    const NodeId node = ChooseNode(*service->directory().map(), candidates, HoldersOf(layout));
+    const NodeId node =
+        ChooseNodeFor(*service->directory().map(), layout, candidates, HoldersOf(layout));
     if (node == NodeId()) break;
     std::erase(candidates, node);
     const Fragment* const fragment = FragmentOn(*chunk, node);
@@ -112,7 +118,8 @@ FileResult<Chunk> PlaceFragments(const Service& service, Chunk layout,
                                  const std::vector<NodeId>& candidates) {
   const std::uint32_t width = WidthOf(layout.redundancy());
   for (std::uint32_t index = 0; index < width; ++index) {
-    const NodeId node = ChooseNode(*service.directory().map(), candidates, HoldersOf(layout));
+    const NodeId node =
+        ChooseNodeFor(*service.directory().map(), layout, candidates, HoldersOf(layout));
     if (node == NodeId()) {
       return Refuse(kUnavailable,
                     fmt::format("it needs {} nodes that are up and have free disk space", width));

@@ -6,6 +6,7 @@
 #include "base/prefix_end.h"
 #include "model/files/redundancy.h"
 #include "service/files/buckets.h"
+#include "service/files/chunk_index.h"
 #include "service/files/rebuild.h"
 #include "service/files/references.h"
 
@@ -118,7 +119,14 @@ bool Converter::Observe(const std::vector<Bucket>& buckets, const ConversionCoun
   return has_work() && (!had_work || any_altered);
 }
 
-Task<FileStatus> Converter::RunPass(PassJob* job, std::function<void()> on_changed) {
+bool Converter::IsAnyAltered(const std::vector<Bucket>& buckets) const {
+  return std::ranges::any_of(buckets, [this](const Bucket& bucket) {
+    const auto known = buckets_.find(bucket.name());
+    return known != buckets_.end() && !IsSame(known->second.redundancy, bucket.redundancy());
+  });
+}
+
+Task<FileStatus> Converter::RunPass(PassJob* job, bool own, std::function<void()> on_changed) {
   job->set_backlog(own_ + (labelling_due_ ? unlabelled_ : 0));
   if (labelling_due_) {
     Pass labelling{job};
@@ -135,9 +143,8 @@ Task<FileStatus> Converter::RunPass(PassJob* job, std::function<void()> on_chang
   }
   if (!converting_due_) co_return FileStatus();
   Pass pass{job};
-  const std::string all = RowKey(Table::kChunks);
   const auto visit = [this, &pass](const txn::Item* row) { return VisitChunk(row, &pass); };
-  FileStatus visited = co_await VisitRows(&service_, all, PrefixEnd(all), visit, job);
+  FileStatus visited = co_await VisitChunks(&service_, ChunkScan(service_, own), visit, job);
   for (auto& [name, progress] : buckets_) progress.waits_for = pass.failures[name];
   if (pass.changed) on_changed();
   co_return visited;

@@ -51,7 +51,10 @@ class Converter {
   /// Whether this node is to call GrowBuckets.
   bool growth_due() const { return growth_due_; }
   /// Does the work that the last census has found. Calls `on_changed` if that is now out of date.
-  Task<FileStatus> RunPass(PassJob* job, std::function<void()> on_changed);
+  /// `own`: it reads only this node's chunks, by the index (chunk_index.h).
+  Task<FileStatus> RunPass(PassJob* job, bool own, std::function<void()> on_changed);
+  /// Whether one of these has another redundancy than at the last census.
+  bool IsAnyAltered(const std::vector<Bucket>& buckets) const;
   /// By name.
   const std::map<std::string, Progress>& buckets() const { return buckets_; }
 

@@ -7,11 +7,24 @@
 
 #include "base/contains.h"
 #include "model/files/redundancy.h"
+#include "service/files/encryption_header.h"
 #include "service/files/references.h"
 #include "storage/chunks/mutants.h"
 
 namespace coterie::files {
 namespace {
+
+/// Whether a copy is encrypted does not depend on its source.
+void KeepHeaders(const Object& source, Object& copy) {
+  google::protobuf::RepeatedPtrField<Pair> headers;
+  for (const Pair& header : source.headers()) {
+    if (header.name() != kEncryptionHeader) *headers.Add() = header;
+  }
+  for (const Pair& header : copy.headers()) {
+    if (header.name() == kEncryptionHeader) *headers.Add() = header;
+  }
+  *copy.mutable_headers() = std::move(headers);
+}
 
 constexpr int kSourceReadsMax = 5;
 /// A copy of an object with more blobs or chunks is rewritten as one blob. That keeps the
@@ -68,6 +81,8 @@ Task<FileResult<std::optional<ChunkRows>>> PlanSharing(Metadata* metadata, const
   }
   ChunkRows rows;
   if (source->bucket.name() == destination->name()) co_return rows;
+  if (!std::ranges::equal(source->bucket.confined_to(), destination->confined_to()))
+    co_return std::nullopt;
   std::vector<std::string> keys;
   for (const Blob& blob : object.blobs()) {
     for (const std::string& id : ChunksOf(blob)) keys.push_back(RowKey(Table::kChunks, id));
@@ -132,21 +147,21 @@ Task<FileResult<CopyAttempt>> TryCopy(Metadata* metadata, const CopyRequest* req
   const Object& source = *entry.object;
   CopyAttempt attempt{.source = source, .destination = entry.bucket};
   Write write = request->write;
-  if (request->keep_headers) *write.attributes.mutable_headers() = source.headers();
+  if (request->keep_headers) KeepHeaders(source, write.attributes);
   if (request->keep_tags) *write.attributes.mutable_tags() = source.tags();
   std::optional<Object> stored = KnownDigests(source, AlgorithmOf(*request, source));
   if (read != nullptr && HasSameBytes(read->source, source)) stored = read->stored;
+  if (write.path.bucket != entry.bucket.name()) {
+    const Path unguarded{write.path.bucket};
+    COT_CO_ASSIGN(attempt.destination, co_await LoadBucket(metadata, &unguarded));
+  }
   if (stored && stored->blobs().empty() && source.blobs_size() == 1 &&
-      source.blobs(0).chunk_bytes() == 0) {
+      source.blobs(0).chunk_bytes() == 0 && attempt.destination.confined_to().empty()) {
     COT_CO_ASSIGN(stored, co_await WithSmallBlob(metadata, *stored, &source.blobs(0)));
   }
   if (stored && !stored->blobs().empty()) {
     COT_CO_ASSIGN(attempt.copy, co_await CommitWrite(metadata, &write, &*stored));
     co_return attempt;
-  }
-  if (write.path.bucket != entry.bucket.name()) {
-    const Path unguarded{write.path.bucket};
-    COT_CO_ASSIGN(attempt.destination, co_await LoadBucket(metadata, &unguarded));
   }
   COT_CO_ASSIGN(std::optional<ChunkRows> rows,
                 co_await PlanSharing(metadata, &entry, &attempt.destination));

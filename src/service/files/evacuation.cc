@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
 #include "service/files/metadata.h"
 #include "service/files/rebuild.h"
@@ -79,8 +80,8 @@ Task<FileStatus> EvacuateChunk(Service* service, std::string id, const Evacuatio
     std::vector<NodeId> candidates = service->OpenNodes();
     std::erase_if(candidates, [&](NodeId node) { return evacuation->draining.contains(node); });
     for (immovable = true; immovable;) {
-      const NodeId target =
-          ChooseNode(*service->directory().map(), candidates, HoldersOf(next->chunk));
+      const NodeId target = ChooseNodeFor(*service->directory().map(), next->chunk, candidates,
+                                          HoldersOf(next->chunk));
       if (target == NodeId()) break;
       std::erase(candidates, target);
       const FileResult<Chunk> moved = co_await RebuildFragment(service, id, next->index, target);

@@ -15,6 +15,11 @@ class ChunkExport {
   static bool IsChunkRow(std::string_view key) { return key.starts_with(RowKey(Table::kChunks)); }
   /// Of a row that is exported with its chunk, and so must be left out.
   static bool IsCellRow(std::string_view key) { return key.starts_with(RowKey(Table::kRestored)); }
+  /// Of a row about the nodes of this cluster, which is left out too.
+  static bool IsIndexRow(std::string_view key) {
+    return key.starts_with(RowKey(Table::kChunksByNode)) ||
+           key.starts_with(RowKey(Table::kIndexedNodes));
+  }
   /// If this row exists, no object has the chunk, and it is left out too.
   static std::string GarbageRowOf(std::string_view key) {
     return RowKey(Table::kGarbage, RestOf(key).substr(0, kIdBytes));

@@ -127,8 +127,11 @@ Task<void> FileStorage::Repeat(runtime::JobSpec spec,
     if (std::exchange(reported, error) != error && !passed)
       world.log().Warn("files", "background work was interrupted: {}", error);
     const Duration rest = passed ? (world.Now() - began) * kRestPerPass : least;
+    const bool rests = passed && pass == &FileStorage::Repair && repairer_.may_rest();
     const Duration pause =
-        std::clamp(rest, least, std::min(kPassIntervalMax, first_.config().chunk_repair_delay));
+        rests ? IdlePauseWhenLarge(first_)
+              : std::clamp(rest, least,
+                           std::min(kPassIntervalMax, first_.config().chunk_repair_delay));
     co_await job.EndPass(passed);
     if (!on_findings) {
       co_await runtime::Sleep(world.executor(), pause);
@@ -157,7 +160,10 @@ Task<FileStatus> FileStorage::Expire(PassJob* job) {
 }
 
 Task<FileStatus> FileStorage::Convert(PassJob* job) {
-  return census_.converter().RunPass(job, [this] { census_.Invalidate(); });
+  // It visits the chunks in which the census has found its work.
+  const ChunkCensus* const census = census_.last();
+  const bool own = census != nullptr && !census->whole;
+  return census_.converter().RunPass(job, own, [this] { census_.Invalidate(); });
 }
 
 Task<FileStatus> FileStorage::Grow(PassJob* job) {

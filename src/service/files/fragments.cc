@@ -5,6 +5,7 @@
 #include "model/files/redundancy.h"
 
 #include "base/coding.h"
+#include "runtime/span.h"
 
 namespace coterie::files {
 namespace {
@@ -108,6 +109,8 @@ chunks::FragmentName NameOf(const FragmentRequest& request) {
 }
 
 Task<void> Pipeline::Open() {
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span span(service_->world().executor(), waits, "chunk open");
   rest_.set_operation(FragmentRequest::WRITE);
   for (; !rest_.fragments().empty(); rest_.mutable_fragments()->DeleteSubrange(0, 1)) {
     if (IsLocal(*service_, rest_)) {
@@ -133,6 +136,8 @@ Task<void> Pipeline::Append(std::string frame) {
 }
 
 Task<std::uint32_t> Pipeline::Seal() {
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span span(service_->world().executor(), waits, "chunk sync");
   if (next_ != nullptr) std::ignore = co_await SendNumber(next_.get(), 0);
   std::uint32_t durable = 0;
   if (file_ != nullptr) {
@@ -146,6 +151,8 @@ Task<std::uint32_t> Pipeline::Seal() {
 
 Task<Result<std::string>> FragmentReader::Next() {
   COT_ASSERT(rest_.frames() > 0);
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span span(service_->world().executor(), waits, "chunk read");
   if (file_ == nullptr && IsLocal(*service_, rest_)) {
     COT_CO_ASSIGN(file_, co_await service_->store().Open(NameOf(rest_)));
   } else if (file_ == nullptr && connection_ == nullptr) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "model/files/checksum.h"
+#include "service/files/bucket_placement.h"
 
 #include "base/coding.h"
 
@@ -125,6 +126,7 @@ Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, con
   const bool extends = write->append && entry.object;
   Object object = extends ? *entry.object : write->attributes;
   if (extends && stored->size() == 0) co_return object;
+  COT_CO_TRY(co_await CheckBlobPlacement(metadata, &entry.bucket, &stored->blobs(0)));
   object.MergeFrom(*stored);
   COT_CO_TRY(co_await CommitBlob(metadata, &*object.mutable_blobs()->rbegin(), !extends));
   if (!extends) co_return co_await Install(metadata, &entry, write->path.key, std::move(object));
@@ -142,8 +144,16 @@ Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* b
   if (body->size.value_or(UINT64_MAX) > kInlineBytesMax) {
     COT_CO_ASSIGN(checked, co_await Transact<kReadOnly>(service, CheckWrite, write, false));
   }
-  COT_CO_ASSIGN(const Object stored, co_await StoreBody(service, &checked.bucket, body));
+  COT_CO_ASSIGN(Object stored, co_await StoreBody(service, &checked.bucket, body));
   FileResult<Object> committed = co_await Transact(service, CommitWrite, write, &stored);
+  // A small object usually needs one transaction, so the bucket was not read beforehand.
+  if (!committed && committed.error().code == kNeedsChunks) {
+    COT_CO_ASSIGN(checked, co_await Transact<kReadOnly>(service, CheckWrite, write, false));
+    CopiedBody held(*service, body->memory, stored, 0, stored.size());
+    COT_CO_ASSIGN(const Object chunked, co_await StoreBody(service, &checked.bucket, &held));
+    *stored.mutable_blobs() = chunked.blobs();
+    committed = co_await Transact(service, CommitWrite, write, &stored);
+  }
   if (!committed) co_await AbandonBlob(service, stored.blobs(0));
   co_return committed;
 }

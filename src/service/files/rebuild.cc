@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
+#include "service/files/chunk_index.h"
 #include "service/files/metadata.h"
 #include "service/files/reader.h"
 
@@ -26,6 +28,9 @@ Task<FileResult<Chunk>> EditChunk(Metadata* metadata, std::string id, const Chun
   if (HoldersOf(chunk).size() == WidthOf(chunk.redundancy())) {
     COT_CO_TRY(metadata->RemoveRestored(id, chunk));
     chunk.set_restored(false);
+  }
+  for (const Fragment& fragment : chunk.fragments()) {
+    if (fragment.pending_since_ms() != 0) COT_CO_TRY(IndexFragment(*metadata, id, fragment));
   }
   COT_CO_TRY(metadata->Put(key, chunk));
   co_return chunk;
@@ -123,7 +128,8 @@ Task<FileResult<Chunk>> RebuildFragment(Service* service, std::string id, std::u
       return false;
     RemoveFragments(chunk, [](const Fragment& other) { return other.pending_since_ms() != 0; });
     (*chunk.add_fragments() = fresh).set_pending_since_ms(now_ms);
-    return index < WidthOf(chunk.redundancy()) && !RangeContains(HoldersOf(chunk, index), target);
+    return index < WidthOf(chunk.redundancy()) && !RangeContains(HoldersOf(chunk, index), target) &&
+           MayStoreOn(*service->directory().map(), chunk.confined_to(), target);
   };
   COT_CO_ASSIGN(Chunk announced, co_await Transact(service, EditChunk, id, &announce));
   Chunk layout = announced;

@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/prefix_end.h"
+#include "base/text.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
+#include "placement/data_centers.h"
+#include "service/files/chunk_index.h"
 #include "service/files/fragments.h"
 #include "service/files/rebuild.h"
 #include "storage/chunks/mutants.h"
@@ -16,6 +19,23 @@ namespace {
 /// A node gives fragments away while it has this much more than another, as a fraction of its own.
 constexpr std::uint64_t kImbalanceShare = 10;
 constexpr std::size_t kFilesRemovedInStep = 256;
+constexpr std::size_t kSampledInDataCenter = 16;
+constexpr std::size_t kSampledMax = 500;
+/// A node reports its load again when it has changed by this fraction.
+constexpr std::uint64_t kReportedShare = 50;
+
+/// This node, unless it is draining, and some open nodes of each data center.
+std::vector<NodeId> SampleNodes(const Service& service) {
+  const placement::ClusterMapPtr map = service.directory().map();
+  std::map<std::string_view, std::size_t> taken;
+  std::vector<NodeId> sample;
+  for (const NodeId node : service.OpenNodes()) {
+    const bool wanted = ++taken[placement::DataCenterOf(*map, node)] <= kSampledInDataCenter &&
+                        sample.size() < kSampledMax;
+    if (wanted || node == service.self()) sample.push_back(node);
+  }
+  return sample;
+}
 
 std::uint64_t FragmentBytes(const Chunk& chunk) { return chunk.size() / chunk.redundancy().data(); }
 
@@ -45,15 +65,23 @@ bool Repairer::IsLost(NodeId node) const {
 std::optional<Repairer::Job> Repairer::Plan(const Chunk& chunk, const Fragment* damaged,
                                             const std::vector<NodeId>& refused) const {
   if (COT_FILES_MUTANT(kNeverRebuild)) return std::nullopt;
-  std::vector<NodeId> candidates = service_.OpenNodes();
-  std::erase_if(candidates, [&](NodeId node) { return RangeContains(refused, node); });
+  const placement::ClusterMapPtr map = service_.directory().map();
+  const auto usable = [&](std::vector<NodeId> nodes) {
+    std::erase_if(nodes, [&](NodeId node) {
+      const auto found = map->nodes.find(node);
+      return RangeContains(refused, node) || found == map->nodes.end() || found->second.draining ||
+             !service_.IsReachable(node);
+    });
+    return KeepAllowed(*map, chunk.confined_to(), std::move(nodes));
+  };
+  const std::vector<NodeId> candidates = usable(large_ ? sample_ : service_.OpenNodes());
   for (std::uint32_t index = 0; index < WidthOf(chunk.redundancy()); ++index) {
     const Fragment* const fragment = FindFragment(chunk, index);
     const bool lost =
         (fragment == nullptr || IsLost(NodeId(fragment->node()))) && IsInCare(service_, chunk);
     if (!lost && (damaged == nullptr || fragment != damaged)) continue;
-    const NodeId target =
-        ChooseNode(*service_.directory().map(), candidates, HoldersOf(chunk, index));
+    const NodeId target = ChooseNodeFor(
+        *map, chunk, large_ ? usable(service_.OpenNodes()) : candidates, HoldersOf(chunk, index));
     if (target != NodeId()) return Job{index, target};
   }
   return PlanMove(chunk, candidates);
@@ -70,7 +98,7 @@ std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
   std::ranges::sort(emptiest, {}, load);
   const placement::ClusterMapPtr map = service_.directory().map();
   const std::vector<NodeId> others = HoldersOf(chunk, own->index());
-  const NodeId target = ChooseNode(*map, emptiest, others);
+  const NodeId target = ChooseNodeFor(*map, chunk, emptiest, others);
   if (target == NodeId()) return std::nullopt;
   // Only down to the mean, since other nodes move fragments to the same target.
   std::uint64_t total = 0;
@@ -78,9 +106,11 @@ std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
   const std::uint64_t margin = std::max(load(self) / kImbalanceShare, 2 * FragmentBytes(chunk));
   const bool overfull =
       load(self) > total / candidates.size() && load(self) > load(target) + margin;
-  const auto spread = CountInDomain(*map, others, target) <=> CountInDomain(*map, others, self);
-  if (draining_.contains(self) || spread < 0 || (spread == 0 && overfull))
-    return Job{own->index(), target, true};
+  const auto spread =
+      CrowdingOf(*map, chunk, others, target) <=> CrowdingOf(*map, chunk, others, self);
+  // This node may have been restarted in another data center.
+  const bool leaves = draining_.contains(self) || !MayStoreOn(*map, chunk.confined_to(), self);
+  if (leaves || spread < 0 || (spread == 0 && overfull)) return Job{own->index(), target, true};
   return std::nullopt;
 }
 
@@ -178,6 +208,41 @@ Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, unsigned partition,
   co_return FileStatus();
 }
 
+Task<FileStatus> Repairer::FlushUnindexed() {
+  if (unindexed_.empty()) co_return FileStatus();
+  const std::vector<std::string> ids = std::exchange(unindexed_, {});
+  if (service_.IsBeingRestored()) co_return Fail(ErrorCode::kBeingRestored);
+  co_return co_await Transact(&service_, IndexOwnChunks, &ids);
+}
+
+Task<FileStatus> Repairer::IndexAndVisit(const txn::Item* row, unsigned partition,
+                                         chunks::Store::Listing* files) {
+  COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row->value()));
+  if (ListsNode(chunk, service_.self())) unindexed_.emplace_back(RestOf(row->key()));
+  if (unindexed_.size() >= IndexedRowsMax()) COT_CO_TRY(co_await FlushUnindexed());
+  co_return co_await VisitChunk(row, partition, files);
+}
+
+Task<FileStatus> Repairer::VisitUnindexedFiles(unsigned partition, chunks::Store::Listing* files) {
+  std::vector<std::string> ids;
+  for (const auto& [name, listed] : *files) {
+    std::optional<std::string> id =
+        text::HexDecode(std::string_view(name).substr(0, name.find('-')));
+    if (id && (ids.empty() || ids.back() != *id)) ids.push_back(std::move(*id));
+  }
+  for (std::span<const std::string> rest(ids); !rest.empty();) {
+    const auto some = rest.first(std::min<std::size_t>(rest.size(), IndexedRowsMax()));
+    rest = rest.subspan(some.size());
+    const std::vector<std::string> wanted(some.begin(), some.end());
+    COT_CO_ASSIGN(const ChunkPage page,
+                  co_await Transact<kReadOnly>(&service_, ReadChunksById, wanted));
+    for (const txn::Item& row : page.rows)
+      COT_CO_TRY(co_await IndexAndVisit(&row, partition, files));
+    co_await job_->Step();
+  }
+  co_return FileStatus();
+}
+
 // A fragment is in its row before its file exists, and is never listed again once it has left. So a
 // file that is missing from rows which are read after it was seen is garbage, whatever the clocks
 // say.
@@ -186,12 +251,14 @@ Task<FileStatus> Repairer::VisitPartition(unsigned partition) {
   chunks::Store::Listing files = co_await service_.store().List(generation, partition);
   const chunks::Store::Listing seen =
       COT_FILES_MUTANT(kListFilesLate) ? files : chunks::Store::Listing();
-  const auto bound = [partition](unsigned low) {
-    return RowKey(Table::kChunks) + static_cast<char>(partition << 4 | low);
+  const auto visit = [&](const txn::Item* row) {
+    return large_ && !indexed_ ? IndexAndVisit(row, partition, &files)
+                               : VisitChunk(row, partition, &files);
   };
-  COT_CO_TRY(co_await VisitRows(
-      &service_, bound(0), PrefixEnd(bound(15)),
-      [&](const txn::Item* row) { return VisitChunk(row, partition, &files); }, job_));
+  const txn::ScanPart part = ChunkScan(service_, by_index_, partition << 4, (partition << 4) | 15);
+  COT_CO_TRY(co_await VisitChunks(&service_, part, visit, job_));
+  if (by_index_) COT_CO_TRY(co_await VisitUnindexedFiles(partition, &files));
+  COT_CO_TRY(co_await FlushUnindexed());
   schedule_->Complete(partition, pass_began_ms_);
   scrub_job_->set_backlog(schedule_->EstimateDue(own_fragments_, pass_began_ms_));
   scrub_job_->Idle();
@@ -210,6 +277,49 @@ Task<FileStatus> Repairer::VisitPartition(unsigned partition) {
   co_return FileStatus();
 }
 
+Task<FileStatus> Repairer::ChooseScope() {
+  large_ = UsesChunkIndex(service_);
+  unindexed_.clear();
+  COT_CO_ASSIGN(indexed_, co_await census_.IsIndexed());
+  // Restored chunks have no holder yet, so they are in the care of the first node.
+  const ChunkCensus* const census = census_.last();
+  by_index_ = large_ && indexed_ &&
+              (census == nullptr || census->restored == 0 || !service_.IsFirstReachable());
+  if (!large_) co_return FileStatus();
+  sample_ = SampleNodes(service_);
+  if (loads_.empty()) co_return FileStatus();
+  const std::uint64_t own = loads_[service_.self()];
+  COT_CO_ASSIGN(loads_, co_await Transact<kReadOnly>(&service_, ReadIndexedNodes, census_.cluster(),
+                                                     sample_));
+  // The load of a node that has not reported one is unknown, so it gets no fragments for balance.
+  for (const NodeId node : sample_) loads_.try_emplace(node, own);
+  loads_[service_.self()] = own;
+  co_return FileStatus();
+}
+
+Task<FileStatus> Repairer::FinishIndex() {
+  if (service_.IsBeingRestored()) co_return FileStatus();
+  const std::uint64_t bytes = bytes_[service_.self()];
+  const std::uint64_t before = reported_bytes_.value_or(0);
+  if (!indexed_ || !reported_bytes_ ||
+      std::max(bytes, before) - std::min(bytes, before) > before / kReportedShare) {
+    COT_CO_TRY(co_await Transact(&service_, WriteIndexedNode, census_.cluster(), bytes));
+    reported_bytes_ = bytes;
+  }
+  const placement::ClusterMapPtr map = service_.directory().map();
+  const std::uint64_t removed = map->next_node - 1 - map->nodes.size();
+  if (removed == removed_nodes_ || !service_.IsFirstReachable()) co_return FileStatus();
+  COT_CO_TRY(co_await UnindexRemovedNodes(&service_, job_));
+  removed_nodes_ = removed;
+  co_return FileStatus();
+}
+
+bool Repairer::may_rest() const {
+  const ChunkCensus* const census = census_.last();
+  return by_index_ && !loads_.empty() && !draining_.contains(service_.self()) &&
+         census != nullptr && census->in_care.degraded == 0;
+}
+
 Task<FileStatus> Repairer::RunPass(PassJob* job) {
   job_ = job;
   if (!schedule_) {
@@ -225,6 +335,7 @@ Task<FileStatus> Repairer::RunPass(PassJob* job) {
   for (const auto& [id, node] : map->nodes) {
     if (node.draining) draining_.insert(id);
   }
+  COT_CO_TRY(co_await ChooseScope());
   pass_began_ms_ = service_.NowMs();
   const ChunkCensus* const census = census_.last();
   const bool holds = census != nullptr && census->holders.contains(service_.self());
@@ -239,6 +350,7 @@ Task<FileStatus> Repairer::RunPass(PassJob* job) {
   }
   co_await SaveSchedule();
   co_await scrub_job_->EndPass({});
+  if (large_) COT_CO_TRY(co_await FinishIndex());
   // The counts of a pass that has moved fragments are out of date.
   loads_ = std::exchange(changed_, false) ? decltype(loads_)() : bytes_;
   co_return FileStatus();

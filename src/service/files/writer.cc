@@ -7,8 +7,10 @@
 
 #include "base/contains.h"
 #include "model/files/checksum.h"
+#include "model/files/confinement.h"
 #include "model/files/redundancy.h"
 #include "runtime/at_once.h"
+#include "service/files/chunk_index.h"
 #include "service/files/rebuild.h"
 #include "storage/chunks/erasure.h"
 #include "storage/chunks/mutants.h"
@@ -53,6 +55,8 @@ Task<FileStatus> RecordChunk(Metadata* metadata, std::string id, const Chunk* ch
   const std::string blob = id.substr(0, kIdBytes);
   if (!first) COT_CO_TRY(co_await CheckLease(metadata, blob));
   COT_CO_TRY(PutLease(*metadata, blob, kUploadLease));
+  for (const Fragment& fragment : chunk->fragments())
+    COT_CO_TRY(IndexFragment(*metadata, id, fragment));
   co_return metadata->Put(RowKey(Table::kChunks, id), *chunk);
 }
 
@@ -79,7 +83,8 @@ class ChunkWriter {
   Task<FileStatus> Open(const Bucket* bucket, std::uint64_t expected, bool first) {
     chunk_.set_size(static_cast<std::uint32_t>(std::min<std::uint64_t>(expected, kChunkBytes)));
     if (service_.Supports(Feature::kChunkConversions)) chunk_.add_buckets(bucket->name());
-    std::vector<NodeId> usable = service_.OpenNodes();
+    *chunk_.mutable_confined_to() = bucket->confined_to();
+    std::vector<NodeId> usable = AllowedNodes();
     std::ranges::partition(usable, [this](NodeId node) { return node == service_.self(); });
     for (;; first = false) {
       spare_ = usable;
@@ -133,12 +138,13 @@ class ChunkWriter {
     if (failed.empty() && chunk_.size() == size_) co_return FileStatus();
     COT_CO_ASSIGN(chunk_, co_await Transact(&service_, CorrectChunk, id_, size_, &failed_ids));
     // A node after the one that failed in a pipeline is tried again.
-    spare_ = service_.OpenNodes();
+    spare_ = AllowedNodes();
     for (const NodeId holder : HoldersOf(chunk_)) std::erase(spare_, holder);
     while (!failed.empty() && !spare_.empty() &&
            std::cmp_greater_equal(chunk_.fragments_size(), data_cells())) {
-      FileResult<Chunk> rebuilt =
-          co_await RebuildFragment(&service_, id_, failed.back(), TakeSpare());
+      const NodeId target = TakeSpare();
+      if (target == NodeId()) break;
+      FileResult<Chunk> rebuilt = co_await RebuildFragment(&service_, id_, failed.back(), target);
       if (!rebuilt) continue;
       chunk_ = std::move(*rebuilt);
       failed.pop_back();
@@ -147,6 +153,10 @@ class ChunkWriter {
   }
 
  private:
+  std::vector<NodeId> AllowedNodes() const {
+    return KeepAllowed(*service_.directory().map(), chunk_.confined_to(), service_.OpenNodes());
+  }
+
   /// Returns the request of each pipeline.
   std::vector<FragmentRequest> PlaceOnSpares(Redundancy redundancy) {
     // Without a node for any parity, replicas tolerate as many losses as the code would.
@@ -156,6 +166,7 @@ class ChunkWriter {
     std::vector<FragmentRequest> requests;
     for (std::uint32_t index = 0; index < WidthOf(redundancy) && !spare_.empty(); ++index) {
       const NodeId node = TakeSpare();
+      if (node == NodeId()) break;
       Fragment& fragment = *chunk_.add_fragments();
       fragment.set_index(index);
       fragment.set_node(node.value);
@@ -170,8 +181,10 @@ class ChunkWriter {
     return requests;
   }
 
+  /// 0: the spare nodes have left the chunk's data centers meanwhile.
   NodeId TakeSpare() {
-    const NodeId node = ChooseNode(*service_.directory().map(), spare_, HoldersOf(chunk_));
+    const NodeId node =
+        ChooseNodeFor(*service_.directory().map(), chunk_, spare_, HoldersOf(chunk_));
     std::erase(spare_, node);
     return node;
   }
@@ -181,8 +194,9 @@ class ChunkWriter {
     if (HoldersOf(chunk_).size() >= needed) return {};
     return Refuse(
         kUnavailable,
-        fmt::format("The data needs {} nodes that are up and have free disk space, and got {}.",
-                    needed, HoldersOf(chunk_).size()));
+        fmt::format("The data needs {} nodes{} that are up and have free disk space, and got {}.",
+                    needed, chunk_.confined_to().empty() ? "" : " in the bucket's data centers",
+                    HoldersOf(chunk_).size()));
   }
 
   std::vector<std::string> Equalized(const std::vector<std::string>& cells) const {
@@ -266,7 +280,9 @@ class Framer {
 Task<FileStatus> WriteBlob(Service* service, const Bucket* bucket, Body* body, Blob* blob) {
   Framer framer(*service, *body);
   COT_CO_ASSIGN(std::string frame, co_await framer.Next());
-  if (frame.size() <= kInlineBytesMax) blob->set_data(std::exchange(frame, {}));
+  // Rows are not confined with their bucket.
+  if (frame.size() <= kInlineBytesMax && bucket->confined_to().empty())
+    blob->set_data(std::exchange(frame, {}));
   for (std::uint64_t number = 0; !frame.empty(); ++number) {
     if (number == 0) blob->set_id(service->NewId());
     blob->set_chunk_bytes(kChunkBytes);
@@ -315,7 +331,7 @@ Task<FileResult<std::size_t>> CopiedBody::Read(std::span<char> into) {
 Task<FileResult<Object>> StoreBody(Service* service, const Bucket* bucket, Body* body) {
   const std::uint64_t bytes = body->size.value_or(UINT64_MAX);
   Transfer transfer{.buffers = net::ReserveIn(body->memory)};
-  if (bytes > kInlineBytesMax) {
+  if (bytes > kInlineBytesMax || !bucket->confined_to().empty()) {
     COT_CO_ASSIGN(transfer, co_await service->AdmitTransfer(body->memory, bucket->redundancy(),
                                                             bytes, body->buffered()));
   } else if (const std::size_t held = bytes + body->buffered(); !transfer.buffers.TryAdmit(held)) {

@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::size_t kInstancesTried = 3;
 constexpr Duration kReportTimeout = 2s;
+constexpr std::size_t kReportsAtOnce = 128;
 constexpr Duration kSubscribersCheckInterval = 500ms;
 // From this age on, subscribers look at the mirror themselves, each with its own limit.
 constexpr Duration kMirrorLagging = 3s;
@@ -52,7 +53,7 @@ void RestrictToVersion10(Report& report) {
 
 ControlPlane::ControlPlane(Parts parts)
     : parts_(std::move(parts)),
-      mirror_(parts_.world, parts_.shards, parts_.feeds),
+      mirror_(parts_.world, parts_.shards, parts_.peers, parts_.feeds),
       writer_(mirror_, [this] { return LiveNodeNames(); }),
       checker_(mirror_, writer_, parts_.name, [this] { return LiveNodeNames(); }),
       ca_(mirror_, writer_, [this] { return parts_.users.users()->secret; }),
@@ -98,8 +99,8 @@ std::set<std::string> ControlPlane::LiveNodeNames() const {
   const placement::ClusterMapPtr map = parts_.shards.directory().map();
   std::set<std::string> names;
   for (const auto& [id, info] : map->nodes) names.insert(info.name);
-  for (const node::NodeHealth& one : parts_.detector.view()) {
-    if (one.health != node::Health::kAlive) names.erase(map->NameOf(one.node));
+  for (const node::NodeHealth& one : parts_.detector.Unhealthy()) {
+    names.erase(map->NameOf(one.node));
   }
   return names;
 }
@@ -155,8 +156,7 @@ Task<std::map<std::string, Result<Report>>> ControlPlane::GatherReports() {
     const auto& [id, info] = *std::next(map->nodes.begin(), static_cast<std::ptrdiff_t>(i));
     return FetchReport(id, &reports[info.name]);
   };
-  co_await runtime::ForEachAtOnce(&world().executor(), map->nodes.size(), map->nodes.size(),
-                                  &fetch);
+  co_await runtime::ForEachAtOnce(&world().executor(), map->nodes.size(), kReportsAtOnce, &fetch);
   co_return reports;
 }
 

@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::size_t kFeedPageBytes = 128u << 10;
 constexpr Duration kFeedStallMax = 3s;
+constexpr Duration kConfirmInterval = 500ms;
+constexpr Duration kConfirmTimeout = 2s;
 
 /// Returns null for a value that is not a registry record.
 RecordPtr RecordOf(const std::string& key, const feed::Change& change) {
@@ -29,12 +31,15 @@ struct Mirror::Progress {
   Changes pending;
 };
 
-Mirror::Mirror(runtime::World& world, node::ShardClient& shards, node::Feeds& feeds)
+Mirror::Mirror(runtime::World& world, node::ShardClient& shards, node::Peers& peers,
+               node::Feeds& feeds)
     : world_(world),
       shards_(shards),
       feeds_(feeds),
       keyspace_(world, shards.directory(), kMeshKeyspace),
       confirmed_(world.Now()),
+      relay_(world, shards, peers, node::Method::kMeshVersion, kConfirmInterval),
+      feed_wanted_(world.executor()),
       changed_(world.executor()),
       subscriptions_(world.executor()),
       memory_(world.memory().Charge(runtime::MemoryConsumer::kCatalogs)) {}
@@ -62,7 +67,7 @@ Task<void> Mirror::Run() {
     }
     confirmed_ = world_.Now();
     runtime::Scope confirming;
-    confirming.Spawn(Confirm());
+    confirming.Spawn(Confirm(*source_));
     for (resilience::Backoff backoff(resilience::kRoutingRetry); shard() == source_;) {
       co_await Follow(*source_);
       co_await runtime::Sleep(world_.executor(), backoff.Next());
@@ -70,6 +75,7 @@ Task<void> Mirror::Run() {
     // The keyspace was dropped, and may have been restored since.
     registry_ = Registry();
     loaded_ = false;
+    relayed_ = false;
     newest_ = 0;
     memory_.Resize(0);
     subscriptions_.NotifyAll();
@@ -77,11 +83,26 @@ Task<void> Mirror::Run() {
   }
 }
 
-Task<void> Mirror::Confirm() {
+Task<void> Mirror::Confirm(ShardId followed) {
   for (;;) {
-    std::ignore = co_await Sync(world_.Now() + 2s);
-    co_await runtime::Sleep(world_.executor(), 500ms);
+    if (relay_.Applies(followed)) {
+      const Status confirmed = co_await ConfirmByRelay(followed);
+      if (confirmed) continue;
+    }
+    relayed_ = false;
+    feed_wanted_.NotifyAll();
+    std::ignore = co_await Sync(world_.Now() + kConfirmTimeout);
+    co_await runtime::Sleep(world_.executor(), kConfirmInterval);
   }
+}
+
+Task<Status> Mirror::ConfirmByRelay(ShardId followed) {
+  COT_CO_ASSIGN(const node::VersionRelay::Confirmation confirmation,
+                co_await relay_.Poll(followed));
+  COT_CO_TRY(co_await AwaitIndex(confirmation.version, world_.Now() + kConfirmTimeout));
+  confirmed_ = std::max(confirmed_, confirmation.at);
+  loaded_ = relayed_ = true;
+  co_return Ok();
 }
 
 /// Loads the registry and follows it. Returns when it must be loaded again.
@@ -93,6 +114,11 @@ Task<void> Mirror::Follow(ShardId followed) {
   // A feed can be attached to a replica that is cut off while others are reachable.
   for (Instant advanced = world_.Now();
        shard() == followed && world_.Now() < advanced + kFeedStallMax;) {
+    if (relayed_ && newest_ <= registry_.index()) {
+      co_await feed_wanted_.WaitUntil(world_.Now() + 1s);
+      advanced = world_.Now();
+      continue;
+    }
     if (feed == nullptr) feed = feeds_.Open(kMeshKeyspace, position).value_or(nullptr);
     if (feed == nullptr) co_return;
     const Result<feed::Page> page = co_await feed->Next(kFeedPageBytes, world_.Now() + 1s);
@@ -136,6 +162,7 @@ bool Mirror::Take(const feed::Change& change, Progress& progress) {
   } else {
     subscriptions_.Notify(registry_.Commit(std::exchange(progress.pending, {}), index));
   }
+  if (source_) relay_.Publish(*source_, {.version = index});
   memory_.Resize(registry_.bytes());
   changed_.NotifyAll();
   return true;
@@ -188,6 +215,7 @@ Task<Status> Mirror::Sync(Instant deadline) {
     const std::optional<ShardId> source = source_;
     const Result<std::uint64_t> index = co_await FetchIndex(deadline);
     if (index && source == source_) {
+      if (source) relay_.Publish(*source, {.version = *index, .at = asked});
       COT_CO_TRY(co_await AwaitIndex(*index, deadline));
       confirmed_ = std::max(confirmed_, asked);
       loaded_ = source_.has_value();
@@ -200,7 +228,10 @@ Task<Status> Mirror::Sync(Instant deadline) {
 }
 
 Task<Status> Mirror::AwaitIndex(std::uint64_t index, Instant deadline) {
-  newest_ = std::max(newest_, index);
+  if (index > newest_) {
+    newest_ = index;
+    feed_wanted_.NotifyAll();
+  }
   while (registry_.index() < index) {
     if (world_.Now() >= deadline)
       co_return Fail(ErrorCode::kTimedOut, "This node's copy of the service registry is behind.");

@@ -6,6 +6,7 @@
 #include "node/kind/feeds.h"
 #include "node/route/kv_client.h"
 #include "node/route/shard_client.h"
+#include "node/route/version_relay.h"
 #include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "service/mesh/subscriptions.h"
@@ -27,7 +28,7 @@ inline constexpr Duration kRegistryTimeout = 7s;
 class Mirror {
  public:
   /// All outlive it.
-  Mirror(runtime::World& world, node::ShardClient& shards, node::Feeds& feeds);
+  Mirror(runtime::World& world, node::ShardClient& shards, node::Peers& peers, node::Feeds& feeds);
   void Start();
 
   runtime::World& world() const { return world_; }
@@ -57,7 +58,8 @@ class Mirror {
  private:
   struct Progress;
   Task<void> Run();
-  Task<void> Confirm();
+  Task<void> Confirm(ShardId followed);
+  Task<Status> ConfirmByRelay(ShardId followed);
   Task<void> Follow(ShardId followed);
   bool Take(const feed::Change& change, Progress& progress);
   Task<Result<std::uint64_t>> FetchIndex(Instant deadline);
@@ -71,6 +73,9 @@ class Mirror {
   bool loaded_ = false;
   std::uint64_t newest_ = 0;  // index that is known to exist
   Instant confirmed_;
+  node::VersionRelay relay_;
+  bool relayed_ = false;  // the relay keeps `newest_` current, so the feed need not be polled
+  runtime::Notification feed_wanted_;
   runtime::Notification changed_;
   Subscriptions subscriptions_;
   runtime::MemoryCharge memory_;  // of `registry_`

@@ -184,6 +184,7 @@ Task<void> RaftJobs::StartBatch(Queue* queue, InFlight* flight) {
   auto batch = std::make_unique<Batch>();
   batch->group = TakeGroup(*queue);
   if (batch->group.empty()) co_return;
+  batch->waits.set_trace(FirstTraceOf(batch->group));
   const bool computed = co_await ComputeBatch(flight, batch.get());
   if (!computed) {
     flight->returned = std::move(batch->group);

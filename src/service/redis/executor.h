@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/status.h"
 #include "base/time.h"
 #include "keyspace/promise.h"
 #include "model/redis/reply/reply.h"
@@ -25,6 +26,14 @@ namespace coterie::redis {
 
 class Transaction;
 struct BlockedClient;
+
+/// The state of a command that another node has forwarded to a leaderless shard.
+struct Forwarding {
+  /// By World::BootNow. From then on the sender may have given up, so a write must have no effect.
+  Instant apply_by = Instant::max();
+  /// Set if the command had no effect and may be sent again. It replaces the reply.
+  std::optional<Error> refusal;
+};
 
 /// Where a command comes from and what it is about. What it points to outlives the execution.
 struct Context {
@@ -57,6 +66,7 @@ struct Context {
   RequestAccount memory = {};
   /// Of a keyspace that is sharded by slot: the shard to run on. 0: the keys decide.
   ShardId shard{};
+  Forwarding* forwarding = nullptr;  ///< with `forwarded`
 };
 
 /// A command that waits.

@@ -85,7 +85,7 @@ Task<void> OrderedCommands::State::Follow(Context context, std::int64_t since, T
     }
     backoff.Reset();
     since = changes->revision;
-    co_await runtime::Yield(world.executor());  // whoever made them here is noted by then
+    co_await runtime::Yield(world.executor());  // their local writer is recorded by then
     take(*changes);
   }
 }

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "placement/confinement.h"
+
 namespace coterie::redis {
 
 NodeId PreferredShardLeader(const placement::ClusterMap& map, ShardId shard) {
@@ -16,6 +18,7 @@ NodeId PreferredShardLeader(const placement::ClusterMap& map, ShardId shard) {
       const auto node = map.nodes.find(replica.node);
       const bool stays = node != map.nodes.end() && !node->second.draining;
       if (!stays || replica.phase != placement::Phase::kActive) continue;
+      if (!placement::MayLead(map, keyspace->promise.placement, each, replica.node)) continue;
       if (best == NodeId() || led[replica.node] < led[best]) best = replica.node;
     }
     if (each.id == shard) return best;

@@ -211,7 +211,8 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
   } else {
     request = EncodeForwardedJobs(origin, *key, scripts, *jobs, world_.Now());
   }
-  call.scope.Spawn(call.CallLeader(status.leader, std::move(request)));
+  const runtime::TraceContext trace = runtime::TraceContextOf(co_await runtime::CurrentWaits());
+  call.scope.Spawn(runtime::Traced(trace, call.CallLeader(status.leader, std::move(request))));
   if (!call.answered) co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
   if (!call.final) call.scope.Spawn(ProbeLeader(&call));
   while (!call.final) {

@@ -349,9 +349,8 @@ namespace {
 // Redis and such a keyspace cannot be told apart by what they answer.
 TEST_P(OrderedPeer, AnswersAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
-  // --gtest_shuffle --gtest_random_seed=N: others.
-  const auto from =
-      1000 * static_cast<std::uint64_t>(testing::UnitTest::GetInstance()->random_seed());
+  // --gtest_random_seed=N draws other commands. UnitTest::random_seed() would follow the clock.
+  const auto from = 1000 * static_cast<std::uint64_t>(GTEST_FLAG_GET(random_seed));
   CompareWithRedis(from + 1, from + 20 * static_cast<std::uint64_t>(Rounds()));
 }
 

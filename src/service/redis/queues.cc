@@ -30,6 +30,7 @@ Task<std::string> RaftJobs::Change(std::string key, Job job) {
   const auto waiting = std::make_shared<Waiting>(world_.executor(), std::move(job));
   Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
+  waiting->waits.set_trace(runtime::TraceContextOf(waits));
   Enqueue(key, {waiting});
   std::string reply = co_await waiting->reply.Wait();
   waiting->Account(waits);
@@ -46,6 +47,7 @@ Task<std::vector<std::string>> RaftJobs::ChangeInOrder(std::string key, std::vec
   }
   Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
+  group.front()->waits.set_trace(runtime::TraceContextOf(waits));
   Group queued = group;
   if (COT_ORDERED_MUTANT(kPipelineApart)) std::ranges::reverse(queued);
   Enqueue(key, queued);
@@ -156,6 +158,7 @@ void RaftJobs::DropStale(Group& group) {
 
 Task<void> RaftJobs::Answer(Group group, std::string queue) {
   Waits waits;
+  waits.set_trace(FirstTraceOf(group));
   std::size_t answered = 0;
   while (answered < group.size()) {
     Jobs jobs;

@@ -93,6 +93,15 @@ struct Waiting {
   Duration parked{};     ///< how long it has waited for large jobs
 };
 
+/// The trace of the first of these Waiting jobs that has one. Work that they share is shown there.
+template <class Group>
+runtime::TraceContext FirstTraceOf(const Group& group) {
+  for (const auto& waiting : group) {
+    if (waiting->waits.trace()) return waiting->waits.trace();
+  }
+  return {};
+}
+
 /// Runs jobs on the replica of one raft keyspace.
 class RaftJobs {
  public:

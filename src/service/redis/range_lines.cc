@@ -78,6 +78,7 @@ Task<std::vector<std::string>> RangeJobs::RunInLine(std::string key, std::vector
       own.back()->reply.Set(Encoded(full, own.back()->job.protocol));
     }
   }
+  own.front()->waits.set_trace(runtime::TraceContextOf(request));
   if (idle) scope_.Spawn(Drive(std::move(key)));
   std::vector<std::string> replies;
   for (const auto& waiting : own) {
@@ -118,6 +119,7 @@ Task<void> RangeJobs::Drive(std::string key) {
       jobs.push_back(std::move(waiting->job));
     }
     Waits waits;
+    waits.set_trace(FirstTraceOf(group));
     auto run = RunAll(std::move(jobs));
     run.WorkFor(&waits);
     std::vector<std::string> replies = co_await std::move(run);

@@ -29,7 +29,7 @@ std::string RoutingError(std::string_view text) {
 }  // namespace
 
 const placement::Shard* RoutedShardOf(const Context& context) {
-  const std::vector<placement::Shard>& shards = context.keyspace->shards;
+  const placement::ShardList& shards = context.keyspace->shards;
   if (context.shard == ShardId()) return IsSharded(*context.keyspace) ? nullptr : &shards.front();
   const std::size_t index = ShardIndexOf(*context.keyspace, context.shard);
   return index < shards.size() && shards[index].id == context.shard ? &shards[index] : nullptr;

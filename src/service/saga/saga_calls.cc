@@ -112,12 +112,36 @@ void Judge(const Error& error, Answer& answer) {
   answer.what = error.outcome == Outcome::kUnknown ? What::kUnknown : What::kNotDone;
 }
 
+struct ServiceResponse {
+  Result<net::HttpAnswer> http;
+  Instant breaker_open_until{};
+};
+
+Task<ServiceResponse> CallOnce(net::Outgoing* outgoing, net::OutgoingRequest request,
+                               Instant deadline) {
+  const runtime::Address service = request.to.address;
+  auto http = co_await outgoing->Once(std::move(request), deadline);
+  co_return ServiceResponse{std::move(http), outgoing->LeftAloneUntil(service)};
+}
+
+Task<ServiceResponse> CallService(SagaCallers callers, net::OutgoingRequest request,
+                                  Instant deadline) {
+  if (callers.locator == nullptr || callers.locator->index() == 0)
+    co_return co_await CallOnce(&callers.outgoing, std::move(request), deadline);
+  auto call = [outgoing = &callers.outgoing, sent = std::move(request), deadline](
+                  const Reactor&) mutable { return CallOnce(outgoing, std::move(sent), deadline); };
+  auto response =
+      co_await callers.locator->Ask<ServiceResponse>(0, Instant::max(), std::move(call));
+  co_return std::move(*response);  // a call without a deadline does not fail
+}
+
 Task<Answer> AskHttp(SagaCallers callers, net::OutgoingRequest request,
                      std::unique_ptr<GrpcMethod> method, Duration timeout, bool probe,
                      Answer answer) {
   runtime::World& world = callers.world;
-  const runtime::Address service = request.to.address;
-  auto http = co_await callers.outgoing.Once(std::move(request), world.Now() + timeout);
+  ServiceResponse response =
+      co_await CallService(callers, std::move(request), world.Now() + timeout);
+  Result<net::HttpAnswer>& http = response.http;
   if (method != nullptr) Decode(*method, http);
   const std::uint64_t now_ms = clock::MiddleMs(world.DateNow());
   const auto in = [&](Duration time) {
@@ -134,7 +158,7 @@ Task<Answer> AskHttp(SagaCallers callers, net::OutgoingRequest request,
   const ErrorCode code = http.error().code;
   if (code == ErrorCode::kLeftAlone || code == ErrorCode::kOverloaded) {
     answer.what = What::kNotSent;
-    const Duration left = callers.outgoing.LeftAloneUntil(service) - world.Now();
+    const Duration left = response.breaker_open_until - world.Now();
     answer.again_ms = in(std::max(left, Duration::zero())) + world.random().Below(kAgainMs) + 10;
   }
   co_return answer;
@@ -147,6 +171,15 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
                     Answer answer) {
   runtime::World& world = callers.world;
   const Instant deadline = world.Now() + kAppendWithin;
+  // A refusal is final, and this reactor's catalog may lag, as it does after a start.
+  if (callers.streams->Find(call.to) == nullptr) {
+    const Status current = co_await callers.streams->CatchUp(deadline);
+    if (!current) {
+      answer.what = What::kNotDone;
+      answer.trouble = Describe(current.error());
+      co_return answer;
+    }
+  }
   const StreamInfo* const stream = callers.streams->Find(call.to);
   if (stream == nullptr) {
     co_return Refused(std::move(answer), {ErrorCode::kNoStream, {}, "no stream " + call.to});

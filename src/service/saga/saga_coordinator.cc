@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "resilience/backoff.h"
+#include "service/saga/on_reactor.h"
 #include "service/saga/rows.h"
 #include "service/saga/saga_run.h"
 #include "txn/saga/template.h"
@@ -30,26 +31,23 @@ constexpr std::size_t kRowsMax = 1000;
 constexpr std::size_t kBytesMax = 8u << 20;
 }  // namespace
 
-SagaCoordinator::SagaCoordinator(Host host, std::string keyspace, ShardId first_shard)
+SagaCoordinator::SagaCoordinator(Host host, std::string keyspace, ShardId first_shard, Load load)
     : host_(host),
       store_(host.store, std::move(keyspace)),
       first_shard_(first_shard),
+      load_(std::move(load)),
+      steps_(WorkCounter(host.store.world, host.reactors.index(), "saga")),
       look_(host.store.world.executor()) {}
 
-SagaCoordinator::~SagaCoordinator() { scope_.Cancel(); }
+SagaCoordinator::~SagaCoordinator() {
+  scope_.Cancel();
+  *load_ -= counted_;
+}
 
-/// Between asking for a saga and knowing whose it is: nobody else on this node takes it up.
-class SagaCoordinator::Beginning {
- public:
-  Beginning(SagaCoordinator& owner, const std::string& id)
-      : owner_(owner), place_(owner.beginning_.insert(id)) {}
-  Beginning(const Beginning&) = delete;
-  ~Beginning() { owner_.beginning_.erase(place_); }
-
- private:
-  SagaCoordinator& owner_;
-  const std::multiset<std::string>::iterator place_;
-};
+void SagaCoordinator::UpdateLoad() {
+  const std::size_t count = runs_.size() + beginning_.size();
+  *load_ += count - std::exchange(counted_, count);  // wraps around if there are fewer
+}
 
 Instant SagaCoordinator::InstantOf(std::uint64_t ms) const {
   const std::uint64_t now_ms = store_.NowMs();
@@ -58,12 +56,20 @@ Instant SagaCoordinator::InstantOf(std::uint64_t ms) const {
 }
 
 void SagaCoordinator::LookAt(Instant at) {
+  if (share().index != 0) {
+    PostToReactor(0, [at](SagaCoordinator& first) { first.LookAt(at); });
+    return;
+  }
   if (at >= look_at_) return;
   look_at_ = at;
   look_.NotifyAll();
 }
 
 void SagaCoordinator::LookAgain() {
+  if (share().index != 0) {
+    PostToReactor(0, [](SagaCoordinator& first) { first.LookAgain(); });
+    return;
+  }
   again_ = true;
   LookAt(host_.store.world.Now() + kLookDelay);
 }
@@ -71,6 +77,7 @@ void SagaCoordinator::LookAgain() {
 void SagaCoordinator::Count(const SagaChanged& changed) {
   runtime::World& world = host_.store.world;
   const Instance& instance = changed.instance;
+  steps_.Add();
   if (changed.ended) {
     world.metrics().counter(Metric::kSagasEnded, {ToText(instance.state())}).Add();
   }
@@ -90,7 +97,9 @@ void SagaCoordinator::Follow(SagaChanged changed) {
 void SagaCoordinator::Wake(const std::vector<std::string>& ids) {
   for (const std::string& id : ids) {
     const auto found = runs_.find(id);
-    if (found != runs_.end()) {
+    if (!share().Owns(id)) {
+      PostToReactor(share().OwnerOf(id), [id](SagaCoordinator& owner) { owner.Wake({id}); });
+    } else if (found != runs_.end()) {
       found->second->Nudge();
     } else {
       scope_.Spawn(WakeUp(id));
@@ -116,6 +125,7 @@ void SagaCoordinator::Work(SagaChanged changed) {
   const std::string id = changed.instance.id();
   const auto run = std::make_shared<Run>(host_.store.world, std::move(changed));
   runs_[id] = run;
+  UpdateLoad();
   scope_.Spawn(Drive(run));
 }
 
@@ -124,6 +134,7 @@ Task<void> SagaCoordinator::Drive(std::shared_ptr<Run> run) {
   run->End();
   const auto found = runs_.find(run->now.instance.id());
   if (found != runs_.end() && found->second == run) runs_.erase(found);
+  UpdateLoad();
 }
 
 Task<void> SagaCoordinator::Call(Run* run, saga::Order order) {
@@ -195,6 +206,12 @@ Task<Result<SagaChanged>> SagaCoordinator::Begin(std::string name, std::string i
     co_return Fail(ErrorCode::kTooLarge,
                    fmt::format("An input has {} bytes at most.", saga::Limits::kInputBytesMax));
   }
+  if (!share().Owns(id)) {
+    auto begin = [name, id, input, deadline](SagaCoordinator& owner) {
+      return owner.Begin(name, id, input, deadline);
+    };
+    co_return co_await AskReactor<SagaChanged>(share().OwnerOf(id), deadline, std::move(begin));
+  }
   const Beginning here(*this, id);
   const bool room = HasRoom();
   SagaChange change{.id = id, .fresh = SagaChange::Fresh{name, input}, .leave = !room};
@@ -214,6 +231,12 @@ Task<Result<SagaChanged>> SagaCoordinator::Begin(std::string name, std::string i
 }
 
 Task<Result<SagaChanged>> SagaCoordinator::Find(std::string id, Instant until, Instant deadline) {
+  if (!share().Owns(id)) {
+    auto find = [id, until, deadline](SagaCoordinator& owner) {
+      return owner.Find(id, until, deadline);
+    };
+    co_return co_await AskReactor<SagaChanged>(share().OwnerOf(id), deadline, std::move(find));
+  }
   runtime::World& world = host_.store.world;
   for (;;) {
     const auto found = runs_.find(id);
@@ -230,6 +253,12 @@ Task<Result<SagaChanged>> SagaCoordinator::Find(std::string id, Instant until, I
 Task<Result<SagaChanged>> SagaCoordinator::Tell(
     std::string id, Edit edit, Instant deadline,
     std::function<Task<Status>(RangeTransaction&)> also) {
+  if (!share().Owns(id)) {
+    auto tell = [id, edit, deadline, also](SagaCoordinator& owner) {
+      return owner.Tell(id, edit, deadline, also);
+    };
+    co_return co_await AskReactor<SagaChanged>(share().OwnerOf(id), deadline, std::move(tell));
+  }
   const Beginning here(*this, id);
   const bool known = runs_.contains(id);
   SagaChange change{

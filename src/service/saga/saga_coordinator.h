@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -11,21 +12,25 @@
 
 #include "node/host/failure_detector.h"
 #include "node/host/peers.h"
+#include "node/host/per_reactor.h"
 #include "node/route/directory.h"
 #include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "service/saga/rows.h"
 #include "service/saga/saga_calls.h"
 #include "service/saga/saga_store.h"
 
 namespace coterie::node {
 
-/// The sagas of one keyspace as one node coordinates them. Those that it works on are in memory;
-/// those that wait for a time, a signal or a worker are rows, which any node goes on with. Single
-/// reactor.
+class Sagas;
+
+/// The sagas of one keyspace as one reactor coordinates them. Those that it works on are in memory;
+/// those that wait for a time, a signal or a worker are rows, which any node goes on with. A saga
+/// belongs to the reactor that a hash of its ID selects, and calls about it are forwarded there.
 class SagaCoordinator {
  public:
-  static constexpr std::size_t kWorkedOnMax = 500;  ///< at once; others wait for their turn
+  static constexpr std::size_t kWorkedOnMax = 500;  ///< on a node; others wait for their turn
   static constexpr std::size_t kListedMax = 100;
   static constexpr std::size_t kGivenMax = 100;  ///< tasks at once
 
@@ -36,8 +41,11 @@ class SagaCoordinator {
     const Directory& directory;
     const FailureDetector& detector;
     const Peers& peers;
+    const PerReactor<Sagas>& reactors;
   };
-  SagaCoordinator(Host host, std::string keyspace, ShardId first_shard);
+  /// How many sagas the keyspace's coordinators on all reactors work on.
+  using Load = std::shared_ptr<std::atomic<std::size_t>>;
+  SagaCoordinator(Host host, std::string keyspace, ShardId first_shard, Load load);
   ~SagaCoordinator();
 
   SagaStore& records() { return store_; }
@@ -56,8 +64,8 @@ class SagaCoordinator {
   /// As it stands; if it has not ended, once it has, or at `until`. Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaChanged>> Find(std::string id, Instant until, Instant deadline);
   using Edit = std::function<Status(saga::Fold&)>;
-  /// Tells a saga something, and has what follows begin. Errors: ErrorCode::kNoSaga, those of
-  /// `edit`.
+  /// Tells a saga something, and has what follows begin. `edit` and `also` may run on another
+  /// reactor, so they own what they use. Errors: ErrorCode::kNoSaga, those of `edit`.
   runtime::Task<Result<SagaChanged>> Tell(
       std::string id, Edit edit, Instant deadline,
       std::function<runtime::Task<Status>(RangeTransaction&)> also = {});
@@ -86,7 +94,8 @@ class SagaCoordinator {
   runtime::Task<Result<std::string>> RenewTask(std::string receipt, Duration lock,
                                                Instant deadline);
 
-  /// From now on it takes up what waited for its time, and what others have left behind.
+  /// From now on it takes up what waited for its time, and what others have left behind. Only on
+  /// the first reactor, which finds the due sagas of all.
   void Start();
 
  private:
@@ -102,23 +111,39 @@ class SagaCoordinator {
   void Wake(const std::vector<std::string>& ids);
   runtime::Task<void> WakeUp(std::string id);
   void Count(const SagaChanged& changed);
-  bool HasRoom() const { return runs_.size() + beginning_.size() < kWorkedOnMax; }
+  bool HasRoom() const { return *load_ < kWorkedOnMax; }
+  /// After each change of `runs_` or `beginning_`.
+  void UpdateLoad();
   Instant InstantOf(std::uint64_t ms) const;
   void LookAt(Instant at);
   /// Something is not known to have come about: all that is due is looked at once more.
   void LookAgain();
+
+  // on_reactor.h. `work` is given the keyspace's coordinator on that reactor.
+  const ReactorShare& share() const { return host_.reactors.share(); }
+  template <class T, class Function>
+  runtime::Task<Result<T>> AskReactor(std::size_t reactor, Instant deadline, Function work);
+  template <class Function>
+  void PostToReactor(std::size_t reactor, Function work);
 
   // watch.cc
   runtime::Task<void> Watch();
   std::set<NodeId> Away() const;
   runtime::Task<Status> FindLeftBehind(std::set<NodeId> away);
   runtime::Task<Status> TakeDue(NodeId coordinator);
+  /// Starts each saga on its reactor. Returns the due time of the earliest one that was not started
+  /// because its reactor is at capacity, or UINT64_MAX.
+  runtime::Task<Result<std::uint64_t>> Distribute(std::vector<saga_rows::DueParts> due);
+  std::uint64_t TakeUpAll(const std::vector<saga_rows::DueParts>& due);
   runtime::Task<void> TakeUp(std::string id, std::uint64_t due_ms);
   runtime::Task<Result<runtime::JobStep>> ForgetOld();
 
   const Host host_;
   SagaStore store_;
   const ShardId first_shard_;
+  const Load load_;
+  std::size_t counted_ = 0;  // this reactor's part of `load_`
+  Counter& steps_;
   std::map<std::string, std::shared_ptr<Run>> runs_;
   std::multiset<std::string> beginning_;  // or being taken up: not known yet whose they are
   std::set<NodeId> left_behind_;          // coordinators whose sagas are this node's to take up

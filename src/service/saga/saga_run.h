@@ -1,6 +1,7 @@
 #pragma once
 
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -32,6 +33,24 @@ struct SagaCoordinator::Run {
   runtime::Notification changed;  // and when it is over
   resilience::Backoff backoff{resilience::kPeerRetry};
   runtime::Scope calls;
+};
+
+/// Keeps other tasks of this node from starting a saga until its owner is known.
+class SagaCoordinator::Beginning {
+ public:
+  Beginning(SagaCoordinator& owner, const std::string& id)
+      : owner_(owner), place_(owner.beginning_.insert(id)) {
+    owner_.UpdateLoad();
+  }
+  Beginning(const Beginning&) = delete;
+  ~Beginning() {
+    owner_.beginning_.erase(place_);
+    owner_.UpdateLoad();
+  }
+
+ private:
+  SagaCoordinator& owner_;
+  const std::multiset<std::string>::iterator place_;
 };
 
 }  // namespace coterie::node

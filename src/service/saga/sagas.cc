@@ -19,7 +19,8 @@ bool IsGrpcOrHedged(const saga::StepDefinition& step) {
 }
 }  // namespace
 
-Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name) {
+Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name,
+                                                   SagaCoordinator::Load load) {
   const placement::ClusterMapPtr map = host_.directory.map();
   const placement::Keyspace* const keyspace = map->Find(name);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, name);
@@ -35,12 +36,15 @@ Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name) {
   if (coordinator == nullptr || coordinator->first_shard() != first) {
     coordinator = std::make_shared<SagaCoordinator>(
         SagaCoordinator::Host{.store = {host_.world, host_.directory.self(), *ranges, writers_},
-                              .callers = {host_.world, host_.outgoing, host_.streams, writers_},
+                              .callers = {host_.world, host_.outgoing, host_.streams, writers_,
+                                          host_.directory.locator()},
                               .directory = host_.directory,
                               .detector = host_.detector,
-                              .peers = host_.peers},
-        name, first);
-    coordinator->Start();
+                              .peers = host_.peers,
+                              .reactors = host_.reactors},
+        name, first,
+        load != nullptr ? std::move(load) : std::make_shared<std::atomic<std::size_t>>(0));
+    if (host_.reactors.index() == 0) coordinator->Start();
   }
   return coordinator;
 }
@@ -55,7 +59,9 @@ Task<void> Sagas::FollowMap() {
     const placement::ClusterMapPtr map = host_.directory.map();
     std::erase_if(coordinators_,
                   [&map](const auto& one) { return map->Find(one.first) == nullptr; });
-    for (const auto& [name, keyspace] : map->keyspaces) (void)In(name);
+    if (host_.reactors.index() == 0) {  // the others get a coordinator with their first saga
+      for (const auto& [name, keyspace] : map->keyspaces) (void)In(name);
+    }
     co_await host_.directory.changed().Wait();
   }
 }

@@ -13,8 +13,8 @@ namespace coterie::node {
 /// definition.
 inline constexpr std::string_view kSagaKeyspace = "sagas";
 
-/// Sagas as one node serves them: those of every keyspace that is partitioned by range. Single
-/// reactor.
+/// Sagas as one reactor serves them: those of every keyspace that is partitioned by range. Clients
+/// use the first reactor's, whose coordinators forward each request to the reactor of its saga.
 class Sagas {
  public:
   /// All outlive it.
@@ -24,18 +24,23 @@ class Sagas {
     Control& control;
     const FailureDetector& detector;
     const Peers& peers;
-    net::Outgoing& outgoing;
+    net::Outgoing& outgoing;  ///< the first reactor's
     Streams* streams = nullptr;
     bool speaks_tls = false;
+    PerReactor<Sagas> reactors{};
   };
-  explicit Sagas(Host host) : host_(std::move(host)), writers_(host_.streams) {}
+  explicit Sagas(Host host) : host_(std::move(host)), writers_(host_.streams) {
+    host_.reactors.Register(this);
+  }
   ~Sagas() { scope_.Cancel(); }
 
   /// From now on it coordinates sagas.
   void Start() { scope_.Spawn(FollowMap()); }
 
   /// Those of a keyspace. Errors: kNoKeyspace; kUnimplemented: it is not partitioned by range.
-  Result<std::shared_ptr<SagaCoordinator>> In(const std::string& keyspace);
+  /// `load` is that of the coordinator that calls from another reactor.
+  Result<std::shared_ptr<SagaCoordinator>> In(const std::string& keyspace,
+                                              SagaCoordinator::Load load = nullptr);
   /// A new definition, or a new version of one. Errors: those of In, SagaStore::Define and
   /// CheckCalls; for the first one in kSagaKeyspace also those of Control::CreateKeyspace.
   runtime::Task<Result<SagaStore::Defined>> Define(std::string keyspace, std::string json,

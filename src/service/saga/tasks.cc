@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "service/saga/on_reactor.h"
 #include "service/saga/rows.h"
-#include "service/saga/saga_coordinator.h"
 
 namespace coterie::node {
 
@@ -117,6 +117,13 @@ Task<Result<std::vector<SagaCoordinator::Given>>> SagaCoordinator::TakeTasks(
   if (!saga::IsName(queue))
     co_return Fail(ErrorCode::kInvalidArgument,
                    "A queue name must have 1 to 64 letters, digits, '-', '_' and '.'.");
+  if (!share().Owns(queue)) {
+    auto take = [queue, max, lock, until, deadline](SagaCoordinator& owner) {
+      return owner.TakeTasks(queue, max, lock, until, deadline);
+    };
+    co_return co_await AskReactor<std::vector<Given>>(share().OwnerOf(queue), deadline,
+                                                      std::move(take));
+  }
   runtime::World& world = host_.store.world;
   for (;;) {
     const std::uint64_t now_ms = store_.NowMs();
@@ -153,16 +160,22 @@ Task<Result<std::vector<SagaCoordinator::Given>>> SagaCoordinator::TakeTasks(
 
 Task<Status> SagaCoordinator::SettleTask(std::string receipt, saga::Answer answer,
                                          Instant deadline) {
+  if (!share().Owns(receipt)) {  // any reactor can find out which saga it belongs to
+    auto settle = [receipt, answer, deadline](SagaCoordinator& there) {
+      return there.SettleTask(receipt, answer, deadline);
+    };
+    co_return co_await AskReactor<void>(share().OwnerOf(receipt), deadline, std::move(settle));
+  }
   saga::Task task;
   const auto find = [&](RangeTransaction& t) { return DoFind(&t, &receipt, &task); };
   COT_CO_TRY(co_await store_.Run(find, deadline));
   answer.attempt = {task.step(), task.undo(), task.attempt()};
-  const auto edit = [&answer](saga::Fold& fold) -> Status {
+  const auto edit = [answer](saga::Fold& fold) -> Status {
     if (!fold.IsAwaited(answer.attempt)) return Lost();
     fold.Take(answer);
     return Ok();
   };
-  const auto also = [&receipt](RangeTransaction& t) { return DoRemove(&t, &receipt); };
+  const auto also = [receipt](RangeTransaction& t) { return DoRemove(&t, &receipt); };
   const auto told = co_await Tell(task.saga(), edit, deadline, also);
   co_return told ? Ok() : Status(std::unexpected(told.error()));
 }

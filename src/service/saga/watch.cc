@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/knob.h"
 #include "resilience/backoff.h"
+#include "service/saga/on_reactor.h"
 #include "service/saga/rows.h"
-#include "service/saga/saga_coordinator.h"
+#include "service/saga/saga_run.h"
 
 namespace coterie::node {
 
@@ -27,6 +29,30 @@ constexpr std::uint64_t kOverlapMs = 10'000;
 constexpr std::uint32_t kRowsMax = 200;
 constexpr Knob kForgottenAtOnce("sagas_purged", 50);
 
+/// The nearest node before `self` that is not away, in the circular order of IDs. This node takes
+/// over the sagas of all coordinators between the two.
+NodeId LivePredecessor(const placement::ClusterMap& map, NodeId self,
+                       const std::set<NodeId>& away) {
+  const std::size_t count = map.nodes.size();
+  const std::size_t own = map.nodes.lower_bound(self).position();
+  for (std::size_t back = 1; back <= count; ++back) {
+    const auto position = static_cast<std::ptrdiff_t>((own + count - back) % count);
+    const NodeId node = (map.nodes.begin() + position)->first;
+    if (!away.contains(node)) return node;
+  }
+  return self;
+}
+
+/// Every node reads the same shard. In a large cluster, those that run no saga therefore read it
+/// so rarely that their requests together do not grow with the cluster.
+Duration PollInterval(runtime::World& world, const placement::ClusterMap& map, bool running,
+                      Duration usual) {
+  constexpr std::int64_t kNodesPerInterval = 5;
+  if (!map.large || running) return usual;
+  const auto factor = static_cast<std::int64_t>(map.nodes.size()) / kNodesPerInterval;
+  return usual + Duration(world.random().Between(0, 2 * factor * usual.count()));
+}
+
 Task<Status> ScanRows(RangeTransaction* transaction, std::string from, std::string to,
                       std::uint32_t max, std::vector<txn::Item>* out) {
   COT_CO_TRY(co_await SettleMoment(transaction));
@@ -39,7 +65,7 @@ Task<Status> ScanRows(RangeTransaction* transaction, std::string from, std::stri
 /// their calls would all be made again. Not so if its connection has ended, too.
 std::set<NodeId> SagaCoordinator::Away() const {
   std::set<NodeId> away;
-  for (const NodeHealth& node : host_.detector.view()) {
+  for (const NodeHealth& node : host_.detector.Unhealthy()) {
     const bool gone = node.health == Health::kSuspected && !host_.peers.connected(node.node);
     if (gone || node.health == Health::kDead) away.insert(node.node);
   }
@@ -57,6 +83,7 @@ void SagaCoordinator::Start() {
 Task<void> SagaCoordinator::Watch() {
   runtime::World& world = host_.store.world;
   std::set<NodeId> known;
+  NodeId known_predecessor;
   Instant find_at{};
   resilience::Backoff finding(resilience::kBackgroundRetry);
   resilience::Backoff taking(resilience::kBackgroundRetry);
@@ -67,14 +94,21 @@ Task<void> SagaCoordinator::Watch() {
       continue;
     }
     const std::set<NodeId> away = Away();
-    if (away != known || world.Now() >= find_at) {
+    const auto interval = [&](Duration usual) {
+      return PollInterval(world, *host_.directory.map(), *load_ != 0, usual);
+    };
+    const bool large = host_.directory.map()->large;
+    const NodeId predecessor =
+        large ? LivePredecessor(*host_.directory.map(), host_.store.self, away) : NodeId();
+    if ((large ? predecessor != known_predecessor : away != known) || world.Now() >= find_at) {
       const Status found = co_await FindLeftBehind(away);
       known = away;
+      known_predecessor = predecessor;
       if (found) finding.Reset();
-      find_at = world.Now() + (found ? kFindAgain : finding.Next());
+      find_at = world.Now() + (found ? interval(kFindAgain) : finding.Next());
     }
     if (world.Now() >= look_at_) {
-      look_at_ = world.Now() + kLookAnyway;
+      look_at_ = world.Now() + interval(kLookAnyway);
       if (std::exchange(again_, false)) {
         for (auto& [coordinator, looked] : looked_) looked.until_ms = looked.first_ms;
       }
@@ -135,21 +169,26 @@ Task<Status> SagaCoordinator::TakeDue(NodeId coordinator) {
     std::vector<txn::Item> rows;
     const auto body = [&](RangeTransaction& t) { return ScanRows(&t, from, to, kRowsMax, &rows); };
     COT_CO_TRY(co_await store_.Run(body, host_.store.world.Now() + kReadWithin));
+    std::vector<saga_rows::DueParts> due;
+    std::optional<std::uint64_t> next_ms;
     for (const txn::Item& row : rows) {
-      const saga_rows::DueParts due = saga_rows::ParseDue(row.key());
-      if (all) first_ms = std::min(first_ms, due.ms);
-      if (due.ms > now_ms) {
-        LookAt(InstantOf(due.ms));
-        looked_[coordinator] = {.first_ms = first_ms, .until_ms = settled_ms};
-        co_return Ok();
+      saga_rows::DueParts one = saga_rows::ParseDue(row.key());
+      if (all) first_ms = std::min(first_ms, one.ms);
+      if (one.ms > now_ms) {
+        next_ms = one.ms;
+        break;
       }
-      if (runs_.contains(due.id) || beginning_.contains(due.id)) continue;
-      if (!HasRoom()) {
-        looked_[coordinator] = {.first_ms = first_ms, .until_ms = due.ms};
-        LookAt(host_.store.world.Now() + 50ms);
-        co_return Ok();
-      }
-      scope_.Spawn(TakeUp(due.id, due.ms));
+      due.push_back(std::move(one));
+    }
+    COT_CO_ASSIGN(const std::uint64_t left_ms, co_await Distribute(std::move(due)));
+    if (left_ms != UINT64_MAX) {
+      looked_[coordinator] = {.first_ms = first_ms, .until_ms = left_ms};
+      LookAt(host_.store.world.Now() + 50ms);
+      co_return Ok();
+    }
+    if (next_ms) {
+      LookAt(InstantOf(*next_ms));
+      break;
     }
     if (rows.size() < kRowsMax) break;
     from = rows.back().key() + '\0';
@@ -158,11 +197,42 @@ Task<Status> SagaCoordinator::TakeDue(NodeId coordinator) {
   co_return Ok();
 }
 
+Task<Result<std::uint64_t>> SagaCoordinator::Distribute(std::vector<saga_rows::DueParts> due) {
+  std::vector<std::vector<saga_rows::DueParts>> parts(share().count);
+  for (saga_rows::DueParts& one : due) parts[share().OwnerOf(one.id)].push_back(std::move(one));
+  std::uint64_t left_ms = TakeUpAll(parts.front());
+  Status all = Ok();  // a reactor that is stuck must not keep the others from their sagas
+  for (std::size_t reactor = 1; reactor < parts.size(); ++reactor) {
+    if (parts[reactor].empty()) continue;
+    auto take = [part = std::move(parts[reactor])](SagaCoordinator& owner) {
+      return runtime::Ready<std::uint64_t>(owner.TakeUpAll(part));
+    };
+    const Result<std::uint64_t> left =
+        co_await AskReactor<std::uint64_t>(reactor, host_.store.world.Now(), std::move(take));
+    if (left) {
+      left_ms = std::min(left_ms, *left);
+    } else {
+      all = std::unexpected(left.error());
+    }
+  }
+  COT_CO_TRY(all);
+  co_return left_ms;
+}
+
+std::uint64_t SagaCoordinator::TakeUpAll(const std::vector<saga_rows::DueParts>& due) {
+  for (const saga_rows::DueParts& one : due) {
+    if (runs_.contains(one.id) || beginning_.contains(one.id)) continue;
+    if (!HasRoom()) return one.ms;
+    scope_.Spawn(TakeUp(one.id, one.ms));
+  }
+  return UINT64_MAX;
+}
+
 Task<void> SagaCoordinator::TakeUp(std::string id, std::uint64_t due_ms) {
-  const auto place = beginning_.insert(id);
+  std::optional<Beginning> here(std::in_place, *this, id);
   SagaChange change{.id = id, .hand = SagaChange::Hand::kTake, .due_ms = due_ms};
   auto changed = co_await store_.Change(std::move(change), host_.store.world.Now() + kReadWithin);
-  beginning_.erase(place);
+  here.reset();
   if (!changed) {
     LookAgain();
     co_return;

@@ -12,6 +12,8 @@ using streams::Reply;
 
 namespace {
 constexpr Duration kListWithin = 8s;  // longer than a replica waits for news
+/// While the catalog waits for the relay, it looks at the cluster map this often.
+constexpr Duration kRelayedCheckInterval = 1s;
 
 Catalog::Entry EntryOf(const streams::Stream& stream) {
   Catalog::Entry entry;
@@ -60,10 +62,26 @@ void Catalog::List::Put(Entry entry) {
 
 runtime::Task<Status> Catalog::AwaitVersion(std::uint64_t version, Instant deadline) {
   while (version_ < version) {
+    wanted_.NotifyAll();
     const bool notified = co_await changed_.WaitUntil(deadline);
     if (!notified) co_return Fail(ErrorCode::kTimedOut, "the list of streams is behind here");
   }
   co_return Ok();
+}
+
+runtime::Task<Result<std::uint64_t>> Catalog::AwaitChange(ShardId list, std::uint64_t known) {
+  const Instant until = world_.Now() + kPollInterval;
+  while (list == list_ && version_ <= known && world_.Now() < until) {
+    co_await advanced_.WaitUntil(until);
+  }
+  if (list != list_) co_return Fail(ErrorCode::kNotReplica, "the list of streams");
+  co_return version_;
+}
+
+void Catalog::Start(Relay relay) {
+  relay_ = std::move(relay);
+  scope_.Spawn(Follow());
+  if (relay_.applies) scope_.Spawn(FollowRelay());
 }
 
 void Catalog::TakeFrom(ShardId list) {
@@ -71,6 +89,7 @@ void Catalog::TakeFrom(ShardId list) {
   list_ = list;
   all_ = {};
   gathered_.reset();
+  relayed_.reset();
   asked_ = since_ = version_ = 0;
 }
 
@@ -92,6 +111,7 @@ void Catalog::Take(const Reply& page) {
   if (gathered_) all_ = *std::exchange(gathered_, std::nullopt);
   version_ = asked_;
   changed_.NotifyAll();
+  advanced_.NotifyAll();
 }
 
 runtime::Task<void> Catalog::Follow() {
@@ -104,6 +124,10 @@ runtime::Task<void> Catalog::Follow() {
       continue;
     }
     TakeFrom(keyspace->shards.front().id);
+    if (relayed_ && *relayed_ <= version_ && !changed_.has_waiters()) {
+      co_await wanted_.WaitUntil(world_.Now() + kRelayedCheckInterval);
+      continue;
+    }
     streams::Request request;
     request.mutable_list_streams()->set_after(asked_);
     request.mutable_list_streams()->set_since(since_);
@@ -112,6 +136,31 @@ runtime::Task<void> Catalog::Follow() {
     if (page) {
       backoff.Reset();
       Take(*page);
+      if (relay_.publish && !page->more()) relay_.publish(list_, version_);
+    } else {
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
+    }
+  }
+}
+
+runtime::Task<void> Catalog::FollowRelay() {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
+    const ShardId list = list_;
+    if (list == ShardId() || !relay_.applies(list)) {
+      relayed_.reset();
+      if (control_.map()->large) {
+        co_await runtime::Sleep(world_.executor(), kRelayedCheckInterval);
+      } else {
+        co_await control_.changed().Wait();
+      }
+      continue;
+    }
+    const Result<std::uint64_t> version =
+        co_await relay_.poll(list, std::max(version_, relayed_.value_or(0)));
+    relayed_ = version && list == list_ ? std::optional(*version) : std::nullopt;
+    wanted_.NotifyAll();
+    if (version) {
+      backoff.Reset();
     } else {
       co_await runtime::Sleep(world_.executor(), backoff.Next());
     }

@@ -35,7 +35,19 @@ class Catalog {
   Catalog(runtime::World& world, Control& control, Ask ask)
       : world_(world), control_(control), ask_(std::move(ask)), changed_(world.executor()) {}
 
-  void Start() { scope_.Spawn(Follow()); }
+  /// In a large cluster, this tells when to read the list, so that idle nodes do not poll it.
+  struct Relay {
+    /// Whether `poll` is to be used for this list now. Empty: never.
+    std::function<bool(ShardId list)> applies{};
+    /// Returns the list's version once it is above `known`, and otherwise after a few seconds.
+    std::function<runtime::Task<Result<std::uint64_t>>(ShardId list, std::uint64_t known)> poll{};
+    /// Is given the version after each response. May be empty.
+    std::function<void(ShardId list, std::uint64_t version)> publish{};
+  };
+  /// A replica responds to a poll without news after this long.
+  static constexpr Duration kPollInterval = 5s;
+
+  void Start(Relay relay);
   void Stop() { scope_.Cancel(); }
 
   /// The default keyspace; null: there is none yet. As long as `map` lives.
@@ -48,9 +60,12 @@ class Catalog {
   std::uint64_t version() const { return version_; }
   /// Answers when it has this version of the list. Error: kTimedOut.
   runtime::Task<Status> AwaitVersion(std::uint64_t version, Instant deadline);
+  /// Relay::poll for the node's other reactors. Error kNotReplica: this one follows another list.
+  runtime::Task<Result<std::uint64_t>> AwaitChange(ShardId list, std::uint64_t known);
 
  private:
   runtime::Task<void> Follow();
+  runtime::Task<void> FollowRelay();
   struct List {
     Entries entries;
     std::map<std::string, std::string, std::less<>> names;  // by id
@@ -69,7 +84,11 @@ class Catalog {
   std::uint64_t asked_ = 0;    // after this version
   std::uint64_t since_ = 0;    // ListStreams::since
   std::uint64_t version_ = 0;  // of `all_`
-  runtime::Notification changed_;
+  Relay relay_;
+  std::optional<std::uint64_t> relayed_;  // the newest version; nullopt: the relay does not tell
+  runtime::Notification changed_;         // for those who need a version that exists
+  runtime::Notification advanced_{world_.executor()};  // the same for AwaitChange
+  runtime::Notification wanted_{world_.executor()};    // there may be a reason to read the list
   runtime::Scope scope_;
 };
 

@@ -6,6 +6,7 @@
 #include "base/feature.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
+#include "placement/confinement.h"
 #include "resilience/backoff.h"
 #include "service/streams/stream_keyspaces.h"
 
@@ -49,13 +50,21 @@ runtime::Task<Result<std::vector<PartitionAdmin::ProducerState>>> StreamKeyspace
                                                                            read);
 }
 
+NodeId StreamKeyspaces::PreferredLeader(const placement::ClusterMap& map,
+                                        const placement::Shard& shard, std::size_t index) {
+  const std::vector<NodeId> leaders =
+      placement::PreferredLeaders(map, map.KeyspaceOf(shard.id)->PlacementOf(shard), shard);
+  if (!leaders.empty()) return leaders[index % leaders.size()];
+  return shard.replicas[index % shard.replicas.size()].node;
+}
+
 NodeId StreamKeyspaces::PreferredLeaderOf(const StreamPartition& partition) const {
   const auto place = Locate(partition);
   if (!place) return {};
   const placement::ClusterMapPtr map = host_.control.map();
   const auto& shards = map->KeyspaceOf(place->stream->home)->shards;
-  const auto shard = std::ranges::find(shards, place->shard, &placement::Shard::id);
-  return PreferredLeader(*shard, static_cast<std::size_t>(shard - shards.begin()));
+  const auto shard = shards.Locate(place->shard);
+  return PreferredLeader(*map, *shard, static_cast<std::size_t>(shard - shards.begin()));
 }
 
 runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition partition,

@@ -12,6 +12,7 @@
 #include "model/streams/store.h"
 #include "node/control/needed_keyspace.h"
 #include "service/streams/backlog_metrics.h"
+#include "service/streams/stream_placement.h"
 
 namespace coterie::node {
 
@@ -86,7 +87,7 @@ StreamKeyspaces::~StreamKeyspaces() {
 }
 
 void StreamKeyspaces::Start() {
-  catalog_.Start();
+  StartCatalog();
   scope_.Spawn(SpreadLeaders());
   const ShardLocator* const locator = host_.shards.directory().locator();
   const std::string subject =
@@ -142,7 +143,10 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   COT_CO_TRY(streams::CheckSettings(wanted.settings));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
   COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
-  if (keyspace.empty()) keyspace = keyspace::kStreamKeyspace;
+  if (keyspace.empty()) {
+    COT_CO_ASSIGN(keyspace, co_await KeyspaceForStream(&host_.world, &host_.control,
+                                                       wanted.settings, deadline));
+  }
   const placement::ClusterMapPtr map = host_.control.map();
   const placement::Keyspace* const home = map->Find(keyspace);
   if (home == nullptr) co_return Fail(ErrorCode::kNoKeyspace, std::move(keyspace));
@@ -150,6 +154,7 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
     co_return Fail(ErrorCode::kInvalidArgument,
                    fmt::format("Keyspace '{}' holds no streams.", keyspace));
   }
+  COT_CO_TRY(CheckStreamPlacement(wanted.settings, {}, home->promise));
   // Whether its keyspace is gone; of one that this node has yet to hear of the shards are newer.
   const auto is_left = [&] {
     const Catalog::Entry* const before = catalog_.Find(wanted.name);
@@ -200,6 +205,10 @@ runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadlin
   merged.merge(streams::Settings(Find(wanted.name)->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
   COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
+  const placement::ClusterMapPtr map = host_.control.map();
+  const Catalog::Entry& entry = *catalog_.Find(wanted.name);
+  if (const placement::Keyspace* const home = map->KeyspaceOf(entry.home))
+    COT_CO_TRY(CheckStreamPlacement(wanted.settings, entry.info.settings, home->promise));
   if (wanted.partitions > 1) COT_CO_TRY(CheckPartitions(wanted.partitions));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
   Request request;

@@ -45,6 +45,8 @@ class StreamKeyspaces final : public Streams,
     ShardClient& shards;
     /// This reactor's replica of a shard, for the work of its leader; null: it has none.
     std::function<StreamReplica*(ShardId)> replica;
+    /// On the first reactor, for the catalog's relay in a large cluster; null: there is no relay.
+    Peers* peers = nullptr;
   };
   explicit StreamKeyspaces(Host host);
   ~StreamKeyspaces() override;
@@ -131,10 +133,9 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<Status> ElectPreferredLeader(StreamPartition partition, Instant deadline) override;
 
  private:
-  /// Of a keyspace's shard with that index: leaders are spread over the replicas.
-  static NodeId PreferredLeader(const placement::Shard& shard, std::size_t index) {
-    return shard.replicas[index % shard.replicas.size()].node;
-  }
+  /// Of a keyspace's shard with that index: leaders are spread over the replicas that may lead.
+  static NodeId PreferredLeader(const placement::ClusterMap& map, const placement::Shard& shard,
+                                std::size_t index);
   std::string IdOf(const std::string& stream) const;
   std::string NameOf(std::string_view id) const;
   using Reply = streams::Reply;
@@ -187,6 +188,7 @@ class StreamKeyspaces final : public Streams,
   /// Makes the default keyspace if there is none, and answers its first shard.
   runtime::Task<Result<ShardId>> ListShard(Instant deadline);
   runtime::Task<void> MakeDefault();
+  void StartCatalog();
   /// Until every reactor of this node has that version of the catalog.
   runtime::Task<Status> AwaitCatalogs(std::uint64_t version, Instant deadline);
   /// The shard of the default keyspace that has the group.

@@ -7,6 +7,7 @@
 
 #include "base/knob.h"
 #include "clock/wall_interval.h"
+#include "keyspace/streams.h"
 #include "model/streams/compression.h"
 #include "model/streams/due.h"
 #include "model/streams/layout.h"
@@ -66,11 +67,13 @@ runtime::Task<void> StreamKeyspaces::SpreadLeaders() {
     }
     const placement::ClusterMapPtr map = host_.control.map();
     for (const auto& [name, keyspace] : map->keyspaces) {
+      if (!keyspace::HoldsStreams(keyspace.promise)) continue;
       for (std::size_t i = 0; i < keyspace.shards.size(); ++i) {
         const placement::Shard& shard = keyspace.shards[i];
         StreamReplica* const here = host_.replica(shard.id);
         if (here == nullptr || !here->replica().status().leading) continue;
-        const NodeId preferred = PreferredLeader(shard, i);
+        const NodeId preferred = PreferredLeader(*map, shard, i);
+        presences_.try_emplace(preferred, Presence{.left = !host_.shards.IsConnected(preferred)});
         if (preferred != host_.self && HasClients(preferred))
           co_await here->HandOver(preferred, host_.world.Now() + kWithin);
       }
@@ -92,6 +95,7 @@ runtime::Task<void> StreamKeyspaces::RunChore(runtime::JobSpec spec, Care care) 
     Status all = Ok();
     const placement::ClusterMapPtr map = host_.control.map();
     for (const auto& [name, keyspace] : map->keyspaces) {
+      if (!keyspace::HoldsStreams(keyspace.promise)) continue;
       for (const placement::Shard& shard : keyspace.shards) {
         StreamReplica* const here = host_.replica(shard.id);
         if (here == nullptr || !here->replica().status().leading) continue;
@@ -108,8 +112,11 @@ runtime::Task<void> StreamKeyspaces::RunChore(runtime::JobSpec spec, Care care) 
 
 void StreamKeyspaces::NoteReturns() {
   const placement::ClusterMapPtr map = host_.control.map();
-  for (const auto& [id, node] : map->nodes) {
-    Presence& known = presences_[id];
+  // In a large cluster, only the nodes that SpreadLeaders has come across are watched.
+  if (!map->large) {
+    for (const auto& [id, node] : map->nodes) presences_.try_emplace(id);
+  }
+  for (auto& [id, known] : presences_) {
     const bool there = host_.shards.IsConnected(id);
     if (there && !known.there && known.left) known.back_at = host_.world.Now();
     known.left = known.left || (known.there && !there);

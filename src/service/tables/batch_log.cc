@@ -1,10 +1,13 @@
 #include "service/tables/batch_log.h"
 
 #include <algorithm>
+#include <memory>
+#include <set>
 #include <utility>
 
 #include "keyspace/tables.h"
 #include "model/tables/row_writer.h"
+#include "placement/hash_range.h"
 
 namespace coterie::node {
 namespace {
@@ -119,6 +122,8 @@ Task<void> BatchReplayer::Loop() {
   const Directory& directory = client_.directory();
   runtime::Job job(client_.world(),
                    {.kind = runtime::JobKind::kRepair, .subject = "CQL batch log"});
+  auto followed = std::make_shared<const placement::ClusterMap>();
+  std::set<ShardId> local;
   for (;;) {
     if (failed_ == 0) {
       job.Idle({});
@@ -127,20 +132,28 @@ Task<void> BatchReplayer::Loop() {
     }
     co_await runtime::Sleep(client_.world().executor(), kReplayInterval);
     const placement::ClusterMapPtr map = directory.map();
-    for (const auto& [name, keyspace] : map->keyspaces) {
-      if (!keyspace::HoldsTables(keyspace.promise)) continue;
-      std::string bound;
-      for (const placement::Shard& shard : keyspace.shards) {
-        // Of the replicas that this node can reach, the first does it.
-        const auto first = std::ranges::find_if(shard.replicas, [&](const auto& replica) {
-          return replica.phase == placement::Phase::kActive &&
-                 (replica.node == directory.self() || client_.shards().IsConnected(replica.node));
-        });
-        if (first != shard.replicas.end() && first->node == directory.self()) {
-          std::ignore = co_await ReplayShard(name, bound, &job);
-        }
-        bound = NextShardBound(keyspace, bound);
-      }
+    for (const ShardId id : placement::ChangedShards(*followed, *map)) {
+      const placement::Keyspace* const keyspace = map->KeyspaceOf(id);
+      const bool is_local =
+          keyspace != nullptr && keyspace::HoldsTables(keyspace->promise) &&
+          std::ranges::count(keyspace->shards.Find(id)->replicas, directory.self(),
+                             &placement::ShardReplica::node) != 0;
+      if (is_local) local.insert(id);
+      if (!is_local) local.erase(id);
+    }
+    followed = map;
+    for (const ShardId id : local) {
+      const placement::Keyspace& keyspace = *map->KeyspaceOf(id);
+      const auto shard = keyspace.shards.Locate(id);
+      // Of the replicas that this node can reach, the first does it.
+      const auto first = std::ranges::find_if(shard->replicas, [&](const auto& replica) {
+        return replica.phase == placement::Phase::kActive &&
+               (replica.node == directory.self() || client_.shards().IsConnected(replica.node));
+      });
+      if (first == shard->replicas.end() || first->node != directory.self()) continue;
+      const placement::HashRange range = placement::HashRangeOf(keyspace.shards, shard.position());
+      std::ignore =
+          co_await ReplayShard(keyspace.promise.name, placement::HashBound(range.first), &job);
     }
   }
 }

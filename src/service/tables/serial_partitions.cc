@@ -6,7 +6,9 @@
 #include "keyspace/tables.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
+#include "node/host/per_reactor.h"
 #include "node/kind/registers.h"
+#include "placement/hash_range.h"
 #include "resilience/backoff.h"
 
 namespace coterie::node {
@@ -19,14 +21,23 @@ constexpr std::size_t kWaitingMax = 1024;
 constexpr Duration kReleaseAfter = 100ms;
 constexpr Duration kReleaseTimeout = 5s;
 
-/// Runs on the first reactor, which has the registers.
-Task<Result<std::optional<std::string>>> SwapRegister(const Directory* directory,
-                                                      std::pair<std::string, std::string> key,
-                                                      tables::Timestamp expected,
-                                                      std::optional<std::string> next,
-                                                      Instant deadline) {
+std::size_t ReactorOfRegister(const Directory& directory,
+                              const std::pair<std::string, std::string>& key) {
+  const ShardLocator* const locator = directory.locator();
+  const placement::ClusterMapPtr map = directory.map();
+  const placement::Keyspace* const keyspace = map->Find(key.first);
+  if (locator == nullptr || keyspace == nullptr) return 0;
+  return locator->table()->ReactorOfRegisters(placement::OriginOf(keyspace->ShardOf(key.second)));
+}
+
+/// Runs on the reactor that has the register.
+Task<Result<std::optional<std::string>>> SwapRegister(
+    runtime::World* world, const Directory* directory, std::pair<std::string, std::string> key,
+    tables::Timestamp expected, std::optional<std::string> next, Instant deadline) {
   Registers* const registers = directory->registers(key.first);
   if (registers == nullptr) co_return Fail(ErrorCode::kNoKeyspace, key.first);
+  const ShardLocator* const locator = directory->locator();
+  WorkCounter(*world, locator == nullptr ? 0 : locator->index(), "cql_paxos").Add();
   const auto other = std::make_shared<std::optional<std::string>>();
   const auto swap = [other, expected,
                      next = std::move(next)](const std::optional<Registers::Value>& current) {
@@ -53,14 +64,17 @@ Task<Result<std::optional<SerialPartitions::Decision>>> SerialPartitions::Compar
   const Directory& directory = client_.directory();
   const ShardLocator* const locator = directory.locator();
   Result<std::optional<std::string>> other;
-  if (locator == nullptr || locator->index() == 0) {
-    other = co_await SwapRegister(&directory, std::move(key), expected, std::move(bytes), deadline);
+  const std::size_t owner = ReactorOfRegister(directory, key);
+  if (locator == nullptr || locator->index() == owner) {
+    other = co_await SwapRegister(&client_.world(), &directory, std::move(key), expected,
+                                  std::move(bytes), deadline);
   } else {
     auto there = [key = std::move(key), expected, bytes = std::move(bytes),
-                  deadline](const Reactor& first) {
-      return SwapRegister(&first.shards->directory(), key, expected, bytes, deadline);
+                  deadline](const Reactor& at) {
+      return SwapRegister(&at.lane->world(), &at.shards->directory(), key, expected, bytes,
+                          deadline);
     };
-    other = co_await locator->Ask<std::optional<std::string>>(0, deadline, std::move(there));
+    other = co_await locator->Ask<std::optional<std::string>>(owner, deadline, std::move(there));
   }
   if (!other) co_return std::unexpected(std::move(other.error()));
   if (!*other) co_return std::nullopt;

@@ -1,13 +1,17 @@
 #include "service/tables/table_client.h"
 
 #include <algorithm>
-#include <bit>
+#include <map>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/tables.h"
+#include "model/tables/token.h"
 #include "node/kind/cells.h"
 #include "placement/data_centers.h"
+#include "placement/hash_range.h"
 #include "runtime/scope.h"
+#include "service/tables/batch_log.h"
 
 namespace coterie::node {
 namespace {
@@ -40,21 +44,53 @@ Task<std::vector<Result<T>>> RunAll(runtime::Executor* executor,
   std::vector<Result<T>> results;
   runtime::Notification progressed(*executor);
   runtime::Scope scope;
-  for (Task<Result<T>>& task : tasks) scope.Spawn(Collect(std::move(task), &results, &progressed));
+  const runtime::TraceContext trace = runtime::TraceContextOf(co_await runtime::CurrentWaits());
+  for (Task<Result<T>>& task : tasks) {
+    scope.Spawn(runtime::Traced(trace, Collect(std::move(task), &results, &progressed)));
+  }
   while (results.size() < tasks.size()) co_await progressed.Wait();
   co_return results;
+}
+
+/// One write for each shard that holds records of `write`. None if the shard of its `partition`
+/// holds them all, which it does unless it has been split.
+std::vector<TableWrite> PartsByShard(const placement::Keyspace& keyspace, const TableWrite& write) {
+  if (!placement::HasSplit(keyspace.shards)) return {};
+  const placement::Shard* const home = &keyspace.ShardOf(write.partition);
+  const auto of_record = [&](const tables::RecordUpdate& update) {
+    const auto record = tables::ParseRecordKey(update.key);
+    const auto owner = record ? tables::OwnerOf(*record) : std::nullopt;
+    return owner ? &keyspace.ShardOf(*owner) : home;
+  };
+  const auto of_counter = [&](const tables::CounterUpdate& update) {
+    const std::string_view row = update.row;
+    return &keyspace.ShardOf(row.substr(std::min(row.size(), tables::kTableBytes)));
+  };
+  const tables::WriteRequest& request = write.request;
+  const auto is_home = [home](const placement::Shard* shard) { return shard == home; };
+  if (std::ranges::all_of(request.records, is_home, of_record) &&
+      std::ranges::all_of(request.counters, is_home, of_counter)) {
+    return {};
+  }
+  std::vector<TableWrite> parts;
+  std::map<ShardId, std::size_t> positions;
+  const auto part_of = [&](const placement::Shard* shard) -> tables::WriteRequest& {
+    const auto [entry, is_new] = positions.try_emplace(shard->id, parts.size());
+    if (is_new) parts.push_back({write.keyspace, shard->begin, {request.tables}, write.quorums});
+    return parts[entry->second].request;
+  };
+  for (const auto& update : request.records) part_of(of_record(update)).records.push_back(update);
+  for (const auto& update : request.counters)
+    part_of(of_counter(update)).counters.push_back(update);
+  return parts;
 }
 
 }  // namespace
 
 std::string NextShardBound(const placement::Keyspace& keyspace, std::string_view partition) {
-  const auto next =
-      static_cast<std::size_t>(&keyspace.ShardOf(partition) - keyspace.shards.data()) + 1;
-  std::string bound;
-  if (next < keyspace.shards.size()) {
-    PutBigEndian64(bound, std::uint64_t{next} << (64 - std::countr_zero(keyspace.shards.size())));
-  }
-  return bound;
+  const auto next = keyspace.shards.Locate(keyspace.ShardOf(partition).id).position() + 1;
+  if (next == keyspace.shards.size()) return "";
+  return placement::HashBound(placement::HashRangeOf(keyspace.shards, next).first);
 }
 
 std::uint32_t TableClient::CountReachable(std::string_view keyspace, std::string_view partition,
@@ -83,16 +119,17 @@ tables::Timestamp TableClient::NextTimestamp() {
   return last_timestamp_ = std::max(now, last_timestamp_ + 1);
 }
 
-template <class Reply, class Here, class Put, class Get>
+template <class Reply, class Routed, class Here, class Put, class Get>
 Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_view partition,
                                       TableCall call, const Quorums* quorums, Instant deadline,
-                                      Here here, Put put, Get get) {
+                                      Routed routed, Here here, Put put, Get get) {
   Retrier retrier(world_.executor(), {.deadline = deadline, .retry = Retry::kIfMisrouted});
   for (;;) {
     const View view = directory().Find(keyspace);
     if (view.keyspace == nullptr || !keyspace::HoldsTables(view.keyspace->promise)) {
       co_return Fail(ErrorCode::kNoKeyspace, std::string(keyspace));
     }
+    if (!routed(*view.keyspace)) co_return Fail(ErrorCode::kStaleEpoch, "the shard was split");
     const placement::Shard& shard = view.keyspace->ShardOf(partition);
     // A request for one data center is coordinated there, so that it needs no other.
     const std::string_view only =
@@ -110,6 +147,8 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
                          const std::optional<clock::VersionVector>&) {
       std::string body = CallHeader(to.id, call, *quorums);
       put(body);
+      if (HasFeature(view.map->active_version, Feature::kLeaderlessSplits))
+        PutVarint(body, to.epoch.value);
       return body;
     };
     placement::Shard among = only.empty() ? shard : WithinDataCenter(*view.map, shard, only);
@@ -133,13 +172,29 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
 }
 
 Task<Result<TableWriteReply>> TableClient::Write(const TableWrite* write, Instant deadline) {
-  return Call<TableWriteReply>(
-      write->keyspace, write->partition, TableCall::kWrite, &write->quorums, deadline,
+  std::vector<TableWrite> parts;
+  const auto routed = [write, &parts](const placement::Keyspace& keyspace) {
+    parts = PartsByShard(keyspace, *write);
+    return parts.empty();
+  };
+  Result<TableWriteReply> reply = co_await Call<TableWriteReply>(
+      write->keyspace, write->partition, TableCall::kWrite, &write->quorums, deadline, routed,
       [write, deadline](TableReplicas& local, ShardId shard) {
         return local.Write(shard, &write->request, &write->quorums, deadline);
       },
       [write](std::string& out) { tables::Put(out, write->request); },
       [](VarintReader& in) { return TableWriteReply{.loses_to_future = in.Flag()}; });
+  if (parts.empty()) co_return reply;
+  co_return co_await WriteParts(std::move(parts), write->atomic, deadline);
+}
+
+Task<Result<TableWriteReply>> TableClient::WriteParts(std::vector<TableWrite> parts, bool atomic,
+                                                      Instant deadline) {
+  if (parts.size() == 1) parts.front().atomic = atomic;
+  if (parts.size() == 1 || !atomic) co_return co_await WriteAll(&parts, deadline);
+  auto logged = co_await WriteLogged(this, &parts, deadline);
+  if (!logged) co_return std::unexpected(std::move(logged.error().error));
+  co_return *logged;
 }
 
 Task<Result<TableWriteReply>> TableClient::WriteAll(const std::vector<TableWrite>* writes,
@@ -164,9 +219,14 @@ Task<Result<TableWriteReply>> TableClient::WriteAll(const std::vector<TableWrite
 
 Task<Result<tables::ReadReply>> TableClient::ReadShard(std::string keyspace, std::string partition,
                                                        const tables::ReadRequest* request,
-                                                       Quorums quorums, Instant deadline) {
+                                                       Quorums quorums, Instant deadline,
+                                                       std::string* shard_end) {
+  const auto routed = [shard_end, &partition](const placement::Keyspace& now) {
+    if (shard_end != nullptr) *shard_end = NextShardBound(now, partition);
+    return true;
+  };
   co_return co_await Call<tables::ReadReply>(
-      keyspace, partition, TableCall::kRead, &quorums, deadline,
+      keyspace, partition, TableCall::kRead, &quorums, deadline, routed,
       [request, &quorums, deadline](TableReplicas& local, ShardId shard) {
         return local.Read(shard, request, &quorums, deadline);
       },
@@ -176,13 +236,37 @@ Task<Result<tables::ReadReply>> TableClient::ReadShard(std::string keyspace, std
 Task<Result<tables::ReadReply>> TableClient::Read(std::string keyspace,
                                                   const tables::ReadRequest* request,
                                                   Quorums quorums, Instant deadline) {
+  std::string next;
   COT_CO_ASSIGN(tables::ReadReply reply,
-                co_await ReadShard(keyspace, request->from, request, std::move(quorums), deadline));
+                co_await ReadShard(keyspace, request->from, request, std::move(quorums), deadline,
+                                   request->single ? nullptr : &next));
   if (request->single || reply.next) co_return reply;
-  const View view = directory().Find(keyspace);
-  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
-  std::string next = NextShardBound(*view.keyspace, request->from);
   if (!next.empty() && (request->to.empty() || next < request->to)) reply.next = std::move(next);
+  co_return reply;
+}
+
+Task<Result<tables::ReadReply>> TableClient::ReadSealed(placement::Shard shard,
+                                                        const tables::ReadRequest* request,
+                                                        Instant deadline) {
+  const Quorums one = AnyReplicas(1);
+  std::string body = CallHeader(shard.id, TableCall::kRead, one);
+  tables::Put(body, *request);
+  PutVarint(body, shard.epoch.value);
+  Result<tables::ReadReply> reply = Fail(ErrorCode::kTooFewReplicas, "no replica can be reached");
+  for (const placement::ShardReplica& replica : shard.replicas) {
+    const bool local = replica.node == directory().self();
+    if (local && directory().locator() == nullptr) {
+      reply = co_await directory().cells()->tables()->Read(shard.id, request, &one, deadline);
+    } else if (local || shards_.IsConnected(replica.node)) {
+      const Result<std::string> bytes =
+          co_await shards_.CallNode(replica.node, shard.id, Method::kTables, body, deadline);
+      if (!bytes) continue;
+      VarintReader in(*bytes);
+      reply = tables::GetReadReply(in);
+      if (!in.Finished()) reply = Fail(ErrorCode::kMalformed, "a reply from a table");
+    }
+    if (reply) break;
+  }
   co_return reply;
 }
 

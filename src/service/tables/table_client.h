@@ -18,6 +18,8 @@ struct TableWrite {
   std::string partition;
   tables::WriteRequest request;
   Quorums quorums = AnyReplicas(1);  ///< that must acknowledge it
+  /// If a split has put its partitions into several shards, it goes through the batch log.
+  bool atomic = false;
 };
 
 /// Sends requests to the shards of wide-column keyspaces, from any reactor of any node. Errors of
@@ -51,9 +53,16 @@ class TableClient {
                                                 const tables::ReadRequest* request, Quorums quorums,
                                                 Instant deadline);
   /// The same from a given shard, for what each shard holds of its own, such as index entries.
+  /// `shard_end`, unless null, gets the NextShardBound of the shard as it was read.
   runtime::Task<Result<tables::ReadReply>> ReadShard(std::string keyspace, std::string partition,
                                                      const tables::ReadRequest* request,
-                                                     Quorums quorums, Instant deadline);
+                                                     Quorums quorums, Instant deadline,
+                                                     std::string* shard_end = nullptr);
+  /// Reads from one reachable replica of a shard that is sealed for a split, which cannot end
+  /// without the control group. Requires: `request->salvage`.
+  runtime::Task<Result<tables::ReadReply>> ReadSealed(placement::Shard shard,
+                                                      const tables::ReadRequest* request,
+                                                      Instant deadline);
 
   /// Waits until every replica knows the keyspace's schema as this reactor does. Unless
   /// `needs_all`, it skips the nodes that cannot be reached.
@@ -61,10 +70,14 @@ class TableClient {
 
  private:
   /// Runs `here` if this reactor serves the shard, and else sends what `put` writes to a replica.
-  template <class Reply, class Here, class Put, class Get>
+  /// `routed` sees the keyspace before each attempt; if it returns false, the error is kStaleEpoch.
+  template <class Reply, class Routed, class Here, class Put, class Get>
   runtime::Task<Result<Reply>> Call(std::string_view keyspace, std::string_view partition,
                                     TableCall call, const Quorums* quorums, Instant deadline,
-                                    Here here, Put put, Get get);
+                                    Routed routed, Here here, Put put, Get get);
+  /// Write, for partitions that are no longer in one shard.
+  runtime::Task<Result<TableWriteReply>> WriteParts(std::vector<TableWrite> parts, bool atomic,
+                                                    Instant deadline);
 
   runtime::World& world_;
   ShardClient& shards_;

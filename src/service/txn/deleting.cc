@@ -34,7 +34,7 @@ runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::strin
   while (host_.world.Now() < deadline) {
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
     // It was dropped, and another one has its name.
-    if (routes->parts.front().shard != first->parts.front().shard)
+    if (routes->first_shard() != first->first_shard())
       co_return Fail(ErrorCode::kNoKeyspace, keyspace);
     span.set_end(std::string(txn::FirstEnd(end, routes->EndOf(span.begin()))));
     txn::Request request;

@@ -98,7 +98,7 @@ Task<void> DisturbLoad(Node* node, Transactions* transactions, std::string name,
                        std::shared_ptr<LoadHistory> history) {
   Random random = node->world().random().Split();
   const placement::ClusterMapPtr map = node->control().map();
-  const std::vector<placement::Shard>& shards = map->Find("bank")->shards;
+  const placement::ShardList& shards = map->Find("bank")->shards;
   const Instant deadline = node->world().Now() + 5s;
   if (random.Chance(0.1)) {
     std::ignore = co_await transactions->Scatter("bank", deadline);

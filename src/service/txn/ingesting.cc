@@ -94,7 +94,7 @@ class BlockSender {
     left.push_back(std::move(whole));
     for (resilience::Backoff backoff(resilience::kRoutingRetry); !left.empty() && !error_;) {
       COT_CO_ASSIGN(const auto routes, owner_.RoutesOf(keyspace_));
-      if (routes->parts.front().shard != first_shard_) {
+      if (routes->first_shard() != first_shard_) {
         co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
       }
       const txn::Span span = left.front().summary.span;
@@ -172,7 +172,7 @@ Task<Result<std::vector<std::string>>> Transactions::Ingest(std::string keyspace
   COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
   BlockSender sender(*this, std::move(keyspace), deadline);
   for (std::string& block : blocks) COT_CO_TRY(sender.Add(std::move(block)));
-  co_return co_await sender.Send(routes->parts.front().shard, std::nullopt);
+  co_return co_await sender.Send(routes->first_shard(), std::nullopt);
 }
 
 Task<Result<std::vector<std::string>>> Session::Ingest(std::vector<std::string> blocks) {
@@ -185,7 +185,7 @@ Task<Result<std::vector<std::string>>> Session::Ingest(std::vector<std::string> 
   // Until each block has its answer, nobody knows what a commit would include. This also holds if
   // the caller goes away.
   failed_ = true;
-  auto refused = co_await sender.Send(core_.routes().parts.front().shard, std::move(intent));
+  auto refused = co_await sender.Send(core_.routes().first_shard(), std::move(intent));
   if (!refused) {
     core_.Abandon();
     Dispatch();

@@ -15,7 +15,7 @@ runtime::Task<Result<txn::Reply>> Transactions::Ask(const std::string* keyspace,
   if (!reply && request.has_write()) {
     // Ids only grow, so a shard below a keyspace's first belonged to an earlier one of its name.
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(*keyspace));
-    if (shard < routes->parts.front().shard) co_return Fail(ErrorCode::kNoKeyspace, *keyspace);
+    if (shard < routes->first_shard()) co_return Fail(ErrorCode::kNoKeyspace, *keyspace);
   }
   const std::uint64_t map = reply ? reply->map() : 0;
   reply = co_await AskElsewhere(keyspace, std::move(request), map, deadline);

@@ -26,6 +26,10 @@ Task<Status> WriteShards(RangeTransaction* transaction, std::size_t shards, int 
   co_return Ok();
 }
 
+Task<Status> WriteOneKey(RangeTransaction* transaction, char prefix) {
+  co_return transaction->Put(fmt::format("{}-alone", prefix), "v");
+}
+
 Task<Status> ReadShards(RangeTransaction* transaction) {
   std::vector<std::string> keys = {"a-0-0", "a-1-0", "f-2-0", "q-4-0", "q-5-0"};
   COT_CO_ASSIGN(const auto values, co_await transaction->GetMany(std::move(keys)));
@@ -123,15 +127,22 @@ TEST_F(TransactionCostSim, DoesNotGrow) {
   const Cost one = CostOf([](RangeTransaction& t, int turn) { return WriteShards(&t, 1, turn); });
   EXPECT_NEAR(one.entries, 1, 0.3);
   EXPECT_LE(one.syncs, 3.5);
+  // A shard whose leader is the client's node saves a round trip, so the slowest one is the
+  // measure.
+  Duration slowest = one.took;
+  for (const char prefix : {'f', 'q'}) {
+    const auto write = [prefix](RangeTransaction& t, int) { return WriteOneKey(&t, prefix); };
+    slowest = std::max(slowest, CostOf(write).took);
+  }
   const Cost three = CostOf([](RangeTransaction& t, int turn) { return WriteShards(&t, 3, turn); });
   // Intents and record. The four entries of the cleanup are shared by all of 100 ms.
   EXPECT_GE(three.entries, 3);
   EXPECT_LE(three.entries, 3.3 + (4 * three.cleanups()));
   EXPECT_LE(three.syncs, 3 * 3.5);
-  EXPECT_LT(three.took, one.took * 3 / 2);
+  EXPECT_LT(three.took, slowest * 3 / 2);
   const Cost read = CostOf([](RangeTransaction& t, int) { return ReadShards(&t); });
   EXPECT_LE(read.entries, 0.1);
-  EXPECT_LE(read.took, one.took);
+  EXPECT_LE(read.took, slowest);
 }
 
 // A hot key is held for one round through the log, whether its holders write to one shard or two.

@@ -5,6 +5,7 @@
 
 #include "base/feature.h"
 #include "base/knob.h"
+#include "runtime/span.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -116,6 +117,8 @@ runtime::Task<Result<std::vector<ScanPage>>> Session::ScanMany(std::vector<ScanP
     co_return Fail(ErrorCode::kUnimplemented, "scans in reverse, before all nodes are upgraded");
   }
   if (parts.empty()) co_return std::vector<ScanPage>();
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span traced(owner_.host_.world.executor(), waits, "txn read");
   core_.Read(std::move(parts), owner_.Tick());
   COT_CO_TRY(co_await Drive());
   co_return core_.TakePages();
@@ -221,6 +224,8 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   }
   COT_CO_TRY(memory_.ReserveLocks(keys));
   COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span traced(owner_.host_.world.executor(), waits, "txn lock");
   COT_CO_TRY(co_await Drive());
   auto taken = core_.TakeLocked();
   if (!taken) co_return Fail(ErrorCode::kLocked);
@@ -294,6 +299,8 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
 runtime::Task<Status> Session::Commit() {
   COT_CO_TRY(Usable());
   deadline_ += static_cast<std::int64_t>(core_.flushed_keys()) * kCommitFlushedKey;
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  const runtime::Span traced(owner_.host_.world.executor(), waits, "txn commit");
   core_.Commit(owner_.Tick());
   if (!core_.finished() && !beats_) scope_.Spawn(BeatLoop());
   co_return co_await Decided();
@@ -310,6 +317,7 @@ runtime::Task<Status> Session::Decided() {
 }
 
 runtime::Task<Status> Session::Drive() {
+  trace_ = runtime::TraceContextOf(co_await runtime::CurrentWaits());
   Dispatch();
   const auto fail = [this](Outcome outcome) {
     // What a shard has answered since is not why.
@@ -318,6 +326,7 @@ runtime::Task<Status> Session::Drive() {
     if (last_error_ && lately) why = *last_error_;
     why.outcome = outcome;
     failed_ = true;
+    trace_ = {};
     return std::unexpected(std::move(why));
   };
   bool ending = false;  // and waits for what becomes of it
@@ -337,6 +346,7 @@ runtime::Task<Status> Session::Drive() {
     core_.Abandon();
     Dispatch();
   }
+  trace_ = {};
   memory_.Settle();
   if (core_.fate() != txn::Fate::kRestart) co_return Ok();
   if (out_of_memory_) {
@@ -356,16 +366,16 @@ void Session::Dispatch() {
     const txn::Request& request = call.request;
     const bool reads = request.has_read() || request.has_refresh() || request.has_check();
     if (call.read_ahead) {
-      scope_.Spawn(DeliverEarly(std::move(call)));
+      scope_.Spawn(runtime::Traced(trace_, DeliverEarly(std::move(call))));
     } else if (reads && owner_.AllKnowLocks()) {
       together[call.shard].push_back(std::move(call));
     } else {
-      scope_.Spawn(Deliver(std::move(call)));
+      scope_.Spawn(runtime::Traced(trace_, Deliver(std::move(call))));
     }
   }
   for (auto& [shard, calls] : together) {
-    scope_.Spawn(calls.size() == 1 ? Deliver(std::move(calls.front()))
-                                   : DeliverTogether(std::move(calls)));
+    scope_.Spawn(runtime::Traced(trace_, calls.size() == 1 ? Deliver(std::move(calls.front()))
+                                                           : DeliverTogether(std::move(calls))));
   }
 }
 
@@ -403,7 +413,7 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
       const txn::Request* const asked = core_.RequestOf(calls[n].number);
       if (asked == nullptr) continue;
       calls[n].request = *asked;
-      scope_.Spawn(Deliver(std::move(calls[n])));
+      scope_.Spawn(runtime::Traced(trace_, Deliver(std::move(calls[n]))));
     } else if (answered) {
       const txn::Reply& one = reply->replies(static_cast<int>(n));
       if (IsEmptyPage(one)) deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);

@@ -197,7 +197,8 @@ class Session final : public RangeTransaction {
   runtime::Notification changed_;
   resilience::Backoff backoff_{resilience::kRoutingRetry};
   std::optional<Error> last_error_;
-  Instant failed_at_{};  // that
+  Instant failed_at_{};          // that
+  runtime::TraceContext trace_;  // of the request that is in Drive
   runtime::Scope scope_;
 };
 

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "base/feature.h"
 #include "clock/wall_interval.h"
@@ -21,6 +23,7 @@ constexpr Duration kTellWithin = 2s;
 constexpr std::uint64_t kKeptAfterHandMs = 24ull * 60 * 60 * 1000;
 constexpr std::size_t kHandedOverAtOnce = 16;
 constexpr std::size_t kMeasuredAtOnce = 16;
+constexpr std::size_t kNodesAskedAtOnce = 64;
 constexpr Duration kLookAgain = 200ms;
 /// What is left for leaders when replicas are not waited for any more.
 constexpr Duration kForLeaders = 2s;
@@ -59,26 +62,32 @@ runtime::Task<Status> Transactions::SetLimits(std::string keyspace, RangeLimits 
 }
 
 runtime::Task<Result<Ranges::Heat>> Transactions::HeatOf(std::string keyspace, Instant deadline) {
-  COT_CO_TRY(RoutesOf(keyspace));
-  Heat heat;
-  const placement::ClusterMapPtr map = host_.control.map();
+  COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
+  std::set<NodeId> holders{host_.self};
+  for (const placement::Shard& shard : routes->shards) {
+    for (const placement::ShardReplica& replica : shard.replicas) holders.insert(replica.node);
+  }
+  const std::vector<NodeId> nodes(holders.begin(), holders.end());
   const Instant until = std::min(deadline, host_.world.Now() + kTellWithin);
-  for (const auto& [node, info] : map->nodes) {
-    txn::Request request;
-    request.mutable_tell()->set_keyspace(keyspace);
-    Result<txn::Reply> told;
-    if (node == host_.self) {
-      told = co_await host_.shards.Call(kNoShard, std::move(request), {.deadline = until});
-      if (!told) co_return std::unexpected(std::move(told.error()));
-      heat.limits = {.split_bytes = told->limits().split_bytes(),
-                     .split_requests = told->limits().split_requests(),
-                     .merge = told->limits().merge()};
-    } else if (host_.shards.IsConnected(node)) {
-      const auto answer = co_await host_.shards.CallNode(node, kNoShard, Method::kRange,
-                                                         request.SerializeAsString(), until);
-      if (!answer || !told->ParseFromString(*answer)) continue;
-    }
-    for (const txn::ShardLoad& load : told->loads()) heat.loads[ShardId(load.shard())] = load;
+  txn::Request request;
+  request.mutable_tell()->set_keyspace(std::move(keyspace));
+  COT_CO_ASSIGN(const txn::Reply own,
+                co_await host_.shards.Call(kNoShard, txn::Request(request), {.deadline = until}));
+  std::vector<txn::Reply> replies(nodes.size());
+  const auto ask = [&](std::size_t i) -> runtime::Task<void> {
+    if (nodes[i] == host_.self || !host_.shards.IsConnected(nodes[i])) co_return;
+    const auto answer = co_await host_.shards.CallNode(nodes[i], kNoShard, Method::kRange,
+                                                       request.SerializeAsString(), until);
+    if (answer && !replies[i].ParseFromString(*answer)) replies[i].Clear();
+  };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(), kNodesAskedAtOnce, &ask);
+  Heat heat;
+  heat.limits = {.split_bytes = own.limits().split_bytes(),
+                 .split_requests = own.limits().split_requests(),
+                 .merge = own.limits().merge()};
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    const txn::Reply& reply = nodes[i] == host_.self ? own : replies[i];
+    for (const txn::ShardLoad& load : reply.loads()) heat.loads[ShardId(load.shard())] = load;
   }
   co_return heat;
 }
@@ -100,8 +109,8 @@ runtime::Task<Status> Transactions::Scatter(std::string name, Instant deadline) 
     const auto reached = [this](NodeId node) {
       return node == host_.self || host_.shards.IsConnected(node);
     };
-    const std::vector<placement::RangeStep> steps =
-        placement::SpreadLeaders(placement::OnlyOn(reached, *keyspace), loads);
+    const std::vector<placement::RangeStep> steps = placement::SpreadLeaders(
+        *keyspace, loads, placement::EligibleLeaders(*map, *keyspace, reached));
     const Instant now = host_.world.Now();
     if (steps.empty() && (!unsettled || now + kForLeaders >= deadline)) co_return Ok();
     const auto hand_over = [&](std::size_t n) -> runtime::Task<void> {

@@ -196,9 +196,10 @@ TEST_F(ShardsSim, WhoAsksForManyKeysAtOnceIsNoCrowd) {
       COT_CO_ASSIGN(const auto reader, transactions.Begin("bank", {}, node.world().Now() + 5s));
       COT_CO_TRY(co_await reader->GetMany(keys));
       co_await runtime::Sleep(node.world().executor(), 20ms);
+      // The shard may change its leader at any time, and the new one counts from zero.
+      COT_CO_ASSIGN(const auto heat, co_await transactions.HeatOf("bank", node.world().Now() + 5s));
+      for (const auto& [shard, load] : heat.loads) most = std::max(most, load.requests());
     }
-    COT_CO_ASSIGN(const auto heat, co_await transactions.HeatOf("bank", node.world().Now() + 5s));
-    for (const auto& [shard, load] : heat.loads) most = std::max(most, load.requests());
     co_return Ok();
   };
   ASSERT_TRUE(Do(NodeId(1), read).has_value());

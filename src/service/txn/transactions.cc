@@ -7,7 +7,6 @@
 #include "base/feature.h"
 #include "keyspace/traits.h"
 #include "service/txn/held.h"
-#include "service/txn/routes.h"
 #include "service/txn/session.h"
 
 namespace coterie::node {
@@ -32,7 +31,7 @@ Result<Transactions::RoutesPtr> Transactions::RoutesOf(const std::string& name) 
     return Fail(ErrorCode::kUnimplemented,
                 "Keyspace '" + name + "' is not partitioned by range: its own clients serve it.");
   }
-  return routes_[name] = MakeRoutes(*keyspace);
+  return routes_[name] = std::make_shared<const txn::Routes>(keyspace->shards);
 }
 
 std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uint64_t began,
@@ -113,9 +112,10 @@ runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Re
                                                           Instant deadline) {
   counters_.Count(request);
   request.set_clock(Tick().value);
-  const CallOptions options{
-      .deadline = deadline,
-      .target = request.read().past() ? Target::kAnyReplica : Target::kLeader};
+  const txn::Request& first =
+      request.many().requests().empty() ? request : request.many().requests(0);
+  const CallOptions options{.deadline = deadline,
+                            .target = first.read().past() ? Target::kAnyReplica : Target::kLeader};
   auto reply = co_await host_.shards.Call(shard, std::move(request), options);
   if (!reply) co_return reply;
   (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());

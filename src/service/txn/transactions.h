@@ -77,6 +77,9 @@ class Transactions final : public Ranges, public TwoSteps {
   runtime::Task<Status> Scatter(std::string keyspace, Instant deadline) override;
   runtime::Task<Result<std::uint64_t>> SizeOf(std::string keyspace, std::string begin,
                                               std::string end, Instant deadline) override;
+  // placing.cc
+  runtime::Task<Status> PlaceSpans(std::string keyspace, std::vector<txn::Span> spans,
+                                   keyspace::Placement placement, Instant deadline) override;
   // deleting.cc
   runtime::Task<Status> DeleteRange(std::string keyspace, std::string begin, std::string end,
                                     Instant deadline) override;

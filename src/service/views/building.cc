@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "keyspace/placement_rules.h"
 #include "node/control/apply_alter.h"
 #include "node/control/needed_keyspace.h"
 #include "service/views/rows.h"
@@ -65,6 +66,26 @@ Task<Status> ClearProgress(RangeTransaction* transaction, ShardId shard) {
   co_return WriteProgress(*transaction, view);
 }
 
+/// A view copies the data of its sources, so it is confined to the data centers that all of them
+/// allow. Error kPromiseContradiction: there is none.
+Result<std::vector<std::string>> ConfinementOfSources(const placement::ClusterMap& map,
+                                                      const view::Definition& definition) {
+  std::vector<std::string> allowed;
+  for (const std::string& name : definition.from()) {
+    const placement::Keyspace* const source = map.Find(name);
+    if (source == nullptr || source->promise.placement.confined_to.empty()) continue;
+    const keyspace::Placement& placement = source->promise.placement;
+    if (allowed.empty()) allowed = placement.confined_to;
+    std::erase_if(allowed,
+                  [&](const std::string& one) { return !keyspace::MayStore(placement, one); });
+    if (allowed.empty()) {
+      return Fail(ErrorCode::kPromiseContradiction,
+                  "The view's keyspaces are confined to different data centers.");
+    }
+  }
+  return allowed;
+}
+
 /// The definition of the view `name`, if `keyspace` holds it without being maintained as a view.
 Task<Result<std::optional<view::Definition>>> FindRestored(ViewControl host, std::string keyspace,
                                                            std::string name, Instant deadline) {
@@ -116,6 +137,7 @@ Task<Status> BeginView(ViewControl host, view::Definition definition, Instant de
   const std::string building = BuildingNameOf(definition.name());
   // Redis clients read views, so it takes the lowest free number.
   keyspace::Promise promise{.name = building, .partition = keyspace::Partition::kRange};
+  COT_CO_ASSIGN(promise.placement.confined_to, ConfinementOfSources(*directory.map(), definition));
   COT_CO_TRY(co_await MakeNeededKeyspace(&host.views.world->executor(), host.control,
                                          std::move(promise), deadline,
                                          /*redis_database=*/0));

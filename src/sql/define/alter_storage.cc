@@ -1,5 +1,6 @@
-// The commands of ALTER TABLE that tune PostgreSQL's storage. They have no effect here, but are
-// kept, so that a dump has them and tools that compare schemas find them.
+// The commands of ALTER TABLE that tune PostgreSQL's storage. Except for a table's placement they
+// have no effect here, but are kept, so that a dump has them and tools that compare schemas find
+// them.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,8 +8,10 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/index_classes.h"
+#include "sql/catalog/tablespaces.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
+#include "sql/define/table_placement.h"
 #include "sql/define/view_options.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -172,15 +175,17 @@ SqlStatus AlterRelationOptions(const AlterCommand& c) {
   SessionState& session = c.definer().session();
   const Nodes options = COT_NODES(c.written.def->list, items);
   const bool is_view = table.kind() == "v";
+  COT_ASSIGN(const keyspace::Placement before, PlacementOfOptions(table));
   if (c.written.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions) {
     if (is_view) ResetViewOptions(options, session.database, &table);
     if (!is_view) ResetStoredOptions(options, table.mutable_options());
-    return {};
+    return ApplyNewPlacement(c, before);
   }
   COT_TRY(CheckStorageOptions(options, is_view ? 'v' : table.has_partition_key() ? 'p' : 'r'));
   if (!is_view) {
+    COT_TRY(CheckPlacementUpgraded(c.definer(), options));
     SetStoredOptions(c.definer(), options, table.mutable_options());
-    return {};
+    return ApplyNewPlacement(c, before);
   }
   COT_TRY(SetViewOptions(options, session.database, &table));
   return CheckCheckOption(session, table);

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/status.h"
+#include "sql/catalog/tablespaces.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/types/function.h"
@@ -55,6 +56,10 @@ SqlStatus CheckStorageOption(const PgQuery__DefElem& option, char kind) {
   const std::string_view space = option.defnamespace;
   if (!space.empty() && (space != "toast" || kind != 'r'))
     return Refuse("22023", fmt::format("unrecognized parameter namespace \"{}\"", space));
+  if (space.empty() && (kind == 'r' || kind == 'p') && IsPlacementOption(name)) {
+    if (value != nullptr) return {};
+    return Refuse("22023", fmt::format("parameter \"{}\" requires a value", name));
+  }
   if (!IsTuning(name, kind))
     return Refuse("22023", fmt::format("unrecognized parameter \"{}\"", name));
   if (name == "fillfactor" && value != nullptr && value->node_case == COT_NODE(INTEGER) &&

@@ -10,6 +10,7 @@
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
 #include "sql/define/table_commands.h"
+#include "sql/define/table_placement.h"
 #include "sql/define/view_options.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -152,6 +153,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
       s->into->base, "rel col_names access_method options on_commit table_space_name skip_data"));
   COT_CO_TRY(CheckPlacement(s->into->table_space_name, s->into->access_method));
   COT_CO_TRY(CheckStorageOptions(COT_NODES(s->into, options), 'r'));
+  COT_CO_TRY(CheckPlacementUpgraded(*this, COT_NODES(s->into, options)));
   COT_CO_TRY(SetAtCommit(s->into->on_commit, *s->into->rel));
   auto fresh = NewRelation(*s->into->rel, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) {

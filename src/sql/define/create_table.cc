@@ -7,6 +7,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/define/clauses.h"
 #include "sql/define/table_commands.h"
+#include "sql/define/table_placement.h"
 #include "sql/parse/fields.h"
 #include "sql/state/rights.h"
 
@@ -38,6 +39,7 @@ SqlStatus CheckCreateClauses(const Definer& definer, const PgQuery__CreateStmt& 
                       "relation table_elts inh_relations partbound partspec of_typename options "
                       "oncommit tablespacename access_method if_not_exists"));
   COT_TRY(CheckPlacement(s.tablespacename, s.access_method));
+  COT_TRY(CheckPlacementUpgraded(definer, COT_NODES(&s, options)));
   return CheckStorageOptions(COT_NODES(&s, options), s.partspec != nullptr ? 'p' : 'r');
 }
 
@@ -71,6 +73,7 @@ class TableCreation {
       COT_CO_ASSIGN(auto bound, co_await ReadPartitionBound(&definer_, s_.partbound, parent));
       COT_CO_TRY(CheckPartitionBound(definer_.current(), *parent, bound, table_.name()));
       *table_.mutable_partition_bound() = std::move(bound);
+      COT_CO_TRY(InheritPlacement(parent->stored, &table_));
       COT_CO_TRY(CompletePartition(drafts_, *parent, table_.oid()));
     }
     COT_CO_TRY(AddConstraints());

@@ -10,6 +10,7 @@
 #include "sql/define/index_collations.h"
 #include "sql/define/index_parts.h"
 #include "sql/define/span_lock.h"
+#include "sql/define/table_placement.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
 #include "sql/run/sorter.h"
@@ -60,19 +61,20 @@ PlanPtr Definer::ReadAll(const TablePtr& table) {
 }
 
 Task<SqlStatus> Definer::Place(Relation* table) {
+  COT_CO_ASSIGN(const keyspace::Placement placement, PlacementOfRelation(*catalog_, *table));
   if (table->source() != 0 && table->group_storage() == 0) {
-    COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage());
+    COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
     table->set_group_storage(storage);
   }
   if (table->storage() == 0) {
-    COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage());
+    COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
     table->set_storage(storage);
   }
   for (catalog::Index& index : *table->mutable_indexes()) {
     if (index.primary()) {
       index.set_storage(table->storage());
     } else if (index.storage() == 0) {
-      COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage());
+      COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
       index.set_storage(storage);
     }
   }

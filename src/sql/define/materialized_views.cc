@@ -9,6 +9,7 @@
 
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/table_placement.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
 #include "sql/state/actor.h"
@@ -76,6 +77,7 @@ Task<SqlStatus> Definer::CreateMaterializedView(const PgQuery__CreateTableAsStmt
     co_return Refuse("0A000", "materialized views must not use data-modifying statements");
   COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &view));
+  COT_CO_TRY(SetViewPlacement(*this, options, &view));
   view.set_materialized(true);
   view.set_unpopulated(s->into->skip_data != 0);
   COT_CO_TRY(co_await Place(&view));

@@ -10,6 +10,7 @@
 #include "sql/catalog/partition_map.h"
 #include "sql/catalog/partition_text.h"
 #include "sql/define/table_commands.h"
+#include "sql/define/table_placement.h"
 #include "sql/define/triggers.h"
 #include "sql/guard.h"
 
@@ -172,6 +173,7 @@ Task<SqlStatus> AlterAttachPartition(const AlterCommand* c) {
                 co_await ReadPartitionBound(&definer, written.bound, parent));
   COT_CO_ASSIGN(const TablePtr table, definer.Find(*written.name, "r"));
   COT_CO_TRY(CheckAttachable(c->drafts, *parent, *table));
+  COT_CO_TRY(CheckPartitionPlacement(parent->stored, table->stored));
   COT_CO_TRY(CheckPartitionBound(definer.current(), *parent, bound, table->name()));
   *c->drafts.Open(table->oid()).table.mutable_partition_bound() = std::move(bound);
   COT_CO_TRY(LinkToParent(c->drafts, *parent, table->oid()));

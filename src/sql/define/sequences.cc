@@ -9,6 +9,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
+#include "sql/define/table_placement.h"
 #include "sql/state/sequences.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -225,7 +226,8 @@ Task<SqlStatus> Definer::Restart(Relation sequence, std::optional<std::int64_t> 
   const Oid oid = sequence.oid();
   const bool moves = MayMove(sequence);
   if (moves) {
-    COT_CO_ASSIGN(const std::uint32_t storage, co_await database.NewStorage());
+    COT_CO_ASSIGN(const keyspace::Placement placement, PlacementOfRelation(*catalog_, sequence));
+    COT_CO_ASSIGN(const std::uint32_t storage, co_await database.NewStorage(placement));
     sequence.set_storage(storage);
   }
   catalog::SequenceState state;

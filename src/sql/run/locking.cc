@@ -54,7 +54,10 @@ Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::stri
   Answer answer;
   runtime::Notification ended(x.world.executor());
   runtime::Scope scope;
-  scope.Spawn(LockInto(&x.work, {std::move(keys), mode, if_locked, deadline}, &answer, &ended));
+  const runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  scope.Spawn(runtime::Traced(
+      runtime::TraceContextOf(waits),
+      LockInto(&x.work, {std::move(keys), mode, if_locked, deadline}, &answer, &ended)));
   while (!answer) {
     (void)co_await ended.WaitUntil(x.world.Now() + kLookEvery);
     if (answer) break;

@@ -97,8 +97,9 @@ Task<Result<activity::Report>> Server::AskNodes(activity::Request request) {
     *part = co_await std::move(asked);
   };
   const auto ask = [&](std::size_t i) { return keep(AskNode(nodes[i], &request), &parts[i]); };
+  constexpr std::size_t kNodesAtOnce = 128;
   if (!nodes.empty())
-    co_await runtime::ForEachAtOnce(&world_.executor(), nodes.size(), nodes.size(), &ask);
+    co_await runtime::ForEachAtOnce(&world_.executor(), nodes.size(), kNodesAtOnce, &ask);
   activity::Report all;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (parts[i]) {

@@ -1,9 +1,12 @@
 // How a schema change reaches the leases of all reactors of a node (state/catalog_lease.h).
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/coding.h"
 #include "base/feature.h"
+#include "sql/catalog/layout.h"
+#include "sql/catalog/tablespaces.h"
 #include "sql/serve/server.h"
 #include "sql/state/catalog_lease.h"
 
@@ -11,7 +14,26 @@ namespace coterie::sql {
 
 using runtime::Task;
 
+namespace {
+
+bool HasPlacedTablespace(const placement::Keyspace& keyspace) {
+  const std::string end =
+      StorageKey(kFirstTablespaceStorage + (kTablespacesMax * kTablespaceStorages));
+  for (auto shard = std::prev(keyspace.shards.UpperBound(StorageKey(kFirstTablespaceStorage)));
+       shard != keyspace.shards.end() && shard->begin < end; ++shard) {
+    if (shard->placement) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
 void Server::ShareLeases(Database* database, const std::string& name) {
+  database->host.has_tablespaces = [this, name] {
+    const placement::ClusterMapPtr map = directory_.map();
+    const placement::Keyspace* const keyspace = map->Find(name);
+    return keyspace != nullptr && HasPlacedTablespace(*keyspace);
+  };
   database->host.node = directory_.self().value;
   database->host.may_lease = [this, name] {
     return HasFeature(directory_.map()->active_version, Feature::kCatalogLeases) &&

@@ -138,6 +138,7 @@ Refusal ApplyRoleOptions(access::Users& users, const std::string& name,
   const auto found = users.users.find(name);
   if (found == users.users.end()) return Refusal::kNone;
   access::User& user = found->second;
+  if (options.password && user.is_external()) return Refusal::kExternalUser;
   if (options.password) SetPassword(users, name, *options.password);
   if (options.login) user.disabled = !*options.login;
   user.connections_max = options.connections_max.value_or(user.connections_max);

@@ -44,6 +44,8 @@ class Server {
   /// See NewSession. Errors also: 57P03, there is no majority that could make the keyspace.
   runtime::Task<SqlResult<std::unique_ptr<Session>>> Connect(SessionStart start);
 
+  /// The sessions and statements of this reactor, through which those of all are reached.
+  Monitor& monitor() { return *monitor_; }
   /// What the process IDs of this node count from (activity/process_ids.h).
   std::int32_t process_base() const;
   /// Obeys a CancelRequest for a session of any reactor and node. It returns once that is done, or

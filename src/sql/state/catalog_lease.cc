@@ -23,6 +23,10 @@ namespace {
 constexpr Knob kLeaseUsesMin("sql.lease_uses", 8);
 constexpr Duration kLeaseRenewAfter = CatalogLease::kTerm / 2;
 constexpr Duration kLeaseRetryAfter = 50ms;
+/// The catalog may be in another data center than a placed table, so even a rare statement on that
+/// table needs the lease. It is kept for this long after the last statement.
+constexpr Duration kLeaseKeptFor = std::chrono::minutes(10);
+constexpr Duration kKeptLeaseRetryAfter = 250ms;
 /// So much faster or slower another node's clock may run over one term.
 constexpr Duration kLeaseDrift = CatalogLease::kTerm / 50;
 constexpr Duration kLeaseRevokeTimeout = 30s;
@@ -85,7 +89,9 @@ CatalogPtr CatalogLease::Use() {
   if (now >= counted_since_ + kLeaseRenewAfter) {
     counted_since_ = now;
     uses_ = 0;
+    if (database_.host.has_tablespaces()) keep_until_ = now + kLeaseKeptFor;
   }
+  if (now < keep_until_ && renewing_.empty()) renewing_.Spawn(Keep());
   if (++uses_ >= kLeaseUsesMin.value() && now >= next_renewal_ && renewing_.empty()) {
     next_renewal_ = now + kLeaseRetryAfter;
     renewing_.Spawn(Renew());
@@ -99,6 +105,21 @@ bool CatalogLease::Covers(std::uint64_t version, clock::HybridTime at) {
   if (!held_ || version != version_ || at > end_) return false;
   used_upto_ = std::max(used_upto_, at);
   return true;
+}
+
+Task<void> CatalogLease::Keep() {
+  runtime::World& world = database_.world();
+  while (world.BootNow() < keep_until_ && !database_.host.dropped()) {
+    if (const Instant now = world.BootNow(); now < next_renewal_) {
+      co_await runtime::Sleep(world.executor(), next_renewal_ - now);
+      continue;
+    }
+    next_renewal_ = world.BootNow() + kKeptLeaseRetryAfter;
+    co_await Renew();
+    // Otherwise the first statement after a schema change would have to read it.
+    if (held_ && version_ > database_.catalog()->version())
+      std::ignore = co_await database_.LatestCatalog();
+  }
 }
 
 Task<void> CatalogLease::Renew() {

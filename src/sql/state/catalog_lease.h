@@ -28,7 +28,8 @@ class CatalogLease {
   explicit CatalogLease(Database& database);
 
   /// The committed catalog; null: no lease is held, so the version has to be read. If this is
-  /// called often, the lease is taken or renewed in the background.
+  /// called often, or the database has tablespaces, the lease is taken or renewed in the
+  /// background.
   CatalogPtr Use();
   /// Whether `version` is certain to be the catalog's at `at`. Requires: the reactor knew that
   /// version before it chose `at`.
@@ -64,6 +65,8 @@ class CatalogLease {
 
  private:
   runtime::Task<void> Renew();
+  /// Renews the lease, without waiting for statements, until `keep_until_`.
+  runtime::Task<void> Keep();
   /// False: the node was not registered as a holder.
   runtime::Task<Result<bool>> TryRenew();
 
@@ -79,6 +82,7 @@ class CatalogLease {
   Instant counted_since_{};
   std::size_t uses_ = 0;
   Instant next_renewal_{};
+  Instant keep_until_{};
   runtime::Notification commit_ended_;
   runtime::Scope renewing_;
 };

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "base/knob.h"
 #include "base/prefix_end.h"
+#include "keyspace/placement_rules.h"
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
 #include "sql/activity/monitor.h"
@@ -17,6 +17,7 @@
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
 #include "sql/state/sweeper.h"
+#include "sql/state/tablespaces.h"
 #include "sql/state/work.h"
 #include "sql/stats/refresher.h"
 #include "sql/stats/statistics_cache.h"
@@ -29,25 +30,11 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 30s;
-constexpr Knob kStoragesAtOnce("sql.storages", 32);
 constexpr std::uint32_t kLostAtOnce = 400;
 constexpr Duration kRestorePoll = 1s;
 /// Longer than any transaction lives: see Work::Commit.
 constexpr std::int64_t kLostAfterNs = std::chrono::nanoseconds(std::chrono::hours(24)).count();
 constexpr Duration kNoteKeptEvery = std::chrono::hours(6);
-
-Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
-  const std::string key = StoragesKey();
-  transaction->AllowWhenFull(key);  // TRUNCATE needs a new storage
-  COT_CO_ASSIGN(const auto items, co_await transaction->Scan(key, key + '\0', 1));
-  catalog::Storages storages;
-  if (!items.empty() && !storages.ParseFromString(items.front().value())) {
-    co_return Fail(ErrorCode::kMalformed, "how many storages the database has");
-  }
-  *first = storages.given() + 1;
-  storages.set_given(storages.given() + static_cast<std::uint32_t>(kStoragesAtOnce.value()));
-  co_return transaction->Put(key, storages.SerializeAsString());
-}
 
 Task<Status> PutNote(RangeTransaction* transaction, std::string key, std::string note) {
   co_return transaction->Put(std::move(key), std::move(note));
@@ -180,15 +167,15 @@ Task<SqlResult<CatalogPtr>> Database::LatestCatalog() {
   }
 }
 
-Task<SqlResult<std::uint32_t>> Database::NewStorage() {
+Task<SqlResult<std::uint32_t>> Database::NewStorage(keyspace::Placement placement) {
+  if (!keyspace::IsDefault(placement)) {
+    if (tablespaces_ == nullptr) tablespaces_ = std::make_shared<Tablespaces>(*this);
+    co_return co_await tablespaces_->NewStorage(std::move(placement));
+  }
   if (storages_.empty()) {
-    std::uint32_t first = 0;
-    const auto done = co_await ranges_.Run(
-        keyspace(), [&first](RangeTransaction& t) { return Reserve(&t, &first); },
-        world_.Now() + kPatience);
-    if (!done) co_return std::unexpected(ErrorOf(done.error()));
-    for (std::uint32_t i = static_cast<std::uint32_t>(kStoragesAtOnce.value()); i-- > 0;)
-      storages_.push_back(first + i);
+    COT_CO_ASSIGN(const std::vector<std::uint32_t> reserved,
+                  co_await ReserveStorages(this, std::move(placement), /*may_create=*/true));
+    storages_.insert(storages_.end(), reserved.begin(), reserved.end());
   }
   const std::uint32_t storage = storages_.back();
   storages_.pop_back();

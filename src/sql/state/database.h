@@ -32,6 +32,7 @@ class Offloader;
 class StatisticsCache;
 class StatisticsRefresher;
 class Sweeper;
+class Tablespaces;
 class TransactionIds;
 class Work;
 
@@ -110,6 +111,8 @@ class Database {
     std::uint64_t node = 0;
     /// Whether the reactor may take a lease on the catalog now.
     std::function<bool()> may_lease = [] { return false; };
+    /// Whether some table has been given a placement of its own.
+    std::function<bool()> has_tablespaces = [] { return false; };
     /// CatalogLease::GiveUp on all reactors of a node, which may be this one. Also nullopt if it
     /// has not answered by the deadline. Empty: there are no leases.
     std::function<runtime::Task<std::optional<clock::HybridTime>>(std::uint64_t node,
@@ -132,8 +135,9 @@ class Database {
   /// it read again instead of failing.
   runtime::Task<SqlResult<CatalogPtr>> LatestCatalog();
 
-  /// The number of a storage that has never been used.
-  runtime::Task<SqlResult<std::uint32_t>> NewStorage();
+  /// The number of a storage that has never been used. Its keys are in shards with that placement.
+  /// Errors: as ErrorOf; those of Tablespaces::NewStorage.
+  runtime::Task<SqlResult<std::uint32_t>> NewStorage(keyspace::Placement placement = {});
   /// Removes, in the background, what is in storages that no object has any more.
   void Sweep(std::vector<std::uint32_t> storages);
 
@@ -167,6 +171,7 @@ class Database {
   std::unique_ptr<Sweeper> sweeper_;
   std::unique_ptr<CatalogLease> lease_;
   std::unique_ptr<TransactionIds> transaction_ids_;
+  std::shared_ptr<Tablespaces> tablespaces_;  // null until a table has a placement
   runtime::Scope scope_;
 };
 

@@ -245,7 +245,7 @@ class Work : public runtime::ListNode {
                                                             std::vector<std::string> blocks);
 
   /// A new storage for an object of this transaction's.
-  runtime::Task<SqlResult<std::uint32_t>> BeginStorage();
+  runtime::Task<SqlResult<std::uint32_t>> BeginStorage(keyspace::Placement placement = {});
   /// What is in it goes when the transaction is committed, unless it has gone back to before this.
   SqlStatus EndStorage(std::uint32_t storage);
   /// The catalog will say nothing of a storage: a session's own table has it. So it stays noted as

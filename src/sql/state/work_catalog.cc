@@ -6,7 +6,9 @@
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/tablespaces.h"
 #include "sql/mutants.h"
+#include "sql/state/unused_tablespaces.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -161,8 +163,14 @@ Task<SqlStatus> Work::FixReadTime() {
   if (assumed_ != nullptr) co_return co_await LookUpCatalog();
   COT_CO_ASSIGN(node::OpenTransaction* const from, Open());
   if (at() != clock::HybridTime()) co_return SqlStatus();
+  // Any key will do, and that of a placed table may save a wide-area round trip.
+  std::string key = VersionKey();
+  for (const auto& [oid, catalog] : written_) {
+    const TablePtr table = catalog->Find(oid);
+    if (table != nullptr && table->stored.storage() >= kFirstTablespaceStorage) key = table->prefix;
+  }
   ++rounds_;
-  const auto found = co_await from->Get(VersionKey());
+  const auto found = co_await from->Get(std::move(key));
   if (!found) co_return std::unexpected(ErrorOf(found.error()));
   co_return SqlStatus();
 }
@@ -216,6 +224,7 @@ Task<SqlStatus> Work::PrepareSchemaChange() {
   std::vector<std::string> version(1, VersionKey());
   COT_CO_TRY(co_await Lock(std::move(version), txn::LockMode::kExclusive, txn::IfLocked::kWait,
                            database_.world().Now() + kRequestTimeout));
+  COT_CO_TRY(co_await CheckTablespacesKept(&database_, begun_));
   COT_CO_ASSIGN(const std::vector<std::string> silent,
                 co_await RevokeCatalogLeases(&database_, new_version_));
   if (!silent.empty()) COT_CO_TRY(BeginStatement());

@@ -139,8 +139,8 @@ Task<SqlStatus> Work::FlushPortions() {
   co_return SqlStatus();
 }
 
-Task<SqlResult<std::uint32_t>> Work::BeginStorage() {
-  COT_CO_ASSIGN(const std::uint32_t storage, co_await database_.NewStorage());
+Task<SqlResult<std::uint32_t>> Work::BeginStorage(keyspace::Placement placement) {
+  COT_CO_ASSIGN(const std::uint32_t storage, co_await database_.NewStorage(std::move(placement)));
   own_.emplace(storage, OwnStorage{.ordinal = begun_.size()});
   begun_.push_back(storage);
   co_return storage;

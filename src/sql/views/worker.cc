@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
 #include "base/knob.h"
+#include "node/host/per_reactor.h"
 #include "resilience/backoff.h"
 #include "service/views/rows.h"
 #include "sql/mutants.h"
@@ -133,11 +135,25 @@ Error ErrorOf(const SqlError& error) {
   return {ErrorCode::kCorruptState, Outcome::kNotApplied, error.message};
 }
 
+std::size_t ReactorOf(const node::ViewHost& host) {
+  const node::ShardLocator* const locator = host.directory->locator();
+  return locator == nullptr ? 0 : locator->index();
+}
+
+/// Only the first reactor can change which views there are. `work` owns what it uses.
+Task<Status> RunOnFirstReactor(node::ViewHost host, std::function<Task<Status>()> work) {
+  if (ReactorOf(host) == 0) co_return co_await work();
+  auto run = [work](const node::Reactor&) { return work(); };
+  co_return co_await host.directory->locator()->Ask<void>(0, Instant::max(), std::move(run));
+}
+
 }  // namespace
 
-ViewWorker::ViewWorker(node::ViewControl host, std::string keyspace)
-    : world_(*host.views.world),
+ViewWorker::ViewWorker(node::ViewControl control, node::ViewHost host, std::string keyspace)
+    : world_(*host.world),
+      control_(control),
       host_(host),
+      steps_(node::WorkCounter(world_, ReactorOf(host), "view")),
       keyspace_(std::move(keyspace)),
       changed_(world_.executor()) {}
 
@@ -152,7 +168,7 @@ Duration ViewWorker::behind() const {
 Task<void> ViewWorker::Run() {
   resilience::Backoff backoff(resilience::kBackgroundRetry);
   for (;; co_await runtime::Sleep(world_.executor(), backoff.Next())) {
-    auto view = co_await node::FindView(host_.views, keyspace_, world_.Now() + kWriteWithin);
+    auto view = co_await node::FindView(host_, keyspace_, world_.Now() + kWriteWithin);
     if (!view) continue;
     view_ = std::move(*view);
     const bool building = keyspace_ != view_.definition.name();
@@ -170,7 +186,7 @@ Task<void> ViewWorker::Run() {
     } else {
       world_.log().Warn("view", "{}: {}", keyspace_, Describe(begun.error()));
     }
-    const node::Directory& directory = *host_.views.directory;
+    const node::Directory& directory = *host_.directory;
     const std::string next = node::BuildingNameOf(view_.definition.name());
     while (!building && directory.map()->Find(next) != nullptr) {
       co_await directory.changed().Wait();
@@ -192,7 +208,7 @@ Task<void> ViewWorker::Follow(std::size_t source) {
         done.error().code == ErrorCode::kStaleEpoch)
       job.Idle({});
     co_await job.Retry(done.error());
-    const auto view = co_await node::FindView(host_.views, keyspace_, world_.Now() + kWriteWithin);
+    const auto view = co_await node::FindView(host_, keyspace_, world_.Now() + kWriteWithin);
     if (!view || view->progress.size() <= source) continue;
     const view::Progress& stored = view->progress[source];
     // Another node that is further may be able to go on.
@@ -218,13 +234,13 @@ Task<void> ViewWorker::ForgetHowFar(std::size_t source) {
                   .before = view_.progress[source].SerializeAsString(),
                   .after = after.SerializeAsString()};
   const auto write = [&step](RangeTransaction& t) { return WriteStep(&t, &step, nullptr); };
-  node::Ranges& ranges = *host_.views.directory->ranges();
+  node::Ranges& ranges = *host_.directory->ranges();
   (void)co_await ranges.Run(keyspace_, write, world_.Now() + kWriteWithin);
 }
 
 bool ViewWorker::IsReplaced(const view::Progress& progress) const {
   const ShardId successor(progress.successor());
-  return successor != ShardId() && host_.views.directory->map()->FindShard(successor) != nullptr;
+  return successor != ShardId() && host_.directory->map()->FindShard(successor) != nullptr;
 }
 
 Task<Status> ViewWorker::FollowOnce(std::size_t source, runtime::Job* job) {
@@ -233,10 +249,10 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source, runtime::Job* job) {
   if (IsReplaced(progress)) co_return Fail(ErrorCode::kStaleEpoch, "another takes its place");
   if (progress.clearing()) co_return Fail(ErrorCode::kFeedPosition, "it was to begin anew");
   extents_.clear();  // others may have gone on with it
-  auto query = ViewQuery::Open(world_, *host_.views.directory->ranges(), definition);
+  auto query = ViewQuery::Open(world_, *host_.directory->ranges(), definition);
   if (!query) co_return std::unexpected(ErrorOf(query.error()));
   COT_CO_ASSIGN(const std::unique_ptr<RowSource> rows,
-                OpenRows(host_.views, definition, static_cast<int>(source), progress.position()));
+                OpenRows(host_, definition, static_cast<int>(source), progress.position()));
   runtime::MemoryCharge charge = world_.memory().Charge(runtime::MemoryConsumer::kBackground);
   for (Batch batch;;) {
     charge.Resize(batch.bytes);
@@ -247,7 +263,7 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source, runtime::Job* job) {
     // A half-restored source would make the view, or an outbox's stream, show a state that never
     // existed.
     const auto restoring = [this](const std::string& name) {
-      return host_.views.directory->control().IsBeingRestored(name);
+      return host_.directory->control().IsBeingRestored(name);
     };
     if (restoring(keyspace_) || std::ranges::any_of(definition.from(), restoring))
       co_return Fail(ErrorCode::kBeingRestored);
@@ -354,7 +370,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   std::optional<Joining> joining;
   if (query->select().join) {
     // If another node has gone on meanwhile, what is read here is of no use, and not written.
-    COT_CO_ASSIGN(auto kept, host_.views.directory->ranges()->Begin(
+    COT_CO_ASSIGN(auto kept, host_.directory->ranges()->Begin(
                                  keyspace_, {.isolation = txn::Isolation::kSnapshot},
                                  world_.Now() + kWriteWithin));
     joining.emplace(*query, view_.definition, std::move(kept));
@@ -362,7 +378,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   Joining* const joins = joining ? &*joining : nullptr;
   const auto changes = std::span(batch->changes).first(cut->count);
   auto taken = view_.definition.mode() == view::Definition::OUTBOX
-                   ? Publish(host_.views, query, changes, &after)
+                   ? Publish(host_, query, changes, &after)
                    : FoldIn(batch, cut, joins, &folding, &after);
   COT_CO_TRY(co_await std::move(taken));
   after.set_position(cut->next);
@@ -389,6 +405,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
     for (const auto& [begin, extent] : folding.extents()) extents_[begin] = extent;
   }
   written_[source] = world_.Now();
+  steps_.Add();
   world_.metrics().counter(Metric::kViewChanges, {view_.definition.name()}).Add(cut->count);
   co_return Ok();
 }
@@ -397,7 +414,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
 /// single keyspace a snapshot will do, and the view's readers, who make a serializable transaction
 /// look at all that again, are in nobody's way.
 Task<Status> ViewWorker::Write(node::Ranges::Body body) {
-  node::Ranges& ranges = *host_.views.directory->ranges();
+  node::Ranges& ranges = *host_.directory->ranges();
   const auto isolation =
       view_.definition.from_size() == 1 ? txn::Isolation::kSnapshot : txn::Isolation::kSerializable;
   const auto done =
@@ -409,7 +426,10 @@ Task<void> ViewWorker::TakePlace() {
   for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     co_await runtime::Sleep(world_.executor(), kLookAgain);
     if (!std::ranges::all_of(view_.progress, &view::Progress::built)) continue;
-    const Status done = co_await node::TakePlace(host_, keyspace_, world_.Now() + kWriteWithin);
+    auto rename = [control = control_, name = keyspace_, deadline = world_.Now() + kWriteWithin] {
+      return node::TakePlace(control, name, deadline);
+    };
+    const Status done = co_await RunOnFirstReactor(host_, std::move(rename));
     if (done) co_return;
     if (done.error().code == ErrorCode::kViewBehind) continue;
     world_.log().Warn("view", "{}: {}", keyspace_, Describe(done.error()));
@@ -418,15 +438,17 @@ Task<void> ViewWorker::TakePlace() {
 }
 
 Task<Status> ViewWorker::BeginAnew(bool building) {
-  COT_CO_ASSIGN(view_.definition, co_await RedefineView(host_.views, view_.definition));
-  const Instant deadline = world_.Now() + kWriteWithin;
-  Status begun =
-      building ? co_await Clear() : co_await node::BeginView(host_, view_.definition, deadline);
-  co_return begun;
+  COT_CO_ASSIGN(view_.definition, co_await RedefineView(host_, view_.definition));
+  if (building) co_return co_await Clear();
+  auto begin = [control = control_, definition = view_.definition,
+                deadline = world_.Now() + kWriteWithin] {
+    return node::BeginView(control, definition, deadline);
+  };
+  co_return co_await RunOnFirstReactor(host_, std::move(begin));
 }
 
 Task<Status> ViewWorker::Clear() {
-  node::Ranges& ranges = *host_.views.directory->ranges();
+  node::Ranges& ranges = *host_.directory->ranges();
   const std::string progress = node::view_rows::Progress(0);
   const auto mark = [](RangeTransaction& t) { return BeginClearing(&t); };
   COT_CO_TRY(co_await ranges.Run(keyspace_, mark, world_.Now() + kWriteWithin));

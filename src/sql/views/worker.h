@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "node/kind/ranges.h"
@@ -21,7 +22,10 @@ namespace coterie::sql {
 class ViewWorker {
  public:
   /// All outlive it. `keyspace`: the view's own, which may have another name than the view.
-  ViewWorker(node::ViewControl host, std::string keyspace);
+  /// `control` is the first reactor's, and `host` that of the worker's.
+  ViewWorker(node::ViewControl control, node::ViewHost host, std::string keyspace);
+  ViewWorker(node::ViewControl control, std::string keyspace)
+      : ViewWorker(control, control.views, std::move(keyspace)) {}
   ~ViewWorker() { scope_.Cancel(); }
 
   void Start() { scope_.Spawn(Run()); }
@@ -68,7 +72,9 @@ class ViewWorker {
   bool IsReplaced(const view::Progress& progress) const;
 
   runtime::World& world_;
-  const node::ViewControl host_;
+  const node::ViewControl control_;  // used only on the first reactor
+  const node::ViewHost host_;
+  Counter& steps_;
   const std::string keyspace_;
   node::ViewState view_;  // as it was written last, or read
   std::vector<std::optional<Instant>> behind_since_;

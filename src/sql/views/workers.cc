@@ -11,10 +11,9 @@ constexpr Duration kLookAgain = 500ms;  // who is dead
 }  // namespace
 
 bool ViewWorkers::IsMine(const placement::Keyspace& keyspace) const {
-  const std::vector<node::NodeHealth> nodes = detector_.view();
-  const auto works = [&nodes](const placement::ShardReplica& replica) {
-    const auto known = std::ranges::find(nodes, replica.node, &node::NodeHealth::node);
-    const bool dead = known != nodes.end() && known->health == node::Health::kDead;
+  if (keyspace.shards.front().id.value % host_.share.count != host_.share.index) return false;
+  const auto works = [this](const placement::ShardReplica& replica) {
+    const bool dead = host_.detector->HealthOf(replica.node).health == node::Health::kDead;
     return replica.phase == placement::Phase::kActive && !dead;
   };
   const auto& replicas = keyspace.shards.front().replicas;
@@ -31,7 +30,7 @@ runtime::Task<void> ViewWorkers::FollowMap() {
     }
   });
   for (;;) {
-    const std::vector<std::string> views = node::ViewKeyspaces(*host_.operators->policy());
+    const std::vector<std::string> views = node::ViewKeyspaces(*host_.policy());
     const placement::ClusterMapPtr map = host_.views.directory->map();
     std::set<std::pair<std::string, ShardId>> mine;
     for (const std::string& name : views) {
@@ -43,11 +42,11 @@ runtime::Task<void> ViewWorkers::FollowMap() {
     for (const auto& of : mine) {
       std::unique_ptr<ViewWorker>& worker = workers_[of];
       if (worker != nullptr) continue;
-      worker = std::make_unique<ViewWorker>(host_, of.first);
+      worker = std::make_unique<ViewWorker>(host_.control, host_.views, of.first);
       worker->Start();
     }
     const Instant again = views.empty() ? Instant::max() : world.Now() + kLookAgain;
-    (void)co_await host_.operators->changed().WaitUntil(again);
+    (void)co_await host_.views.directory->changed().WaitUntil(again);
   }
 }
 

@@ -1,22 +1,30 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "node/host/failure_detector.h"
+#include "node/host/per_reactor.h"
 #include "sql/views/worker.h"
 
 namespace coterie::sql {
 
-/// The views that a node works on: those of which it has the first replica that is not dead. Single
-/// reactor.
+/// The views that one reactor works on. A view belongs to the node with its first replica that is
+/// not dead, and there to the reactor that the ID of its first shard selects.
 class ViewWorkers {
  public:
-  /// All outlive it.
-  ViewWorkers(node::ViewControl host, const node::FailureDetector& detector)
-      : host_(host), detector_(detector) {}
+  /// All outlive it. All but `control` belong to this reactor.
+  struct Host {
+    node::ViewControl control;  ///< the first reactor's
+    node::ViewHost views;
+    const node::FailureDetector* detector = nullptr;
+    std::function<node::PolicyPtr()> policy;
+    node::ReactorShare share{};
+  };
+  explicit ViewWorkers(Host host) : host_(std::move(host)) {}
   ~ViewWorkers() { scope_.Cancel(); }
 
   void Start() { scope_.Spawn(FollowMap()); }
@@ -25,8 +33,7 @@ class ViewWorkers {
   runtime::Task<void> FollowMap();
   bool IsMine(const placement::Keyspace& keyspace) const;
 
-  const node::ViewControl host_;
-  const node::FailureDetector& detector_;
+  const Host host_;
   /// By the keyspace's name and first shard: with another of the two it is another one.
   std::map<std::pair<std::string, ShardId>, std::unique_ptr<ViewWorker>> workers_;
   std::shared_ptr<const Metrics::Source> told_;

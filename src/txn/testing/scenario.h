@@ -74,7 +74,9 @@ inline std::string TextOf(const Request& request) {
 class Scenario : public ::testing::Test {
  protected:
   explicit Scenario(Options options = {})
-      : transaction_(NewId(10, 7), {{{"", ShardId(1)}, {"m", ShardId(2)}}}, options) {}
+      : transaction_(NewId(10, 7),
+                     Routes(std::vector<Routes::Part>{{"", ShardId(1)}, {"m", ShardId(2)}}),
+                     options) {}
 
   static Id NewId(std::uint64_t began, std::uint64_t number) {
     Id id;

@@ -54,7 +54,8 @@ void SimulatedRanges::OnMoved(Shard& shard, const Request& command) {
     taken.set_end(last.end());
     Hear(shard.node, shard.store.newest());
     shard.gate.Widen(taken, Tick(shard.node));
-    std::erase_if(routes_.parts, [&](const auto& part) { return part.begin == last.begin(); });
+    const auto merged = std::ranges::find(routes_.shards, last.begin(), &placement::Shard::begin);
+    if (merged != routes_.shards.end()) routes_.shards.erase(merged);
     ++merges_;
     outcomes_carried_ += std::ranges::any_of(last.runs(), ranges::IsCommitted);
   }
@@ -73,8 +74,9 @@ void SimulatedRanges::BeginRight(ranges::Store& left, const Request& command) {
   Hear(right.node, right.store.newest());
   right.gate.Lead(Tick(right.node));
   if (const auto handover = left.TakeHandoverOf(command)) right.gate.Inherit(*handover);
-  const auto next = std::ranges::upper_bound(routes_.parts, split.at(), {}, &Routes::Part::begin);
-  routes_.parts.insert(next, {split.at(), ShardId(split.shard())});
+  routes_.shards.insert(
+      routes_.shards.UpperBound(split.at()),
+      {.id = ShardId(split.shard()), .epoch = {}, .replicas = {}, .begin = split.at()});
   ++splits_;
   outcomes_carried_ += right.store.unconverted().runs > 0;
 }
@@ -107,9 +109,9 @@ bool SimulatedRanges::SplitsElsewhere(Shard& shard) {
 
 void SimulatedRanges::ChangeBorders() {
   if (changing_) return;
-  if (routes_.parts.size() > 1 && random_.Chance(0.5)) {
+  if (routes_.shards.size() > 1 && random_.Chance(0.5)) {
     changing_ = true;
-    return Merge(1 + random_.Below(routes_.parts.size() - 1));
+    return Merge(1 + random_.Below(routes_.shards.size() - 1));
   }
   const std::string at = KeyAt(1 + random_.Below(kKeys - 1));
   Shard& shard = *shards_[routes_.ShardOf(at).value];
@@ -153,8 +155,8 @@ void SimulatedRanges::Govern(Shard& shard, ranges::Gate::Decision decision,
 }
 
 void SimulatedRanges::Merge(std::size_t place) {
-  Shard& left = *shards_[routes_.parts[place - 1].shard.value];
-  Shard& right = *shards_[routes_.parts[place].shard.value];
+  Shard& left = *shards_[routes_.shards.at(place - 1).id.value];
+  Shard& right = *shards_[routes_.shards.at(place).id.value];
   if (!right.store.frozen()) {
     Request freeze;
     freeze.mutable_freeze();
@@ -200,8 +202,8 @@ void SimulatedRanges::TakeIn(std::shared_ptr<Merging> merging) {
     } else if (taken && !last) {
       TakeIn(merging);
     } else {  // its leader has changed: from the start
-      const auto here = std::ranges::find(routes_.parts, begin, &Routes::Part::begin);
-      const auto place = static_cast<std::size_t>(here - routes_.parts.begin());
+      const auto here = std::ranges::find(routes_.shards, begin, &placement::Shard::begin);
+      const auto place = static_cast<std::size_t>(here - routes_.shards.begin());
       At(1000, [this, place] { Merge(place); });
     }
   });

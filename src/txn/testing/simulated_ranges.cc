@@ -55,9 +55,12 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
   loss_ = !calm_ && random_.Chance(0.5) ? 0.02 : 0;
   const std::uint64_t shards = 1 + random_.Below(3);
   for (std::uint64_t n = 0; n < shards; ++n) {
-    routes_.parts.push_back({n == 0 ? "" : KeyAt(n * kKeys / shards), ShardId(n)});
+    routes_.shards.push_back({.id = ShardId(n),
+                              .epoch = {},
+                              .replicas = {},
+                              .begin = n == 0 ? "" : KeyAt(n * kKeys / shards)});
   }
-  for (const Routes::Part& part : routes_.parts) {
+  for (const placement::Shard& part : routes_.shards) {
     Shard& shard =
         *shards_.emplace_back(std::make_unique<Shard>(part.begin, routes_.EndOf(part.begin)));
     SetNeighbours(shard.store, [this, &shard](const Request& command) { OnMoved(shard, command); });

@@ -13,6 +13,7 @@
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/command_keys.h"
+#include "placement/hash_range.h"
 #include "resilience/backoff.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -23,6 +24,10 @@ namespace {
 constexpr std::string_view kSpreadKeys =
     "CROSSSLOT The keys are of shards on different nodes: give them one {tag} to keep them "
     "together";
+
+constexpr Duration kSplitPause = 25ms;
+
+Error Moved() { return {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"}; }
 
 bool IsKeyspaceWide(CommandId id) {
   return id == CommandId::kKeys || id == CommandId::kDbsize || id == CommandId::kScan ||
@@ -190,8 +195,23 @@ Step CellCommands::Begin(const Context& context, Words words, std::string& out,
   return Execute(context, words, out, ticket);
 }
 
+Status CellCommands::CheckInTime(const Context& context) const {
+  Forwarding* const forwarding = context.forwarding;
+  if (forwarding == nullptr || !Writes(*context.command)) return Ok();
+  // Now() does not advance if the process stalls within one iteration of the event loop.
+  if (world_.BootNow() < forwarding->apply_by && world_.Now() < context.deadline) return Ok();
+  const Error late{ErrorCode::kTimedOut, Outcome::kNotApplied,
+                   "the forwarded write waited so long that its sender may have given up"};
+  forwarding->refusal = late;
+  return std::unexpected(late);
+}
+
 Step CellCommands::Execute(const Context& context, Words words, std::string& out,
                            node::WriteTicket& ticket) {
+  if (const Status in_time = CheckInTime(context); !in_time) {
+    Reply(out, context.protocol).Error(in_time.error());
+    return Step::kDone;
+  }
   const CellHandler handler = HandlerOf(context.command->id);
   COT_ASSERT(handler != nullptr);
   CellCall call{context,
@@ -237,15 +257,22 @@ runtime::Task<std::string> CellCommands::ExecuteHere(Context context, OwnedWords
     const bool was_here = keys && AllHere(context, views, *keys);
     co_await storage::Prefetch([&] { TouchKeys(leaderless_.store(), context, views); });
     if (was_here && !AllHere(context, views, *keys)) {
-      co_return Encoded(context, {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+      co_return co_await RetryAfterSplit(context, std::move(words), Moved());
     }
   }
-  Step step = Execute(context, views, out, ticket);
-  for (resilience::Backoff backoff(resilience::kRoutingRetry); step == Step::kSuspend;) {
+  Step step = Step::kSuspend;
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
+    if (placement::SplitsByHash(context.keyspace->promise)) {
+      const auto keys = KeyPositions(*context.command, views);
+      if (keys && !AllHere(context, views, *keys)) {
+        co_return co_await RetryAfterSplit(context, std::move(words), Moved());
+      }
+    }
+    // If its shard has moved, the write is refused.
+    step = Execute(context, views, out, ticket);
+    if (step != Step::kSuspend) break;
     if (!leaderless_.store().failure()) co_return Encoded(context, Damaged(Outcome::kNotApplied));
     co_await runtime::Sleep(world_.executor(), backoff.Next());
-    // Its shard may have moved; then the write is refused.
-    step = Execute(context, views, out, ticket);
   }
   if (step == Step::kDone) co_return out;
   Status acknowledged = co_await leaderless_.Acknowledged(ticket, context.deadline);
@@ -310,6 +337,9 @@ runtime::Task<std::vector<std::string>> CellCommands::WriteTogether(std::vector<
     if (prepared.back()) std::ranges::move(*own, std::back_inserter(keys));
   }
   const Status refreshed = co_await Refresh(requests.front().context, std::move(keys));
+  const bool met_split = !refreshed && std::ranges::any_of(requests, [&](const Request& request) {
+    return MetSplit(request.context, ViewsOf(request.words), refreshed.error());
+  });
   PipelineReplies pipeline(world_, requests.front().context.memory);
   std::vector<node::WriteTicket> tickets(requests.size());
   for (std::size_t i = 0; i < requests.size(); ++i) {
@@ -318,7 +348,7 @@ runtime::Task<std::vector<std::string>> CellCommands::WriteTogether(std::vector<
     const auto views = ViewsOf(requests[i].words);
     std::string reply;
     if (prepared[i] && !refreshed) {
-      reply = Encoded(context, refreshed.error());
+      if (!met_split) reply = Encoded(context, refreshed.error());
     } else if (prepared[i] && KeysToRefresh(requests[i]) && !storage::WritersMustWait(world_)) {
       Execute(context, views, reply, tickets[i]);  // no reply: it must wait
     }
@@ -389,7 +419,8 @@ runtime::Task<std::vector<std::string>> CellCommands::RunTogether(std::vector<Re
     const bool prepared = next < whose.size() && whose[next] == i;
     std::string reply;
     if (prepared && !refreshed[next]) {
-      reply = Encoded(context, refreshed[next].error());
+      const Error& error = refreshed[next].error();
+      if (!MetSplit(context, ViewsOf(requests[i].words), error)) reply = Encoded(context, error);
     } else if (prepared && KeysToRefresh(requests[i])) {  // its shards are still here
       node::WriteTicket none;
       const auto views = ViewsOf(requests[i].words);
@@ -416,17 +447,60 @@ runtime::Task<std::string> CellCommands::ExecuteFresh(Context context, OwnedWord
       co_return reply;
     }
     Status refreshed = co_await Refresh(context, std::move(keys));
-    if (!refreshed) co_return Encoded(context, refreshed.error());
-    if (positions && !AllHere(context, views, *positions)) {
-      co_return Encoded(context, {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+    if (refreshed && positions && !AllHere(context, views, *positions)) {
+      refreshed = std::unexpected(Moved());
     }
+    if (!refreshed)
+      co_return co_await RetryAfterSplit(context, std::move(words), refreshed.error());
   }
   co_return co_await ExecuteHere(context, std::move(words));
+}
+
+bool CellCommands::MetSplit(const Context& context, Words words, const Error& error) const {
+  const placement::Keyspace& before = *context.keyspace;
+  if (error.outcome != Outcome::kNotApplied || !placement::SplitsByHash(before.promise))
+    return false;
+  const node::View view = forwarder_.CurrentView(context);
+  if (view.keyspace == nullptr) return false;
+  const auto is_affected = [&](const placement::Shard& shard) {
+    const placement::Shard* const now = view.keyspace->shards.Find(shard.id);
+    if (now == nullptr || placement::IsSealed(shard) || placement::IsSealed(*now)) return true;
+    // A half is in the store before it serves.
+    return now->origin != ShardId() && leaderless_.Holds(now->id) && !leaderless_.Serves(*now);
+  };
+  if (IsKeyspaceWide(context.command->id)) return std::ranges::any_of(before.shards, is_affected);
+  const auto keys = KeyPositions(*context.command, words);
+  return keys && std::ranges::any_of(*keys, [&](std::size_t key) {
+           return is_affected(before.ShardOf(words[key]));
+         });
+}
+
+runtime::Task<std::string> CellCommands::RetryAfterSplit(Context context, OwnedWords words,
+                                                         Error error) {
+  if (world_.Now() + kSplitPause >= context.deadline || !MetSplit(context, ViewsOf(words), error)) {
+    co_return Encoded(context, error);
+  }
+  if (context.forwarding != nullptr) {
+    context.forwarding->refusal = Moved();
+    co_return Encoded(context, error);
+  }
+  co_await runtime::Sleep(world_.executor(), kSplitPause);
+  const node::View view = forwarder_.CurrentView(context);
+  if (view.keyspace == nullptr) co_return Encoded(context, error);
+  context.map = view.map;
+  context.keyspace = view.keyspace.get();
+  co_return co_await Run(context, std::move(words));
 }
 
 runtime::Task<std::string> CellCommands::RunOnShard(Context context, OwnedWords words,
                                                     std::string key) {
   Forwarder::Here here = [this](Context with, OwnedWords all) {
+    // Under a newer map, a split may have separated its keys.
+    if (placement::HasSplit(with.keyspace->shards)) {
+      const auto views = ViewsOf(all);
+      const auto keys = KeyPositions(*with.command, views);
+      if (keys && !SameShard(with, views, *keys)) return Run(std::move(with), std::move(all));
+    }
     return ExecuteFresh(std::move(with), std::move(all));
   };
   return forwarder_.RunWhereServed(std::move(context), std::move(words), std::move(key),
@@ -460,6 +534,8 @@ runtime::Task<std::string> CellCommands::RunSplit(Context context, OwnedWords wo
     tasks.push_back(RunOnShard(context, std::move(part.words), std::move(part.key)));
   }
   std::vector<std::string> replies = co_await AllParts(world_.executor(), std::move(tasks));
+  // Other parts may have taken effect, so the command must not be sent again.
+  if (context.forwarding != nullptr) context.forwarding->refusal.reset();
   co_return Join(context, keys.size(), places, replies);
 }
 
@@ -478,6 +554,9 @@ runtime::Task<std::string> CellCommands::Run(Context context, OwnedWords words) 
   if (IsSplittable(context.command->id) && well_formed)
     co_return co_await RunSplit(context, std::move(words), *keys);
   if (!AllHere(context, views, *keys)) {
+    if (MetSplit(context, views, Moved())) {
+      co_return co_await RetryAfterSplit(context, std::move(words), Moved());
+    }
     std::string out;
     Reply(out, context.protocol).Error(kSpreadKeys);
     co_return out;
@@ -486,7 +565,8 @@ runtime::Task<std::string> CellCommands::Run(Context context, OwnedWords words) 
     std::vector<std::string> all;
     for (const std::size_t key : *keys) all.push_back(words[key]);
     Status refreshed = co_await Refresh(context, std::move(all));
-    if (!refreshed) co_return Encoded(context, refreshed.error());
+    if (!refreshed)
+      co_return co_await RetryAfterSplit(context, std::move(words), refreshed.error());
   }
   co_return co_await ExecuteHere(context, std::move(words));
 }

@@ -48,6 +48,8 @@ class CellCommands final : public Executor {
     std::vector<std::size_t> places;  // of its keys among the command's keys
   };
 
+  /// Refuses a forwarded write whose sender may have given up. It is called right before the edit.
+  Status CheckInTime(const Context& context) const;
   /// Runs the handler on this node's replica. kSuspend: the key is being removed in parts.
   Step Execute(const Context& context, Words words, std::string& out, node::WriteTicket& ticket);
   /// The same, and waits for the acknowledgement.
@@ -67,6 +69,10 @@ class CellCommands final : public Executor {
   std::optional<std::vector<std::string>> KeysToRefresh(const Request& request) const;
   /// RunTogether, of some whose keyspace has sites: in order, and what is shown is safe afterwards.
   runtime::Task<std::vector<std::string>> ReadTogether(std::vector<Request> requests);
+  /// Whether a command that had no effect failed because of a split, and can be run again.
+  bool MetSplit(const Context& context, Words words, const Error& error) const;
+  /// Runs a command again under the newest map after MetSplit; any other `error` is the reply.
+  runtime::Task<std::string> RetryAfterSplit(Context context, OwnedWords words, Error error);
   /// A command whose keys are all of the shard of `key`, here or at a replica.
   runtime::Task<std::string> RunOnShard(Context context, OwnedWords words, std::string key);
   runtime::Task<std::string> RunSplit(Context context, OwnedWords words,
@@ -76,6 +82,7 @@ class CellCommands final : public Executor {
 
   // KEYS, DBSIZE, FLUSHDB ...: of all shards, wherever they are.
   runtime::Task<std::string> RunOnKeyspace(Context context, OwnedWords words);
+  runtime::Task<std::string> RunOnShards(Context context, OwnedWords words);
   /// The command's part of one shard, here or at a replica.
   runtime::Task<std::string> OnShard(Context context, OwnedWords words, placement::Shard shard);
   runtime::Task<std::string> OnShardHere(Context context, OwnedWords words, ShardId shard);

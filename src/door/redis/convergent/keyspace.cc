@@ -11,6 +11,7 @@
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
+#include "placement/hash_range.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -21,6 +22,7 @@ constexpr Knob kKeysAtOnce{"redis.cell_keys", 1024, 2};  // looked at before oth
 constexpr Knob kRemovedAtOnce{"redis.cell_flush_keys", 128};
 // Of a shard's FLUSHDB, a mutation each, in one call.
 constexpr Knob kFlushTurns{"redis.cell_flush_turns", 32};
+constexpr Duration kSplitRetryPause = 25ms;
 constexpr std::size_t kScanMax = 10000;  // keys looked at by one SCAN
 /// Another node's part of a SCAN goes on behind this key: a word of ours behind Redis's own.
 constexpr std::string_view kAfter = "after";
@@ -75,6 +77,30 @@ runtime::Task<std::string> CellCommands::RunOnKeyspace(Context context, OwnedWor
     const ShardId shard = context.only->id;
     co_return co_await OnShardHere(context, std::move(words), shard);
   }
+  for (node::View view;;) {
+    std::string reply = co_await RunOnShards(context, words);
+    if (!reply.starts_with('-') || !placement::SplitsByHash(context.keyspace->promise) ||
+        world_.Now() + kSplitRetryPause >= context.deadline) {
+      co_return reply;
+    }
+    // All of these commands can be repeated. Other nodes may learn of a split later than this one.
+    const auto is = [&reply](ErrorCode code) { return reply.contains(CodeText(code)); };
+    const bool misrouted = is(ErrorCode::kNotReplica) || is(ErrorCode::kStaleEpoch);
+    const bool met_split =
+        (misrouted || is(ErrorCode::kTooFewReplicas)) &&
+        MetSplit(context, {}, {ErrorCode::kNotReplica, Outcome::kNotApplied, ""});
+    const bool may_split = placement::HasSplit(context.keyspace->shards) ||
+                           std::ranges::any_of(context.keyspace->shards, placement::IsSplitting);
+    if (!met_split && !(misrouted && may_split)) co_return reply;
+    co_await runtime::Sleep(world_.executor(), kSplitRetryPause);
+    view = forwarder_.CurrentView(context);
+    if (view.keyspace == nullptr) co_return reply;
+    context.map = view.map;
+    context.keyspace = view.keyspace.get();
+  }
+}
+
+runtime::Task<std::string> CellCommands::RunOnShards(Context context, OwnedWords words) {
   switch (context.command->id) {
     case CommandId::kKeys:
       co_return co_await Keys(context, std::move(words));
@@ -138,9 +164,11 @@ runtime::Task<std::string> CellCommands::KeysHere(Context context, std::string p
   std::vector<std::string> found;
   std::string after;
   for (;;) {
-    if (!leaderless_.store().HasShard(shard)) break;
     std::vector<std::string> keys = co_await storage::ReadWithoutBlocking(
         [&] { return leaderless_.store().Keys(shard, after, kKeysAtOnce.value()); });
+    if (!leaderless_.store().HasShard(shard)) {
+      co_return Encoded(context, {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+    }
     if (keys.empty()) break;
     after = keys.back();
     const bool last = keys.size() < kKeysAtOnce.value();
@@ -315,11 +343,13 @@ runtime::Task<std::string> CellCommands::FlushHere(Context context, ShardId shar
         co_await leaderless_.RefreshForWrite(shard, {}, promise.read, context.deadline);
     if (!refreshed) co_return Encoded(context, refreshed.error());
   }
+  if (const Status in_time = CheckInTime(context); !in_time)
+    co_return Encoded(context, in_time.error());
   std::string after;
   bool more = true;
   for (std::size_t turn = 0; more && turn < kFlushTurns.value(); ++turn) {
     const auto& shards = context.keyspace->shards;
-    const auto place = std::ranges::find(shards, shard, &placement::Shard::id);
+    const auto place = shards.Locate(shard);
     if (place == shards.end() || !leaderless_.Serves(*place)) break;
     const std::vector<std::string> keys =
         leaderless_.store().Keys(shard, after, kRemovedAtOnce.value());

@@ -5,10 +5,14 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/feature.h"
+#include "keyspace/placement_rules.h"
 #include "keyspace/traits.h"
+#include "model/redis/reply/text.h"
 #include "node/kind/cells.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/client_session.h"
+#include "placement/hash_range.h"
 #include "service/redis/shard_routing.h"
 
 namespace coterie::door::redis {
@@ -16,6 +20,7 @@ namespace {
 
 constexpr std::uint64_t kVersion = 1;
 constexpr std::uint64_t kSessionVersion = 2;  // a session follows
+constexpr std::uint64_t kBoundedVersion = 3;  // a staleness bound follows; from format version 11
 constexpr Duration kWholeShardPatience = 1s;
 
 // Above the flags lies a number: of what reads the age, of what writes the date. Nodes that know of
@@ -29,9 +34,29 @@ std::uint64_t FlagsOf(const ForwardedCommand& command) {
          number << kNumberShift;
 }
 
-bool Writes(std::string_view name) {
-  const Command* row = FindCommand(name);
+/// The command table has one row for all subcommands of COTERIE, and does not mark it as a write.
+bool ResolvesSiblings(const OwnedWords& words) {
+  return words.size() > 1 && IsWord(words[0], "coterie") && IsWord(words[1], "resolve");
+}
+
+/// Whether the number in a command's flags is the time at which it was sent.
+bool IsSendTime(std::uint64_t number, const OwnedWords& words) {
+  // Nodes of earlier releases forward RESOLVE as a read, with an age.
+  if (ResolvesSiblings(words)) return number > UINT32_MAX;
+  const Command* row = FindCommand(words[0]);
   return row != nullptr && MayChange(*row);
+}
+
+/// The bound is worth forwarding where it saves a round trip to another data center.
+std::uint32_t ForwardedBoundOf(const Context& context) {
+  if (context.session == nullptr || !context.session->read || MayChange(*context.command) ||
+      (context.command->flags & kRead) == 0 ||
+      !HasFeature(context.map->active_version, Feature::kPlacement) ||
+      keyspace::IsDefault(context.keyspace->promise.placement)) {
+    return 0;
+  }
+  const keyspace::ReadConsistency& read = *context.session->read;
+  return read.level == keyspace::ReadLevel::kBounded ? read.age_ms : 0;
 }
 
 ForwardedCommand CommandOf(const Context& context, OwnedWords words) {
@@ -41,14 +66,16 @@ ForwardedCommand CommandOf(const Context& context, OwnedWords words) {
           .write = context.write,
           .fresh_ms = context.fresh_ms,
           .operation = context.operation,
-          .words = std::move(words)};
+          .words = std::move(words),
+          .session = {},
+          .bounded_ms = ForwardedBoundOf(context)};
 }
 
 /// `command` outlives it.
 node::ForwardedRequest ErrandOf(const Context& context, ForwardedCommand& command) {
   node::ForwardedRequest errand;
   errand.method = node::Method::kRedisCommand;
-  errand.writes = MayChange(*context.command);
+  errand.writes = MayChange(*context.command) || ResolvesSiblings(command.words);
   if (command.whole_keyspace) errand.patience = kWholeShardPatience;
   errand.deadline = context.deadline;
   errand.listens = context.listens;
@@ -79,6 +106,7 @@ void KeepOneReplica(const node::ShardClient& router, placement::Shard& shard) {
     return replica.phase == placement::Phase::kActive && router.IsConnected(replica.node);
   });
   if (first != shard.replicas.end()) shard.replicas = {*first};
+  shard.non_voters.clear();
 }
 
 std::string Encoded(int protocol, const Error& error) {
@@ -91,7 +119,9 @@ std::string Encoded(int protocol, const Error& error) {
 
 std::string Encode(const ForwardedCommand& command) {
   std::string out;
-  PutVarint(out, command.session ? kSessionVersion : kVersion);
+  const bool bounded = !command.session && command.bounded_ms != 0;
+  const std::uint64_t version = bounded ? kBoundedVersion : kVersion;
+  PutVarint(out, command.session ? kSessionVersion : version);
   PutLengthPrefixed(out, command.keyspace);
   PutVarint(out, command.shard.value);
   PutVarint(out, command.epoch.value);
@@ -103,6 +133,7 @@ std::string Encode(const ForwardedCommand& command) {
   PutVarint(out, command.words.size());
   for (const std::string& word : command.words) PutLengthPrefixed(out, word);
   if (command.session) clock::Put(out, *command.session);
+  if (bounded) PutVarint(out, command.bounded_ms);
   return out;
 }
 
@@ -119,7 +150,7 @@ Result<ForwardedCommand> DecodeForwarded(std::string_view body) {
   const auto words = GetVarint(body);
   const bool whole = version && keyspace && shard && epoch && protocol && read && write && flags &&
                      operation && words;
-  const bool known = whole && (*version == kVersion || *version == kSessionVersion);
+  const bool known = whole && *version >= kVersion && *version <= kBoundedVersion;
   if (!known || (*protocol != 2 && *protocol != 3))
     return Fail(ErrorCode::kMalformed, "forwarded command");
   ForwardedCommand command;
@@ -137,13 +168,19 @@ Result<ForwardedCommand> DecodeForwarded(std::string_view body) {
     command.words.emplace_back(*word);
   }
   const std::uint64_t number = *flags >> kNumberShift;
-  if (!command.words.empty() && Writes(command.words[0])) {
+  if (!command.words.empty() && IsSendTime(number, command.words)) {
     command.sent_ms = number;
   } else if ((*flags & 1) != 0 || number != 0) {
     command.fresh_ms = static_cast<std::uint32_t>(number);
   }
   if (*version == kSessionVersion && !clock::Get(body, command.session.emplace()))
     return Fail(ErrorCode::kMalformed, "forwarded command: session");
+  if (*version == kBoundedVersion) {
+    const std::uint64_t bound = GetVarint(body).value_or(0);
+    if (bound == 0 || bound > UINT32_MAX)
+      return Fail(ErrorCode::kMalformed, "forwarded command: bound");
+    command.bounded_ms = static_cast<std::uint32_t>(bound);
+  }
   if (command.words.empty() || !body.empty())
     return Fail(ErrorCode::kMalformed, "forwarded command: length");
   return command;
@@ -186,8 +223,11 @@ runtime::Task<std::string> Forwarder::RunWhereServed(Context context, OwnedWords
     co_return reply;
   }
   if (context.forwarded) {
-    co_return Encoded(context.protocol,
-                      {ErrorCode::kNotReplica, Outcome::kNotApplied, "The shard has just moved."});
+    const Error moved{ErrorCode::kNotReplica, Outcome::kNotApplied, "The shard has just moved."};
+    if (context.forwarding != nullptr && placement::SplitsByHash(context.keyspace->promise)) {
+      context.forwarding->refusal = moved;
+    }
+    co_return Encoded(context.protocol, moved);
   }
   ForwardedCommand command = CommandOf(context, std::move(words));
   const auto run = [&](const node::View& now) {
@@ -255,10 +295,15 @@ runtime::Task<Result<std::string>> Forwarder::CallAt(NodeId node, Context contex
   co_return reply;
 }
 
+node::View Forwarder::CurrentView(const Context& context) const {
+  return router_.directory().Find(context.keyspace->promise.name, context.read, context.write);
+}
+
 runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string body, Instant deadline,
                                                     RequestAccount memory) {
   COT_CO_ASSIGN(ForwardedCommand command, DecodeForwarded(body));
-  COT_CO_TRY(co_await router_.InTime(from, command.sent_ms, command.keyspace));
+  COT_CO_ASSIGN(const Instant apply_by,
+                co_await router_.ApplyBy(from, command.sent_ms, command.keyspace));
   // A client of this node reserves the reply in its own account.
   const Command* const row = FindCommand(command.words[0]);
   const bool refusable =
@@ -271,6 +316,10 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
   const node::ShardLocator* const locator = router_.directory().locator();
   const bool on_first = locator == nullptr || locator->index() == 0;
   if (on_first && router_.directory().ReactorOf(command.shard) != 0) {
+    if (command.sent_ms != 0) {
+      command.sent_ms = router_.SentMsFor(apply_by);
+      body = Encode(command);
+    }
     Result<std::string> answer =
         co_await router_.CallNode(router_.directory().self(), command.shard,
                                   node::Method::kRedisCommand, std::move(body), deadline);
@@ -283,7 +332,7 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
                                    .write = command.write,
                                    .seen = command.session};
   const auto run = [&](node::View view, const placement::Shard& shard) {
-    return Execute(std::move(view), &shard, &command, deadline, memory);
+    return Execute(std::move(view), &shard, &command, deadline, apply_by, memory);
   };
   Result<std::string> reply = co_await router_.Serve(std::move(passed), std::cref(run));
   co_return within_budget(std::move(reply));
@@ -292,7 +341,7 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
 runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
                                                       const placement::Shard* shard,
                                                       ForwardedCommand* command, Instant deadline,
-                                                      RequestAccount memory) {
+                                                      Instant apply_by, RequestAccount memory) {
   Context context;
   context.command = FindCommand(command->words[0]);
   // A transaction comes as one EXEC with all of its commands, which OrderedCommands reads.
@@ -309,6 +358,8 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
   context.operation = command->operation;
   context.fresh_ms = command->fresh_ms;
   context.forwarded = true;
+  Forwarding forwarding{.apply_by = apply_by};
+  context.forwarding = &forwarding;
   context.memory = std::move(memory);
   if (command->whole_keyspace) context.only = shard;
   if (IsSharded(*context.keyspace)) context.shard = shard->id;
@@ -317,6 +368,9 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
   if (command->session && agreement == keyspace::Agreement::kLog) {
     asked.read = {.level = keyspace::ReadLevel::kSession};
     asked.seen[shard->id] = *command->session;
+    context.session = &asked;
+  } else if (command->bounded_ms != 0 && agreement == keyspace::Agreement::kLog) {
+    asked.read = {.level = keyspace::ReadLevel::kBounded, .age_ms = command->bounded_ms};
     context.session = &asked;
   }
   const std::vector<std::string_view> words(command->words.begin(), command->words.end());
@@ -332,7 +386,8 @@ runtime::Task<Result<std::string>> Forwarder::Execute(node::View view,
     Status acknowledged = co_await cells.Acknowledged(ticket, context.deadline);
     if (!acknowledged) co_return std::unexpected(acknowledged.error());
   }
-  if (context.session == nullptr) co_return reply;
+  if (forwarding.refusal) co_return std::unexpected(std::move(*forwarding.refusal));
+  if (context.session == nullptr || !command->session) co_return reply;
   clock::VersionVector& seen = asked.seen[shard->id];
   node::KvKeyspace* const log = router_.directory().Local(&node::Kind::kv, shard->id);
   if (log != nullptr && !reply.starts_with('-')) {  // an error of who leads has shown nothing

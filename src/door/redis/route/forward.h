@@ -30,6 +30,8 @@ struct ForwardedCommand {
   OwnedWords words;
   /// What whoever runs it must have; then the answer is what it has, and behind it the reply.
   std::optional<clock::VersionVector> session;
+  /// Of a read of a log, without a session: how stale it may be; 0: it is linearizable.
+  std::uint32_t bounded_ms = 0;
 };
 std::string Encode(const ForwardedCommand& command);
 /// Error kMalformed. Total on any input; makes nothing larger than the input.
@@ -58,8 +60,11 @@ class Forwarder {
   /// The same, with a failure of the call as an error.
   runtime::Task<Result<std::string>> CallAt(NodeId node, Context context, OwnedWords words);
 
+  /// The context's keyspace in the newest map, with the connection's R and W.
+  node::View CurrentView(const Context& context) const;
+
   /// Runs here what another node passed on. Errors: kMalformed, and those of
-  /// node::ShardClient::InTime and Serve.
+  /// node::ShardClient::ApplyBy and Serve.
   runtime::Task<Result<std::string>> Serve(NodeId from, std::string body, Instant deadline,
                                            RequestAccount memory);
 
@@ -70,7 +75,7 @@ class Forwarder {
                                  bool whole_keyspace);
   runtime::Task<Result<std::string>> Execute(node::View view, const placement::Shard* shard,
                                              ForwardedCommand* command, Instant deadline,
-                                             RequestAccount memory);
+                                             Instant apply_by, RequestAccount memory);
 
   runtime::World& world_;
   node::ShardClient& router_;

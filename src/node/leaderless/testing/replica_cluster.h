@@ -79,17 +79,13 @@ class ControlRoom {
     if (now == nullptr || now->epoch != epoch) return;
     reports.emplace_back(shard, node);
     Change([&](placement::ClusterMap& next) {
-      for (auto& [name, keyspace] : next.keyspaces) {
-        for (placement::Shard& each : keyspace.shards) {
-          if (each.id != shard) continue;
-          ++each.epoch;
-          std::erase_if(each.replicas, [&](const placement::ShardReplica& replica) {
-            return replica.node == node && replica.phase == placement::Phase::kLeaving;
-          });
-          for (placement::ShardReplica& replica : each.replicas) {
-            if (replica.node == node) replica.phase = placement::Phase::kActive;
-          }
-        }
+      placement::Shard& changed = *next.EditShard(shard);
+      ++changed.epoch;
+      std::erase_if(changed.replicas, [&](const placement::ShardReplica& replica) {
+        return replica.node == node && replica.phase == placement::Phase::kLeaving;
+      });
+      for (placement::ShardReplica& replica : changed.replicas) {
+        if (replica.node == node) replica.phase = placement::Phase::kActive;
       }
     });
   }

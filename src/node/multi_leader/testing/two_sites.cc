@@ -57,7 +57,8 @@ class TwoSites {
                                                              .cells = node.replicas});
     };
     cluster_.control.Change([](placement::ClusterMap& map) {
-      for (auto& [id, node] : map.nodes) node.failure_domain = SiteOf(id) == 0 ? "east" : "west";
+      for (const auto& [id, node] : placement::NodeMap(map.nodes))
+        map.nodes.at(id).failure_domain = SiteOf(id) == 0 ? "east" : "west";
     });
     cluster_.AddKeyspace(*keyspace::Complete({.name = "ks",
                                               .replication = keyspace::Replication::kMultiLeader,

@@ -111,7 +111,8 @@ class PaxosCluster {
                         .write = 1,
                         .conflict = keyspace::Conflict::kLww,
                         .shards = 1};
-    keyspace.shards[0].id = ShardId(17);
+    shard.id = ShardId(17);
+    keyspace.shards = {shard};
     map.keyspaces["c"] = keyspace;
     map_ = std::make_shared<const placement::ClusterMap>(std::move(map));
     for (const MemberConfig& member : members_) {

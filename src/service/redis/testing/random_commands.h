@@ -313,6 +313,9 @@ class Generator {
     std::string_view line = pick < older ? kTemplates[pick] : kRedis8Templates[pick - older];
     // CLAIM takes entries of one delivery time in another order than Redis.
     if (redis8_ && line.contains("TIME 5")) line = "XCLAIM T G C 0 # FORCE TIME E LASTID #";
+    // Redis 8 refuses weights that Redis 7 and Coterie accept, such as an empty one.
+    if (redis8_ && (line == "SORT K" || line.starts_with("SORT K BY k*")))
+      line = "SORT K ALPHA GET # GET k*";
     OwnedWords words = Split(line);
     // Seldom, or nothing would ever grow.
     if (words[0] == "FLUSHDB" && !random_.Chance(0.1)) words = {"PERSIST", "K"};

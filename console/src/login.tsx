@@ -1,0 +1,91 @@
+// The login page, with a password or through the OpenID Connect provider, and logout.
+import { useEffect, useState } from "preact/hooks";
+import { api, useGet, type ApiError } from "./api";
+import { Card, Problem, fieldsOf, useAction } from "./widgets";
+
+/** What a login keeps while the browser is at the provider. */
+interface Attempt {
+  state: string;
+  nonce: string;
+  verifier: string;
+  page: string;
+}
+
+const redirectUri = () => location.origin + location.pathname;
+
+/** Returns a stored value, and removes it. */
+function take(name: string): string | null {
+  const value = sessionStorage.getItem(name);
+  sessionStorage.removeItem(name);
+  return value;
+}
+
+async function goToProvider(): Promise<void> {
+  const { url, ...secrets } = await api<Attempt & { url: string }>("/login/oidc", { body: { do: "authorize", redirect_uri: redirectUri() } });
+  sessionStorage.setItem("attempt", JSON.stringify({ ...secrets, page: location.hash }));
+  location.assign(url);
+}
+
+async function returnFromProvider(response: URLSearchParams): Promise<void> {
+  const attempt: Attempt | null = JSON.parse(take("attempt") ?? "null");
+  history.replaceState(null, "", redirectUri() + (attempt?.page ?? ""));
+  // Otherwise a link could log the browser in to an account of its author.
+  if (!attempt || attempt.state !== response.get("state")) throw new Error("This login did not start in this tab. Log in again.");
+  const refusal = response.get("error_description") ?? response.get("error");
+  if (refusal) throw new Error(`The provider refused the login: ${refusal}`);
+  const { nonce, verifier } = attempt;
+  const body = { do: "code", code: response.get("code") ?? "", nonce, verifier, redirect_uri: redirectUri() };
+  const { token } = await api<{ token: string }>("/login/oidc", { body });
+  sessionStorage.setItem("token", token);
+  location.reload();
+}
+
+export function Login() {
+  const action = useAction();
+  const provider = useGet<{ enabled: boolean }>("/login/oidc");
+  const [warning] = useState(() => take("logout-warning"));
+  useEffect(() => {
+    const response = new URLSearchParams(location.search);
+    if (response.has("state")) action.run(() => returnFromProvider(response));
+  }, []);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    const { user, password } = fieldsOf(event);
+    const authorization = "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)));
+    action.run(async () => {
+      const { token } = await api<{ token: string }>("/token", { body: { valid_for_s: "43200" }, authorization });
+      sessionStorage.setItem("token", token);
+      location.reload();
+    });
+  };
+  return (
+    <main class="login">
+      <Card title="Log in to Coterie">
+        <form onSubmit={submit}>
+          <label>
+            User
+            <input name="user" autocomplete="username" required autofocus />
+          </label>
+          <label>
+            Password
+            <input name="password" type="password" autocomplete="current-password" required />
+          </label>
+          <button>Log in</button>
+        </form>
+        {provider.data?.enabled && <button onClick={() => action.run(goToProvider)}>Log in with single sign-on</button>}
+        {warning && <p class="warn">{warning}</p>}
+        {!isSecureContext && <p class="warn">This connection has no TLS, so the password is sent unencrypted.</p>}
+        <Problem error={action.error} />
+      </Card>
+    </main>
+  );
+}
+
+/** The tab forgets the token even if the cluster cannot revoke it. */
+export async function logOut(): Promise<void> {
+  await api("/logout", { body: {}, timeout: 15_000 }).catch((error: ApiError) => {
+    if (error.status !== 401) sessionStorage.setItem("logout-warning", `The token may stay valid until it expires. ${error.message}`);
+  });
+  sessionStorage.removeItem("token");
+  location.reload();
+}

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+
+#include "check/final_reads.h"
+#include "check/trace.h"
+
+namespace coterie::check {
+
+/// Checks sets, each element by itself, so a read need not be atomic. The actions are:
+/// - "add" inserts `value`, which is positive and is added to `key` only once.
+/// - "remove" removes `value`, once, after its addition was acknowledged.
+/// - "read" returns the elements in `values`, in any order and with any repetitions.
+///
+/// The anomalies are "lost", "phantom", "duplicate", "stale" and "diverged". The work is the number
+/// of a key's reads times the number of its elements.
+Findings CheckSets(const Trace& trace, Visibility visibility, const Expired& expired);
+
+/// A counter's increments are different powers of 4. Each digit of the sum in that base then tells
+/// how often one increment was applied, which makes the counter a set.
+inline constexpr int kCounterIncrementsMax = 30;
+constexpr std::int64_t CounterIncrement(int number) { return std::int64_t{1} << (2 * number); }
+
+/// Checks counters, with the anomalies of sets. The actions are:
+/// - "add" adds `value`, a CounterIncrement that `key` gets only once.
+/// - "read" returns the sum in `value`; nullopt is 0.
+Findings CheckCounters(const Trace& trace, Visibility visibility, const Expired& expired);
+
+}  // namespace coterie::check

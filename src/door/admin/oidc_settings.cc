@@ -1,0 +1,124 @@
+// The cluster's OpenID Connect provider, and the mapping of its groups to roles.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "access/oidc.h"
+#include "door/admin/cluster_json.h"
+#include "door/admin/logins.h"
+#include "node/access/oidc_logins.h"
+
+namespace coterie::door::admin {
+namespace {
+
+using OidcFields = std::map<std::string, std::string, std::less<>>;
+
+constexpr std::size_t kOidcSettingBytesMax = 2048;
+constexpr std::uint64_t kOidcSessionMax = 30ULL * 86'400;
+
+Status CheckServesOidc(const Call& call) {
+  if (call.parts.access != nullptr) return Ok();
+  return Fail(ErrorCode::kUnimplemented, "This node does not serve /oidc.");
+}
+
+std::set<std::string> SplitAtSpaces(std::string_view list) {
+  std::set<std::string> items;
+  while (!list.empty()) items.emplace(text::Cut(list, ' '));
+  items.erase("");
+  return items;
+}
+
+Result<access::OidcSettings> ParseOidcSettings(OidcFields fields) {
+  for (const auto& [name, value] : fields) {
+    if (value.size() > kOidcSettingBytesMax)
+      return Bad(fmt::format("'{}' is longer than {} bytes.", name, kOidcSettingBytesMax));
+  }
+  const auto field = [&](const char* name, const char* absent = "") {
+    return fields[name].empty() ? std::string(absent) : fields[name];
+  };
+  access::OidcSettings settings{.issuer = field("issuer"),
+                                .client_id = field("client_id"),
+                                .client_secret = field("client_secret"),
+                                .audiences = SplitAtSpaces(field("audiences")),
+                                .user_claim = field("user_claim", "sub"),
+                                .groups_claim = field("groups_claim", "groups"),
+                                .scopes = field("scopes", "openid profile email")};
+  if (settings.issuer.empty() || settings.client_id.empty())
+    return Bad("'issuer' and 'client_id' are required.");
+  COT_TRY(node::ParseProviderUrl(settings.issuer));
+  if (settings.issuer.contains('?')) return Bad("The issuer's URL cannot have a query.");
+  if (!SplitAtSpaces(settings.scopes).contains("openid")) settings.scopes.insert(0, "openid ");
+  const std::optional<std::uint64_t> session_s = text::ParseUnsigned(field("session_s", "0"));
+  if (!session_s || *session_s > kOidcSessionMax)
+    return Bad(fmt::format("'session_s' must be a number of seconds up to {}.", kOidcSessionMax));
+  settings.session_s = static_cast<std::uint32_t>(*session_s);
+  return settings;
+}
+
+runtime::Task<Status> EnableOidc(Call* call, OidcFields fields) {
+  COT_CO_ASSIGN(access::OidcSettings settings, ParseOidcSettings(std::move(fields)));
+  const Result<node::OidcMetadataPtr> reached =
+      co_await call->parts.access->oidc().provider().Fetch(settings.issuer);
+  if (!reached) co_return Bad(reached.error().message);
+  const auto store = [&](access::Users& users) {
+    settings.group_roles = users.oidc.group_roles;
+    access::SetOidcSettings(users, settings);
+    return Ok();
+  };
+  co_return co_await ChangeLogins(call, store, "enable OpenID Connect", settings.issuer);
+}
+
+net::HttpResponse OidcSettingsReply(const access::Users& users) {
+  const access::OidcSettings& oidc = users.oidc;
+  json::Object reply{{"version", users.revision}, {"enabled", oidc.enabled()}};
+  if (!oidc.enabled()) return JsonReply(reply);
+  json::Array groups;
+  for (const auto& [group, roles] : oidc.group_roles)
+    groups.Add({{"name", group}, {"roles", json::ArrayOf(roles)}});
+  reply.Add({{"issuer", oidc.issuer},
+             {"client_id", oidc.client_id},
+             {"has_client_secret", !oidc.client_secret.empty()},
+             {"audiences", json::ArrayOf(oidc.audiences)},
+             {"user_claim", oidc.user_claim},
+             {"groups_claim", oidc.groups_claim},
+             {"scopes", oidc.scopes},
+             {"session_s", oidc.session_s},
+             {"groups", groups}});
+  return JsonReply(reply);
+}
+
+}  // namespace
+
+AsyncResponse GetOidcSettings(Call* call) {
+  COT_CO_TRY(CheckServesOidc(*call));
+  co_return OidcSettingsReply(call->parts.access->users());
+}
+
+AsyncResponse ChangeOidcSettings(Call* call) {
+  COT_CO_TRY(CheckServesOidc(*call));
+  COT_CO_ASSIGN(OidcFields fields, ParseTexts(call->request.body));
+  const std::string action = fields["do"];
+  if (action == "enable") {
+    COT_CO_TRY(co_await EnableOidc(call, std::move(fields)));
+  } else if (action == "disable") {
+    const auto remove = [](access::Users& users) {
+      access::SetOidcSettings(users, {});
+      return Ok();
+    };
+    COT_CO_TRY(co_await ChangeLogins(call, remove, "disable OpenID Connect", ""));
+  } else if (action == "map" || action == "unmap") {
+    const std::string group = fields["group"];
+    const std::string role = fields["role"];
+    const auto change = [&](access::Users& users) {
+      return action == "map" ? MapGroup(users, group, role) : UnmapGroup(users, group, role);
+    };
+    const std::string audited = action + " group";
+    const std::string object = fmt::format("{} to role {}", group, role);
+    COT_CO_TRY(co_await ChangeLogins(call, change, audited, object));
+  } else {
+    co_return Bad("'do' must be enable, disable, map or unmap.");
+  }
+  co_return OidcSettingsReply(call->parts.access->users());
+}
+
+}  // namespace coterie::door::admin

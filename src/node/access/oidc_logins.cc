@@ -1,0 +1,162 @@
+#include "node/access/oidc_logins.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+
+#include "access/oidc.h"
+#include "node/access/in_flight.h"
+#include "security/signing.h"
+
+namespace coterie::node {
+
+using runtime::Task;
+
+namespace {
+
+constexpr Duration kProvisionTimeout = 10s;
+constexpr Duration kWatchInterval = std::chrono::minutes(4);
+constexpr Duration kWatchRetryInterval = 10s;
+static_assert(kWatchInterval < OidcProvider::kFreshFor);
+
+/// Work off the reactor owns all that it touches.
+struct SignatureCheck {
+  OidcMetadataPtr metadata;
+  security::Jwt jwt;
+  bool good = false;
+};
+
+}  // namespace
+
+OidcLogins::OidcLogins(runtime::World& world, AccessControl& access)
+    : world_(world), access_(access), provider_(world) {}
+
+Task<Result<bool>> OidcLogins::VerifySignature(const security::Jwt* jwt) {
+  const std::string issuer = access_.users().oidc.issuer;
+  COT_CO_ASSIGN(OidcMetadataPtr metadata, co_await provider_.Metadata(issuer));
+  std::string digest = security::HashOf(jwt->signing_input) + security::HashOf(jwt->signature);
+  if (metadata == verified_by_ && verified_.contains(digest)) co_return true;
+  // The provider may have rotated its keys. Without a key ID, only a failed check shows that.
+  for (bool reloaded = false;; reloaded = true) {
+    const bool has_key = metadata->keys.HasKeyFor(*jwt);
+    const auto check = std::make_shared<SignatureCheck>(SignatureCheck{metadata, *jwt});
+    if (has_key)
+      co_await world_.Offload(
+          [check] { check->good = check->metadata->keys.Verifies(check->jwt); });
+    if (check->good) break;
+    if (reloaded || (has_key && !jwt->key_id.empty())) {
+      co_return Fail(ErrorCode::kPermissionDenied,
+                     has_key
+                         ? "The token's signature is invalid."
+                         : "The token's signature is from a key that the provider does not have.");
+    }
+    COT_CO_ASSIGN(metadata, co_await provider_.Reload(issuer));
+  }
+  if (issuer != access_.users().oidc.issuer)
+    co_return Fail(ErrorCode::kPermissionDenied, "The cluster's provider has changed.");
+  if (metadata != verified_by_ || verified_.size() >= kVerifiedMax) verified_.clear();
+  verified_by_ = std::move(metadata);
+  verified_.insert(std::move(digest));
+  co_return false;
+}
+
+Task<Result<Identity>> OidcLogins::ByJwt(std::string token, std::string nonce, Attempt* attempt) {
+  if (!access_.users().oidc.enabled())
+    co_return Fail(ErrorCode::kPermissionDenied, "No OpenID Connect provider is configured.");
+  if (pending_ >= kPendingMax) co_return Fail(ErrorCode::kOverloaded, "Too many logins at once.");
+  const InFlight counted(pending_);
+  COT_CO_ASSIGN(const security::Jwt jwt, security::ParseJwt(token));
+  COT_CO_TRY(security::CheckIssuer(jwt.claims, access_.users().oidc));
+  COT_CO_ASSIGN(attempt->repeated, co_await VerifySignature(&jwt));
+  const std::string issuer = access_.users().oidc.issuer;
+  COT_CO_ASSIGN(const access::OidcClaims claims,
+                security::ReadOidcClaims(jwt.claims, access_.users().oidc, access_.DateSeconds()));
+  attempt->user = claims.user;
+  if (!nonce.empty() && claims.nonce != nonce)
+    co_return Fail(ErrorCode::kPermissionDenied, "The token belongs to another login attempt.");
+  // Without the signature, because ECDSA has a second valid one for each.
+  const std::uint64_t id = security::TokenId(jwt.signing_input);
+  const access::User* user = access_.users().Find(claims.user);
+  if (user != nullptr && user->revoked_tokens.contains(id))
+    co_return Fail(ErrorCode::kPermissionDenied, "The token was revoked by a logout.");
+  if (access::NeedsProvisioning(access_.users(), claims)) {
+    attempt->repeated = false;
+    const auto provision = [&](access::Users& users) -> Status {
+      if (users.oidc.issuer != issuer)
+        return Fail(ErrorCode::kPermissionDenied, "The cluster's provider has changed.");
+      access::ProvisionExternalUser(users, claims);
+      return Ok();
+    };
+    Status stored = co_await access_.TryChange(provision, world_.Now() + kProvisionTimeout);
+    if (!stored) {
+      stored.error().outcome = Outcome::kNotApplied;  // the client's request has not run
+      co_return std::unexpected(std::move(stored.error()));
+    }
+  }
+  COT_CO_TRY(access::CheckExternalUser(access_.users(), claims));
+  user = access_.users().Find(claims.user);
+  Identity identity{.user = claims.user,
+                    .since = user->since,
+                    .passing = true,
+                    .token_id = id,
+                    .token_until_s = claims.until_s};
+  if (access_.RightsOf(identity) == nullptr)
+    co_return Fail(ErrorCode::kPermissionDenied, "The token has expired or was revoked.");
+  co_return identity;
+}
+
+Result<Identity> OidcLogins::ByClusterToken(const std::string& token) {
+  std::optional<Identity> identity = access_.ByToken(token);
+  if (identity && access_.users().Find(identity->user)->is_external()) return std::move(*identity);
+  return Fail(ErrorCode::kPermissionDenied,
+              "The token is not a valid token of the OpenID Connect provider or `coterie login`.");
+}
+
+Task<Result<Identity>> OidcLogins::LogIn(std::string token, Origin origin, Options options) {
+  Attempt attempt{.user = options.user};
+  Result<Identity> identity;
+  if (security::LooksLikeJwt(token)) {
+    identity = co_await ByJwt(std::move(token), options.nonce, &attempt);
+  } else {
+    identity = ByClusterToken(token);
+  }
+  if (identity && !options.user.empty() && identity->user != options.user) {
+    identity = Fail(ErrorCode::kPermissionDenied,
+                    fmt::format("The token belongs to user '{}'.", identity->user));
+  }
+  if (identity && options.per_request && attempt.repeated) co_return identity;
+  const bool refused = !identity && identity.error().code == ErrorCode::kPermissionDenied;
+  const std::string_view failure = refused ? "refused" : "failed";
+  world_.metrics().counter(Metric::kOidcLogins, {identity ? "ok" : failure}).Add();
+  access_.audit().Note({.door = origin.door,
+                        .client = origin.client,
+                        .user = identity ? identity->user : attempt.user,
+                        .action = "log in",
+                        .object = "OpenID Connect",
+                        .outcome = identity ? std::string_view("ok") : identity.error().message,
+                        .refused = !identity});
+  co_return identity;
+}
+
+Task<void> OidcLogins::Watch(UserStore* store) {
+  for (;;) {
+    const std::string issuer = store->users()->oidc.issuer;
+    if (issuer.empty()) {
+      world_.Clear(ConditionKind::kOidcProvider);
+      co_await store->changed().Wait();
+      continue;
+    }
+    const Result<OidcMetadataPtr> loaded = co_await provider_.Reload(issuer);
+    if (loaded) {
+      world_.Clear(ConditionKind::kOidcProvider);
+    } else {
+      world_.Raise(ConditionKind::kOidcProvider, "", loaded.error().message);
+    }
+    const Instant next = world_.Now() + (loaded ? kWatchInterval : kWatchRetryInterval);
+    while (world_.Now() < next && store->users()->oidc.issuer == issuer)
+      co_await store->changed().WaitUntil(next);
+  }
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <string>
+
+#include "node/access/access_control.h"
+#include "node/access/oidc_provider.h"
+
+namespace coterie::node {
+
+/// Logs in the users of the cluster's OpenID Connect provider. Single reactor.
+class OidcLogins {
+ public:
+  /// Both outlive it.
+  OidcLogins(runtime::World& world, AccessControl& access);
+
+  struct Options {
+    /// The token comes with every request, so only its first use is counted and audited.
+    bool per_request = false;
+    std::string nonce{};  ///< if set, the token must have it
+    std::string user{};   ///< if set, the token must be this user's
+  };
+  /// Takes a provider's token, or one that the cluster issued to an external user. It may wait for
+  /// the provider's keys, and for the cluster to store a new user or changed groups. Errors:
+  /// kPermissionDenied if the token is refused; after any other, a retry may succeed.
+  runtime::Task<Result<Identity>> LogIn(std::string token, Origin origin, Options options);
+
+  /// Keeps the keys fresh, and raises a condition while that fails. `store` outlives it.
+  runtime::Task<void> Watch(UserStore* store);
+
+  OidcProvider& provider() { return provider_; }
+
+  static constexpr std::size_t kPendingMax = 4096;
+  static constexpr std::size_t kVerifiedMax = 20'000;
+
+ private:
+  /// What the audit log needs to know about a login.
+  struct Attempt {
+    std::string user;
+    bool repeated = false;
+  };
+  runtime::Task<Result<Identity>> ByJwt(std::string token, std::string nonce, Attempt* attempt);
+  /// Returns whether the signature had been verified before.
+  runtime::Task<Result<bool>> VerifySignature(const security::Jwt* jwt);
+  Result<Identity> ByClusterToken(const std::string& token);
+
+  runtime::World& world_;
+  AccessControl& access_;
+  OidcProvider provider_;
+  OidcMetadataPtr verified_by_;
+  std::set<std::string> verified_;  // digests of tokens that the keys of `verified_by_` signed
+  std::size_t pending_ = 0;
+};
+
+}  // namespace coterie::node

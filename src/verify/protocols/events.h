@@ -1,0 +1,10 @@
+#pragma once
+
+#include <vector>
+#include "verify/run/target.h"
+
+namespace coterie::verify {
+
+std::vector<WorkloadType> EventWorkloads();
+
+}  // namespace coterie::verify

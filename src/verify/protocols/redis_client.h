@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+#include "verify/run/target.h"
+
+namespace coterie::verify {
+
+using RedisCommand = std::vector<std::string>;
+
+/// A value of RESP2.
+struct RedisReply {
+  enum class Type : std::uint8_t { kNull, kStatus, kError, kInteger, kString, kArray };
+  Type type = Type::kNull;
+  std::string text{};  ///< of all but arrays and null
+  std::vector<RedisReply> elements{};
+
+  /// The text as a number that is not negative; otherwise check::kForeignValue.
+  std::int64_t number() const;
+};
+
+/// The error that an error reply stands for. Its outcome is unknown unless the text rules that out.
+std::unexpected<Error> RedisFailure(const std::string& text);
+
+/// The name of a workload's key on the server. In a scratch keyspace it starts with `key`.
+std::string RedisKey(const Target& target, std::string_view key);
+
+/// One connection to Redis or to Coterie's Redis listener. After an error other than an error
+/// reply, it must not be used again.
+class RedisClient {
+ public:
+  /// Connects, logs in, and selects the target's keyspace or database. `target` outlives it.
+  static Task<Result<std::unique_ptr<RedisClient>>> Connect(const Target* target,
+                                                            std::size_t endpoint);
+  RedisClient(runtime::World& world, std::unique_ptr<runtime::Stream> stream)
+      : world_(world), stream_(std::move(stream)) {}
+
+  /// An error reply becomes its RedisFailure.
+  Task<Result<RedisReply>> Call(RedisCommand command);
+  /// Sends all commands at once, and returns one reply for each, error replies included, within
+  /// kRequestTimeout. The outcome of its errors is unknown.
+  Task<Result<std::vector<RedisReply>>> Pipeline(std::vector<RedisCommand> commands);
+
+ private:
+  Task<Result<std::vector<RedisReply>>> Exchange(std::string request, std::size_t count);
+  Task<Result<RedisReply>> ReadReply(int depth);
+  Task<Status> Receive();
+
+  runtime::World& world_;
+  const std::unique_ptr<runtime::Stream> stream_;
+  std::string input_;  // of the current exchange
+  std::size_t parsed_ = 0;
+};
+
+}  // namespace coterie::verify
