@@ -9,7 +9,7 @@ SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'sr
           'bench/*.cc' 'fuzz/*.cc' 'test/*.cc'
 
 .DEFAULT_GOAL := help
-.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-peers test-long sanitize tsan drawn sim judge \
+.PHONY: help packages test-packages configure test-configure build demo deb tarball release test test-only test-peers test-long sanitize tsan drawn sim judge \
         redis-peer upgrade bench fuzz lint tidy format docs reference clean
 
 help: ## list the targets
@@ -45,18 +45,23 @@ tarball: configure ## the binary with its libraries, below build/
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	@tools/package/build.sh tarball $(BINARY) build
 
-test: test-configure ## build everything, and run the tests, the linters and the sanitizers' short run
+release: configure ## the Debian package, the tarball, the OCI image, the Helm chart and SHA256SUMS, in build/dist/
+	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
+	@rm -rf build/dist
+	@tools/package/build.sh release $(BINARY) build/dist
+
+test: test-configure ## build everything, and run the tests and the linters
 	@tools/run_tests.py --jobs $(JOBS) all
 
-test-only: test-configure ## the tests whose names match T=
+test-only: test-configure ## the tests of `make test` whose names match T=
 	@tools/run_tests.py --jobs $(JOBS) only --pattern '$(T)'
 
 test-peers: test-configure ## the tests that start programs from conda-forge; needs micromamba on PATH
-	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik, Prometheus and Redis 8." >&2; exit 1; }
+	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik, Prometheus, Helm and Redis 8." >&2; exit 1; }
 	@tools/run_tests.py --jobs $(JOBS) peers
 
-test-long: test-configure ## soak tests, large third-party programs, the search for rare mutants, and the linters on all new files
-	@tools/run_tests.py --jobs $(JOBS) long
+test-long: test-configure ## soak tests, large third-party programs, the slow mutants, the sanitizers' short run, and the linters on all new files; or those that match T=
+	@tools/run_tests.py --jobs $(JOBS) long --pattern '$(or $(T),.)'
 
 sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan (an hour or more)
 	@tools/run_tests.py --jobs $(JOBS) sanitize --seeds $(or $(SEEDS),100)
@@ -81,15 +86,17 @@ judge: test-configure ## clients, faults and independent checkers over real sock
 	/usr/bin/python3 test/judge/judge.py $(BINARY) --seconds $(or $(SECONDS),7200) --nodes $(or $(NODES),3) \
 	  --seed $(or $(SEED),1) --churn $(ARGS)
 
-OLD_COMMIT := eb00a6e
 redis-peer: test-configure ## ROUNDS=8 times as many random commands as the tests, 250,000 and more, to Redis and a raft keyspace
 	@ninja -C $(BUILD) -j $(JOBS) --quiet node_redis_peer_test
 	COTERIE_PEER_ROUNDS=$(or $(ROUNDS),8) $(BUILD)/bin/node_redis_peer_test --gtest_filter='*Answers*:*CommandsOfScripts*'
 
-upgrade: test-configure ## upgrade a live cluster of an older binary, OLD=path; without it $(OLD_COMMIT) is built first (20 minutes)
+OLD_COMMIT := b47999b3
+OLD_BINARY = $(or $(OLD),build/upgrade-$(OLD_COMMIT)/build/release/coterie)
+upgrade: test-configure ## upgrade and roll back a live cluster of an older binary, OLD=path; without it OLD_COMMIT=b47999b3 is built first (20 minutes)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
-	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade $(JOBS))
-	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(or $(OLD),build/upgrade/build/release/coterie)
+	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade-$(OLD_COMMIT) $(JOBS))
+	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(OLD_BINARY)
+	/usr/bin/python3 test/e2e_rollback.py $(BINARY) --old $(OLD_BINARY)
 
 bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md (over an hour for all)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie kafka_load

@@ -1,5 +1,6 @@
-# A three-node cluster for development, without TLS or users. Build the image first (see Dockerfile), then:
+# A three-node cluster for development, without TLS or users. Load the release's image first:
 #
+#   docker load -i coterie-*.oci.tar
 #   docker compose -f deploy/compose.yaml up -d --wait
 #   docker compose -f deploy/compose.yaml exec n1 coterie status
 #
@@ -9,7 +10,7 @@
 name: coterie
 
 x-node: &node
-  image: coterie
+  image: coterie:0.1.0
   restart: unless-stopped
   stop_grace_period: 30s
   ulimits:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# build.sh deb|tarball BINARY OUTPUT-DIRECTORY [VERSION]: a package of that binary; prints its path.
-# The same binary gives the same bytes.
+# build.sh deb|tarball|image|chart|release BINARY OUTPUT-DIRECTORY [VERSION]: packages that binary, and prints each file's path.
+# `release` is the other four and SHA256SUMS. The same binary gives the same bytes. GZIP_LEVEL=1 is faster than the default, 9.
 set -euo pipefail
 
 kind=$1 binary=$(realpath "$2") out=$(mkdir -p "$3" && realpath "$3")
@@ -8,7 +8,7 @@ here=$(dirname "$(realpath "$0")")
 source=$(dirname "$(dirname "$here")")
 version=${4:-$("$binary" version --output json | sed -n 's/.*"version": *"\([^"]*\)".*/\1/p')}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$source" log -1 --format=%ct 2>/dev/null || echo 0)}
-machine=$(uname -m)
+machine=$(uname -m) architecture=$(dpkg --print-architecture) level=${GZIP_LEVEL:-9}
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 umask 022
@@ -27,14 +27,21 @@ licenses() {
     done
 }
 
-# The Debian package that installed a library. dpkg knows it under /lib or under /usr/lib.
-package_of() {
-    local path
-    path=$(realpath "$1")
-    dpkg-query --search "*${path#/usr}" | sed -n '1s/:.*//p'
+# The Debian packages that installed these files. dpkg knows each either with or without /usr, and fails for the other name.
+packages_of() {
+    { dpkg-query --search $(realpath "$@" | sed 'p; s|^/usr||') 2>/dev/null || true; } | sed -n '/^diversion /!s/:.*//p' | sort -u
 }
 
-# What both have: the program without its symbols, its manual, man pages, completions and notices.
+# The shared libraries that these programs load.
+libraries_of() { ldd "$@" | awk '/^\t/ && $3 ~ /^\// { print $3 }' | sort -u; }
+
+# archive DIRECTORY FILE: a compressed archive of a staged directory.
+archive() {
+    tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$1" | gzip "-${level}n" >"$2"
+    echo "$2"
+}
+
+# What the package and the tarball both have: the program without its symbols, its manual, man pages, completions and notices.
 common() {
     local prefix=$1 share=$1/share
     strip --strip-all -o "$stage/program" "$binary"
@@ -54,8 +61,7 @@ common() {
 }
 
 deb() {
-    local architecture depends scripts=$stage/DEBIAN
-    architecture=$(dpkg --print-architecture)
+    local depends scripts=$stage/DEBIAN
     common usr
     install -D -m 755 "$stage/program" "$stage/usr/bin/coterie"
     rm "$stage/program"
@@ -84,33 +90,89 @@ END
     echo /etc/coterie/coterie.toml >"$scripts/conffiles"
     for script in postinst prerm postrm; do install -m 755 "$here/$script" "$scripts/$script"; done
     local package=$out/coterie_${version}_$architecture.deb
-    dpkg-deb --root-owner-group -Zgzip --build "$stage" "$package" >/dev/null
+    dpkg-deb --root-owner-group -Zgzip "-z$level" --build "$stage" "$package" >/dev/null
     echo "$package"
 }
 
 # All libraries but the C library's go with it: it runs wherever that is as new as Debian 12's.
 tarball() {
-    local name=coterie-$version-linux-$machine library packages=()
+    local name=coterie-$version-linux-$machine library libraries
     common "$name"
     install -D -m 755 "$stage/program" "$stage/$name/lib/coterie"
     rm "$stage/program"
-    for library in $(ldd "$binary" | awk '$3 ~ /^\// { print $3 }' | grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so'); do
-        put 755 "$library" "$name/lib/$(basename "$library")"
-        packages+=("$(package_of "$library")")
-    done
-    licenses "$name" "${packages[@]}"
+    libraries=$(libraries_of "$binary" | grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so')
+    for library in $libraries; do put 755 "$library" "$name/lib/$(basename "$library")"; done
+    licenses "$name" $(packages_of $libraries)
     put 755 "$here/run.sh" "$name/bin/coterie"
     put 644 "$here/coterie.toml" "$name/coterie.toml"
     put 644 "$here/coterie.service" "$name/coterie.service"
     put 644 "$source/LICENSE" "$name/LICENSE"
     put 644 "$source/NOTICE" "$name/NOTICE"
-    local package=$out/$name.tar.gz
-    tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
-        -c "$name" | gzip -9n >"$package"
+    archive "$name" "$out/$name.tar.gz"
+}
+
+# What the Helm chart's scripts, the health check, key commands and `kubectl cp` run.
+image_programs=(bash base64 cat chmod cp curl date df du env getent grep head ln ls mkdir mv rm sed sleep sync tail tar)
+
+# The image's first layer: the parts of this Debian system that the program uses. It changes only when Debian's packages do.
+system_layer() {
+    local root=$stage/system programs=("${image_programs[@]/#//usr/bin/}") libraries loader converters file packages
+    libraries=$(libraries_of "$binary" "${programs[@]}")
+    loader=$(ldd "$binary" | awk '$1 ~ /^\// { print $1 }')
+    for file in "${programs[@]}" $libraries "$loader"; do put 755 "$file" "system/usr${file#/usr}"; done
+    for file in bin lib lib64; do
+        if [[ -d $root/usr/$file ]]; then ln -s "usr/$file" "$root/$file"; fi
+    done
+    ln -s bash "$root/usr/bin/sh"
+    # SQL needs glibc's character set converters and the time zones.
+    converters=$(dirname "$(realpath "$(grep '/libc\.so' <<<"$libraries")")")/gconv
+    cp -r --parents "$converters" /usr/share/zoneinfo /usr/lib/os-release "$root"
+    mkdir -p "$root"/{etc/ssl/certs,usr/lib/ssl,var/lib/dpkg,dev,proc,run,sys}
+    mkdir -m 1777 "$root/tmp"
+    # Only Mozilla's list: this machine's own bundle may have private CAs.
+    (export LC_ALL=C && awk 1 /usr/share/ca-certificates/mozilla/*.crt) >"$root/etc/ssl/certs/ca-certificates.crt"
+    ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
+    ln -s /usr/share/zoneinfo/UTC "$root/etc/localtime"
+    ln -s ../usr/lib/os-release "$root/etc/os-release"
+    echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
+    printf '%s\n' root:x:0:0::/:/bin/bash coterie:x:10001:10001::/var/lib/coterie:/bin/bash >"$root/etc/passwd"
+    printf '%s\n' root:x:0: coterie:x:10001: >"$root/etc/group"
+    packages="$(packages_of "${programs[@]}" $libraries) ca-certificates tzdata"
+    # Vulnerability scanners read the packages' versions from this file.
+    dpkg-query --status $packages >"$root/var/lib/dpkg/status"
+    licenses system/usr $packages
+}
+
+image() {
+    local package=$out/coterie-$version-linux-$machine.oci.tar
+    system_layer
+    mkdir -p "$stage"/coterie/{usr/bin,var/lib/coterie}
+    strip --strip-all -o "$stage/coterie/usr/bin/coterie" "$binary"
+    chmod 755 "$stage/coterie/usr/bin/coterie"
+    put 644 "$source/LICENSE" coterie/usr/share/doc/coterie/copyright
+    put 644 "$source/NOTICE" coterie/usr/share/doc/coterie/NOTICE
+    licenses coterie/usr "${static_packages[@]}"
+    "$here/oci.py" --version "$version" --architecture "$architecture" --level "$level" --output "$package" "$stage"/{system,coterie}
     echo "$package"
 }
 
+# The same layout as `helm package` writes, so that a release needs no Helm.
+chart() {
+    cp -r "$source/deploy/helm/coterie" "$stage"
+    put 644 "$source/LICENSE" coterie/LICENSE
+    sed -i -E "/^#/d; s/^(version|appVersion): .*/\1: \"$version\"/" "$stage/coterie/Chart.yaml"
+    chmod -R u=rwX,go=rX "$stage/coterie"
+    archive coterie "$out/coterie-$version.tgz"
+}
+
+release() {
+    local part files=()
+    for part in deb tarball image chart; do files+=("$("$0" "$part" "$binary" "$out" "$version")"); done
+    (cd "$out" && sha256sum "${files[@]##*/}" >SHA256SUMS)
+    printf '%s\n' "${files[@]}" "$out/SHA256SUMS"
+}
+
 case $kind in
-deb | tarball) "$kind" ;;
-*) echo "build.sh: a deb or a tarball?" >&2 && exit 1 ;;
+deb | tarball | image | chart | release) "$kind" ;;
+*) echo "usage: build.sh deb|tarball|image|chart|release BINARY OUTPUT-DIRECTORY [VERSION]" >&2 && exit 1 ;;
 esac

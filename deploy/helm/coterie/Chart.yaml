@@ -1,0 +1,8 @@
+apiVersion: v2
+name: coterie
+description: A distributed database for etcd, Redis, PostgreSQL, Cassandra, Kafka, S3, SQS and Consul clients
+type: application
+# `make release` sets both to the version of the binary.
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.27.0-0"
