@@ -60,6 +60,22 @@ tests:
           - exp_labels: {job: once, severity: warning}
             exp_annotations: {summary: Cluster once has no backup from the last 7 days.}
 
+  # The leader of the control group raises these, so they move from n1 to n2. Schedule "brief" recovers.
+  - interval: 5m
+    input_series:
+      - {series: 'coterie_condition{job="c",instance="n1",name="backup_failed",subject="nightly"}', values: 1 1 stale}
+      - {series: 'coterie_condition{job="c",instance="n2",name="backup_failed",subject="nightly"}', values: _ _ 1x4}
+      - {series: 'coterie_condition{job="c",instance="n1",name="backup_failed",subject="brief"}', values: _ _ 1 1 stale}
+      - {series: 'coterie_condition{job="c",instance="n1",name="backup_overdue",subject="weekly"}', values: 1x6}
+      - {series: 'coterie_condition{job="c",instance="n1",name="archive_stalled",subject="nightly"}', values: 1x6}
+    promql_expr_test:
+      - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="CoterieBackupScheduleFailing",subject="nightly"}', value: 1}
+          - {labels: '{alertname="CoterieBackupScheduleOverdue",subject="weekly"}', value: 1}
+          - {labels: '{alertname="CoterieArchiveStalled",subject="nightly"}', value: 1}
+
   # The other alerts. Node n1 is unwell in each way, and n2 stays just below each threshold.
   - interval: 1m
     input_series:

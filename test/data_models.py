@@ -225,6 +225,7 @@ class Sql(Client):
 
 class Cql(Client):
     name, keyspace, replication, model = "CQL", "wide", "leaderless", "kTables"
+    archived = True
 
     def create(self, cluster):
         for statement in (
@@ -245,7 +246,7 @@ class Cql(Client):
 
 
 class Topic(Client):
-    name, keyspace, model = "Kafka records", "streams", "kStreams"
+    name, keyspace, model, archived = "Kafka records", "streams", "kStreams", True
     topic, partitions = "clicks", 2
 
     def create(self, cluster):
@@ -312,7 +313,7 @@ class ConsumerOffsets(Topic):
 class Queue(Client):
     """Reads by receiving all messages and releasing them. One message is acknowledged at the start, and must never come back."""
 
-    name, keyspace, model = "queues", "streams", "kStreams"
+    name, keyspace, model, archived = "queues", "streams", "kStreams", True
     reads_lag = True  # a read that failed halfway keeps its locks until they expire
 
     def call(self, host, action, body=None):
@@ -345,7 +346,7 @@ class Queue(Client):
 
 
 class Events(Client):
-    name, keyspace, model = "events", "orders", "kEvents"
+    name, keyspace, model, archived = "events", "orders", "kEvents", True
 
     def create(self, cluster):
         does(cluster, "keyspace", "create", self.keyspace, "--model", "events")
@@ -362,7 +363,7 @@ class Events(Client):
 class Bucket(Client):
     """Every second object is large enough to be stored in chunks. The others are stored with the metadata."""
 
-    keyspace, model = "coterie-files", "kRanges"
+    keyspace, model, archived = "coterie-files", "kRanges", True
 
     def __init__(self, name, bucket, *options, nodes_min=1):
         self.name, self.bucket, self.options, self.nodes_min = name, bucket, options, nodes_min

@@ -46,7 +46,7 @@ def add_users(demo):
         if permissions:
             command("user", "grant", user, ",".join(permissions), NAME)
             command("user", "grant", user, ",".join(permissions), "streams", "--key", NAME)
-            for kind in ("service", "policy", "identity"):
+            for kind in ("service", "policy", "identity", "kv"):
                 command("user", "grant", user, ",".join(permissions), "coterie-mesh", "--key", f"{kind}/{NAME}")
     command("stream", "create", "kept", "--partitions", "1")
     command("auth", "enable")

@@ -149,9 +149,9 @@ def what_is_damaged(demo, directory, ended):
 def beside_every_model():
     with tempfile.TemporaryDirectory(prefix="coterie-past-") as home, DemoCluster(nodes=1) as demo:
         covered = {"plain": ["--replication", "raft"], "standby": ["--replication", "primary"],
-                   "ranges": ["--replication", "raft", "--partition", "range"]}
-        others = {"orders": ["--model", "events"], "log": ["--model", "stream"], "wide": ["--model", "tables"],
-                  **{name: ["--replication", name] for name in ("paxos", "leaderless", "multi-leader")}}
+                   "ranges": ["--replication", "raft", "--partition", "range"],
+                   "orders": ["--model", "events"], "log": ["--model", "stream"], "wide": ["--model", "tables"]}
+        others = {name: ["--replication", name] for name in ("paxos", "leaderless", "multi-leader")}
         for name, options in {**covered, **others}.items():
             does(demo, "keyspace", "create", name, *options)
         does(demo, "events", "append", "orders", "order-1", "Placed", "{}")
@@ -160,8 +160,8 @@ def beside_every_model():
         directory, log = Path(home) / "backup", Path(home) / "archive.log"
         does(demo, "backup", "create", directory)
         does(demo, "keyspace", "create", "later", "--replication", "raft")
-        refused = demo.coterie("backup", "archive", directory, "--keyspace", "orders")
-        claim(refused.code != 0 and "'orders' cannot be archived" in refused.err, "naming an event store is refused", refused)
+        refused = demo.coterie("backup", "archive", directory, "--keyspace", "paxos")
+        claim(refused.code != 0 and "'paxos' cannot be archived" in refused.err, "naming a Paxos keyspace is refused", refused)
 
         with log.open("w") as out:
             process = subprocess.Popen([BINARY, "backup", "archive", directory], env={**os.environ, **demo.environment}, stderr=out)
@@ -176,8 +176,9 @@ def beside_every_model():
         def named(pattern):
             return set(re.search(pattern, log.read_text())[1].split(", "))
 
-        claim({*covered, "main", "coterie-mesh"} <= named(r"writes to (.*) in /"), "it names what it covers", log.read_text())
-        claim({*others, "coterie-files"} <= named(r"change log\): (.*)\."), "and what it cannot cover", log.read_text())
+        built_in = {"main", "coterie-mesh", "coterie-files"}
+        claim({*covered, *built_in} <= named(r"writes to (.*) in /"), "it names what it covers", log.read_text())
+        claim(set(others) <= named(r"change log\): (.*)\."), "and what it cannot cover", log.read_text())
         claim(named(r"not in the backup: (.*)\.") == {"later"}, "and what the backup lacks", log.read_text())
 
 

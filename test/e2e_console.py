@@ -1,88 +1,19 @@
 #!/usr/bin/env python3
 """Every page of the web console in Chromium. SCREENSHOTS names a directory for pictures of them."""
 
-import contextlib
 import gzip
 import json
-import os
 import urllib.request
 from urllib.parse import quote
 
 import redis
-from selenium.common.exceptions import WebDriverException
 from selenium.webdriver import ActionChains, Keys
 
-from browser import chromium
-from demo_cluster import NETWORK, DemoCluster, claim, does, main, run, wait_for
+import console_operations
+import console_services
+from console_support import ADMIN, HTML, Console, post
+from demo_cluster import NETWORK, claim, does, main, run, wait_for
 from mesh_support import Backend, at, proxy, register, require_clients, send
-
-HTML = "<img src=x id=planted>&amp;"
-ADMIN = at(1, 7070)
-
-
-class Console(DemoCluster):
-    def __enter__(self):
-        self.stack = contextlib.ExitStack()
-        super().__enter__()
-        self.browser = self.stack.enter_context(chromium())
-        self.resize(1280, "light")
-        return self
-
-    def __exit__(self, *error):
-        with self.stack:
-            super().__exit__(*error)
-
-    def resize(self, width, theme):
-        self.browser.execute_cdp_cmd(
-            "Emulation.setDeviceMetricsOverride", {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False}
-        )
-        self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-
-    def evaluate(self, expression):
-        with contextlib.suppress(WebDriverException):  # while the page reloads
-            return self.browser.execute_script("return " + expression)
-
-    def text(self):
-        return " ".join((self.evaluate("document.body.innerText") or "").split())
-
-    def open(self, page):
-        self.browser.get(f"http://{ADMIN}/#{page}")
-
-    def shows(self, *texts):
-        wait_for(f"the page shows {texts}", lambda: all(text in self.text() for text in texts), evidence=self.text)
-
-    def click(self, text):
-        def clicked():
-            with contextlib.suppress(WebDriverException):
-                self.browser.find_element(
-                    "xpath", f"//*[self::a or self::button][.='{text}'][not(@disabled or ancestor::*[@aria-busy='true'])]"
-                ).click()
-                return True
-
-        wait_for(f"'{text}' can be clicked", clicked, evidence=self.text)
-
-    def check(self, name, *texts):
-        """The page shows these texts, has no error and no element from users' data, and fits a phone."""
-        self.shows(*texts)
-        wait_for("it has loaded", lambda: self.evaluate("!document.querySelector('[role=alert], [aria-busy=true]')"), evidence=self.text)
-        claim(self.evaluate("!document.getElementById('planted')"), "HTML stays text")
-        for width, theme in ((390, "dark"), (1280, "light")):
-            self.resize(width, theme)
-            wait_for(f"{name} fits {width} pixels", lambda: self.evaluate("document.documentElement.scrollWidth <= innerWidth"))
-            if directory := os.environ.get("SCREENSHOTS"):
-                self.browser.save_screenshot(f"{directory}/{name}-{width}.png")
-        errors = [entry for entry in self.browser.get_log("browser") if entry["source"] != "network"]
-        claim(not errors, "no script fails, and nothing violates the content security policy", errors)
-
-    def sql(self, statement):
-        field = wait_for("there is an editor", lambda: self.browser.find_elements("tag name", "textarea"))[0]
-        field.send_keys(Keys.CONTROL, "a", Keys.NULL, statement, Keys.CONTROL, Keys.ENTER)
-
-
-def post(path, body, node=1):
-    response = send(at(node, 7070), path, "POST", body)
-    claim(response.status == 200, f"POST {path}", response)
-    return response.body
 
 
 def the_overview_has_live_charts(page):
@@ -280,8 +211,12 @@ main(
     topics_lag_and_dead_letters,
     events_and_buckets,
     sagas_and_services_as_graphs,
+    *console_services.WITHOUT_USERS,
+    *console_operations.WITHOUT_USERS,
     a_click_injects_a_fault,
     other_sites_cannot_send_requests,
     a_user_sees_only_what_is_granted,
+    *console_services.WITH_USERS,
+    *console_operations.WITH_USERS,
     cluster=Console(options=["--sites", "3"]),
 )

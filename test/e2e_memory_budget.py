@@ -29,6 +29,9 @@ RESIDENT = ("admin", "background", "catalogs", "replication")
 
 cluster = DemoCluster(3 if FULL else 1, options=["--production-defaults"], environment={"COTERIE_MEMORY": "256MiB"})
 prepared = set()
+# Cleared while a small request is retried after a timeout. Greedy clients then keep what they hold, but begin no new request.
+unpaused = threading.Event()
+unpaused.set()
 
 
 def process_ids():
@@ -100,7 +103,7 @@ def unless_timed_out(call, *arguments):
 
 def be_greedy(greedy, node, number, stop, outcomes, errors):
     try:
-        while not stop.is_set():
+        while unpaused.wait() and not stop.is_set():
             outcomes.append(served := unless_timed_out(greedy.run, node, number, stop))
             if served is False:
                 stop.wait(0.2)
@@ -111,8 +114,12 @@ def be_greedy(greedy, node, number, stop, outcomes, errors):
 def small_request(node, name):
     if FULL:
         MODULES[name].small_request(node)
-    else:
-        wait_for(f"a small request of {name} succeeds", lambda: unless_timed_out(MODULES[name].small_request, node) is not False)
+    elif unless_timed_out(MODULES[name].small_request, node) is False:
+        unpaused.clear()
+        try:
+            wait_for(f"a small request of {name} succeeds", lambda: unless_timed_out(MODULES[name].small_request, node) is not False)
+        finally:
+            unpaused.set()
 
 
 def greedy_clients(*names):

@@ -102,6 +102,10 @@ ADMIN = (
     ("DELETE", "/mesh/policies/web", "write policy/web", None),
     ("POST", "/mesh/identities/web", "write identity/web", None),
     ("POST", "/mesh/ca", ROOT, None),
+    ("GET", "/mesh/keys", "read kv/k", "'k'"),
+    ("GET", "/mesh/keys/k", "read kv/k", "value_base64"),
+    ("POST", "/mesh/keys/k?cas=0", "write kv/k", "new"),
+    ("DELETE", "/mesh/keys/k?cas=1", "write kv/k", None),
     ("GET", "/mesh/proxies", READ, "watcher"),
     ("GET", "/mesh/traffic", READ, "destination"),
     ("GET", "/mesh/settings", ANYONE, "dc1"),
@@ -203,7 +207,7 @@ def the_tables_have_every_route(_demo):
     routes += re.findall(r'\{"([A-Z]+)", "(/mesh/[^"]*)"', (HERE.parent / "src/door/admin/routes.cc").read_text())
     claim(len(routes) > 50, "the routes are found", routes)
     for method, route in routes:
-        pattern = re.sub("NAME|ID", "[^/]+", route) + ("[^/]+" if route.endswith("/") else "")
+        pattern = re.sub(r"NAME|ID|KEY\+", "[^/]+", route) + ("[^/]+" if route.endswith("/") else "")
         claim(any(row[0] == method and re.fullmatch(pattern, row[1].partition("?")[0]) for row in CONSUL + ADMIN), f"{method} {route}")
     methods = re.findall(r'"(/envoy\.[^"]*)"', (HERE.parent / "src/door/xds/xds_door.cc").read_text())
     claim(set(methods) == {row[0] for row in XDS}, "and every method of xDS", methods)

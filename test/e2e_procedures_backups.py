@@ -12,9 +12,11 @@ from pathlib import Path
 from data_models import Bucket, ConsumerOffsets, Cql, Pbft, retried
 from demo_cluster import claim, does, main, wait_for
 from golden import cql
-from procedures import Cluster, Outcome, Table, Write, archiving
+from procedures import Cluster, Outcome, Row, Table, Write, archiving
 
 NODES, INCOMPLETE = 4, 8
+# These are restored to a point in time in a new cluster, and the other keyspaces in place.
+RESTORED_ELSEWHERE = ("streams", "wide", "orders", "coterie-files")
 LOST, SURVIVORS = ("n1", "n2"), ("n3", "n4")
 
 
@@ -81,6 +83,7 @@ def archive(table, backup):
 
 
 def restore_to_a_point_in_time(table, home):
+    """Returns the moment, and the histories of the rows that are left to compare."""
     cluster, backup = table.cluster, (home / "tuesday", "--key-file", home / "key")
     moment, histories = archive(table, backup)
     for row in table.rows:
@@ -91,6 +94,8 @@ def restore_to_a_point_in_time(table, home):
             said = re.search(rf"'{keyspace}' has no archive|no keyspace '{keyspace}'", refused.err)
             claim(refused.code != 0 and said, f"{row.client.name} cannot be restored to a point in time", refused)
             row.cells["point in time"] = "refused"
+        elif keyspace in RESTORED_ELSEWHERE:
+            continue
         elif keyspace == "main":  # it cannot be replaced
             does(cluster, *restore, "--as", "before", timeout=600)
             pairs = [line.removeprefix("key/").split() for line in does(cluster, "kv", "scan", "before").splitlines()]
@@ -102,6 +107,18 @@ def restore_to_a_point_in_time(table, home):
             undone = [Write(write.number, write.stores, write.host, Outcome.NOT_APPLIED) for write in row.history[len(histories[row]) :]]
             table.rewind({row: histories[row] + undone})
     table.fill("point in time")
+    return moment, {row: history for row, history in histories.items() if row.client.keyspace in RESTORED_ELSEWHERE}
+
+
+def restore_elsewhere(home, moment, histories):
+    with Cluster(3) as cluster:
+        backup = (home / "tuesday", "--key-file", home / "key", "--scratch", home)
+        does(cluster, "backup", "restore", *backup, "--keyspace", ",".join(RESTORED_ELSEWHERE), "--at", moment, timeout=600)
+        for row, history in histories.items():
+            then = Row(row.client)
+            then.history = history
+            wrong = then.compare(cluster)
+            claim(not wrong, f"{row.client.name}: the copy is as it was at that moment", *wrong)
 
 
 def wait_until_survivors_have_everything(table):
@@ -194,8 +211,9 @@ def backups_and_disasters():
             table.create_rows(cluster)
             with table.writing():
                 backed_up = back_up(table, home)
-            restore_to_a_point_in_time(table, home)
+            moment, left = restore_to_a_point_in_time(table, home)
             report, rescued = lose_the_majority(table, home)
+        restore_elsewhere(home, moment, left)
         restore(table, home, backed_up)
         restore_what_was_rescued(table, home, report, rescued)
     table.finish()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A Redis database as a cache on three nodes, and what clients send with their default settings: databases that nobody has created,
+"""A Redis database as a cache on three nodes, and what clients send with their default settings: databases that do not exist yet,
 and long transactions. QUEUED is the number of commands in MULTI."""
 
 import os

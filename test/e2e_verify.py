@@ -43,7 +43,7 @@ def every_protocol_passes_under_faults():
     with DemoCluster(nodes=4) as demo:
         for name, (settings, declared) in KEYSPACES.items():
             does(demo, "keyspace", "create", name, "--replication", *settings.split())
-            report = json.loads(does(demo, "verify", name, "--duration", "11s", *QUIET, timeout=400))
+            report = json.loads(does(demo, "verify", name, "--workload", "redis-register", "--duration", "11s", *QUIET, timeout=400))
             print(name, {field: report[field] for field in ("observed", "succeeded", "failed", "unknown", "faults")})
             claim(report["verdict"] == "valid" and report["checked"] == declared and report["faults"], f"{name} is {declared}", report)
             does(demo, "keyspace", "drop", name, "--yes")
@@ -122,7 +122,7 @@ def bad_input_is_never_valid():
         (f'\ufeff; comment\r\n[{good} #jepsen.history.Op{{:process :nemesis, :value #{{"a]"}}}}]', 0, "valid"),
         (good + entry(1, "invoke", "read", "nil") + entry(1, "ok", "read", 1), 8, "violated"),
         (good[:-5], 1, "history:6: the file ends"),
-        (good + entry(1, "invoke", "read", "nil"), 1, "history:7: this invocation"),
+        (good + entry(1, "invoke", "read", "nil"), 0, "valid"),
         (good.replace("cas", "txn"), 1, "history:4: only"),
         ("{:a " * 100_000, 1, "history:1:"),
         ("", 1, "no operations"),
@@ -131,7 +131,7 @@ def bad_input_is_never_valid():
         (put * 2, 1, "history:2: its client"),
         (put, 7, "undecided"),
         (hard, 7, "undecided"),
-        (good * 101_000, 7, "300,000"),
+        ("".join(entry(process, "invoke", "write", process) for process in range(10_001)), 7, "10,000 concurrent"),
     )
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / "history"

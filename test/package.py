@@ -1,34 +1,48 @@
 #!/usr/bin/env python3
-"""The Debian package and the tarball: built from this binary, installed into a directory that stands for a machine,
+"""The files of `make release`, built from this binary. The Debian package is installed into a directory that stands for a machine,
 started as systemd would, upgraded with a changed configuration, removed and purged. The machine itself is left alone."""
 
 import contextlib
 import functools
 import itertools
+import json
 import os
 import re
 import shutil
 import signal
 import socket
 import subprocess
+import tarfile
 import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from demo_cluster import BINARY, NETWORK, claim, main, run, skip, wait_for
+from demo_cluster import AT_END, BINARY, NETWORK, claim, main, run, skip, wait_for
 from machines import Machines
+from oci_image import UnpackedImage
 
 SOURCE = Path(__file__).parent.parent
 BUILD = SOURCE / "tools" / "package" / "build.sh"
 HOST = f"{NETWORK}.51"
 
 
-def build(kind, out, *version):
-    done = run(BUILD, kind, BINARY, out, *version, timeout=300)
+def build(kind, out):
+    """The last file that it writes."""
+    done = run(BUILD, kind, BINARY, out, timeout=900, environment={"GZIP_LEVEL": "1"})
     claim(done.code == 0, f"a {kind} is built", done)
-    return Path(done.out.strip())
+    return Path(done.out.splitlines()[-1])
+
+
+@functools.cache
+def release():
+    return build("release", AT_END.enter_context(tempfile.TemporaryDirectory(prefix="coterie-release-"))).parent
+
+
+def released(pattern):
+    [path] = release().glob(pattern)
+    return path
 
 
 class Machine:
@@ -99,7 +113,7 @@ def anchors(page):
 def check_manual(top):
     """All pages are installed, and every relative link leads to an installed file and to a heading in it."""
     top = top.resolve()
-    wanted = [path.relative_to(SOURCE) for pattern in ("README.md", "CHANGELOG.md", "docs/**/*", "deploy/*")
+    wanted = [path.relative_to(SOURCE) for pattern in ("README.md", "CHANGELOG.md", "docs/**/*", "deploy/**/*")
               for path in SOURCE.glob(pattern)]
     claim(not (missing := [name for name in wanted if not (top / name).exists()]), "the whole manual is installed", missing)
     dead, known = [], functools.cache(anchors)
@@ -126,7 +140,7 @@ def debian_package():
         Path(home).chmod(0o755)
         root = Path(home) / "root"
         machine = Machine(root)
-        package = build("deb", home)
+        package = released("*.deb")
         about = run("dpkg-deb", "--info", package)
         claim("libprotobuf" in about.out and "libc6" in about.out and "Built-Using: rocksdb (= " in about.out,
               "it names what it needs, and what is in it", about)
@@ -154,8 +168,7 @@ def debian_package():
 
         config = root / "etc/coterie/coterie.toml"
         config.write_text(config.read_text() + "slow_operation = \"2s\"\n")
-        newer = build("deb", home, "9.9.9")
-        upgraded = machine.dpkg("--install", newer)
+        upgraded = machine.dpkg("--install", newer(package, "9.9.9", home))
         claim(upgraded.code == 0, "a newer one takes its place", upgraded)
         claim("slow_operation" in config.read_text(), "the configuration stays as it was edited")
         with machine.started():
@@ -195,7 +208,7 @@ def unit_reads_the_clock():
 
 def tarball():
     with tempfile.TemporaryDirectory(prefix="coterie-tar-") as home:
-        package = build("tarball", home)
+        package = released("*.tar.gz")
         claim(run("tar", "-C", home, "-xf", package).code == 0, "it is unpacked")
         program = next(Path(home).glob("coterie-*/bin/coterie"))
         done = subprocess.run([program, "version"], env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
@@ -209,19 +222,70 @@ def tarball():
         check_manual(program.parent.parent / "share/doc/coterie")
 
 
+def one_version_and_checksums():
+    version = run(BINARY, "version", "--output", "json").json()["version"]
+    checked = run("env", "-C", release(), "sha256sum", "--check", "SHA256SUMS")
+    files = {path.name for path in release().iterdir()} - {"SHA256SUMS"}
+    claim(checked.code == 0 and set(re.findall(r"(\S+): OK", checked.out)) == files, "every file has its checksum", checked)
+    claim(len(files) == 4 and all(version in name for name in files), "the four files have the binary's version", files)
+    claim(run("dpkg-deb", "--field", released("*.deb"), "Version").out.strip() == version, "so has the package")
+    with tarfile.open(released("*.tgz")) as chart:
+        packaged = chart.extractfile("coterie/Chart.yaml").read().decode()
+    for text in (packaged, (SOURCE / "deploy/helm/coterie/Chart.yaml").read_text()):
+        claim(re.findall(r'^(?:version|appVersion): "?([^"\n]+)', text, re.M) == [version] * 2, "and the chart", text)
+    claim(f"image: coterie:{version}\n" in (SOURCE / "deploy/compose.yaml").read_text(), "and the Compose file")
+    with tarfile.open(released("*.oci.tar")) as image:
+        [listed] = json.load(image.extractfile("manifest.json"))
+        claim(listed["RepoTags"] == [f"coterie:{version}"], "and the image", listed)
+        claim({listed["Config"], *listed["Layers"]} <= set(image.getnames()), "Docker's manifest names its blobs", listed)
+
+
+def image_runs_from_its_layers():
+    if not Machines.can():
+        skip("running the image, which needs root and mounts")
+        return
+    with tempfile.TemporaryDirectory(prefix="coterie-image-") as home:
+        image = UnpackedImage(released("*.oci.tar"), Path(home))
+        volume = Path(home) / "volume"
+        copied = run("cp", "-a", image.root / "var/lib/coterie", volume)
+        claim(copied.code == 0, "a new volume is a copy of the image's directory, with its owner, as in an engine", copied)
+        settings = {"COTERIE_LISTEN_HOST": HOST, "COTERIE_HEALTH_LISTEN": f"{HOST}:7073", "COTERIE_ENDPOINTS": f"{HOST}:7070"}
+
+        def inside(*command):
+            return image.words(command, settings, [(volume, "/var/lib/coterie", True)])
+
+        node = subprocess.Popen(inside(*image.command), stdin=subprocess.DEVNULL)
+        try:
+            probe = inside("curl", "-fsS", f"http://{HOST}:7073/readyz")
+            wait_for("the image's curl finds the node ready", lambda: run(*probe).code == 0, evidence=lambda: run(*probe))
+            done = run(*inside("coterie", "status", "--wait", "healthy", "--timeout", "100s"))
+            claim(done.code == 0, "commands in the container reach the node", done)
+            statement = "SELECT timestamptz '2026-07-01 12:00Z' AT TIME ZONE 'Europe/Berlin', convert_to('я', 'KOI8R')"
+            done = run("psql", "-h", HOST, "-U", "postgres", "-Atc", statement, environment={"PGCLIENTENCODING": "UTF8"})
+            claim(done.out.strip() == r"2026-07-01 14:00:00|\xd1", "it has time zones and character sets", done)
+            node.terminate()
+            claim(node.wait(120) == 0, "it stops cleanly")
+        finally:
+            node.kill()
+            node.wait()
+        claim((volume / "data/identity").stat().st_uid == 10001, "the data is in the volume, and is not root's")
+        for name in ("usr/share/doc/coterie/licenses/libc6", "usr/share/doc/coterie/licenses/bash", "etc/ssl/certs/ca-certificates.crt"):
+            claim((image.root / name).stat().st_size > 0, f"{name} is there")
+
+
 def handbook(part):
     """The commands that it shows for three machines."""
     pages = "".join(page.read_text() for page in sorted((SOURCE / "docs").rglob("*.md")))
     return re.search(rf"```sh machines {part}\n(.*?)```", pages, re.S)[1]
 
 
-def newer(package, version):
+def newer(package, version, directory):
     """The same package under a later version: only what dpkg reads first is another."""
     with tempfile.TemporaryDirectory() as home:
         run("ar", "x", "--output", home, package)
         run("bash", "-c", f"cd {home} && mkdir c && tar -xzf control.tar.gz -C c && sed -i 's/^Version: .*/Version: {version}/' c/control "
                           "&& tar -czf control.tar.gz -C c .")
-        path = package.parent / f"coterie_{version}_later.deb"
+        path = Path(directory) / f"coterie_{version}_later.deb"
         made = run("bash", "-c", f"cd {home} && ar rc {path} debian-binary control.tar.gz data.tar.gz")
         claim(made.code == 0, "a later package", made)
     return path
@@ -280,7 +344,7 @@ def three_machines():
         status = machines.run(1, handbook("status"))
         claim("can lose 1 more node" in status, "the cluster is served", status)
 
-        later = newer(package, "9.9.9")
+        later = newer(package, "9.9.9", home)
         with Writers(machines, authority / "admin") as writers:
             wait_for("clients write", lambda: min(writers.done) > 3)
             for number in numbers:
@@ -299,4 +363,7 @@ def three_machines():
 
 
 if __name__ == "__main__":
-    main(manual_links, unit_reads_the_clock, debian_package, tarball, three_machines)
+    if os.environ.get("LONG"):
+        main(three_machines)
+    else:
+        main(manual_links, unit_reads_the_clock, one_version_and_checksums, debian_package, tarball, image_runs_from_its_layers)

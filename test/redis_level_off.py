@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Under a steady load of new short-lived keys, the number of keys and each node's memory and disk use level off.
 
-LOAD_SECONDS (600), KEYS_PER_SECOND (20000) and NODES (3) size the run. Memory and disk rise and fall with checkpoints and compactions,
-so the peaks of the last two thirds are compared. A run of less than a few minutes ends before the caches have filled."""
+LOAD_SECONDS (600), KEYS_PER_SECOND (20000), TTL_SECONDS (10) and NODES (1) size the run. Keys that outlast a checkpoint cost most. Memory
+and disk rise and fall with checkpoints and compactions, so the peaks of the last two thirds are compared. A run of less than a few minutes
+ends before the caches have filled."""
 
 import contextlib
 import os
@@ -14,8 +15,8 @@ from e2e_redis_limits import Client
 
 SECONDS = int(os.environ.get("LOAD_SECONDS", "600"))
 RATE = int(os.environ.get("KEYS_PER_SECOND", "20000"))
-NODES = int(os.environ.get("NODES", "3"))
-TTL_SECONDS = 10  # of the keys that live longest, which outlast a checkpoint
+NODES = int(os.environ.get("NODES", "1"))
+TTL_SECONDS = int(os.environ.get("TTL_SECONDS", "10"))  # of the keys that live longest; at least 2
 BATCH = 1000
 SET = b"*5\r\n$3\r\nSET\r\n$24\r\nsession:%016x\r\n$100\r\n%0100x\r\n$2\r\nPX\r\n$4\r\n%d\r\n"
 SPREAD = 0x9E3779B97F4A7C15  # keys and values are not written in order, and do not compress well
@@ -54,6 +55,7 @@ def keys_memory_and_disk_level_off():
             if (second + 1) % max(1, SECONDS // 20) == 0:
                 keys, memory, disk = samples[-1]
                 print(f"{time.monotonic() - began:5.0f} s: {keys} keys, {memory:.0f} MiB resident, {disk:.0f} MiB on disk", flush=True)
+        print(f"{SECONDS * RATE / (time.monotonic() - began):.0f} keys a second")
         claim(max(keys for keys, _, _ in samples) <= RATE * TTL_SECONDS, "expired keys do not pile up", max(samples))
         middle, last = samples[SECONDS // 3:2 * SECONDS // 3], samples[2 * SECONDS // 3:]
         for column, what in ((1, "memory"), (2, "disk use")):

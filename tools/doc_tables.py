@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
-"""The operators' tables in docs/, and the dashboard, from the tables in src/base/ that the program is built with.
+"""The operators' tables in docs/, from the tables in src/base/ that the program is built with.
 
 usage: tools/doc_tables.py [--binary PATH] [--write]
 Without --write it only compares, and fails if a page says something else, or names a metric that does
 not exist."""
 
-import json
 import re
 import sys
 from pathlib import Path
@@ -45,42 +44,6 @@ def metrics():
     return lines
 
 
-def panel(number, kind, name, labels, text):
-    """One family over time, of the chosen nodes: a counter as its rate, a histogram as its slowest hundredth."""
-    by = ["instance", *filter(None, labels.split(","))]
-    chosen = '{job=~"$job",instance=~"$instance"}'
-    query = {"Gauge": name + chosen, "Counter": f"rate({name}{chosen}[$__rate_interval])",
-             "Histogram": f"histogram_quantile(0.99, sum by (le, {', '.join(by)}) (rate({name}_bucket{chosen}[$__rate_interval])))"}[kind]
-    ends = {"_seconds": "s", "_bytes": "bytes", "_seconds_total": "percentunit", "_bytes_total": "Bps", "_total": "cps"}
-    title = name.removeprefix("coterie_").removesuffix("_total").replace("_", " ")
-    return {"type": "timeseries", "title": title + {"Gauge": "", "Counter": ", per second", "Histogram": ", p99"}[kind], "description": text,
-            "datasource": {"uid": "$source"}, "gridPos": {"x": number % 3 * 8, "y": 1 + number // 3 * 8, "w": 8, "h": 8},
-            "fieldConfig": {"defaults": {"unit": next((unit for end, unit in ends.items() if name.endswith(end)), "short")}},
-            "targets": [{"refId": "A", "expr": query, "legendFormat": " ".join("{{%s}}" % label for label in by)}]}
-
-
-def dashboard():
-    """For Grafana: what has an alert rule, and below it all figures, folded by their first word. A panel a line."""
-    rules, groups = (ROOT / "docs" / "alerts.yml").read_text(), {}
-    watched = [family for family in families() if family[1] in rules]
-    for family in families():
-        groups.setdefault(family[1].removeprefix("coterie_").split("_")[0], []).append(family)
-    alone = [groups.pop(word)[0] for word in list(groups) if len(groups[word]) == 1]
-    panels = [panel(number, *family) for number, family in enumerate(watched)]
-    for row, (word, group) in enumerate([*groups.items(), ("others", alone)], panels[-1]["gridPos"]["y"] + 8):
-        inner = [panel(number, *family) for number, family in enumerate(group)]
-        for one in inner:
-            one["gridPos"]["y"] += row
-        panels.append({"type": "row", "title": word, "collapsed": True, "gridPos": {"x": 0, "y": row, "w": 24, "h": 1}, "panels": inner})
-    choices = [{"name": "source", "type": "datasource", "query": "prometheus"}]
-    choices += [{"name": label, "type": "query", "datasource": {"uid": "$source"}, "query": f"label_values(coterie_build_info, {label})",
-                 "refresh": 2, "multi": True, "includeAll": True} for label in ("job", "instance")]
-    head = json.dumps({"title": "Coterie", "uid": "coterie", "schemaVersion": 36, "time": {"from": "now-1h", "to": "now"}, "refresh": "30s",
-                       "templating": {"list": choices}})
-    return head[:-1] + ',\n"panels": [\n' + ",\n".join(map(json.dumps, panels)).replace('[{"type": "timeseries"', '[\n{"type": "timeseries"').replace(
-        ', {"type": "timeseries"', ',\n{"type": "timeseries"') + "\n]}\n"
-
-
 def unknown_metrics(page):
     """Metrics that a page or a rule speaks of and no node shows, or not with that label."""
     known = {name: set(labels.split(",")) for _, name, labels, _ in families()}
@@ -111,11 +74,6 @@ def main():
         if fresh != page and not write:
             sys.exit(f"doc_tables: docs/{name} differs; run tools/doc_tables.py --write")
         path.write_text(fresh)
-    board = ROOT / "docs" / "dashboard.json"
-    if write:
-        board.write_text(dashboard())
-    elif board.read_text() != dashboard():
-        sys.exit("doc_tables: docs/dashboard.json differs; run tools/doc_tables.py --write")
     for name in SPEAK_OF_METRICS:
         if unknown := sorted(set(unknown_metrics((ROOT / "docs" / name).read_text()))):
             sys.exit(f"doc_tables: docs/{name} speaks of {', '.join(unknown)}: no node shows that")

@@ -6,7 +6,7 @@
 set -euo pipefail
 
 build=(
-    clang-19 mold ccache cmake ninja-build git make dpkg-dev python3
+    clang-19 mold ccache cmake ninja-build git make dpkg-dev python3 ca-certificates curl
     librocksdb-dev libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev libicu-dev
@@ -21,7 +21,7 @@ test=(
     postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
     chromium chromium-driver python3-selenium fonts-liberation
     clang-format-19 clang-tidy-19 python3-pip python3-venv
-    ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
+    umoci openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
 )
 # These may come from elsewhere than Debian, so the command counts and not the package.
 declare -A commands=([mvn]=maven [javac]=default-jdk-headless)

@@ -4,7 +4,7 @@
 C++ gets clang-format and clang-tidy, Python gets ruff, and Go gets go vet. Python and TypeScript that is not a test also gets mypy or tsc.
 
 clang-tidy and go vet are slow. Without --all they check only the files whose inputs changed since the commit in tools/linted-commit.txt,
-at which all files passed.
+at which this check passed. If a changed header reaches too many unchanged sources, those wait for --all.
 """
 
 import argparse
@@ -26,6 +26,8 @@ import batches
 ROOT = Path(__file__).resolve().parent.parent
 LAST_UNCHECKED_COMMIT = "bd0cf7d7"
 RECORD = "tools/linted-commit.txt"
+# clang-tidy takes several seconds for each source, and a common header reaches about 900.
+DEPENDENTS_MAX = 150
 # A change to one of these can alter the findings in any file.
 COMMON_INPUTS = {".clang-tidy", "tools/install-packages.sh"}
 # The inputs of the headers that the build generates.
@@ -77,7 +79,18 @@ def includes(path: Path, root: Path) -> list[Path]:
     return [path.parent / name if (path.parent / name).is_file() else root / "src" / name for name in names]
 
 
-def with_changed_inputs(files: Sequence[Path], root: Path) -> list[Path]:
+def without_dependents(due: Sequence[Path], changed: set[Path], root: Path) -> list[Path]:
+    """Of the C++ sources in `due`, keeps the changed ones, and one for each changed header that none of those includes."""
+    sources = [path for path in due if path.suffix == ".cc"]
+    kept = [path for path in sources if path in changed]
+    for header in (path for path in due if path.suffix == ".h" and path in changed):
+        if not any(header in includes(source, root) for source in kept):
+            kept += [source for source in sources if header in includes(source, root)][:1]
+    print(f"lint: {len(sources) - len(kept)} unchanged sources that include a changed header are left to `make test-long`", flush=True)
+    return [path for path in due if path.suffix != ".cc" or path in kept]
+
+
+def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int) -> list[Path]:
     """The files that differ from the recorded commit, or depend on a file that does. All of them if that commit is unknown."""
     commit = (root / RECORD).read_text().strip() if (root / RECORD).exists() else ""
     if not commit or not has_commit(root, commit):
@@ -99,7 +112,9 @@ def with_changed_inputs(files: Sequence[Path], root: Path) -> list[Path]:
                 todo += includes(one, root)
         return bool(inputs & changed) or generators_changed and not all(one.exists() for one in inputs)
 
-    return [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
+    due = [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
+    dependents = sum(path.suffix == ".cc" and path not in changed for path in due)
+    return due if dependents <= dependents_max else without_dependents(due, changed, root)
 
 
 def is_python(path: Path) -> bool:
@@ -224,6 +239,8 @@ def main() -> int:
     parser.add_argument("--base", default=LAST_UNCHECKED_COMMIT, help="files added after this commit are new")
     parser.add_argument("--all", action="store_true", help="also check the new files whose inputs did not change")
     parser.add_argument("--record", action="store_true", help=f"if all checks pass, write the current commit to {RECORD}")
+    parser.add_argument("--dependents-max", type=int, default=DEPENDENTS_MAX,
+                        help="if more unchanged sources include a changed header, they are not checked")
     parser.add_argument("files", type=Path, nargs="*", help="check these files instead")
     options = parser.parse_args()
     root, build = options.root.resolve(), options.build.resolve()
@@ -233,7 +250,7 @@ def main() -> int:
     if options.record and (options.files or any(git(root, "status", "-z", "--porcelain"))):
         sys.exit("lint: --record takes no files, and needs a checkout without uncommitted changes.")
     head = git(root, "rev-parse", "HEAD")[0]
-    changed = files if options.all or options.files else with_changed_inputs(files, root)
+    changed = files if options.all or options.files else with_changed_inputs(files, root, options.dependents_max)
     checks = [*python_checks(files, root, build), *go_checks(changed), *typescript_checks(files, root), *format_checks(files),
               *cpp_checks(files, changed, build)]
     failures = 0

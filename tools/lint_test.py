@@ -79,6 +79,9 @@ class Lint(unittest.TestCase):
         self.assertEqual(len(found("--all")), 3)
         self.write({"src/inner.h": "// Changed.\n", "go/go.mod": "module changed\n\ngo 1.21\n"})
         self.assertEqual(found(), ["src/naming_test.cc", "go/main.go"])
+        self.assertEqual(found("--dependents-max=0"), ["go/main.go"])
+        self.write({"src/outer.h": '#include "inner.h"\n// Changed.\n'})
+        self.assertEqual(found("--dependents-max=0"), ["src/naming_test.cc", "go/main.go"])  # it is needed to check that header
         self.write({"tools/linted-commit.txt": "0" * 40})
         self.assertEqual(len(found()), 3)
 

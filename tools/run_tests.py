@@ -25,6 +25,8 @@ THREAD_SANITIZED = ROOT / "build/tsan"
 THREAD_TESTS = {
     "reactors": [],
     "lanes": [],
+    "spread": [],
+    "encryption": ["markers_vanish"],
     "cql": ["every_version", "changed_table", "large_partition", "conditional_batch", "backup", "roles"],
     "tls": ["all_doors"],
     "etcdctl": ["every_node", "swaps", "watches"],
@@ -188,7 +190,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("suite", choices=["all", "only", "peers", "long", "sanitize", "tsan"])
     parser.add_argument("--jobs", type=int, default=2)
-    parser.add_argument("--pattern", default=".", help="for `only`: a regular expression of test names")
+    parser.add_argument("--pattern", default=".", help="for `only`, `peers` and `long`: a regular expression of test names")
     parser.add_argument("--seeds", type=int, default=100, help="for `sanitize`: the number of seeds of each simulation")
     parser.add_argument("--store-costs", action="store_true", help="update test/costs.txt with the times of this run")
     options = parser.parse_args()
@@ -202,8 +204,8 @@ def main() -> int:
             run_thread_sanitized(run)
         elif run.build(RELEASE, "coterie"):
             only = options.suite == "only"
-            selection = ["-R", options.pattern, "--label-exclude", "long|peers"] if only else ["--label-regex", options.suite]
-            run.test("tests", RELEASE, *selection, jobs=TESTS_PER_JOB * run.jobs)
+            labels = ["--label-exclude", "long|peers"] if only else ["--label-regex", options.suite]
+            run.test("tests", RELEASE, "-R", options.pattern, *labels, jobs=TESTS_PER_JOB * run.jobs)
         if options.store_costs:
             store_costs(COSTS, run.seconds)
         return run.summarize()

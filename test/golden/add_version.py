@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Fills a three-node demo with a little of everything that users can store, and packs it as test/golden/vN.tar.xz.
 
-    test/golden/add_version.py BINARY [DIRECTORY]
+    test/golden/add_version.py BINARY [DIRECTORY [--hold N]]
 
-N is the binary's format version. Run it once with the binary of each release that has a new version, and commit the archive; an archive is
-never replaced. It holds the stopped demo as `demo/`, an encrypted backup of it as `backup/`, and that backup's key. checks.py and
+N is the binary's format version, or the one that is held. Run it once with the binary of each release that has a new version, and commit
+the archive; an archive is never replaced.
+It holds the stopped demo as `demo/`, an encrypted backup of it as `backup/`, and that backup's key. checks.py and
 checks_v10.py have the expected values.
 
 Most data is flushed to the engines' files. What is written after the restart, and the paxos keyspace, are in the write-ahead log. One
@@ -400,9 +401,12 @@ def fill_users() -> None:
 
 
 def main() -> None:
+    isolate()
+    if len(sys.argv) == 5 and sys.argv[3] == "--hold":
+        ENVIRONMENT["COTERIE_HOLD_VERSION"] = sys.argv[4]
+        del sys.argv[3:]
     if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
-    isolate()
     directory = Path(sys.argv[2] if len(sys.argv) == 3 else Path(__file__).parent).resolve()
     ROOT.mkdir()
     try:

@@ -5,14 +5,13 @@ import http.client
 import io
 import os
 import socket
-import threading
 
 # A channel that has lost its node connects again only as far as somebody polls, and calls that fail at once do not: with a
 # step every 5 s, as is the default, that took over 10 s, and on a busy machine longer than an attempt may.
 os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100")
 try:
     import grpc
-except ImportError:  # the judge then goes without watches and leases, and says so
+except ImportError:  # only Etcd needs it
     grpc = None
 try:
     import psycopg2
@@ -256,10 +255,6 @@ def first(fields, number, default=0):
     return fields.get(number, [default])[0]
 
 
-def signed(number):
-    return number - (1 << 64) if number >> 63 else number
-
-
 class Etcd:
     """etcd v3 at one node."""
 
@@ -276,9 +271,9 @@ class Etcd:
         except grpc.RpcError as error:
             raise Unknown(str(error.details())) from error
 
-    def put(self, key, value, lease=0):
+    def put(self, key, value):
         """The revision."""
-        done = self.unary("KV/Put", message(f1=key, f2=value, **({"f3": lease} if lease else {})))
+        done = self.unary("KV/Put", message(f1=key, f2=value))
         return first(fields_of(first(done, 1, b"")), 3)
 
     def get(self, key):
@@ -286,48 +281,3 @@ class Etcd:
         done = self.unary("KV/Range", message(f1=key))
         found = [first(fields_of(kv), 5, b"").decode() for kv in done.get(2, [])]
         return (found[0] if found else None), first(fields_of(first(done, 1, b"")), 3)
-
-    def grant(self, ttl):
-        return first(self.unary("Lease/LeaseGrant", message(f1=ttl)), 2)
-
-    def renew(self, lease):
-        """The TTL that is left; 0: there is no such lease."""
-        # On the wire a stream of one message each way. The library's own streams have been seen to outlast their deadline for good.
-        return signed(first(self.unary("Lease/LeaseKeepAlive", message(f1=lease)), 3))
-
-    def watch(self, prefix, start, stopping):
-        """Yields lists of (revision, key, value or None) until the stream ends. Raises Unknown when it breaks."""
-        end = prefix[:-1] + chr(ord(prefix[-1]) + 1)
-        create = message(f1=message(f1=prefix, f2=end, **({"f3": start} if start else {})))
-
-        ended = threading.Event()
-
-        def wait():
-            while not ended.wait(0.2) and not stopping.is_set():
-                pass
-
-        def requests():
-            yield create
-            wait()
-
-        answers = self.channel.stream_stream("/etcdserverpb.Watch/Watch")(requests())
-        canceller = threading.Thread(target=lambda: (wait(), answers.cancel()), daemon=True)
-        canceller.start()
-        try:
-            for answer in answers:
-                fields = fields_of(answer)
-                if first(fields, 4):
-                    raise Unknown("canceled: " + first(fields, 6, b"").decode())
-                events = []
-                for event in fields.get(11, []):
-                    event = fields_of(event)
-                    kv = fields_of(first(event, 2, b""))
-                    deleted = first(event, 1) == 1
-                    events.append((first(kv, 3), first(kv, 1, b"").decode(),
-                                   None if deleted else first(kv, 5, b"").decode()))
-                yield events
-        except grpc.RpcError as error:
-            if not stopping.is_set():
-                raise Unknown(str(error.code())) from error
-        finally:
-            ended.set()  # threads that waited on would be thousands after minutes without a node

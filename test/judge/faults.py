@@ -7,6 +7,7 @@ import struct
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import damage
@@ -54,6 +55,7 @@ class Faults(threading.Thread):
         self.stopping, self.done, self.broken = threading.Event(), [], None
         self.harmed = []  # [(node, when it ended)]: what it alone had may be gone
         self.restarted = []  # [(node, when)]: until it knows what it holds, it passes commands on
+        self.sql_keyspaces = ["postgres"]
 
     def run(self):
         try:
@@ -142,8 +144,11 @@ class Faults(threading.Thread):
     def change_shards(self):
         """SQL's rows move to a new shard, perhaps to another leader, and back. A step may be refused while a leader is missing."""
         border = self.random.choice(BORDERS)
-        for words in (("split", "postgres", border), ("scatter", "postgres"), ("merge", "postgres", border)):
-            self.say(f"shard {words[0]}: exit code {self.demo.coterie('shard', *words).code}")
+        for step, *key in (("split", border), ("scatter",), ("merge", border)):
+            with ThreadPoolExecutor() as pool:
+                changes = [pool.submit(self.demo.coterie, "shard", step, keyspace, *key) for keyspace in self.sql_keyspaces]
+            codes = [change.result().code for change in changes]
+            self.say(f"shard {step}: exit codes {codes}")
             self.last(0.1, 0.6)
 
     def log_of(self, name):

@@ -6,20 +6,18 @@ usage: judge.py BINARY [--seconds N] [--seed S] [--nodes 3|5] [--churn] [--only 
 A run is rounds of about ten seconds. In each, every class of objects has one client at each node, on few keys, while
 one trouble after another comes and goes; then the cluster is healed, the last state is read, and the round is judged:
 
+  protocols     the workloads of `coterie verify` for Redis, SQL, etcd, Consul, Kafka, events, CQL and S3
+  model         its workloads for Redis, with the settings of a keyspace of the Redis model
   registers     main (raft): GET SET SETNX GETDEL SET..GET, WATCH-MULTI-EXEC as compare-and-set: linearizable
   locks         lock (paxos): GET SET SETNX GETDEL: linearizable
   conditionals  an lww keyspace, R=W=2: SETNX and GETDEL: linearizable
   quorums       the same, one writer a key: a read is not older than what was acknowledged before it began
   convergent    cart (crdt): additions count once, nothing acknowledged is lost, nothing removed comes back
-  collections   main: the same of sets and counters there
-  model-registers, model-collections  the same as registers and collections, in a keyspace of the Redis model
+  model-registers  the same as registers, in a keyspace of the Redis model
   objects       the Redis model: keys of every type, with RENAME, DEL and TTLs, hold exactly what their one writer has left there
   conversions   the same while a keyspace is converted from the etcd model
-  watches       etcd: every watcher sees every acknowledged put, in order of revision, once
-  leases        etcd: a key is there while its lease is renewed, and gone some time after
   sessions      cart, R=W=1: a connection reads its own writes, and never older ones, at any node
   expiry        every kind: SET PX at any node is there until then, and gone soon after, by the judge's clock
-  transactions  SQL: lists that serializable transactions append to and read: one order of them explains all that was seen
   row-locks     SQL, read committed: no two transactions that held a row FOR UPDATE at the same time both commit
   audits        SQL, every isolation level: a trigger's audit row exists exactly when its transaction has committed
   foreign-keys  SQL, every isolation level: children are inserted while their parents are deleted; none is left an orphan
@@ -37,7 +35,6 @@ import json
 import random
 import sys
 import tempfile
-import threading
 import time
 from pathlib import Path
 
@@ -48,18 +45,18 @@ import checkers
 import demo_cluster
 from bulk_workloads import Streams
 from checkers import INFINITY, Op
-from clients import Etcd, NotApplied, Redis, Unknown, grpc, psycopg2
+from clients import NotApplied, Redis, Unknown, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
 from overlap_workloads import CRDT, LWW, ConsulLeaders, ConsulLocks, Copies, Deletes
 from redis_workloads import MODEL, Conversions, Objects
-from sql_workloads import Audits, Backups, ForeignKeys, RowLocks, Transactions
+from shared_workloads import Model, Protocols
+from sql_workloads import Audits, Backups, ForeignKeys, RowLocks
 from workload import Class, retry
 
 CART, MAIN, LOCK = 0, 1, 2
 ROUND_SECONDS = 9
 DISK_MEBIBYTES = 1024  # of each of the first nodes, where disks are filled
-LEASE_TTL = 3
 ALONE_SECONDS = 2  # so long, at most, one node alone has what it acknowledged at W=1 while another one is up
 EXPIRY_SECONDS, EXPIRY_PART, EXPIRY_BOUND = 3.0, 0.1, 1.0  # what the README states: a tenth, and a second
 
@@ -172,10 +169,10 @@ class Quorums(Class):
             self.unknown[name])]
 
 
-class Collections(Class):
+class Convergent(Class):
     """Unique members of one set, and additions to one counter, from every node."""
 
-    database = MAIN
+    database = CART
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -231,17 +228,6 @@ class Collections(Class):
             violations += checkers.counter(f"{self.counter} at {name}", self.sum, self.unknown, total)
         return violations
 
-    def converge(self):
-        pass
-
-
-class ModelCollections(Collections):
-    database = MODEL
-
-
-class Convergent(Collections):
-    database = CART
-
     def harmed(self, name, ended, passes_on):
         """What W=1 had on this disk alone when it was damaged may be gone, as promised."""
         for at, who, (verb, _, what) in self.acknowledged_at:
@@ -258,116 +244,6 @@ class Convergent(Collections):
     def converge(self):
         wait_for("cart converges", lambda: self.demo.coterie("keyspace", "digest", "cart").code == 0, seconds=90,
                  evidence=lambda: self.demo.coterie("keyspace", "digest", "cart"))
-
-
-class Watches(Class):
-    """A writer and a watcher at each node."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.puts, self.events, self.seen = {}, {}, {}
-        self.prefix = f"j/w/{self.number}/"
-        self.watchers_stopping = threading.Event()
-        etcd = Etcd(next(iter(self.demo.nodes.values()))["address"])
-        self.begin = retry(lambda: etcd.get("x"))[1] + 1
-        etcd.close()
-
-    def start(self):
-        self.watchers = [threading.Thread(target=self.watch, args=(name, node["address"]), daemon=True)
-                         for name, node in self.demo.nodes.items()]
-        for thread in self.watchers:
-            thread.start()
-        super().start()
-
-    def watch(self, name, host):
-        etcd, next_revision, events = Etcd(host), self.begin, []
-        self.events[name] = events
-        while not self.watchers_stopping.is_set():
-            try:
-                for batch in etcd.watch(self.prefix, next_revision, self.watchers_stopping):
-                    events.extend(batch)
-                    if batch:
-                        next_revision = self.seen[name] = batch[-1][0] + 1
-            except Unknown as error:
-                if "compact" in str(error):
-                    self.crashed.append(f"a watch was overtaken by a compaction: {error}")
-                    return
-                time.sleep(0.05)
-        etcd.close()
-
-    def work(self, name, host, draw):
-        etcd, number = Etcd(host), 0
-        while not self.stopping.is_set():
-            number += 1
-            key, value = f"{self.prefix}{draw.randrange(3)}", f"{name}.{number}"
-            try:
-                revision = etcd.put(key, value)
-                with self.lock:
-                    self.operations += 1
-                    self.puts[revision] = (key, value)
-            except Unknown:
-                time.sleep(0.02)
-            time.sleep(0.005)
-        etcd.close()
-
-    def judge(self):
-        etcd = Etcd(next(iter(self.demo.nodes.values()))["address"])
-        last = retry(lambda: etcd.put(self.prefix + "end", "end"))
-        etcd.close()
-        left = [name for name in self.events if name in self.demo.nodes]  # the others were replaced
-        wait_for("every watcher sees the last put", lambda: all(
-            self.seen.get(name, 0) > last for name in left), seconds=60, evidence=lambda: (last, self.seen))
-        self.watchers_stopping.set()
-        for thread in self.watchers:
-            thread.join()
-        return checkers.watches({name: self.events[name] for name in left}, self.puts)
-
-
-class Leases(Class):
-    """A key with a lease that is renewed a few times and then left alone."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.left, self.early = [], []
-
-    def work(self, name, host, draw):
-        etcd, number = Etcd(host), 0
-        while not self.stopping.is_set():
-            number += 1
-            key = f"j/l/{self.number}/{name}/{number}"
-            try:
-                renewed = time.monotonic()
-                lease = etcd.grant(LEASE_TTL)
-                etcd.put(key, "held", lease)
-            except Unknown:
-                time.sleep(0.1)
-                continue
-            self.operations += 1
-            for _ in range(draw.randrange(1, 5)):
-                self.stopping.wait(draw.uniform(0.2, 0.8))
-                try:
-                    if draw.random() < 0.5:
-                        asked = time.monotonic()
-                        if etcd.renew(lease) > 0:
-                            renewed = asked
-                    value, _ = etcd.get(key)
-                except Unknown:
-                    continue
-                # The fastest clock may gain a twentieth.
-                if value is None and time.monotonic() < renewed + LEASE_TTL * 0.95:
-                    self.early.append(f"{key} was gone {time.monotonic() - renewed:.2f} s after a renewal of {LEASE_TTL} s")
-                if value is None:
-                    break
-            with self.lock:
-                self.left.append(key)
-        etcd.close()
-
-    def judge(self):
-        etcd = Etcd(next(iter(self.demo.nodes.values()))["address"])
-        for key in self.left:
-            wait_for(f"{key} is gone after its lease", lambda: retry(lambda: etcd.get(key))[0] is None, seconds=60)
-        etcd.close()
-        return self.early
 
 
 class Sessions(Class):
@@ -456,14 +332,13 @@ class Expiry(Class):
         return self.wrong
 
 
-CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
-           "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
-           "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
+CLASSES = {"protocols": Protocols, "model": Model,
+           "registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
+           "convergent": Convergent, "sessions": Sessions, "expiry": Expiry,
            "row-locks": RowLocks, "audits": Audits, "foreign-keys": ForeignKeys, "backups": Backups, "streams": Streams,
            "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders,
-           "model-registers": ModelRegisters, "model-collections": ModelCollections, "objects": Objects, "conversions": Conversions}
-NEED_GRPC = {"watches", "leases"}
-NEED_PSYCOPG = {"transactions", "row-locks", "audits", "foreign-keys", "backups", "streams"}
+           "model-registers": ModelRegisters, "objects": Objects, "conversions": Conversions}
+NEED_PSYCOPG = {"row-locks", "audits", "foreign-keys", "backups", "streams"}
 
 
 def serves(demo):
@@ -494,6 +369,8 @@ def round_of(demo, number, options, clocks, disks, totals):
     for each in classes.values():
         each.troubles = faults.done
         each.start()
+    if "protocols" in classes:
+        faults.sql_keyspaces += classes["protocols"].scratch_keyspaces("postgres")
     if not options.churn or number % 3:
         faults.start()
         time.sleep(ROUND_SECONDS)
@@ -538,9 +415,6 @@ def main():
     options.faults = options.faults or [*KINDS, *(["isolate"] if options.seconds >= 300 else [])]
     demo_cluster.end_after(int(options.seconds) + 900)
     checkers.self_test()
-    if grpc is None:
-        demo_cluster.skip("watches and leases, since python3-grpcio is not installed")
-        options.only = [name for name in options.only if name not in NEED_GRPC]
     if psycopg2 is None:
         demo_cluster.skip("the SQL classes, since python3-psycopg2 is not installed")
         options.only = [name for name in options.only if name not in NEED_PSYCOPG]

@@ -1,4 +1,4 @@
-"""The judge's classes for what SQL guarantees: the order of transactions, row locks, triggers, foreign keys and backups."""
+"""The judge's classes for what SQL guarantees: row locks, triggers, foreign keys and backups."""
 
 import shutil
 import time
@@ -36,44 +36,6 @@ class SqlClass(Class):
     @staticmethod
     def begin(sql, level):
         sql.execute(f"BEGIN ISOLATION LEVEL {level}; SET LOCAL lock_timeout = '3s'")
-
-
-class Transactions(SqlClass):
-    """Lists in a table, each a text that only grows."""
-
-    ADD = "INSERT INTO judged VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET list = judged.list || ' ' || excluded.list"
-    READ = "SELECT list FROM judged WHERE key = %s"
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.history = []
-        self.ask("CREATE TABLE IF NOT EXISTS judged (key text PRIMARY KEY, list text)")
-
-    def work(self, name, host, draw):
-        sql, number = Sql(host), 0
-        while not self.stopping.is_set():
-            number += 1
-            wanted = [(self.key("t", draw.randrange(3)), f"{name}.{number}.{i}" if draw.random() < 0.5 else None)
-                      for i in range(draw.randrange(1, 5))]
-            start, outcome, answers = time.monotonic(), "ok", [None] * len(wanted)
-            try:
-                answers = sql.transact(*((self.ADD, (key, added)) if added else (self.READ, (key,)) for key, added in wanted))
-            except NotApplied:
-                outcome = "failed"
-            except Unknown:
-                outcome = "unknown"
-            steps = [checkers.Step(key, added, None if rows is None else [element for (text,) in rows for element in text.split()])
-                     for (key, added), rows in zip(wanted, answers, strict=True)]
-            with self.lock:
-                self.operations += outcome == "ok"
-                self.history.append(checkers.Transaction(start, time.monotonic(), name, steps, outcome))
-            if outcome != "ok":
-                time.sleep(0.02)
-        sql.close()
-
-    def judge(self):
-        final = self.ask("SELECT key, list FROM judged WHERE key LIKE %s", f"j/t/{self.number}/%")
-        return checkers.transactions(self.history, {key: text.split() for key, text in final})
 
 
 class RowLocks(SqlClass):

@@ -65,7 +65,8 @@ def prepare_small(node):
 def small_request(node):
     broker = Broker(node.host).leader("small")
     offset = produce(broker, "small", records(b"small value"))
-    claim(b"small value" in broker.fetch("small", offset)["records"], "a small fetch returns its record")
+    fetched = broker.fetch("small", offset)
+    claim(b"small value" in fetched["records"], "a small fetch returns its record", fetched)
 
 
 @functools.cache
