@@ -93,6 +93,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} is in no backup from the last 7 days."
+      # A failed run is retried after 5 s, and then with growing pauses.
+      - alert: CoterieBackupScheduleFailing
+        expr: count by (job, subject) (coterie_condition{name="backup_failed"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backup schedule {{ $labels.subject }} is failing."
+      - alert: CoterieBackupScheduleOverdue
+        expr: count by (job, subject) (coterie_condition{name="backup_overdue"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backup schedule {{ $labels.subject }} is overdue."
+      - alert: CoterieArchiveStalled
+        expr: count by (job, subject) (coterie_condition{name="archive_stalled"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of backup schedule {{ $labels.subject }} lacks recent writes."
       - alert: CoterieChunksDegraded
         expr: coterie_chunks_degraded > 0
         for: 30m
