@@ -121,6 +121,11 @@ enum class Feature : std::uint8_t {
   kEncryptionAtRest,       ///< encrypted files, the mark of a node that has a key, and S3's AES256
   kLogins,                 ///< OpenID Connect, stored access keys, and revoked tokens
   kTableRegisterReactors,  ///< the Paxos registers of tables on reactors other than the first
+  kBucketRules,            ///< conditions in bucket policies, object lock, and notifications
+  kFileAttributes,         ///< permissions, owners and access times of files
+  kSnsTopics,              ///< SNS topics and their subscriptions
+  kKafkaAdministration,    ///< what Kafka's administration requests store
+  kCqlIndexOptions,        ///< the classes and options of CQL indexes
   kCount,                  ///< not a feature
 };
 
@@ -243,6 +248,11 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kEncryptionAtRest, 11},
     {Feature::kLogins, 11},
     {Feature::kTableRegisterReactors, 11},
+    {Feature::kBucketRules, 11},
+    {Feature::kFileAttributes, 11},
+    {Feature::kSnsTopics, 11},
+    {Feature::kKafkaAdministration, 11},
+    {Feature::kCqlIndexOptions, 11},
 };
 
 static_assert(
