@@ -24,6 +24,7 @@ STATEMENTS = [
     ("USE app",),
     ("SELECT * FROM system.local",),
     ("SELECT * FROM system_schema.columns",),
+    ("SELECT * FROM system_auth.roles", ADMINISTER),
     ("DESCRIBE TABLE t",),
     ("LIST ALL PERMISSIONS OF {user}",),
     ("LIST ROLES OF {user}",),

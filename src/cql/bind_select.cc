@@ -4,6 +4,7 @@
 #include "base/contains.h"
 #include "cql/index.h"
 #include "cql/select.h"
+#include "cql/similarity.h"
 
 namespace coterie::cql {
 namespace {
@@ -69,6 +70,13 @@ CqlStatus CheckSelection(const SelectPlan& plan) {
   return {};
 }
 
+const Index* FindAttachedIndex(const Table& table, const Column& column) {
+  for (const Index& index : table.indexes) {
+    if (index.column == column.id && !index.custom_class.empty()) return &index;
+  }
+  return nullptr;
+}
+
 /// Chooses an index, and refuses what needs ALLOW FILTERING without it.
 CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
   const Where& where = plan.where;
@@ -79,10 +87,8 @@ CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
     const Index* const index = FindIndex(*plan.table, filter);
     // Storage-attached indexes serve ranges, and any number of restrictions. Here those are
     // filtered.
-    const bool attached = std::ranges::any_of(plan.table->indexes, [&](const Index& other) {
-      return other.column == filter.column().id && !other.custom_class.empty() &&
-             (index != nullptr || !filter.column().type.is_collection());
-    });
+    const bool attached = FindAttachedIndex(*plan.table, filter.column()) != nullptr &&
+                          (index != nullptr || !filter.column().type.is_collection());
     served += attached || (index != nullptr && !std::exchange(has_plain_index, true)) ? 1 : 0;
     if (index == nullptr || !index->built || plan.index != nullptr || !where.partition.empty())
       continue;
@@ -93,13 +99,15 @@ CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
   if (where.partition.empty() && (where.token.empty() || served == 0)) {
     for (const auto* group : {&where.prefix, &where.bounds}) {
       for (const Restriction& restriction : *group) {
-        const bool indexed =
-            FindIndex(*plan.table, restriction) != nullptr && !std::exchange(has_plain_index, true);
+        const bool indexed = (!restriction.is_tuple &&
+                              FindAttachedIndex(*plan.table, restriction.column()) != nullptr) ||
+                             (FindIndex(*plan.table, restriction) != nullptr &&
+                              !std::exchange(has_plain_index, true));
         unserved += indexed ? 0 : 1;
       }
     }
   }
-  if (served > 0 && !select.order_by.empty())
+  if (served > 0 && !plan.order.empty())
     return Invalid("ORDER BY with 2ndary indexes is not supported");
   const auto names_several_keys = [&](const Restriction& r) {
     return r.column().kind == Column::Kind::kPartitionKey && r.op == ast::Operator::kIn &&
@@ -142,7 +150,7 @@ CqlStatus BindOrder(const ast::Select& select, SelectPlan& plan) {
       return Invalid("Group by is not supported on only a part of the partition key");
     plan.group_columns = end - table.partition_columns;
   }
-  if (select.order_by.empty()) return {};
+  if (select.order_by.empty() || select.nearest_to) return {};
   if (plan.where.partition.empty()) {
     return Invalid(
         "ORDER BY is only supported when the partition key is restricted by an EQ or an IN");
@@ -161,6 +169,23 @@ CqlStatus BindOrder(const ast::Select& select, SelectPlan& plan) {
   }
   plan.sorts_partitions = std::ranges::any_of(
       plan.where.partition, [&](const Restriction& r) { return !plan.where.Fixes(r.column()); });
+  return {};
+}
+
+CqlStatus BindNearest(Binder& binder, const ast::Select& select, SelectPlan& plan) {
+  const auto& [name, descending] = select.order_by.front();
+  if (select.order_by.size() > 1 || descending || !plan.limit || plan.partition_limit ||
+      plan.aggregates_rows() || plan.distinct) {
+    return Invalid(
+        "ANN ordering needs a LIMIT, and cannot be combined with DESC, other orderings, "
+        "aggregates, DISTINCT or PER PARTITION LIMIT");
+  }
+  COT_ASSIGN(const Column* const column, plan.table->GetColumn(name));
+  const Index* const index = FindAttachedIndex(*plan.table, *column);
+  if (index == nullptr || !IsFloatVector(column->type))
+    return Unknown("ANN ordering needs a vector of floats with a storage-attached index");
+  COT_ASSIGN(Expression wanted, binder.Bind(*select.nearest_to, column->type, name));
+  plan.similarity = NearestScore(*index, *column, std::move(wanted));
   return {};
 }
 
@@ -188,6 +213,7 @@ CqlResult<SelectPlan> BindSelect(KeyspacePtr keyspace, const ast::Select& select
                binder.Bind(*select.per_partition_limit, {TypeId::kInt}, "[per_partition_limit]"));
   }
   COT_TRY(BindOrder(select, plan));
+  if (select.nearest_to) COT_TRY(BindNearest(binder, select, plan));
   if (plan.partition_limit && !plan.aggregates.empty() && !plan.group_columns) {
     return Invalid("PER PARTITION LIMIT is not allowed with aggregate queries");
   }

@@ -126,6 +126,7 @@ CqlResult<Expression> Binder::BindAny(const Term& term, const Type* expected,
     case TermKind::kColumn:
     case TermKind::kField:
     case TermKind::kElement:
+    case TermKind::kSlice:
       if (!selects_) return Refuse(Code::kSyntax, "{} is not a value", SelectorName(term));
       return BindAccess(term);
     default:
@@ -140,6 +141,7 @@ CqlResult<Expression> Binder::BindAccess(const Term& term) {
   }
   const std::string name = SelectorName(term.terms.front());
   COT_ASSIGN(Expression whole, BindAny(term.terms.front(), nullptr, name));
+  if (term.kind == TermKind::kSlice) return BindSlice(term, std::move(whole));
   const Type type = whole.type;
   Expression access{.kind = Expression::Kind::kCall};
   access.arguments.push_back(std::move(whole));
@@ -255,6 +257,10 @@ std::string SelectorName(const Term& term) {
     case TermKind::kElement:
       return fmt::format("{}[{}]", SelectorName(term.terms.front()),
                          SelectorName(term.terms.back()));
+    case TermKind::kSlice:
+      return fmt::format("{}[{}..{}]", SelectorName(term.terms.front()),
+                         term.fields.front() == "from" ? SelectorName(term.terms[1]) : "",
+                         term.fields.back() == "to" ? SelectorName(term.terms.back()) : "");
     case TermKind::kCall:
       break;
     default:

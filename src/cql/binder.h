@@ -49,10 +49,20 @@ class Binder {
   CqlResult<Expression> BindOperator(const ast::Term& call, const Type* expected);
   CqlResult<Expression> BindCast(const ast::Term& cast);
   CqlResult<Expression> BindAggregate(const ast::Term& call, Aggregate::Kind kind);
-  CqlResult<Expression> BindCellProperty(const ast::Term& call, const std::string& name);
+  CqlResult<Expression> BindFloor(const ast::Term& call);
   CqlResult<Expression> BindTimeFunction(const ast::Term& call, const std::string& name);
   CqlResult<Expression> BindArguments(const ast::Term& call, const std::vector<Type>& types,
                                       Type result, Expression::Function function);
+
+  // collection_functions.cc
+  CqlResult<Expression> BindSlice(const ast::Term& slice, Expression whole);
+  CqlResult<Expression> BindCollectionAggregate(const ast::Term& call, Aggregate::Kind kind);
+  CqlResult<Expression> BindMapParts(const ast::Term& call, bool keys);
+  // cell_properties.cc, math_functions.cc, similarity.cc
+  CqlResult<Expression> BindCellProperty(const ast::Term& call, const std::string& name);
+  CqlResult<Expression> BindMath(const ast::Term& call, const std::string& name,
+                                 const Type* expected);
+  CqlResult<Expression> BindSimilarity(const ast::Term& call, const std::string& name);
 
   const Keyspace& keyspace_;
   const Table& table_;

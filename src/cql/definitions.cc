@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "cql/index.h"
 #include "cql/schema/options.h"
 #include "keyspace/tables.h"
@@ -59,6 +60,8 @@ Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edi
   for (;;) {
     COT_CO_ASSIGN(const KeyspacePtr current, engine->catalog()->Get(name));
     Keyspace keyspace = *current;
+    keyspace.takes_index_options =
+        HasFeature(engine->control().map()->active_version, Feature::kCqlIndexOptions);
     COT_CO_ASSIGN(SchemaChange change, edit(keyspace));
     if (change.change.empty()) co_return change;
     placement::TableSchema schema = EncodeSchema(keyspace);

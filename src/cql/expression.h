@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -78,6 +79,24 @@ struct Expression {
 
 inline Expression Constant(Type type, Value value) {
   return {.type = std::move(type), .constant = std::move(value)};
+}
+
+/// A function whose result is null if an argument is null or empty.
+template <class Body>
+Expression::Function Strict(Body body) {
+  return [body = std::move(body)](Values& arguments, const Context&) -> CqlResult<Value> {
+    const bool missing =
+        std::ranges::any_of(arguments, [](const Value& value) { return !value || value->empty(); });
+    if (missing) return Value();
+    return body(arguments);
+  };
+}
+
+inline Expression CallOf(Type type, Expression::Function function, Expression argument) {
+  Expression call{
+      .kind = Expression::Kind::kCall, .type = std::move(type), .function = std::move(function)};
+  call.arguments.push_back(std::move(argument));
+  return call;
 }
 
 struct Aggregate {

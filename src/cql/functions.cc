@@ -24,28 +24,14 @@ constexpr std::pair<std::string_view, Aggregate::Kind> kAggregates[] = {
 constexpr std::string_view kTimeConversions[] = {"totimestamp", "todate", "tounixtimestamp",
                                                  "mintimeuuid", "maxtimeuuid"};
 
+constexpr std::string_view kMathFunctions[] = {"abs", "exp", "log", "log10", "round"};
+constexpr std::string_view kSimilarities[] = {"similaritycosine", "similaritydotproduct",
+                                              "similarityeuclidean"};
+
 /// Whether its type follows from where it stands.
 bool IsUntyped(const Term& term) { return term.kind <= Term::Kind::kMarker; }
 bool IsTemporal(const Type& type) {
   return type.id == kTimestamp || type.id == kDate || type.id == kTimeuuid;
-}
-
-/// A function whose result is null if an argument is null or empty.
-template <class Body>
-Expression::Function Strict(Body body) {
-  return [body = std::move(body)](Values& arguments, const Context&) -> CqlResult<Value> {
-    const bool missing =
-        std::ranges::any_of(arguments, [](const Value& value) { return !value || value->empty(); });
-    if (missing) return Value();
-    return body(arguments);
-  };
-}
-
-Expression Call(Type type, Expression::Function function, Expression argument) {
-  Expression call{
-      .kind = Expression::Kind::kCall, .type = std::move(type), .function = std::move(function)};
-  call.arguments.push_back(std::move(argument));
-  return call;
 }
 
 std::int64_t MillisecondsOf(TypeId type, std::string_view bytes) {
@@ -132,11 +118,29 @@ CqlResult<Value> Token(Values& arguments, const Context&) {
   return EncodeInteger(TokenOf(JoinPartitionKey(key)), 8);
 }
 
-/// The writetime or TTL of a cell.
-Value PropertyOf(const tables::Cell& cell, bool is_ttl, const Context& context) {
-  if (!is_ttl) return EncodeInteger(cell.timestamp, 8);
-  if (cell.expires_s == 0) return std::nullopt;
-  return EncodeInteger(static_cast<std::int64_t>(cell.expires_s - context.now_s), 4);
+/// The latest time up to `ms` that is a whole number of steps after `start_ms`.
+CqlResult<std::int64_t> FloorTime(std::int64_t ms, const CqlDuration& step, std::int64_t start_ms) {
+  constexpr std::int64_t kMsMax = 10'000LL * 366 * kDayMs;
+  if (ms < start_ms)
+    return Invalid("The floor function starting time is greater than the provided time");
+  if (ms > kMsMax || start_ms < -kMsMax)
+    return Invalid("The time is out of range for the floor function");
+  if (step.months < 0 || step.days < 0 || step.nanoseconds < 0 || step.nanoseconds % 1'000'000 != 0)
+    return Invalid(
+        "The floor function needs a duration of whole milliseconds that is not negative");
+  const std::int64_t fixed_ms = step.days * kDayMs + step.nanoseconds / 1'000'000;
+  if (step.months == 0) return fixed_ms == 0 ? ms : ms - (ms - start_ms) % fixed_ms;
+  const auto after = [&](std::int64_t steps) {
+    return AddDuration(start_ms, {.months = steps * step.months}) + steps * fixed_ms;
+  };
+  // Months differ in length, so the number of steps is found by bisection.
+  std::int64_t low = 0;
+  for (std::int64_t high = (ms - start_ms) / (step.months * 28 * kDayMs + fixed_ms) + 1;
+       high - low > 1;) {
+    const std::int64_t middle = (low + high) / 2;
+    (after(middle) <= ms ? low : high) = middle;
+  }
+  return after(low);
 }
 
 }  // namespace
@@ -165,7 +169,7 @@ CqlResult<Expression> Binder::BindOperator(const Term& call, const Type* expecte
     COT_ASSIGN(Expression operand, BindAny(call.terms.front(), numeric, "arg0(system._negate)"));
     const Type type = operand.type.id == kCounter ? Type{kBigint} : operand.type;
     if (!type.is_number()) return Invalid("Cannot negate a value of type {}", ToText(type));
-    Expression negated = Call(type, Arithmetic('*', type, {kVarint}, type), std::move(operand));
+    Expression negated = CallOf(type, Arithmetic('*', type, {kVarint}, type), std::move(operand));
     negated.arguments.push_back(Constant({kVarint}, EncodeInteger(-1, 1)));
     return negated;
   }
@@ -227,7 +231,7 @@ CqlResult<Expression> Binder::BindCast(const Term& cast) {
   } else {
     return Invalid("{} cannot be cast to {}", ToText(from), ToText(to));
   }
-  return Call(to, std::move(function), std::move(operand));
+  return CallOf(to, std::move(function), std::move(operand));
 }
 
 CqlResult<Expression> Binder::BindAggregate(const Term& call, Aggregate::Kind kind) {
@@ -246,32 +250,33 @@ CqlResult<Expression> Binder::BindAggregate(const Term& call, Aggregate::Kind ki
   return bound;
 }
 
-CqlResult<Expression> Binder::BindCellProperty(const Term& call, const std::string& name) {
-  if (!selects_ || call.terms.front().kind != Term::Kind::kColumn) {
-    return Invalid("Coterie supports {}() only on a whole column, in the selection", name);
-  }
-  COT_ASSIGN(const Column* const column, table_.GetColumn(call.terms.front().text));
-  if (column->is_key())
-    return Invalid("Cannot use selection function {} on PRIMARY KEY part {}", name, column->name);
-  const bool is_ttl = name == "ttl";
-  const bool each = column->type.is_multi_cell() && name != "maxwritetime";
-  if (each && column->type.id == kUser)
-    return Invalid("Coterie does not support {}() on non-frozen user types", name);
-  Expression bound{
-      .kind = Expression::Kind::kCall, .type = {is_ttl ? kInt : kBigint}, .column = column};
-  if (each) bound.type = ListOf(bound.type);
-  bound.function = [column, is_ttl, each, type = bound.type](Values&,
-                                                             const Context& context) -> Value {
-    const auto cells =
-        context.row == nullptr ? std::span<const tables::Cell>() : context.row->CellsOf(*column);
-    if (cells.empty()) return std::nullopt;
-    if (!each)
-      return PropertyOf(*std::ranges::max_element(cells, {}, &tables::Cell::timestamp), is_ttl,
-                        context);
-    Values properties;
-    for (const tables::Cell& cell : cells) properties.push_back(PropertyOf(cell, is_ttl, context));
-    return Join(type, properties);
+CqlResult<Expression> Binder::BindFloor(const Term& call) {
+  COT_ASSIGN(Expression time, BindAny(call.terms[0], nullptr, "arg0(system.floor)"));
+  const TypeId from = time.type.id;
+  if (!IsTemporal(time.type) && (from != kTime || call.terms.size() == 3))
+    return Invalid("Function system.floor does not take a {}", ToText(time.type));
+  const TypeId to = from == kTimeuuid ? kTimestamp : from;
+  const auto floor = [from, to](Values& arguments) -> CqlResult<Value> {
+    const CqlDuration step = *DecodeDuration(*arguments[1]);
+    if (to == kTime) {
+      if (step.months != 0 || step.days != 0 || step.nanoseconds < 0 ||
+          step.nanoseconds > kDayMs * 1'000'000)
+        return Invalid("The floor of a time needs a duration of at most 24 hours");
+      const std::int64_t ns = DecodeInteger(*arguments[0]);
+      return EncodeInteger(step.nanoseconds == 0 ? ns : ns - ns % step.nanoseconds, 8);
+    }
+    if (to == kDate && step.nanoseconds != 0)
+      return Invalid("The floor of a date needs a duration of whole days");
+    const std::int64_t start_ms = arguments.size() == 3 ? MillisecondsOf(to, *arguments[2]) : 0;
+    COT_ASSIGN(const std::int64_t ms,
+               FloorTime(MillisecondsOf(from, *arguments[0]), step, start_ms));
+    return FromMilliseconds(to, ms);
   };
+  Expression bound = CallOf({to}, Strict(floor), std::move(time));
+  for (std::size_t i = 1; i < call.terms.size(); ++i) {
+    COT_ASSIGN(bound.arguments.emplace_back(), Bind(call.terms[i], {i == 1 ? kDuration : to},
+                                                    fmt::format("arg{}(system.floor)", i)));
+  }
   return bound;
 }
 
@@ -297,7 +302,7 @@ CqlResult<Expression> Binder::BindTimeFunction(const Term& call, const std::stri
     return Value(MakeTimeuuid(static_cast<std::int64_t>(ticks),
                               greatest ? 0x7f7f7f7f7f7f7f7f : 0x8080808080808080));
   };
-  return Call({to}, Strict(convert), std::move(argument));
+  return CallOf({to}, Strict(convert), std::move(argument));
 }
 
 CqlResult<Expression> Binder::BindCall(const Term& call, const Type* expected) {
@@ -313,10 +318,15 @@ CqlResult<Expression> Binder::BindCall(const Term& call, const Type* expected) {
     for (const Column& column : table_.partition_key()) types.push_back(column.type);
     return BindArguments(call, types, {kBigint}, Token);
   }
+  if (name == "floor" && (count == 2 || count == 3)) return BindFloor(call);
+  if (RangeContains(kSimilarities, name) && count == 2) return BindSimilarity(call, name);
   if (count != 1) return Invalid("Unknown function {} with {} arguments", call.text, count);
   for (const auto& [word, kind] : kAggregates) {
     if (name == word) return BindAggregate(call, kind);
+    if (name == fmt::format("collection{}", word)) return BindCollectionAggregate(call, kind);
   }
+  if (name == "mapkeys" || name == "mapvalues") return BindMapParts(call, name == "mapkeys");
+  if (RangeContains(kMathFunctions, name)) return BindMath(call, name, expected);
   if (name == "writetime" || name == "maxwritetime" || name == "ttl")
     return BindCellProperty(call, name);
   if (RangeContains(kTimeConversions, name)) return BindTimeFunction(call, name);
@@ -325,7 +335,7 @@ CqlResult<Expression> Binder::BindCall(const Term& call, const Type* expected) {
     auto to_json = [type = argument.type](Values& arguments, const Context&) -> CqlResult<Value> {
       return ToJson(type, arguments[0]);
     };
-    return Call({kText}, std::move(to_json), std::move(argument));
+    return CallOf({kText}, std::move(to_json), std::move(argument));
   }
   if (name == "fromjson" && expected != nullptr) {
     return BindArguments(call, {{kText}}, *expected, Strict([type = *expected](Values& arguments) {

@@ -37,7 +37,7 @@ bool IsOfPartitions(const Column& column) {
 std::string EntryPath(const tables::Cell& cell) { return cell.path.value_or(""); }
 
 std::string KeyOfCell(const Index& index, const Type& type, const tables::Cell& cell) {
-  if (!cell.path) return KeyOf(type, cell.value);
+  if (!cell.path) return KeyOf(type, Analyze(Analyzer(index), cell.value));
   if (type.id == TypeId::kSet || index.target == IndexTarget::kKeys) return *cell.path;
   const std::string value = KeyOf(type.parts.back(), ElementValue(type, cell.value));
   return index.target == IndexTarget::kEntries ? *cell.path + value : value;
@@ -47,6 +47,8 @@ std::string KeyOfFilter(const Filter& filter) {
   const Restriction& restriction = *filter.restriction;
   const Type& type = restriction.column().type;
   const std::string& value = *filter.values.front();
+  if (restriction.text_index != nullptr)
+    return KeyOf(type, Analyze(Analyzer(*restriction.text_index), value));
   if (filter.key) return KeyOf(type.parts.front(), *filter.key) + KeyOf(type.parts.back(), value);
   if (restriction.op == ast::Operator::kEqual) return KeyOf(type, value);
   return KeyOf(
@@ -181,6 +183,7 @@ runtime::JobProgress BuildProgress(std::string_view next, std::uint64_t rows, st
 void AddIndexEntries(tables::WriteRequest& request, const Table& table, const Index& index,
                      std::string_view partition, const tables::Row& row, bool is_static,
                      const std::optional<tables::WriteTime>& cleared) {
+  if (index.scans) return;
   const Column& column = table.ColumnById(index.column);
   // A value that is written again under another path would make its entry grow without bound.
   const bool clears =
@@ -210,7 +213,7 @@ void AddIndexEntries(tables::WriteRequest& request, const Table& table, const In
 const Index* FindIndex(const Table& table, const Restriction& restriction) {
   if (restriction.is_tuple) return nullptr;
   for (const Index& index : table.indexes) {
-    if (index.column != restriction.column().id) continue;
+    if (index.column != restriction.column().id || index.scans) continue;
     const bool fits =
         restriction.key                                 ? index.target == IndexTarget::kEntries
         : restriction.op == ast::Operator::kContains    ? index.target == IndexTarget::kValues

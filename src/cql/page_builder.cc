@@ -26,7 +26,31 @@ std::vector<Accumulator> PageBuilder::NewAccumulators() const {
   return {plan_.aggregates.begin(), plan_.aggregates.end()};
 }
 
+CqlStatus PageBuilder::AddIfNearer(const RowView& row) {
+  context_.row = &row;
+  COT_ASSIGN(const Value score, plan_.similarity->Evaluate(context_));
+  if (!score) return {};
+  if (nearest_.size() == nearest_max_) {
+    const auto farthest = std::prev(nearest_.end());
+    if (DecodeReal(*score) <= farthest->first) return {};
+    bytes_ -= farthest->second.second;
+    nearest_.erase(farthest);
+  }
+  const std::size_t before = bytes_;
+  {
+    // Rows replace each other, so only their largest total is reserved.
+    const TemporaryMemory temporary(context_.memory);
+    COT_TRY(Project(&row, nullptr));
+  }
+  if (plan_.json) bytes_ = before + MemoryOf(rows_.back().front());
+  nearest_.emplace(DecodeReal(*score), std::pair(std::move(rows_.back()), bytes_ - before));
+  rows_.pop_back();
+  if (bytes_ <= nearest_reserved_) return {};
+  return context_.Reserve(kResultCopies * (bytes_ - std::exchange(nearest_reserved_, bytes_)));
+}
+
 CqlStatus PageBuilder::Add(const RowView& row) {
+  if (plan_.similarity) return AddIfNearer(row);
   if (!plan_.aggregates_rows()) return Project(&row, nullptr);
   if (BeginsResultRow(row)) {
     if (group_) COT_TRY(CloseGroup());
@@ -103,6 +127,7 @@ CqlStatus PageBuilder::Project(const RowView* row, const Values* aggregates) {
 CqlResult<std::vector<Values>> PageBuilder::Finish(std::size_t limit) {
   // Without GROUP BY, aggregates have a result even over no rows.
   if (group_ || (plan_.aggregates_rows() && !plan_.group_columns)) COT_TRY(CloseGroup());
+  for (auto& [score, row] : nearest_) rows_.push_back(std::move(row.first));
   if (order_.empty()) return std::move(rows_);
   std::ranges::sort(order_);
   std::vector<Values> sorted;

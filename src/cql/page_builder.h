@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,8 @@ class PageBuilder {
   /// `plan` outlives it.
   PageBuilder(const SelectPlan& plan, const Context& context) : plan_(plan), context_(context) {}
 
+  /// For ANN ordering: the result is this many rows with the highest scores.
+  void KeepNearest(std::size_t count) { nearest_max_ = count; }
   /// Whether `row` would begin another row of the result.
   bool BeginsResultRow(const RowView& row) const;
   CqlStatus Add(const RowView& row);
@@ -35,6 +38,7 @@ class PageBuilder {
   };
 
   CqlStatus Project(const RowView* row, const Values* aggregates);
+  CqlStatus AddIfNearer(const RowView& row);
   CqlStatus CloseGroup();
   std::vector<Accumulator> NewAccumulators() const;
 
@@ -44,6 +48,10 @@ class PageBuilder {
   std::vector<Values> rows_;
   std::vector<std::pair<std::string, std::size_t>> order_;  // a sort key and a row
   std::size_t bytes_ = 0;
+  // By score: a projected row, and its share of bytes_.
+  std::multimap<double, std::pair<Values, std::size_t>, std::greater<>> nearest_;
+  std::size_t nearest_max_ = 0;
+  std::size_t nearest_reserved_ = 0;
 };
 
 }  // namespace coterie::cql

@@ -18,6 +18,7 @@ constexpr Knob kPageBytesMax("cql_page_bytes", 8u << 20, 256);
 constexpr Knob kPageMillisecondsMax("cql_page_milliseconds", 1000);
 constexpr std::uint64_t kPagingFormat = 1;
 constexpr std::uint32_t kNoLimit = INT32_MAX;
+constexpr std::uint32_t kNearestRowsMax = 1000;
 
 /// Where a SELECT continues. Clients hold it, and may send it to any node.
 struct PagingState {
@@ -72,6 +73,12 @@ class Scan {
     COT_ASSIGN(limit_, LimitOf(plan_.limit, context_));
     COT_ASSIGN(partition_limit_, LimitOf(plan_.partition_limit, context_));
     if (plan_.distinct) partition_limit_ = 1;
+    if (plan_.similarity) {
+      if (limit_ > kNearestRowsMax)
+        return Invalid("ANN ordering needs a LIMIT of at most {}", kNearestRowsMax);
+      COT_TRY(plan_.similarity->Evaluate(context_));  // checks the vector, even if there is no row
+      page_.KeepNearest(std::exchange(limit_, kNoLimit));
+    }
     request_.table = plan_.table->version;
     request_.single = !where.partition.empty();
     request_.reverse = plan_.reverse;
@@ -97,7 +104,7 @@ class Scan {
           "must either remove the ORDER BY or the IN and sort client side, or disable paging for "
           "this query");
     }
-    paged_ = page_size > 0 && !one_row && !plan_.sorts_partitions;
+    paged_ = page_size > 0 && !one_row && !plan_.sorts_partitions && !plan_.similarity;
     return Resume();
   }
   const std::vector<std::string>& partitions() const { return partitions_; }

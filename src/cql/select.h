@@ -28,6 +28,8 @@ struct SelectPlan {
   bool reverse = false;
   bool sorts_partitions = false;  ///< ORDER BY merges the rows of several partitions
   std::vector<const Column*> order;
+  /// Of ORDER BY ... ANN OF: the score of a row, which is null if it has no usable vector.
+  std::optional<Expression> similarity;
   std::optional<Expression> limit;
   std::optional<Expression> partition_limit;
 

@@ -113,6 +113,8 @@ void AddTable(const Keyspace& keyspace, const Table& table, RowCollector& rows) 
       {"flags", Texts(TypeId::kSet, std::move(flags))},
       {"read_repair_chance", EncodeDouble(0)},
       {"dclocal_read_repair_chance", EncodeDouble(0)}};
+  if (const auto id = table.options.find("id"); id != table.options.end())
+    values.emplace_back("id", ParseScalar({TypeId::kUuid}, id->second.text).value_or(""));
   for (const OptionInfo& info : TableOptions()) {
     const ast::Option option = OptionOf(table, info.name);
     values.emplace_back(info.name, option.map ? TextMap(*option.map)
@@ -139,7 +141,8 @@ void AddColumn(const Table& table, const Column& column, RowCollector& rows) {
 }
 
 void AddIndex(const Table& table, const Index& index, RowCollector& rows) {
-  std::map<std::string, std::string> options{{"target", TargetText(table, index)}};
+  std::map<std::string, std::string> options = index.options;
+  options["target"] = TargetText(table, index);
   if (!index.custom_class.empty()) options["class_name"] = index.custom_class;
   rows.Add({{"keyspace_name", table.keyspace},
             {"table_name", table.name},
@@ -177,6 +180,26 @@ void AddSchema(const Keyspace& keyspace, std::string_view of, RowCollector& rows
   }
 }
 
+/// Password verifiers are never shown.
+void AddRoles(const access::Users& users, bool members, RowCollector& rows) {
+  const auto add = [&rows](const std::string& name, bool login, bool super, const Values& roles) {
+    rows.Add({{"role", name},
+              {"can_login", EncodeInteger(login ? 1 : 0, 1)},
+              {"is_superuser", EncodeInteger(super ? 1 : 0, 1)},
+              {"member_of", roles.empty() ? Value() : Texts(TypeId::kSet, roles)}});
+  };
+  for (const auto& [name, role] : users.roles) {
+    if (!members && users.Find(name) == nullptr) add(name, false, name == access::kRoot, {});
+  }
+  for (const auto& [name, user] : users.users) {
+    Values roles(user.roles.begin(), user.roles.end());
+    const bool super = std::erase(roles, access::kRoot) > 0;
+    if (!members) add(name, !user.disabled, super, roles);
+    for (const Value& role : members ? roles : Values())
+      rows.Add({{"role", role}, {"member", name}});
+  }
+}
+
 /// Tokens are uniform, so the part of the ring that the first rows cover gives the size of all.
 Task<void> AddEstimates(const Call* call, const Keyspace* keyspace, const Table* table,
                         RowCollector* rows) {
@@ -209,6 +232,7 @@ Task<void> AddEstimates(const Call* call, const Keyspace* keyspace, const Table*
     const double in_shard = std::min(static_cast<double>(count) / covered * share, 1e15);
     rows->Add({{"keyspace_name", keyspace->name},
                {"table_name", table->name},
+               {"range_type", "primary"},
                {"range_start", std::to_string(i == 0 ? INT64_MIN : LastToken(shards, i - 1))},
                {"range_end", std::to_string(LastToken(shards, i))},
                {"partitions_count", EncodeInteger(static_cast<std::int64_t>(in_shard), 8)},
@@ -227,6 +251,12 @@ Task<CqlResult<std::vector<tables::Partition>>> SystemRows(const Call* call, con
     AddNodes(engine, name == "local", rows);
     co_return rows.Finish();
   }
+  if (table->keyspace == "system_auth") {
+    COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
+    if (engine.host().access != nullptr)
+      AddRoles(engine.host().access->users(), name == "role_members", rows);
+    co_return rows.Finish();
+  }
   if (name == "prepared_statements") {
     // The texts may hold other users' data. Drivers need only the IDs.
     const bool shows_text = call->Authorize(access::kRead, access::kEveryKeyspace, "").has_value();
@@ -243,7 +273,7 @@ Task<CqlResult<std::vector<tables::Partition>>> SystemRows(const Call* call, con
   for (const auto& [keyspace_name, keyspace] : catalog->keyspaces()) {
     if ((keyspace_name == "system_virtual_schema") == (table->keyspace == "system_virtual_schema"))
       AddSchema(*keyspace, name, rows);
-    if (name != "size_estimates" || keyspace->is_system) continue;
+    if (!name.ends_with("_estimates") || keyspace->is_system) continue;
     for (const auto& [table_name, estimated] : keyspace->tables)
       co_await AddEstimates(call, keyspace.get(), &estimated, &rows);
   }

@@ -96,6 +96,19 @@ CqlStatus CheckInWhere(const Restriction& restriction) {
   return {};
 }
 
+CqlStatus FindTextIndex(const Table& table, Restriction& restriction) {
+  const bool like = restriction.op == Operator::kLike;
+  for (const Index& index : table.indexes) {
+    if (index.column != restriction.column().id || !restriction.type.is_text()) continue;
+    const bool analyzes =
+        restriction.op == Operator::kEqual && !index.scans && !Analyzer(index).is_identity();
+    if (like ? IsSasi(index) : analyzes) restriction.text_index = &index;
+  }
+  if (!like || restriction.text_index != nullptr) return {};
+  return Unknown("LIKE needs a text column with a SASI index, which {} is not",
+                 restriction.column().name);
+}
+
 /// Cassandra allows a second restriction of a column only as the other bound, or as a second test
 /// of a collection's contents.
 bool Conflict(const Restriction& a, const Restriction& b) {
@@ -232,12 +245,17 @@ CqlResult<Filter> MakeFilter(const Restriction& restriction, const Context& cont
       value.reset();
     }
   }
+  if (restriction.text_index != nullptr) {
+    COT_ASSIGN(filter.text,
+               TextMatch::Create(*restriction.text_index, restriction.op, *filter.values.front()));
+  }
   return filter;
 }
 
 bool Filter::Matches(const RowView* row) const {
   const Column& column = restriction->column();
   Value actual = row == nullptr ? std::nullopt : row->Get(column);
+  if (text) return actual && text->Matches(*actual);
   if (restriction->is_tuple && actual) {
     Values parts;
     for (const Column* const part : restriction->columns) parts.push_back(row->Get(*part));
@@ -264,6 +282,7 @@ CqlResult<Where> BindWhere(Binder& binder, const std::vector<Relation>& relation
   for (const Relation& relation : relations) {
     COT_ASSIGN(Restriction restriction, BindRelation(binder, relation));
     COT_TRY(CheckInWhere(restriction));
+    COT_TRY(FindTextIndex(table, restriction));
     std::vector<Restriction>& group = relation.kind == Relation::Kind::kToken ? where.token : rest;
     if (std::ranges::any_of(
             group, [&](const Restriction& other) { return Conflict(other, restriction); })) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cql/binder.h"
+#include "cql/text_match.h"
 
 namespace coterie::cql {
 
@@ -19,6 +20,7 @@ struct Restriction {
   /// Of IN: the listed values, or one marker for the whole list.
   std::vector<Expression> values{};
   bool is_list_marker = false;
+  const Index* text_index = nullptr;  ///< whose options say which texts match
 
   const Column& column() const { return *columns.front(); }
   /// Whether it names its values: = and IN.
@@ -34,6 +36,7 @@ struct Filter {
   const Restriction* restriction = nullptr;
   Value key;
   Values values;
+  std::optional<TextMatch> text{};
   /// `row` null: no row exists, so every column is null.
   bool Matches(const RowView* row) const;
 };

@@ -48,6 +48,7 @@ struct Term {
     kColumn,
     kField,    ///< term.text
     kElement,  ///< term[term]
+    kSlice,    ///< term[from..to]; `fields` names the bounds that it has
     kStar,     ///< in count(*)
   };
   Kind kind = Kind::kNull;
@@ -66,6 +67,7 @@ enum class Operator : std::uint8_t {
   kGreater,
   kGreaterOrEqual,
   kIn,
+  kLike,
   kContains,
   kContainsKey,
 };
@@ -100,6 +102,7 @@ struct Select {
   std::vector<Relation> where;
   std::vector<std::string> group_by;
   std::vector<std::pair<std::string, bool>> order_by;  ///< true: descending
+  std::optional<Term> nearest_to;                      ///< ORDER BY column ANN OF this
   std::optional<Term> per_partition_limit;
   std::optional<Term> limit;
   bool allow_filtering = false;

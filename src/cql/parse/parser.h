@@ -41,6 +41,8 @@ class Parser : public Tokens {
   ast::Term ParseTerm();
   ast::Term ParseProduct();
   ast::Term ParseUnary();
+  /// An element or a slice of `whole`, after the opening bracket.
+  ast::Term ParseSubscript(ast::Term whole);
   ast::Term ParsePrimary();
   ast::Term ParseConstant();
   ast::Term ParseMarker();

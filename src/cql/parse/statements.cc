@@ -1,4 +1,5 @@
 // Reads, writes and DESCRIBE, and the choice among all statements.
+#include <algorithm>
 #include <utility>
 
 #include "cql/parse/parse.h"
@@ -46,7 +47,6 @@ Relation Parser::ParseRelation() {
   } else {
     relation.target = ParseTarget();
   }
-  if (Is("like")) FailUnsupported("LIKE, which needs a SASI index");
   if (Is("is")) FailUnsupported("IS NOT NULL, which is only for materialized views");
   if (relation.kind != Relation::Kind::kToken && Accept("in")) {
     relation.op = Operator::kIn;
@@ -57,6 +57,8 @@ Relation Parser::ParseRelation() {
   constexpr std::string_view kComparisons[] = {"=", "!=", "<", "<=", ">", ">="};
   if (relation.kind == Relation::Kind::kColumn && Accept("contains")) {
     relation.op = Accept("key") ? Operator::kContainsKey : Operator::kContains;
+  } else if (relation.kind == Relation::Kind::kColumn && Accept("like")) {
+    relation.op = Operator::kLike;
   } else {
     const auto* const found = std::ranges::find_if(
         kComparisons, [this](std::string_view symbol) { return Accept(symbol); });
@@ -99,7 +101,13 @@ ast::Select Parser::ParseSelect() {
   if (Accept({"order", "by"})) {
     do {
       std::string column = Identifier();
-      if (Is("ann")) FailUnsupported("vector search");
+      if (Accept({"ann", "of"})) {
+        if (select.nearest_to) Fail(Code::kInvalid, "Cannot specify more than one ANN ordering");
+        select.nearest_to = ParseTerm();
+      }
+      // If a column is repeated, its last direction counts.
+      if (!select.order_by.empty() && select.order_by.back().first == column)
+        select.order_by.pop_back();
       select.order_by.emplace_back(std::move(column), !Accept("asc") && Accept("desc"));
     } while (Accept(","));
   }
@@ -131,6 +139,8 @@ void Parser::ParseIf(Modify& modify) {
   do {
     if (!IsIdentifier()) FailExpecting("a column");
     modify.conditions.push_back(ParseRelation());
+    if (modify.conditions.back().op == Operator::kLike)
+      Fail(Code::kSyntax, "A condition cannot use LIKE");
   } while (Accept("and"));
 }
 

@@ -81,6 +81,19 @@ Term Parser::ParseProduct() {
   return term;
 }
 
+Term Parser::ParseSubscript(Term whole) {
+  Term term = Compose(Term::Kind::kElement, "", std::move(whole));
+  const bool has_from = !Is("..");
+  if (has_from) term.terms.push_back(ParseTerm());
+  if (!Accept("..")) return term;
+  term.kind = Term::Kind::kSlice;
+  if (has_from) term.fields.emplace_back("from");
+  if (has_from && Is("]")) return term;
+  term.fields.emplace_back("to");
+  term.terms.push_back(ParseTerm());
+  return term;
+}
+
 Term Parser::ParseUnary() {
   const bool negative = Accept("-");
   Term term = ParsePrimary();
@@ -91,8 +104,7 @@ Term Parser::ParseUnary() {
         continue;
       }
       Take();
-      if (!Is("..")) term = Compose(Term::Kind::kElement, "", std::move(term), ParseTerm());
-      if (Is("..")) FailUnsupported("slices of collections");
+      term = ParseSubscript(std::move(term));
       Expect("]");
     }
   }

@@ -24,12 +24,11 @@ std::size_t SkipWhile(std::string_view text, std::size_t at, Predicate predicate
   return at;
 }
 
-bool StartsWithUuid(std::string_view text) {
-  constexpr std::string_view kShape = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-  return text.size() >= kShape.size() &&
-         std::ranges::equal(kShape, text.substr(0, kShape.size()), [](char shape, char c) {
-           return shape == '-' ? c == '-' : IsHexDigit(c);
-         });
+/// In `shape`, x stands for a hexadecimal digit and 9 for a decimal one.
+bool StartsWithShape(std::string_view text, std::string_view shape) {
+  return std::ranges::equal(shape, text.substr(0, shape.size()), [](char wanted, char c) {
+    return wanted == 'x' ? IsHexDigit(c) : wanted == '9' ? IsDigit(c) : c == wanted;
+  });
 }
 
 /// False: a comment does not end.
@@ -70,7 +69,10 @@ Token ScanNumber(std::string_view text) {
 /// kEnd: `text` begins with no token.
 Token Scan(std::string_view text) {
   const char first = text.front();
-  if (StartsWithUuid(text)) return {Token::Kind::kUuid, text.substr(0, 36)};
+  if (StartsWithShape(text, "P9999-99-99T99:99:99"))
+    return {Token::Kind::kDuration, text.substr(0, 20)};
+  if (StartsWithShape(text, "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"))
+    return {Token::Kind::kUuid, text.substr(0, 36)};
   if (IsLetter(first)) return {Token::Kind::kWord, text.substr(0, SkipWhile(text, 0, IsWordPart))};
   if (IsDigit(first)) return ScanNumber(text);
   if (text.starts_with("$$")) {

@@ -31,6 +31,12 @@ constexpr std::string_view kSystemTables[] = {
     "system.size_estimates (keyspace_name text, table_name text, range_start text, "
     "range_end text, mean_partition_size bigint, partitions_count bigint, "
     "PRIMARY KEY (keyspace_name, table_name, range_start, range_end))",
+    "system.table_estimates (keyspace_name text, table_name text, range_type text, "
+    "range_start text, range_end text, mean_partition_size bigint, partitions_count bigint, "
+    "PRIMARY KEY (keyspace_name, table_name, range_type, range_start, range_end))",
+    "system_auth.roles (role text PRIMARY KEY, can_login boolean, is_superuser boolean, "
+    "member_of frozen<set<text>>, salted_hash text)",
+    "system_auth.role_members (role text, member text, PRIMARY KEY (role, member))",
     "system.prepared_statements (prepared_id blob PRIMARY KEY, logged_keyspace text, "
     "query_string text)",
     "system.\"IndexInfo\" (table_name text, index_name text, value blob, "
@@ -54,6 +60,9 @@ constexpr std::string_view kSystemTables[] = {
     "system_schema.indexes (keyspace_name text, table_name text, index_name text, kind text, "
     "options frozen<map<text, text>>, PRIMARY KEY (keyspace_name, table_name, index_name))",
     // The rest are always empty, since Coterie has no such objects.
+    "system_schema.dropped_columns (keyspace_name text, table_name text, column_name text, "
+    "dropped_time timestamp, kind text, type text, "
+    "PRIMARY KEY (keyspace_name, table_name, column_name))",
     "system_schema.functions (keyspace_name text, function_name text, "
     "argument_types frozen<list<text>>, argument_names frozen<list<text>>, body text, "
     "called_on_null_input boolean, language text, return_type text, "
@@ -135,7 +144,9 @@ Catalog::Catalog(const Catalog& before, const placement::ClusterMap& map) {
   }
   for (const auto& [stored_name, stored] : map.keyspaces) {
     const std::string name = KeyspaceName(stored_name);
-    if (!keyspace::HoldsTables(stored.promise) || keyspaces_.contains(name)) continue;
+    // Version 10 let users create system_auth, and their data must stay readable.
+    const bool reserved = keyspaces_.contains(name) && name != "system_auth";
+    if (!keyspace::HoldsTables(stored.promise) || reserved) continue;
     if (KeyspacePtr known = before.Find(name); known != nullptr && IsCurrent(*known, stored)) {
       keyspaces_[name] = std::move(known);
     } else if (CqlResult<Keyspace> decoded = DecodeSchema(stored)) {

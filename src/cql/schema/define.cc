@@ -5,7 +5,9 @@
 
 #include "base/contains.h"
 #include "base/user_text.h"
+#include "cql/schema/index_options.h"
 #include "cql/schema/options.h"
+#include "cql/types/text.h"
 
 namespace coterie::cql {
 namespace {
@@ -103,7 +105,14 @@ CqlResult<SchemaChange> CreateTable(Keyspace& keyspace, const Definition& defini
     COT_TRY(AddColumn(keyspace, table, column));
   COT_TRY(SetPrimaryKey(table, definition));
   COT_TRY(CheckColumns(table));
-  COT_TRY(SetOptions(table, definition.options));
+  ast::Options options = definition.options;
+  // It is only shown back. DESCRIBE WITH INTERNALS and Cassandra's snapshots write it.
+  if (auto given = options.extract("id")) {
+    if (ParseScalar({TypeId::kUuid}, given.mapped().text).value_or("").empty())
+      return Refuse(Code::kConfiguration, "Invalid table id");
+    table.options.insert(std::move(given));
+  }
+  COT_TRY(SetOptions(table, options));
   keyspace.tables[name] = std::move(table);
   return SchemaChange{"CREATED", "TABLE", keyspace.name, name};
 }
@@ -180,17 +189,9 @@ CqlResult<IndexTarget> TargetOf(const Table& table, const Column& column, IndexT
 
 /// False: it exists.
 CqlResult<bool> CreateIndex(Keyspace& keyspace, Table& table, const Definition& definition) {
-  const std::string kind = user_text::Lowercase(definition.index_class);
-  if (kind.contains("sasi")) return Invalid("Coterie does not support SASI indexes");
-  const bool attached = kind == "sai" || kind.ends_with("storageattachedindex");
-  if (!attached && !kind.empty() && kind != "legacy_local_table") {
-    return Invalid("Coterie does not support custom index classes");
-  }
-  if (!definition.options.empty()) return Invalid("Coterie does not support index options");
   COT_ASSIGN(const Column* const column, table.GetColumn(definition.columns.front().name));
-  Index index{.name = definition.index,
-              .column = column->id,
-              .custom_class = attached ? definition.index_class : ""};
+  Index index{.name = definition.index, .column = column->id};
+  COT_TRY(ConfigureIndex(keyspace, *column, definition, index));
   COT_ASSIGN(index.target, TargetOf(table, *column, definition.index_target));
   const bool duplicate = std::ranges::any_of(table.indexes, [&](const Index& other) {
     return other.column == index.column && other.target == index.target;

@@ -157,7 +157,7 @@ CqlStatus SetOptions(Table& table, const ast::Options& options) {
   for (auto [name, option] : options) {
     // Cassandra 4 dropped these two. Schemas that were written for 3 still have them.
     if (name == "read_repair_chance" || name == "dclocal_read_repair_chance") continue;
-    if (name == "id") return Invalid("Coterie does not support the table option id");
+    if (name == "id") return Refuse(Code::kConfiguration, "Cannot alter table id");
     const auto* const info = std::ranges::find(kOptions, name, &OptionInfo::name);
     if (info == std::end(kOptions)) return Refuse(Code::kSyntax, "Unknown property '{}'", name);
     if (option.map.has_value() != (info->type == TypeId::kMap)) {

@@ -15,6 +15,8 @@ namespace coterie::cql {
 namespace {
 
 constexpr std::uint64_t kDefinitionFormat = 1;
+/// Each index is followed by its options. It is written only for a keyspace that needs it.
+constexpr std::uint64_t kFormatWithIndexOptions = 2;
 /// User-defined types are expanded where they are used, so these bound what a few of them can cost.
 constexpr std::size_t kTypeSizeMax = 2000;
 constexpr int kTypeDepthMax = 32;
@@ -118,7 +120,7 @@ Pairs GetPairs(VarintReader& in) {
   return in.List([&] { return Pairs::value_type{in.Bytes(), in.Bytes()}; });
 }
 
-void PutTable(std::string& out, const Table& table) {
+void PutTable(std::string& out, const Table& table, std::uint64_t format) {
   PutLengthPrefixed(out, table.name);
   PutVarint(out, table.version.id);
   PutVarint(out, table.created_id);
@@ -143,6 +145,9 @@ void PutTable(std::string& out, const Table& table) {
     PutVarint(out, static_cast<std::uint64_t>(index.target));
     PutLengthPrefixed(out, index.custom_class);
     PutVarint(out, index.built);
+    if (format == kDefinitionFormat) return;
+    PutPairs(out, index.options);
+    PutVarint(out, index.scans);
   });
 }
 
@@ -151,7 +156,7 @@ std::unexpected<CqlError> Malformed(const Keyspace& keyspace) {
 }
 
 CqlResult<Table> GetTable(VarintReader& in, const Keyspace& keyspace,
-                          const placement::TableSchema& schema) {
+                          const placement::TableSchema& schema, std::uint64_t format) {
   Table table{.keyspace = keyspace.name,
               .name = in.Bytes(),
               .version = {in.Varint()},
@@ -172,8 +177,12 @@ CqlResult<Table> GetTable(VarintReader& in, const Keyspace& keyspace,
     option.map.emplace(pairs.begin(), pairs.end());
   }
   table.indexes = in.List([&] {
-    return Index{in.Bytes(), in.Varint(), in.Varint32(), static_cast<ast::IndexTarget>(in.Varint()),
-                 in.Bytes(), in.Flag()};
+    Index index{in.Bytes(), in.Varint(), in.Varint32(), static_cast<ast::IndexTarget>(in.Varint()),
+                in.Bytes(), in.Flag()};
+    if (format == kDefinitionFormat) return index;
+    for (auto& option : GetPairs(in)) index.options.insert(std::move(option));
+    index.scans = in.Flag();
+    return index;
   });
   table.Arrange();
   const auto stored = schema.tables.find(table.version.id);
@@ -293,7 +302,13 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
   placement::TableSchema schema{.revision = keyspace.revision + 1,
                                 .next_table = keyspace.next_table};
   std::string& out = schema.definition;
-  PutVarint(out, kDefinitionFormat);
+  std::uint64_t format = kDefinitionFormat;
+  for (const auto& [name, table] : keyspace.tables) {
+    for (const Index& index : table.indexes) {
+      if (index.scans || !index.options.empty()) format = kFormatWithIndexOptions;
+    }
+  }
+  PutVarint(out, format);
   PutPairs(out, keyspace.replication);
   PutList(out, keyspace.types, [&](const auto& entry) {
     const Type& type = entry.second;
@@ -306,7 +321,7 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
   });
   PutList(out, keyspace.tables, [&](const auto& entry) {
     const Table& table = entry.second;
-    PutTable(out, table);
+    PutTable(out, table, format);
     const auto grace_s = static_cast<std::uint32_t>(IntegerOption(table, "gc_grace_seconds"));
     schema.tables[table.version.id] = {table.version.revision, grace_s, table.dropped_columns};
     for (const Index& index : table.indexes)
@@ -329,11 +344,13 @@ CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
       .next_table = schema.next_table};
   if (schema.revision > 0) {
     VarintReader in(schema.definition);
-    if (in.Varint() != kDefinitionFormat) return Malformed(keyspace);
+    const std::uint64_t format = in.Varint();
+    if (format != kDefinitionFormat && format != kFormatWithIndexOptions)
+      return Malformed(keyspace);
     for (auto& [name, value] : GetPairs(in)) keyspace.replication[name] = std::move(value);
     COT_TRY(GetTypes(in, keyspace));
     for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
-      COT_ASSIGN(Table table, GetTable(in, keyspace, schema));
+      COT_ASSIGN(Table table, GetTable(in, keyspace, schema, format));
       keyspace.tables[table.name] = std::move(table);
     }
     if (!in.Finished()) return Malformed(keyspace);

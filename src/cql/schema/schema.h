@@ -38,6 +38,9 @@ struct Index {
   ast::IndexTarget target = ast::IndexTarget::kDefault;  ///< kDefault: of a scalar
   std::string custom_class;
   bool built = false;  ///< it has the rows that were written before it was created
+  // The rest needs Feature::kCqlIndexOptions.
+  std::map<std::string, std::string> options{};
+  bool scans = false;  ///< it has no entries, and its queries read the table
 };
 
 struct Table {
@@ -78,6 +81,7 @@ struct Keyspace {
   decltype(keyspace::Promise::data_centers) data_centers;
   std::size_t shards = 1;
   bool durable_writes = true;
+  bool takes_index_options = false;  ///< is set only for a change of the schema
   std::uint64_t revision = 0;
   tables::TableId next_table = 1;
 

@@ -81,10 +81,11 @@ std::string TargetText(const Table& table, const Index& index) {
 
 std::string CreateStatement(const Table& table, const Index& index) {
   const bool custom = !index.custom_class.empty();
-  return fmt::format("CREATE {}INDEX {} ON {}.{} ({}){};", custom ? "CUSTOM " : "",
+  return fmt::format("CREATE {}INDEX {} ON {}.{} ({}){}{};", custom ? "CUSTOM " : "",
                      QuoteName(index.name), QuoteName(table.keyspace), QuoteName(table.name),
                      TargetText(table, index),
-                     custom ? " USING " + QuoteText(index.custom_class) : "");
+                     custom ? " USING " + QuoteText(index.custom_class) : "",
+                     index.options.empty() ? "" : " WITH OPTIONS = " + MapText(index.options));
 }
 
 }  // namespace coterie::cql

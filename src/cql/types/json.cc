@@ -26,10 +26,19 @@ std::string ScalarToJson(const Type& type, std::string_view bytes) {
   return type.is_number() || type.id == TypeId::kBoolean ? text : Quote(text);
 }
 
+/// SQL's reader refuses the escape of NUL, so it reads the pieces between those.
 CqlResult<std::string> Unquote(std::string_view quoted) {
-  auto text = sql::ReadJsonString(quoted);
-  if (!text) return Invalid("Could not decode JSON string: {}", text.error().message);
-  return std::move(*text);
+  constexpr std::string_view kNul = "\\u0000";
+  std::string text;
+  for (std::string_view rest = quoted.substr(1, quoted.size() - 2);; text += '\0') {
+    std::size_t end = rest.find('\\');
+    while (end != rest.npos && !rest.substr(end).starts_with(kNul)) end = rest.find('\\', end + 2);
+    const auto piece = sql::ReadJsonString(fmt::format("\"{}\"", rest.substr(0, end)));
+    if (!piece) return Invalid("Could not decode JSON string: {}", piece.error().message);
+    text += *piece;
+    if (end == rest.npos) return text;
+    rest.remove_prefix(end + kNul.size());
+  }
 }
 
 /// A key in double quotes keeps its case.

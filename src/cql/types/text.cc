@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <cctz/civil_time.h>
+#include <cctz/time_zone.h>
 
 #include <algorithm>
 #include <charconv>
@@ -79,6 +80,21 @@ std::optional<std::int64_t> ScanTime(Scanner& in, bool needs_seconds) {
   return hour * kHourNs + minute * kMinuteNs + second * kSecondNs + *ParseInteger(fraction);
 }
 
+/// As in Java, an abbreviation names a region, whose daylight saving time applies.
+std::optional<cctz::time_zone> ZoneOf(std::string_view abbreviation) {
+  constexpr std::array<const char*, 3> kZones[] = {
+      {"PST", "PDT", "America/Los_Angeles"}, {"MST", "MDT", "America/Denver"},
+      {"CST", "CDT", "America/Chicago"},     {"EST", "EDT", "America/New_York"},
+      {"CET", "CEST", "Europe/Paris"},       {"JST", "JST", "Asia/Tokyo"}};
+  for (const auto& [standard, daylight, region] : kZones) {
+    cctz::time_zone zone;
+    if ((abbreviation == standard || abbreviation == daylight) &&
+        cctz::load_time_zone(region, &zone))
+      return zone;
+  }
+  return std::nullopt;
+}
+
 // A time without a zone is in UTC, whatever the node's zone is.
 std::optional<std::int64_t> ParseTimestamp(std::string_view text) {
   if (const auto ms = ParseInteger(text)) return ms;
@@ -91,6 +107,10 @@ std::optional<std::int64_t> ParseTimestamp(std::string_view text) {
   }
   if (!days || !ns) return std::nullopt;
   in.Skip(" ");
+  if (const auto zone = ZoneOf(in.rest)) {
+    const auto local = cctz::civil_second() + (*days * 86'400 + *ns / kSecondNs);
+    return zone->lookup(local).pre.time_since_epoch().count() * 1000 + *ns / 1'000'000 % 1000;
+  }
   std::ignore = in.Skip("Z") || in.Skip("UTC") || in.Skip("GMT");
   std::int64_t offset_minutes = 0;
   if (const bool east = in.Skip("+"); east || in.Skip("-")) {
