@@ -93,6 +93,19 @@ json::Object ControlCluster(const std::vector<runtime::Address>& servers) {
   return cluster;
 }
 
+/// Envoy reads the files itself, so the key never reaches the cluster.
+Result<json::Array> GatewaySecrets(const MeshOptions& options) {
+  json::Object files;
+  for (const auto& [field, path] : {std::pair("certificate_chain", options.gateway_certificate),
+                                    {"private_key", options.gateway_key}}) {
+    COT_ASSIGN(const std::string pem, ReadTextFile(path));
+    if (!pem.contains("-----BEGIN"))
+      return Fail(ErrorCode::kInvalidArgument, fmt::format("{} is not a PEM file.", path));
+    files.Add(field, json::Object{{"filename", AbsolutePath(path)}});
+  }
+  return ListOfOne({{"name", xds::kGatewaySecret}, {"tls_certificate", files}});
+}
+
 Status WriteIdentity(MeshClient& client, const MeshOptions& options) {
   COT_ASSIGN(const Json identity,
              client.Call("POST", "/identities/" + text::PercentEncode(options.service)));
@@ -108,7 +121,10 @@ Status WriteIdentity(MeshClient& client, const MeshOptions& options) {
 
 Result<std::string> EnvoyBootstrap(MeshClient& client, const MeshOptions& options) {
   std::map<std::string, std::string> metadata{
-      {"listen", options.listen}, {"app", options.app}, {"gateway", options.gateway}};
+      {"listen", options.listen},
+      {"app", options.app},
+      {options.gateway_certificate.empty() ? "gateway" : "tls_gateway", options.gateway}};
+  if (options.trusted_hops > 0) metadata["trusted_hops"] = std::to_string(options.trusted_hops);
   for (std::string_view upstream : options.upstreams) {
     const std::string_view service = text::Cut(upstream, '=');
     metadata["upstreams"] += fmt::format(
@@ -132,11 +148,16 @@ Result<std::string> EnvoyBootstrap(MeshClient& client, const MeshOptions& option
                          {"grpc_services", ListOfOne({{"envoy_grpc", grpc}})}};
   const json::Object source{
       {"ads", json::Object()}, {"resource_api_version", "V3"}, {"initial_fetch_timeout", "0s"}};
+  json::Object resources{{"clusters", json::Array().Add(ControlCluster(servers))}};
+  if (!options.gateway_certificate.empty()) {
+    COT_ASSIGN(const json::Array secrets, GatewaySecrets(options));
+    resources.Add("secrets", secrets);
+  }
   json::Object bootstrap{
       {"node", node},
       {"dynamic_resources",
        json::Object{{"ads_config", ads}, {"cds_config", source}, {"lds_config", source}}},
-      {"static_resources", json::Object{{"clusters", json::Array().Add(ControlCluster(servers))}}}};
+      {"static_resources", resources}};
   if (!options.admin.empty()) {
     COT_ASSIGN(const runtime::Address admin, xds::ParseSocketAddress(options.admin));
     bootstrap.Add("admin", json::Object{{"address", SocketJson(admin)}});

@@ -64,6 +64,32 @@ class MeshCommands {
     top.AddFlag("--watch", options_->watch, "repeat until interrupted");
   }
 
+  void DescribeGateway(Command& proxy) {
+    Option* const gateway =
+        proxy.AddOption("--gateway", options_->gateway, "accept HTTP from outside the mesh here")
+            ->TypeName("IP:PORT");
+    gateway->Needs(proxy
+                       .AddOption("--expose", options_->exposed,
+                                  "route a host name of the gateway, or all others, to a service")
+                       ->TypeName("SERVICE[=HOST]")
+                       ->Needs(gateway));
+    Option* const certificate =
+        proxy
+            .AddOption("--gateway-cert", options_->gateway_certificate,
+                       "serve HTTPS at the gateway with this PEM certificate chain")
+            ->TypeName("FILE")
+            ->Needs(gateway);
+    certificate->Needs(
+        proxy
+            .AddOption("--gateway-key", options_->gateway_key, "the private key of --gateway-cert")
+            ->TypeName("FILE")
+            ->Needs(certificate));
+    proxy
+        .AddOption("--trusted-hops", options_->trusted_hops,
+                   "number of proxies before the gateway whose X-Forwarded headers are trusted")
+        ->Needs(gateway);
+  }
+
   void AddDataPlane() {
     Command& proxy =
         AddForService("proxy", "Run Envoy as a service's sidecar or as a gateway.", MeshProxy);
@@ -85,15 +111,7 @@ class MeshCommands {
         ->Needs(listen);
     proxy.AddOption("--upstream", options_->upstreams, "forward a local port to a service")
         ->TypeName("SERVICE=[IP:]PORT");
-    Option* const gateway = proxy
-                                .AddOption("--gateway", options_->gateway,
-                                           "accept plain HTTP from outside the mesh here")
-                                ->TypeName("IP:PORT");
-    gateway->Needs(proxy
-                       .AddOption("--expose", options_->exposed,
-                                  "route a host name of the gateway, or all others, to a service")
-                       ->TypeName("SERVICE[=HOST]")
-                       ->Needs(gateway));
+    DescribeGateway(proxy);
     DescribeInstance(proxy);
     proxy
         .AddOption("--drain-time", options_->drain_s,

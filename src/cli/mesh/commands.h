@@ -38,6 +38,9 @@ struct MeshOptions {
   std::string app;
   std::vector<std::string> upstreams;
   std::string gateway;
+  std::string gateway_certificate;
+  std::string gateway_key;
+  std::uint32_t trusted_hops = 0;
   std::vector<std::string> exposed;
   std::string admin;
   std::uint32_t drain_s = 5;

@@ -18,6 +18,8 @@ constexpr std::size_t kHeaderBytes = 12;
 constexpr std::size_t kPlainUdpBytesMax = 512;
 constexpr std::size_t kRecordBytesMin = 16;
 constexpr std::size_t kInstancesMax = 1000;
+constexpr std::size_t kAliasesMax = 3;           // in one chain
+constexpr std::size_t kAliasedInstancesMax = 8;  // so that the response fits a datagram
 
 /// 4 or 16 bytes; empty for a host name.
 std::string AddressBytes(const std::string& address) {
@@ -135,12 +137,32 @@ class Lookup {
   }
 
   void AddAddress(Response& response, const std::string& address) const {
+    const std::string owner = aliases_.empty() ? "" : aliases_.back();
     const std::string bytes = AddressBytes(address);
     if (bytes.empty()) {
-      response.Add(LDNS_SECTION_ANSWER, "", LDNS_RR_TYPE_CNAME, {NameField(address)});
+      response.Add(LDNS_SECTION_ANSWER, owner, LDNS_RR_TYPE_CNAME, {NameField(address)});
+      FollowAlias(response, address);
     } else if (Wants(TypeOf(bytes))) {
-      AddIp(response, LDNS_SECTION_ANSWER, "", bytes);
+      AddIp(response, LDNS_SECTION_ANSWER, owner, bytes);
     }
+  }
+
+  /// Adds the addresses of a name in this zone, because stub resolvers do not ask again.
+  void FollowAlias(Response& response, const std::string& alias) const {
+    auto name = mesh::ParseDnsName(alias, zone_.registry.settings());
+    if (!name || (type_ != LDNS_RR_TYPE_A && type_ != LDNS_RR_TYPE_AAAA) ||
+        aliases_.size() == kAliasesMax || std::ranges::count(aliases_, alias) > 0) {
+      return;
+    }
+    Lookup target(zone_, query_, std::move(*name), type_);
+    target.aliases_ = aliases_;
+    target.aliases_.push_back(alias);
+    if (target.name_.kind == Kind::kHost) target.AddOther(response);
+    if (target.name_.kind != Kind::kService) return;
+    target.FindInstances();
+    mesh::DrawByWeight(target.endpoints_, kAliasedInstancesMax, zone_.random);
+    for (const mesh::Endpoint& endpoint : target.endpoints_)
+      target.AddAddress(response, endpoint.address());
   }
 
   /// Returns a name for the address, whose record it adds to the additional section.
@@ -182,6 +204,7 @@ class Lookup {
   bool exists_ = false;
   std::vector<mesh::Endpoint> endpoints_;
   std::set<std::string> added_;
+  std::vector<std::string> aliases_;  // that lead from the question to name_
 };
 
 }  // namespace

@@ -106,6 +106,15 @@ Extension ServerTls(Dialect dialect, const mesh::Admission& callers) {
   return TlsSocket("DownstreamTlsContext", context);
 }
 
+Extension GatewayTls() {
+  TlsContext context;
+  TlsContext::Common& common = *context.mutable_common_tls_context();
+  common.add_tls_certificate_sds_secret_configs()->set_name(kGatewaySecret);
+  common.add_alpn_protocols("h2");
+  common.add_alpn_protocols("http/1.1");
+  return TlsSocket("DownstreamTlsContext", context);
+}
+
 Rbac AccessRules(const mesh::Registry& registry, const std::string& service) {
   const mesh::Admission admission = mesh::AdmissionOf(registry, service);
   Rbac rbac;

@@ -88,9 +88,10 @@ class ListenerBuilder {
 
   Listener& listener() { return listener_; }
 
-  Listener::Chain& AddHttp(const std::string& route) {
+  Listener::Chain& AddHttp(const std::string& route, std::uint32_t trusted_hops = 0) {
     HttpConnectionManager manager = HttpManager(route);
     SetEnvoyOptions(manager);
+    manager.set_xff_num_trusted_hops(trusted_hops);
     AddAccessLog(manager, route == kInboundRoute);
     route_ = route;
     return AddChain(kHttpManagerFilter, kHttpManagerType, manager);
@@ -217,9 +218,10 @@ Resource BuildUpstreamListener(const mesh::Registry& registry, const std::string
   return builder.Finish();
 }
 
-Resource BuildGatewayListener(const runtime::Address& address) {
-  ListenerBuilder builder(kGatewayRoute, address);
-  builder.AddHttp(kGatewayRoute);
+Resource BuildGatewayListener(const Workload& workload) {
+  ListenerBuilder builder(kGatewayRoute, *workload.gateway);
+  Listener::Chain& chain = builder.AddHttp(kGatewayRoute, workload.trusted_hops);
+  if (workload.gateway_tls) *chain.mutable_transport_socket() = GatewayTls();
   return builder.Finish();
 }
 

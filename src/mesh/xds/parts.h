@@ -57,6 +57,8 @@ Extension ClientTls(const Workload& caller, const std::string& service);
 /// Accepts the clients with an identity of this mesh that are among `callers`. For gRPC, those must
 /// be all.
 Extension ServerTls(Dialect dialect, const mesh::Admission& callers);
+/// Accepts any client, with the certificate that the proxy has in its bootstrap.
+Extension GatewayTls();
 /// Admits the callers that the policy of `service` allows.
 Rbac AccessRules(const mesh::Registry& registry, const std::string& service);
 

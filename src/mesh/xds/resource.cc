@@ -79,7 +79,16 @@ Result<Workload> Workload::Parse(const Node& node) {
   for (const auto& [address, service] : upstreams) {
     COT_ASSIGN(workload.upstreams.emplace_back(service).listen, ParseSocketAddress(address));
   }
-  if (const std::string_view gateway = MetadataOf(node, "gateway"); !gateway.empty()) {
+  // It has a name of its own, so that an older node opens no listener instead of one without TLS.
+  workload.gateway_tls = !MetadataOf(node, "tls_gateway").empty();
+  const std::string_view gateway =
+      MetadataOf(node, workload.gateway_tls ? "tls_gateway" : "gateway");
+  if (!gateway.empty()) {
+    const std::string_view given = MetadataOf(node, "trusted_hops");
+    const auto hops = given.empty() ? 0 : text::ParseUnsigned(given);
+    if (!hops || *hops > kTrustedHopsMax)
+      return Fail(ErrorCode::kInvalidArgument, "The number of trusted hops must be from 0 to 16.");
+    workload.trusted_hops = static_cast<std::uint32_t>(*hops);
     COT_ASSIGN(workload.gateway, ParseSocketAddress(gateway));
     COT_ASSIGN(workload.exposed, ParseServiceList(MetadataOf(node, "expose")));
   }

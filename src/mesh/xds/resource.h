@@ -28,6 +28,8 @@ enum class Dialect : std::uint8_t { kEnvoy, kGrpc };
 /// The cluster of an Envoy's bootstrap that leads to Coterie.
 inline constexpr char kControlCluster[] = "@coterie";
 inline constexpr char kIdentitySecret[] = "identity";
+inline constexpr char kGatewaySecret[] = "@gateway";
+inline constexpr std::uint32_t kTrustedHopsMax = 16;
 inline constexpr char kTrustSecret[] = "trust";
 /// The listener of a gRPC server is named by this and its address.
 inline constexpr std::string_view kServerListener = "coterie/server/";
@@ -72,6 +74,8 @@ struct Workload {
   std::optional<Sidecar> sidecar;
   std::vector<Upstream> upstreams;
   std::optional<runtime::Address> gateway;
+  bool gateway_tls = false;                    ///< its bootstrap has the secret kGatewaySecret
+  std::uint32_t trusted_hops = 0;              ///< the proxies in front of the gateway
   std::map<std::string, std::string> exposed;  ///< services, by the gateway's host names
 };
 
@@ -99,7 +103,7 @@ Resource BuildInboundListener(const mesh::Registry& registry, const Workload& wo
                               const std::string& name, const runtime::Address& address);
 Resource BuildUpstreamListener(const mesh::Registry& registry, const std::string& caller,
                                const Workload::Upstream& upstream);
-Resource BuildGatewayListener(const runtime::Address& address);
+Resource BuildGatewayListener(const Workload& workload);
 // identity.cc
 Resource BuildIdentitySecret(const std::string& certificate, const std::string& key);
 Resource BuildTrustSecret(const std::string& roots);

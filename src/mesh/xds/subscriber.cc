@@ -136,7 +136,7 @@ void Subscriber::RebuildOwn() {
     AddResource(listeners,
                 BuildUpstreamListener(registry_of(upstream.service), workload_.service, upstream));
   if (workload_.gateway) {
-    AddResource(listeners, BuildGatewayListener(*workload_.gateway));
+    AddResource(listeners, BuildGatewayListener(workload_));
     AddResource(own_[kRoute], BuildGatewayRoute(registry_of, workload_));
   }
 }
