@@ -2,6 +2,7 @@
 """Kafka's clients, unmodified, on a demo cluster: kcat, and clients for three languages from their package indexes, which write and read
 while the node that leads is killed. kafka_clients/ has a program for each."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -11,11 +12,12 @@ from software import fetched, work_while_a_node_dies
 SOURCES = Path(__file__).resolve().parent / "kafka_clients"
 PACKAGES = BINARY.parent / "kafka_clients"
 JAVA_OPTIONS = ["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{PACKAGES}/java/lib/*:{PACKAGES}/java/classes"]
+TRANSACTIONS = [f"transactions-{number}" for number in range(int(os.environ.get("TRANSACTIONAL_PRODUCERS", 1)))]
 
 # name: language, command, environment, sections
 PROGRAMS = {
     "python": ([sys.executable, SOURCES / "python_clients.py"], {"PYTHONPATH": str(PACKAGES / "python/lib")},
-               ["confluent", "consumer_protocol", "kafka_python", "transactions"]),
+               ["confluent", "consumer_protocol", "kafka_python", *TRANSACTIONS]),
     "javascript": (["node", SOURCES / "javascript_client.js"], {"NODE_PATH": str(PACKAGES / "javascript/node_modules")}, ["kafkajs"]),
     "go": ([PACKAGES / "go/software"], {}, ["franz_go"]),
     "java": (["java", *JAVA_OPTIONS, "Software"], {}, ["java_client", "share_group"]),

@@ -136,6 +136,10 @@ access::Password MakePassword(std::string_view password) {
   return made;
 }
 
+access::Password::Keys KeysOfSalted(std::string_view salted_password) {
+  return KeysOf(salted_password);
+}
+
 void AddPassword(access::Password& to, std::string_view password) {
   to.keys.push_back(KeysOf(Salted(password, to.salt, to.iterations)));
 }

@@ -24,6 +24,8 @@ inline constexpr std::uint32_t kIterations = 15'000;  // about 3 ms
 access::Password MakePassword(std::string_view password);
 /// One more that is taken, beside those that there are. Slow as MakePassword.
 void AddPassword(access::Password& to, std::string_view password);
+/// The keys of a password that a client has already salted [RFC 5802 §3].
+access::Password::Keys KeysOfSalted(std::string_view salted_password);
 /// Which of them it is, if any. Slow, and as slow whatever it is: to be run off the reactor.
 std::optional<std::size_t> FindPassword(const access::Password& of, std::string_view password);
 

@@ -4,6 +4,7 @@ Each section writes numbers to a topic until standard input ends, while two cons
 Then the group must have seen all, and the topic must hold each once, in its order. It prints "ready SECTION" once all is under way, then
 "ok SECTION" or "FAILED SECTION why"."""
 
+import faulthandler
 import sys
 import threading
 import time
@@ -220,7 +221,7 @@ def transactions(name):
 def run(name):
     try:
         {"confluent": confluent, "kafka_python": kafka_python, "transactions": transactions,
-         "consumer_protocol": lambda name: confluent(name, "consumer")}[name](name)
+         "consumer_protocol": lambda name: confluent(name, "consumer")}[name.partition("-")[0]](name)
     except BaseException as failure:
         traceback.print_exc()
         say(f"FAILED {name} {type(failure).__name__}: {failure}")
@@ -231,5 +232,6 @@ for thread in threads:
     thread.start()
 sys.stdin.read()
 stopped.set()
+faulthandler.dump_traceback_later(PATIENCE)  # a call that hangs in librdkafka raises nothing
 for thread in threads:
     thread.join()

@@ -39,6 +39,7 @@ bool OnlyLooks(Api api) {
     case Api::kListTransactions:
     case Api::kConsumerGroupDescribe:
     case Api::kShareGroupDescribe:
+    case Api::kDescribeUserScramCredentials:
     case Api::kDescribeShareGroupOffsets:
       return true;
     default:

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/grant.h"
+#include "door/kafka/acl.h"
 #include "door/kafka/client.h"
 #include "door/kafka/door_state.h"
 #include "door/kafka/protocol/errors.h"
@@ -65,11 +66,12 @@ struct Call {
   /// Answers when this node knows all topics that were made before, or a moment later without.
   runtime::Task<void> CatchUp();
 
-  /// Whether the client may do that with the stream, or the group, of that name. A stream's
-  /// settings and its end are for kAdmin.
-  bool May(access::Access access, std::string_view name) const;
+  /// Whether a grant or an ACL gives the client that permission on the resource of that name.
+  bool May(acl::Permission needed, std::string_view name) const;
   /// Whether a request may be about that group at all.
-  KafkaError CheckGroup(std::string_view group) const;
+  KafkaError CheckGroup(std::string_view group, acl::Permission needed = acl::kReadGroup) const;
+  /// Whether it may manage the cluster's users.
+  bool Administers() const;
   /// Whether it may do that with all there are.
   bool MayAll(access::Access access) const;
   /// "" while users are not asked for.

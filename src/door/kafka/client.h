@@ -14,6 +14,17 @@
 
 namespace coterie::door::kafka {
 
+/// Zero for other libraries. README.md explains what depends on it.
+struct LibrdkafkaVersion {
+  std::uint64_t major = 0;
+  std::uint64_t minor = 0;
+
+  /// It retries a commit until it knows the outcome, and never aborts instead.
+  bool resumes_commits() const { return major >= 2; }
+  /// It stops connecting to a broker that a Metadata response omits.
+  bool forgets_brokers() const { return major > 2 || (major == 2 && minor >= 10); }
+};
+
 /// Lets those that came in an order begin in that order, whatever each has to do before.
 class Line {
  public:
@@ -45,8 +56,7 @@ struct Client {
   std::optional<node::Identity> identity{};  ///< as whom it has logged in
   node::UserConnection connection{};
   std::int32_t fetch_session = 0;  ///< the ID of the last one that it opened
-  /// Its library retries a commit until it knows the outcome, and never aborts instead.
-  bool resumes_commits = false;
+  LibrdkafkaVersion librdkafka{};
   Line produces;
   RefusedBatches refused{};
   std::map<std::pair<std::string, std::string>, ShareSession> shares{};  ///< by group and member

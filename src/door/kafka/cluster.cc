@@ -1,9 +1,9 @@
 // What is served, by whom, and what is not.
 #include <algorithm>
-#include <charconv>
 #include <numeric>
 #include <utility>
 
+#include "base/text.h"
 #include "door/kafka/call.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/protocol/apis.h"
@@ -14,25 +14,26 @@ using runtime::Task;
 
 namespace {
 
-/// librdkafka does since 2.0. Its bindings give its version as their own, or after "rdkafka-".
-bool ResumesCommits(std::string_view name, std::string_view version) {
+/// librdkafka's bindings give its version as their own, or after "rdkafka-".
+LibrdkafkaVersion LibrdkafkaOf(std::string_view name, std::string_view version) {
   constexpr std::string_view kInBinding = "rdkafka-";
   if (const std::size_t at = version.find(kInBinding); at != std::string_view::npos) {
     version.remove_prefix(at + kInBinding.size());
   } else if (name != "librdkafka" && !name.starts_with("confluent-kafka")) {
-    return false;
+    return {};
   }
-  int major = 0;
-  std::from_chars(version.data(), version.data() + version.size(), major);
-  return major >= 2;
+  const auto number = [&version] {
+    return text::ParseUnsigned(text::Cut(version, '.')).value_or(0);
+  };
+  return {number(), number()};
 }
 
 }  // namespace
 
 Task<ApiVersionsResponse> Handle(Call* call, ApiVersionsRequest request) {
   ApiVersionsResponse response;
-  call->client.resumes_commits =
-      ResumesCommits(request.client_software_name, request.client_software_version);
+  call->client.librdkafka =
+      LibrdkafkaOf(request.client_software_name, request.client_software_version);
   const KafkaDoorOptions& options = call->door.options;
   const bool shares_out = options.all_share_out();
   const bool shares_records = options.all_share_records();
@@ -105,32 +106,5 @@ Task<DescribeLogDirsResponse> Handle(Call* call, DescribeLogDirsRequest request)
 }
 
 // ---- Kafka's own lists of who may do what: users and grants are the cluster's (`coterie auth`)
-
-namespace {
-constexpr std::string_view kNoAcls =
-    "No Authorizer is configured: users and grants are the cluster's, see `coterie auth`.";
-}
-
-Task<DescribeAclsResponse> Handle(Call* call, DescribeAclsRequest) {
-  co_return DescribeAclsResponse{.error_code = call->Tell(KafkaError::kSecurityDisabled),
-                                 .error_message = std::string(kNoAcls)};
-}
-
-Task<CreateAclsResponse> Handle(Call* call, CreateAclsRequest request) {
-  CreateAclsResponse response;
-  for (std::size_t i = 0; i < request.creations.size(); ++i) {
-    response.results.push_back({call->Tell(KafkaError::kSecurityDisabled), std::string(kNoAcls)});
-  }
-  co_return response;
-}
-
-Task<DeleteAclsResponse> Handle(Call* call, DeleteAclsRequest request) {
-  DeleteAclsResponse response;
-  for (std::size_t i = 0; i < request.filters.size(); ++i) {
-    response.filter_results.push_back(
-        {call->Tell(KafkaError::kSecurityDisabled), std::string(kNoAcls), {}});
-  }
-  co_return response;
-}
 
 }  // namespace coterie::door::kafka

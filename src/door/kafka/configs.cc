@@ -23,19 +23,29 @@ using Described = DescribeConfigsResponse::DescribeConfigsResourceResult;
 
 /// What is so for every topic that says nothing else, and tools look for.
 constexpr streams::SettingInfo kOfNodes[] = {
-    {"auto.create.topics.enable", "true", "Topics are created on first use", SettingType::kBoolean},
+    {"auto.create.topics.enable", "", "Topics are created on first use", SettingType::kBoolean},
     {"auto.leader.rebalance.enable", "true", "Leadership returns to the preferred replica",
      SettingType::kBoolean},
     {"delete.topic.enable", "true", "Topics can be deleted", SettingType::kBoolean},
-    {"num.partitions", "1", "Partitions of a topic that is created on first use",
-     SettingType::kInt},
+    {"num.partitions", "", "Partitions of a topic that is created on first use", SettingType::kInt},
     {"log.cleanup.policy", "delete", "Default of cleanup.policy", SettingType::kList},
     {"log.message.timestamp.type", "CreateTime", "Default of message.timestamp.type"},
-    {"log.retention.ms", "604800000", "Default of retention.ms", SettingType::kLong},
+    {"log.retention.ms", "", "Default of retention.ms", SettingType::kLong},
     {"log.retention.bytes", "-1", "Default of retention.bytes", SettingType::kLong},
     {"message.max.bytes", "1048588", "Default of max.message.bytes", SettingType::kInt},
     {"min.insync.replicas", "1", "Default of min.insync.replicas", SettingType::kInt},
+    {"transaction.max.timeout.ms", "", "Longest timeout of a transaction", SettingType::kInt},
 };
+
+std::string BrokerValue(const BrokerDefaults& defaults, const streams::SettingInfo& setting) {
+  const std::string_view name = setting.name;
+  if (name == "auto.create.topics.enable") return defaults.auto_create_topics ? "true" : "false";
+  if (name == "num.partitions") return std::to_string(defaults.partitions);
+  if (name == "log.retention.ms") return std::to_string(defaults.retention_ms);
+  if (name == "transaction.max.timeout.ms")
+    return std::to_string(defaults.transaction_timeout_max_ms);
+  return std::string(setting.value);
+}
 
 /// What is so for every share group. It can be set to that: tutorials begin with it.
 constexpr streams::SettingInfo kOfGroups[] = {
@@ -103,12 +113,13 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
     if (resource.resource_type == kBroker) {
       for (const streams::SettingInfo& setting : kOfNodes) {
         if (IsWanted(resource, setting.name))
-          answer.configs.push_back(Show(request, setting, std::string(setting.value), kSetForNode));
+          answer.configs.push_back(Show(
+              request, setting, BrokerValue(*call->door.options.defaults, setting), kSetForNode));
       }
       continue;
     }
     if (resource.resource_type == kGroup) {
-      answer.error_code = call->Tell(call->CheckGroup(resource.resource_name));
+      answer.error_code = call->Tell(call->CheckGroup(resource.resource_name, acl::kDescribeGroup));
       for (const streams::SettingInfo& setting : kOfGroups) {
         if (answer.error_code == 0 && IsWanted(resource, setting.name))
           answer.configs.push_back(Show(request, setting, std::string(setting.value), kDefault));
@@ -119,7 +130,7 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
     KafkaError error = KafkaError::kNone;
     if (resource.resource_type != kTopic) {
       error = KafkaError::kInvalidRequest;
-    } else if (!call->May(access::kRead, resource.resource_name)) {
+    } else if (!call->May(acl::kDescribeTopicConfigs, resource.resource_name)) {
       error = KafkaError::kTopicAuthorizationFailed;
     } else if (stream == nullptr) {
       error = IsTopicName(resource.resource_name) ? KafkaError::kUnknownTopicOrPartition
@@ -147,15 +158,16 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
                    std::map<std::string, std::string> settings, bool validate_only) {
   if (type == kGroup) co_return CheckGroupSettings(settings);
   if (type != kTopic)
-    co_return Fail(ErrorCode::kUnimplemented, "Only topics' settings can be changed here.");
-  if (!call->May(access::kAdmin, name)) co_return Fail(ErrorCode::kPermissionDenied);
+    co_return Fail(ErrorCode::kUnimplemented,
+                   "Only topics' settings can be changed here. Use `coterie set` for the others.");
+  if (!call->May(acl::kAlterTopicConfigs, name)) co_return Fail(ErrorCode::kPermissionDenied);
   const node::StreamInfo* const stream = call->door.streams.Find(name);
   if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, "There is no such topic.");
   streams::Settings merged = settings;
   merged.merge(streams::Settings(stream->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
   const std::string letters = streams::QueueLimitsOf(settings).dead_letters;
-  if (!letters.empty() && !call->May(access::kWrite, letters))
+  if (!letters.empty() && !call->May(acl::kWriteTopic, letters))
     co_return Fail(ErrorCode::kPermissionDenied);
   if (validate_only) co_return Ok();
   node::StreamInfo changed = *stream;

@@ -32,18 +32,18 @@ bool IsPattern(std::string_view text) {
 }
 
 Consumers::Topics TopicsFor(const Call* call) {
-  return {
-      .find = [call](std::string_view name) { return TopicOf(*call, name); },
-      .matching =
-          [call](const std::string& pattern) {
-            const RE2 compiled(pattern, PatternOptions());
-            std::vector<std::string> names;
-            for (node::StreamInfo& stream : call->door.streams.All()) {
-              if (RE2::FullMatch(stream.name, compiled) && call->May(access::kRead, stream.name))
-                names.push_back(std::move(stream.name));
-            }
-            return names;
-          }};
+  return {.find = [call](std::string_view name) { return TopicOf(*call, name); },
+          .matching =
+              [call](const std::string& pattern) {
+                const RE2 compiled(pattern, PatternOptions());
+                std::vector<std::string> names;
+                for (node::StreamInfo& stream : call->door.streams.All()) {
+                  if (RE2::FullMatch(stream.name, compiled) &&
+                      call->May(acl::kDescribeTopic, stream.name))
+                    names.push_back(std::move(stream.name));
+                }
+                return names;
+              }};
 }
 
 /// What the member says, or why it may not.
@@ -158,7 +158,7 @@ Task<ConsumerGroupDescribeResponse> Handle(Call* call, ConsumerGroupDescribeRequ
   for (const std::string_view name : request.group_ids) {
     Described& group = response.groups.emplace_back();
     group.group_id = name;
-    KafkaError error = call->CheckGroup(name);
+    KafkaError error = call->CheckGroup(name, acl::kDescribeGroup);
     if (error == KafkaError::kNone) {
       const auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;

@@ -23,7 +23,7 @@ constexpr std::size_t kElectionsInTurn = 1024;
 /// kNone if the preferred replica can and should take over.
 KafkaError CheckElection(const Call& call, const std::vector<Broker>& brokers, std::int8_t type,
                          const node::StreamPartition& partition) {
-  if (!call.May(access::kAdmin, partition.stream)) return KafkaError::kTopicAuthorizationFailed;
+  if (!call.May(acl::kOperateTopic, partition.stream)) return KafkaError::kTopicAuthorizationFailed;
   const NodeId preferred = call.door.options.admin->PreferredLeaderOf(partition);
   if (preferred == NodeId()) return KafkaError::kUnknownTopicOrPartition;
   const node::StreamPlace place = call.door.streams.PlaceOf(partition);

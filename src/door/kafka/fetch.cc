@@ -111,7 +111,7 @@ Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request) {
     auto& answered = look.response.responses.emplace_back();
     answered.topic = topic.topic;
     answered.topic_id = topic.topic_id;
-    const bool allowed = name.empty() || call->May(access::kRead, name);
+    const bool allowed = name.empty() || call->May(acl::kReadTopic, name);
     for (const Wanted& wanted : topic.partitions) {
       Answered& answer = answered.partitions.emplace_back();
       answer.partition_index = wanted.partition;
@@ -306,7 +306,7 @@ Task<ListOffsetsResponse> Handle(Call* call, ListOffsetsRequest request) {
     const auto& topic = request.topics[i];
     response.topics[i].name = topic.name;
     response.topics[i].partitions.resize(topic.partitions.size());
-    const bool allowed = call->May(access::kRead, topic.name);
+    const bool allowed = call->May(acl::kDescribeTopic, topic.name);
     for (std::size_t n = 0; n < topic.partitions.size(); ++n)
       all.push_back({topic.name, allowed, &topic.partitions[n], &response.topics[i].partitions[n]});
   }
@@ -334,7 +334,7 @@ Task<OffsetForLeaderEpochResponse> Handle(Call* call, OffsetForLeaderEpochReques
     const auto& topic = request.topics[i];
     response.topics[i].topic = topic.topic;
     response.topics[i].partitions.resize(topic.partitions.size());
-    const bool allowed = call->May(access::kRead, topic.topic);
+    const bool allowed = call->May(acl::kDescribeTopic, topic.topic);
     for (std::size_t n = 0; n < topic.partitions.size(); ++n)
       all.push_back(
           {topic.topic, allowed, &topic.partitions[n], &response.topics[i].partitions[n]});

@@ -22,7 +22,7 @@ struct ForwardedRequest {
   std::string host;
   std::string certificate;
   std::optional<node::Identity> identity;
-  bool resumes_commits = false;
+  LibrdkafkaVersion librdkafka;
 };
 
 struct ForwardedResponse {
@@ -38,7 +38,7 @@ Task<ForwardedResponse> ServeForwarded(DoorState* door, ForwardedRequest request
   client.host = std::move(request.host);
   client.certificate = std::move(request.certificate);
   client.identity = std::move(request.identity);
-  client.resumes_commits = request.resumes_commits;
+  client.librdkafka = request.librdkafka;
   Call call{.door = *door, .client = client, .version = request.version};
   call.input.Resize(request.reserved);
   call.waits_elsewhere = std::move(request.waits);
@@ -79,7 +79,7 @@ Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_
                            .host = client.host,
                            .certificate = client.certificate,
                            .identity = client.identity,
-                           .resumes_commits = client.resumes_commits};
+                           .librdkafka = client.librdkafka};
   call->input.Resize(0);  // the request and its response must be in one account
   auto serve = [forwarded = std::move(request)](DoorState& there) mutable {
     return ServeForwarded(&there, std::move(forwarded));

@@ -86,6 +86,24 @@ TEST_F(GroupDoorTest, MembersWorkAndCommit) {
   EXPECT_TRUE(streams.rows().empty());
 }
 
+// If librdkafka looks for its coordinator during an election, it gets the winner and no error.
+TEST_F(GroupDoorTest, FindCoordinatorWaitsForAnElection) {
+  KafkaClient client = Connect();
+  const FindCoordinatorRequest find{.key = "g"};
+  streams.SetPlace({NodeId(), Term(4), {NodeId(1), NodeId(2)}});
+  EXPECT_EQ(client.Ask(2, find)->error_code, Code(KafkaError::kCoordinatorNotAvailable));
+  client.Ask(3, ApiVersionsRequest{"librdkafka", "2.0.2"});
+  client.Tell(2, find);
+  client.Run(7s);
+  EXPECT_EQ(client.Take<FindCoordinatorRequest>(2)->error_code,
+            Code(KafkaError::kCoordinatorNotAvailable));
+  client.Tell(2, find);
+  client.Run(2s);
+  streams.SetPlace({NodeId(2), Term(5), {NodeId(1), NodeId(2)}});
+  client.Run(1s);
+  EXPECT_EQ(client.Take<FindCoordinatorRequest>(2)->host, "10.0.0.2");
+}
+
 // Another node leads the group's row: it goes on from there, and members need not join again.
 TEST_F(GroupDoorTest, AnotherCoordinatorGoesOn) {
   KafkaClient client = Connect();

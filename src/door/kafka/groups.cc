@@ -7,6 +7,7 @@
 #include "door/kafka/forwarder.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/share_offsets.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::kafka {
 
@@ -130,7 +131,7 @@ Task<DescribeGroupsResponse> Handle(Call* call, DescribeGroupsRequest request) {
   for (const std::string_view name : request.groups) {
     auto& group = response.groups.emplace_back();
     group.group_id = name;
-    KafkaError error = call->CheckGroup(name);
+    KafkaError error = call->CheckGroup(name, acl::kDescribeGroup);
     if (error == KafkaError::kNone) {
       auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;
@@ -178,7 +179,7 @@ Task<ListGroupsResponse> Handle(Call* call, ListGroupsRequest request) {
     co_return response;
   }
   for (const std::string& name : *names) {
-    if (name.front() == kOwnRows || !call->May(access::kRead, name)) continue;
+    if (name.front() == kOwnRows || !call->May(acl::kDescribeGroup, name)) continue;
     auto view = co_await DescribeGroup(*call, name);
     if (!view || view->state == "Dead" || !wanted(request.states_filter, view->state)) continue;
     const std::string_view type = view->consumers.together() ? kShare
@@ -194,7 +195,7 @@ Task<ListGroupsResponse> Handle(Call* call, ListGroupsRequest request) {
 Task<DeleteGroupsResponse> Handle(Call* call, DeleteGroupsRequest request) {
   DeleteGroupsResponse response;
   for (const std::string_view name : request.groups_names) {
-    KafkaError error = call->CheckGroup(name);
+    KafkaError error = call->CheckGroup(name, acl::kDeleteGroup);
     if (error == KafkaError::kNone) error = co_await ForgetShares(call, std::string(name));
     if (error == KafkaError::kNone) error = co_await RemoveGroup(*call, name);
     response.results.push_back({std::string(name), call->Tell(error)});
@@ -202,9 +203,13 @@ Task<DeleteGroupsResponse> Handle(Call* call, DeleteGroupsRequest request) {
   co_return response;
 }
 
+namespace {
+
+constexpr Duration kElectionWait = 5s;
+
 /// Where a group, or a producer's transactions, are coordinated. Their row says so, whether there
 /// is one or not.
-Task<FindCoordinatorResponse> Handle(Call* call, FindCoordinatorRequest request) {
+FindCoordinatorResponse FindCoordinators(const Call* call, const FindCoordinatorRequest& request) {
   constexpr std::int8_t kTransactions = 1;
   FindCoordinatorResponse response;
   const std::vector<Broker> brokers = ReachedBrokers(call->door);
@@ -213,9 +218,10 @@ Task<FindCoordinatorResponse> Handle(Call* call, FindCoordinatorRequest request)
     KafkaError error =
         request.key_type <= kTransactions ? KafkaError::kNone : KafkaError::kInvalidRequest;
     const bool transactions = request.key_type == kTransactions;
-    if (transactions && !call->May(access::kWrite, key))
+    if (transactions && !call->May(acl::kDescribeTransaction, key))
       error = KafkaError::kTransactionalIdAuthorizationFailed;
-    if (!transactions && error == KafkaError::kNone) error = call->CheckGroup(key);
+    if (!transactions && error == KafkaError::kNone)
+      error = call->CheckGroup(key, acl::kDescribeGroup);
     if (error == KafkaError::kNone) {
       const std::string row = transactions ? RowOfTransaction(key) : std::string(key);
       const auto leader =
@@ -229,14 +235,38 @@ Task<FindCoordinatorResponse> Handle(Call* call, FindCoordinatorRequest request)
         found.port = broker->port;
       }
     }
-    found.error_code = call->Tell(error);
+    found.error_code = Code(error);
     if (error != KafkaError::kNone) found.error_message = NameOf(error);
     return found;
   };
   for (const std::string_view key : request.coordinator_keys)
     response.coordinators.push_back(find(key));
+  if (call->version < 4) response.coordinators.push_back(find(request.key));
+  return response;
+}
+
+}  // namespace
+
+/// For librdkafka it waits for an election. In send_offsets_to_transaction, that client stops
+/// looking after three quick failures, and then never completes the call.
+Task<FindCoordinatorResponse> Handle(Call* call, FindCoordinatorRequest request) {
+  runtime::World& world = call->door.world;
+  const Instant until = world.Now() + (call->client.librdkafka.major > 0 ? kElectionWait : 0s);
+  const auto is_electing = [](const auto& one) {
+    return one.error_code == Code(KafkaError::kCoordinatorNotAvailable);
+  };
+  FindCoordinatorResponse response = FindCoordinators(call, request);
+  resilience::Backoff backoff(resilience::kRoutingRetry);
+  // The keys of a batch that have a coordinator do not wait for the others.
+  while (response.coordinators.size() == 1 && is_electing(response.coordinators.front()) &&
+         world.Now() < until) {
+    const Waiting waiting(*call);
+    co_await runtime::Sleep(world.executor(), backoff.Next());
+    response = FindCoordinators(call, request);
+  }
+  for (const auto& one : response.coordinators) call->Tell(KafkaError(one.error_code));
   if (call->version >= 4) co_return response;
-  FindCoordinatorResponse::Coordinator found = find(request.key);
+  FindCoordinatorResponse::Coordinator& found = response.coordinators.front();
   response.error_code = found.error_code;
   response.error_message = std::move(found.error_message);
   response.node_id = found.node_id;

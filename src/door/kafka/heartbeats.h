@@ -29,7 +29,7 @@ inline std::optional<Consumers::Topic> TopicOf(const Call& call, std::string_vie
 inline std::expected<std::vector<std::string>, KafkaError> Subscribed(
     const Call& call, const std::vector<std::string_view>& names) {
   for (const std::string_view name : names) {
-    if (!call.May(access::kRead, name))
+    if (!call.May(acl::kDescribeTopic, name))
       return std::unexpected(KafkaError::kTopicAuthorizationFailed);
   }
   return std::vector<std::string>(names.begin(), names.end());

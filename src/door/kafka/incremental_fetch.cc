@@ -46,7 +46,7 @@ void RecheckTopics(const Call& call, CachedSession& session) {
     const std::string name = topic.name.empty() ? streams.NameOf(topic.id) : topic.name;
     const node::StreamInfo* const stream = streams.Find(name);
     if (stream == nullptr) return true;
-    return std::exchange(known, stream->id) != stream->id || !call.May(access::kRead, name);
+    return std::exchange(known, stream->id) != stream->id || !call.May(acl::kReadTopic, name);
   });
 }
 

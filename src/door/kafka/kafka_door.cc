@@ -13,6 +13,7 @@
 #include "node/host/transport.h"
 #include "node/kind/stream_admin.h"
 #include "node/route/shard_client.h"
+#include "node/settings/live_settings.h"
 #include "service/streams/stream_keyspaces.h"
 
 namespace coterie::door::kafka {
@@ -123,6 +124,9 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
   options.all_share_records = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kKafkaShareGroups);
   };
+  options.all_enforce_acls = [&directory] {
+    return HasFeature(directory.map()->active_version, Feature::kKafkaAdministration);
+  };
   options.lag = streams.stream_lag();
   options.admin = streams.partition_admin();
   return options;
@@ -136,6 +140,8 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.cluster_id = fmt::format("{:016x}", host.cluster_id);
   options.data_dir = host.config.data_dir;
   options.limits.request_timeout = host.config.request_timeout;
+  host.settings.Follow(
+      [defaults = options.defaults](const node::NodeConfig& now) { defaults->Update(now); });
   if (host.lanes != nullptr) options.reactors = node::PerReactor<DoorState>(host.lanes->reactors());
   auto door =
       std::make_unique<NodesDoor>(host.world, *host.streams, host.feeds, directory,

@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "door/common/door.h"
+#include "door/kafka/broker_defaults.h"
 #include "door/kafka/groups/group.h"
 #include "node/host/per_reactor.h"
 #include "runtime/world.h"
@@ -69,7 +70,10 @@ struct KafkaDoorOptions {
   std::function<bool()> all_share_out = [] { return true; };
   /// The same of share groups.
   std::function<bool()> all_share_records = [] { return true; };
+  /// Whether every node enforces ACLs.
+  std::function<bool()> all_enforce_acls = [] { return true; };
   KafkaDoorLimits limits;
+  std::shared_ptr<BrokerDefaults> defaults = std::make_shared<BrokerDefaults>();
   /// The memory of the fetch sessions of all reactors.
   std::shared_ptr<std::atomic<std::size_t>> session_bytes =
       std::make_shared<std::atomic<std::size_t>>(0);

@@ -38,6 +38,25 @@ TEST_F(LeadersTest, WhoIsGoneIsNotTold) {
   EXPECT_EQ(partition.offline_replicas, (std::vector<std::int32_t>{2}));
 }
 
+// A producer of librdkafka 2.10 or later still finds a failed node among the brokers, but never as
+// a leader. Its admin client, which names no topics, does not.
+TEST_F(LeadersTest, LibrdkafkaKeepsAFailedBroker) {
+  brokers[1].reached = false;
+  for (const auto& [version, count] :
+       {std::pair{"2.8.0", 2u}, {"2.10.0", 3u}, {"1.0-rdkafka-3.0.1", 3u}}) {
+    KafkaClient client = Connect();
+    client.Ask(3, ApiVersionsRequest{"librdkafka", version});
+    MetadataRequest wanted;
+    EXPECT_EQ(client.Ask(9, wanted)->brokers.size(), 2u);
+    wanted.topics.emplace();
+    EXPECT_EQ(client.Ask(9, wanted)->brokers.size(), 2u);
+    wanted.topics->push_back({.name = "t"});
+    const auto metadata = client.Ask(9, wanted);
+    EXPECT_EQ(metadata->brokers.size(), count) << version;
+    EXPECT_EQ(metadata->topics.at(0).partitions.at(0).leader_id, -1);
+  }
+}
+
 TEST_F(LeadersTest, WhoLagsIsNotInSync) {
   lag.lagging = {NodeId(3)};
   const MetadataResponse metadata = Metadata();

@@ -68,9 +68,10 @@ Task<std::expected<node::StreamInfo, KafkaError>> FindOrMake(const Call* call, s
   if (!IsTopicName(name)) co_return std::unexpected(KafkaError::kInvalidTopic);
   if (!may_make) co_return std::unexpected(KafkaError::kUnknownTopicOrPartition);
   if (call->IsCutOff()) co_return std::unexpected(KafkaError::kLeaderNotAvailable);
-  if (!call->May(access::kAdmin, name))
+  if (!call->May(acl::kCreateTopic, name))
     co_return std::unexpected(KafkaError::kTopicAuthorizationFailed);
-  const auto made = co_await call->door.streams.Create({.name = name}, "", call->Until());
+  const auto made = co_await call->door.streams.Create(call->door.options.defaults->NewTopic(name),
+                                                       "", call->Until());
   if (made) co_return *made;
   // Somebody was faster, or it takes a moment: the client asks again.
   co_return std::unexpected(made.error().code == ErrorCode::kStreamExists ||
@@ -101,7 +102,10 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   if (door.options.lag != nullptr && !names_none)
     co_await door.options.lag->RefreshLag(door.world.Now() + kLagWithin);
   const std::vector<Broker> brokers = co_await BrokersWithSelf(call);
-  for (const Broker& broker : brokers) {
+  // librdkafka would wait forever for a cached coordinator that it no longer connects to.
+  const bool lists_all =
+      call->client.librdkafka.forgets_brokers() && request.topics && !request.topics->empty();
+  for (const Broker& broker : lists_all ? door.options.brokers() : brokers) {
     response.brokers.push_back({broker.id, broker.host, broker.port,
                                 broker.rack.empty() ? std::nullopt : std::optional(broker.rack)});
   }
@@ -116,7 +120,8 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
     for (std::size_t i = 0; i < streams.size(); ++i) {
       if (i % kTopicsOfTurn.value() == kTopicsOfTurn.value() - 1)
         co_await runtime::Yield(door.world.executor());
-      if (!call->May(access::kRead, streams[i].name) && !call->May(access::kWrite, streams[i].name))
+      if (!call->May(acl::kDescribeTopic, streams[i].name) &&
+          !call->May(acl::kWriteTopic, streams[i].name))
         continue;
       if (!call->Reserve(streams[i].partitions * kPartitionBytes)) break;
       response.topics.push_back(Describe(*call, brokers, streams[i], operations));
@@ -139,12 +144,13 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
       continue;
     }
     if (!described.insert(name).second) continue;
-    if (!call->May(access::kRead, name) && !call->May(access::kWrite, name)) {
+    if (!call->May(acl::kDescribeTopic, name) && !call->May(acl::kWriteTopic, name)) {
       response.topics.push_back(Refused(*call, name, KafkaError::kTopicAuthorizationFailed));
       continue;
     }
     const bool is_known = door.streams.Find(name) != nullptr;
     const bool may_make = request.allow_auto_topic_creation &&
+                          call->door.options.defaults->auto_create_topics &&
                           (is_known || made++ < door.options.limits.topics_made_max);
     const auto stream = co_await FindOrMake(call, name, may_make);
     if (stream && !call->Reserve(stream->partitions * kPartitionBytes)) break;

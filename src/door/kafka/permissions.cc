@@ -8,18 +8,7 @@
 namespace coterie::door::kafka {
 namespace {
 
-/// Kafka's numbers of operations, as bits.
-enum Operation : std::int32_t {
-  kRead = 1 << 3,
-  kWrite = 1 << 4,
-  kCreate = 1 << 5,
-  kDelete = 1 << 6,
-  kAlter = 1 << 7,
-  kDescribe = 1 << 8,
-  kDescribeConfigs = 1 << 10,
-  kAlterConfigs = 1 << 11,
-  kIdempotentWrite = 1 << 12,
-};
+constexpr std::int32_t BitOf(acl::Operation operation) { return 1 << operation; }
 
 std::optional<node::Identity> Who(const Call& call) {
   if (call.client.identity) return call.client.identity;
@@ -77,19 +66,27 @@ bool Call::AdmitRequest() const {
 
 bool Call::IsCutOff() const { return IsAsked(*this) && !door.options.access->Current(); }
 
-bool Call::May(access::Access access, std::string_view name) const {
+bool Call::May(acl::Permission needed, std::string_view name) const {
   if (!IsAsked(*this)) return true;
   const access::Rights* const rights = RightsOf(*this);
   if (rights == nullptr) return false;
   // What changes in a keyspace is told to who may read all of it.
   const std::string_view changing = node::KeyspaceOfChanges(name);
-  if (!changing.empty()) return access == access::kRead && rights->AllowsAll(access, changing);
-  return rights->AllowsKey(access, keyspace::kStreamKeyspace, name);
+  if (!changing.empty())
+    return needed.access == access::kRead && rights->AllowsAll(access::kRead, changing);
+  return rights->AllowsKey(needed.access, keyspace::kStreamKeyspace, name) ||
+         acl::Allows(*rights, needed, name);
 }
 
-KafkaError Call::CheckGroup(std::string_view group) const {
+KafkaError Call::CheckGroup(std::string_view group, acl::Permission needed) const {
   if (group.empty() || group.front() == kOwnRows) return KafkaError::kInvalidGroupId;
-  return May(access::kRead, group) ? KafkaError::kNone : KafkaError::kGroupAuthorizationFailed;
+  return May(needed, group) ? KafkaError::kNone : KafkaError::kGroupAuthorizationFailed;
+}
+
+bool Call::Administers() const {
+  if (!IsAsked(*this)) return true;
+  const access::Rights* const rights = RightsOf(*this);
+  return rights != nullptr && rights->administers();
 }
 
 bool Call::MayAll(access::Access access) const {
@@ -100,17 +97,21 @@ bool Call::MayAll(access::Access access) const {
 
 std::int32_t Call::OperationsOn(std::string_view topic) const {
   std::int32_t operations = 0;
-  if (May(access::kRead, topic)) operations |= kRead | kDescribe | kDescribeConfigs;
-  if (May(access::kWrite, topic)) operations |= kWrite | kDescribe;
-  if (May(access::kAdmin, topic))
-    operations |= kCreate | kDelete | kAlter | kAlterConfigs | kDescribe | kDescribeConfigs;
+  for (const acl::Permission& permission : acl::kPermissions) {
+    if (permission.resource == acl::kTopic && May(permission, topic))
+      operations |= BitOf(permission.operation);
+  }
+  if (operations != 0) operations |= BitOf(acl::kDescribe);
+  if (May(acl::kAlterTopicConfigs, topic)) operations |= BitOf(acl::kDescribeConfigs);
   return operations;
 }
 
 std::int32_t Call::ClusterOperations() const {
-  std::int32_t operations = kDescribe;
-  if (MayAll(access::kWrite)) operations |= kIdempotentWrite;
-  if (MayAll(access::kAdmin)) operations |= kCreate | kAlter | kAlterConfigs | kDescribeConfigs;
+  std::int32_t operations = BitOf(acl::kDescribe);
+  if (MayAll(access::kWrite)) operations |= BitOf(acl::kIdempotentWrite);
+  if (MayAll(access::kAdmin))
+    operations |= BitOf(acl::kCreate) | BitOf(acl::kAlter) | BitOf(acl::kAlterConfigs) |
+                  BitOf(acl::kDescribeConfigs);
   return operations;
 }
 
@@ -119,6 +120,7 @@ void Call::Note(std::string_view action, std::string_view topic, std::int16_t er
   const auto identity = Who(*this);
   const std::string user = identity ? identity->user : "";
   const bool refused = error == Code(KafkaError::kTopicAuthorizationFailed) ||
+                       error == Code(KafkaError::kClusterAuthorizationFailed) ||
                        error == Code(KafkaError::kGroupAuthorizationFailed);
   door.options.access->audit().Note({.door = "kafka",
                                      .client = client.address,

@@ -17,7 +17,7 @@ std::int64_t NowMs(runtime::World& world) { return world.DateNow().latest_ns / 1
 /// Why the position of that partition is not taken.
 KafkaError CheckPosition(const Call& call, std::string_view topic, std::int32_t partition,
                          std::string_view metadata) {
-  if (!call.May(access::kRead, topic)) return KafkaError::kTopicAuthorizationFailed;
+  if (!call.May(acl::kReadTopic, topic)) return KafkaError::kTopicAuthorizationFailed;
   const node::StreamInfo* const stream = call.door.streams.Find(topic);
   if (stream == nullptr || partition < 0 ||
       static_cast<std::uint32_t>(partition) >= stream->partitions)
@@ -95,7 +95,7 @@ std::vector<Topic> TopicsOf(Call& call, const std::optional<std::vector<Wanted>>
   std::vector<Topic> topics;
   if (!wanted) {
     for (const auto& [partition, position] : positions) {
-      if (!call.May(access::kRead, partition.stream)) continue;
+      if (!call.May(acl::kDescribeTopic, partition.stream)) continue;
       if (!call.Reserve(sizeof(Partition) + partition.stream.size() + position.metadata.size()))
         break;
       if (topics.empty() || topics.back().name != partition.stream)
@@ -108,7 +108,7 @@ std::vector<Topic> TopicsOf(Call& call, const std::optional<std::vector<Wanted>>
   for (const Wanted& one : *wanted) {
     Topic& topic = topics.emplace_back();
     topic.name = one.topic;
-    const bool allowed = call.May(access::kRead, one.topic);
+    const bool allowed = call.May(acl::kDescribeTopic, one.topic);
     for (const std::int32_t number : *one.partitions) {
       const auto found = positions.find(PartitionOf(one.topic, number));
       const bool known = allowed && found != positions.end();
@@ -137,7 +137,7 @@ struct Known {
 
 /// What is undecided is asked first: the positions of whatever ends meanwhile are read behind it.
 Task<Coordinator::Answer<Known>> PositionsOf(Call* call, std::string_view group, bool stable) {
-  const KafkaError refused = call->CheckGroup(group);
+  const KafkaError refused = call->CheckGroup(group, acl::kDescribeGroup);
   if (refused != KafkaError::kNone) co_return std::unexpected(refused);
   Known known;
   if (stable)
@@ -239,7 +239,7 @@ Task<OffsetFetchResponse> Handle(Call* call, OffsetFetchRequest request) {
 /// Topics that a live group's members have subscribed to keep their positions.
 Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
   OffsetDeleteResponse response;
-  KafkaError all = call->CheckGroup(request.group_id);
+  KafkaError all = call->CheckGroup(request.group_id, acl::kDeleteGroup);
   std::set<std::string, std::less<>> subscribed;
   if (all == KafkaError::kNone) {
     const auto view = co_await DescribeGroup(*call, request.group_id);

@@ -143,7 +143,7 @@ bool LacksReplicas(const DoorState& door, const Part& part, const node::StreamPl
 /// Whether the batch may go to its partition; what is damaged is found there.
 Task<KafkaError> Check(Call* call, const OfTransaction* transaction, Part* part,
                        std::int16_t acks) {
-  if (!call->May(access::kWrite, part->partition.stream))
+  if (!call->May(acl::kWriteTopic, part->partition.stream))
     co_return KafkaError::kTopicAuthorizationFailed;
   const node::StreamInfo* const stream = call->door.streams.Find(part->partition.stream);
   const bool exists = stream != nullptr && part->partition.number < stream->partitions;

@@ -146,7 +146,7 @@ Task<void> Receive(Call* call, ShareSession* session, const Source* source, std:
       co_await door.options.queues->Receive({source->stream, session->group()}, std::move(wish),
                                             until, std::max(call->Until(), until + 1s));
   // The permission may have ended during the wait. The records come again when their lock expires.
-  const bool allowed = call->May(access::kRead, source->stream);
+  const bool allowed = call->May(acl::kReadTopic, source->stream);
   if (given && allowed) {
     session->Take(source->stream, *given, door.world.Now() + source->wish.lock);
     std::ranges::sort(*given, {},

@@ -91,7 +91,7 @@ Task<ShareGroupDescribeResponse> Handle(Call* call, ShareGroupDescribeRequest re
   for (const std::string_view name : request.group_ids) {
     auto& group = response.groups.emplace_back();
     group.group_id = name;
-    KafkaError error = call->CheckGroup(name);
+    KafkaError error = call->CheckGroup(name, acl::kDescribeGroup);
     if (error == KafkaError::kNone) {
       const auto view = co_await DescribeGroup(*call, name);
       if (view && !call->Reserve(view->bytes())) break;

@@ -34,7 +34,7 @@ Task<Coordinator::Answer<Coordinator::View>> FindGroup(Call* call, std::string g
 
 /// Why nothing is told of that topic, or done to it.
 KafkaError CheckTopic(const Call& call, std::string_view topic) {
-  if (!call.May(access::kRead, topic)) return KafkaError::kTopicAuthorizationFailed;
+  if (!call.May(acl::kReadTopic, topic)) return KafkaError::kTopicAuthorizationFailed;
   return call.door.streams.Find(topic) == nullptr ? KafkaError::kUnknownTopicOrPartition
                                                   : KafkaError::kNone;
 }

@@ -62,7 +62,7 @@ Said SaidOf(const Call& call, const Uuid& topic, std::int32_t partition) {
             .partition = {call.door.streams.NameOf(topic), static_cast<std::uint32_t>(partition)}};
   if (said.partition.stream.empty()) {
     said.error = KafkaError::kUnknownTopicId;
-  } else if (!call.May(access::kRead, said.partition.stream)) {
+  } else if (!call.May(acl::kReadTopic, said.partition.stream)) {
     said.error = KafkaError::kTopicAuthorizationFailed;
   }
   return said;

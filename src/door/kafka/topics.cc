@@ -35,7 +35,7 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
                  const node::StreamInfo& wanted) {
   if (!IsTopicName(topic.name))
     return {KafkaError::kInvalidTopic, "Names are letters, digits, '.', '_' and '-', 249 at most."};
-  if (!call.May(access::kAdmin, topic.name)) return {KafkaError::kTopicAuthorizationFailed};
+  if (!call.May(acl::kCreateTopic, topic.name)) return {KafkaError::kTopicAuthorizationFailed};
   if (call.door.streams.Find(topic.name) != nullptr)
     return {KafkaError::kTopicAlreadyExists, "There is a topic of that name."};
   if (!topic.assignments.empty())
@@ -54,7 +54,7 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
   }
   if (!settings) return {KafkaError::kInvalidConfig, settings.error().message};
   const std::string letters = streams::QueueLimitsOf(wanted.settings).dead_letters;
-  if (!letters.empty() && !call.May(access::kWrite, letters))
+  if (!letters.empty() && !call.May(acl::kWriteTopic, letters))
     return {KafkaError::kTopicAuthorizationFailed};
   return {};
 }
@@ -107,8 +107,9 @@ Task<CreateTopicsResponse> Handle(Call* call, CreateTopicsRequest request) {
     const auto& topic = request.topics[i];
     auto& answer = response.topics[i];
     answer.name = topic.name;
-    node::StreamInfo wanted{.name = std::string(topic.name)};
-    wanted.partitions = static_cast<std::uint32_t>(std::max(topic.num_partitions, 1));
+    node::StreamInfo wanted = call->door.options.defaults->NewTopic(topic.name);
+    if (topic.num_partitions > 0)
+      wanted.partitions = static_cast<std::uint32_t>(topic.num_partitions);
     for (const auto& config : topic.configs)
       if (config.value) wanted.settings[std::string(config.name)] = *config.value;
     Refusal refusal = CheckNew(*call, topic, wanted);
@@ -149,7 +150,7 @@ Task<DeleteTopicsResponse> Handle(Call* call, DeleteTopicsRequest request) {
     const node::StreamInfo* const stream = call->door.streams.Find(name);
     if (name.empty()) {
       error = topic.name ? KafkaError::kUnknownTopicOrPartition : KafkaError::kUnknownTopicId;
-    } else if (!call->May(access::kAdmin, name)) {
+    } else if (!call->May(acl::kDeleteTopic, name)) {
       error = KafkaError::kTopicAuthorizationFailed;
     } else {
       if (stream != nullptr) answer.topic_id = stream->id;
@@ -176,7 +177,7 @@ Task<CreatePartitionsResponse> Handle(Call* call, CreatePartitionsRequest reques
     const auto& topic = request.topics[i];
     const node::StreamInfo* const stream = call->door.streams.Find(topic.name);
     Refusal refusal;
-    if (!call->May(access::kAdmin, topic.name)) {
+    if (!call->May(acl::kAlterTopic, topic.name)) {
       refusal = {KafkaError::kTopicAuthorizationFailed};
     } else if (stream == nullptr) {
       refusal = {KafkaError::kUnknownTopicOrPartition};
@@ -207,7 +208,7 @@ Task<DeleteRecordsResponse> Handle(Call* call, DeleteRecordsRequest request) {
   const Instant deadline = call->Until(request.timeout_ms);
   for (const auto& topic : request.topics) {
     auto& answered = response.topics.emplace_back(std::string(topic.name));
-    const bool allowed = call->May(access::kAdmin, topic.name);
+    const bool allowed = call->May(acl::kDeleteTopic, topic.name);
     for (const auto& partition : topic.partitions) {
       auto& answer = answered.partitions.emplace_back(partition.partition_index, std::int64_t{-1});
       const KafkaError error = allowed ? CheckDeletion(*call, topic.name, partition)

@@ -36,7 +36,8 @@ std::int64_t StartTimeOf(const Transaction& transaction) {
 
 Task<KafkaError> ListProducers(Call* call, node::StreamPartition partition,
                                DescribeProducersResponse::Partition* result) {
-  if (!call->May(access::kRead, partition.stream)) co_return KafkaError::kTopicAuthorizationFailed;
+  if (!call->May(acl::kReadTopic, partition.stream))
+    co_return KafkaError::kTopicAuthorizationFailed;
   node::PartitionAdmin* const admin = call->door.options.admin;
   if (admin == nullptr) co_return KafkaError::kUnsupportedVersion;
   for (std::int64_t from = 0;;) {
@@ -58,7 +59,8 @@ Task<KafkaError> ListProducers(Call* call, node::StreamPartition partition,
 /// Aborts the producer's open transaction in one partition, without its coordinator.
 Task<KafkaError> AbortInPartition(Call* call, const WriteTxnMarkersRequest::Marker* marker,
                                   node::StreamPartition partition) {
-  if (!call->May(access::kAdmin, partition.stream)) co_return KafkaError::kTopicAuthorizationFailed;
+  if (!call->May(acl::kOperateTopic, partition.stream))
+    co_return KafkaError::kTopicAuthorizationFailed;
   // Only a coordinator commits, and coordinators here do not use this request.
   if (marker->transaction_result) co_return KafkaError::kInvalidRequest;
   node::PartitionAdmin* const admin = call->door.options.admin;
@@ -99,7 +101,7 @@ Task<ListTransactionsResponse> Handle(Call* call, ListTransactionsRequest reques
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-capturing-lambda-coroutines): awaited in this scope
   const auto list = [&](std::size_t i) -> Task<void> {
     const auto id = TransactionOf((*rows)[i]);
-    if (!id || failed || !call->May(access::kWrite, *id)) co_return;
+    if (!id || failed || !call->May(acl::kDescribeTransaction, *id)) co_return;
     if (pattern && !RE2::FullMatch(*id, *pattern)) co_return;
     const auto found = co_await call->door.transactions.Find(*id, deadline);
     // kInvalidTxnState: the ID expired after it was listed.
@@ -134,7 +136,7 @@ Task<DescribeTransactionsResponse> Handle(Call* call, DescribeTransactionsReques
         std::unexpected(KafkaError::kTransactionalIdAuthorizationFailed);
     if (id.empty()) {
       found = std::unexpected(KafkaError::kInvalidRequest);
-    } else if (call->May(access::kWrite, id)) {
+    } else if (call->May(acl::kDescribeTransaction, id)) {
       found = co_await call->door.transactions.Find(id, deadline);
     }
     if (!found) {

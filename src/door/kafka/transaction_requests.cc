@@ -10,7 +10,7 @@ using runtime::Task;
 namespace {
 
 bool MayUse(const Call& call, std::string_view id) {
-  return !id.empty() && call.May(access::kWrite, id);
+  return !id.empty() && call.May(acl::kWriteTransaction, id);
 }
 
 /// As the version has it: older ones know one error for an old epoch.
@@ -19,9 +19,9 @@ std::int16_t TellEpoch(const Call& call, KafkaError error, int fenced_since) {
   return call.Tell(old ? KafkaError::kInvalidProducerEpoch : error);
 }
 
-KafkaError CheckPartition(const Call& call, access::Access access, std::string_view topic,
+KafkaError CheckPartition(const Call& call, acl::Permission needed, std::string_view topic,
                           std::int32_t partition) {
-  if (!call.May(access, topic)) return KafkaError::kTopicAuthorizationFailed;
+  if (!call.May(needed, topic)) return KafkaError::kTopicAuthorizationFailed;
   const node::StreamInfo* const stream = call.door.streams.Find(topic);
   const bool known = stream != nullptr && partition >= 0 &&
                      static_cast<std::uint32_t>(partition) < stream->partitions;
@@ -49,6 +49,10 @@ Task<InitProducerIdResponse> Handle(Call* call, InitProducerIdRequest request) {
     }
   } else if (!MayUse(*call, *request.transactional_id)) {
     producer = std::unexpected(KafkaError::kTransactionalIdAuthorizationFailed);
+  } else if (request.transaction_timeout_ms <= 0 ||
+             request.transaction_timeout_ms >
+                 call->door.options.defaults->transaction_timeout_max_ms) {
+    producer = std::unexpected(KafkaError::kInvalidTransactionTimeout);
   } else {
     producer = co_await call->door.transactions.Begin(
         std::string(*request.transactional_id), request.transaction_timeout_ms,
@@ -69,7 +73,7 @@ Task<AddPartitionsToTxnResponse> Handle(Call* call, AddPartitionsToTxnRequest re
   for (const auto& topic : request.topics) {
     auto& answered = response.results_by_topic.emplace_back(std::string(topic.name));
     for (const std::int32_t number : topic.partitions) {
-      const KafkaError error = CheckPartition(*call, access::kWrite, topic.name, number);
+      const KafkaError error = CheckPartition(*call, acl::kWriteTopic, topic.name, number);
       all = all && error == KafkaError::kNone;
       answered.results_by_partition.push_back({number, Code(error)});
       if (error == KafkaError::kNone) partitions.insert(PartitionOf(topic.name, number));
@@ -99,7 +103,7 @@ Task<AddOffsetsToTxnResponse> Handle(Call* call, AddOffsetsToTxnRequest request)
   KafkaError error = KafkaError::kNone;
   if (!MayUse(*call, request.transactional_id)) {
     error = KafkaError::kTransactionalIdAuthorizationFailed;
-  } else if (!call->May(access::kRead, request.group_id)) {
+  } else if (!call->May(acl::kReadGroup, request.group_id)) {
     error = KafkaError::kGroupAuthorizationFailed;
   } else {
     error = co_await call->door.transactions.Add(
@@ -117,7 +121,7 @@ Task<EndTxnResponse> Handle(Call* call, EndTxnRequest request) {
   if (MayUse(*call, request.transactional_id)) {
     using Verdict = Transactions::Verdict;
     const Verdict abort =
-        call->client.resumes_commits ? Verdict::kAbortUncommitted : Verdict::kAbort;
+        call->client.librdkafka.resumes_commits() ? Verdict::kAbortUncommitted : Verdict::kAbort;
     const Verdict verdict = request.committed ? Verdict::kCommit : abort;
     error = co_await call->door.transactions.End(std::string(request.transactional_id),
                                                  {request.producer_id, request.producer_epoch},
@@ -135,7 +139,7 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
     auto& answered = response.topics.emplace_back(std::string(topic.name));
     for (const auto& partition : topic.partitions) {
       KafkaError error =
-          CheckPartition(*call, access::kRead, topic.name, partition.partition_index);
+          CheckPartition(*call, acl::kReadTopic, topic.name, partition.partition_index);
       const std::size_t metadata_bytes = partition.committed_metadata.value_or("").size();
       if (error == KafkaError::kNone && metadata_bytes > kOffsetMetadataBytesMax)
         error = KafkaError::kOffsetMetadataTooLarge;
@@ -151,7 +155,7 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
   KafkaError all = KafkaError::kNone;
   if (!MayUse(*call, request.transactional_id)) {
     all = KafkaError::kTransactionalIdAuthorizationFailed;
-  } else if (group.empty() || !call->May(access::kRead, group)) {
+  } else if (group.empty() || !call->May(acl::kReadGroup, group)) {
     all = KafkaError::kGroupAuthorizationFailed;
   } else if (request.generation_id >= 0 || !request.member_id.empty()) {  // older ones do not say
     MemberName member{std::string(request.member_id), std::nullopt};

@@ -127,8 +127,6 @@ Task<Transactions::Answer<Transactions::Producer>> Transactions::Begin(std::stri
                                                                        std::int32_t timeout_ms,
                                                                        Producer before,
                                                                        Instant deadline) {
-  if (timeout_ms <= 0 || timeout_ms > kTimeoutMaxMs)
-    co_return std::unexpected(KafkaError::kInvalidTransactionTimeout);
   auto row = co_await Read(id, deadline);
   if (!row) co_return std::unexpected(row.error());
   Transaction& transaction = row->transaction;

@@ -27,7 +27,6 @@ namespace coterie::door::kafka {
 /// way.
 class Transactions {
  public:
-  static constexpr std::int32_t kTimeoutMaxMs = 15 * 60 * 1000;
   static constexpr Duration kSweep = 30s;  ///< for what its producer or coordinator has left
   using Producer = node::Streams::Producer;
   template <class T>

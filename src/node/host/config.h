@@ -149,6 +149,10 @@ struct NodeConfig {
   std::string trace_headers_file;      ///< further headers of the requests to it
   double trace_sample_ratio = 0.001;   ///< of the requests that belong to no client's trace
   std::uint64_t trace_rate_max = 100;  ///< traced requests a second
+  bool kafka_auto_create_topics = true;
+  std::uint64_t kafka_new_topic_partitions = 1;
+  Duration kafka_new_topic_retention = std::chrono::days(7);       ///< 0: records are kept forever
+  Duration kafka_transaction_timeout_max = std::chrono::hours(1);  ///< Flink's default timeout
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kText;
 };

@@ -76,6 +76,22 @@ constexpr std::array kTunables = {
     BytesRow<&NodeConfig::disk_reserve, 0, 1024 * kGiB>(
         "disk_reserve",
         "free disk space below which writes are refused; 0 means 5% of the disk, at most 1 GiB"),
+    Tunable{
+        "kafka_auto_create_topics", "BOOL", "whether Kafka clients create a topic by using it",
+        [] { return std::string("true, false"); },
+        [](std::string_view text, NodeConfig& config) -> Status {
+          COT_ASSIGN(config.kafka_auto_create_topics, ParseBool(text));
+          return Ok();
+        },
+        [](const NodeConfig& config) { return fmt::to_string(config.kafka_auto_create_topics); }},
+    CountRow<&NodeConfig::kafka_new_topic_partitions, 1, 10'000>(
+        "kafka_new_topic_partitions", "partitions of a new Kafka topic that does not state them"),
+    DurationRow<&NodeConfig::kafka_new_topic_retention, 0, 3650LL * 86'400'000>(
+        "kafka_new_topic_retention",
+        "retention.ms of a new Kafka topic that does not state it; 0s keeps records forever"),
+    DurationRow<&NodeConfig::kafka_transaction_timeout_max, 1000, 7LL * 86'400'000>(
+        "kafka_transaction_timeout_max",
+        "longest transaction timeout that a Kafka producer may request"),
     Tunable{"log_level", "LEVEL", "lowest level that is logged: debug, info, warn or error",
             [] { return std::string("debug, info, warn, error"); }, SetLogLevel,
             [](const NodeConfig& config) { return std::string(NameOf(config.log_level)); }},
