@@ -22,7 +22,7 @@ def run_java(name, url):
 
 def contract_tests_pass(demo):
     report = run_java("hadoop", f"webhdfs://{demo.nodes['n1']['address']}:9870/")
-    claim(int(re.search(r"^passed (\d+)", report, re.M)[1]) >= 86, "at least 86 pass")
+    claim(int(re.search(r"^passed (\d+)", report, re.M)[1]) >= 95, "at least 95 pass")
 
 
 def spark_reads_and_writes_parquet(demo):

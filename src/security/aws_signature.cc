@@ -175,8 +175,17 @@ std::optional<AwsSignature> ReadPresigned(const AwsRequest& request) {
 bool IsHeadSigned(const AwsRequest& request, const AwsSignature& signature,
                   std::string_view secret) {
   const std::string names = ";" + signature.signed_headers + ";";
-  const auto wanted = SignatureOf(request, signature, secret);
-  return names.contains(";host;") && wanted && SameBytes(*wanted, signature.signature);
+  if (!names.contains(";host;")) return false;
+  const auto matches = [&](std::string_view path) {
+    AwsRequest spelled = request;
+    spelled.path = path;
+    const auto wanted = SignatureOf(spelled, signature, secret);
+    return wanted && SameBytes(*wanted, signature.signature);
+  };
+  // Browsers and proxies change the encoding of a path after it was signed.
+  return matches(request.path) ||
+         (signature.scope.ends_with("/s3/aws4_request") &&
+          matches(text::PercentEncode(text::PercentDecode(request.path, false), "/")));
 }
 
 bool IsSigned(const AwsRequest& request, const AwsSignature& signature, std::string_view secret) {

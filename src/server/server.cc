@@ -297,6 +297,7 @@ void Server::Parts::MakeDoors() {
   }
   files = std::make_unique<files::FileStorage>(files::FileStorage::Host{
       node->world(), node->config(), kinds->shards(), node->transport(), node->operators(),
+      *streams, [](const node::Reactor& at) -> node::Streams& { return *at.streams; },
       lanes ? &lanes->reactors() : nullptr, node->cluster_id(), former_chunk_directories});
   mesh = std::make_unique<mesh::ControlPlane>(
       mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,

@@ -26,10 +26,20 @@ net::HttpResponse ObjectErrorReply(const files::FileError& error) {
   return response;
 }
 
+/// Policies compare the address without its port.
+std::string HostOfClient(const std::string& client) {
+  const auto address = runtime::ParseAddress(client);
+  return address ? address->host : client;
+}
+
 /// The object that a request names. It must not move, because the path refers to the caller.
 struct NamedObject {
   NamedObject(const Call& call, files::Action action)
-      : caller{*call.parts.access, "admin", call.request.client, call.user},
+      : caller{*call.parts.access,
+               "admin",
+               HostOfClient(call.request.client),
+               call.user,
+               {.encrypted = call.request.tls}},
         path(caller.PathFor(action, call.name(), call.QueryText("key"))) {}
   NamedObject(const NamedObject&) = delete;
   NamedObject& operator=(const NamedObject&) = delete;

@@ -1,3 +1,3 @@
-coterie_library(coterie_door_common SOURCES acceptor.cc change_json.cc outbox.cc input_buffer.cc record_json.cc spread_http.cc
+coterie_library(coterie_door_common SOURCES acceptor.cc change_json.cc outbox.cc input_buffer.cc record_json.cc spread_http.cc xml_text.cc
   DEPS coterie_json coterie_model_streams coterie_node_settings coterie_net coterie_node_access coterie_security coterie_runtime)
 coterie_library(coterie_door_files SOURCES file_door.cc DEPS coterie_door_common coterie_node coterie_node_files)

@@ -2,6 +2,7 @@
 #include "base/user_text.h"
 #include "door/s3/body.h"
 #include "door/s3/encryption.h"
+#include "door/s3/operations.h"
 #include "security/base64.h"
 #include "service/files/encryption_header.h"
 
@@ -22,15 +23,7 @@ std::string WithoutAwsChunked(std::string_view encodings) {
 }
 
 FileResult<Object> ReadAttributes(const Request& request) {
-  std::map<std::string, std::string> headers;
-  for (const auto& [name, value] : request.http.headers()) {
-    if (!headers.emplace(name, value).second) headers[name] += ',' + value;
-  }
-  // A presigned URL may carry them as parameters.
-  for (const auto& [name, value] : request.query) {
-    if (name.starts_with("x-amz-") && text::PercentEncode(name) == name)
-      headers.emplace(user_text::Lowercase(name), value);
-  }
+  Fields headers = FieldsOf(request);
   Object object;
   for (auto& [name, value] : headers) {
     if (name == "content-encoding") value = WithoutAwsChunked(value);
@@ -52,6 +45,7 @@ FileResult<Object> ReadAttributes(const Request& request) {
     COT_TRY(AddTag(*object.mutable_tags(), name, value, kObjectTagsMax));
   COT_ASSIGN(const Acl acl, ParseAcl(headers["x-amz-acl"]));
   object.set_acl(acl);
+  COT_TRY(ReadLockFields(request, headers, object));
   object.set_owner(request.caller.user());
   return object;
 }
@@ -64,6 +58,50 @@ std::string ChecksumText(const Object& object, const Blob* part) {
 
 }  // namespace
 
+Fields FieldsOf(const Request& request) {
+  if (request.form) return *request.form;
+  Fields headers;
+  for (const auto& [name, value] : request.http.headers()) {
+    if (!headers.emplace(name, value).second) headers[name] += ',' + value;
+  }
+  // A presigned URL may carry them as parameters.
+  for (const auto& [name, value] : request.query) {
+    if (name.starts_with("x-amz-") && text::PercentEncode(name) == name)
+      headers.emplace(user_text::Lowercase(name), value);
+  }
+  return headers;
+}
+
+std::optional<std::string> ConditionValue(const Request& request, std::string_view key) {
+  const auto find = [](const Fields& fields, std::string_view name) {
+    const auto found = fields.find(name);
+    return found == fields.end() ? std::nullopt : std::optional(found->second);
+  };
+  if (key.starts_with(kRequestTagKey)) {
+    return find(request.body_tags.value_or(net::ParseQuery(FieldsOf(request)["x-amz-tagging"])),
+                key.substr(kRequestTagKey.size()));
+  }
+  const std::string_view name = key.substr(key.find(':') + 1);
+  if (name == "referer" || name == "useragent")
+    return std::optional<std::string>(request.http.Header(name == "referer" ? name : "user-agent"));
+  // As ReadCopySource reads it, so that another spelling does not evade a Deny.
+  if (name == "x-amz-copy-source") {
+    const auto source = request.http.Header(name);
+    if (!source || request.form) return std::nullopt;
+    const std::string decoded = text::PercentDecode(source->substr(0, source->find('?')), false);
+    return decoded.substr(decoded.starts_with('/') ? 1 : 0);
+  }
+  // Encryption that is requested but not applied must not satisfy a policy that requires it.
+  if (name.starts_with(kEncryptionHeader) &&
+      !(EncryptsAtRest(request) && name == kEncryptionHeader &&
+        find(FieldsOf(request), name) == kAes256))
+    return std::nullopt;
+  if (name.starts_with("x-amz-")) return find(FieldsOf(request), name);
+  if (name == "prefix" || name == "delimiter" || name == "max-keys")
+    return find(request.query, name);
+  return std::nullopt;
+}
+
 FileResult<Write> ReadWrite(const Request& request) {
   Write write{request.path};
   COT_ASSIGN(write.attributes, ReadAttributes(request));
@@ -71,6 +109,8 @@ FileResult<Write> ReadWrite(const Request& request) {
   if (write.attributes.acl() != PRIVATE) further.push_back({"PutObjectAcl", access::kAdmin});
   if (!write.attributes.tags().empty())
     further.push_back({kPutObject.name, access::kWrite, false, "PutObjectTagging"});
+  if (write.attributes.has_retention()) further.push_back(kPutRetention);
+  if (write.attributes.legal_hold()) further.push_back(kPutLegalHold);
   if (!further.empty()) {
     write.path.guard = [&request, further](const Bucket& bucket,
                                            const Object* object) -> FileStatus {
@@ -80,6 +120,7 @@ FileResult<Write> ReadWrite(const Request& request) {
       return {};
     };
   }
+  if (request.form) return write;  // its headers are not signed
   const auto offset = request.http.Header("x-amz-write-offset-bytes");
   write.append = offset.has_value();
   write.condition = [&request, offset](const Object* current) -> FileStatus {

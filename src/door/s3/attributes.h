@@ -12,6 +12,10 @@ inline constexpr std::string_view kStoredHeaders[] = {"cache-control",    "conte
                                                       "content-encoding", "content-language",
                                                       "content-type",     "expires"};
 
+/// The request's headers and the parameters that stand for headers, or the fields of its form.
+Fields FieldsOf(const Request& request);
+/// For RequestContext::lookup.
+std::optional<std::string> ConditionValue(const Request& request, std::string_view key);
 /// The write that a request's headers describe: attributes, preconditions, and the offset of an
 /// append.
 FileResult<Write> ReadWrite(const Request& request);

@@ -85,8 +85,12 @@ Task<FileResult<std::size_t>> RequestBody::Read(std::span<char> into) {
 FileStatus RequestBody::Verify() const {
   if (!signed_sha256_.empty() && signed_sha256_ != Hex(digests.at("sha256")))
     return Refuse({"XAmzContentSHA256Mismatch"}, "The body does not match x-amz-content-sha256.");
-  for (const auto& [algorithm, value] : stated_) {
-    if (value != security::ToBase64(digests.at(algorithm)))
+  return CheckDigests(*this, stated_);
+}
+
+FileStatus CheckDigests(const Body& body, const std::map<std::string, std::string>& stated) {
+  for (const auto& [algorithm, value] : stated) {
+    if (value != security::ToBase64(body.digests.at(algorithm)))
       return Refuse({"BadDigest"}, "The body does not match its " + algorithm + " checksum.");
   }
   return {};

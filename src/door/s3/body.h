@@ -25,6 +25,9 @@ class RequestBody final : public Body {
   std::uint64_t received_ = 0;
 };
 
+/// `stated` is in base64, by algorithm. Error BadDigest.
+FileStatus CheckDigests(const Body& body, const std::map<std::string, std::string>& stated);
+
 inline constexpr std::size_t kDocumentBytesMax = 256u << 10;
 /// The whole body, with memory reserved for parsing it. Errors: MaxMessageLengthExceeded, SlowDown.
 Task<FileResult<std::string>> ReadDocument(Request* request,

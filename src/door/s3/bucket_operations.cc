@@ -1,3 +1,4 @@
+#include "base/user_text.h"
 #include "door/s3/body.h"
 #include "door/s3/documents.h"
 #include "door/s3/encryption.h"
@@ -9,15 +10,6 @@
 
 namespace coterie::door::s3 {
 namespace {
-
-Task<FileResult<Bucket>> LoadRequested(Request* request) {
-  return Transact<kReadOnly>(request->service, LoadBucket, &request->path);
-}
-
-AsyncReply Reconfigure(Request* request, int status, std::function<FileStatus(Bucket&)> edit) {
-  COT_CO_TRY(co_await Transact(request->service, EditBucket, &request->path, std::move(edit)));
-  co_return Reply{.status = status};
-}
 
 FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
   if (const auto text = request.http.Header("x-amz-coterie-redundancy")) {
@@ -99,6 +91,15 @@ const Configuration& ConfigurationOf(const Request& request) {
 
 }  // namespace
 
+Task<FileResult<Bucket>> LoadRequested(Request* request) {
+  return Transact<kReadOnly>(request->service, LoadBucket, &request->path);
+}
+
+AsyncReply Reconfigure(Request* request, int status, std::function<FileStatus(Bucket&)> edit) {
+  COT_CO_TRY(co_await Transact(request->service, EditBucket, &request->path, std::move(edit)));
+  co_return Reply{.status = status};
+}
+
 AsyncReply OnCreateBucket(Request* request) {
   Bucket bucket;
   bucket.set_name(request->path.bucket);
@@ -115,12 +116,16 @@ AsyncReply OnCreateBucket(Request* request) {
   const std::string layout = request->Header("x-amz-coterie-layout");
   if (!layout.empty() && layout != "flat" && layout != "tree")
     co_return Refuse(kInvalidArgument, "The layout must be flat or tree.");
+  if (user_text::Lowercase(request->Header("x-amz-bucket-object-lock-enabled")) == "true") {
+    if (layout != "tree") bucket.set_versioning(Bucket::ENABLED);
+    COT_CO_TRY(EnableLock(*request, bucket));
+  }
   const FileStatus created = co_await CreateBucket(request->service, bucket, layout == "tree");
   // As in S3's default region, creating one's own bucket again succeeds, unless options would be
   // lost.
   const bool plain = text.empty() && layout.empty() && acl == PRIVATE && !bucket.has_redundancy() &&
                      bucket.bytes_max() == 0 && bucket.confined_to().empty() &&
-                     bucket.leaders_in().empty();
+                     bucket.leaders_in().empty() && !bucket.has_lock();
   if (!created && !(plain && created.error().code == kBucketExists))
     co_return std::unexpected(created.error());
   request->http.Add("Location", '/' + bucket.name());
@@ -215,8 +220,13 @@ AsyncReply OnGetConfiguration(Request* request) {
 AsyncReply OnPutConfiguration(Request* request) {
   COT_CO_ASSIGN(const std::string text, co_await ReadDocument(request));
   const Configuration& configuration = ConfigurationOf(*request);
-  co_return co_await Reconfigure(request, configuration.status_of_put,
-                                 [&](Bucket& bucket) { return configuration.set(bucket, text); });
+  const auto edit = [&](Bucket& bucket) -> FileStatus {
+    COT_TRY(configuration.set(bucket, text));
+    // An older node would ignore the conditions, and so allow more.
+    if (std::ranges::none_of(bucket.policy(), &PolicyStatement::conditions_size)) return {};
+    return request->service->Require(Feature::kBucketRules, "Condition in a policy");
+  };
+  co_return co_await Reconfigure(request, configuration.status_of_put, edit);
 }
 
 AsyncReply OnDeleteConfiguration(Request* request) {

@@ -7,6 +7,7 @@
 #include "base/user_text.h"
 #include "door/s3/denials.h"
 #include "door/s3/documents.h"
+#include "model/files/conditions.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -158,12 +159,50 @@ FileStatus ReadPolicyField(std::string_view name, std::string_view value,
   return {};
 }
 
+FileStatus ReadCondition(std::string_view test, std::string_view key, simdjson::dom::element values,
+                         PolicyCondition& condition) {
+  constexpr std::string_view kIfExists = "IfExists";
+  condition.set_if_exists(test.ends_with(kIfExists));
+  if (condition.if_exists()) test.remove_suffix(kIfExists.size());
+  condition.set_test(std::string(test));
+  const std::size_t tag = std::min(key.find('/'), key.size());
+  condition.set_key(user_text::Lowercase(key.substr(0, tag)).append(key.substr(tag)));
+  for (const simdjson::dom::element item : OneOrMany(values)) {
+    if (!item.is_string() && !item.is_number() && !item.is_bool()) return MalformedPolicy();
+    std::string value =
+        item.is_string() ? std::string(item.get_string().value_unsafe()) : simdjson::minify(item);
+    if (value.contains("${"))
+      return Refuse(kNotImplemented, "Variables in a policy are not supported.");
+    if (const auto ms = ParseIsoTime(value); ms && test.starts_with("Date"))
+      value = std::to_string(*ms / 1000);
+    if (condition.key() == "s3:x-amz-copy-source" && value.starts_with('/')) value.erase(0, 1);
+    condition.add_values(std::move(value));
+  }
+  return CheckCondition(condition);
+}
+
+FileStatus ReadConditions(simdjson::dom::element json, PolicyStatement& statement) {
+  simdjson::dom::object tests;
+  if (json.get(tests) != simdjson::SUCCESS) return MalformedPolicy();
+  for (const auto [test, operands] : tests) {
+    simdjson::dom::object keys;
+    if (operands.get(keys) != simdjson::SUCCESS) return MalformedPolicy();
+    for (const auto [key, values] : keys)
+      COT_TRY(ReadCondition(test, key, values, *statement.add_conditions()));
+  }
+  return {};
+}
+
 FileStatus ReadStatement(simdjson::dom::element json, PolicyStatement& statement) {
   simdjson::dom::object fields;
   if (json.get(fields) != simdjson::SUCCESS || !json["Effect"].is_string())
     return MalformedPolicy();
   for (auto [name, value] : fields) {
-    if (name == "Condition" || name.starts_with("Not"))
+    if (name == "Condition") {
+      COT_TRY(ReadConditions(value, statement));
+      continue;
+    }
+    if (name.starts_with("Not"))
       return Refuse(kNotImplemented, fmt::format("{} in a policy is not supported.", name));
     if (name == "Principal" && value.is_object() && value["AWS"].get(value) != simdjson::SUCCESS)
       return MalformedPolicy();
@@ -306,6 +345,8 @@ FileStatus SetVersioning(Bucket& bucket, const std::string& text) {
   if (document.first_child().child_value("MfaDelete") == std::string_view("Enabled"))
     return Refuse(kNotImplemented, "MfaDelete is not supported.");
   if (!bucket.root().empty()) return Refuse(kNotImplemented, "A tree bucket cannot be versioned.");
+  if (bucket.has_lock() && status != "Enabled")
+    return Refuse({"InvalidBucketState", 409}, "A bucket with object lock must stay versioned.");
   bucket.set_versioning(status == "Enabled" ? Bucket::ENABLED : Bucket::SUSPENDED);
   return {};
 }

@@ -8,16 +8,6 @@
 namespace coterie::door::s3 {
 namespace {
 
-Task<FileResult<Entry>> FindRequested(Request* request) {
-  const std::string version = request->Parameter("versionId");
-  COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, FindVersion,
-                                                          &request->path, version));
-  AddVersion(request->http, *entry.object);
-  if (!entry.object->delete_marker()) co_return entry;
-  co_return version.empty() ? NoSuchKey()
-                            : Refuse({"MethodNotAllowed", 405}, "The version is a delete marker.");
-}
-
 struct Selection {
   ByteRange range;
   bool partial = false;
@@ -72,6 +62,7 @@ void DescribeObject(const Request& request, const Object& object, const Selectio
   }
   for (const auto& [name, value] : headers) http.Add(name, value);
   http.Add("Accept-Ranges", "bytes");
+  AddLockHeaders(http, object);
   if (!object.tags().empty()) http.Add("x-amz-tagging-count", std::to_string(object.tags_size()));
   if (selection.part != nullptr)
     http.Add("x-amz-mp-parts-count", std::to_string(object.blobs_size()));
@@ -101,6 +92,16 @@ std::string PartsXml(const Request& request, const Object& object) {
 }
 
 }  // namespace
+
+Task<FileResult<Entry>> FindRequested(Request* request) {
+  const std::string version = request->Parameter("versionId");
+  COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, FindVersion,
+                                                          &request->path, version));
+  AddVersion(request->http, *entry.object);
+  if (!entry.object->delete_marker()) co_return entry;
+  co_return version.empty() ? NoSuchKey()
+                            : Refuse({"MethodNotAllowed", 405}, "The version is a delete marker.");
+}
 
 AsyncReply OnGetObject(Request* request) {
   COT_CO_ASSIGN(const Entry entry, co_await FindRequested(request));

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "door/common/file_door.h"
 #include "door/s3/chunked.h"
+#include "door/s3/form.h"
 #include "door/s3/xml.h"
 
 namespace coterie::door::s3 {
@@ -17,7 +18,12 @@ struct Request {
   Caller caller;
   net::QueryParameters query;
   Path path{};  ///< guarded for the operation's action
+  bool bucket_in_host = false;
   std::optional<SignatureChain> chain{};
+  /// Of a POST form, which has them in place of headers.
+  std::optional<Fields> form{};
+  /// Of PutObjectTagging, which has them in its body.
+  std::optional<Fields> body_tags{};
   /// For its document or its listing, until the response is sent.
   runtime::Reservation memory = net::ReserveIn(http.memory());
 
@@ -59,6 +65,12 @@ FileResult<const Operation*> Route(const Request& request);
 
 /// Checks the signature, and sets the caller's identity and the chain.
 FileStatus Authenticate(Request& request);
+/// Sets the caller's identity to the owner of an access key, if `is_signed` accepts its secret.
+/// Errors: InvalidAccessKeyId, SignatureDoesNotMatch.
+FileStatus LogIn(Request& request, const std::string& key_id,
+                 const std::function<bool(const std::string& secret)>& is_signed);
+/// Refuses a header or a form's field that asks for something unsupported. Error NotImplemented.
+FileStatus CheckHeader(const Request& request, std::string_view name, std::string_view value);
 /// Adds the headers for a request from a browser. Error AccessForbidden: no rule allows it.
 Task<FileStatus> ApplyCors(Request* request);
 

@@ -5,6 +5,7 @@
 #include "base/testing/fuzzer.h"
 #include "door/s3/chunked.h"
 #include "door/s3/documents.h"
+#include "door/s3/form.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::s3 {
@@ -29,6 +30,9 @@ void TryAllParsers(const std::string& input) {
   std::ignore = SetLifecycle(
       bucket, Wrap("LifecycleConfiguration", Wrap("Rule", Wrap("Status", "Enabled") + input)));
   std::ignore = SetPolicy(bucket, R"({"Statement":{"Effect":"Allow",)" + input + "}}");
+  std::ignore = FormDelimiter(input);
+  std::ignore = ParseFormHead("\r\n--b\r\nContent-Disposition:" + input, "\r\n--b");
+  std::ignore = CheckFormPolicy(input, {{"key", "k"}}, 0);
   std::ignore = SetTags(bucket, input);
   const std::vector<std::pair<std::string, std::string>> headers{
       {"authorization", "AWS4-HMAC-SHA256 Credential=" + input},

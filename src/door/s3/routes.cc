@@ -2,6 +2,7 @@
 
 #include "door/s3/encryption.h"
 #include "door/s3/operations.h"
+#include "door/s3/subresources.h"
 #include "service/files/encryption_header.h"
 
 namespace coterie::door::s3 {
@@ -18,6 +19,7 @@ constexpr Operation kOnBucket[] = {
     {"CreateBucket", "PUT", "", OnCreateBucket, kCreateBucket},
     {"DeleteBucket", "DELETE", "", OnDeleteBucket, {"DeleteBucket", kAdmin}},
     {"DeleteObjects", "POST", "delete", OnDeleteObjects, kDeleteObject},
+    {"PostObject", "POST", "", OnPostObject, kPutObject},
     {"ListObjectVersions", "GET", "versions", OnListObjectVersions, {"ListBucketVersions"}},
     {"ListMultipartUploads",
      "GET",
@@ -39,6 +41,22 @@ constexpr Operation kOnBucket[] = {
      "coterie-options",
      OnPutBucketOptions,
      {"PutBucketOptions", kAdmin}},
+    {"GetObjectLockConfiguration",
+     "GET",
+     "object-lock",
+     OnGetLockConfiguration,
+     {"GetBucketObjectLockConfiguration"}},
+    {"PutObjectLockConfiguration",
+     "PUT",
+     "object-lock",
+     OnPutLockConfiguration,
+     {"PutBucketObjectLockConfiguration", kAdmin}},
+    {"GetBucketNotification", "GET", "notification", OnGetNotifications, {"GetBucketNotification"}},
+    {"PutBucketNotification",
+     "PUT",
+     "notification",
+     OnPutNotifications,
+     {"PutBucketNotification", kAdmin}},
     {"GetBucketCors", "GET", "cors", OnGetConfiguration, {"GetBucketCORS"}},
     {"PutBucketCors", "PUT", "cors", OnPutConfiguration, {"PutBucketCORS", kAdmin}},
     {"DeleteBucketCors", "DELETE", "cors", OnDeleteConfiguration, {"PutBucketCORS", kAdmin}},
@@ -104,6 +122,10 @@ constexpr Operation kOnObject[] = {
      "attributes",
      OnGetObjectAttributes,
      {kGetObject.name, access::kRead, false, "GetObjectAttributes"}},
+    {"GetObjectRetention", "GET", "retention", OnGetRetention, {"GetObjectRetention"}},
+    {"PutObjectRetention", "PUT", "retention", OnPutRetention, kPutRetention},
+    {"GetObjectLegalHold", "GET", "legal-hold", OnGetLegalHold, {"GetObjectLegalHold"}},
+    {"PutObjectLegalHold", "PUT", "legal-hold", OnPutLegalHold, kPutLegalHold},
     {"GetObjectAcl", "GET", "acl", OnGetObjectAcl, {"GetObjectAcl"}},
     {"PutObjectAcl", "PUT", "acl", OnPutObjectAcl, {"PutObjectAcl", kAdmin}},
     {"GetObjectTagging", "GET", "tagging", OnGetObjectTagging, {"GetObjectTagging"}},
@@ -129,37 +151,31 @@ bool IsSubresource(std::string_view name, std::string_view value,
          });
 }
 
-FileStatus CheckHeaders(const Request& request) {
-  constexpr std::string_view kUnsupported[] = {"x-amz-server-side-encryption",
-                                               "x-amz-object-lock-",
-                                               "x-amz-bucket-object-lock-",
-                                               "x-amz-grant-",
-                                               "x-amz-website-",
-                                               "x-amz-expected-bucket-owner"};
-  for (const auto& [name, value] : request.http.headers()) {
-    if (name == kEncryptionHeader && value == kAes256) {
-      COT_TRY(CheckEncryption(request));
-      continue;
-    }
-    for (const std::string_view prefix : kUnsupported) {
-      if (name.starts_with(prefix) && value != "false" && value != "False")
-        return Refuse(kNotImplemented, fmt::format("The header {} is not supported.", name));
-    }
+}  // namespace
+
+FileStatus CheckHeader(const Request& request, std::string_view name, std::string_view value) {
+  constexpr std::string_view kUnsupported[] = {"x-amz-server-side-encryption", "x-amz-grant-",
+                                               "x-amz-website-", "x-amz-expected-bucket-owner"};
+  if (name == kEncryptionHeader && value == kAes256) return CheckEncryption(request);
+  for (const std::string_view prefix : kUnsupported) {
+    if (name.starts_with(prefix) && value != "false" && value != "False")
+      return Refuse(kNotImplemented, fmt::format("The header {} is not supported.", name));
   }
   return {};
 }
 
-}  // namespace
-
 FileResult<const Operation*> Route(const Request& request) {
   const std::string& method = request.http.method();
   if (method == kPreflight.method) return &kPreflight;
-  COT_TRY(CheckHeaders(request));
+  for (const auto& [name, value] : request.http.headers())
+    COT_TRY(CheckHeader(request, name, value));
   std::span<const Operation> known = kOnObject;
   if (request.path.key.empty()) known = kOnBucket;
   if (request.path.key.empty() && request.path.bucket.empty()) known = kOnService;
   std::string subresource;
   for (const auto& [name, value] : request.query) {
+    // Pages add parameters to the URLs that they read, to defeat caches.
+    if ((method == "GET" || method == "HEAD") && !NamesSubresource(name)) continue;
     if (IsSubresource(name, value, known)) subresource += (subresource.empty() ? "" : "&") + name;
   }
   if (method == "PUT" && subresource.empty() && request.query.contains("partNumber"))
@@ -171,8 +187,6 @@ FileResult<const Operation*> Route(const Request& request) {
   if (!subresource.empty())
     return Refuse(kNotImplemented,
                   fmt::format("The operation {} ?{} is not supported.", method, subresource));
-  if (method == "POST")
-    return Refuse(kNotImplemented, "The operation PostObject is not supported.");
   return Refuse({"MethodNotAllowed", 405}, "The method is not allowed for this resource.");
 }
 

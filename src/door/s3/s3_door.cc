@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "door/s3/attributes.h"
 #include "door/s3/request.h"
 
 namespace coterie::door::s3 {
@@ -8,7 +9,9 @@ namespace {
 constexpr std::string_view kProtocol = "s3";
 
 /// The bucket is in the host's name if that ends with the configured domain, or else in the path.
-Path ReadPath(const net::HttpExchange& http, const std::string& domain) {
+void ReadPath(Request& request) {
+  const net::HttpExchange& http = request.http;
+  const std::string& domain = request.service->config().s3_domain;
   std::string_view rest = http.path();
   text::Cut(rest, '/');
   std::string_view authority = http.Header("host").value_or("");
@@ -16,7 +19,8 @@ Path ReadPath(const net::HttpExchange& http, const std::string& domain) {
   const bool in_host = !domain.empty() && host.ends_with('.' + domain);
   const std::string_view bucket =
       in_host ? host.substr(0, host.size() - domain.size() - 1) : text::Cut(rest, '/');
-  return {text::PercentDecode(bucket, false), text::PercentDecode(rest, false)};
+  request.bucket_in_host = in_host;
+  request.path = {text::PercentDecode(bucket, false), text::PercentDecode(rest, false)};
 }
 
 /// Policies have other names for the operations on one version of an object.
@@ -41,7 +45,7 @@ Action ActionOf(const Operation& operation, bool of_version) {
 AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* name) {
   if (refusal != nullptr) co_return std::unexpected(RefusalOf(*refusal));
   Path& path = request->path;
-  path = ReadPath(request->http, request->service->config().s3_domain);
+  ReadPath(*request);
   COT_CO_TRY(CheckKey(path.key));
   COT_CO_ASSIGN(const Operation* const operation, Route(*request));
   *name = operation->name;
@@ -57,6 +61,11 @@ AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* na
     COT_CO_TRY(Authenticate(*request));
     COT_CO_TRY(request->caller.Admit());
   }
+  request->caller.context = {
+      .encrypted = request->http.stream().encrypted(),
+      .continues_upload =
+          operation->subresource == "uploadId" && operation->action.name == kPutObject.name,
+      .lookup = [request](std::string_view key) { return ConditionValue(*request, key); }};
   const Action action = ActionOf(*operation, !request->Parameter("versionId").empty());
   path = request->caller.PathFor(
       action, path.bucket,

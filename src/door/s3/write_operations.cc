@@ -42,12 +42,13 @@ Task<FileResult<std::string>> DeleteSome(Metadata* metadata, Request* request,
   std::string result;
   for (const pugi::xml_node item : items) {
     const std::string version = item.child_value("VersionId");
-    const Path path = request->caller.PathFor(
+    Path path = request->caller.PathFor(
         version.empty() ? kDeleteObject : Action{"DeleteObjectVersion", access::kWrite},
         request->path.bucket, item.child_value("Key"));
     const Precondition condition = DeleteIf(item.child_value("ETag"), item.child_value("Size"),
                                             item.child_value("LastModifiedTime"));
-    const auto deleted = co_await DeleteObject(metadata, &path, version, condition);
+    const DeleteOptions options{condition, GuardBypass(*request, path)};
+    const auto deleted = co_await DeleteObject(metadata, &path, version, options);
     std::string xml =
         Element("Key", path.key) + (version.empty() ? "" : Element("VersionId", version));
     if (!deleted) {
@@ -64,15 +65,15 @@ Task<FileResult<std::string>> DeleteSome(Metadata* metadata, Request* request,
   co_return result;
 }
 
-AsyncReply EditRequested(Request* request, std::function<void(Object&)> edit) {
+}  // namespace
+
+AsyncReply EditRequested(Request* request, ObjectEdit edit) {
   COT_CO_ASSIGN(const Object object,
                 co_await Transact(request->service, EditObject, &request->path,
                                   request->Parameter("versionId"), std::move(edit)));
   AddVersion(request->http, object);
   co_return request->http.method() == "DELETE" ? NoContent() : Reply();
 }
-
-}  // namespace
 
 AsyncReply OnPutObject(Request* request) {
   COT_CO_ASSIGN(const Write write, ReadWrite(*request));
@@ -91,9 +92,10 @@ AsyncReply OnDeleteObject(Request* request) {
   const Precondition condition =
       DeleteIf(request->Header("if-match"), request->Header("x-amz-if-match-size"),
                request->Header("x-amz-if-match-last-modified-time"));
+  const DeleteOptions options{condition, GuardBypass(*request, request->path)};
   COT_CO_ASSIGN(const auto deleted,
                 co_await Transact(request->service, DeleteObject, &request->path,
-                                  request->Parameter("versionId"), condition));
+                                  request->Parameter("versionId"), options));
   if (deleted) AddVersion(request->http, *deleted);
   co_return NoContent();
 }
@@ -142,17 +144,27 @@ AsyncReply OnRenameObject(Request* request) {
 AsyncReply OnPutObjectTagging(Request* request) {
   COT_CO_ASSIGN(const std::string text, co_await ReadDocument(request));
   COT_CO_ASSIGN(const Pairs tags, ParseTags(text, kObjectTagsMax));
-  co_return co_await EditRequested(request,
-                                   [&tags](Object& object) { *object.mutable_tags() = tags; });
+  request->body_tags.emplace();
+  for (const Pair& tag : tags) request->body_tags->emplace(tag.name(), tag.value());
+  co_return co_await EditRequested(request, [&tags](const Bucket&, Object& object) {
+    *object.mutable_tags() = tags;
+    return FileStatus();
+  });
 }
 
 AsyncReply OnDeleteObjectTagging(Request* request) {
-  return EditRequested(request, &Object::clear_tags);
+  return EditRequested(request, [](const Bucket&, Object& object) {
+    object.clear_tags();
+    return FileStatus();
+  });
 }
 
 AsyncReply OnPutObjectAcl(Request* request) {
   COT_CO_ASSIGN(const Acl acl, ParseAcl(request->http.Header("x-amz-acl").value_or("custom")));
-  co_return co_await EditRequested(request, [acl](Object& object) { object.set_acl(acl); });
+  co_return co_await EditRequested(request, [acl](const Bucket&, Object& object) {
+    object.set_acl(acl);
+    return FileStatus();
+  });
 }
 
 }  // namespace coterie::door::s3

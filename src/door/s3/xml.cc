@@ -1,36 +1,10 @@
+#include <cctz/time_zone.h>
 #include <fmt/chrono.h>
 #include <ctime>
 
-#include "base/utf8.h"
 #include "door/s3/xml.h"
 
 namespace coterie::door::s3 {
-
-std::string Wrap(std::string_view name, std::string_view xml) {
-  std::string out;
-  out.reserve(2 * name.size() + xml.size() + 5);
-  out.append("<").append(name).append(">").append(xml).append("</").append(name).append(">");
-  return out;
-}
-
-std::string Element(std::string_view name, std::string_view text) {
-  if (!utf8::IsValid(text)) return Element(name, utf8::Repaired(text));
-  std::string escaped;
-  for (const char c : text) {
-    if (c == '&' || c == '<' || c == '>') {
-      escaped += c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;";
-    } else if (static_cast<unsigned char>(c) < ' ') {
-      escaped += fmt::format("&#{};", static_cast<int>(c));
-    } else {
-      escaped += c;
-    }
-  }
-  return Wrap(name, escaped);
-}
-
-std::string Element(std::string_view name, std::uint64_t number) {
-  return Wrap(name, std::to_string(number));
-}
 
 std::string Document(std::string_view root, std::string_view xml) {
   // Clients recognize an error only without the namespace.
@@ -73,6 +47,15 @@ std::optional<std::uint64_t> ParseTime(std::string_view text) {
     std::tm parts{};
     if (strptime(std::string(text).c_str(), format, &parts) != nullptr)
       return std::max<std::time_t>(timegm(&parts), 0) * 1000;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::uint64_t> ParseIsoTime(std::string_view text) {
+  for (const char* format : {"%E4Y-%m-%dT%H:%M:%E*S%Ez", "%E4Y-%m-%d"}) {
+    cctz::time_point<std::chrono::milliseconds> time;
+    if (cctz::parse(format, std::string(text), cctz::utc_time_zone(), &time))
+      return std::max<std::int64_t>(time.time_since_epoch().count(), 0);
   }
   return std::nullopt;
 }

@@ -1,1 +1,1 @@
-coterie_library(coterie_door_webhdfs SOURCES operations.cc webhdfs_door.cc DEPS coterie_door_files)
+coterie_library(coterie_door_webhdfs SOURCES file_operations.cc operations.cc webhdfs_door.cc DEPS coterie_door_files)

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "base/user_text.h"
+#include "door/webhdfs/file_operations.h"
 #include "json/writer.h"
 #include "service/files/buckets.h"
 #include "service/files/listing.h"
@@ -12,8 +13,6 @@
 namespace coterie::door::webhdfs {
 namespace {
 
-/// Jobs split their input by it.
-constexpr std::uint64_t kBlockBytes = 128u << 20;
 constexpr std::size_t kListingBytesMax = 64u << 20;
 /// The array as it grows, the two objects around it, and the response.
 constexpr std::size_t kListingCopies = 5;
@@ -34,17 +33,8 @@ class UploadBody final : public Body {
   net::HttpExchange* http_;
 };
 
-bool IsSet(Request& request, const char* name) {
-  return user_text::Lowercase(request.query[name]) == "true";
-}
 bool IsMissing(const FileError& error) {
   return error.code == kNoSuchKey || error.code == kNoSuchBucket;
-}
-Reply Field(std::string_view name, const json::Value& value) {
-  return {json::Object{{name, value}}.text()};
-}
-Path PathOf(const Request& request, Action action) {
-  return request.caller.PathFor(action, request.bucket, request.key);
 }
 std::string Below(const std::string& key) { return key.empty() ? key : key + '/'; }
 
@@ -66,25 +56,20 @@ Object DirectoryAt(std::uint64_t ms) {
 
 json::Object StatusOf(std::string_view name, const Object& object, const Bucket& bucket) {
   const bool file = object.directory().empty();
-  return {{"pathSuffix", text::Cut(name, '/')},
-          {"type", file ? "FILE" : "DIRECTORY"},
-          {"length", object.size()},
-          {"modificationTime", object.modified_ms()},
-          {"accessTime", 0},
-          {"blockSize", file ? kBlockBytes : 0},
-          {"replication", file ? bucket.redundancy().parity() + 1 : 0},
-          {"owner", object.owner().empty() ? "anonymous" : object.owner()},
-          {"group", "coterie"},
-          {"permission", file ? "666" : "777"}};
-}
-
-/// Clients send or expect data only after a redirect, which here leads to the same node.
-Reply Redirect(Request& request) {
-  net::HttpExchange& http = request.http;
-  const std::string location = fmt::format("{}?data=true&{}", RequestUrl(http), http.query());
-  if (IsSet(request, "noredirect")) return Field("Location", location);
-  http.Add("Location", location);
-  return {.status = 307};
+  const FileAttributes& set = object.attributes();
+  const std::string& owner = set.owner().empty() ? object.owner() : set.owner();
+  const std::uint32_t open_to_all = file ? 0666 : 0777;
+  return {
+      {"pathSuffix", text::Cut(name, '/')},
+      {"type", file ? "FILE" : "DIRECTORY"},
+      {"length", object.size()},
+      {"modificationTime", set.has_modified_ms() ? set.modified_ms() : object.modified_ms()},
+      {"accessTime", set.accessed_ms()},
+      {"blockSize", file ? kBlockBytes : 0},
+      {"replication", file ? bucket.redundancy().parity() + 1 : 0},
+      {"owner", owner.empty() ? "anonymous" : owner},
+      {"group", set.group().empty() ? "coterie" : set.group()},
+      {"permission", fmt::format("{:o}", set.has_permission() ? set.permission() : open_to_all)}};
 }
 
 /// A top-level directory is created with the first path in it.
@@ -96,6 +81,9 @@ Task<FileStatus> EnsureBucket(Request* request) {
   Bucket bucket;
   bucket.set_name(request->bucket);
   bucket.set_owner(request->caller.user());
+  Object top;
+  if (request->key.empty()) COT_CO_TRY(SetInitialPermission(*request, top));
+  if (top.has_attributes()) *bucket.mutable_root_attributes() = top.attributes();
   COT_CO_TRY(request->caller.Check(kCreateBucket, bucket, "", nullptr));
   const FileStatus created = co_await CreateBucket(request->service, bucket, true);
   if (created) request->caller.Audit(kCreateBucket.name, bucket.name(), false);
@@ -118,8 +106,10 @@ Task<FileResult<Listing>> ListPage(Request* request, std::string after,
   Listing listing;
   for (const Bucket& bucket : buckets) {
     if (!bucket.root().empty() && bucket.name() > after &&
-        request->caller.May(kListBucket, bucket, "", nullptr))
+        request->caller.May(kListBucket, bucket, "", nullptr)) {
       listing.entries.push_back({bucket.name(), DirectoryAt(bucket.created_ms())});
+      *listing.entries.back().object.mutable_attributes() = bucket.root_attributes();
+    }
   }
   co_return listing;
 }
@@ -185,13 +175,6 @@ AsyncReply GetContentSummary(Request* request) {
                                                  {"spaceQuota", -1}});
 }
 
-Task<FileResult<Entry>> FindFile(Request* request) {
-  const Path path = PathOf(*request, kGetObject);
-  COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, Stat, &path));
-  if (!entry.object->directory().empty()) co_return Refuse(kNoSuchKey, "The path is not a file.");
-  co_return entry;
-}
-
 AsyncReply Open(Request* request) {
   COT_CO_ASSIGN(const Entry entry, co_await FindFile(request));
   const std::uint64_t size = entry.object->size();
@@ -237,6 +220,7 @@ AsyncReply Upload(Request* request) {
   if (!kAppend) COT_CO_TRY(co_await EnsureBucket(request));
   Write write{.path = PathOf(*request, kPutObject), .append = kAppend};
   write.attributes.set_owner(request->caller.user());
+  COT_CO_TRY(SetInitialPermission(*request, write.attributes));
   const bool overwrite = IsSet(*request, "overwrite") ||
                          user_text::Lowercase(request->query["createflag"]).contains("overwrite");
   write.condition = [overwrite](const Object* current) -> FileStatus {
@@ -264,6 +248,7 @@ AsyncReply MakeDirectories(Request* request) {
   if (request->key.empty()) co_return Field("boolean", true);
   Write write{request->caller.PathFor(kPutObject, request->bucket, Below(request->key))};
   write.attributes.set_owner(request->caller.user());
+  COT_CO_TRY(SetInitialPermission(*request, write.attributes));
   write.condition = [](const Object* current) {
     return current ? Refuse(kPreconditionFailed, "") : FileStatus();
   };
@@ -288,15 +273,17 @@ Task<FileStatus> Move(Metadata* metadata, Request* request, std::string options)
 }
 
 AsyncReply RenamePath(Request* request) {
-  if (!request->query["destination"].starts_with('/') ||
-      SplitPath(request->query["destination"]).first != request->bucket)
-    co_return Refuse(kInvalidRequest,
-                     "The destination must be an absolute path in the same top-level directory.");
+  if (!request->query["destination"].starts_with('/'))
+    co_return Refuse(kInvalidRequest, "The destination must be an absolute path.");
+  const bool leaves_bucket = SplitPath(request->query["destination"]).first != request->bucket;
+  if (leaves_bucket && request->key.empty())
+    co_return Refuse(kInvalidRequest, "A top-level directory cannot be renamed.");
   const std::string options = user_text::Lowercase(request->query["renameoptions"]);
   const FileStatus moved = co_await Transact(request->service, Move, request, options);
   if (!moved && (!options.empty() || moved.error().cause || moved.error().code == kAccessDenied ||
-                 moved.error().code == kInvalidRequest))
+                 moved.error().code == kInvalidRequest || moved.error().code == kQuotaExceeded))
     co_return std::unexpected(moved.error());
+  if (moved && leaves_bucket) request->service->NoteAlteration();  // the redundancy may differ
   co_return options.empty() ? Field("boolean", moved.has_value()) : Reply();
 }
 
@@ -334,10 +321,12 @@ AsyncReply GetHomeDirectory(Request* request) {
 
 constexpr Operation kOperations[] = {
     {"append", "POST", Upload<true>},
+    {"concat", "POST", ConcatFiles},
     {"create", "PUT", Upload<false>},
     {"delete", "DELETE", DeletePath},
     {"getcontentsummary", "GET", GetContentSummary},
     {"getfileblocklocations", "GET", GetFileBlockLocations},
+    {"getfilechecksum", "GET", GetFileChecksum},
     {"getfilelinkstatus", "GET", GetFileStatus},
     {"getfilestatus", "GET", GetFileStatus},
     {"gethomedirectory", "GET", GetHomeDirectory},
@@ -346,9 +335,38 @@ constexpr Operation kOperations[] = {
     {"mkdirs", "PUT", MakeDirectories},
     {"open", "GET", Open},
     {"rename", "PUT", RenamePath},
+    {"setowner", "PUT", SetOwner},
+    {"setpermission", "PUT", SetPermission},
+    {"settimes", "PUT", SetTimes},
+    {"truncate", "POST", TruncateFile},
 };
 
 }  // namespace
+
+bool IsSet(Request& request, const char* name) {
+  return user_text::Lowercase(request.query[name]) == "true";
+}
+Reply Field(std::string_view name, const json::Value& value) {
+  return {json::Object{{name, value}}.text()};
+}
+Path PathOf(const Request& request, Action action) {
+  return request.caller.PathFor(action, request.bucket, request.key);
+}
+
+Reply Redirect(Request& request) {
+  net::HttpExchange& http = request.http;
+  const std::string location = fmt::format("{}?data=true&{}", RequestUrl(http), http.query());
+  if (IsSet(request, "noredirect")) return Field("Location", location);
+  http.Add("Location", location);
+  return {.status = 307};
+}
+
+Task<FileResult<Entry>> FindFile(Request* request) {
+  const Path path = PathOf(*request, kGetObject);
+  COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, Stat, &path));
+  if (!entry.object->directory().empty()) co_return Refuse(kNoSuchKey, "The path is not a file.");
+  co_return entry;
+}
 
 std::span<const Operation> Operations() { return kOperations; }
 

@@ -80,6 +80,7 @@ Task<std::string_view> Serve(Service* service, node::AccessControl* access,
                              std::shared_ptr<node::Logins> logins, net::HttpExchange* http,
                              const Error* refusal) {
   Request request{service, *http, {*access, kProtocol, http->stream().peer().host}};
+  request.caller.context.encrypted = http->stream().encrypted();
   std::string_view name = "other";
   FileResult<Reply> reply = co_await Dispatch(&request, logins.get(), refusal, &name);
   if (http->status() != 0) co_return name;

@@ -25,6 +25,7 @@ inline constexpr std::size_t kInlineBytesMax = 64u << 10;
 enum class Table : char {
   kBuckets = 'b',
   kChunks = 'c',
+  kEvents = 'e',
   kGarbage = 'g',
   kInline = 'i',
   kIndexedNodes = 'l',

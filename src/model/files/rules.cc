@@ -54,7 +54,7 @@ bool MatchesWildcard(std::string_view pattern, std::string_view text) {
   return pattern.find_first_not_of('*', p) == pattern.npos;
 }
 
-std::optional<bool> PolicyAllows(const Bucket& bucket, std::string_view user,
+std::optional<bool> PolicyAllows(const Bucket& bucket, const PolicySubject& subject,
                                  std::string_view action, std::string_view key) {
   const auto any_matches = [](const auto& patterns, const std::string& text) {
     return std::ranges::any_of(
@@ -62,10 +62,11 @@ std::optional<bool> PolicyAllows(const Bucket& bucket, std::string_view user,
   };
   std::optional<bool> allows;
   for (const PolicyStatement& statement : bucket.policy()) {
-    if (!NamesUser(statement, user) ||
+    if (!NamesUser(statement, subject.user) ||
         !any_matches(statement.actions(), "s3:" + user_text::Lowercase(action)) ||
         !any_matches(statement.resources(),
-                     key.empty() ? bucket.name() : (bucket.name() + '/').append(key))) {
+                     key.empty() ? bucket.name() : (bucket.name() + '/').append(key)) ||
+        !ConditionsHold(statement, subject)) {
       continue;
     }
     if (statement.deny()) return false;
@@ -74,7 +75,8 @@ std::optional<bool> PolicyAllows(const Bucket& bucket, std::string_view user,
   return allows;
 }
 
-bool PolicyMayDenyBelow(const Bucket& bucket, std::string_view user, std::string_view prefix) {
+bool PolicyMayDenyBelow(const Bucket& bucket, const PolicySubject& subject,
+                        std::string_view prefix) {
   const std::string below = (bucket.name() + '/').append(prefix);
   const auto overlaps = [&below](std::string_view pattern) {
     const std::size_t wildcard = pattern.find_first_of("*?");
@@ -82,7 +84,8 @@ bool PolicyMayDenyBelow(const Bucket& bucket, std::string_view user, std::string
            (wildcard != pattern.npos && below.starts_with(pattern.substr(0, wildcard)));
   };
   return std::ranges::any_of(bucket.policy(), [&](const PolicyStatement& statement) {
-    return statement.deny() && NamesUser(statement, user) &&
+    return statement.deny() && NamesUser(statement, subject.user) &&
+           GlobalConditionsHold(statement, subject) &&
            std::ranges::any_of(statement.resources(), overlaps);
   });
 }

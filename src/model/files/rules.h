@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "model/files/conditions.h"
 #include "model/files/rows.h"
 
 // What a bucket's policy and lifecycle rules say about a request or an object.
@@ -13,11 +14,12 @@ namespace coterie::files {
 bool MatchesWildcard(std::string_view pattern, std::string_view text);
 
 /// Whether the policy allows or denies `action`, such as "GetObject"; nullopt: it says neither.
-/// `user` "": the client is anonymous. `key` "": the bucket itself.
-std::optional<bool> PolicyAllows(const Bucket& bucket, std::string_view user,
+/// `key` "": the bucket itself.
+std::optional<bool> PolicyAllows(const Bucket& bucket, const PolicySubject& subject,
                                  std::string_view action, std::string_view key);
 /// Whether a statement that denies something to the user could apply to a key with this prefix.
-bool PolicyMayDenyBelow(const Bucket& bucket, std::string_view user, std::string_view prefix);
+bool PolicyMayDenyBelow(const Bucket& bucket, const PolicySubject& subject,
+                        std::string_view prefix);
 
 /// Where a version stands among those of its key.
 struct VersionRank {

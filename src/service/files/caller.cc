@@ -11,10 +11,10 @@ namespace {
 
 /// Without versioning, the null version is the object itself. So a Deny of GetObject or
 /// DeleteObject covers it, which it does not in a versioned bucket.
-bool IsDeniedByOtherName(Action action, const Bucket& bucket, const std::string& user,
+bool IsDeniedByOtherName(Action action, const Bucket& bucket, const PolicySubject& subject,
                          const std::string& key) {
   const auto denies = [&](std::string_view name) {
-    return !PolicyAllows(bucket, user, name, key).value_or(true);
+    return !PolicyAllows(bucket, subject, name, key).value_or(true);
   };
   if (!action.implied.empty() && denies(action.implied)) return true;
   constexpr std::string_view kVersion = "Version";
@@ -42,13 +42,20 @@ bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
   };
   // A policy cannot lock out those who could correct it.
   if (action.access == access::kAdmin && granted_below("")) return true;
+  const bool lists = action.name.starts_with(kListBucket.name);
+  const std::string name = user();
+  const PolicySubject subject{.user = name,
+                              .address = client,
+                              .now_s = bucket.policy().empty() ? 0 : access.DateSeconds(),
+                              .request = context,
+                              .object = object,
+                              .prefix = lists ? std::string_view(key) : ""};
   if (action.subtree) {
     const std::string below = key.empty() || key.ends_with('/') ? key : key + '/';
-    if (!granted_below(below) || PolicyMayDenyBelow(bucket, user(), below)) return false;
+    if (!granted_below(below) || PolicyMayDenyBelow(bucket, subject, below)) return false;
   }
-  if (IsDeniedByOtherName(action, bucket, user(), key)) return false;
-  const bool lists = action.name.starts_with(kListBucket.name);
-  if (const auto allows = PolicyAllows(bucket, user(), action.name, lists ? "" : key))
+  if (IsDeniedByOtherName(action, bucket, subject, key)) return false;
+  if (const auto allows = PolicyAllows(bucket, subject, action.name, lists ? "" : key))
     return *allows;
   if (lists) return bucket.acl() != PRIVATE || granted_below(key);
   if (key.empty()) return granted_below("");

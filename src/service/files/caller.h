@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/files/conditions.h"
 #include "node/access/access_control.h"
 #include "service/files/paths.h"
 
@@ -29,6 +30,7 @@ struct Caller {
   std::string_view protocol;
   std::string client;
   std::optional<node::Identity> identity{};  ///< nullopt: it is anonymous
+  RequestContext context{};
 
   std::string user() const { return identity ? identity->user : ""; }
   /// Counts the request against its user's rate. Error SlowDown.

@@ -7,6 +7,7 @@
 
 #include "base/prefix_end.h"
 #include "base/text.h"
+#include "model/files/object_lock.h"
 #include "model/files/redundancy.h"
 #include "model/files/rules.h"
 #include "runtime/at_once.h"
@@ -147,7 +148,11 @@ class RulePass {
   /// Judges the version before `next`, since only then is it known whether that was the oldest.
   Task<FileStatus> Advance(const Listed* next) {
     rank_.oldest = next == nullptr || next->latest;
-    if (last_ && IsExpired(bucket_, last_->key, last_->object, rank_, service_.NowMs())) {
+    // A current version only gets a delete marker, which its lock allows.
+    const bool locked = last_ && !last_->latest &&
+                        !CheckDeletable(last_->object, service_.NowMs(), /*bypass=*/false);
+    if (last_ && !locked &&
+        IsExpired(bucket_, last_->key, last_->object, rank_, service_.NowMs())) {
       const FileStatus expired = co_await Transact(&service_, Expire, this);
       if (!expired && expired.error().cause) co_return expired;
       if (expired) ++expired_;
@@ -201,7 +206,8 @@ class RulePass {
     };
     const std::string version =
         listed.latest && !listed.object.delete_marker() ? "" : VersionOf(listed.object);
-    COT_CO_TRY(co_await DeleteObject(metadata, &path, version, still_due));
+    const DeleteOptions options{.condition = still_due, .by_lifecycle = true};
+    COT_CO_TRY(co_await DeleteObject(metadata, &path, version, options));
     co_return FileStatus();
   }
 

@@ -125,7 +125,7 @@ Task<FileResult<Object>> CommitShared(Metadata* metadata, const Write* write, En
     COT_CO_TRY(metadata->Put(key, chunk));
   }
   COT_CO_ASSIGN(const Entry entry, co_await CheckWrite(metadata, write, true));
-  co_return co_await Install(metadata, &entry, write->path.key, std::move(copy));
+  co_return co_await Install(metadata, &entry, write->path.key, std::move(copy), write->event);
 }
 
 /// Gives `digests` the bytes of a blob that has no chunks.
@@ -147,6 +147,7 @@ Task<FileResult<CopyAttempt>> TryCopy(Metadata* metadata, const CopyRequest* req
   const Object& source = *entry.object;
   CopyAttempt attempt{.source = source, .destination = entry.bucket};
   Write write = request->write;
+  write.event = "s3:ObjectCreated:Copy";
   if (request->keep_headers) KeepHeaders(source, write.attributes);
   if (request->keep_tags) *write.attributes.mutable_tags() = source.tags();
   std::optional<Object> stored = KnownDigests(source, AlgorithmOf(*request, source));

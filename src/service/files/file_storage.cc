@@ -10,6 +10,7 @@
 #include "runtime/moving_stream.h"
 #include "service/files/buckets.h"
 #include "service/files/collector.h"
+#include "service/files/notifications.h"
 
 namespace coterie::files {
 namespace {
@@ -56,6 +57,7 @@ FileStorage::FileStorage(Host host)
       census_(first_, host.operators.changed(), {host.cluster_id, host.config.id}),
       repairer_(first_, census_) {
   first_.set_census(&census_);
+  first_.set_streams(host.streams);
   first_.set_on_alteration([this] { census_.Invalidate(); });
   services_.front() = &first_;
   host.transport.OnStream(node::Method::kChunks,
@@ -73,6 +75,7 @@ Service& FileStorage::On(std::size_t reactor) {
   };
   const auto service = std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(),
                                                  host_.former_directories, open);
+  service->set_streams(host_.streams_of(own));
   service->set_on_alteration(
       [this] { host_.reactors->front().lane->Post([this] { census_.Invalidate(); }); });
   own.lane->Keep(service);
@@ -151,7 +154,7 @@ Task<FileStatus> FileStorage::Collect(PassJob* job) {
       policy->settings.find({keyspace::kFilesKeyspace, std::string(node::kHeldSetting)});
   if (held == policy->settings.end() || text::ParseUnsigned(held->second) < first_.NowMs())
     COT_CO_TRY(co_await CollectBlobs(&first_, job));
-  co_return FileStatus();
+  co_return co_await SweepEvents(&first_, job);
 }
 
 Task<FileStatus> FileStorage::Expire(PassJob* job) {

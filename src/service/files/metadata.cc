@@ -57,13 +57,16 @@ Task<FileStatus> RunTransaction(Service* service, TransactionBody body, txn::Iso
   if (service->generation() == 0) co_return NoSuchBucket();
   const runtime::MemoryAccount account(service->world(), runtime::MemoryConsumer::kFiles);
   FileStatus refusal;
+  EventRows events;
   const auto attempt = [&](node::RangeTransaction& rows) {
+    events.clear();
     rows.ChargeTo(account);
-    return RunAttempt({*service, rows, service->NowMs()}, &body, &refusal);
+    return RunAttempt({*service, rows, service->NowMs(), events}, &body, &refusal);
   };
   const auto committed = co_await service->directory().ranges()->Run(keyspace::kFilesKeyspace,
                                                                      attempt, deadline, isolation);
   if (!committed && refusal) co_return std::unexpected(committed.error());
+  if (committed && refusal) service->DeliverSoon(std::move(events));
   co_return refusal;
 }
 

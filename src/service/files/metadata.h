@@ -23,6 +23,7 @@ struct Metadata {
   Service& service;
   node::RangeTransaction& rows;
   const std::uint64_t now_ms;
+  EventRows& events;  ///< that it has written
 
   template <class Message>
   Task<Result<std::optional<Message>>> Get(std::string key) {

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "model/files/checksum.h"
+#include "model/files/object_lock.h"
 #include "service/files/bucket_placement.h"
+#include "service/files/notifications.h"
 
 #include "base/coding.h"
 
@@ -96,12 +98,14 @@ Task<FileResult<Entry>> CheckWrite(Metadata* metadata, const Write* write, bool 
   if (write->append && entry.object && entry.object->blobs_size() >= kPartsMax) {
     co_return Refuse({"TooManyParts"}, "The file has 10,000 parts. Copy it to append more.");
   }
+  if (write->attributes.has_retention() || write->attributes.has_legal_hold())
+    COT_CO_TRY(CheckLockEnabled(entry.bucket));
   if (write->condition) COT_CO_TRY(write->condition(entry.visible()));
   co_return entry;
 }
 
 Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::string key,
-                                 Object object) {
+                                 Object object, std::string_view event) {
   if (entry->is_tree() && key.ends_with('/')) {
     if (object.size() > 0)
       co_return Refuse(
@@ -116,6 +120,8 @@ Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::st
                       metadata->service.world().random().Below(1u << 20));
   object.set_versioned(entry->bucket.versioning() == Bucket::ENABLED);
   object.set_modified_ms(metadata->now_ms);
+  ApplyDefaultRetention(entry->bucket, metadata->now_ms, object);
+  COT_CO_TRY(RecordEvent(*metadata, entry->bucket, key, object, event));
   COT_CO_TRY(metadata->Put(
       object.delete_marker() ? prefix + SequenceId(object.sequence()) : entry->row, object));
   co_return object;
@@ -129,12 +135,14 @@ Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, con
   COT_CO_TRY(co_await CheckBlobPlacement(metadata, &entry.bucket, &stored->blobs(0)));
   object.MergeFrom(*stored);
   COT_CO_TRY(co_await CommitBlob(metadata, &*object.mutable_blobs()->rbegin(), !extends));
-  if (!extends) co_return co_await Install(metadata, &entry, write->path.key, std::move(object));
+  if (!extends)
+    co_return co_await Install(metadata, &entry, write->path.key, std::move(object), write->event);
   object.set_size(entry.object->size() + stored->size());
   object.set_etag(fmt::format(
       "{}-{}", Hex(ChecksumOf("md5", entry.object->etag() + stored->etag())), object.blobs_size()));
   object.set_modified_ms(metadata->now_ms);
   object.clear_checksum_algorithm();
+  if (object.has_attributes()) object.mutable_attributes()->clear_modified_ms();
   COT_CO_TRY(metadata->Put(entry.row, object));
   co_return object;
 }
@@ -159,22 +167,27 @@ Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* b
 }
 
 Task<FileResult<std::optional<Object>>> DeleteObject(Metadata* metadata, const Path* path,
-                                                     std::string version, Precondition condition) {
+                                                     std::string version, DeleteOptions options) {
   metadata->rows.AllowWhenFull("");
   if (path->key.empty()) co_return Refuse(kInvalidArgument, "The key is empty.");
   Task<FileResult<Entry>> finding =
       version.empty() ? Locate(metadata, path, false) : LocateVersion(metadata, path, version);
   COT_CO_ASSIGN(Entry entry, co_await std::move(finding));
-  if (condition) COT_CO_TRY(condition(entry.visible()));
+  if (options.condition) COT_CO_TRY(options.condition(entry.visible()));
+  std::string event =
+      options.by_lifecycle ? "s3:LifecycleExpiration:Delete" : "s3:ObjectRemoved:Delete";
   const bool versioned = entry.bucket.versioning() != Bucket::UNVERSIONED;
   if (versioned && version.empty()) {
     Object marker;
     marker.set_delete_marker(true);
     marker.set_owner(entry.bucket.owner());
-    COT_CO_ASSIGN(marker, co_await Install(metadata, &entry, path->key, marker));
+    event += "MarkerCreated";
+    COT_CO_ASSIGN(marker, co_await Install(metadata, &entry, path->key, marker, event));
     co_return marker;
   }
   if (!entry.object) co_return std::nullopt;
+  COT_CO_TRY(CheckDeletable(*entry.object, metadata->now_ms, options.bypass_governance));
+  COT_CO_TRY(RecordEvent(*metadata, entry.bucket, path->key, *entry.object, event));
   COT_CO_TRY(metadata->Discard(entry.row, *entry.object));
   if (versioned) COT_CO_TRY(co_await PromoteNewest(metadata, path));
   if (entry.object->directory().empty()) co_return entry.object;
@@ -188,10 +201,10 @@ Task<FileResult<std::optional<Object>>> DeleteObject(Metadata* metadata, const P
 }
 
 Task<FileResult<Object>> EditObject(Metadata* metadata, const Path* path, std::string version,
-                                    std::function<void(Object&)> edit) {
+                                    ObjectEdit edit) {
   COT_CO_ASSIGN(Entry entry, co_await FindVersion(metadata, path, std::move(version)));
   if (entry.object->delete_marker()) co_return NoSuchKey();
-  edit(*entry.object);
+  COT_CO_TRY(edit(entry.bucket, *entry.object));
   COT_CO_TRY(metadata->Put(entry.row, *entry.object));
   co_return std::move(*entry.object);
 }

@@ -21,7 +21,8 @@ struct Write {
   Path path;
   Object attributes{};  ///< its headers, tags, owner and ACL
   Precondition condition{};
-  bool append = false;  ///< only in tree buckets
+  bool append = false;                              ///< only in tree buckets
+  std::string_view event = "s3:ObjectCreated:Put";  ///< its name in notifications
 };
 /// Stores the body, and then makes it visible in one transaction. Errors: those of Locate,
 /// StoreBody and the condition; QuotaExceeded, KeyIsDirectory, TooManyParts.
@@ -32,14 +33,20 @@ Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, con
 Task<FileResult<Entry>> CheckWrite(Metadata* metadata, const Write* write, bool create_parents);
 /// Makes `object`, whose blobs are committed, the newest version at `entry`.
 Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::string key,
-                                 Object object);
+                                 Object object, std::string_view event);
 
+struct DeleteOptions {
+  Precondition condition{};
+  bool bypass_governance = false;  ///< the caller has checked the permission
+  bool by_lifecycle = false;
+};
 /// Returns the version that it removed, or the delete marker that it wrote; nullopt: neither.
 Task<FileResult<std::optional<Object>>> DeleteObject(Metadata* metadata, const Path* path,
-                                                     std::string version, Precondition condition);
+                                                     std::string version, DeleteOptions options);
 
+using ObjectEdit = std::function<FileStatus(const Bucket&, Object&)>;
 /// Changes the attributes of a version in place.
 Task<FileResult<Object>> EditObject(Metadata* metadata, const Path* path, std::string version,
-                                    std::function<void(Object&)> edit);
+                                    ObjectEdit edit);
 
 }  // namespace coterie::files

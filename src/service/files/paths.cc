@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "service/files/file_edits.h"
 #include "storage/chunks/mutants.h"
 
 namespace coterie::files {
@@ -20,6 +21,7 @@ Task<FileStatus> WalkTree(Metadata* metadata, std::string_view key, bool create_
     co_return create_parents ? valid : FileStatus();
   entry->object.emplace().set_directory(entry->bucket.root());
   entry->object->set_modified_ms(entry->bucket.created_ms());
+  if (key.empty()) *entry->object->mutable_attributes() = entry->bucket.root_attributes();
   while (!key.empty()) {
     if (!entry->object && !create_parents) {
       *entry = {.bucket = std::move(entry->bucket)};
@@ -122,18 +124,18 @@ Task<FileStatus> Unlink(Metadata* metadata, const Path* path, bool recursive) {
 // cycle.
 Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
                         RenameOptions options) {
-  COT_CO_ASSIGN(const Entry source, co_await Stat(metadata, from));
+  COT_CO_ASSIGN(Entry source, co_await Stat(metadata, from));
   const bool is_directory = !source.object->directory().empty();
   const auto spelled = [is_directory](const std::string& key) {
     return key.ends_with('/') == is_directory ? key : NamesakeOf(key);
   };
   const Path target{to->bucket, spelled(to->key), to->guard};
-  const bool same = target.key == spelled(from->key);
-  if (from->bucket != to->bucket || from->key.empty() || to->key.empty() || target.key.empty() ||
-      (is_directory && !same && target.key.starts_with(spelled(from->key)))) {
-    co_return Refuse(
-        kInvalidArgument,
-        "A path cannot be moved into itself, to or from a bucket's root, or to another bucket.");
+  const bool within = from->bucket == to->bucket;
+  const bool same = within && target.key == spelled(from->key);
+  if (from->key.empty() || to->key.empty() || target.key.empty() ||
+      (within && is_directory && !same && target.key.starts_with(spelled(from->key)))) {
+    co_return Refuse(kInvalidArgument,
+                     "A path cannot be moved into itself, or to or from a bucket's root.");
   }
   COT_CO_ASSIGN(const Entry there, co_await Locate(metadata, &target, options.create_parents));
   if (same) co_return FileStatus();
@@ -146,6 +148,8 @@ Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
     COT_CO_TRY(co_await CheckNoChildren(metadata, &there));
     COT_CO_TRY(metadata->Discard(there.row, *there.object));
   }
+  if (!within)
+    COT_CO_TRY(co_await MoveToBucket(metadata, &source.bucket, &there.bucket, &*source.object));
   if (COT_FILES_MUTANT(kRenameInTwoSteps))
     COT_CO_TRY(co_await Transact(&metadata->service, PutAlone, there.row, *source.object));
   COT_CO_TRY(metadata->rows.Remove(source.row));

@@ -41,7 +41,7 @@ Task<FileResult<Entry>> Locate(Metadata* metadata, const Path* path, bool create
 
 /// Error NoSuchKey.
 Task<FileResult<Entry>> Stat(Metadata* metadata, const Path* path);
-/// Moves a file or a whole directory within its bucket. With `replace` it takes the place of a file
+/// Moves a file or a whole directory. With `replace` it takes the place of a file
 /// or an empty directory. Errors: NoSuchKey, PreconditionFailed, KeyIsDirectory, DirectoryNotEmpty.
 struct RenameOptions {
   bool replace = false;

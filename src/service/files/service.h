@@ -15,11 +15,18 @@
 #include "node/route/shard_client.h"
 #include "storage/chunks/store.h"
 
+namespace coterie::node {
+class Streams;
+}
+
 namespace coterie::files {
 
 using runtime::Task;
 
 class Census;
+
+/// Rows of Table::kEvents, with their keys.
+using EventRows = std::vector<std::pair<std::string, PendingEvent>>;
 
 /// The most frames that a transfer buffers with this redundancy.
 std::size_t BufferedFrames(const Redundancy& redundancy);
@@ -48,10 +55,17 @@ class Service {
   /// Outdates this node's census, since a bucket's redundancy has changed.
   void NoteAlteration() const { on_alteration_(); }
   void set_on_alteration(std::function<void()> action) { on_alteration_ = std::move(action); }
+  /// This reactor's streams, which receive the notifications of buckets.
+  node::Streams& streams() const { return *streams_; }
+  void set_streams(node::Streams& streams) { streams_ = &streams; }
+  /// Delivers committed events in the background. SweepEvents finds those that this misses.
+  void DeliverSoon(EventRows events);
   /// Whether the cluster's active version has it.
   bool Supports(Feature feature) const {
     return HasFeature(directory().map()->active_version, feature);
   }
+  /// The same, for a request. Error NotImplemented, which names `what`.
+  FileStatus Require(Feature feature, std::string_view what) const;
   /// As of the node's start.
   const node::NodeConfig& config() const { return config_; }
   NodeId self() const { return directory().self(); }
@@ -87,6 +101,7 @@ class Service {
 
  private:
   Task<void> CloseIdle();
+  Task<void> DeliverQueued();
 
   runtime::World& world_;
   node::ShardClient& shards_;
@@ -100,6 +115,10 @@ class Service {
   runtime::Semaphore own_descriptors_;
   runtime::Semaphore peer_descriptors_;
   std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
+  node::Streams* streams_ = nullptr;
+  EventRows queued_events_;
+  bool delivers_ = false;
+  runtime::Scope delivering_;
   runtime::Scope closing_;
   runtime::Scope serving_;
 };

@@ -134,7 +134,8 @@ Task<FileResult<Object>> CompleteUpload(Metadata* metadata, const Completion* co
   for (const auto& [number, part] : uploaded)
     COT_CO_TRY(metadata->Discard(PartKey(completion->upload, number), part));
   COT_CO_TRY(metadata->rows.Remove(UploadKey(path, completion->upload)));
-  co_return co_await Install(metadata, &entry, path.key, std::move(open.upload));
+  co_return co_await Install(metadata, &entry, path.key, std::move(open.upload),
+                             "s3:ObjectCreated:CompleteMultipartUpload");
 }
 
 Task<FileStatus> AbortUpload(Metadata* metadata, const Path* path, std::string upload) {

@@ -15,7 +15,7 @@ public class Software {
       super(settings);
       for (String option : new String[] {"is-case-sensitive", "supports-append", "supports-atomic-directory-delete", "supports-atomic-rename",
           "supports-seek", "supports-positioned-readable", "supports-strict-exceptions", "rename-returns-false-if-dest-exists",
-          "rename-returns-false-if-source-missing", "create-visibility-delayed"}) {
+          "rename-returns-false-if-source-missing", "create-visibility-delayed", "supports-concat", "supports-settimes"}) {
         settings.setBoolean("fs.contract." + option, true);
       }
     }
@@ -26,6 +26,12 @@ public class Software {
   }
 
   public static class Append extends AbstractContractAppendTest {
+    protected AbstractFSContract createContract(Configuration settings) { return new Contract(settings); }
+  }
+  public static class Concat extends AbstractContractConcatTest {
+    protected AbstractFSContract createContract(Configuration settings) { return new Contract(settings); }
+  }
+  public static class SetTimes extends AbstractContractSetTimesTest {
     protected AbstractFSContract createContract(Configuration settings) { return new Contract(settings); }
   }
   public static class Create extends AbstractContractCreateTest {
@@ -49,7 +55,8 @@ public class Software {
 
   public static void main(String[] arguments) {
     url = arguments[0];
-    Result result = JUnitCore.runClasses(Append.class, Create.class, Delete.class, Mkdir.class, Open.class, Rename.class, Seek.class);
+    Result result = JUnitCore.runClasses(Append.class, Create.class, Delete.class, Mkdir.class, Open.class, Rename.class, Seek.class,
+        Concat.class, SetTimes.class);
     result.getFailures().forEach(failure -> System.out.println("failed " + failure));
     int passed = result.getRunCount() - result.getFailureCount() - result.getAssumptionFailureCount();
     System.out.printf("passed %d of %d, skipped %d%n", passed, result.getRunCount(), result.getAssumptionFailureCount());

@@ -1,0 +1,114 @@
+// A bucket's notification configuration.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/coding.h"
+#include "base/user_text.h"
+#include "door/s3/body.h"
+#include "door/s3/operations.h"
+#include "keyspace/streams.h"
+#include "model/files/rules.h"
+#include "node/kind/streams.h"
+#include "service/files/notifications.h"
+
+namespace coterie::door::s3 {
+namespace {
+
+constexpr int kNotificationRulesMax = 100;
+constexpr std::size_t kRuleIdBytesMax = 255;
+constexpr std::string_view kNotifiedEvents[] = {
+    "s3:ObjectCreated:Put",          "s3:ObjectCreated:Post",
+    "s3:ObjectCreated:Copy",         "s3:ObjectCreated:CompleteMultipartUpload",
+    "s3:ObjectRemoved:Delete",       "s3:ObjectRemoved:DeleteMarkerCreated",
+    "s3:LifecycleExpiration:Delete", "s3:LifecycleExpiration:DeleteMarkerCreated"};
+
+FileStatus ReadNotificationRule(pugi::xml_node node, NotificationRule& rule) {
+  if (node.name() != std::string_view("QueueConfiguration")) {
+    return Refuse(
+        kNotImplemented,
+        "Only QueueConfiguration is supported. Its ARN may name a queue or a Kafka topic.");
+  }
+  rule.set_id(node.child_value("Id"));
+  rule.set_arn(node.child_value("Queue"));
+  for (const pugi::xml_node event : node.children("Event")) {
+    const auto selects = [event](std::string_view name) {
+      return MatchesWildcard(event.child_value(), name);
+    };
+    if (std::ranges::none_of(kNotifiedEvents, selects))
+      return Refuse(kNotImplemented,
+                    fmt::format("The event {} is not supported.", event.child_value()));
+    rule.add_events(event.child_value());
+  }
+  for (const pugi::xml_node filter : node.child("Filter").child("S3Key").children("FilterRule")) {
+    const std::string name = user_text::Lowercase(filter.child_value("Name"));
+    std::string& value = name == "prefix" ? *rule.mutable_prefix() : *rule.mutable_suffix();
+    if ((name != "prefix" && name != "suffix") || !value.empty())
+      return Refuse(kInvalidArgument, "A filter has at most one prefix and one suffix.");
+    value = text::PercentDecode(filter.child_value("Value"), true);
+  }
+  if (rule.events().empty() || rule.id().size() > kRuleIdBytesMax) return MalformedXml();
+  return {};
+}
+
+/// Events are written with the authority of the user who configures them.
+FileStatus CheckDestination(const Request& request, std::string_view stream) {
+  const Caller& caller = request.caller;
+  const access::Rights* const rights =
+      caller.identity ? caller.access.RightsOf(*caller.identity) : nullptr;
+  if (caller.access.on() &&
+      (rights == nullptr || !rights->AllowsKey(access::kWrite, keyspace::kStreamKeyspace, stream)))
+    return Refuse(kAccessDenied,
+                  fmt::format("Notifications need the permission to write to '{}'.", stream));
+  if (request.service->streams().Find(stream) != nullptr) return {};
+  return Refuse(kInvalidArgument, fmt::format("There is no queue or topic '{}'.", stream));
+}
+
+std::string FilterRuleXml(std::string_view name, const std::string& value) {
+  if (value.empty()) return "";
+  return Wrap("FilterRule",
+              Element("Name", name) + Element("Value", text::PercentEncode(value, "/")));
+}
+
+}  // namespace
+
+AsyncReply OnGetNotifications(Request* request) {
+  COT_CO_ASSIGN(const Bucket bucket, co_await LoadRequested(request));
+  std::string rules;
+  for (const NotificationRule& rule : bucket.notifications()) {
+    std::string xml = Element("Id", rule.id()) + Element("Queue", rule.arn());
+    for (const std::string& event : rule.events()) xml += Element("Event", event);
+    const std::string filter =
+        FilterRuleXml("Prefix", rule.prefix()) + FilterRuleXml("Suffix", rule.suffix());
+    if (!filter.empty()) xml += Wrap("Filter", Wrap("S3Key", filter));
+    rules += Wrap("QueueConfiguration", xml);
+  }
+  co_return Reply{Document("NotificationConfiguration", rules)};
+}
+
+AsyncReply OnPutNotifications(Request* request) {
+  Service& service = *request->service;
+  COT_CO_TRY(service.Require(Feature::kBucketRules, "A notification"));
+  COT_CO_ASSIGN(const std::string xml, co_await ReadDocument(request));
+  COT_CO_ASSIGN(const pugi::xml_document document, ParseXml(xml, "NotificationConfiguration"));
+  COT_CO_TRY(
+      co_await service.streams().CatchUp(service.world().Now() + service.config().request_timeout));
+  const auto edit = [&](Bucket& bucket) -> FileStatus {
+    bucket.clear_notifications();
+    for (const pugi::xml_node node : document.first_child()) {
+      if (node.type() != pugi::node_element) continue;
+      if (!bucket.root().empty())
+        return Refuse(kNotImplemented, "A tree bucket has no notifications. Use the change feed.");
+      if (bucket.notifications_size() == kNotificationRulesMax)
+        return Refuse(kInvalidArgument, "A bucket has at most 100 notification rules.");
+      NotificationRule& rule = *bucket.add_notifications();
+      COT_TRY(ReadNotificationRule(node, rule));
+      COT_TRY(CheckDestination(*request, StreamOf(rule)));
+      if (rule.id().empty()) rule.set_id(Hex(service.NewId()));
+    }
+    return {};
+  };
+  co_return co_await Reconfigure(request, 200, edit);
+}
+
+}  // namespace coterie::door::s3

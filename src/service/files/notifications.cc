@@ -1,0 +1,178 @@
+#include "service/files/notifications.h"
+
+#include <fmt/chrono.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/coding.h"
+#include "base/text.h"
+#include "json/writer.h"
+#include "model/files/rules.h"
+#include "model/streams/batch.h"
+#include "model/streams/priorities.h"
+#include "model/streams/records.h"
+#include "node/route/stream_append.h"
+
+namespace coterie::files {
+namespace {
+
+constexpr std::size_t kQueuedEventsMax = 1024;
+/// With the longest keys, a batch of these is below a stream's default limit of 1 MiB.
+constexpr Knob kEventsAtOnce{"files.events_at_once", 128};
+constexpr Duration kDeliveryTimeout = 5s;
+/// The node that wrote a younger event is probably delivering it.
+constexpr std::uint64_t kSweptAfterMs = 10'000;
+
+std::string EventsFrom(std::uint64_t ms) {
+  std::string key = RowKey(Table::kEvents);
+  PutBigEndian64(key, ms);
+  return key;
+}
+
+std::string EventJson(const Bucket& bucket, const NotificationRule& rule, std::string_view key,
+                      const Object& object, std::string_view event, std::uint64_t now_ms) {
+  std::string encoded = text::PercentEncode(key, "/ ");
+  std::ranges::replace(encoded, ' ', '+');
+  const bool created = event.starts_with("s3:ObjectCreated");
+  const std::uint64_t sequence = created || object.delete_marker()
+                                     ? object.sequence()
+                                     : std::max(object.sequence() + 1, now_ms << 20);
+  json::Object described{{"key", encoded}, {"sequencer", fmt::format("{:016X}", sequence)}};
+  if (created) described.Add({{"size", object.size()}, {"eTag", object.etag()}});
+  if (object.versioned()) described.Add("versionId", VersionOf(object));
+  const json::Object source{{"name", bucket.name()},
+                            {"ownerIdentity", json::Object{{"principalId", bucket.owner()}}},
+                            {"arn", "arn:aws:s3:::" + bucket.name()}};
+  const std::string time =
+      fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z",
+                  fmt::gmtime(static_cast<std::time_t>(now_ms / 1000)), now_ms % 1000);
+  json::Array records;
+  records.Add({{"eventVersion", "2.1"},
+               {"eventSource", "aws:s3"},
+               {"awsRegion", bucket.region().empty() ? "us-east-1" : bucket.region()},
+               {"eventTime", time},
+               {"eventName", event.substr(event.find(':') + 1)},
+               {"s3", json::Object{{"s3SchemaVersion", "1.0"},
+                                   {"configurationId", rule.id()},
+                                   {"bucket", source},
+                                   {"object", described}}}});
+  return json::Object{{"Records", records}}.text();
+}
+
+Task<FileStatus> RemoveEvents(Metadata* metadata, const std::vector<std::string>* keys) {
+  metadata->rows.AllowWhenFull("");
+  for (const std::string& key : *keys) COT_CO_TRY(metadata->rows.Remove(key));
+  co_return FileStatus();
+}
+
+/// The streams that are not tried again in one pass, so that they do not delay the others.
+using FailedStreams = std::map<std::string, Error>;
+
+/// The events of a stream that was deleted are dropped.
+Task<FileStatus> DeliverEvents(Service* service, const EventRows* events, FailedStreams* failed) {
+  runtime::World& world = service->world();
+  node::Streams& all = service->streams();
+  const auto is_unknown = [&all](const auto& row) {
+    return all.Find(row.second.stream()) == nullptr;
+  };
+  if (std::ranges::any_of(*events, is_unknown))
+    COT_CO_TRY(co_await all.CatchUp(world.Now() + kDeliveryTimeout));
+  std::vector<std::string> done;
+  std::map<node::StreamPartition, std::vector<const EventRows::value_type*>> batches;
+  for (const auto& row : *events) {
+    const node::StreamInfo* const stream = all.Find(row.second.stream());
+    if (stream == nullptr) {
+      done.push_back(row.first);
+      continue;
+    }
+    const std::uint32_t partition =
+        streams::PartitionFor(0, streams::HashOfKey(row.second.key()), stream->partitions,
+                              streams::PrioritiesOf(stream->settings, stream->partitions));
+    batches[{stream->name, partition}].push_back(&row);
+  }
+  for (const auto& [partition, rows] : batches) {
+    if (failed->contains(partition.stream)) continue;
+    std::vector<streams::NewRecord> records;
+    records.reserve(rows.size());
+    for (const auto* const row : rows) {
+      records.push_back({.key = row->second.key(),
+                         .value = row->second.body(),
+                         .time_ms = static_cast<std::int64_t>(service->NowMs())});
+    }
+    const auto appended = co_await node::AppendWithRetries(&world.executor(), &all, partition,
+                                                           streams::MakeBatch(records),
+                                                           world.Now() + kDeliveryTimeout);
+    if (!appended) {
+      failed->emplace(partition.stream, appended.error());
+      continue;
+    }
+    for (const auto* const row : rows) done.push_back(row->first);
+  }
+  if (done.empty()) co_return FileStatus();
+  co_return co_await Transact(service, RemoveEvents, &done);
+}
+
+}  // namespace
+
+Status RecordEvent(Metadata& metadata, const Bucket& bucket, std::string_view key,
+                   const Object& object, std::string_view event) {
+  const auto selects = [event](const std::string& name) { return MatchesWildcard(name, event); };
+  for (const NotificationRule& rule : bucket.notifications()) {
+    if (!key.starts_with(rule.prefix()) || !key.ends_with(rule.suffix()) ||
+        std::ranges::none_of(rule.events(), selects)) {
+      continue;
+    }
+    auto& [row, pending] = metadata.events.emplace_back();
+    row = EventsFrom(metadata.now_ms) + metadata.service.NewId();
+    pending.set_stream(std::string(StreamOf(rule)));
+    pending.set_key(fmt::format("{}/{}", bucket.name(), key));
+    pending.set_body(EventJson(bucket, rule, key, object, event, metadata.now_ms));
+    COT_TRY(metadata.Put(row, pending));
+  }
+  return Ok();
+}
+
+void Service::DeliverSoon(EventRows events) {
+  if (events.empty() || queued_events_.size() + events.size() > kQueuedEventsMax) return;
+  std::ranges::move(events, std::back_inserter(queued_events_));
+  if (!std::exchange(delivers_, true)) delivering_.Spawn(DeliverQueued());
+}
+
+Task<void> Service::DeliverQueued() {
+  while (!queued_events_.empty()) {
+    const auto first = queued_events_.begin();
+    const auto last =
+        first + static_cast<std::ptrdiff_t>(std::min(queued_events_.size(), kEventsAtOnce.value()));
+    const EventRows events(std::make_move_iterator(first), std::make_move_iterator(last));
+    queued_events_.erase(first, last);
+    FailedStreams failed;
+    std::ignore = co_await DeliverEvents(this, &events, &failed);
+  }
+  delivers_ = false;
+}
+
+Task<FileStatus> SweepEvents(Service* service, PassJob* job) {
+  FailedStreams failed;
+  txn::ScanPart part{RowKey(Table::kEvents), EventsFrom(service->NowMs() - kSweptAfterMs),
+                     static_cast<std::uint32_t>(kEventsAtOnce.value())};
+  while (!part.begin.empty() && !service->IsBeingRestored()) {
+    COT_CO_ASSIGN(txn::ScanPage page, co_await Transact<kReadOnly>(service, ReadPage, part));
+    part.begin = std::move(page.next);
+    if (page.items.empty()) continue;
+    EventRows events;
+    for (const txn::Item& row : page.items) {
+      COT_CO_ASSIGN(PendingEvent event, ParseRow<PendingEvent>(row.value()));
+      events.emplace_back(row.key(), std::move(event));
+    }
+    COT_CO_TRY(co_await DeliverEvents(service, &events, &failed));
+    co_await job->Step(failed.empty() ? events.size() : 0);
+  }
+  if (failed.empty()) co_return FileStatus();
+  co_return Refuse(kUnavailable,
+                   fmt::format("Bucket notifications wait for the stream {}: {}",
+                               failed.begin()->first, Describe(failed.begin()->second)));
+}
+
+}  // namespace coterie::files
