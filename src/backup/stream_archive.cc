@@ -73,7 +73,7 @@ std::optional<std::int64_t> OffsetOfLogRow(const PartitionRow& row) {
   return static_cast<std::int64_t>(*offset);
 }
 
-/// Of a kStream or a kPosition.
+/// Of a kStream, a kPosition or a kSnsTopic.
 std::string KeyOfListRow(const BackupRecord& record) {
   VarintReader in(record.bytes);
   in.View();
@@ -116,7 +116,8 @@ void AdvanceCursor(const BackupRecord& record, node::backup::StreamCursor& curso
 // A log row is the partition's incarnation, whether all earlier batches have been written, and the
 // record. An extent precedes each partition's log rows.
 Status StreamArchiver::Take(const BackupRecord& record, StateDiff* state, const RecordSink& log) {
-  if (record.kind == BackupKind::kStream || record.kind == BackupKind::kPosition) {
+  if (record.kind == BackupKind::kStream || record.kind == BackupKind::kPosition ||
+      record.kind == BackupKind::kSnsTopic) {
     if (state != nullptr) state->Add(KeyOfListRow(record), record);
     return Ok();
   }

@@ -35,6 +35,8 @@ enum class BackupKind : std::uint8_t {
   kStateRow = 18,    ///< a row that is replaced or deleted by key
   kStateReset = 19,  ///< all earlier state rows are void
   kLogRow = 20,      ///< a row that is only appended
+
+  kSnsTopic = 21,  ///< of the default keyspace of streams, from version 11 on
 };
 
 /// One thing that a keyspace holds. Views are into what it was read from.

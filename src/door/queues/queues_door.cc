@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "door/common/host.h"
 #include "door/queues/http_reply.h"
+#include "door/queues/sns.h"
 #include "door/queues/sqs_request.h"
 #include "keyspace/streams.h"
 #include "net/http_relay.h"
@@ -97,10 +98,16 @@ Task<net::HttpResponse> QueuesDoor::Handle(net::HttpRequest request) {
   }
   if (users) {
     auto identity = co_await Identify(&call.request);
+    if (!identity && IsSns(call.request))
+      co_return RefuseSns(
+          {"InvalidSecurity", identity.error().message, Refuse(identity.error()).status});
     if (!identity)
       co_return sqs ? RefuseSqsClient(call, identity.error()) : Refuse(identity.error());
     call.identity = std::move(*identity);
-    if (const Status admitted = options_.access->AdmitRequest(*call.identity); !admitted)
+    const Status admitted = options_.access->AdmitRequest(*call.identity);
+    if (!admitted && IsSns(call.request))
+      co_return RefuseSns({"Throttling", admitted.error().message});
+    if (!admitted)
       co_return sqs ? RefuseSqsOverload(call, admitted.error()) : Refuse(admitted.error());
   }
   // A queue's long polls wait in one line, and its repeated receives are remembered in one place.
@@ -122,6 +129,7 @@ Task<net::HttpResponse> QueuesDoor::Dispatch(net::HttpRequest request,
                                              std::optional<node::Identity> identity) {
   requests_.Add();
   Call call{world_, options_, messages_, std::move(request), std::move(identity)};
+  if (IsSns(call.request)) co_return co_await ServeSns(&call);
   auto served = IsSqs(call.request) ? ServeSqs(&call) : ServePlain(&call);
   net::HttpResponse answer = co_await std::move(served);
   co_return answer;

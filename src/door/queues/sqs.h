@@ -61,6 +61,10 @@ runtime::Task<SqsAnswer> ListQueueTags(SqsCall* call);
 runtime::Task<SqsAnswer> TagQueue(SqsCall* call);
 runtime::Task<SqsAnswer> UntagQueue(SqsCall* call);
 // sqs_messages.cc
+/// The entries of a batch, or the one that the request is about.
+std::expected<std::vector<SqsEntry>, SqsRefusal> EntriesOf(const SqsRequest& request);
+/// What counts toward the size limits: the body, and the names, types and values of attributes.
+std::size_t PayloadBytesOf(const SqsEntry& entry);
 runtime::Task<SqsAnswer> ChangeMessageVisibility(SqsCall* call);
 runtime::Task<SqsAnswer> DeleteMessage(SqsCall* call);
 runtime::Task<SqsAnswer> ReceiveMessage(SqsCall* call);

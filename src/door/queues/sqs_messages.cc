@@ -47,22 +47,6 @@ std::unexpected<SqsRefusal> BadBatch(std::string_view type, std::string message)
   return std::unexpected(SqsRefusal{type, std::move(message)});
 }
 
-/// The entries of a batch, or the one that the request is about.
-std::expected<std::vector<SqsEntry>, SqsRefusal> EntriesOf(const SqsRequest& request) {
-  if (!request.entries) return std::vector<SqsEntry>{request.one};
-  const std::vector<SqsEntry>& entries = *request.entries;
-  if (entries.empty()) return BadBatch("EmptyBatchRequest", "There is no entry in the batch.");
-  if (entries.size() > kBatchMax)
-    return BadBatch("TooManyEntriesInBatchRequest", "A batch has at most 10 entries.");
-  std::set<std::string_view> ids;
-  for (const SqsEntry& entry : entries) {
-    if (entry.id.empty()) return BadBatch("InvalidBatchEntryId", "An entry has no id.");
-    if (!ids.insert(entry.id).second)
-      return BadBatch("BatchEntryIdsNotDistinct", "Two entries have one id.");
-  }
-  return entries;
-}
-
 json::Object FailureOf(const SqsEntry& entry, const SqsRefusal& why) {
   return {{"Id", entry.id},
           {"SenderFault", why.status < 500},
@@ -85,14 +69,6 @@ std::string BatchJson(const std::vector<json::Object>& done,
 /// protocol or release wrote it.
 std::string MessageIdOf(const node::StreamInfo& queue, std::string_view position) {
   return UuidOf(std::string(queue.id.begin(), queue.id.end()).append(position));
-}
-
-/// What counts toward the size limits: the body, and the names, types and values of attributes.
-std::size_t PayloadBytesOf(const SqsEntry& entry) {
-  std::size_t bytes = entry.body.size();
-  for (const auto& [name, attribute] : entry.attributes)
-    bytes += name.size() + attribute.type.size() + attribute.value.size();
-  return bytes;
 }
 
 /// The message as it is stored; it views `entry`. `overrides`: a delay of the entry replaces one of
@@ -335,6 +311,28 @@ Task<SqsAnswer> Settle(SqsCall* call, bool deletes) {
 }
 
 }  // namespace
+
+std::expected<std::vector<SqsEntry>, SqsRefusal> EntriesOf(const SqsRequest& request) {
+  if (!request.entries) return std::vector<SqsEntry>{request.one};
+  const std::vector<SqsEntry>& entries = *request.entries;
+  if (entries.empty()) return BadBatch("EmptyBatchRequest", "There is no entry in the batch.");
+  if (entries.size() > kBatchMax)
+    return BadBatch("TooManyEntriesInBatchRequest", "A batch has at most 10 entries.");
+  std::set<std::string_view> ids;
+  for (const SqsEntry& entry : entries) {
+    if (entry.id.empty()) return BadBatch("InvalidBatchEntryId", "An entry has no id.");
+    if (!ids.insert(entry.id).second)
+      return BadBatch("BatchEntryIdsNotDistinct", "Two entries have one id.");
+  }
+  return entries;
+}
+
+std::size_t PayloadBytesOf(const SqsEntry& entry) {
+  std::size_t bytes = entry.body.size();
+  for (const auto& [name, attribute] : entry.attributes)
+    bytes += name.size() + attribute.type.size() + attribute.value.size();
+  return bytes;
+}
 
 Task<SqsAnswer> SendMessage(SqsCall* call) {
   const auto entries = EntriesOf(call->in);

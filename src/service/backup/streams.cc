@@ -17,6 +17,7 @@
 #include "model/streams/import.h"
 #include "model/streams/layout.h"
 #include "model/streams/settings.h"
+#include "model/streams/sns_row.h"
 #include "model/streams/store.h"
 #include "node/kind/stream_admin.h"
 #include "node/kind/stream_replica.h"
@@ -48,6 +49,7 @@ bool Has(const std::vector<ShardId>& shards, ShardId shard) {
 // Records (texts behind their lengths, numbers as varints):
 //   kStream        name, partitions, then each setting's name and value
 //   kPosition      group, stream, partition, offset, metadata
+//   kSnsTopic      the name of its group row, then the value
 //   kPartitionRow  stream, partition, then a row of model/streams/contents.h
 
 std::string StreamRecord(const StreamInfo& info, std::string_view name) {
@@ -130,7 +132,9 @@ class StreamsCut final : public Cut {
         continue;
       }
       if (next_group_ < groups_.size()) {
-        COT_CO_TRY(co_await ReadPositions(block));
+        const bool of_sns = groups_[next_group_].starts_with(streams::kSnsRows);
+        Task<Status> reading = of_sns ? ReadSnsTopic(block) : ReadPositions(block);
+        COT_CO_TRY(co_await std::move(reading));
         ++next_group_;
         continue;
       }
@@ -244,6 +248,29 @@ class StreamsCut final : public Cut {
       PutLengthPrefixed(bytes, position.metadata);
       block->Add(group, {.kind = BackupKind::kPosition, .bytes = bytes});
     }
+    co_return Ok();
+  }
+
+  Task<Status> ReadSnsTopic(storage::BackupBlockWriter* block) {
+    if (place_.keyspace != keyspace::kStreamKeyspace) co_return Ok();
+    const std::string& name = groups_[next_group_];
+    const Instant deadline = place_.world.Now() + kReadPatience;
+    Streams::GroupRow row;
+    if (place_.alone) {
+      streams::Request request;
+      request.mutable_read_group()->set_group(name);
+      COT_CO_ASSIGN(const streams::Reply reply,
+                    co_await ReadLocal(group_shards_[next_group_], std::move(request), deadline));
+      row.value = reply.value();
+    } else {
+      COT_CO_ASSIGN(row, co_await place_.streams->ReadGroup(name, deadline));
+    }
+    if (row.value.empty()) co_return Ok();
+    std::string bytes;
+    PutLengthPrefixed(bytes, name);
+    // A restore under another name leaves it out, so it is not in the digest.
+    block->Add(name,
+               {.kind = BackupKind::kSnsTopic, .passing = true, .bytes = bytes.append(row.value)});
     co_return Ok();
   }
 
@@ -370,6 +397,7 @@ class Restoring {
       if (lists_) COT_CO_TRY(co_await Make(std::move(*info)));
       co_return Ok();
     }
+    if (record.kind == BackupKind::kSnsTopic) co_return co_await RestoreSnsTopic(in);
     if (record.kind == BackupKind::kPosition) {
       const auto group = GetLengthPrefixed(in);
       auto partition = group ? TakePartition(in) : std::nullopt;
@@ -460,6 +488,18 @@ class Restoring {
     if (ours) co_return Ok();
     co_return Fail(ErrorCode::kNotEmpty,
                    fmt::format("stream '{}' is there, in another keyspace", info.name));
+  }
+
+  /// Subscriptions name their queues, so a copy with renamed streams has no topics.
+  Task<Status> RestoreSnsTopic(std::string_view in) {
+    const std::string name(GetLengthPrefixed(in).value_or(""));
+    if (!name.starts_with(streams::kSnsRows)) co_return Fail(ErrorCode::kMalformed, "an SNS topic");
+    if (!lists_ || place_.keyspace != keyspace::kStreamKeyspace) co_return Ok();
+    COT_CO_TRY(co_await AwaitVersion(&place_, MinVersionOf(Feature::kSnsTopics), deadline_));
+    COT_CO_ASSIGN(Streams::GroupRow row, co_await place_.streams->ReadGroup(name, deadline_));
+    row.value = in;
+    COT_CO_TRY(co_await place_.streams->WriteGroup(name, std::move(row), deadline_));
+    co_return Ok();
   }
 
   /// They may just have been made, by another node.

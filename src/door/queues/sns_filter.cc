@@ -1,0 +1,169 @@
+#include "door/queues/sns_filter.h"
+
+#include <simdjson.h>
+
+#include <algorithm>
+#include <functional>
+#include <vector>
+
+#include "base/user_text.h"
+#include "json/writer.h"
+
+namespace coterie::door::queues {
+namespace {
+
+using JsonItem = simdjson::dom::element;
+using JsonItems = std::vector<JsonItem>;
+/// It is empty if the condition is invalid.
+using ValueTest = std::function<bool(JsonItem)>;
+
+constexpr std::size_t kFilterDepthMax = 32;
+constexpr int kFilterValuesMax = 150;
+
+/// The items of an array, or the value itself.
+JsonItems ItemsOf(JsonItem value) {
+  simdjson::dom::array list;
+  if (value.get(list) != simdjson::SUCCESS) return {value};
+  JsonItems items;
+  for (const JsonItem item : list) items.push_back(item);
+  return items;
+}
+
+bool SameScalar(JsonItem a, JsonItem b) {
+  if (a.is_number() && b.is_number())
+    return a.get_double().value_unsafe() == b.get_double().value_unsafe();
+  if (a.type() != b.type()) return false;
+  if (a.is_string()) return a.get_string().value_unsafe() == b.get_string().value_unsafe();
+  return a.is_bool() ? a.get_bool().value_unsafe() == b.get_bool().value_unsafe() : a.is_null();
+}
+
+ValueTest NumericTest(const JsonItems& operands) {
+  if (operands.size() != 2 && operands.size() != 4) return {};
+  std::vector<std::pair<std::string_view, double>> bounds;
+  for (std::size_t i = 0; i < operands.size(); i += 2) {
+    auto& [op, bound] = bounds.emplace_back();
+    if (operands[i].get(op) != simdjson::SUCCESS ||
+        operands[i + 1].get(bound) != simdjson::SUCCESS ||
+        (op != "=" && op != "<" && op != "<=" && op != ">" && op != ">=")) {
+      return {};
+    }
+  }
+  return [bounds](JsonItem value) {
+    double number = 0;
+    return value.get(number) == simdjson::SUCCESS &&
+           std::ranges::all_of(bounds, [number](const auto& one) {
+             return one.first.contains(number < one.second ? '<' : number > one.second ? '>' : '=');
+           });
+  };
+}
+
+ValueTest StringTest(std::string_view op, JsonItem operand) {
+  std::string_view wanted;
+  if (operand.get(wanted) != simdjson::SUCCESS ||
+      (op != "prefix" && op != "suffix" && op != "equals-ignore-case"))
+    return {};
+  return [op, wanted](JsonItem value) {
+    std::string_view actual;
+    if (value.get(actual) != simdjson::SUCCESS) return false;
+    if (op == "prefix") return actual.starts_with(wanted);
+    if (op == "suffix") return actual.ends_with(wanted);
+    return actual.size() == wanted.size() &&
+           user_text::Lowercase(actual) == user_text::Lowercase(wanted);
+  };
+}
+
+/// Visits the whole policy whatever the result, so that any message validates it.
+class FilterRun {
+ public:
+  bool valid() const { return valid_ && values_ <= kFilterValuesMax; }
+
+  /// `subjects` are the values at this level of the message.
+  bool Passes(JsonItem policy, const JsonItems& subjects) {
+    simdjson::dom::object rules;
+    if (policy.get(rules) != simdjson::SUCCESS) return valid_ = false;
+    bool all = true;
+    for (const auto [name, rule] : rules) {
+      JsonItems values;
+      for (const JsonItem subject : subjects) {
+        if (JsonItem value; subject[name].get(value) == simdjson::SUCCESS)
+          std::ranges::copy(ItemsOf(value), std::back_inserter(values));
+      }
+      const JsonItems conditions = ItemsOf(rule);
+      if (conditions.empty() || (!rule.is_array() && !rule.is_object())) valid_ = false;
+      bool any = false;
+      for (const JsonItem condition : conditions) {
+        ++values_;
+        if (name == "$or") {
+          any |= Passes(condition, subjects);
+        } else {
+          any |= rule.is_object() ? Passes(rule, values) : Meets(condition, values);
+        }
+      }
+      all &= any;
+    }
+    return all;
+  }
+
+ private:
+  bool Meets(JsonItem condition, const JsonItems& values) {
+    if (bool exists = false; condition["exists"].get(exists) == simdjson::SUCCESS)
+      return exists != values.empty();
+    const ValueTest test = TestOf(condition);
+    if (!test) return valid_ = false;
+    return std::ranges::any_of(values, test);
+  }
+
+  ValueTest TestOf(JsonItem condition) {
+    simdjson::dom::object named;
+    if (condition.is_array()) return {};
+    if (condition.get(named) != simdjson::SUCCESS) return std::bind_front(SameScalar, condition);
+    if (named.size() != 1) return {};
+    const auto [op, operand] = *named.begin();
+    if (op == "numeric") return NumericTest(ItemsOf(operand));
+    if (op != "anything-but") return StringTest(op, operand);
+    std::vector<ValueTest> excluded;
+    for (const JsonItem item : ItemsOf(operand)) {
+      ++values_;
+      if (!excluded.emplace_back(TestOf(item))) return {};
+    }
+    return [excluded](JsonItem value) {
+      return std::ranges::none_of(excluded, [value](const ValueTest& test) { return test(value); });
+    };
+  }
+
+  bool valid_ = true;
+  int values_ = 0;
+};
+
+}  // namespace
+
+std::optional<bool> PassesFilter(std::string_view policy, std::string_view message) {
+  simdjson::dom::parser policy_parser;
+  JsonItem rules;
+  if (policy_parser.allocate(policy.size(), kFilterDepthMax) != simdjson::SUCCESS ||
+      policy_parser.parse(policy.data(), policy.size()).get(rules) != simdjson::SUCCESS) {
+    return std::nullopt;
+  }
+  simdjson::dom::parser message_parser;
+  JsonItem subject;
+  const bool is_json =
+      message_parser.parse(message.data(), message.size()).get(subject) == simdjson::SUCCESS;
+  FilterRun run;
+  const bool passes = run.Passes(rules, is_json ? JsonItems{subject} : JsonItems());
+  return run.valid() ? std::optional(passes && is_json) : std::nullopt;
+}
+
+std::string FilterSubjectOf(const SqsAttributes& attributes) {
+  json::Object subject;
+  simdjson::dom::parser parser;
+  for (const auto& [name, attribute] : attributes) {
+    if (attribute.binary()) continue;
+    const bool is_json =
+        (attribute.type.starts_with("Number") || attribute.type == "String.Array") &&
+        parser.parse(attribute.value).error() == simdjson::SUCCESS;
+    subject.Add(name, is_json ? json::Value::Raw(attribute.value) : attribute.value);
+  }
+  return subject.text();
+}
+
+}  // namespace coterie::door::queues
