@@ -100,7 +100,11 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=15)
     parser.add_argument("--warm-up", type=int, default=45, help="seconds of each load before it is measured, for Java's compiler")
     parser.add_argument("--clients", type=int, default=128)
-    print_table(in_turns([Cassandra, Coterie], measure, parser.parse_args()), "cassandra")
+    options = parser.parse_args()
+    for folder in ("cassandra", "cql_clients"):
+        fetch = [sys.executable, ROOT / "test/redis_software/packages.py", options.binary.parent / folder, ROOT / "test" / folder]
+        subprocess.run(fetch, check=True, stdout=sys.stderr)
+    print_table(in_turns([Cassandra, Coterie], measure, options), "cassandra")
 
 
 if __name__ == "__main__":
