@@ -7,6 +7,7 @@ import random
 
 from demo_cluster import DemoCluster, claim, does, main, run, wait_for
 from files_support import MIB, connect, keys_of, noise, send
+from procedures import archiving, finalize, wait_until_archived
 
 SIZES = [0, 1, 4096, 4097, 65536, 65537, MIB]
 
@@ -17,6 +18,14 @@ def hdfs(demo, method, path, operation, body=None):
     if status >= 400:
         return json.loads(text)["RemoteException"]["exception"]
     return text if operation == "OPEN" or not text else next(iter(json.loads(text).values()))
+
+
+def attributes_wait_for_version_11(demo):
+    hdfs(demo, "PUT", "/early/file", "CREATE&permission=600", b"x")
+    claim(hdfs(demo, "PUT", "/early/file", "SETPERMISSION&permission=600") != b"", "setting them is refused")
+    claim(hdfs(demo, "GET", "/early/file", "GETFILESTATUS")["permission"] != "600", "none is stored")
+    hdfs(demo, "DELETE", "/early", "DELETE&recursive=true")
+    finalize(demo)
 
 
 def attributes_are_stored(demo):
@@ -106,6 +115,33 @@ def drawn_edits_match_a_model(demo):
     wait_for("no fragment is left", lambda: stored_bytes() == 0, evidence=stored_bytes)
 
 
+def edits_are_restored_to_a_point_in_time(demo):
+    backup, data = demo.path / "backup", noise(MIB)
+    hdfs(demo, "PUT", "/three/file", "CREATE&permission=640", data)
+    does(demo, "backup", "create", backup, "--keyspace", "coterie-files")
+    with archiving(demo, backup) as archiver:
+        archiver.waits_for("Archiving writes", "the archiver starts")
+        hdfs(demo, "PUT", "/three/more", "CREATE", data)
+        wait_until_archived(demo, backup)  # before the chunks that TRUNCATE replaces are deleted
+        hdfs(demo, "POST", "/three/file", "CONCAT&sources=/three/more")
+        hdfs(demo, "POST", "/three/file", f"TRUNCATE&newlength={MIB + 100_000}")
+        hdfs(demo, "PUT", "/three/file", "RENAME&destination=/two/file")
+        moment = wait_until_archived(demo, backup)
+        wait_until_archived(demo, backup)
+    hdfs(demo, "DELETE", "/two/file", "DELETE")
+    for bucket, options in [("copy", ("--bucket", "two", "--as", "copy")), ("two", ("--keyspace", "coterie-files", "--replace"))]:
+        does(demo, "backup", "restore", backup, *options, "--at", moment, timeout=600)
+        claim(hdfs(demo, "GET", f"/{bucket}/file", "OPEN") == data + data[:100_000], f"{bucket} has the edited file")
+        claim(hdfs(demo, "GET", f"/{bucket}/file", "GETFILESTATUS")["permission"] == "640", "with its attributes")
+
+
 if __name__ == "__main__":
     delays = {"COTERIE_CHUNK_DELETE_DELAY": "1s", "COTERIE_CHUNK_REPAIR_DELAY": "2s"}
-    main(attributes_are_stored, checksums_do_not_depend_on_the_layout, drawn_edits_match_a_model, cluster=DemoCluster(environment=delays))
+    main(
+        attributes_wait_for_version_11,
+        attributes_are_stored,
+        checksums_do_not_depend_on_the_layout,
+        drawn_edits_match_a_model,
+        edits_are_restored_to_a_point_in_time,
+        cluster=DemoCluster(environment=delays | {"COTERIE_HOLD_VERSION": "10"}),
+    )

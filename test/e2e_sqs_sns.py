@@ -4,8 +4,9 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from demo_cluster import DemoCluster, claim, does, main, wait_for
+from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
 from e2e_sqs_api import Queue, refused
+from procedures import archiving, finalize, wait_until_archived
 from sqs_client import Config, boto3
 
 
@@ -20,6 +21,11 @@ def subscribed(demo, topic, name, **attributes):
         TopicArn=topic, Protocol="sqs", Endpoint=queue.attributes()["QueueArn"], Attributes=attributes
     )["SubscriptionArn"]
     return queue
+
+
+def topics_wait_for_version_11(demo):
+    refused("InvalidAction", sns(demo).create_topic, Name="early")
+    finalize(demo)
 
 
 def a_message_reaches_every_queue(demo):
@@ -105,6 +111,28 @@ def topics_are_listed_in_pages_and_restored(demo):
     claim(pages == [100, 12] and len(subscriptions) == 2, "all are back", pages, subscriptions)
 
 
+def topic_names(demo):
+    topics = sns(demo).get_paginator("list_topics").paginate().build_full_result()["Topics"]
+    return {topic["TopicArn"].rpartition(":")[2] for topic in topics}
+
+
+def topics_are_restored_to_a_point_in_time(demo):
+    backup, client = demo.path / "archived", sns(demo)
+    does(demo, "backup", "create", backup, "--keyspace", "streams")
+    with archiving(demo, backup) as archiver:
+        archiver.waits_for("Archiving writes", "the archiver starts")
+        kept = client.create_topic(Name="kept")["TopicArn"]
+        client.delete_topic(TopicArn=kept.replace("kept", "many0"))
+        expected = topic_names(demo)
+        moment = wait_until_archived(demo, backup)
+        wait_until_archived(demo, backup)
+        client.delete_topic(TopicArn=kept)
+        client.create_topic(Name="later")
+        wait_until_archived(demo, backup)
+    does(demo, "backup", "restore", backup, "--keyspace", "streams", "--at", moment, "--replace", timeout=600)
+    claim(topic_names(demo) == expected, "the topics are those of that moment", topic_names(demo) ^ expected)
+
+
 def grants_apply(demo):
     topic = sns(demo).create_topic(Name="news")["TopicArn"]
     others = subscribed(demo, topic, "others")
@@ -125,12 +153,27 @@ def grants_apply(demo):
     refused("AuthorizationError", bob.delete_topic, TopicArn=topic)
 
 
+def recover_saves_topics(demo):
+    demo.environment.update(COTERIE_USER="root")
+    for name in ("n2", "n3"):
+        demo.coterie("fault", "kill", name)
+    wait_for("the loss is noticed", lambda: demo.coterie("status").code == 6)
+    report = demo.coterie("recover", demo.path / "rescued", "--yes", timeout=600)
+    claim("Saved streams" in report.out, "the keyspace is saved", report)
+    with DemoCluster(first_address=f"{NETWORK}.71") as fresh:
+        does(fresh, "backup", "restore", demo.path / "rescued", "--keyspace", "streams", "--replace", timeout=600)
+        claim({"kept", "many109"} < topic_names(fresh), "the topics are back")
+
+
 if __name__ == "__main__":
     main(
+        topics_wait_for_version_11,
         a_message_reaches_every_queue,
         filters_select_messages,
         fifo_topics_keep_order_and_drop_duplicates,
         topics_are_listed_in_pages_and_restored,
+        topics_are_restored_to_a_point_in_time,
         grants_apply,
-        cluster=DemoCluster(),
+        recover_saves_topics,
+        cluster=DemoCluster(environment={"COTERIE_HOLD_VERSION": "10"}),
     )

@@ -14,6 +14,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from datetime import UTC, datetime
 
 from claims import HERE, claim, reason, wait_for
 from data_models import ADMIN, CLIENTS, ERRORS, Bucket, Etcd, request, retried
@@ -84,6 +85,23 @@ def archiving(cluster, *words):
                 yield Running(process, out)
             finally:
                 process.kill()
+
+
+def wait_until_archived(cluster, backup):
+    """Waits until the archive of a backup with one keyspace has all earlier writes. Returns the time then, as `--at` takes it."""
+    now_ms = (time.time() + 1) * 1000  # the cluster's time can be a little ahead
+    listing = ("backup", "list", backup, "--output", "json")
+    wait_for("the archive reaches the present", lambda: cluster.coterie(*listing).json()[0]["keyspaces"][0]["archived_until_ms"] > now_ms)
+    return datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
+
+
+def finalize(cluster):
+    does(cluster, "upgrade", "finalize")
+    hosts = [node["address"] for node in cluster.nodes.values()]
+    wait_for(
+        "every node has the new version",
+        lambda: all(json.loads(request(host, ADMIN, "GET", "/status"))["active_version"] > 10 for host in hosts),
+    )
 
 
 class Outcome(enum.Enum):

@@ -163,7 +163,7 @@ Status StreamMerge::Begin() {
   for (const auto& [key, stored] : state_) {
     if (stored.kind == BackupKind::kStream) listed.insert(ParseListedStream(stored.bytes));
     if (stored.kind != BackupKind::kPartitionRow) {
-      COT_TRY(sink_(stored.record()));
+      COT_TRY(sink_(stored.record(/*passing=*/stored.kind == BackupKind::kSnsTopic)));
       continue;
     }
     const auto row = ParsePartitionRow(stored.bytes);
