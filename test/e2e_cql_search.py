@@ -80,8 +80,8 @@ QUERIES = {
 }
 
 
-def check_queries(session):
-    for text in SCHEMA:
+def check_queries(session, schema=SCHEMA):
+    for text in schema:
         session.execute(text)
     wait_for(
         "the indexes are built", lambda: len(list(session.execute("SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'app'"))) == 5
@@ -121,6 +121,15 @@ def queries_give_the_expected_results(demo):
     claim(roles == [("ada", True, False, None, None)], "a role is shown without its password", roles)
 
 
+def restored_indexes_keep_their_options(demo):
+    backup = (demo.path / "backup", "--keyspace", "app")
+    does(demo, "backup", "create", *backup)
+    connect(demo).execute("DROP TABLE t")
+    for options in (("--table", "t"), ("--replace",)):
+        does(demo, "backup", "restore", *backup, *options, timeout=600)
+        check_queries(connect(demo), schema=())
+
+
 def vector_search_is_exact_across_pages(demo):
     session, draw = connect(demo), random.Random(1)
     session.execute("CREATE TABLE points (k int, c int, v vector<float, 8>, PRIMARY KEY (k, c))")
@@ -138,4 +147,4 @@ if __name__ == "__main__":
     if os.environ.get("PEER"):
         main(cassandra_gives_the_expected_results)
     held = DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"})
-    main(queries_give_the_expected_results, vector_search_is_exact_across_pages, cluster=held)
+    main(queries_give_the_expected_results, restored_indexes_keep_their_options, vector_search_is_exact_across_pages, cluster=held)
