@@ -292,7 +292,7 @@ class Table:
         """Compares all rows, and fills the cells that the procedure has not filled with a documented refusal."""
         self.compare(f"after: {column}")
         for row in self.rows:
-            row.cells.setdefault(column, sum(state == {True} for state in possible_states(row.history).values()))
+            row.cells.setdefault(column, sum(state == {True} for state in possible_states(row.since(row.now())).values()))
         print(f"        {column}: compared after {time.monotonic() - self.began:.0f} s", flush=True)
 
     def finish(self):
