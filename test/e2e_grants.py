@@ -12,9 +12,9 @@ from kafka_wire import KEYS, MESSAGES, TOPIC, Codec, batch, table
 
 GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "admin"}
 ALL, READ, WRITE, ADMIN = set(GRANTS), {"reader"}, {"writer"}, {"manager"}
-# Who gets no authorization error. Listings leave out what their user may not see, and the requests about ACLs are refused for all.
+# Who gets no authorization error. Listings leave out what their user may not see.
 KAFKA = [
-    (ALL, "ApiVersions CreateAcls DeleteAcls DescribeAcls DescribeCluster DescribeLogDirs ListGroups ListTransactions"),
+    (ALL, "ApiVersions DescribeClientQuotas DescribeCluster DescribeLogDirs ListGroups ListTransactions"),
     (READ | WRITE, "Metadata"),
     (READ, "DescribeConfigs DescribeProducers Fetch ListOffsets OffsetForLeaderEpoch"),
     (READ, "DeleteGroups DescribeGroups FindCoordinator Heartbeat JoinGroup LeaveGroup SyncGroup"),
@@ -24,6 +24,7 @@ KAFKA = [
     (WRITE, "AddPartitionsToTxn DescribeTransactions EndTxn InitProducerId Produce"),
     (ADMIN, "AlterConfigs CreatePartitions CreateTopics DeleteRecords DeleteTopics ElectLeaders IncrementalAlterConfigs WriteTxnMarkers"),
     (set(), "AddOffsetsToTxn TxnOffsetCommit"),  # they need both read and write
+    (set(), "CreateAcls DeleteAcls DescribeAcls AlterUserScramCredentials DescribeUserScramCredentials"),  # and these admin on everything
 ]
 
 
@@ -103,13 +104,15 @@ def each_webhdfs_operation_needs_its_grant(demo):
             target = "/" + response.headers["location"].split("/", 3)[3]
         return response.status
 
-    reads = ("open", "getfilestatus", "getfilelinkstatus", "getfileblocklocations")
+    reads = ("open", "getfilestatus", "getfilelinkstatus", "getfileblocklocations", "getfilechecksum")
     for method, target, allowed in [
         *(("GET", f"/tree/d/f?op={name}", READ) for name in reads),
         *(("GET", f"/tree/d?op={name}", READ) for name in ("liststatus", "liststatus_batch", "getcontentsummary")),
         ("GET", "/?op=gethomedirectory", ALL),
         ("PUT", "/tree/d/f?op=create&overwrite=true", WRITE),
         ("POST", "/tree/d/f?op=append", WRITE),
+        *(("PUT", f"/tree/d/f?op={edit}", WRITE) for edit in ("setpermission&permission=600", "setowner&owner=x", "settimes&accesstime=1")),
+        ("POST", "/tree/d/f?op=truncate&newlength=0", WRITE),
         ("PUT", "/tree/other?op=mkdirs", WRITE),
         ("PUT", "/bucket?op=mkdirs", ADMIN),
         ("PUT", "/tree/d/f?op=rename&destination=/tree/g", set()),
