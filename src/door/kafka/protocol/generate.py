@@ -12,7 +12,8 @@ from pathlib import Path
 
 import table
 
-PRIMITIVES = {"bool": "bool", "i8": "std::int8_t", "i16": "std::int16_t", "i32": "std::int32_t", "i64": "std::int64_t", "uuid": "Uuid"}
+PRIMITIVES = {"bool": "bool", "i8": "std::int8_t", "i16": "std::int16_t", "i32": "std::int32_t", "i64": "std::int64_t",
+              "f64": "double", "uuid": "Uuid"}
 TEXTS = {"text": "Text", "bytes": "Bytes", "records": "Bytes"}
 
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -33,6 +34,7 @@ class Reader {
     value = static_cast<T>(Fixed(sizeof(T)));
   }
   void Take(bool& value) { value = Fixed(1) != 0; }
+  void Take(double& value) { value = std::bit_cast<double>(Fixed(sizeof value)); }
   void Take(Uuid& value);
 
   /// `T`: of std::string_view or std::string.

@@ -2,6 +2,7 @@
 
 import itertools
 import re
+import struct
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,7 +10,7 @@ from typing import TypeAlias
 
 HERE = Path(__file__).resolve().parent
 INTEGER_BYTES = {"i8": 1, "i16": 2, "i32": 4, "i64": 8}
-SCALARS = {"bool", "uuid", "text", "bytes", "records", *INTEGER_BYTES}
+SCALARS = {"bool", "f64", "uuid", "text", "bytes", "records", *INTEGER_BYTES}
 NEVER_FLEXIBLE = 0x7FFF
 # Messages that belong to no API: consumers send them to each other inside JoinGroup.
 EMBEDDED = {"ConsumerProtocolSubscription": (0, 3)}
@@ -130,6 +131,8 @@ class Sample:
             return number % 2 == 1, bytes([number % 2])
         if one.type in INTEGER_BYTES:
             return number, number.to_bytes(INTEGER_BYTES[one.type], "big")
+        if one.type == "f64":
+            return number, struct.pack(">d", number)
         if one.type == "uuid":
             return f"{number:032x}", number.to_bytes(16, "big")
         text = f"s{number}"

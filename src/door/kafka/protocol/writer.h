@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bit>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -32,6 +33,7 @@ class Writer {
     out_.append(bytes, sizeof(T));
   }
   void Put(bool value) { out_ += value ? '\1' : '\0'; }
+  void Put(double value) { Put(std::bit_cast<std::uint64_t>(value)); }
   void Put(const Uuid& value) { out_.append(value.begin(), value.end()); }
 
   /// Clients cannot parse a text that is too long or not UTF-8, so such a one is cut and repaired.
