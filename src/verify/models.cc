@@ -38,9 +38,11 @@ const std::map<std::string_view, ModelChecker>& ModelCheckers() {
 
 /// The calls of a trace, without the final ones.
 struct CallCounts {
-  explicit CallCounts(const check::Trace& trace) {
+  explicit CallCounts(const check::Trace& trace, bool only_ended = false) {
     for (const check::Call& call : trace) {
-      if (call.final) continue;
+      const bool in_progress =
+          call.outcome == check::Call::Outcome::kUnknown && call.return_ns == check::kNever;
+      if (call.final || (only_ended && in_progress)) continue;
       ++calls;
       succeeded += call.ok() ? 1 : 0;
       // Losing a conflict is no failure of the server.
@@ -71,8 +73,8 @@ std::string LackOfProgress(const check::Trace& trace) {
 }
 
 bool NeedsMoreTime(const check::Trace& trace) {
-  const CallCounts counts(trace);
-  // The first calls may all be in progress still.
+  // On a slow server, the first calls may all be in progress still.
+  const CallCounts counts(trace, /*only_ended=*/true);
   const bool fails = counts.calls >= 2 * kCallsPerSuccessMax && counts.calls_fail();
   return counts.written < kSuccessfulWritesMin && !counts.writes_fail() && !fails;
 }

@@ -92,6 +92,8 @@ TEST(VerifyProgress, OnlyAShortRunWhoseCallsSucceedNeedsMoreTime) {
   const check::Call written{.writes = true, .outcome = kOk};
   EXPECT_TRUE(NeedsMoreTime({}));
   EXPECT_TRUE(NeedsMoreTime(check::Trace(9, written)));
+  EXPECT_TRUE(NeedsMoreTime(check::Trace(1, {.writes = true}))) << "it is in progress";
+  EXPECT_FALSE(NeedsMoreTime(check::Trace(1, {.writes = true, .return_ns = 1})));
   EXPECT_FALSE(NeedsMoreTime(check::Trace(10, written)));
   EXPECT_FALSE(NeedsMoreTime(check::Trace(3, {.writes = true, .outcome = kFailed})));
   EXPECT_FALSE(NeedsMoreTime(check::Trace(20, {.outcome = kFailed})));
