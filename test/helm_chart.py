@@ -200,6 +200,8 @@ def each_node_has_its_own_certificate(release):
         claim(address == f"10.0.0.{100 + i}:9042", "Cassandra drivers get the Service's address", address)
         shown = f"openssl s_client -connect {address} -CAfile ca.crt -verify_ip 10.0.0.{100 + i} -verify_return_error </dev/null"
         release.shell(shown, f"CN = {pod.name}")
+        renewals = [container.output() for name, container in pod.running.items() if name != "coterie"]
+        claim(renewals == [""], "the certificate is not replaced while the node starts", renewals)
         keys.add(pod.exec("sh", "-c", 'cat "$COTERIE_CERTS/tls.key"').out)
         found = pod.exec("grep", "-rlsF", release.secret("coterie-ca", "ca.key").splitlines()[2], "/etc/coterie", "/run/coterie")
         claim(found.out == "" and pod.exec("cat", "/run/coterie/certs/ca.key").code != 0, "the node cannot read the CA's key", found)

@@ -10,12 +10,15 @@ issue() {
 
 if [[ $1 == issue ]]; then
     issue "$@"
+    echo new >/run/coterie/issued
     exit
 fi
 trap 'exit 0' TERM
 while true; do
+    # The node is reading a new certificate as it starts, and a renewal could give it the key of another one.
     # After a failure, the container restarts and tries again at once.
-    issue "$@"
+    [[ -s /run/coterie/issued ]] || issue "$@"
+    : >/run/coterie/issued
     sleep 86400 &
     wait
 done
