@@ -101,9 +101,9 @@ def main() -> None:
     parser.add_argument("--warm-up", type=int, default=45, help="seconds of each load before it is measured, for Java's compiler")
     parser.add_argument("--clients", type=int, default=128)
     options = parser.parse_args()
+    fetch = ROOT / "test/redis_software/packages.py"
     for folder in ("cassandra", "cql_clients"):
-        fetch = [sys.executable, ROOT / "test/redis_software/packages.py", options.binary.parent / folder, ROOT / "test" / folder]
-        subprocess.run(fetch, check=True, stdout=sys.stderr)
+        subprocess.run([sys.executable, fetch, options.binary.parent / folder, ROOT / "test" / folder], check=True, stdout=sys.stderr)
     print_table(in_turns([Cassandra, Coterie], measure, options), "cassandra")
 
 
