@@ -12,7 +12,7 @@ from pathlib import Path
 from data_models import Bucket, ConsumerOffsets, Cql, Pbft, retried
 from demo_cluster import claim, does, main, wait_for
 from golden import cql
-from procedures import Cluster, Outcome, Row, Table, Write, archiving
+from procedures import Cluster, Outcome, Row, Table, Write, archiving, wait_until_archived
 
 NODES, INCOMPLETE = 4, 8
 # These are restored to a point in time in a new cluster, and the other keyspaces in place.
@@ -55,14 +55,6 @@ def archive(table, backup):
     cluster = table.cluster
     covered = {row.client.keyspace for row in table.rows if row.client.archived}
 
-    def reach():
-        listed = cluster.coterie("backup", "list", *backup, "--output", "json").json()
-        return min(one["archived_until_ms"] for one in listed[0]["keyspaces"] if one["name"] in covered) / 1000
-
-    def wait_until_archived():
-        now = time.time() + 1  # the cluster's time can be a little ahead
-        wait_for("the archive reaches the present", lambda: reach() > now, evidence=archiver.output)
-
     with archiving(cluster, *backup) as archiver:
         archiver.waits_for("Archiving writes", "the archiver starts")
         left_out = " ".join(re.findall(r"Not archived.*: (.*)\.", archiver.output())).replace(",", " ").split()
@@ -73,12 +65,12 @@ def archive(table, backup):
         with table.writing():
             table.wait_for_writes()
         histories = table.since(table.now())
-        wait_until_archived()
+        wait_until_archived(cluster, *backup, keyspaces=covered, evidence=archiver.output)
         moment = time.time()
         wait_for("the moment has passed on every clock", lambda: time.time() > moment + 1)
         with table.writing():
             table.wait_for_writes()
-        wait_until_archived()
+        wait_until_archived(cluster, *backup, keyspaces=covered, evidence=archiver.output)
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3], histories
 
 

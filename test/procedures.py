@@ -87,11 +87,15 @@ def archiving(cluster, *words):
                 process.kill()
 
 
-def wait_until_archived(cluster, backup):
-    """Waits until the archive of a backup with one keyspace has all earlier writes. Returns the time then, as `--at` takes it."""
-    now_ms = (time.time() + 1) * 1000  # the cluster's time can be a little ahead
-    listing = ("backup", "list", backup, "--output", "json")
-    wait_for("the archive reaches the present", lambda: cluster.coterie(*listing).json()[0]["keyspaces"][0]["archived_until_ms"] > now_ms)
+def wait_until_archived(cluster, *backup, keyspaces=None, evidence=lambda: ""):
+    """Waits until the archive has all earlier writes to these keyspaces, or to all. Returns the time then, as `--at` takes it."""
+
+    def reach():
+        listed = cluster.coterie("backup", "list", *backup, "--output", "json").json()
+        return min(one["archived_until_ms"] for one in listed[0]["keyspaces"] if keyspaces is None or one["name"] in keyspaces) / 1000
+
+    now = time.time() + 1  # the cluster's time can be a little ahead
+    wait_for("the archive reaches the present", lambda: reach() > now, evidence=evidence)
     return datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
 
 
