@@ -113,11 +113,11 @@ Task<Status> Forwarder::CheckQuorum(Instant deadline) const {
   return host_.node.CheckQuorum(deadline);
 }
 
-net::GrpcMethods Forwarder::Wrap(const net::GrpcMethods& local, bool strangers) {
+net::GrpcMethods Forwarder::Wrap(const net::GrpcMethods& local, bool unauthenticated) {
   net::GrpcMethods methods;
   for (const auto& method : local.unary()) {
     // The voter cannot know that anyone may reach this listener. These two need no replica.
-    if (strangers &&
+    if (unauthenticated &&
         (method.first.ends_with("/MemberAdd") || method.first.ends_with("/MemberRemove"))) {
       methods.Unary(method.first, method.second);
       continue;

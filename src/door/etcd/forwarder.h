@@ -42,8 +42,8 @@ class Forwarder {
   const Host& host() const { return host_; }
 
   /// Methods that run `local` or forward, as active() is when each call begins. `local` and this
-  /// outlive the result. `strangers`: as in EtcdDoorOptions.
-  net::GrpcMethods Wrap(const net::GrpcMethods& local, bool strangers);
+  /// outlive the result. `unauthenticated`: clients may connect without a certificate.
+  net::GrpcMethods Wrap(const net::GrpcMethods& local, bool unauthenticated);
 
  private:
   struct Link;

@@ -137,7 +137,7 @@ Task<Status> KeepAsBackup(runtime::World* world, const NodeConfig* config, const
   COT_CO_TRY(co_await disk.SyncDir(config->data_dir));
   world->log().Warn(
       "node",
-      "all replicas of '{}' were lost and it began anew; what this node had of it "
+      "all replicas of '{}' were lost and it was recreated; what this node had of it "
       "is kept: coterie backup restore {} --as NAME{}",
       keyspace->promise.name, dir,
       HasEncryptionKey(*config) ? " (of a copy by `coterie encryption decrypt`)" : "");
