@@ -61,6 +61,15 @@ void Catalog::List::Put(Entry entry) {
 }
 
 runtime::Task<Status> Catalog::AwaitVersion(std::uint64_t version, Instant deadline) {
+  // A poll of a dropped keyspace can last for seconds, and its versions mean nothing in the new
+  // one.
+  const placement::ClusterMapPtr map = control_.map();
+  const placement::Keyspace* const keyspace = DefaultIn(*map);
+  if (!following_.empty() && keyspace != nullptr && list_ != ShardId() &&
+      list_ != keyspace->shards.front().id) {
+    following_.Cancel();
+    following_.Spawn(Follow());
+  }
   while (version_ < version) {
     wanted_.NotifyAll();
     const bool notified = co_await changed_.WaitUntil(deadline);
@@ -80,7 +89,7 @@ runtime::Task<Result<std::uint64_t>> Catalog::AwaitChange(ShardId list, std::uin
 
 void Catalog::Start(Relay relay) {
   relay_ = std::move(relay);
-  scope_.Spawn(Follow());
+  following_.Spawn(Follow());
   if (relay_.applies) scope_.Spawn(FollowRelay());
 }
 

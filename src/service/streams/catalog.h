@@ -48,7 +48,10 @@ class Catalog {
   static constexpr Duration kPollInterval = 5s;
 
   void Start(Relay relay);
-  void Stop() { scope_.Cancel(); }
+  void Stop() {
+    following_.Cancel();
+    scope_.Cancel();
+  }
 
   /// The default keyspace; null: there is none yet. As long as `map` lives.
   static const placement::Keyspace* DefaultIn(const placement::ClusterMap& map);
@@ -89,6 +92,7 @@ class Catalog {
   runtime::Notification changed_;         // for those who need a version that exists
   runtime::Notification advanced_{world_.executor()};  // the same for AwaitChange
   runtime::Notification wanted_{world_.executor()};    // there may be a reason to read the list
+  runtime::Scope following_;
   runtime::Scope scope_;
 };
 
