@@ -318,12 +318,26 @@ def fetch_sessions_are_the_same(peers):
     peers.verdict()
 
 
+def quotas_are_the_same(peers):
+    choice = peers.draw.choice
+    for _ in range(200):
+        entity = choice([{}, {"user": choice(["a", "b", None, ""])}]) | choice([{}, {"client-id": choice("xy")}])
+        rates = {choice(["producer_byte_rate", "consumer_byte_rate"]): choice([1e9, 2e9, None, 0, -1, 1e9 + 0.5])}
+        peers.same("AlterClientQuotas", (entity, rates), lambda broker, entity=entity, rates=rates: [broker.alter_quota(entity, **rates)])
+        wait_for("both have the same quotas", lambda: peers.brokers[0].quotas() == peers.brokers[1].quotas(), seconds=60)
+        matches = [{"match": "a"}, {"match": "x"}, {"match_type": 1}, {"match_type": 2}, {}]
+        components = [{"entity_type": choice(["user", "client-id"]), **choice(matches)} for _ in range(choice([0, 1, 1, 2]))]
+        wanted = {"components": components, "strict": choice([False, True])}
+        peers.same("DescribeClientQuotas", wanted, lambda broker, wanted=wanted: broker.quotas(**wanted))
+    peers.verdict()
+
+
 def responses_equal_a_real_brokers():
     failures = []
     with DemoCluster(nodes=1) as demo, real_broker() as kafka:
         peers = Peers(Broker(demo.nodes["n1"]["address"]), kafka)
         for part in (records_are_the_same, transactions_are_the_same, settings_are_the_same, topics_are_the_same,
-                     fetch_sessions_are_the_same, groups_are_the_same):
+                     fetch_sessions_are_the_same, groups_are_the_same, quotas_are_the_same):
             try:
                 part(peers)
             except Failure as failure:

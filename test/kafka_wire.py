@@ -62,6 +62,8 @@ class Codec:
             return bytes([field.default == "true" if value is None else value])
         if field.type in table.INTEGER_BYTES:
             return (int(field.default or "0", 0) if value is None else value).to_bytes(table.INTEGER_BYTES[field.type], "big", signed=True)
+        if field.type == "f64":
+            return struct.pack(">d", value or 0)
         if field.type == "uuid":
             return value or bytes(16)
         data = value.encode() if isinstance(value, str) else value or b""
@@ -93,6 +95,8 @@ class Codec:
         if field.type in table.INTEGER_BYTES:
             number = int.from_bytes(data.read(table.INTEGER_BYTES[field.type]), "big", signed=True)
             return ERRORS.get(number, number) if field.name.endswith("error_code") else number
+        if field.type == "f64":
+            return struct.unpack(">d", data.read(8))[0]
         if field.type == "uuid":
             return data.read(16)
         size = self.read_length(data, 2 if field.type == "text" else 4)
@@ -123,15 +127,26 @@ class Broker:
         wanted = {"name": topic, "num_partitions": partitions, "replication_factor": -1, "configs": configs}
         return self.ask("CreateTopics", topics=[wanted])["topics"][0]
 
-    def settings(self, topic):
-        result = self.ask("DescribeConfigs", resources=[{"resource_type": TOPIC, "resource_name": topic}])["results"][0]
+    def settings(self, topic, kind=TOPIC):
+        result = self.ask("DescribeConfigs", resources=[{"resource_type": kind, "resource_name": topic}])["results"][0]
         return {config["name"]: config for config in result["configs"]}
 
-    def alter(self, topic, *changes):
+    def alter(self, topic, *changes, kind=TOPIC):
         """`changes`: (name, operation, value)."""
         configs = [{"name": name, "config_operation": operation, "value": value} for name, operation, value in changes]
-        resource = {"resource_type": TOPIC, "resource_name": topic, "configs": configs}
+        resource = {"resource_type": kind, "resource_name": topic, "configs": configs}
         return self.ask("IncrementalAlterConfigs", resources=[resource])["responses"][0]["error_code"]
+
+    def alter_quota(self, entity, **rates):
+        """A name of None is the default, and a rate of None is removed."""
+        parts = [{"entity_type": kind, "entity_name": name} for kind, name in entity.items()]
+        changes = [{"key": key, "value": rate, "remove": rate is None} for key, rate in rates.items()]
+        return self.ask("AlterClientQuotas", entries=[{"entity": parts, "ops": changes}])["entries"][0]["error_code"]
+
+    def quotas(self, **request):
+        response = self.ask("DescribeClientQuotas", **request)
+        found = [sorted(tuple(part.values()) for part in entry["entity"] + entry["values"]) for entry in response["entries"] or ()]
+        return [response["error_code"], *sorted(found, key=str)]
 
     def metadata(self, topic):
         return self.ask("Metadata", topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"][0]

@@ -107,6 +107,7 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
   }
   RestoreSqlRoles(before, copy, users, &done);
   RestoreProvider(copy, users, &done);
+  users.quotas.insert(copy.quotas.begin(), copy.quotas.end());
   if (copy.enabled && !users.enabled && HasPassword(users.Find(kRoot)) &&
       Enable(users, std::move(secret)) == Refusal::kNone) {
     users.kept_s = std::clamp(copy.kept_s, kKeptMin, kKeptMax);

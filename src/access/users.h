@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "access/client_quota.h"
 #include "access/grant.h"
 #include "access/sql_role.h"
 
@@ -117,7 +118,8 @@ struct Users {
   /// By keyspace: the owner and the privileges of a SQL database, which only SQL interprets
   /// (catalog::DatabaseSecurity). They need Feature::kSqlOwnership.
   std::map<std::string, std::string, std::less<>> databases{};
-  OidcSettings oidc{};  ///< needs Feature::kLogins
+  OidcSettings oidc{};    ///< needs Feature::kLogins
+  ClientQuotas quotas{};  ///< need Feature::kKafkaAdministration
   friend bool operator==(const Users&, const Users&) = default;
 
   const User* Find(std::string_view name) const {

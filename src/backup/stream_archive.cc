@@ -73,7 +73,7 @@ std::optional<std::int64_t> OffsetOfLogRow(const PartitionRow& row) {
   return static_cast<std::int64_t>(*offset);
 }
 
-/// Of a kStream, a kPosition or a kSnsTopic.
+/// Of a kStream, a kPosition or a kMetadataRow.
 std::string KeyOfListRow(const BackupRecord& record) {
   VarintReader in(record.bytes);
   in.View();
@@ -117,7 +117,7 @@ void AdvanceCursor(const BackupRecord& record, node::backup::StreamCursor& curso
 // record. An extent precedes each partition's log rows.
 Status StreamArchiver::Take(const BackupRecord& record, StateDiff* state, const RecordSink& log) {
   if (record.kind == BackupKind::kStream || record.kind == BackupKind::kPosition ||
-      record.kind == BackupKind::kSnsTopic) {
+      record.kind == BackupKind::kMetadataRow) {
     if (state != nullptr) state->Add(KeyOfListRow(record), record);
     return Ok();
   }
@@ -163,7 +163,7 @@ Status StreamMerge::Begin() {
   for (const auto& [key, stored] : state_) {
     if (stored.kind == BackupKind::kStream) listed.insert(ParseListedStream(stored.bytes));
     if (stored.kind != BackupKind::kPartitionRow) {
-      COT_TRY(sink_(stored.record(/*passing=*/stored.kind == BackupKind::kSnsTopic)));
+      COT_TRY(sink_(stored.record(/*passing=*/stored.kind == BackupKind::kMetadataRow)));
       continue;
     }
     const auto row = ParsePartitionRow(stored.bytes);

@@ -126,6 +126,8 @@ enum class Feature : std::uint8_t {
   kSnsTopics,              ///< SNS topics and their subscriptions
   kKafkaAdministration,    ///< what Kafka's administration requests store
   kCqlIndexOptions,        ///< the classes and options of CQL indexes
+  kCqlViews,               ///< the materialized views of CQL tables
+  kConsulQueries,          ///< Consul's prepared queries and user events
   kCount,                  ///< not a feature
 };
 
@@ -253,6 +255,8 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kSnsTopics, 11},
     {Feature::kKafkaAdministration, 11},
     {Feature::kCqlIndexOptions, 11},
+    {Feature::kCqlViews, 11},
+    {Feature::kConsulQueries, 11},
 };
 
 static_assert(

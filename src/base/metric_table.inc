@@ -49,7 +49,7 @@ COT_METRIC(kMemoryReserved, kGauge, "coterie_memory_reserved_bytes", "consumer",
 COT_METRIC(kMemoryWaiting, kGauge, "coterie_memory_waiting_requests", "", "Requests that wait for memory.")
 COT_METRIC(kMemoryRefusals, kCounter, "coterie_memory_refusals_total", "consumer", "Requests that were refused for lack of memory.")
 COT_METRIC(kMemoryDisconnects, kCounter, "coterie_memory_disconnects_total", "consumer", "Clients that were disconnected because they held memory that others needed, and neither sent their request nor read their reply.")
-COT_METRIC(kUserRefusals, kCounter, "coterie_user_refusals_total", "limit", "Logins and requests that were refused at a user's limit: connections or requests_per_second.")
+COT_METRIC(kUserRefusals, kCounter, "coterie_user_refusals_total", "limit", "Logins and requests that were refused or delayed at a limit: connections, requests_per_second, or the byte_rate of a Kafka quota.")
 COT_METRIC(kWakeups, kCounter, "coterie_wakeups_total", "door", "Times that a blocked or long-polling request was woken to look for data.")
 
 COT_METRIC(kJobDone, kCounter, "coterie_job_done_total", "job", "Work that background jobs have done: bytes for backup and move, and records for the others.")

@@ -10,6 +10,7 @@
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "placement/assignment.h"
 #include "placement/cluster_load.h"
 #include "placement/mutants.h"
 #include "placement/occupancy.h"
@@ -153,6 +154,10 @@ class Planner {
     return std::ranges::any_of(shard.replicas, [&](const auto& r) { return IsGone(r.node); });
   }
 
+  bool HasAssignment(const ShardDraft& shard) const {
+    return IsAssigned(map_, *shard.keyspace, *shard.shard);
+  }
+
   /// Whether the node may keep or get a replica of the shard.
   bool IsEligible(const ShardDraft& shard, NodeId node) const {
     return topology_.IsOpen(node) && occupancy_.RulesOf(shard).Permits(node);
@@ -166,7 +171,10 @@ class Planner {
   void CarryOn(ShardDraft& shard, std::uint32_t wanted) {
     if (shard.replicas.size() <= wanted && IsAtRest(topology_, shard.replicas)) return;
     std::erase_if(shard.replicas, [&](const ShardReplica& replica) {
-      return replica.phase == Phase::kJoining && !IsEligible(shard, replica.node) &&
+      // A repair replaces no replica, and may use any node.
+      const bool unassigned = replica.replaces != NodeId() && HasAssignment(shard) &&
+                              !RangeContains(shard.shard->assigned, replica.node);
+      return replica.phase == Phase::kJoining && (unassigned || !IsEligible(shard, replica.node)) &&
              !COT_PLANNER_MUTANT(kKeepJoiningOutside);
     });
     if (LiveVoters(shard) == 0) {
@@ -317,7 +325,7 @@ class Planner {
       occupancy_.RankBy(Measure::kBytes);
     }
     for (ShardDraft& shard : shards) Refill(shard, section.wanted);
-    for (ShardDraft& shard : shards) Evacuate(shard);
+    for (ShardDraft& shard : shards) HasAssignment(shard) ? MoveToAssigned(shard) : Evacuate(shard);
     if (keyspace::MovesSeldom(*section.promise)) return;
     for (ShardDraft& shard : shards) SpreadOut(shard);
     section.settled = std::ranges::all_of(
@@ -338,8 +346,9 @@ class Planner {
     for (const Section& section : sections_) {
       if (!section.settled || section.unknown) continue;
       std::vector<ShardDraft*> shards;
-      for (ShardDraft& shard : DraftsOf(section))
-        (section.weighed ? weighed : shards).push_back(&shard);
+      for (ShardDraft& shard : DraftsOf(section)) {
+        if (!HasAssignment(shard)) (section.weighed ? weighed : shards).push_back(&shard);
+      }
       if (section.weighed) continue;
       occupancy_.RankBy(Measure::kReplicas, DraftsOf(section));
       Rebalance(occupancy_, shards);
@@ -387,6 +396,18 @@ class Planner {
     for (const NodeId node : nodes) shard.replicas.push_back({.node = node});
   }
 
+  void MoveToAssigned(ShardDraft& shard) {
+    if (!IsAtRest(topology_, shard.replicas)) return;
+    const std::vector<NodeId> nodes = NodesOf(shard.replicas);
+    const std::vector<NodeId>& assigned = shard.shard->assigned;
+    for (const NodeId from : nodes) {
+      for (const NodeId to : assigned) {
+        if (RangeContains(assigned, from) || RangeContains(nodes, to)) continue;
+        if (occupancy_.StartMove(shard, from, to)) return;
+      }
+    }
+  }
+
   /// Moves a replica off a node that drains, or that the shard's placement does not allow.
   void Evacuate(ShardDraft& shard) {
     if (!IsAtRest(topology_, shard.replicas)) return;
@@ -401,7 +422,7 @@ class Planner {
   /// Moves a replica to a less crowded data center or failure domain, if there is one, and out of a
   /// data center that has too many.
   void SpreadOut(ShardDraft& shard) {
-    if (!IsAtRest(topology_, shard.replicas)) return;
+    if (!IsAtRest(topology_, shard.replicas) || HasAssignment(shard)) return;
     const ShardRules rules = occupancy_.RulesOf(shard);
     std::vector<NodeId> nodes = NodesOf(shard.replicas);
     if (std::ranges::all_of(nodes, [&](NodeId node) { return rules.IsIdeal(nodes, node); })) return;

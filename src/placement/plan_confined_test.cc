@@ -45,6 +45,24 @@ TEST_F(PlanConfinedTest, VotersSpreadOverDataCenters) {
   EXPECT_EQ(Layouts(), Expected{"abc"});
 }
 
+TEST_F(PlanConfinedTest, AnAssignmentOverridesBalanceButNotADrain) {
+  ASSERT_TRUE(Create("k", 16).has_value());
+  for (std::size_t i = 0; i < 16; ++i)
+    map.EditShard(shards()[i].id)->assigned = {NodeId(1), NodeId(2), NodeId(3)};
+  Settle();
+  EXPECT_EQ(Layouts(), Expected{"aaa"});
+  map.nodes[NodeId(2)].draining = true;
+  Settle();
+  EXPECT_EQ(Drained(map), std::vector{NodeId(2)});
+  EXPECT_EQ(Layouts(), Expected{"abc"});
+}
+
+TEST_F(PlanConfinedTest, AnAssignmentOutsideTheConfinementIsIgnored) {
+  ASSERT_TRUE(Create("k", 1, {.confined_to = {"a"}}).has_value());
+  map.EditShard(shards()[0].id)->assigned = {NodeId(1), NodeId(2), NodeId(9)};
+  EXPECT_TRUE(NextSteps(map).empty());
+}
+
 // Nodes of version 10 compute the same layout in their state machines.
 TEST_F(PlanConfinedTest, AnOlderVersionIgnoresDataCenters) {
   const std::uint32_t newest = map.active_version--;

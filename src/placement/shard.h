@@ -54,6 +54,9 @@ struct Shard {
   ShardSplit split{};
   /// Of a leaderless shard that came from splits: the keyspace's initial shard with its keys.
   ShardId origin{};
+  /// The nodes that an operator has chosen for the replicas, the preferred leader first
+  /// (assignment.h).
+  std::vector<NodeId> assigned{};
   friend bool operator==(const Shard&, const Shard&) = default;
 };
 

@@ -36,7 +36,7 @@ enum class BackupKind : std::uint8_t {
   kStateReset = 19,  ///< all earlier state rows are void
   kLogRow = 20,      ///< a row that is only appended
 
-  kSnsTopic = 21,  ///< of the default keyspace of streams, from version 11 on
+  kMetadataRow = 21,  ///< of the default keyspace of streams, from version 11 on
 };
 
 /// One thing that a keyspace holds. Views are into what it was read from.

@@ -196,7 +196,7 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
   const bool has_limits = std::ranges::any_of(from.users, [](const auto& one) {
     return one.second.connections_max != 0 || one.second.requests_per_second != 0;
   });
-  if (has_limits) COT_CO_TRY(co_await RequireUserLimits(call));
+  if (has_limits || !from.quotas.empty()) COT_CO_TRY(co_await RequireUserLimits(call));
   if (access::HasSqlRoles(from)) {
     const bool upgraded = co_await AwaitUserFeature(call, Feature::kSqlOwnership);
     if (!upgraded) {

@@ -22,7 +22,7 @@ constexpr std::size_t kAclCreationsMax = 10'000;
 
 AdminOutcome CheckAclRequest(const Call& call, std::size_t items = 0, std::size_t items_max = 0) {
   const KafkaDoorOptions& options = call.door.options;
-  if (options.access == nullptr || !options.access->on() || !options.all_enforce_acls()) {
+  if (options.access == nullptr || !options.access->on() || !options.has_administration()) {
     return {KafkaError::kSecurityDisabled,
             "No Authorizer is configured. ACLs need cluster version 11 and `coterie auth enable`."};
   }

@@ -6,6 +6,7 @@
 #include "door/kafka/fetch.h"
 #include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
+#include "door/kafka/quotas.h"
 #include "door/kafka/unknown_topics.h"
 #include "resilience/backoff.h"
 
@@ -39,6 +40,8 @@ bool OnlyLooks(Api api) {
     case Api::kListTransactions:
     case Api::kConsumerGroupDescribe:
     case Api::kShareGroupDescribe:
+    case Api::kDescribeClientQuotas:
+    case Api::kListPartitionReassignments:
     case Api::kDescribeUserScramCredentials:
     case Api::kDescribeShareGroupOffsets:
       return true;
@@ -120,6 +123,37 @@ Task<Duration> Throttle(Call* call) {
   co_return world.Now() - began;
 }
 
+template <class Response>
+std::size_t FetchedBytesOf(const Response& response) {
+  std::size_t bytes = 0;
+  for (const auto& topic : response.responses) {
+    for (const auto& partition : topic.partitions) bytes += partition.records.size();
+  }
+  return bytes;
+}
+
+template <class Request>
+auto HandleFetch(Call* call, Request request, Duration* throttled)
+    -> decltype(Handle(call, request)) {
+  const ByteQuota quota(*call, &access::ClientQuota::fetch_bytes);
+  request.max_bytes = quota.Limit(request.max_bytes);
+  auto response = co_await Handle(call, std::move(request));
+  *throttled += quota.Charge(*call, FetchedBytesOf(response));
+  co_return response;
+}
+
+/// Handles a request under its client's byte rates, and adds their delay to `throttled`.
+template <class Request>
+auto HandleWithQuota(Call* call, Request request, std::size_t bytes, Duration* throttled) {
+  if constexpr (std::same_as<Request, ProduceRequest>)
+    *throttled += ByteQuota(*call, &access::ClientQuota::produce_bytes).Charge(*call, bytes);
+  if constexpr (std::same_as<Request, FetchRequest> || std::same_as<Request, ShareFetchRequest>) {
+    return HandleFetch(call, std::move(request), throttled);
+  } else {
+    return Handle(call, std::move(request));
+  }
+}
+
 template <class Request>
 Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
                                 std::string_view body) {
@@ -155,7 +189,7 @@ Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
   Duration throttled{};
   if (CountsTowardRate(api) && !call->AdmitRequest()) throttled = co_await Throttle(call);
   const Instant deadline = call->Until();
-  auto response = co_await Handle(call, std::move(request));
+  auto response = co_await HandleWithQuota(call, std::move(request), body.size(), &throttled);
   while (call->overflows && OnlyLooks(api)) {
     response = {};
     const bool admitted = co_await call->AwaitMemory(deadline);

@@ -57,6 +57,7 @@ struct Client {
   node::UserConnection connection{};
   std::int32_t fetch_session = 0;  ///< the ID of the last one that it opened
   LibrdkafkaVersion librdkafka{};
+  Instant muted_until = Instant::min();  ///< by a quota
   Line produces;
   RefusedBatches refused{};
   std::map<std::pair<std::string, std::string>, ShareSession> shares{};  ///< by group and member

@@ -1,4 +1,4 @@
-// Settings of topics; those of nodes can be read.
+// Settings of topics and groups; those of nodes can be read.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -17,7 +17,7 @@ using streams::SettingType;
 namespace {
 
 enum Resource : std::int8_t { kTopic = 2, kBroker = 4, kGroup = 32 };
-enum Source : std::int8_t { kSetForTopic = 1, kSetForNode = 4, kDefault = 5 };
+enum Source : std::int8_t { kSetForTopic = 1, kSetForNode = 4, kDefault = 5, kSetForGroup = 8 };
 
 using Described = DescribeConfigsResponse::DescribeConfigsResourceResult;
 
@@ -45,30 +45,6 @@ std::string BrokerValue(const BrokerDefaults& defaults, const streams::SettingIn
   if (name == "transaction.max.timeout.ms")
     return std::to_string(defaults.transaction_timeout_max_ms);
   return std::string(setting.value);
-}
-
-/// What is so for every share group. It can be set to that: tutorials begin with it.
-constexpr streams::SettingInfo kOfGroups[] = {
-    {"share.auto.offset.reset", "earliest", "a share group begins with the first record there is"},
-    {"share.isolation.level", "read_committed", "nobody is given what a transaction may take back"},
-};
-
-Status CheckGroupSettings(const std::map<std::string, std::string>& settings) {
-  for (const auto& [name, value] : settings) {
-    const auto* const known = std::ranges::find(kOfGroups, name, &streams::SettingInfo::name);
-    if (known == std::end(kOfGroups)) {
-      return Fail(
-          ErrorCode::kInvalidArgument,
-          "Groups have no such setting; how long a record is a consumer's, and how often it "
-          "is given, say the topics' queue.lock.ms and queue.deliveries.max.");
-    }
-    if (!value.empty() && value != known->value) {
-      return Fail(ErrorCode::kInvalidArgument, std::string(name) + " is " +
-                                                   std::string(known->value) +
-                                                   " here: " + std::string(known->help) + ".");
-    }
-  }
-  return Ok();
 }
 
 Described Show(const DescribeConfigsRequest& request, const streams::SettingInfo& setting,
@@ -100,6 +76,25 @@ bool IsWanted(const DescribeConfigsRequest::DescribeConfigsResource& resource,
   return !keys || keys->empty() || std::ranges::find(*keys, name) != keys->end();
 }
 
+Task<KafkaError> DescribeGroupSettings(
+    Call* call, const DescribeConfigsRequest* request,
+    const DescribeConfigsRequest::DescribeConfigsResource* resource,
+    std::vector<Described>* configs) {
+  const std::string group(resource->resource_name);
+  const KafkaError refused = call->CheckGroup(group, acl::kDescribeGroup);
+  if (refused != KafkaError::kNone) co_return refused;
+  const auto settings = co_await call->door.group_settings.Read(group, call->Until());
+  if (!settings) co_return KafkaError::kRequestTimedOut;
+  for (const GroupSettingInfo& known : AllGroupSettings()) {
+    if (!IsWanted(*resource, known.info.name)) continue;
+    const auto set = settings->find(std::string(known.info.name));
+    configs->push_back(set == settings->end()
+                           ? Show(*request, known.info, std::string(known.info.value), kDefault)
+                           : Show(*request, known.info, set->second, kSetForGroup));
+  }
+  co_return KafkaError::kNone;
+}
+
 }  // namespace
 
 Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request) {
@@ -119,11 +114,9 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
       continue;
     }
     if (resource.resource_type == kGroup) {
-      answer.error_code = call->Tell(call->CheckGroup(resource.resource_name, acl::kDescribeGroup));
-      for (const streams::SettingInfo& setting : kOfGroups) {
-        if (answer.error_code == 0 && IsWanted(resource, setting.name))
-          answer.configs.push_back(Show(request, setting, std::string(setting.value), kDefault));
-      }
+      const KafkaError error =
+          co_await DescribeGroupSettings(call, &request, &resource, &answer.configs);
+      answer.error_code = call->Tell(error);
       continue;
     }
     const node::StreamInfo* const stream = call->door.streams.Find(resource.resource_name);
@@ -153,13 +146,42 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
 
 namespace {
 
+Task<Status> AlterGroup(Call* call, std::string name, streams::Settings settings,
+                        bool validate_only) {
+  const KafkaError refused = call->CheckGroup(name);
+  if (refused == KafkaError::kInvalidGroupId)
+    co_return Fail(ErrorCode::kUnimplemented, "The group ID is not valid.");
+  const bool may_store = refused == KafkaError::kNone && call->door.options.has_administration();
+  // Settings that have only one value change nothing, so any client may set them at any version.
+  for (const GroupSettingInfo& known : AllGroupSettings()) {
+    const auto set = settings.find(std::string(known.info.name));
+    if (may_store || known.max == 0 || set == settings.end()) continue;
+    if (refused != KafkaError::kNone) co_return Fail(ErrorCode::kPermissionDenied);
+    if (!set->second.empty())
+      co_return Fail(ErrorCode::kInvalidArgument, "This setting needs cluster version 11.");
+  }
+  co_return co_await call->door.group_settings.Change(std::move(name), std::move(settings),
+                                                      validate_only || !may_store, call->Until());
+}
+
+/// Whether the changes only remove replication throttles, as the reassignment tool's last step
+/// does.
+bool RemovesThrottles(const streams::Settings& settings) {
+  return !settings.empty() && std::ranges::all_of(settings, [](const auto& one) {
+    return one.second.empty() && (one.first.ends_with(".replication.throttled.rate") ||
+                                  one.first == "replica.alter.log.dirs.io.max.bytes.per.second");
+  });
+}
+
 /// Puts `settings` in force on a topic: those that are "" are no longer set.
 Task<Status> Alter(Call* call, std::int8_t type, std::string name,
                    std::map<std::string, std::string> settings, bool validate_only) {
-  if (type == kGroup) co_return CheckGroupSettings(settings);
+  if (type == kGroup)
+    co_return co_await AlterGroup(call, std::move(name), std::move(settings), validate_only);
+  if (type == kBroker && RemovesThrottles(settings)) co_return Ok();
   if (type != kTopic)
     co_return Fail(ErrorCode::kUnimplemented,
-                   "Only topics' settings can be changed here. Use `coterie set` for the others.");
+                   "Use `coterie set` to change the settings of brokers.");
   if (!call->May(acl::kAlterTopicConfigs, name)) co_return Fail(ErrorCode::kPermissionDenied);
   const node::StreamInfo* const stream = call->door.streams.Find(name);
   if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, "There is no such topic.");
@@ -231,14 +253,17 @@ void Show(const Call& call, std::int8_t type, std::string_view name, const Statu
           Answer& answer) {
   answer.resource_type = type;
   answer.resource_name = name;
-  if (status) return call.Note("alter topic", name, 0);
+  const std::string_view action = type == kGroup ? "alter group" : "alter topic";
+  if (status) return call.Note(action, name, 0);
   const ErrorCode code = status.error().code;
   KafkaError error = ErrorOf(status.error());
   if (code == ErrorCode::kInvalidArgument) error = KafkaError::kInvalidConfig;
   if (code == ErrorCode::kUnimplemented) error = KafkaError::kInvalidRequest;
+  if (code == ErrorCode::kPermissionDenied && type == kGroup)
+    error = KafkaError::kGroupAuthorizationFailed;
   answer.error_code = call.Tell(error);
   answer.error_message = status.error().message;
-  call.Note("alter topic", name, answer.error_code);
+  call.Note(action, name, answer.error_code);
 }
 
 }  // namespace
@@ -253,6 +278,10 @@ Task<AlterConfigsResponse> Handle(Call* call, AlterConfigsRequest request) {
       for (const auto& [name, value] : stream->settings) {
         if (streams::FindSetting(name) != nullptr) settings[name] = "";  // SQS's tags stay
       }
+    }
+    if (resource.resource_type == kGroup) {
+      for (const GroupSettingInfo& known : AllGroupSettings())
+        settings[std::string(known.info.name)] = "";
     }
     Status status = Ok();
     for (const auto& config : resource.configs) {

@@ -97,6 +97,10 @@ Task<void> Connection::ReadRequests() {
              requests_.size() < door_.options.limits.produces_max;
     };
     while (!may_begin()) co_await answered_.Wait();
+    if (const Instant now = door_.world.Now(); client_.muted_until > now) {
+      request->call.waited = true;
+      co_await runtime::Sleep(door_.world.executor(), client_.muted_until - now);
+    }
     if (produces) request->call.place = client_.produces.Enter();
     requests_.push_back(std::move(request));
     serving_.Spawn(Serve(requests_.back().get()));

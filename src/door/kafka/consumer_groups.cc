@@ -98,6 +98,9 @@ Task<ConsumerGroupHeartbeatResponse> Handle(Call* call, ConsumerGroupHeartbeatRe
       if (nameless && call->version < kMembersNameThemselvesSince)
         beat->member.id = coordinator.NewMemberId(call->client_id);
       response.member_id = beat->member.id;
+      const auto settings =
+          co_await call->door.group_settings.Cached(std::string(request.group_id));
+      beat->timing = TimingOf(settings, /*shares=*/false);
       const Consumers::Answer answer = co_await coordinator.Beat(std::string(request.group_id),
                                                                  std::move(*beat), TopicsFor(call));
       error = answer.error;

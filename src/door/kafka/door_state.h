@@ -10,6 +10,7 @@
 #include "door/common/acceptor.h"
 #include "door/kafka/coordinator.h"
 #include "door/kafka/fetch_sessions.h"
+#include "door/kafka/group_settings.h"
 #include "door/kafka/kafka_door.h"
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/protocol/reader.h"
@@ -39,6 +40,7 @@ struct DoorState final : net::StreamServer {
   FetchSessions fetch_sessions;
   Coordinator coordinator;  ///< of this reactor's groups; forwarder.h reaches the others
   Transactions transactions;
+  GroupSettings group_settings{world, streams};
   runtime::Scope returns;  ///< of records whose consumers have gone
   std::array<Histogram*, std::size(kApis)> durations{};
   Acceptor acceptor;  // last: its clients use everything above

@@ -124,7 +124,7 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
   options.all_share_records = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kKafkaShareGroups);
   };
-  options.all_enforce_acls = [&directory] {
+  options.has_administration = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kKafkaAdministration);
   };
   options.lag = streams.stream_lag();

@@ -70,8 +70,8 @@ struct KafkaDoorOptions {
   std::function<bool()> all_share_out = [] { return true; };
   /// The same of share groups.
   std::function<bool()> all_share_records = [] { return true; };
-  /// Whether every node enforces ACLs.
-  std::function<bool()> all_enforce_acls = [] { return true; };
+  /// Whether every node knows ACLs, quotas, replica assignments and the settings of groups.
+  std::function<bool()> has_administration = [] { return true; };
   KafkaDoorLimits limits;
   std::shared_ptr<BrokerDefaults> defaults = std::make_shared<BrokerDefaults>();
   /// The memory of the fetch sessions of all reactors.

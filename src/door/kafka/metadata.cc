@@ -39,6 +39,10 @@ Topic Describe(const Call& call, const std::vector<Broker>& brokers, const node:
     const node::StreamPartition which{stream.name, number};
     node::StreamPlace place = call.door.streams.PlaceOf(which);
     if (const node::PartitionAdmin* const admin = call.door.options.admin) {
+      // The reassignment tool compares the order, too.
+      if (auto assigned = admin->AssignmentOf(which);
+          assigned && assigned->manual && !assigned->moving())
+        place.replicas = std::move(assigned->target);
       // Tools take the first replica for the preferred leader.
       std::ranges::rotate(place.replicas,
                           std::ranges::find(place.replicas, admin->PreferredLeaderOf(which)));

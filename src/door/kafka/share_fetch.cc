@@ -60,7 +60,7 @@ Task<std::vector<Source>> SourcesOf(Call* call, const ShareSession* session, Loo
     Source source{.topic = topic, .stream = of_all.partition.stream};
     const node::StreamInfo* const stream = door.streams.Find(source.stream);
     const std::uint32_t partitions = stream == nullptr ? 0 : stream->partitions;
-    const streams::QueueLimits limits = LimitsOf(door, source.stream);
+    const streams::QueueLimits limits = LimitsOf(door, *session, source.stream);
     source.wish = {.lock = std::chrono::milliseconds(limits.lock_ms),
                    .deliveries_max = limits.deliveries_max,
                    .delay = std::chrono::milliseconds(limits.delay_ms)};
@@ -241,6 +241,7 @@ Task<ShareFetchResponse> Handle(Call* call, ShareFetchRequest request) {
       SessionOf(*call, request.group_id, request.member_id, epoch, /*may_open=*/true);
   if (!found) co_return Refused<ShareFetchResponse>(*call, found.error());
   ShareSession* const session = *found;
+  session->set_settings(co_await door.group_settings.Cached(session->group()));
   Look look;
   co_await SettleAll(call, session, request.is_renew_ack, &all);
   ShareFetchResponse response;

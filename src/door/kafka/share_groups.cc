@@ -46,6 +46,8 @@ Task<ShareGroupHeartbeatResponse> Handle(Call* call, ShareGroupHeartbeatRequest 
   auto beat = BeatOf(*call, request);
   if (error == KafkaError::kNone && !beat) error = beat.error();
   if (error == KafkaError::kNone) {
+    const auto settings = co_await call->door.group_settings.Cached(std::string(request.group_id));
+    beat->timing = TimingOf(settings, /*shares=*/true);
     const Consumers::Answer answer = co_await call->door.coordinator.Beat(
         std::string(request.group_id), std::move(*beat), TopicsFor(call));
     error = answer.error;

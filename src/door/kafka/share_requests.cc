@@ -43,15 +43,18 @@ void Close(Call& call, const ShareSession* session) {
   std::erase_if(call.client.shares, [session](const auto& one) { return &one.second == session; });
 }
 
-streams::QueueLimits LimitsOf(const DoorState& door, const std::string& stream) {
+streams::QueueLimits LimitsOf(const DoorState& door, const ShareSession& session,
+                              const std::string& stream) {
   const node::StreamInfo* const info = door.streams.Find(stream);
-  return streams::QueueLimitsOf(info == nullptr ? streams::Settings() : info->settings);
+  return WithGroupSettings(
+      streams::QueueLimitsOf(info == nullptr ? streams::Settings() : info->settings),
+      session.settings());
 }
 
 std::int32_t LockMsOf(DoorState& door, const ShareSession& session) {
   std::optional<std::uint64_t> least;
   for (const auto& [topic, partitions] : session.partitions()) {
-    const std::uint64_t lock_ms = LimitsOf(door, door.streams.NameOf(topic)).lock_ms;
+    const std::uint64_t lock_ms = LimitsOf(door, session, door.streams.NameOf(topic)).lock_ms;
     least = std::min(least.value_or(lock_ms), lock_ms);
   }
   return static_cast<std::int32_t>(least.value_or(streams::QueueLimitsOf({}).lock_ms));
@@ -73,7 +76,7 @@ namespace {
 /// Neighbours in a request that are of one stream.
 Task<void> SettleSome(Call* call, ShareSession* session, bool renews, std::span<Said> all) {
   const std::string stream = all.front().partition.stream;
-  const Duration lock = std::chrono::milliseconds(LimitsOf(call->door, stream).lock_ms);
+  const Duration lock = std::chrono::milliseconds(LimitsOf(call->door, *session, stream).lock_ms);
   std::vector<Queues::Settlement> settled;
   for (Said& one : all) {
     if (one.error == KafkaError::kNone && !one.batches.empty())

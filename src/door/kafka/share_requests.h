@@ -24,7 +24,8 @@ std::expected<ShareSession*, KafkaError> SessionOf(Call& call,
 void Close(Call& call, const ShareSession* session);
 
 /// What a group does with records of a topic is what the stream says of its queues.
-streams::QueueLimits LimitsOf(const DoorState& door, const std::string& stream);
+streams::QueueLimits LimitsOf(const DoorState& door, const ShareSession& session,
+                              const std::string& stream);
 /// For how long a member has what it is given; of several topics the least.
 std::int32_t LockMsOf(DoorState& door, const ShareSession& session);
 

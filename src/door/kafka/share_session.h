@@ -46,6 +46,11 @@ class ShareSession {
   ~ShareSession();
 
   const std::string& group() const { return group_; }
+  /// The group's, as of the latest request.
+  const std::map<std::string, std::string>& settings() const { return settings_; }
+  void set_settings(std::map<std::string, std::string> settings) {
+    settings_ = std::move(settings);
+  }
 
   /// Begins anew, with no partitions. The member keeps what it has.
   void Open();
@@ -79,6 +84,7 @@ class ShareSession {
   node::Queues& queues_;
   runtime::Scope& returns_;
   const std::string group_;
+  std::map<std::string, std::string> settings_;
   std::int32_t epoch_ = 1;
   Share partitions_;
   std::size_t partition_count_ = 0;

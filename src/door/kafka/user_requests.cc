@@ -138,9 +138,4 @@ Task<AlterUserScramCredentialsResponse> Handle(Call* call,
   co_return response;
 }
 
-/// None of Kafka's quotas can be set. kafka-configs.sh asks for them before it shows credentials.
-Task<DescribeClientQuotasResponse> Handle(Call* call, DescribeClientQuotasRequest) {
-  co_return DescribeClientQuotasResponse{.error_code = call->Tell(KafkaError::kNone)};
-}
-
 }  // namespace coterie::door::kafka

@@ -4,7 +4,7 @@
 
 #include "base/varint_reader.h"
 #include "keyspace/streams.h"
-#include "model/streams/sns_row.h"
+#include "model/streams/metadata_rows.h"
 #include "node/control/control.h"
 
 namespace coterie::door::queues {

@@ -106,6 +106,10 @@ class AccessControl {
   /// Call it once for each request of a user, before the request has any effect. Error kOverloaded:
   /// the user exceeds its rate on this node.
   Status AdmitRequest(const Identity& identity);
+  /// UserUsage::ChargeBytes for an account that is no user's name. Accounts are never removed.
+  Duration ChargeBytes(const std::string& account, std::uint64_t bytes, std::uint64_t per_second) {
+    return UsageOf(account).ChargeBytes(bytes, per_second, world_.Now());
+  }
   /// Counts the users' usage together with the other reactors'. Before the first client.
   void ShareUsages(std::shared_ptr<UserUsages> usages) { usages_ = std::move(usages); }
   const std::shared_ptr<UserUsages>& usages() const { return usages_; }

@@ -14,6 +14,16 @@ bool UserUsage::TakeRequest(std::uint32_t per_second, Instant now) {
   }
 }
 
+Duration UserUsage::ChargeBytes(std::uint64_t bytes, std::uint64_t per_second, Instant now) {
+  // Clients have given up long before, and the bound keeps the sum from overflowing.
+  constexpr Duration kDelayMax = std::chrono::minutes(5);
+  const Duration price(bytes * Duration(1s).count() / per_second);
+  for (Instant paid = paid_until;;) {
+    const Instant after = std::min(std::max(paid, now - 1s) + price, now + kDelayMax);
+    if (paid_until.compare_exchange_weak(paid, after)) return std::max(after, now) - now;
+  }
+}
+
 UserUsages::~UserUsages() {
   for (UserUsage* usage = newest_; usage != nullptr;) {
     const std::unique_ptr<UserUsage> owned(std::exchange(usage, usage->next));

@@ -15,6 +15,8 @@ struct UserUsage {
   /// Takes one of `per_second` requests, of which a second's worth may come at once. This is the
   /// generic cell rate algorithm, which needs only one word.
   bool TakeRequest(std::uint32_t per_second, Instant now);
+  /// Counts bytes that have passed, and returns how long the next ones must wait.
+  Duration ChargeBytes(std::uint64_t bytes, std::uint64_t per_second, Instant now);
 
   std::string user;
   std::atomic<std::uint32_t> connections = 0;

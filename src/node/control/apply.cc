@@ -484,6 +484,8 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
       return Apply(data, command.change_schema());
     case control::Command::kBatch:
       return Refused(ErrorCode::kMalformed, "a batch inside a batch");
+    case control::Command::kAssignReplicas:
+      return Apply(data, command.assign_replicas());
     case control::Command::kPlaceSpan:
       return Apply(data, command.place_span());
     case control::Command::kSetNonVoters:

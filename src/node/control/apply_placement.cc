@@ -12,6 +12,7 @@
 #include "base/feature.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/default_replicas.h"
+#include "placement/assignment.h"
 #include "placement/confinement.h"
 #include "placement/data_centers.h"
 #include "placement/non_voters.h"
@@ -94,6 +95,19 @@ ControlOutcome Apply(ControlData& data, const control::PlaceSpan& command) {
   Result<bool> changed = PlaceSpan(data, command);
   if (!changed) return {.status = std::unexpected(std::move(changed.error()))};
   return {.status = Ok(), .node = {}, .changed = *changed};
+}
+
+ControlOutcome Apply(ControlData& data, const control::AssignReplicas& command) {
+  const ShardId shard(command.shard());
+  const placement::Keyspace* const keyspace = std::as_const(data.map).KeyspaceOf(shard);
+  if (keyspace == nullptr) return {.status = Fail(ErrorCode::kNoKeyspace)};
+  std::vector<NodeId> nodes(command.nodes().begin(), command.nodes().end());
+  if (!nodes.empty()) {
+    if (Status valid = placement::CheckAssignment(data.map, *keyspace, nodes); !valid)
+      return {.status = std::move(valid)};
+  }
+  data.map.EditShard(shard)->assigned = std::move(nodes);
+  return {.status = Ok(), .node = {}, .changed = true};
 }
 
 std::optional<control::Command> NonVotersCommand(const placement::ClusterMap& map) {

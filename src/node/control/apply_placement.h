@@ -19,6 +19,9 @@ control::Command PlaceSpanCommand(std::string keyspace, std::string begin, std::
 /// kStaleEpoch: no shard begins at one of the keys, or a split or merge there is not finished.
 ControlOutcome Apply(ControlData& data, const control::PlaceSpan& command);
 
+/// Errors: kNoKeyspace, and those of placement::CheckAssignment.
+ControlOutcome Apply(ControlData& data, const control::AssignReplicas& command);
+
 /// The command for placement::NextNonVoters; nullopt: there is nothing to change.
 std::optional<control::Command> NonVotersCommand(const placement::ClusterMap& map);
 /// Skips the changes that are out of date. Error kStaleEpoch: all of them are.

@@ -263,6 +263,7 @@ void ToProto(const Shard& shard, control::Shard* out) {
   out->set_begin(shard.begin);
   for (const NodeId node : shard.non_voters) out->add_non_voters(node.value);
   if (shard.placement) ToProto(*shard.placement, out->mutable_placement());
+  for (const NodeId node : shard.assigned) out->add_assigned(node.value);
   out->set_origin(shard.origin.value);
   if (shard.split.upper == ShardId()) return;
   control::ShardSplit* const split = out->mutable_split();
@@ -286,6 +287,7 @@ std::optional<Shard> FromProto(const control::Shard& from) {
   for (const std::uint64_t node : from.non_voters()) shard.non_voters.emplace_back(node);
   if (from.has_placement())
     shard.placement = keyspace::SharedPlacement(FromProto(from.placement()));
+  for (const std::uint64_t node : from.assigned()) shard.assigned.emplace_back(node);
   shard.origin = ShardId(from.origin());
   const control::ShardSplit& split = from.split();
   shard.split = {Epoch(split.epoch()), ShardId(split.lower()), ShardId(split.upper()),

@@ -58,6 +58,21 @@ void ToProto(const std::string& keyspace, const std::string& record, control::Sq
   out->set_record(record);
 }
 
+void ToProto(const access::QuotaEntity& entity, const access::ClientQuota& quota,
+             control::ClientQuota* out) {
+  out->set_user(entity.user);
+  out->set_client_id(entity.client_id);
+  out->set_produce_bytes(quota.produce_bytes);
+  out->set_fetch_bytes(quota.fetch_bytes);
+}
+
+template <class Holder>
+void MergeQuotas(const Holder& from, access::ClientQuotas& quotas) {
+  for (const control::ClientQuota& one : from.quotas())
+    quotas[{one.user(), one.client_id()}] = {one.produce_bytes(), one.fetch_bytes()};
+  std::erase_if(quotas, [](const auto& one) { return one.second == access::ClientQuota(); });
+}
+
 void PutLogins(const User& user, control::User& out) {
   for (const access::StoredAccessKey& key : user.access_keys) {
     control::AccessKey* const to = out.add_access_keys();
@@ -202,6 +217,7 @@ void ToProto(const access::Users& users, control::Users* out) {
   out->set_kept_s(users.kept_s);
   out->set_closed_metrics(users.closed_metrics);
   PutOidc(users.oidc, *out);
+  for (const auto& [entity, quota] : users.quotas) ToProto(entity, quota, out->add_quotas());
   for (const auto& [name, user] : users.users) ToProto(name, user, out->add_users());
   for (const auto& [name, role] : users.roles) ToProto(name, role, out->add_roles());
   for (const auto& [name, record] : users.databases) ToProto(name, record, out->add_databases());
@@ -215,6 +231,7 @@ access::Users FromProto(const control::Users& from) {
   users.kept_s = from.kept_s();
   users.closed_metrics = from.closed_metrics();
   users.oidc = FromProto(from.oidc());
+  MergeQuotas(from, users.quotas);
   for (const control::User& user : from.users()) users.users[user.name()] = FromProto(user);
   for (const control::Role& role : from.roles()) users.roles[role.name()] = FromProto(role);
   for (const control::SqlDatabase& one : from.databases())
@@ -229,6 +246,10 @@ void ToProto(const access::Users& from, const access::Users& next, control::Chan
   out->set_kept_s(next.kept_s);
   out->set_closed_metrics(next.closed_metrics);
   PutOidc(next.oidc, *out);
+  Compare(
+      from.quotas, next.quotas,
+      [&](const auto& entity, const auto& quota) { ToProto(entity, quota, out->add_quotas()); },
+      [&](const auto& entity) { ToProto(entity, {}, out->add_quotas()); });
   Compare(
       from.users, next.users,
       [&](const auto& name, const User& user) { ToProto(name, user, out->add_put_users()); },
@@ -251,6 +272,7 @@ access::Users UsersAfter(const access::Users& from, const control::ChangeUsers& 
   next.kept_s = change.kept_s();
   next.closed_metrics = change.closed_metrics();
   next.oidc = FromProto(change.oidc());
+  MergeQuotas(change, next.quotas);
   for (const std::string& name : change.remove_users()) next.users.erase(name);
   for (const std::string& name : change.remove_roles()) next.roles.erase(name);
   for (const control::User& user : change.put_users()) next.users[user.name()] = FromProto(user);

@@ -69,6 +69,8 @@ bool LacksFeatureOfVersion11(const control::Command& command, std::uint32_t vers
          (lacks(Feature::kLeaderlessSplits) && command.has_change_split()) ||
          (lacks(Feature::kDefaultReplicas) && command.create_keyspace().default_replicas()) ||
          (lacks(Feature::kPlacement) && UsesPlacement(command)) ||
+         (lacks(Feature::kKafkaAdministration) &&
+          (command.has_assign_replicas() || !command.change_users().quotas().empty())) ||
          (lacks(Feature::kBackupSchedules) && command.has_change_backup_schedule()) ||
          (lacks(Feature::kEncryptionAtRest) && command.add_node().node().encrypts());
 }

@@ -50,7 +50,7 @@ class StreamLag {
   virtual std::vector<NodeId> LaggingOf(const StreamPartition& partition) const = 0;
 };
 
-/// What administration tools ask about a stream's partition: its producers and its leadership.
+/// What administration tools ask about a stream's partition: its producers, leader and replicas.
 class PartitionAdmin {
  public:
   virtual ~PartitionAdmin() = default;
@@ -76,6 +76,25 @@ class PartitionAdmin {
   /// 10).
   virtual runtime::Task<Status> ElectPreferredLeader(StreamPartition partition,
                                                      Instant deadline) = 0;
+
+  /// The replicas of a partition's shard, and their moves, whether an operator or the planner has
+  /// started them.
+  struct Assignment {
+    ShardId shard;
+    std::vector<NodeId> target{};  ///< the replicas once the moves are over
+    std::vector<NodeId> adding{};
+    std::vector<NodeId> removing{};
+    std::vector<NodeId> active{};
+    bool manual = false;  ///< an operator has chosen the target
+
+    bool moving() const { return !adding.empty() || !removing.empty(); }
+  };
+  /// Error ErrorCode::kNoStream.
+  virtual Result<Assignment> AssignmentOf(const StreamPartition& partition) const = 0;
+  /// Returns once the assignment is recorded. Without nodes, the planner chooses again. Requires
+  /// Feature::kKafkaAdministration. Errors: kInvalidArgument, kNoLeader, kTimedOut.
+  virtual runtime::Task<Status> Assign(ShardId shard, std::vector<NodeId> nodes,
+                                       Instant deadline) = 0;
 };
 
 }  // namespace coterie::node

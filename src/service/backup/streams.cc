@@ -16,8 +16,8 @@
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
 #include "model/streams/layout.h"
+#include "model/streams/metadata_rows.h"
 #include "model/streams/settings.h"
-#include "model/streams/sns_row.h"
 #include "model/streams/store.h"
 #include "node/kind/stream_admin.h"
 #include "node/kind/stream_replica.h"
@@ -49,7 +49,7 @@ bool Has(const std::vector<ShardId>& shards, ShardId shard) {
 // Records (texts behind their lengths, numbers as varints):
 //   kStream        name, partitions, then each setting's name and value
 //   kPosition      group, stream, partition, offset, metadata
-//   kSnsTopic      the name of its group row, then the value
+//   kMetadataRow   the name of its group row, then the value
 //   kPartitionRow  stream, partition, then a row of model/streams/contents.h
 
 std::string StreamRecord(const StreamInfo& info, std::string_view name) {
@@ -132,8 +132,8 @@ class StreamsCut final : public Cut {
         continue;
       }
       if (next_group_ < groups_.size()) {
-        const bool of_sns = groups_[next_group_].starts_with(streams::kSnsRows);
-        Task<Status> reading = of_sns ? ReadSnsTopic(block) : ReadPositions(block);
+        const bool metadata = streams::IsMetadataRow(groups_[next_group_]);
+        Task<Status> reading = metadata ? ReadMetadataRow(block) : ReadPositions(block);
         COT_CO_TRY(co_await std::move(reading));
         ++next_group_;
         continue;
@@ -251,7 +251,7 @@ class StreamsCut final : public Cut {
     co_return Ok();
   }
 
-  Task<Status> ReadSnsTopic(storage::BackupBlockWriter* block) {
+  Task<Status> ReadMetadataRow(storage::BackupBlockWriter* block) {
     if (place_.keyspace != keyspace::kStreamKeyspace) co_return Ok();
     const std::string& name = groups_[next_group_];
     const Instant deadline = place_.world.Now() + kReadPatience;
@@ -269,8 +269,9 @@ class StreamsCut final : public Cut {
     std::string bytes;
     PutLengthPrefixed(bytes, name);
     // A restore under another name leaves it out, so it is not in the digest.
-    block->Add(name,
-               {.kind = BackupKind::kSnsTopic, .passing = true, .bytes = bytes.append(row.value)});
+    block->Add(
+        name,
+        {.kind = BackupKind::kMetadataRow, .passing = true, .bytes = bytes.append(row.value)});
     co_return Ok();
   }
 
@@ -397,7 +398,7 @@ class Restoring {
       if (lists_) COT_CO_TRY(co_await Make(std::move(*info)));
       co_return Ok();
     }
-    if (record.kind == BackupKind::kSnsTopic) co_return co_await RestoreSnsTopic(in);
+    if (record.kind == BackupKind::kMetadataRow) co_return co_await RestoreMetadataRow(in);
     if (record.kind == BackupKind::kPosition) {
       const auto group = GetLengthPrefixed(in);
       auto partition = group ? TakePartition(in) : std::nullopt;
@@ -490,10 +491,10 @@ class Restoring {
                    fmt::format("stream '{}' is there, in another keyspace", info.name));
   }
 
-  /// Subscriptions name their queues, so a copy with renamed streams has no topics.
-  Task<Status> RestoreSnsTopic(std::string_view in) {
+  /// SNS subscriptions name their queues, so a copy with renamed streams gets no such rows.
+  Task<Status> RestoreMetadataRow(std::string_view in) {
     const std::string name(GetLengthPrefixed(in).value_or(""));
-    if (!name.starts_with(streams::kSnsRows)) co_return Fail(ErrorCode::kMalformed, "an SNS topic");
+    if (!streams::IsMetadataRow(name)) co_return Fail(ErrorCode::kMalformed, "a metadata row");
     if (!lists_ || place_.keyspace != keyspace::kStreamKeyspace) co_return Ok();
     COT_CO_TRY(co_await AwaitVersion(&place_, MinVersionOf(Feature::kSnsTopics), deadline_));
     COT_CO_ASSIGN(Streams::GroupRow row, co_await place_.streams->ReadGroup(name, deadline_));

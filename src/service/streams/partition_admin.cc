@@ -3,10 +3,14 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/contains.h"
 #include "base/feature.h"
+#include "coterie/control.pb.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
+#include "placement/assignment.h"
 #include "placement/confinement.h"
+#include "placement/occupancy.h"
 #include "resilience/backoff.h"
 #include "service/streams/stream_keyspaces.h"
 
@@ -54,6 +58,13 @@ NodeId StreamKeyspaces::PreferredLeader(const placement::ClusterMap& map,
                                         const placement::Shard& shard, std::size_t index) {
   const std::vector<NodeId> leaders =
       placement::PreferredLeaders(map, map.KeyspaceOf(shard.id)->PlacementOf(shard), shard);
+  if (placement::IsAssigned(map, *map.KeyspaceOf(shard.id), shard)) {
+    for (const NodeId node : shard.assigned) {
+      const auto replica = std::ranges::find(shard.replicas, node, &placement::ShardReplica::node);
+      if (replica == shard.replicas.end() || replica->phase != placement::Phase::kActive) continue;
+      if (leaders.empty() || RangeContains(leaders, node)) return node;
+    }
+  }
   if (!leaders.empty()) return leaders[index % leaders.size()];
   return shard.replicas[index % shard.replicas.size()].node;
 }
@@ -92,6 +103,34 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
     co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
   co_return Ok();
+}
+
+Result<PartitionAdmin::Assignment> StreamKeyspaces::AssignmentOf(
+    const StreamPartition& partition) const {
+  using placement::Phase;
+  using placement::ShardReplica;
+  COT_ASSIGN(const Place place, Locate(partition));
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Keyspace& keyspace = *map->KeyspaceOf(place.stream->home);
+  const placement::Shard& shard = *keyspace.shards.Locate(place.shard);
+  Assignment found{.shard = shard.id, .manual = placement::IsAssigned(*map, keyspace, shard)};
+  found.target = found.manual ? shard.assigned : placement::TargetsOf(shard);
+  for (const ShardReplica& replica : shard.replicas) {
+    if (replica.phase == Phase::kActive) found.active.push_back(replica.node);
+    if (!RangeContains(found.target, replica.node)) found.removing.push_back(replica.node);
+  }
+  for (const NodeId node : found.target) {
+    if (!RangeContains(found.active, node)) found.adding.push_back(node);
+  }
+  return found;
+}
+
+runtime::Task<Status> StreamKeyspaces::Assign(ShardId shard, std::vector<NodeId> nodes,
+                                              Instant deadline) {
+  control::Command command;
+  command.mutable_assign_replicas()->set_shard(shard.value);
+  for (const NodeId node : nodes) command.mutable_assign_replicas()->add_nodes(node.value);
+  return host_.control.ProposeCommand(command.SerializeAsString(), deadline);
 }
 
 }  // namespace coterie::node

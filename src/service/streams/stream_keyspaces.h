@@ -131,6 +131,8 @@ class StreamKeyspaces final : public Streams,
                                                                 Instant deadline) override;
   NodeId PreferredLeaderOf(const StreamPartition& partition) const override;
   runtime::Task<Status> ElectPreferredLeader(StreamPartition partition, Instant deadline) override;
+  Result<Assignment> AssignmentOf(const StreamPartition& partition) const override;
+  runtime::Task<Status> Assign(ShardId shard, std::vector<NodeId> nodes, Instant deadline) override;
 
  private:
   /// Of a keyspace's shard with that index: leaders are spread over the replicas that may lead.

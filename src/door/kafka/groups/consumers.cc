@@ -9,7 +9,6 @@
 namespace coterie::door::kafka {
 namespace {
 
-constexpr Duration kSession = 45s;
 constexpr Duration kLook = 5s;
 constexpr Duration kShareOutEvery = 100ms;  // at most: who comes at the same time shares that, too
 constexpr Duration kRebalanceTimeout = std::chrono::minutes(5);  // of who says none
@@ -172,6 +171,7 @@ Consumers::Answer Consumers::OnBeat(Instant now, const Beat& beat, const Topics&
       (together_ || (beat.owned && Split(*beat.owned, member.share, /*wanted=*/false).empty()));
   if (behind && !known) return {.error = KafkaError::kFencedMemberEpoch};
   member.heard = now;
+  member.timing = beat.timing;
   if (beat.rebalance_timeout) member.rebalance_timeout = *beat.rebalance_timeout;
   if (!Subscribe(member, beat)) {
     if (joins) Erase(found);
@@ -185,8 +185,8 @@ Consumers::Answer Consumers::OnBeat(Instant now, const Beat& beat, const Topics&
   }
   const Share before = member.share;
   Reconcile(now, member, joins ? std::optional(Share()) : beat.owned);
-  Answer answer{.epoch = member.epoch};
-  if (stale_ || member.share != member.target) answer.next = kBeatOfWhoWaits;
+  Answer answer{.epoch = member.epoch, .next = beat.timing.beat};
+  if (stale_ || member.share != member.target) answer.next = std::min(answer.next, kBeatOfWhoWaits);
   const bool asks_for_all = joins || behind || ((beat.topics || beat.pattern) && beat.owned);
   if (asks_for_all || member.share != before) answer.share = member.share;
   return answer;
@@ -311,7 +311,7 @@ void Consumers::Expire(Instant now) {
     const auto next = std::next(member);
     const Member& one = member->second;
     const bool stays =
-        one.heard + kSession > now && (one.leaving.empty() || one.leaves_until > now);
+        one.heard + one.timing.session > now && (one.leaving.empty() || one.leaves_until > now);
     if (!stays) Erase(member);
     member = next;
   }

@@ -41,6 +41,11 @@ class Consumers {
   static constexpr Duration kBeat = 3s;
   static constexpr Duration kBeatOfWhoWaits = 500ms;  ///< for what others give up
 
+  struct Timing {
+    Duration session = 45s;  ///< a member that is silent for so long is removed
+    Duration beat = kBeat;
+  };
+
   static constexpr std::int32_t kJoins = 0;
   static constexpr std::int32_t kLeaves = -1;
   static constexpr std::int32_t kLeavesForAWhile = -2;  ///< a static member: it keeps its place
@@ -57,6 +62,7 @@ class Consumers {
     bool together = false;  ///< it shares partitions with others
     std::string client_id;
     std::string client_host;
+    Timing timing{};  ///< by the group's settings
   };
   struct Answer {
     KafkaError error = KafkaError::kNone;
@@ -114,6 +120,7 @@ class Consumers {
     Share target;             ///< it is to have these
     bool away = false;
     Instant heard{};
+    Timing timing{};  ///< as of its last heartbeat; not stored
     Instant leaves_until{};
   };
   using Members = std::map<std::string, Member, std::less<>>;  ///< by their ids
