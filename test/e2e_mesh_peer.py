@@ -51,7 +51,7 @@ class Side:
             unordered = name in SERVICES or any(isinstance(item, dict) and {"Behavior", "CheckID", "Checks"} & set(item) for item in items)
             return sorted(items, key=str) if unordered else items[: 1 if name == "Errors" else None]
         if isinstance(value, dict):
-            ignored = {"CreateIndex", "ModifyIndex", "ContentHash", "consul"}
+            ignored = {"CreateIndex", "ModifyIndex", "ContentHash", "Index", "LTime", "consul"}
             if "CheckID" in value:
                 ignored.add("ServiceTags")  # Consul keeps the tags from when the check was last written
             return {key: self.plain(item, key) for key, item in sorted(value.items()) if key not in ignored}
@@ -61,7 +61,7 @@ class Side:
 
     def ask(self, method, path, body=None):
         response = send(self.address, "/v1/" + self.fill(path), method, body and self.fill(json.dumps(body)))
-        if path == "session/create" and response.status == 200:
+        if (method == "POST" or path.startswith(("session/create", "event/fire/"))) and response.status == 200:
             self.sessions.append(response.body["ID"])
         is_message = response.status >= 400 and isinstance(response.body, str)
         return response.status, None if is_message else self.plain(response.body)
@@ -197,6 +197,48 @@ def responses_are_equal(demo):
         claim(got == expected, f"request {number}: {request}", f"Consul:  {expected}", f"Coterie: {got}")
 
 
+def drawn_query():
+    service = {"Service": pick(*SERVICES), **some(Tags=pick(["A"], ["a", "!b"], ["!a"]), OnlyPassing=True, Failover={"NearestN": 2})}
+    service |= pick({}, {"NodeMeta": {"rack": "1"}}, {"ServiceMeta": {"k": "v"}}, {"IgnoreCheckIDs": ["disk", "own"]}, {"Near": "_agent"})
+    template = {"Type": "name_prefix_match", **some(Regexp="^q-?(web|db)(.*)$", RemoveEmptyTags=True)}
+    variables = {"Service": pick("${name.suffix}", "${match(1)}", "web"), "Tags": [pick("${match(2)}", "!${name.full}-${name.prefix}")]}
+    return pick({"Service": service}, {"Service": service | variables, "Template": template}) | some(DNS={"TTL": "9s"})
+
+
+def with_empty_lists(response):
+    """In queries, Consul shows some empty lists as null, depending on how they came about."""
+    return json.loads(re.sub(r'("Tags"|"Checks"): null', r"\1: []", json.dumps(response)))
+
+
+def prepared_queries_and_events_are_equal(_demo):
+    sides = Side(at(1, 8500)), Side(at(1, 18500))
+
+    def compare(*request):
+        got, expected = (side.plain(with_empty_lists(side.ask(*request))) for side in sides)
+        claim(got == expected, str(request), f"Consul:  {expected}", f"Coterie: {got}")
+
+    for name in ("q", "q-"):
+        compare("POST", "query", {"Name": name, **drawn_query()})
+    for _ in range(300):
+        for _ in range(3):
+            compare(*catalog_request())
+        name, stored = pick(("q-", "query/SESSION1"), ("q", "query/SESSION2"))
+        compare("PUT", stored, {"Name": name, **drawn_query()})
+        compare("GET", stored)
+        asked = pick("q", "Q-", "qweb", "q-db", "q-weba", "other")
+        compare("GET", f"query/{asked}/explain")
+        if "'Service': ''" not in str(sides[1].ask("GET", f"query/{asked}/explain")):
+            compare("GET", f"query/{asked}/execute")
+    for request in (("DELETE", "query/SESSION1"), ("DELETE", "query/SESSION1"), ("GET", "query/SESSION1"), ("GET", "query")):
+        compare(*request)
+    compare("PUT", "agent/service/register", {"Name": "mail", "ID": "smtp1", "Tags": ["blue"]})
+    for filters in ("node=^n", "node=^x", "service=mail", "service=smtp", "service=smtp&tag=blu", "service=smtp&tag=red", ""):
+        compare("PUT", f"event/fire/{'filtered' if filters else 'last'}?{filters}", pick(None, "x"))
+    wait_for("Consul has the events", lambda: sides[1].ask("GET", "event/list?name=last")[1])
+    for name in ("", "last", "none"):
+        compare("GET", f"event/list?name={name}")
+
+
 def refusals_have_the_words_that_clients_match(_demo):
     absent = "00000000-0000-0000-0000-000000000000"
     for method, path, body, words in (
@@ -224,4 +266,4 @@ def refusals_have_the_words_that_clients_match(_demo):
 
 
 require_peers()
-main(responses_are_equal, refusals_have_the_words_that_clients_match, cluster=DemoCluster(nodes=1))
+main(responses_are_equal, prepared_queries_and_events_are_equal, refusals_have_the_words_that_clients_match, cluster=DemoCluster(nodes=1))

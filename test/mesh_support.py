@@ -84,6 +84,7 @@ def start(demo, *words, environment=None, **options):
 
 
 def proxy(demo, service, *words, **more):
+    words += ("--delta-xds",) * ("DELTA_XDS" in os.environ)
     return start(demo, BINARY, "mesh", "proxy", service, "--envoy-option", "concurrency=1", "--drain-time", "2", *words, **more)
 
 

@@ -11,6 +11,7 @@ namespace coterie::mesh {
 namespace {
 
 constexpr std::uint64_t kPolicyVersionsKept = 50;
+constexpr std::size_t kEventsKept = 256;
 constexpr std::size_t kStepOverheadBytes = 16;
 
 Status StorePolicy(Draft& draft, const PolicyVersion& next, Reply& reply) {
@@ -55,6 +56,17 @@ void NoteCalls(Draft& draft, const Calls& calls) {
   }
 }
 
+void StoreEvent(Draft& draft, const Event& event) {
+  const std::vector<RecordPtr> events = draft.List(kEvents);
+  if (events.size() >= kEventsKept) draft.Remove(events.front()->key());
+  // The registry's index would not do as the number, because a restore can lower it.
+  const std::string last = events.empty() ? "" : events.back()->key().substr(sizeof kEvents - 1);
+  Record record =
+      draft.Copy(fmt::format("{}{:020}", kEvents, text::ParseUnsigned(last).value_or(0) + 1));
+  *record.mutable_event() = event;
+  draft.Put(std::move(record));
+}
+
 Status StoreAuthority(Draft& draft, const Authority& authority) {
   Record record = draft.Copy(kAuthorityKey);
   if (record.modify_index() != authority.replaces())
@@ -78,7 +90,7 @@ Result<Reply> Draft::Apply(const Command& command) {
   // A full registry must still notice failures and issue certificates.
   const bool grows = command.has_registration() || command.has_keys() ||
                      command.has_create_session() || command.has_policy() ||
-                     command.has_note_calls();
+                     command.has_note_calls() || command.has_query() || command.has_event();
   if (grows && registry_.bytes() > std::max(memory, kRegistryBytesMax))
     done = Fail(ErrorCode::kQuota, "The service registry has reached its limit of 128 MiB.");
   if (!done || !reply.conflict().empty()) {
@@ -131,6 +143,11 @@ Status Draft::Run(const Command& command, Reply& reply) {
       return Ok();
     case Command::kForgetCaller:
       if (command.forget_caller().starts_with(kCallers)) Remove(command.forget_caller());
+      return Ok();
+    case Command::kQuery:
+      return ChangeQuery(*this, command.query());
+    case Command::kEvent:
+      StoreEvent(*this, command.event());
       return Ok();
     case Command::ACTION_NOT_SET:
       break;

@@ -71,6 +71,9 @@ Status Register(Draft& draft, const Command& command);
 Status Deregister(Draft& draft, const Command& command);
 Status UpdateCheck(Draft& draft, const Command& command);
 
+// queries.cc
+Status ChangeQuery(Draft& draft, const QueryChange& change);
+
 // lock_commands.cc
 Status CreateSession(Draft& draft, const Session& session);
 void DestroySession(Draft& draft, const std::string& id);

@@ -22,6 +22,8 @@ inline constexpr char kSessions[] = "session/";
 inline constexpr char kLockDelays[] = "delay/";
 inline constexpr char kPolicies[] = "policy/";
 inline constexpr char kCallers[] = "caller/";
+inline constexpr char kQueries[] = "query/";
+inline constexpr char kEvents[] = "event/";
 inline constexpr char kSettingsKey[] = "settings";
 inline constexpr char kAuthorityKey[] = "authority";
 inline std::string HostKey(std::string_view host) {
@@ -32,6 +34,7 @@ inline std::string InstanceKey(std::string_view host, std::string_view id) {
   return HostKey(host).append(id);
 }
 inline std::string SessionKey(std::string_view id) { return std::string(kSessions).append(id); }
+inline std::string QueryKey(std::string_view id) { return kQueries + user_text::Lowercase(id); }
 inline std::string EntryKey(std::string_view key) { return std::string("kv/").append(key); }
 inline std::string LockDelayKey(std::string_view key) {
   return std::string(kLockDelays).append(key);
@@ -57,6 +60,12 @@ inline std::string MutualTlsPrefix(std::string_view service) {
 /// Leads to the host or instance that has the check.
 inline std::string CheckKey(std::string_view host, std::string_view id) {
   return "@check/" + HostKey(host) + Segment(id);
+}
+inline std::string QueryNameKey(std::string_view name) {
+  return "@query/" + user_text::Lowercase(name);
+}
+inline std::string SessionQueriesPrefix(std::string_view session) {
+  return "@queries/" + Segment(session);
 }
 inline std::string LocksPrefix(std::string_view session) { return "@lock/" + Segment(session); }
 inline std::string HostSessionsPrefix(std::string_view host) { return "@session/" + HostKey(host); }

@@ -116,6 +116,7 @@ Status CreateSession(Draft& draft, const Session& session) {
 void DestroySession(Draft& draft, const std::string& id) {
   const Session session = draft.Copy(SessionKey(id)).session();
   draft.Remove(SessionKey(id));
+  for (const RecordPtr& query : draft.List(SessionQueriesPrefix(id))) draft.Remove(query->key());
   for (const RecordPtr& locked : draft.List(LocksPrefix(id))) {
     if (session.deletes_keys()) {
       draft.Remove(locked->key());

@@ -34,11 +34,16 @@ DnsName ReadLabelsBelow(std::string domain, std::string_view labels, const Setti
   for (int position = 0; position < 2; ++position) {
     const std::string_view all = labels;
     const std::string_view last = CutLastLabel(labels);
-    const bool known = last == "service" || last == "node" || last == "addr";
+    const bool known = last == "service" || last == "node" || last == "addr" || last == "query";
     if (labels.empty()) {
       if (known || last == settings.datacenter()) name.kind = DnsName::Kind::kBranch;
     } else if (last == "service" || last.starts_with('_')) {
       ReadServiceLabels(known ? labels : all, name);
+    } else if (last == "query") {
+      name.kind = DnsName::Kind::kQuery;
+      const bool rfc2782 =
+          labels.starts_with('_') && (labels.ends_with("._tcp") || labels.ends_with("._udp"));
+      name.subject = rfc2782 ? labels.substr(1, labels.rfind('.') - 1) : labels;
     } else if (known) {
       name.kind = last == "node" ? DnsName::Kind::kHost : DnsName::Kind::kAddress;
       name.subject = labels;

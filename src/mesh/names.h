@@ -16,6 +16,7 @@ struct DnsName {
     kApex,
     kBranch,  ///< it has no records, but names below it may
     kService,
+    kQuery,  ///< a prepared query
     kHost,
     kAddress,  ///< an IP address in hexadecimal
     kUnknown,

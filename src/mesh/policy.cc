@@ -185,7 +185,7 @@ Result<Policy> ParsePolicy(std::string_view json) {
   COT_ASSIGN(const Field root, Field::Parse(json));
   root.Only({"service", "protocol", "balancing", "split", "timeout", "retries", "retry_budget",
              "mirror", "fault", "routes", "circuit_breaker", "outlier_ejection", "drain", "allow",
-             "deny", "require_mtls"});
+             "deny", "require_mtls", "failover"});
   Policy policy(ReadServiceName(root["service"]));
   policy.protocol =
       static_cast<Policy::Protocol>(root["protocol"].Choice({"http", "http1", "http2", "tcp"}));
@@ -203,6 +203,7 @@ Result<Policy> ParsePolicy(std::string_view json) {
   policy.drain = {drain["instances"].Texts(), drain["tags"].Texts(), drain["sites"].Texts()};
   if (root["allow"].present()) policy.allow = ReadCallers(root["allow"]);
   policy.deny = ReadCallers(root["deny"]);
+  policy.failover = root["failover"].Bool();
   policy.require_mtls = root["require_mtls"].Bool();
   COT_TRY(root.Finish());
   return policy;

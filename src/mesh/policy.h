@@ -83,6 +83,7 @@ struct Policy {
   std::optional<std::vector<std::string>> allow;  ///< nullopt: the mesh's default
   std::vector<std::string> deny;
   bool require_mtls = false;
+  bool failover = false;  ///< a split leaves out its destinations that have no instance to call
 };
 
 inline constexpr std::size_t kPolicyBytesMax = 64u << 10;

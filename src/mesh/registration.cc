@@ -10,16 +10,6 @@ namespace {
 
 constexpr std::uint32_t kIntervalMinMs = 100;
 
-void ReadLabels(const Field& field, Labels& labels) {
-  std::map<std::string, std::string> sorted;
-  for (const auto& [name, value] : field.Members()) sorted[name] = value.Text();
-  for (const auto& [name, value] : sorted) {
-    Label& label = *labels.Add();
-    label.set_name(name);
-    label.set_value(value);
-  }
-}
-
 /// Go's clients send a duration as text or as nanoseconds.
 std::uint32_t ReadInterval(const Field& field) {
   constexpr Duration kMost = std::chrono::days(30);
@@ -204,6 +194,16 @@ Instance ReadInstance(const Field& field, const Field& name) {
 }
 
 }  // namespace
+
+void ReadLabels(const Field& field, Labels& labels) {
+  std::map<std::string, std::string> sorted;
+  for (const auto& [name, value] : field.Members()) sorted[name] = value.Text();
+  for (const auto& [name, value] : sorted) {
+    Label& label = *labels.Add();
+    label.set_name(name);
+    label.set_value(value);
+  }
+}
 
 void RefuseOtherScopes(const Field& field) {
   for (const char* const scope : {"Namespace", "Partition", "PeerName"}) {

@@ -30,4 +30,6 @@ inline bool IsActive(const Probe& probe) { return probe.type() >= Probe::HTTP; }
 /// Where an active probe goes. For gRPC, the path is the service whose health is requested.
 Result<net::HttpUrl> UrlOf(const Probe& probe);
 
+void ReadLabels(const Field& field, Labels& labels);
+
 }  // namespace coterie::mesh

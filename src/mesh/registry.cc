@@ -6,6 +6,8 @@
 #include "base/assert.h"
 #include "base/contains.h"
 #include "mesh/mutants.h"
+#include "mesh/splits.h"
+#include "net/resolver.h"
 
 namespace coterie::mesh {
 namespace {
@@ -25,6 +27,9 @@ std::vector<std::string> KeysOfRecord(const Record& record) {
   for (const Check& check : record.checks())
     keys.push_back(CheckKey(HostNameOf(record), check.id()));
   if (record.has_session()) keys.push_back(HostSessionsPrefix(record.session().host()) + key);
+  const Query& query = record.query();
+  if (!query.name().empty() || query.is_template()) keys.push_back(QueryNameKey(query.name()));
+  if (!query.session().empty()) keys.push_back(SessionQueriesPrefix(query.session()) + key);
   if (!record.entry().session().empty())
     keys.push_back(LocksPrefix(record.entry().session()) + key);
   return keys;
@@ -103,6 +108,12 @@ bool Endpoint::HasTag(std::string_view tag) const {
   return RangeContains(instance().tags(), user_text::Lowercase(tag), user_text::Lowercase);
 }
 
+bool Endpoint::IsIn(const Policy::Drain& drain) const {
+  return RangeContains(drain.instances, instance().id()) ||
+         RangeContains(drain.sites, user_text::Lowercase(site()), user_text::Lowercase) ||
+         std::ranges::any_of(drain.tags, [this](const auto& tag) { return HasTag(tag); });
+}
+
 Settings Registry::DefaultSettings() {
   Settings settings;
   settings.set_default_deny(false);
@@ -140,14 +151,17 @@ std::vector<Endpoint> Registry::Available(const Target& target) const {
   std::erase_if(endpoints, [&](const Endpoint& endpoint) {
     if (endpoint.weight() == 0 || (!target.tag.empty() && !endpoint.HasTag(target.tag)))
       return true;
-    if (policy == policies_.end()) return false;
-    const Policy::Drain& drain = policy->second->drain;
-    return RangeContains(drain.instances, endpoint.instance().id()) ||
-           RangeContains(drain.sites, user_text::Lowercase(endpoint.site()),
-                         user_text::Lowercase) ||
-           std::ranges::any_of(drain.tags, [&](const auto& tag) { return endpoint.HasTag(tag); });
+    return policy != policies_.end() && endpoint.IsIn(policy->second->drain);
   });
   return endpoints;
+}
+
+bool Registry::IsCallable(const Target& target) const {
+  const bool mutual_tls = UsesMutualTls(target.service);
+  return std::ranges::any_of(Available(target), [mutual_tls](const Endpoint& one) {
+    return one.mutual_tls() == mutual_tls && one.instance().port() != 0 &&
+           net::IsIpAddress(one.address());
+  });
 }
 
 bool Registry::HasService(std::string_view service) const {
@@ -217,6 +231,33 @@ void Registry::AddTopics(const Record& record, std::set<std::string>& topics) co
   }
 }
 
+void Registry::ListFailoverTargets() {
+  failover_targets_.clear();
+  for (const auto& [key, policy] : policies_) {
+    if (!policy->failover) continue;
+    for (const Policy::Route& route : policy->routes) {
+      for (const auto& [target, weight] :
+           ResolveSplit(*this, policy->service, route.handling.split).value_or(Split())) {
+        const auto [entry, added] =
+            failover_targets_[ServicePrefix(target.service)].try_emplace(target);
+        if (added) entry->second = IsCallable(target);
+      }
+    }
+  }
+}
+
+/// Routes change only when a destination loses its last instance or gets its first.
+void Registry::CheckFailoverTargets(std::set<std::string>& topics) {
+  for (const std::string& topic : topics) {
+    const auto found = failover_targets_.find(topic);
+    if (found == failover_targets_.end()) continue;
+    for (auto& [target, callable] : found->second) {
+      const bool now = IsCallable(target);
+      if (std::exchange(callable, now) != now) topics.insert(kConfigTopic);
+    }
+  }
+}
+
 std::set<std::string> Registry::Commit(const Changes& changes, std::uint64_t index) {
   std::set<std::string> topics;
   std::map<std::string, bool> used_mutual_tls;
@@ -234,6 +275,7 @@ std::set<std::string> Registry::Commit(const Changes& changes, std::uint64_t ind
   for (const auto& [service, used] : used_mutual_tls) {
     if (used != UsesMutualTls(service)) topics.insert(kConfigTopic);
   }
+  topics.contains(kConfigTopic) ? ListFailoverTargets() : CheckFailoverTargets(topics);
   index_ = index;
   for (const std::string& topic : topics) {
     log_.emplace_back(index, topic);

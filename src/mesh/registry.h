@@ -44,6 +44,7 @@ struct Endpoint {
   std::string_view site() const;
   bool mutual_tls() const;
   bool HasTag(std::string_view tag) const;
+  bool IsIn(const Policy::Drain& drain) const;
 };
 
 /// The whole registry in memory, at one index. Every command that changes it has the next index.
@@ -72,6 +73,8 @@ class Registry {
   std::vector<Endpoint> Endpoints(std::string_view service) const;
   /// Those that are to get traffic: healthy, and not drained by the policy.
   std::vector<Endpoint> Available(const Target& target) const;
+  /// Whether proxies can call one of those.
+  bool IsCallable(const Target& target) const;
   /// Whether it has an instance or a policy.
   bool HasService(std::string_view service) const;
   /// If its policy or one instance requires mutual TLS, proxies call only such instances.
@@ -88,7 +91,10 @@ class Registry {
   /// Replaces one record without telling ChangedSince, and returns the previous one.
   RecordPtr Set(const std::string& key, const RecordPtr& record);
   /// Declares that the calls of Set so far have built the state at `index`.
-  void FinishLoad(std::uint64_t index) { index_ = log_floor_ = index; }
+  void FinishLoad(std::uint64_t index) {
+    index_ = log_floor_ = index;
+    ListFailoverTargets();
+  }
   /// Returns the topics that have changed.
   std::set<std::string> Commit(const Changes& changes, std::uint64_t index);
 
@@ -96,9 +102,13 @@ class Registry {
   static constexpr std::size_t kLogMax = 1u << 15;
   static Settings DefaultSettings();
   void AddTopics(const Record& record, std::set<std::string>& topics) const;
+  void ListFailoverTargets();
+  void CheckFailoverTargets(std::set<std::string>& topics);
 
   std::map<std::string, RecordPtr, std::less<>> records_;
   std::map<std::string, std::shared_ptr<const Policy>> policies_;  // by key
+  // By ServicePrefix, the destinations whose IsCallable decides a route, with its last result.
+  std::map<std::string, std::map<Target, bool>> failover_targets_;
   Settings settings_ = DefaultSettings();
   std::size_t bytes_ = 0;
   std::uint64_t index_ = kEmptyIndex;

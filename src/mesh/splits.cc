@@ -21,7 +21,33 @@ struct SplitWalk {
     return MayFollow(registry, *caller, whole);
   }
 
+  /// Divides the shares of the destinations that cannot be called among those that can.
+  void FailOver() {
+    double healthy = 0;
+    double failed = 0;
+    Split kept;
+    for (const auto& [target, weight] : resolved) {
+      const bool refused = target.tag == kRefusedTag;
+      const bool callable = !refused && registry.IsCallable(target);
+      if (refused || callable) kept[target] = weight;
+      if (!refused) (callable ? healthy : failed) += weight;
+    }
+    if (healthy == 0) return;
+    for (auto& [target, weight] : kept) {
+      if (target.tag != kRefusedTag) weight += std::lround(failed * weight / healthy);
+    }
+    resolved = std::move(kept);
+  }
+
   Status Visit(const Split& split, double share) {
+    const Split outer = std::exchange(resolved, {});
+    COT_TRY(VisitTargets(split, share));
+    if (caller != nullptr && registry.PolicyOf(path.back())->failover) FailOver();
+    for (const auto& [target, weight] : outer) resolved[target] += weight;
+    return Ok();
+  }
+
+  Status VisitTargets(const Split& split, double share) {
     double total = 0;
     for (const auto& [target, weight] : split) total += weight;
     for (const auto& [target, weight] : split) {

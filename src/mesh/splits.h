@@ -18,7 +18,8 @@ Result<Split> ResolveSplit(const Registry& registry, const std::string& service,
 /// it.
 inline constexpr char kRefusedTag[] = "!refused";
 /// As ResolveSplit, for the requests of one caller. The shares that MayFollow does not permit go to
-/// kRefusedTag, and so does everything if the split cannot be resolved.
+/// kRefusedTag, and so does everything if the split cannot be resolved. It applies the failover of
+/// each policy on the way.
 Split ResolveSplitFor(const Registry& registry, const std::string& caller,
                       const std::string& service, const Split& split);
 /// Whether requests of `caller` to `service` may be copied to `mirror`.

@@ -24,7 +24,7 @@ coterie_test(server_growth_test SOURCES map_tree_sim_test.cc move_rate_sim_test.
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_operator_test SOURCES operator_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
-coterie_test(server_mesh_mutants_test SOURCES ../mesh/rules_test.cc ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
+coterie_test(server_mesh_mutants_test SOURCES ../mesh/rules_test.cc ../mesh/xds/delta_test.cc ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_placed_objects_test SOURCES chunk_index_sim_test.cc placed_tables_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)

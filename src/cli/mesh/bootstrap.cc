@@ -142,7 +142,7 @@ Result<std::string> EnvoyBootstrap(MeshClient& client, const MeshOptions& option
                           {"authority", "coterie"},
                           {"retry_policy", Nested("retry_back_off", {{"base_interval", "0.25s"},
                                                                      {"max_interval", "3s"}})}};
-  const json::Object ads{{"api_type", "GRPC"},
+  const json::Object ads{{"api_type", options.delta_xds ? "DELTA_GRPC" : "GRPC"},
                          {"transport_api_version", "V3"},
                          {"set_node_on_first_message_only", true},
                          {"grpc_services", ListOfOne({{"envoy_grpc", grpc}})}};

@@ -93,6 +93,7 @@ class MeshCommands {
   void AddDataPlane() {
     Command& proxy =
         AddForService("proxy", "Run Envoy as a service's sidecar or as a gateway.", MeshProxy);
+    proxy.AddFlag("--delta-xds", options_->delta_xds, "receive updates by incremental xDS");
     Option* const listen = proxy
                                .AddOption("--listen", options_->listen,
                                           "accept mutual TLS here, and register as an instance")

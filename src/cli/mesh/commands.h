@@ -41,6 +41,7 @@ struct MeshOptions {
   std::string gateway_certificate;
   std::string gateway_key;
   std::uint32_t trusted_hops = 0;
+  bool delta_xds = false;
   std::vector<std::string> exposed;
   std::string admin;
   std::uint32_t drain_s = 5;

@@ -59,6 +59,13 @@ constexpr Route kRoutes[] = {
     {"PUT", "/v1/agent/check/warn/", WarnCheck},
     {"PUT", "/v1/agent/check/fail/", FailCheck},
     {"PUT", "/v1/agent/check/update/", UpdateCheck},
+    {"POST", "/v1/query", CreateQuery},
+    {"GET", "/v1/query", ListQueries},
+    {"GET", "/v1/query/", GetQuery},
+    {"PUT", "/v1/query/", UpdateQuery},
+    {"DELETE", "/v1/query/", DeleteQuery},
+    {"PUT", "/v1/event/fire/", FireEvent},
+    {"GET", "/v1/event/list", ListEvents},
     {"GET", "/v1/status/leader", StatusLeader},
     {"GET", "/v1/status/peers", StatusPeers},
 };
@@ -159,8 +166,8 @@ class ConsulDoor final : public Door {
         co_return net::HttpResponse{.status = 405, .body = "This method is not allowed here."};
       co_return net::HttpResponse{.status = 404,
                                   .body =
-                                      "Coterie serves Consul's agent, catalog, health, kv, "
-                                      "session, status and txn endpoints."};
+                                      "Coterie serves Consul's agent, catalog, event, health, kv, "
+                                      "query, session, status and txn endpoints."};
     }
     // Clients test a connection with this request, before they have a token.
     if (&route->handler != StatusLeader) COT_CO_TRY(co_await request->Authenticate());

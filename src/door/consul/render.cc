@@ -153,6 +153,46 @@ json::Object SessionJson(const mesh::Record& record) {
       record);
 }
 
+json::Object QueryJson(const mesh::Record& record) {
+  const mesh::Query& query = record.query();
+  const auto list = [](const auto& texts) {
+    return texts.empty() ? json::Value() : json::ArrayOf(texts);
+  };
+  const json::Object service{{"Service", query.service()},
+                             {"Failover", json::Object{{"NearestN", query.nearest_datacenters()},
+                                                       {"Datacenters", list(query.datacenters())}}},
+                             {"OnlyPassing", query.only_passing()},
+                             {"IgnoreCheckIDs", list(query.ignored_checks())},
+                             {"Near", query.near()},
+                             {"Tags", list(query.tags())},
+                             {"NodeMeta", LabelsOrNull(query.host_meta())},
+                             {"ServiceMeta", LabelsOrNull(query.service_meta())},
+                             {"Connect", false}};
+  return {{"ID", query.id()},
+          {"Name", query.name()},
+          {"Session", query.session()},
+          {"Token", ""},
+          {"Template", json::Object{{"Type", query.is_template() ? "name_prefix_match" : ""},
+                                    {"Regexp", query.pattern()},
+                                    {"RemoveEmptyTags", query.remove_empty_tags()}}},
+          {"Service", service},
+          {"DNS", json::Object{{"TTL", query.ttl_text()}}},
+          {"CreateIndex", record.create_index()},
+          {"ModifyIndex", record.modify_index()}};
+}
+
+json::Object EventJson(const mesh::Event& event, std::uint64_t time) {
+  return {
+      {"ID", UuidText(event.id())},
+      {"Name", event.name()},
+      {"Payload", event.payload().empty() ? json::Value() : security::ToBase64(event.payload())},
+      {"NodeFilter", event.node_filter()},
+      {"ServiceFilter", event.service_filter()},
+      {"TagFilter", event.tag_filter()},
+      {"Version", 1},
+      {"LTime", time}};
+}
+
 std::string UuidText(std::string_view bytes) {
   std::string text = Hex(bytes);
   for (const std::size_t dash : {8, 13, 18, 23}) text.insert(dash, 1, '-');

@@ -17,6 +17,8 @@ json::Object CheckJson(const mesh::Record& owner, const mesh::Check& check);
 json::Object HealthJson(const mesh::Endpoint& endpoint, const std::string& datacenter);
 json::Object EntryJson(const mesh::Record& record);
 json::Object SessionJson(const mesh::Record& record);
+json::Object QueryJson(const mesh::Record& record);
+json::Object EventJson(const mesh::Event& event, std::uint64_t time);
 /// Requires: 16 bytes.
 std::string UuidText(std::string_view bytes);
 

@@ -84,5 +84,6 @@ Handler CatalogRegister, CatalogDeregister, Datacenters, Nodes, Services, Catalo
 Handler ServiceHealth, ServiceChecks, NodeChecks, ChecksInState;
 Handler GetKeys, PutKey, DeleteKeys, Transact;
 Handler CreateSession, DestroySession, RenewSession, SessionInfo, ListSessions;
+Handler CreateQuery, UpdateQuery, DeleteQuery, GetQuery, ListQueries, FireEvent, ListEvents;
 
 }  // namespace coterie::door::consul

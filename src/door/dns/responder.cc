@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "door/dns/message.h"
 #include "mesh/names.h"
+#include "mesh/queries.h"
 
 namespace coterie::door::dns {
 namespace {
@@ -51,12 +52,12 @@ class Lookup {
 
   /// The instances are drawn first, so a truncated response is still a fair sample.
   std::string Answer(std::size_t bytes_max, bool tcp) {
-    if (name_.kind == Kind::kService) FindInstances();
+    if (NamesInstances()) FindInstances();
     const std::size_t all = std::max<std::size_t>(endpoints_.size(), 1);
     mesh::DrawByWeight(endpoints_, std::min(kInstancesMax, bytes_max / kRecordBytesMin),
                        zone_.random);
     for (std::size_t count = std::max<std::size_t>(endpoints_.size(), 1);;) {
-      Response response(query_, zone_.registry.settings().dns_ttl_s());
+      Response response(query_, ttl_s_);
       ldns_pkt_set_aa(response.packet(), true);
       ldns_pkt_set_tc(response.packet(), count < all && (!tcp || count == 0));
       if (zone_.stale)
@@ -69,6 +70,7 @@ class Lookup {
   }
 
  private:
+  bool NamesInstances() const { return name_.kind == Kind::kService || name_.kind == Kind::kQuery; }
   bool Wants(ldns_rr_type type) const { return type_ == type || type_ == LDNS_RR_TYPE_ANY; }
   static ldns_rr_type TypeOf(const std::string& bytes) {
     return bytes.size() == 4 ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA;
@@ -76,7 +78,12 @@ class Lookup {
 
   /// Keeps the instances that contribute a record of the wanted type.
   void FindInstances() {
-    endpoints_ = mesh::Discover(zone_.registry, name_, zone_.site);
+    if (name_.kind == Kind::kService) {
+      endpoints_ = mesh::Discover(zone_.registry, name_, zone_.site);
+    } else if (const auto found = mesh::ResolveQuery(zone_.registry, name_.subject)) {
+      endpoints_ = mesh::SelectInstances(zone_.registry, found->query());
+      if (!found->query().ttl_text().empty()) ttl_s_ = found->query().ttl_s();
+    }
     exists_ = !endpoints_.empty() && zone_.visible(*endpoints_.front().record);
     if (!exists_) endpoints_.clear();
     if (!exists_ || type_ == LDNS_RR_TYPE_SRV || type_ == LDNS_RR_TYPE_TXT) return;
@@ -95,7 +102,7 @@ class Lookup {
 
   void Fill(Response& response, std::size_t count) {
     added_.clear();
-    if (name_.kind != Kind::kService) exists_ = AddOther(response);
+    if (!NamesInstances()) exists_ = AddOther(response);
     for (const mesh::Endpoint& endpoint : endpoints_ | std::views::take(count)) {
       if (type_ == LDNS_RR_TYPE_SRV) {
         AddService(response, endpoint);
@@ -158,7 +165,7 @@ class Lookup {
     target.aliases_ = aliases_;
     target.aliases_.push_back(alias);
     if (target.name_.kind == Kind::kHost) target.AddOther(response);
-    if (target.name_.kind != Kind::kService) return;
+    if (!target.NamesInstances()) return;
     target.FindInstances();
     mesh::DrawByWeight(target.endpoints_, kAliasedInstancesMax, zone_.random);
     for (const mesh::Endpoint& endpoint : target.endpoints_)
@@ -201,6 +208,7 @@ class Lookup {
   const ldns_pkt& query_;
   const mesh::DnsName name_;
   const ldns_rr_type type_;
+  std::uint32_t ttl_s_ = zone_.registry.settings().dns_ttl_s();
   bool exists_ = false;
   std::vector<mesh::Endpoint> endpoints_;
   std::set<std::string> added_;

@@ -15,6 +15,30 @@ constexpr Duration kPushMemoryTimeout = 60s;
 constexpr Duration kCutOffStreamLife = 10s;
 constexpr Duration kCallsRenewal = std::chrono::hours(1);
 
+using DiscoveryRequests = std::vector<api::DiscoveryRequest>;
+
+/// The client's next message, as one or more state-of-the-world requests.
+Task<Result<DiscoveryRequests>> ReceiveRequests(Client* client) {
+  if (client->delta) {
+    api::DeltaDiscoveryRequest request;
+    COT_CO_TRY(co_await client->Receive(&request));
+    co_return client->delta->Translate(request);
+  }
+  DiscoveryRequests requests(1);
+  COT_CO_TRY(co_await client->Receive(&requests.front()));
+  co_return requests;
+}
+
+Status Deliver(api::Subscriber& subscriber, const DiscoveryRequests& requests) {
+  for (const api::DiscoveryRequest& request : requests) COT_TRY(subscriber.OnRequest(request));
+  return Ok();
+}
+
+std::string EncodeResponse(Client& client, api::DiscoveryResponse response) {
+  return client.delta ? client.delta->Translate(std::move(response)).SerializeAsString()
+                      : response.SerializeAsString();
+}
+
 class DiscoveryStream {
  public:
   DiscoveryStream(Client& client, std::shared_ptr<mesh::Proxies::Proxy> proxy)
@@ -69,9 +93,9 @@ class DiscoveryStream {
 
   Task<void> ReadRequests() {
     while (failure_) {
-      api::DiscoveryRequest request;
-      failure_ = co_await client_.Receive(&request);
-      if (failure_) failure_ = proxy_->subscriber.OnRequest(request);
+      const Result<DiscoveryRequests> requests = co_await ReceiveRequests(&client_);
+      failure_ =
+          requests ? Deliver(proxy_->subscriber, *requests) : std::unexpected(requests.error());
       Wake();
       co_await runtime::Yield(world_.executor());
     }
@@ -202,7 +226,7 @@ class DiscoveryStream {
     COT_CO_TRY(plane_.proxies().Account(*proxy_));
     // The last one waits for the client without a reservation: the connection counts it.
     for (; !responses.empty(); responses.erase(responses.begin())) {
-      std::string message = std::exchange(responses.front(), {}).SerializeAsString();
+      std::string message = EncodeResponse(client_, std::exchange(responses.front(), {}));
       if (responses.size() == 1) memory_.Resize(0);
       co_await client_.stream.Send(std::move(message));
     }
@@ -247,8 +271,8 @@ class DiscoveryStream {
 
 /// Only the first request says who the client is.
 Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
-  api::DiscoveryRequest request;
-  COT_CO_TRY(co_await client->Receive(&request));
+  COT_CO_ASSIGN(const DiscoveryRequests requests, co_await ReceiveRequests(client));
+  const api::DiscoveryRequest& request = requests.front();
   COT_CO_ASSIGN(client->workload, api::Workload::Parse(request.node()));
   mesh::Report::Proxy about;
   about.set_id(request.node().id().substr(0, 128));
@@ -261,7 +285,7 @@ Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
   if (const auto& user = client->caller.identity)
     COT_CO_TRY(client->caller.access.AdmitRequest(*user));
   COT_CO_ASSIGN(auto proxy, client->plane.proxies().Add(client->workload, std::move(about)));
-  COT_CO_TRY(proxy->subscriber.OnRequest(request));
+  COT_CO_TRY(Deliver(proxy->subscriber, requests));
   co_return proxy;
 }
 
@@ -276,6 +300,11 @@ Task<Status> ServeDiscovery(Client* client) {
                  ended.error().code == ErrorCode::kTooLarge))
     client->plane.proxies().NoteRefusal(*proxy, ended.error().message);
   co_return ended;
+}
+
+Task<Status> ServeDeltaDiscovery(Client* client) {
+  client->delta.emplace();
+  return ServeDiscovery(client);
 }
 
 }  // namespace coterie::door::xds

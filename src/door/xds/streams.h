@@ -1,5 +1,8 @@
 #pragma once
 
+#include <optional>
+
+#include "mesh/xds/delta.h"
 #include "net/grpc.h"
 #include "node/access/logins.h"
 #include "service/mesh/control_plane.h"
@@ -16,6 +19,7 @@ struct Client {
   net::GrpcStream& stream;
   mesh::Caller caller;
   api::Workload workload{};
+  std::optional<api::DeltaTranslator> delta{};  ///< of an incremental stream
 
   /// Errors: kCancelled (the client has ended the stream), kInvalidArgument.
   Task<Status> Receive(google::protobuf::Message* message) const;
@@ -26,6 +30,7 @@ struct Client {
 
 // Each serves one stream, and returns why it ended.
 Task<Status> ServeDiscovery(Client* client);
+Task<Status> ServeDeltaDiscovery(Client* client);
 Task<Status> ServeAccessLogs(Client* client);
 Task<Status> ServeLoadReports(Client* client);
 

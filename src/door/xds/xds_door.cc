@@ -39,6 +39,8 @@ class XdsDoor final : public Door {
         acceptor_(host.world, kName, server_) {
     Add("/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources",
         ServeDiscovery);
+    Add("/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources",
+        ServeDeltaDiscovery);
     Add("/envoy.service.accesslog.v3.AccessLogService/StreamAccessLogs", ServeAccessLogs);
     Add("/envoy.service.load_stats.v3.LoadReportingService/StreamLoadStats", ServeLoadReports);
   }

@@ -1,6 +1,7 @@
 #include "mesh/xds/resource.h"
 
 #include <fmt/format.h>
+#include <algorithm>
 #include <array>
 #include "net/resolver.h"
 
@@ -46,6 +47,14 @@ std::string_view TypeUrlOf(Type type) {
       "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
   });
   return kUrls[type];
+}
+
+Result<Type> ParseTypeUrl(std::string_view url) {
+  const auto* const type = std::ranges::find(kTypes, url, TypeUrlOf);
+  if (type == kTypes.end())
+    return Fail(ErrorCode::kInvalidArgument,
+                "Only listeners, routes, clusters, endpoints and secrets of xDS v3 are served.");
+  return *type;
 }
 
 Result<runtime::Address> ParseSocketAddress(std::string_view text) {

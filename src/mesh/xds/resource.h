@@ -21,6 +21,10 @@ namespace coterie::xds {
 enum Type : std::uint8_t { kSecret, kCluster, kEndpoints, kListener, kRoute };
 inline constexpr std::array kTypes = {kSecret, kCluster, kEndpoints, kListener, kRoute};
 std::string_view TypeUrlOf(Type type);
+/// Error kInvalidArgument.
+Result<Type> ParseTypeUrl(std::string_view url);
+/// Whether each response lists all resources, so that a missing one is removed.
+inline bool IsComplete(Type type) { return type == kCluster || type == kListener; }
 
 /// gRPC's clients accept only a subset of Envoy's configuration, and read certificates from files.
 enum class Dialect : std::uint8_t { kEnvoy, kGrpc };

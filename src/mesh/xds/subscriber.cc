@@ -14,9 +14,6 @@ constexpr std::size_t kRejectionBytesMax = 2048;
 constexpr Duration kRejectionRetry = 10s;
 constexpr std::size_t kServerListenersMax = 64;
 
-/// Whether each response lists all resources, so that a missing one is removed.
-bool IsComplete(Type type) { return type == kCluster || type == kListener; }
-
 bool Holds(const Resources& resources, const ResourcePtr& resource) {
   const auto found = resources.find(resource->name);
   return found != resources.end() &&
@@ -68,10 +65,8 @@ void Subscriber::Resume(Type type, std::string_view version) {
 }
 
 Status Subscriber::OnRequest(const DiscoveryRequest& request) {
-  const auto* const type = std::ranges::find(kTypes, request.type_url(), TypeUrlOf);
-  if (type == kTypes.end())
-    return Fail(ErrorCode::kInvalidArgument,
-                "Only listeners, routes, clusters, endpoints and secrets of xDS v3 are served.");
+  const Result<Type> type = ParseTypeUrl(request.type_url());
+  COT_TRY(type);
   COT_TRY(CheckNames(*type, request));
   Subscription& state = types_[*type];
   if (!std::exchange(state.requested, true)) Resume(*type, request.version_info());

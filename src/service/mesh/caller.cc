@@ -15,8 +15,8 @@ using access::kRead;
 using access::kWrite;
 
 std::string GrantKey(Object object, std::string_view name) {
-  constexpr std::array kPrefixes = {"service/", "node/",   "kv/",      "session/",
-                                    "check/",   "policy/", "identity/"};
+  constexpr std::array kPrefixes = {"service/", "node/",     "kv/",    "session/", "check/",
+                                    "policy/",  "identity/", "query/", "event/"};
   return kPrefixes[std::to_underlying(object)] +
          (object == Object::kKey ? std::string(name) : user_text::Lowercase(name));
 }
@@ -87,6 +87,19 @@ Status AuthorizePolicy(const Caller& caller, const Registry& registry, PolicyVer
   return Ok();
 }
 
+/// A template answers for all names with its prefix, so it needs a grant on all of them.
+Status AuthorizeQuery(const Caller& caller, const Registry& registry, QueryChange& change) {
+  const auto require = [&caller](const Query& query) {
+    return caller.Require(kWrite, Object::kQuery, query.name(), query.is_template());
+  };
+  if (change.verb() != QueryChange::DELETE) COT_TRY(require(change.query()));
+  if (change.verb() == QueryChange::CREATE) return Ok();
+  const Record* const found = registry.Find(QueryKey(change.query().id()));
+  const Query& stored = found == nullptr ? change.query() : found->query();
+  change.set_permitted_name(stored.name());
+  return require(stored);
+}
+
 }  // namespace
 
 bool Caller::May(access::Access wanted, Object object, std::string_view name, bool tree) const {
@@ -113,6 +126,8 @@ bool Caller::MayRead(const Record& record) const {
   if (record.has_instance()) return May(kRead, Object::kService, record.instance().service());
   if (record.has_host()) return May(kRead, Object::kNode, record.host().name());
   if (record.has_session()) return May(kRead, Object::kSession, record.session().host());
+  if (record.has_query()) return May(kRead, Object::kQuery, record.query().name());
+  if (record.has_event()) return May(kRead, Object::kEvent, record.event().name());
   return record.has_entry() && May(kRead, Object::kKey, record.entry().key());
 }
 
@@ -136,6 +151,10 @@ Status Caller::Authorize(const Registry& registry, Command& command) const {
       return AuthorizeKeys(*this, command.keys());
     case Command::kPolicy:
       return AuthorizePolicy(*this, registry, *command.mutable_policy());
+    case Command::kQuery:
+      return AuthorizeQuery(*this, registry, *command.mutable_query());
+    case Command::kEvent:
+      return Require(kWrite, Object::kEvent, command.event().name());
     default:
       return Fail(ErrorCode::kPermissionDenied, "Clients cannot send this command.");
   }

@@ -11,7 +11,17 @@ namespace coterie::mesh {
 
 /// What a permission is about. Each is a key of the mesh's keyspace in grants, such as
 /// `service/web`; docs/use/service-mesh.md lists them.
-enum class Object : std::uint8_t { kService, kNode, kKey, kSession, kCheck, kPolicy, kIdentity };
+enum class Object : std::uint8_t {
+  kService,
+  kNode,
+  kKey,
+  kSession,
+  kCheck,
+  kPolicy,
+  kIdentity,
+  kQuery,
+  kEvent
+};
 
 /// A client of the mesh. While authentication is disabled, it may do everything.
 struct Caller {
@@ -24,7 +34,7 @@ struct Caller {
   /// Error kPermissionDenied, which names the missing grant.
   Status Require(access::Access wanted, Object object, std::string_view name,
                  bool tree = false) const;
-  /// Of a host, an instance, a session or an entry.
+  /// Of a host, an instance, a session, an entry, a query or an event.
   bool MayRead(const Record& record) const;
   /// Checks all that a command needs, and restricts it to the services that were checked.
   /// Errors: kPermissionDenied, kNoLeader.

@@ -31,14 +31,14 @@ Status RestrictToVersion10(Command& command) {
   command.mutable_policy()->clear_foreign();
   // They would drop the whole policy, with its rules.
   COT_ASSIGN(const Field policy, Field::Parse(command.policy().json()));
-  const auto is_new = [](const auto& member) {
-    std::string name = user_text::Lowercase(member.first);
+  for (const auto& [given, member] : policy.Members()) {
+    std::string name = user_text::Lowercase(given);
     std::erase(name, '_');
-    return name == "requiremtls";
-  };
-  if (std::ranges::none_of(policy.Members(), is_new)) return Ok();
-  return Fail(ErrorCode::kUnimplemented,
-              "Field 'require_mtls' needs cluster version 11; upgrade all nodes.");
+    if (name != "requiremtls" && name != "failover") continue;
+    return Fail(ErrorCode::kUnimplemented,
+                fmt::format("Field '{}' needs cluster version 11; upgrade all nodes.", given));
+  }
+  return Ok();
 }
 
 void RestrictToVersion10(Report& report) {
@@ -112,6 +112,11 @@ bool ControlPlane::has_rules() const {
 Task<Result<Reply>> ControlPlane::Execute(const Caller* caller, Command command) {
   if (caller->access.on()) COT_CO_TRY(co_await Sync());
   COT_CO_TRY(caller->Authorize(registry(), command));
+  if ((command.has_query() || command.has_event()) &&
+      !HasFeature(parts_.shards.directory().map()->active_version, Feature::kConsulQueries)) {
+    co_return Fail(ErrorCode::kUnimplemented,
+                   "Prepared queries and events need cluster version 11; upgrade all nodes.");
+  }
   if (!has_rules()) COT_CO_TRY(RestrictToVersion10(command));
   co_return co_await writer_.Submit(std::move(command));
 }
