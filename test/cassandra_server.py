@@ -41,6 +41,7 @@ class CassandraNode:
                     "listen_address": address,
                     "rpc_address": address,
                     "auto_snapshot": False,
+                    "materialized_views_enabled": True,
                     "sasi_indexes_enabled": True,
                     "seed_provider": [
                         {"class_name": "org.apache.cassandra.locator.SimpleSeedProvider", "parameters": [{"seeds": seed or address}]}

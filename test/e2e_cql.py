@@ -100,7 +100,6 @@ def a_changed_table_reaches_other_nodes(demo):
     changer.execute("TRUNCATE changing")
     claim(not list(reader.execute("SELECT * FROM changing")), "TRUNCATE empties it")
     for text, feature in [
-        ("CREATE MATERIALIZED VIEW v AS SELECT * FROM kv", "materialized views"),
         ("CREATE TRIGGER t ON kv USING 'c'", "triggers"),
         ("CREATE KEYSPACE o WITH replication = {'class': 'NetworkTopologyStrategy', 'west': 1}", "Unknown data center 'west'"),
         (f"CREATE KEYSPACE main WITH {REPLICATION}", "another data model"),

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """CQL's functions, index options, LIKE and vector search. With PEER=cassandra, Cassandra must give the same results."""
 
+import contextlib
 import math
 import os
 import random
@@ -32,6 +33,9 @@ SCHEMA = [
     f"CREATE CUSTOM INDEX ON t (tags) {SASI} {{{ANALYZER}.DelimiterAnalyzer', 'delimiter': '░'}}",
     "INSERT INTO t (k, c, name, bio, tags, v) VALUES (1, 2, 'éVA', 'tea first', '░errors░', [5, 5])",
     "INSERT INTO t (k, c, name, bio, v) VALUES (1, 3, 'Eva', 'a%b', [0, 2])",
+    "CREATE TABLE places (k int PRIMARY KEY, name text)",
+    "CREATE INDEX ON places (name) USING 'sai' WITH OPTIONS = {'ascii': 'true'}",
+    "INSERT INTO places (k, name) VALUES (1, 'Łódź, Straße, Ærø, ﬁ «й» 😀')",
 ]
 INVALID = "InvalidRequest"
 # Each selector with the JSON of its value, or with an error.
@@ -76,6 +80,8 @@ QUERIES = {
     **{f"SELECT c FROM t {clause}": rows for clause, rows in SEARCHES.items()},
     "SELECT cast(id AS text) FROM system_schema.tables WHERE keyspace_name = 'app' AND table_name = 'f'": [SCHEMA[1][-36:]],
     "SELECT options['normalize'] FROM system_schema.indexes WHERE index_name = 'by_name' ALLOW FILTERING": ["true"],
+    "SELECT k FROM places WHERE name = 'Lodz, Strasse, AEro, fi \"й\" 😀'": [1],
+    "SELECT k FROM places WHERE name = 'Lodz, Strasse, AEro, fi \"и\" 😀'": [],
     "SELECT role FROM system_auth.role_members": [],
 }
 
@@ -84,7 +90,7 @@ def check_queries(session, schema=SCHEMA):
     for text in schema:
         session.execute(text)
     wait_for(
-        "the indexes are built", lambda: len(list(session.execute("SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'app'"))) == 5
+        "the indexes are built", lambda: len(list(session.execute("SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'app'"))) == 6
     )
     wrong = []
     for text, expected in QUERIES.items():
@@ -94,7 +100,8 @@ def check_queries(session, schema=SCHEMA):
     claim(not wrong, "the results are Cassandra's", *wrong)
 
 
-def cassandra_gives_the_expected_results():
+@contextlib.contextmanager
+def cassandra_session():
     with tempfile.TemporaryDirectory(prefix="coterie-cassandra-") as directory:
         peer = CassandraNode(BINARY.parent / "cassandra", Path(directory) / "node", f"{NETWORK}.9")
         try:
@@ -102,9 +109,14 @@ def cassandra_gives_the_expected_results():
             session = connect(SimpleNamespace(nodes={"n1": {"address": peer.address}}), keyspace=None)
             session.execute(KEYSPACE)
             session.execute("USE app")
-            check_queries(session)
+            yield session
         finally:
             peer.stop()
+
+
+def cassandra_gives_the_expected_results():
+    with cassandra_session() as session:
+        check_queries(session)
 
 
 def queries_give_the_expected_results(demo):
@@ -119,6 +131,9 @@ def queries_give_the_expected_results(demo):
     session.execute("CREATE ROLE ada WITH LOGIN = true AND PASSWORD = 'secret'")
     roles = list(session.execute("SELECT * FROM system_auth.roles WHERE role = 'ada'"))
     claim(roles == [("ada", True, False, None, None)], "a role is shown without its password", roles)
+    session.execute("GRANT SELECT ON app.t TO ada")
+    granted = list(session.execute("SELECT * FROM system_auth.role_permissions WHERE role = 'ada'"))
+    claim(granted == [("ada", "data/app/t", {"SELECT"})], "and with its permissions", granted)
 
 
 def restored_indexes_keep_their_options(demo):

@@ -14,7 +14,7 @@ GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "ad
 ALL, READ, WRITE, ADMIN = set(GRANTS), {"reader"}, {"writer"}, {"manager"}
 # Who gets no authorization error. Listings leave out what their user may not see.
 KAFKA = [
-    (ALL, "ApiVersions DescribeClientQuotas DescribeCluster DescribeLogDirs ListGroups ListTransactions"),
+    (ALL, "ApiVersions DescribeCluster DescribeLogDirs ListGroups ListPartitionReassignments ListTransactions"),
     (READ | WRITE, "Metadata"),
     (READ, "DescribeConfigs DescribeProducers Fetch ListOffsets OffsetForLeaderEpoch"),
     (READ, "DeleteGroups DescribeGroups FindCoordinator Heartbeat JoinGroup LeaveGroup SyncGroup"),
@@ -23,8 +23,10 @@ KAFKA = [
     (READ, "AlterShareGroupOffsets DeleteShareGroupOffsets DescribeShareGroupOffsets"),
     (WRITE, "AddPartitionsToTxn DescribeTransactions EndTxn InitProducerId Produce"),
     (ADMIN, "AlterConfigs CreatePartitions CreateTopics DeleteRecords DeleteTopics ElectLeaders IncrementalAlterConfigs WriteTxnMarkers"),
+    (ADMIN, "AlterPartitionReassignments"),
     (set(), "AddOffsetsToTxn TxnOffsetCommit"),  # they need both read and write
     (set(), "CreateAcls DeleteAcls DescribeAcls AlterUserScramCredentials DescribeUserScramCredentials"),  # and these admin on everything
+    (set(), "AlterClientQuotas DescribeClientQuotas"),
 ]
 
 

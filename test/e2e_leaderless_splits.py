@@ -51,6 +51,9 @@ def check_rows(session):
     claim(sorted(k for (k,) in session.execute("SELECT k FROM app.t")) == list(range(KEYS)), "a scan returns each row once")
     found = sorted(k for (k,) in session.execute("SELECT k FROM app.t WHERE tag = 3"))
     claim(found == list(range(3, KEYS, 7)), "the index finds each row once", found)
+    found = [k for (k,) in session.execute("SELECT k FROM app.by_tag WHERE tag = 3 ORDER BY k DESC")]
+    claim(found == list(range(3, KEYS, 7))[::-1], "and so does the view", found)
+    claim(session.execute("SELECT count(*) FROM app.by_tag").one() == (KEYS,), "also in a scan")
 
 
 def shards_split_at_their_limit(demo):
@@ -60,6 +63,7 @@ def shards_split_at_their_limit(demo):
     session.execute(f"CREATE KEYSPACE app WITH {REPLICATION}")
     session.execute("CREATE TABLE app.t (k int PRIMARY KEY, tag int, v text)")
     session.execute("CREATE INDEX ON app.t (tag)")
+    session.execute("CREATE MATERIALIZED VIEW app.by_tag AS SELECT * FROM app.t WHERE tag IS NOT NULL AND k >= 0 PRIMARY KEY (tag, k)")
     tables = len(shards_of(demo, "app"))
     _, position = read_feed(demo, "cells", "now")
     client = redis_at(demo, "n1")

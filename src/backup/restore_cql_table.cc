@@ -81,6 +81,7 @@ class CqlTableRestore {
     }
     cql::Table staged = table_;
     staged.name = staging_;
+    staged.views.clear();  // as in SQL, a view is an object of its own
     staged.version.id = staged.created_id = schema.next_table++;
     ids_[tables::TablePrefix(table_.version.id)] = tables::TablePrefix(staged.version.id);
     for (cql::Index& index : staged.indexes) {
@@ -147,7 +148,7 @@ class CqlTableRestore {
 
  private:
   Status CheckNameIsFree(const cql::Keyspace& schema) const {
-    if (!schema.tables.contains(name_)) return Ok();
+    if (!schema.HasTableOrView(name_)) return Ok();
     return Fail(ErrorCode::kNotEmpty,
                 fmt::format("Table '{}' exists. Drop it, or pass --as NAME.", name_));
   }

@@ -5,6 +5,7 @@
 #include "cql/index.h"
 #include "cql/select.h"
 #include "cql/similarity.h"
+#include "cql/view_read.h"
 
 namespace coterie::cql {
 namespace {
@@ -189,19 +190,38 @@ CqlStatus BindNearest(Binder& binder, const ast::Select& select, SelectPlan& pla
   return {};
 }
 
+CqlStatus BindSource(const std::string& name, SelectPlan& plan) {
+  const Keyspace& keyspace = *plan.keyspace;
+  if (!keyspace.tables.contains(name)) plan.of = keyspace.FindView(name);
+  if (plan.of.view == nullptr) {
+    COT_ASSIGN(plan.table, GetTable(keyspace, name));
+    return {};
+  }
+  if (!plan.of.view->built) {
+    return Unknown(
+        "Materialized view {} is not built yet. If its creation was interrupted, repeat it with IF "
+        "NOT EXISTS",
+        name);
+  }
+  plan.table = &plan.of.view->table;
+  COT_ASSIGN(plan.view_filter, BindViewFilter(keyspace, plan.of));
+  return {};
+}
+
 }  // namespace
 
 CqlResult<const Table*> GetTable(const Keyspace& keyspace, const std::string& name) {
   const auto found = keyspace.tables.find(name);
-  if (found == keyspace.tables.end()) return Unknown("table {} does not exist", name);
-  return &found->second;
+  if (found != keyspace.tables.end()) return &found->second;
+  if (keyspace.HasTableOrView(name)) return Invalid("Cannot directly modify a materialized view");
+  return Unknown("table {} does not exist", name);
 }
 
 CqlResult<SelectPlan> BindSelect(KeyspacePtr keyspace, const ast::Select& select,
                                  ColumnSpecs& variables) {
   SelectPlan plan{
       .keyspace = std::move(keyspace), .json = select.json, .distinct = select.distinct};
-  COT_ASSIGN(plan.table, GetTable(*plan.keyspace, select.table.name));
+  COT_TRY(BindSource(select.table.name, plan));
   Binder binder(*plan.keyspace, *plan.table, variables);
   COT_TRY(BindSelection(binder, select, plan));
   COT_ASSIGN(plan.where, BindWhere(binder, select.where));

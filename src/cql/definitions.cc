@@ -6,6 +6,7 @@
 #include "base/feature.h"
 #include "cql/index.h"
 #include "cql/schema/options.h"
+#include "cql/view_read.h"
 #include "keyspace/tables.h"
 #include "placement/data_centers.h"
 
@@ -37,8 +38,8 @@ Response Changed(SchemaChange change) {
   return {.kind = Response::Kind::kSchemaChange, .change = std::move(change)};
 }
 
-/// A change of a table or of its indexes needs a permission on that table, and any other change one
-/// on the whole keyspace. `keyspace` null: it does not exist.
+/// A change of a table or of its indexes and views needs a permission on that table, and any other
+/// change one on the whole keyspace. `keyspace` null: it does not exist.
 CqlStatus AuthorizeDefinition(const Call& call, const Definition& definition,
                               const Keyspace* keyspace) {
   const bool creates = definition.action == Action::kCreate;
@@ -48,6 +49,9 @@ CqlStatus AuthorizeDefinition(const Call& call, const Definition& definition,
   } else if (definition.object == Definition::Object::kIndex && keyspace != nullptr) {
     if (const Table* const indexed = keyspace->FindIndexed(definition.name.name))
       table = indexed->name;
+  } else if (definition.object == Definition::Object::kView && keyspace != nullptr) {
+    const Table* const base = keyspace->FindView(definition.name.name).base;
+    table = base != nullptr ? base->name : definition.base.name;
   }
   return call.Authorize(definition.action == Action::kTruncate ? access::kWrite : access::kAdmin,
                         StoredName(call.KeyspaceOf(definition.name)), table);
@@ -62,6 +66,7 @@ Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edi
     Keyspace keyspace = *current;
     keyspace.takes_index_options =
         HasFeature(engine->control().map()->active_version, Feature::kCqlIndexOptions);
+    keyspace.takes_views = HasFeature(engine->control().map()->active_version, Feature::kCqlViews);
     COT_CO_ASSIGN(SchemaChange change, edit(keyspace));
     if (change.change.empty()) co_return change;
     placement::TableSchema schema = EncodeSchema(keyspace);
@@ -173,17 +178,28 @@ Task<CqlResult<Response>> DropKeyspace(Engine* engine, const Definition* definit
   co_return Invalid("Keyspace '{}' doesn't exist", name);
 }
 
-/// Builds the indexes of a table that are not built. Queries filter the table until then.
+/// The types and values of a new view's WHERE clause.
+CqlStatus CheckViewFilter(const Call& call, const Keyspace& keyspace, const std::string& view) {
+  COT_ASSIGN(const std::vector<Restriction> filter,
+             BindViewFilter(keyspace, keyspace.FindView(view)));
+  const Bindings none;
+  COT_TRY(MakeFilters(filter, call.ContextOf(none)));
+  return {};
+}
+
+/// Builds the indexes and views of a table that are not built. Until then, queries filter the table
+/// instead of using the index, and the view cannot be read.
 Task<CqlStatus> BuildIndexes(Engine* engine, std::string keyspace_name, std::string table_name) {
   for (;;) {
     COT_CO_ASSIGN(const KeyspacePtr keyspace, engine->catalog()->Get(keyspace_name));
     const auto table = keyspace->tables.find(table_name);
     if (table == keyspace->tables.end()) co_return CqlStatus();
-    const auto index = std::ranges::find(table->second.indexes, false, &Index::built);
-    if (index == table->second.indexes.end()) co_return CqlStatus();
+    if (std::ranges::all_of(table->second.indexes, &Index::built) &&
+        std::ranges::all_of(table->second.views, &View::built))
+      co_return CqlStatus();
     Status built = co_await engine->tables().AwaitSchema(
         keyspace->stored_name, true, engine->world().Now() + kDefinitionTimeout);
-    if (built) built = co_await BuildIndex(engine, keyspace, &table->second, &*index);
+    if (built) built = co_await BuildEntries(engine, keyspace, &table->second);
     if (!built && built.error().code == ErrorCode::kNotFound) {
       co_await engine->RefreshSchema();
       if (engine->catalog()->Find(keyspace_name) != keyspace) continue;
@@ -191,7 +207,10 @@ Task<CqlStatus> BuildIndexes(Engine* engine, std::string keyspace_name, std::str
     if (!built) co_return Failed(built.error());
     const Edit mark = [&](Keyspace& next) {
       for (auto& [name, changed] : next.tables) {
-        for (Index& each : changed.indexes) each.built |= each.id == index->id;
+        if (changed.version.id != table->second.version.id) continue;
+        // Those that were created meanwhile have higher IDs.
+        for (Index& each : changed.indexes) each.built |= each.id < keyspace->next_table;
+        for (View& each : changed.views) each.built |= each.table.version.id < keyspace->next_table;
       }
       return SchemaChange{"UPDATED"};
     };
@@ -210,10 +229,15 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
   // A replica that missed it would go on taking writes for the old table.
   if (truncates && !engine.tables().ReachesAllNodes())
     co_return Refuse(Code::kTruncate, "TRUNCATE needs all nodes to be up");
-  const Edit edit = [call, definition](Keyspace& keyspace) -> CqlResult<SchemaChange> {
+  const bool creates_view =
+      definition->object == Definition::Object::kView && definition->action == Action::kCreate;
+  const Edit edit = [call, definition,
+                     creates_view](Keyspace& keyspace) -> CqlResult<SchemaChange> {
     // In the newest schema an index may belong to another table.
     COT_TRY(AuthorizeDefinition(*call, *definition, &keyspace));
-    return Define(keyspace, *definition);
+    COT_ASSIGN(SchemaChange change, Define(keyspace, *definition));
+    if (creates_view) COT_TRY(CheckViewFilter(*call, keyspace, definition->name.name));
+    return change;
   };
   COT_CO_ASSIGN(SchemaChange change, co_await ChangeSchema(&engine, name, edit));
   const Status agreed = co_await engine.tables().AwaitSchema(
@@ -224,6 +248,7 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
                      Describe(agreed.error()));
   if (truncates) co_return Response();
   Response response = Changed(std::move(change));
+  if (creates_view) COT_CO_TRY(co_await BuildIndexes(&engine, name, definition->base.name));
   if (definition->object == Definition::Object::kIndex && definition->action == Action::kCreate) {
     const CqlStatus built = co_await BuildIndexes(&engine, name, definition->name.name);
     if (!built) {

@@ -26,6 +26,12 @@ class Description {
     for (const Index& index : table.indexes) {
       if (with_indexes) AddIndex(table, index);
     }
+    for (const View& view : table.views) {
+      if (with_indexes) AddView(table, view);
+    }
+  }
+  void AddView(const Table& base, const View& view) {
+    Add(base.keyspace, "materialized_view", view.table.name, CreateStatement(base, view));
   }
   void AddIndex(const Table& table, const Index& index) {
     Add(table.keyspace, "index", index.name, CreateStatement(table, index));
@@ -109,6 +115,9 @@ CqlResult<Response> RunDescribe(const Call& call, const ast::Describe& describe)
       may_be(Object::kIndex) && table != nullptr) {
     description.AddIndex(*table, *std::ranges::find(table->indexes, name, &Index::name));
   }
+  if (const ViewRef found = keyspace->FindView(name);
+      may_be(Object::kView) && found.view != nullptr)
+    description.AddView(*found.base, *found.view);
   if (may_be(Object::kType) && keyspace->types.contains(name))
     description.AddType(keyspace->types.at(name));
   if (description.empty()) return Invalid("'{}' not found in keyspace '{}'", name, keyspace->name);

@@ -5,6 +5,7 @@
 
 #include "base/knob.h"
 #include "cql/types/key.h"
+#include "cql/view_entries.h"
 #include "model/tables/row_writer.h"
 #include "model/tables/token.h"
 #include "runtime/jobs.h"
@@ -168,6 +169,21 @@ Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* l
   co_return found;
 }
 
+void AddMissingEntries(tables::WriteRequest& request, const Table& table,
+                       const tables::Partition& partition) {
+  for (const Index& index : table.indexes) {
+    if (index.built) continue;
+    AddIndexEntries(request, table, index, partition.id, partition.statics, true);
+    for (const tables::Row& row : partition.rows)
+      AddIndexEntries(request, table, index, partition.id, row, false);
+  }
+  for (const View& view : table.views) {
+    if (view.built) continue;
+    for (const tables::Row& row : partition.rows)
+      AddViewEntry(request, table, view, partition.id, row);
+  }
+}
+
 /// Tokens are uniform, so the part of the ring that is done tells how many rows are left.
 runtime::JobProgress BuildProgress(std::string_view next, std::uint64_t rows, std::uint64_t done) {
   constexpr int kRingBits = 16;
@@ -317,13 +333,12 @@ Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, cons
   co_return swept;
 }
 
-Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
-                        const Index* index) {
+Task<Status> BuildEntries(Engine* engine, KeyspacePtr keyspace, const Table* table) {
   ReadRequest read{.table = table->version,
                    .rows_max = static_cast<std::uint32_t>(kBuiltRowsAtOnce.value())};
-  runtime::Job job(engine->world(),
-                   {.kind = runtime::JobKind::kBackfill,
-                    .subject = fmt::format("CQL index {}.{}", keyspace->name, index->name)});
+  runtime::Job job(engine->world(), {.kind = runtime::JobKind::kBackfill,
+                                     .subject = fmt::format("CQL indexes and views of {}.{}",
+                                                            keyspace->name, table->name)});
   for (std::uint64_t rows = 0;;) {
     const std::uint64_t rows_before = rows;
     read.now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000);
@@ -337,10 +352,8 @@ Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table
                            node::AnyReplicas(keyspace->replicas)};
     read.resume.reset();
     for (const tables::Partition& partition : reply.partitions) {
-      AddIndexEntries(write.request, *table, *index, partition.id, partition.statics, true);
+      AddMissingEntries(write.request, *table, partition);
       rows += partition.rows.size();
-      for (const tables::Row& row : partition.rows)
-        AddIndexEntries(write.request, *table, *index, partition.id, row, false);
       if (!partition.resume) continue;
       reply.next = partition.id;
       read.resume = partition.resume;

@@ -44,8 +44,8 @@ runtime::Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keysp
                                                const Table* table, const Index* index,
                                                IndexPosition* position);
 
-/// Writes the entries of the rows that exist. Every node must know the index by then.
-runtime::Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
-                                 const Index* index);
+/// Writes the entries of the rows that exist, for the table's indexes and views that are not built.
+/// Every node must know them by then.
+runtime::Task<Status> BuildEntries(Engine* engine, KeyspacePtr keyspace, const Table* table);
 
 }  // namespace coterie::cql

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "base/coding.h"
+#include "base/contains.h"
 #include "base/knob.h"
 #include "cql/engine.h"
 #include "cql/index.h"
+#include "cql/view_entries.h"
 
 namespace coterie::cql {
 namespace {
@@ -17,21 +19,41 @@ constexpr std::uint64_t kCleanIndexFactor = 8;
 constexpr std::uint64_t kEmptyStepCredit = 2;
 constexpr Knob kSweepCreditMin("cql_index_sweep_credit", 1000, 16);
 
+/// The IDs of the indexes and views whose stale entries can be deleted.
+std::vector<tables::TableId> SweptIds(const Table& table) {
+  std::vector<tables::TableId> ids;
+  for (const Index& index : table.indexes) {
+    // Entries for a key column have no timestamp, so a deletion would also hide later ones.
+    if (!table.ColumnById(index.column).is_key()) ids.push_back(index.id);
+  }
+  for (const View& view : table.views) ids.push_back(view.table.version.id);
+  return ids;
+}
+
+/// Requires: `id` is one of those.
+runtime::Task<Result<SweptEntries>> SweepEntries(Engine* engine, const KeyspacePtr& keyspace,
+                                                 const Table* table, tables::TableId id,
+                                                 IndexPosition* position) {
+  for (const View& view : table->views) {
+    if (view.table.version.id == id) return SweepView(engine, keyspace, {table, &view}, position);
+  }
+  return SweepIndex(engine, keyspace, table, &*std::ranges::find(table->indexes, id, &Index::id),
+                    position);
+}
+
 }  // namespace
 
 IndexSweeper::IndexSweeper(Engine& engine) : engine_(engine), due_(engine.world().executor()) {}
 
 void IndexSweeper::NoteWrite(const Keyspace& keyspace, const Table& table,
                              std::span<const tables::RecordUpdate> records) {
-  for (const Index& index : table.indexes) {
-    // Entries for a key column have no timestamp, so a deletion would also hide later ones.
-    if (table.ColumnById(index.column).is_key()) continue;
-    const std::string prefix = tables::TablePrefix(index.id);
+  for (const tables::TableId id : SweptIds(table)) {
+    const std::string prefix = tables::TablePrefix(id);
     const auto entries = std::ranges::count_if(records, [&](const tables::RecordUpdate& record) {
       return record.key.starts_with(prefix);
     });
     if (entries == 0) continue;
-    const auto [at, is_new] = sweeps_.try_emplace({index.id, keyspace.name});
+    const auto [at, is_new] = sweeps_.try_emplace({id, keyspace.name});
     Sweep& sweep = at->second;
     if (is_new) {
       sweep.table = table.name;
@@ -60,15 +82,12 @@ runtime::Task<Result<runtime::JobStep>> IndexSweeper::Step() {
   if (keyspace != nullptr && keyspace->tables.contains(sweep.table)) {
     table = &keyspace->tables.at(sweep.table);
   }
-  const std::span<const Index> indexes =
-      table == nullptr ? std::span<const Index>() : table->indexes;
-  const auto index = std::ranges::find(indexes, last_.first, &Index::id);
-  if (index == indexes.end() || table->ColumnById(index->column).is_key()) {
+  if (table == nullptr || !RangeContains(SweptIds(*table), last_.first)) {
     sweeps_.erase(at);
     co_return runtime::JobStep::Continue({});
   }
   COT_CO_ASSIGN(const SweptEntries swept,
-                co_await SweepIndex(&engine_, keyspace, table, &*index, &sweep.position));
+                co_await SweepEntries(&engine_, keyspace, table, last_.first, &sweep.position));
   const bool clean = swept.stale * kCleanIndexFactor < swept.checked;
   const std::uint64_t cost =
       swept.checked == 0 ? kEmptyStepCredit : swept.checked * (clean ? kCleanIndexFactor : 1);

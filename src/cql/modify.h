@@ -61,6 +61,10 @@ struct WriteBatch {
   std::optional<ast::BatchType> type;  ///< nullopt: one statement, outside of a batch
   std::optional<tables::Timestamp> timestamp;
 };
+/// The write to the initial shard of `partition`, which is added if there is none yet. TableClient
+/// divides it if that shard has been split.
+node::TableWrite& WriteFor(std::vector<node::TableWrite>& writes, const Keyspace& keyspace,
+                           const std::string& partition);
 /// Both outlive the task.
 runtime::Task<CqlResult<Response>> RunWrites(const Call* call, const WriteBatch* batch);
 

@@ -8,8 +8,10 @@
 
 #include "base/contains.h"
 #include "cql/index.h"
+#include "cql/schema/define_view.h"
 #include "cql/schema/options.h"
 #include "cql/types/key.h"
+#include "cql/view_entries.h"
 #include "model/tables/row_writer.h"
 
 namespace coterie::cql {
@@ -69,7 +71,7 @@ CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statem
   return mutation;
 }
 
-/// Writes one row, and adds its index entries when it is destroyed.
+/// Writes one row, and adds its entries in indexes and views when it is destroyed.
 class MutationWriter::Row {
  public:
   /// The elements of a list by their paths.
@@ -92,6 +94,9 @@ class MutationWriter::Row {
   ~Row() {
     if (written_.empty()) return;
     if (clustering_ != nullptr) written_.clustering = *clustering_;
+    for (const View& view : table_.views) {
+      if (clustering_ != nullptr) AddViewEntry(request_, table_, view, partition_, written_);
+    }
     for (const Index& index : table_.indexes) {
       AddIndexEntries(
           request_, table_, index, partition_, written_, clustering_ == nullptr,
@@ -101,7 +106,8 @@ class MutationWriter::Row {
 
   void SetMarker() {
     writer_.SetMarker(time_);
-    if (!table_.indexes.empty()) written_.marker.emplace();
+    if (has_entries())
+      written_.marker = {.timestamp = time_.timestamp, .expires_s = time_.expires_s};
   }
   void Set(const Column& column, std::optional<std::string> path, const Value& value) {
     if (current_ != nullptr && column.type.id == TypeId::kList && column.type.is_multi_cell())
@@ -116,7 +122,7 @@ class MutationWriter::Row {
     if (too_large()) return;
     if (path) writer_.SetElement(column.id, *path, *value, time_);
     if (!path) writer_.Set(column.id, *value, time_);
-    if (!table_.indexes.empty())
+    if (has_entries())
       written_.cells.push_back(
           {column.id, std::move(path), *value, time_.timestamp, time_.expires_s});
   }
@@ -126,6 +132,7 @@ class MutationWriter::Row {
     if (!table_.indexes.empty()) cleared_.push_back(column.id);
   }
   tables::RowWriter& writer() { return writer_; }
+  const Table& table() const { return table_; }
   bool too_large() const { return key_bytes_ > kWriteBytesMax; }
 
   /// As in Cassandra, a list shows the earlier operations of its statement, but not those of other
@@ -144,6 +151,7 @@ class MutationWriter::Row {
   }
 
  private:
+  bool has_entries() const { return !table_.indexes.empty() || !table_.views.empty(); }
   tables::WriteTime ClearTime() const { return {time_.timestamp - 1, time_.now_s}; }
 
   /// Resolves the write against the list as the store will. Without a `path` it deletes the list.
@@ -237,6 +245,10 @@ CqlStatus MutationWriter::Apply(const Operation& operation, const Context& conte
   const Assignment::Kind kind = operation.kind;
   if (kind == Assignment::Kind::kDelete ||
       (kind == Assignment::Kind::kSet && !type.is_multi_cell())) {
+    if (value && value->size() > UINT16_MAX && IsInViewKey(row.table(), column))
+      return Invalid(
+          "Column {} is in the key of a materialized view, and may have at most 65535 bytes",
+          column.name);
     row.Set(column, std::nullopt, value);
   } else if (type.id == TypeId::kCounter) {
     if (!value) return Invalid("Invalid null value for counter increment");

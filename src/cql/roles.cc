@@ -42,7 +42,7 @@ CqlStatus CheckResource(const Call& call, const Access& statement) {
   const std::string& table = statement.resource->name;
   if (keyspace->is_system)
     return Invalid("Every user can read the system keyspaces, and none can change them");
-  if (!table.empty() && !keyspace->tables.contains(table))
+  if (!table.empty() && !keyspace->HasTableOrView(table))
     return Unknown("table {} does not exist", table);
   return {};
 }
@@ -170,15 +170,8 @@ Response ListPermissions(const Catalog& catalog, const Users& users, const Acces
       if ((!everywhere && catalog.Find(keyspace) == nullptr) || (statement.resource && !covers))
         continue;
       const std::string resource = ResourceText(grant);
-      const auto list = [&](access::Access access, std::initializer_list<const char*> permissions) {
-        for (const char* const permission : permissions) {
-          if ((grant.access & wanted.access & access) != 0)
-            rows.push_back({name, name, resource, permission});
-        }
-      };
-      list(access::kAdmin, {"CREATE", "ALTER", "DROP"});
-      list(access::kRead, {"SELECT"});
-      list(access::kWrite, {"MODIFY"});
+      for (const std::string& permission : PermissionNames(grant.access & wanted.access))
+        rows.push_back({name, name, resource, permission});
     }
   };
   for (const auto& [name, role] : users.roles) add(name, role.grants);
@@ -190,6 +183,14 @@ Response ListPermissions(const Catalog& catalog, const Users& users, const Acces
 }
 
 }  // namespace
+
+std::vector<std::string> PermissionNames(unsigned granted) {
+  std::vector<std::string> names;
+  if ((granted & access::kAdmin) != 0) names = {"CREATE", "ALTER", "DROP"};
+  if ((granted & access::kRead) != 0) names.emplace_back("SELECT");
+  if ((granted & access::kWrite) != 0) names.emplace_back("MODIFY");
+  return names;
+}
 
 Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   node::AccessControl* const control = call->engine.host().access;

@@ -6,6 +6,9 @@
 // other is a role.
 namespace coterie::cql {
 
+/// Cassandra's names for a set of access::Access bits.
+std::vector<std::string> PermissionNames(unsigned granted);
+
 /// Both outlive the task.
 runtime::Task<CqlResult<Response>> RunAccess(const Call* call, const ast::Access* statement);
 

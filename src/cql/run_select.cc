@@ -6,6 +6,7 @@
 #include "cql/page_builder.h"
 #include "cql/select.h"
 #include "cql/system_tables.h"
+#include "cql/view_read.h"
 
 namespace coterie::cql {
 namespace {
@@ -84,10 +85,8 @@ class Scan {
     request_.reverse = plan_.reverse;
     request_.now_s = context_.now_s;
     COT_ASSIGN(request_.slices, where.Slices(context_));
-    for (const Restriction& restriction : where.filters) {
-      COT_ASSIGN(Filter filter, MakeFilter(restriction, context_, false));
-      filters_.push_back(std::move(filter));
-    }
+    COT_ASSIGN(filters_, MakeFilters(where.filters, context_));
+    COT_ASSIGN(view_filters_, MakeFilters(plan_.view_filter, context_));
     if (request_.single) {
       COT_ASSIGN(partitions_, where.Partitions(context_));
     } else {
@@ -132,7 +131,8 @@ class Scan {
       co_await runtime::Yield(world.executor());
       // A scan can take minutes, and must not outlast its permission.
       if (!plan_.keyspace->is_system)
-        COT_CO_TRY(call_.Authorize(access::kRead, plan_.keyspace->stored_name, plan_.table->name));
+        COT_CO_TRY(
+            call_.Authorize(access::kRead, plan_.keyspace->stored_name, plan_.granted_table()));
     }
     Response response{.kind = Response::Kind::kRows,
                       .columns = plan_.columns,
@@ -191,7 +191,10 @@ class Scan {
     const Keyspace& keyspace = *plan_.keyspace;
     COT_CO_ASSIGN(node::Quorums quorums, call_.Require(keyspace, request_.from, level_));
     Result<ReadReply> reply;
-    if (plan_.index != nullptr) {
+    if (plan_.of.view != nullptr) {
+      const ViewAccess access{&engine, plan_.keyspace, plan_.of, request_.now_s};
+      reply = co_await ReadView(&access, &view_filters_, &request_, std::move(quorums));
+    } else if (plan_.index != nullptr) {
       const IndexLookup lookup{plan_.keyspace, plan_.table, plan_.index,
                                &filters_[plan_.indexed_filter], std::move(quorums)};
       reply = co_await ReadByIndex(&engine, &lookup, &request_);
@@ -279,6 +282,7 @@ class Scan {
   std::uint32_t partition_limit_ = kNoLimit;
   bool paged_ = false;
   std::vector<Filter> filters_;
+  std::vector<Filter> view_filters_;
   std::vector<std::string> partitions_;  // or where the one range begins
   std::size_t next_ = 0;                 // in partitions_
   tables::ReadRequest request_;
@@ -310,13 +314,15 @@ Task<CqlResult<Response>> RunSelect(const Call* call, const SelectPlan* plan,
   const Keyspace& keyspace = *plan->keyspace;
   const Consistency level = call->options.consistency;
   if (!keyspace.is_system)
-    COT_CO_TRY(call->Authorize(access::kRead, keyspace.stored_name, plan->table->name));
+    COT_CO_TRY(call->Authorize(access::kRead, keyspace.stored_name, plan->granted_table()));
   if (level == Consistency::kAny)
     co_return Invalid("ANY ConsistencyLevel is only supported for writes");
   Scan scan(*call, *plan, *bindings, level);
   COT_CO_TRY(scan.Begin());
   if (!IsSerial(level) || keyspace.is_system || scan.partitions().empty())
     co_return co_await scan.Run();
+  if (plan->of.view != nullptr)
+    co_return Invalid("A materialized view cannot be read at a serial level");
   if (plan->where.partition.empty() || scan.partitions().size() != 1) {
     co_return Invalid(
         "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time");

@@ -40,20 +40,6 @@ CqlStatus CheckBatch(const Call& call, const WriteBatch& batch) {
   return {};
 }
 
-/// The write to the initial shard of `partition`, which is added if there is none yet. TableClient
-/// divides it if that shard has been split.
-node::TableWrite& WriteFor(std::vector<node::TableWrite>& writes, const Keyspace& keyspace,
-                           const std::string& partition) {
-  const int shard_bits = std::countr_zero(keyspace.shards);
-  for (node::TableWrite& write : writes) {
-    const auto differing = static_cast<std::uint64_t>(tables::LoadOrdered(write.partition) ^
-                                                      tables::LoadOrdered(partition));
-    if (write.keyspace == keyspace.stored_name && std::countl_zero(differing) >= shard_bits)
-      return write;
-  }
-  return writes.emplace_back(keyspace.stored_name, partition);
-}
-
 Task<CqlResult<std::vector<node::TableWrite>>> BuildWrites(const Call* call,
                                                            const std::vector<Mutation>* mutations,
                                                            tables::Timestamp timestamp) {
@@ -88,6 +74,18 @@ Task<CqlResult<std::vector<node::TableWrite>>> BuildWrites(const Call* call,
 }
 
 }  // namespace
+
+node::TableWrite& WriteFor(std::vector<node::TableWrite>& writes, const Keyspace& keyspace,
+                           const std::string& partition) {
+  const int shard_bits = std::countr_zero(keyspace.shards);
+  for (node::TableWrite& write : writes) {
+    const auto differing = static_cast<std::uint64_t>(tables::LoadOrdered(write.partition) ^
+                                                      tables::LoadOrdered(partition));
+    if (write.keyspace == keyspace.stored_name && std::countl_zero(differing) >= shard_bits)
+      return write;
+  }
+  return writes.emplace_back(keyspace.stored_name, partition);
+}
 
 Task<CqlResult<Response>> RunWrites(const Call* call, const WriteBatch* batch) {
   COT_CO_TRY(CheckBatch(*call, *batch));

@@ -13,6 +13,8 @@ namespace coterie::cql {
 struct SelectPlan {
   KeyspacePtr keyspace;
   const Table* table = nullptr;
+  ViewRef of;  ///< if `table` is that of a view
+  std::vector<Restriction> view_filter;
   Where where;
   const Index* index = nullptr;
   std::size_t indexed_filter = 0;  ///< in where.filters
@@ -33,6 +35,8 @@ struct SelectPlan {
   std::optional<Expression> limit;
   std::optional<Expression> partition_limit;
 
+  /// The table whose permissions apply.
+  const std::string& granted_table() const { return (of.base != nullptr ? of.base : table)->name; }
   bool aggregates_rows() const { return group_columns || !aggregates.empty(); }
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cql/prepared.h"
+#include "cql/roles.h"
 #include "cql/schema/options.h"
 #include "cql/schema/statements.h"
 #include "cql/topology.h"
@@ -102,19 +103,23 @@ void AddNodes(Engine& engine, bool local, RowCollector& rows) {
   }
 }
 
-void AddTable(const Keyspace& keyspace, const Table& table, RowCollector& rows) {
+std::string IdOf(const Keyspace& keyspace, const Table& table) {
+  if (const auto id = table.options.find("id"); id != table.options.end())
+    return ParseScalar({TypeId::kUuid}, id->second.text).value_or("");
+  return NameBasedUuid(
+      fmt::format("{} {} {}", keyspace.name, keyspace.first_shard.value, table.created_id));
+}
+
+void AddTable(const Keyspace& keyspace, const Table& table, RowCollector& rows,
+              NamedValues values = {}) {
   Values flags{"compound"};
   if (table.has_counters()) flags.emplace_back("counter");
-  NamedValues values{
-      {"keyspace_name", keyspace.name},
-      {"table_name", table.name},
-      {"id", NameBasedUuid(fmt::format("{} {} {}", keyspace.name, keyspace.first_shard.value,
-                                       table.created_id))},
-      {"flags", Texts(TypeId::kSet, std::move(flags))},
-      {"read_repair_chance", EncodeDouble(0)},
-      {"dclocal_read_repair_chance", EncodeDouble(0)}};
-  if (const auto id = table.options.find("id"); id != table.options.end())
-    values.emplace_back("id", ParseScalar({TypeId::kUuid}, id->second.text).value_or(""));
+  values.insert(values.end(), {{"keyspace_name", keyspace.name},
+                               {"table_name", table.name},
+                               {"id", IdOf(keyspace, table)},
+                               {"flags", Texts(TypeId::kSet, std::move(flags))},
+                               {"read_repair_chance", EncodeDouble(0)},
+                               {"dclocal_read_repair_chance", EncodeDouble(0)}});
   for (const OptionInfo& info : TableOptions()) {
     const ast::Option option = OptionOf(table, info.name);
     values.emplace_back(info.name, option.map ? TextMap(*option.map)
@@ -151,6 +156,21 @@ void AddIndex(const Table& table, const Index& index, RowCollector& rows) {
             {"options", TextMap(options)}});
 }
 
+void AddView(const Keyspace& keyspace, const Table& base, const View& view, std::string_view of,
+             RowCollector& rows) {
+  for (const Column& column : view.table.columns) {
+    if (of == "columns") AddColumn(view.table, column, rows);
+  }
+  if (of != "views" && (of != "built_views" || !view.built)) return;
+  AddTable(keyspace, view.table, rows,
+           {{"view_name", view.table.name},
+            {"base_table_name", base.name},
+            {"base_table_id", IdOf(keyspace, base)},
+            {"include_all_columns", EncodeInteger(view.selects_all ? 1 : 0, 1)},
+            {"where_clause", view.where},
+            {"status_replicated", EncodeInteger(1, 1)}});
+}
+
 void AddSchema(const Keyspace& keyspace, std::string_view of, RowCollector& rows) {
   if (of == "keyspaces") {
     rows.Add({{"keyspace_name", keyspace.name},
@@ -168,6 +188,7 @@ void AddSchema(const Keyspace& keyspace, std::string_view of, RowCollector& rows
   }
   for (const auto& [name, table] : keyspace.tables) {
     if (of == "tables") AddTable(keyspace, table, rows);
+    for (const View& view : table.views) AddView(keyspace, table, view, of, rows);
     for (const Column& column : table.columns) {
       if (of == "columns") AddColumn(table, column, rows);
     }
@@ -198,6 +219,28 @@ void AddRoles(const access::Users& users, bool members, RowCollector& rows) {
     for (const Value& role : members ? roles : Values())
       rows.Add({{"role", role}, {"member", name}});
   }
+}
+
+void AddPermissions(const Catalog& catalog, const access::Users& users, RowCollector& rows) {
+  std::map<std::pair<std::string, std::string>, Values> granted;
+  const auto add = [&](const std::string& role, const std::vector<access::Grant>& grants) {
+    for (const access::Grant& grant : grants) {
+      std::string resource = "data";
+      if (grant.keyspace != access::kEveryKeyspace) {
+        if (catalog.Find(KeyspaceName(grant.keyspace)) == nullptr) continue;
+        resource += "/" + KeyspaceName(grant.keyspace);
+        if (grant.keys != access::AllKeys()) resource += "/" + grant.keys.begin;
+      }
+      std::ranges::copy(PermissionNames(grant.access),
+                        std::back_inserter(granted[{role, resource}]));
+    }
+  };
+  for (const auto& [name, role] : users.roles) add(name, role.grants);
+  for (const auto& [name, user] : users.users) add(name, user.grants);
+  for (auto& [key, names] : granted)
+    rows.Add({{"role", key.first},
+              {"resource", key.second},
+              {"permissions", Texts(TypeId::kSet, std::move(names))}});
 }
 
 /// Tokens are uniform, so the part of the ring that the first rows cover gives the size of all.
@@ -253,8 +296,10 @@ Task<CqlResult<std::vector<tables::Partition>>> SystemRows(const Call* call, con
   }
   if (table->keyspace == "system_auth") {
     COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
-    if (engine.host().access != nullptr)
-      AddRoles(engine.host().access->users(), name == "role_members", rows);
+    if (engine.host().access == nullptr) co_return rows.Finish();
+    const access::Users& users = engine.host().access->users();
+    name == "role_permissions" ? AddPermissions(*engine.catalog(), users, rows)
+                               : AddRoles(users, name == "role_members", rows);
     co_return rows.Finish();
   }
   if (name == "prepared_statements") {

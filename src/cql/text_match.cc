@@ -5,7 +5,9 @@
 #include <unicode/unistr.h>
 
 #include <algorithm>
+#include <array>
 #include <cstring>
+#include <utility>
 
 namespace coterie::cql {
 namespace {
@@ -24,16 +26,47 @@ bool AnyToken(std::string_view text, std::string_view delimiter, Test test) {
   return false;
 }
 
+/// Index entries store the result, so it rests only on decompositions, which Unicode never changes.
+icu::UnicodeString FoldToAscii(const icu::UnicodeString& text) {
+  constexpr auto kUndecomposed = std::to_array<std::pair<std::u16string_view, std::u16string_view>>(
+      {{u"ß", u"ss"}, {u"ẞ", u"SS"},    {u"æ", u"ae"},     {u"Æ", u"AE"},  {u"œ", u"oe"},
+       {u"Œ", u"OE"}, {u"þ", u"th"},    {u"Þ", u"TH"},     {u"ø", u"o"},   {u"Ø", u"O"},
+       {u"đð", u"d"}, {u"ĐÐ", u"D"},    {u"ł", u"l"},      {u"Ł", u"L"},   {u"ħ", u"h"},
+       {u"Ħ", u"H"},  {u"ŧ", u"t"},     {u"Ŧ", u"T"},      {u"ŋ", u"n"},   {u"Ŋ", u"N"},
+       {u"ı", u"i"},  {u"‘’‚‹›", u"'"}, {u"“”„«»", u"\""}, {u"‐‒–—", u"-"}});
+  UErrorCode error = U_ZERO_ERROR;
+  const icu::Normalizer2& nfkd = *icu::Normalizer2::getNFKDInstance(error);
+  icu::UnicodeString folded;
+  for (std::int32_t i = 0; i < text.length(); ++i) {
+    icu::UnicodeString parts(text[i]);
+    nfkd.getDecomposition(text[i], parts);
+    std::u16string ascii;
+    for (const char16_t part : std::u16string_view(parts.getBuffer(), parts.length())) {
+      if (nfkd.getCombiningClass(part) != 0) continue;
+      const auto* const known =
+          part < 0x80
+              ? kUndecomposed.end()
+              : std::ranges::find_if(
+                    kUndecomposed, [part](const auto& one) { return one.first.contains(part); });
+      ascii += known == kUndecomposed.end() ? std::u16string_view(&part, 1) : known->second;
+    }
+    if (ascii.empty() || std::ranges::max(ascii) >= 0x80) ascii = text[i];
+    folded.append(ascii.data(), static_cast<std::int32_t>(ascii.size()));
+  }
+  return folded;
+}
+
 }  // namespace
 
 std::string Analyze(const Analyzer& analyzer, std::string_view text) {
-  if (!analyzer.lowercases && !analyzer.normalizes) return std::string(text);
+  if (!analyzer.lowercases && !analyzer.normalizes && !analyzer.folds) return std::string(text);
   icu::UnicodeString unicode = icu::UnicodeString::fromUTF8(text);
   if (analyzer.lowercases) unicode.toLower(icu::Locale::getRoot());
   if (analyzer.normalizes) {
     UErrorCode error = U_ZERO_ERROR;
     unicode = icu::Normalizer2::getNFCInstance(error)->normalize(unicode, error);
   }
+  if (analyzer.folds) unicode = FoldToAscii(unicode);
   std::string analyzed;
   unicode.toUTF8String(analyzed);
   return analyzed;

@@ -252,6 +252,15 @@ CqlResult<Filter> MakeFilter(const Restriction& restriction, const Context& cont
   return filter;
 }
 
+CqlResult<std::vector<Filter>> MakeFilters(const std::vector<Restriction>& restrictions,
+                                           const Context& context) {
+  std::vector<Filter> filters;
+  for (const Restriction& restriction : restrictions) {
+    COT_ASSIGN(filters.emplace_back(), MakeFilter(restriction, context, false));
+  }
+  return filters;
+}
+
 bool Filter::Matches(const RowView* row) const {
   const Column& column = restriction->column();
   Value actual = row == nullptr ? std::nullopt : row->Get(column);

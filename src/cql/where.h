@@ -43,6 +43,8 @@ struct Filter {
 /// In a condition null is a value. In a filter it is an error.
 CqlResult<Filter> MakeFilter(const Restriction& restriction, const Context& context,
                              bool is_condition);
+CqlResult<std::vector<Filter>> MakeFilters(const std::vector<Restriction>& restrictions,
+                                           const Context& context);
 
 /// The partitions [from, to); `to` "": to the end.
 struct PartitionRange {

@@ -159,9 +159,16 @@ struct ColumnDefinition {
 
 enum class IndexTarget : std::uint8_t { kDefault, kValues, kKeys, kEntries, kFull };
 
-/// CREATE, ALTER, DROP and TRUNCATE of keyspaces, tables, types and indexes.
+/// The WHERE clause of a materialized view.
+struct ViewFilter {
+  std::string text;
+  std::vector<std::string> not_null;
+  std::vector<Relation> relations;
+};
+
+/// CREATE, ALTER, DROP and TRUNCATE of keyspaces, tables, types, indexes and views.
 struct Definition {
-  enum class Object : std::uint8_t { kKeyspace, kTable, kType, kIndex };
+  enum class Object : std::uint8_t { kKeyspace, kTable, kType, kIndex, kView };
   enum class Action : std::uint8_t {
     kCreate,
     kDrop,
@@ -186,6 +193,8 @@ struct Definition {
   std::string index;
   IndexTarget index_target = IndexTarget::kDefault;
   std::string index_class;
+  Name base;  ///< of a view, whose `columns` are those that it selects; none: *
+  ViewFilter filter;
 };
 
 /// Statements about roles and permissions.
@@ -226,6 +235,7 @@ struct Describe {
     kTypes,
     kType,
     kIndex,
+    kView,
     kFunctions,  ///< and aggregates; there never are any
     kAny,
   };

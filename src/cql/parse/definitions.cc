@@ -1,6 +1,7 @@
-// CREATE, ALTER and DROP of keyspaces, tables, types and indexes.
+// CREATE, ALTER and DROP of keyspaces, tables, types, indexes and views.
 #include <utility>
 
+#include "cql/parse/parse.h"
 #include "cql/parse/parser.h"
 
 namespace coterie::cql {
@@ -58,15 +59,19 @@ ast::ColumnDefinition Parser::ParseColumn() {
   return column;
 }
 
+void Parser::ParsePrimaryKey(Definition& definition) {
+  ++definition.primary_keys;
+  definition.partition_key = Is("(") ? ParseIdentifiers() : std::vector{Identifier()};
+  while (Accept(",")) definition.clustering.push_back(Identifier());
+  Expect(")");
+}
+
 void Parser::ParseTableBody(Definition& definition) {
   Expect("(");
   do {
     if (Is(")") && !definition.columns.empty()) break;
     if (definition.object == Definition::Object::kTable && Accept({"primary", "key", "("})) {
-      ++definition.primary_keys;
-      definition.partition_key = Is("(") ? ParseIdentifiers() : std::vector{Identifier()};
-      while (Accept(",")) definition.clustering.push_back(Identifier());
-      Expect(")");
+      ParsePrimaryKey(definition);
       continue;
     }
     definition.columns.push_back(ParseColumn());
@@ -105,12 +110,53 @@ void Parser::ParseIndex(Definition& definition) {
   if (Accept("with")) ParseOption(definition.options);
 }
 
+ast::ViewFilter Parser::ParseViewWhere() {
+  ast::ViewFilter filter;
+  const Token first = Peek();
+  do {
+    if (Is("is", 1)) {
+      filter.not_null.push_back(Identifier());
+      if (!Accept({"is", "not", "null"})) FailExpecting("IS NOT NULL");
+    } else {
+      filter.relations.push_back(ParseRelation());
+    }
+  } while (Accept("and"));
+  if (markers_ > 0) Fail(Code::kInvalid, "Bind variables are not allowed in a materialized view");
+  filter.text = TextSince(first);
+  return filter;
+}
+
+CqlResult<ast::ViewFilter> ParseViewFilter(std::string_view text) {
+  Parser parser(text);
+  ast::ViewFilter filter = parser.ParseViewWhere();
+  if (parser.error()) return std::unexpected(*parser.error());
+  return filter;
+}
+
+void Parser::ParseView(Definition& definition) {
+  definition.name = ParseName();
+  Expect("as");
+  Expect("select");
+  for (bool more = !Accept("*"); more; more = Accept(",")) {
+    const ast::Term term = ParseTerm();
+    if (term.kind != ast::Term::Kind::kColumn || Is("as"))
+      Fail(Code::kInvalid, "A materialized view can only select columns by name, without aliases");
+    definition.columns.push_back({.name = term.text});
+  }
+  Expect("from");
+  definition.base = ParseName();
+  if (Accept("where")) definition.filter = ParseViewWhere();
+  if (!Accept({"primary", "key", "("})) FailExpecting("PRIMARY KEY");
+  ParsePrimaryKey(definition);
+  if (Accept("with")) ParseTableOptions(definition);
+}
+
 Definition::Object Parser::ParseObject() {
   if (Accept("keyspace") || Accept("schema")) return Definition::Object::kKeyspace;
   if (Accept("table") || Accept("columnfamily")) return Definition::Object::kTable;
   if (Accept("type")) return Definition::Object::kType;
   if (Accept("index") || Accept({"custom", "index"})) return Definition::Object::kIndex;
-  if (Is("materialized")) FailUnsupported("materialized views");
+  if (Accept({"materialized", "view"})) return Definition::Object::kView;
   if (Is("trigger")) FailUnsupported("triggers");
   if (Is("function") || Is("aggregate") || Is("or")) FailUnsupported("user-defined functions");
   FailExpecting("KEYSPACE, TABLE, TYPE, INDEX or ROLE");
@@ -121,6 +167,8 @@ Definition Parser::ParseCreate() {
   Definition definition{.object = ParseObject(), .conditional = Accept({"if", "not", "exists"})};
   if (definition.object == Definition::Object::kIndex) {
     ParseIndex(definition);
+  } else if (definition.object == Definition::Object::kView) {
+    ParseView(definition);
   } else if (definition.object == Definition::Object::kKeyspace) {
     definition.name.keyspace = Identifier();
     Expect("with");
@@ -142,7 +190,7 @@ Definition Parser::ParseAlter() {
   if (definition.object == Definition::Object::kIndex) FailExpecting("KEYSPACE, TABLE or TYPE");
   const bool is_keyspace = definition.object == Definition::Object::kKeyspace;
   definition.name = is_keyspace ? ast::Name{.keyspace = Identifier()} : ParseName();
-  if (is_keyspace || (is_table && Is("with"))) {
+  if (is_keyspace || definition.object == Definition::Object::kView || (is_table && Is("with"))) {
     definition.action = Definition::Action::kSetOptions;
     Expect("with");
     ParseTableOptions(definition);

@@ -10,6 +10,7 @@ namespace coterie::cql {
 /// One statement. Errors: kSyntax; kInvalid for what is not supported or exceeds a limit. Total on
 /// any input.
 CqlResult<ast::Statement> Parse(std::string_view text);
+CqlResult<ast::ViewFilter> ParseViewFilter(std::string_view text);
 CqlResult<ast::TypeName> ParseTypeName(std::string_view text);
 
 }  // namespace coterie::cql

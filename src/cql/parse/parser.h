@@ -19,6 +19,7 @@ class Parser : public Tokens {
 
   ast::Statement ParseStatement();
   ast::TypeName ParseType();
+  ast::ViewFilter ParseViewWhere();
 
  private:
   /// Counts one level of nesting for as long as it lives.
@@ -73,6 +74,8 @@ class Parser : public Tokens {
   ast::ColumnDefinition ParseColumn();
   void ParseTableBody(ast::Definition& definition);
   void ParseIndex(ast::Definition& definition);
+  void ParsePrimaryKey(ast::Definition& definition);
+  void ParseView(ast::Definition& definition);
   ast::Definition::Object ParseObject();
   ast::Definition ParseCreate();
   ast::Definition ParseAlter();

@@ -254,14 +254,15 @@ ast::Describe Parser::ParseDescribe() {
   ast::Describe describe;
   describe.full = Accept("full");
   describe.only = Is("keyspace", 1) && Accept("only");
-  if (Is("materialized")) FailUnsupported("materialized views");
+  if (Accept({"materialized", "view"})) describe.object = Object::kView;
   if (Is("function") || Is("aggregate")) FailUnsupported("user-defined functions");
   for (const auto& [word, object] : kObjects) {
     if (describe.object == Object::kAny && !Is(".", 1) && Accept(word)) describe.object = object;
   }
   const Object object = describe.object;
   if (object == Object::kTable || object == Object::kType || object == Object::kIndex ||
-      object == Object::kAny || (object == Object::kKeyspace && IsIdentifier() && !Is("with"))) {
+      object == Object::kView || object == Object::kAny ||
+      (object == Object::kKeyspace && IsIdentifier() && !Is("with"))) {
     describe.name = ParseName();
   }
   if (Is("with")) FailUnsupported("DESCRIBE WITH INTERNALS");

@@ -40,6 +40,10 @@ class Tokens {
   std::size_t size() const { return tokens_.size(); }
   const Token& Peek(std::size_t ahead = 0) const;
   Token Take();
+  /// The statement's text from `first` up to the last token taken.
+  std::string_view TextSince(const Token& first) const {
+    return error_ ? "" : std::string_view(first.text.begin(), tokens_[next_ - 1].text.end());
+  }
   /// `word` is a symbol, or a keyword in lower case.
   bool Is(std::string_view word, std::size_t ahead = 0) const;
   /// Takes the words if all of them come next.

@@ -1,2 +1,2 @@
-coterie_library(coterie_cql_schema SOURCES catalog.cc define.cc index_options.cc options.cc schema.cc statements.cc
+coterie_library(coterie_cql_schema SOURCES catalog.cc define.cc define_view.cc index_options.cc options.cc schema.cc statements.cc
   DEPS coterie_cql_parse coterie_placement xxhash)

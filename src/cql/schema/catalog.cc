@@ -37,6 +37,8 @@ constexpr std::string_view kSystemTables[] = {
     "system_auth.roles (role text PRIMARY KEY, can_login boolean, is_superuser boolean, "
     "member_of frozen<set<text>>, salted_hash text)",
     "system_auth.role_members (role text, member text, PRIMARY KEY (role, member))",
+    "system_auth.role_permissions (role text, resource text, permissions frozen<set<text>>, "
+    "PRIMARY KEY (role, resource))",
     "system.prepared_statements (prepared_id blob PRIMARY KEY, logged_keyspace text, "
     "query_string text)",
     "system.\"IndexInfo\" (table_name text, index_name text, value blob, "
@@ -59,6 +61,17 @@ constexpr std::string_view kSystemTables[] = {
     "field_types frozen<list<text>>, PRIMARY KEY (keyspace_name, type_name))",
     "system_schema.indexes (keyspace_name text, table_name text, index_name text, kind text, "
     "options frozen<map<text, text>>, PRIMARY KEY (keyspace_name, table_name, index_name))",
+    "system_schema.views (keyspace_name text, view_name text, additional_write_policy text, "
+    "base_table_id uuid, base_table_name text, bloom_filter_fp_chance double, "
+    "caching frozen<map<text, text>>, cdc boolean, comment text, "
+    "compaction frozen<map<text, text>>, compression frozen<map<text, text>>, "
+    "crc_check_chance double, dclocal_read_repair_chance double, default_time_to_live int, "
+    "extensions frozen<map<text, blob>>, gc_grace_seconds int, id uuid, "
+    "include_all_columns boolean, max_index_interval int, memtable_flush_period_in_ms int, "
+    "min_index_interval int, read_repair text, read_repair_chance double, "
+    "speculative_retry text, where_clause text, PRIMARY KEY (keyspace_name, view_name))",
+    "system.built_views (keyspace_name text, view_name text, status_replicated boolean, "
+    "PRIMARY KEY (keyspace_name, view_name))",
     // The rest are always empty, since Coterie has no such objects.
     "system_schema.dropped_columns (keyspace_name text, table_name text, column_name text, "
     "dropped_time timestamp, kind text, type text, "
@@ -73,15 +86,6 @@ constexpr std::string_view kSystemTables[] = {
     "PRIMARY KEY (keyspace_name, aggregate_name, argument_types))",
     "system_schema.triggers (keyspace_name text, table_name text, trigger_name text, "
     "options frozen<map<text, text>>, PRIMARY KEY (keyspace_name, table_name, trigger_name))",
-    "system_schema.views (keyspace_name text, view_name text, additional_write_policy text, "
-    "base_table_id uuid, base_table_name text, bloom_filter_fp_chance double, "
-    "caching frozen<map<text, text>>, cdc boolean, comment text, "
-    "compaction frozen<map<text, text>>, compression frozen<map<text, text>>, "
-    "crc_check_chance double, dclocal_read_repair_chance double, default_time_to_live int, "
-    "extensions frozen<map<text, blob>>, gc_grace_seconds int, id uuid, "
-    "include_all_columns boolean, max_index_interval int, memtable_flush_period_in_ms int, "
-    "min_index_interval int, read_repair text, read_repair_chance double, "
-    "speculative_retry text, where_clause text, PRIMARY KEY (keyspace_name, view_name))",
     "system_virtual_schema.keyspaces (keyspace_name text PRIMARY KEY)",
     "system_virtual_schema.tables (keyspace_name text, table_name text, comment text, "
     "PRIMARY KEY (keyspace_name, table_name))",
@@ -97,13 +101,23 @@ bool IsCurrent(const Keyspace& known, const placement::Keyspace& stored) {
          known.durable_writes == (stored.promise.durability != keyspace::Durability::kMemory);
 }
 
+/// To clients, a view's change is that of a table.
+std::map<std::string, tables::TableVersion> VersionsOf(const Keyspace& keyspace) {
+  std::map<std::string, tables::TableVersion> versions;
+  for (const auto& [name, table] : keyspace.tables) {
+    versions[name] = table.version;
+    for (const View& view : table.views) versions[view.table.name] = view.table.version;
+  }
+  return versions;
+}
+
 /// Adds a change for each entry that `after` has gained, lost or replaced.
-template <class Map, class Same>
+template <class Map>
 void AddChanges(const Map& before, const Map& after, const std::string& keyspace,
-                const char* target, Same same, std::vector<SchemaChange>& changes) {
+                const char* target, std::vector<SchemaChange>& changes) {
   for (const auto& [name, object] : after) {
     const auto old = before.find(name);
-    if (old != before.end() && same(old->second, object)) continue;
+    if (old != before.end() && old->second == object) continue;
     changes.push_back({old == before.end() ? "CREATED" : "UPDATED", target, keyspace, name});
   }
   for (const auto& [name, object] : before) {
@@ -198,10 +212,8 @@ std::vector<SchemaChange> Catalog::ChangesSince(const Catalog& before) const {
       changes.push_back({created ? "CREATED" : "UPDATED", "KEYSPACE", name});
     }
     const Keyspace& was = created ? none : *old;
-    AddChanges(was.types, now->types, name, "TYPE", std::equal_to<>(), changes);
-    AddChanges(
-        was.tables, now->tables, name, "TABLE",
-        [](const Table& a, const Table& b) { return a.version == b.version; }, changes);
+    AddChanges(was.types, now->types, name, "TYPE", changes);
+    AddChanges(VersionsOf(was), VersionsOf(*now), name, "TABLE", changes);
   }
   return changes;
 }

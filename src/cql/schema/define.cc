@@ -5,6 +5,7 @@
 
 #include "base/contains.h"
 #include "base/user_text.h"
+#include "cql/schema/define_view.h"
 #include "cql/schema/index_options.h"
 #include "cql/schema/options.h"
 #include "cql/types/text.h"
@@ -52,55 +53,10 @@ CqlStatus CheckColumns(const Table& table) {
   return {};
 }
 
-/// Moves the key's columns to the front, in the key's order.
-CqlStatus SetPrimaryKey(Table& table, const Definition& definition) {
-  if (definition.primary_keys != 1) return Invalid("A table needs exactly one PRIMARY KEY");
-  auto next = table.columns.begin();
-  for (const auto* names : {&definition.partition_key, &definition.clustering}) {
-    for (const std::string& name : *names) {
-      const auto found = std::ranges::find(next, table.columns.end(), name, &Column::name);
-      if (found == table.columns.end())
-        return Invalid("Unknown or repeated column '{}' in PRIMARY KEY", name);
-      if (found->is_static())
-        return Invalid("Static column '{}' cannot be part of the PRIMARY KEY", name);
-      const Type& type = found->type;
-      if (type.is_multi_cell() || type.id == TypeId::kCounter || type.Contains(TypeId::kDuration)) {
-        return Invalid("Invalid type {} for PRIMARY KEY column '{}'", ToText(type), name);
-      }
-      found->kind =
-          names == &definition.clustering ? Column::Kind::kClustering : Column::Kind::kPartitionKey;
-      std::iter_swap(next++, found);
-    }
-  }
-  table.Arrange();
-  for (std::size_t i = 0; i < definition.order.size(); ++i) {
-    if (i >= table.clustering_columns || table.clustering()[i].name != definition.order[i].first) {
-      return Invalid("CLUSTERING ORDER must name the clustering columns in their order");
-    }
-    table.columns[table.partition_columns + i].descending = definition.order[i].second;
-  }
-  return {};
-}
-
 CqlResult<SchemaChange> CreateTable(Keyspace& keyspace, const Definition& definition) {
   const std::string& name = definition.name.name;
-  if (keyspace.tables.contains(name)) {
-    if (definition.conditional) return SchemaChange();
-    return std::unexpected(CqlError{
-        .code = Code::kAlreadyExists,
-        .message = fmt::format("Cannot add already existing table \"{}\" to keyspace \"{}\"", name,
-                               keyspace.name),
-        .subject = name,
-        .keyspace = keyspace.name});
-  }
-  if (const CqlStatus named = CheckName("Table", name, kTableNameBytesMax); !named) {
-    return Refuse(Code::kConfiguration, "{}", named.error().message);
-  }
-  const tables::TableId id = keyspace.next_table++;
-  Table table{.keyspace = keyspace.name,
-              .name = name,
-              .version = {id, keyspace.revision + 1},
-              .created_id = id};
+  if (definition.conditional && keyspace.HasTableOrView(name)) return SchemaChange();
+  COT_ASSIGN(Table table, NewTable(keyspace, name));
   for (const ast::ColumnDefinition& column : definition.columns)
     COT_TRY(AddColumn(keyspace, table, column));
   COT_TRY(SetPrimaryKey(table, definition));
@@ -224,6 +180,8 @@ CqlResult<SchemaChange> ChangeTable(Keyspace& keyspace, const Definition& defini
   }
   const auto found = keyspace.tables.find(name);
   if (found == keyspace.tables.end()) {
+    if (keyspace.HasTableOrView(name))
+      return Invalid("{} is a materialized view, not a table", name);
     if (definition.conditional && !of_index) return SchemaChange();
     return Invalid("Table '{}.{}' doesn't exist", keyspace.name, name);
   }
@@ -235,10 +193,14 @@ CqlResult<SchemaChange> ChangeTable(Keyspace& keyspace, const Definition& defini
     COT_ASSIGN(const bool created, CreateIndex(keyspace, table, definition));
     if (!created) return SchemaChange();
   } else if (definition.action == Action::kDrop) {
+    if (!table.views.empty())
+      return Invalid("Cannot drop a table when materialized views still depend on it ({})",
+                     table.views.front().table.name);
     keyspace.tables.erase(found);
     return SchemaChange{"DROPPED", "TABLE", keyspace.name, name};
   } else {
     COT_TRY(AlterTable(keyspace, table, definition));
+    COT_TRY(AlterViews(keyspace, table, definition));
   }
   table.version.revision = keyspace.revision + 1;
   return SchemaChange{"UPDATED", "TABLE", keyspace.name, name};
@@ -284,9 +246,10 @@ CqlStatus ReviseUsers(Keyspace& keyspace, const Type& type, Action action) {
       if (!UsesType(column.type, type.name)) continue;
       // A longer value of a partition key would have another token.
       const bool breaks =
-          action == Action::kAddColumns && (column.kind == Column::Kind::kPartitionKey ||
-                                            (column.type.name == type.name && !column.type.frozen &&
-                                             type.parts.back().is_multi_cell()));
+          action == Action::kAddColumns &&
+          (column.kind == Column::Kind::kPartitionKey || IsInViewKey(table, column) ||
+           (column.type.name == type.name && !column.type.frozen &&
+            type.parts.back().is_multi_cell()));
       if (action == Action::kDrop || breaks) {
         return Invalid("Cannot change or drop user type '{}' as it is used by column {}.{}",
                        type.name, name, column.name);
@@ -320,6 +283,54 @@ CqlResult<SchemaChange> ChangeType(Keyspace& keyspace, const Definition& definit
 
 }  // namespace
 
+CqlStatus SetPrimaryKey(Table& table, const Definition& definition) {
+  if (definition.primary_keys != 1) return Invalid("A table needs exactly one PRIMARY KEY");
+  auto next = table.columns.begin();
+  for (const auto* names : {&definition.partition_key, &definition.clustering}) {
+    for (const std::string& name : *names) {
+      const auto found = std::ranges::find(next, table.columns.end(), name, &Column::name);
+      if (found == table.columns.end())
+        return Invalid("Unknown or repeated column '{}' in PRIMARY KEY", name);
+      if (found->is_static())
+        return Invalid("Static column '{}' cannot be part of the PRIMARY KEY", name);
+      const Type& type = found->type;
+      if (type.is_multi_cell() || type.id == TypeId::kCounter || type.Contains(TypeId::kDuration)) {
+        return Invalid("Invalid type {} for PRIMARY KEY column '{}'", ToText(type), name);
+      }
+      found->kind =
+          names == &definition.clustering ? Column::Kind::kClustering : Column::Kind::kPartitionKey;
+      std::iter_swap(next++, found);
+    }
+  }
+  table.Arrange();
+  for (std::size_t i = 0; i < definition.order.size(); ++i) {
+    if (i >= table.clustering_columns || table.clustering()[i].name != definition.order[i].first) {
+      return Invalid("CLUSTERING ORDER must name the clustering columns in their order");
+    }
+    table.columns[table.partition_columns + i].descending = definition.order[i].second;
+  }
+  return {};
+}
+
+CqlResult<Table> NewTable(Keyspace& keyspace, const std::string& name) {
+  if (keyspace.HasTableOrView(name)) {
+    return std::unexpected(CqlError{
+        .code = Code::kAlreadyExists,
+        .message = fmt::format("Cannot add already existing table \"{}\" to keyspace \"{}\"", name,
+                               keyspace.name),
+        .subject = name,
+        .keyspace = keyspace.name});
+  }
+  if (const CqlStatus named = CheckName("Table", name, kTableNameBytesMax); !named) {
+    return Refuse(Code::kConfiguration, "{}", named.error().message);
+  }
+  const tables::TableId id = keyspace.next_table++;
+  return Table{.keyspace = keyspace.name,
+               .name = name,
+               .version = {id, keyspace.revision + 1},
+               .created_id = id};
+}
+
 CqlStatus CheckName(std::string_view what, std::string_view name, std::size_t bytes_max) {
   if (name.size() <= bytes_max && name.find_first_not_of(kNameCharacters) == std::string_view::npos)
     return {};
@@ -328,6 +339,7 @@ CqlStatus CheckName(std::string_view what, std::string_view name, std::size_t by
 
 CqlResult<SchemaChange> Define(Keyspace& keyspace, const Definition& definition) {
   if (definition.object == Definition::Object::kType) return ChangeType(keyspace, definition);
+  if (definition.object == Definition::Object::kView) return DefineView(keyspace, definition);
   const bool creates =
       definition.object == Definition::Object::kTable && definition.action == Action::kCreate;
   return creates ? CreateTable(keyspace, definition) : ChangeTable(keyspace, definition);

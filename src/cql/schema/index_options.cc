@@ -12,7 +12,7 @@ struct IndexOptionInfo {
   std::string_view values;  ///< that are supported, between spaces; "": any
 };
 constexpr IndexOptionInfo kIndexOptions[] = {
-    {false, "ascii", " false "},
+    {false, "ascii", " true false "},
     {false, "case_sensitive", " true false "},
     {false, "normalize", " true false "},
     {false, "similarity_function", " cosine dot_product euclidean "},
@@ -58,6 +58,7 @@ Analyzer::Analyzer(const Index& index) {
   } else if (!IsSasi(index) || kind.ends_with("nontokenizinganalyzer")) {
     lowercases = IndexOption(index, "case_sensitive") == "false" ||
                  IndexOption(index, "normalize_lowercase") == "true";
+    folds = IndexOption(index, "ascii") == "true";
     normalizes = IndexOption(index, "normalize") == "true";
   }
 }

@@ -18,10 +18,11 @@ CqlStatus ConfigureIndex(const Keyspace& keyspace, const Column& column,
 struct Analyzer {
   Analyzer() = default;
   explicit Analyzer(const Index& index);
-  bool is_identity() const { return !lowercases && !normalizes && delimiter.empty(); }
+  bool is_identity() const { return !lowercases && !normalizes && !folds && delimiter.empty(); }
 
   bool lowercases = false;
   bool normalizes = false;  ///< to Unicode's NFC
+  bool folds = false;       ///< to ASCII
   std::string delimiter;    ///< between tokens; "": the text is one token
 };
 

@@ -17,6 +17,8 @@ namespace {
 constexpr std::uint64_t kDefinitionFormat = 1;
 /// Each index is followed by its options. It is written only for a keyspace that needs it.
 constexpr std::uint64_t kFormatWithIndexOptions = 2;
+/// Each table is also followed by its views.
+constexpr std::uint64_t kFormatWithViews = 3;
 /// User-defined types are expanded where they are used, so these bound what a few of them can cost.
 constexpr std::size_t kTypeSizeMax = 2000;
 constexpr int kTypeDepthMax = 32;
@@ -197,6 +199,27 @@ CqlResult<Table> GetTable(VarintReader& in, const Keyspace& keyspace,
   return table;
 }
 
+void PutViews(std::string& out, const Table& base) {
+  PutList(out, base.views, [&](const View& view) {
+    PutTable(out, view.table, kFormatWithViews);
+    PutLengthPrefixed(out, view.where);
+    PutVarint(out, view.selects_all);
+    PutVarint(out, view.built);
+  });
+}
+
+CqlStatus GetViews(VarintReader& in, const Keyspace& keyspace, const placement::TableSchema& schema,
+                   Table& base) {
+  for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
+    COT_ASSIGN(Table table, GetTable(in, keyspace, schema, kFormatWithViews));
+    for (const Column& column : table.columns) {
+      if (!RangeContains(base.columns, column.id, &Column::id)) return Malformed(keyspace);
+    }
+    base.views.push_back({std::move(table), in.Bytes(), in.Flag(), in.Flag()});
+  }
+  return {};
+}
+
 /// A type may use one that is stored after it.
 CqlStatus GetTypes(VarintReader& in, Keyspace& keyspace) {
   std::map<std::string, Pairs> stored;
@@ -261,6 +284,15 @@ const Table* Keyspace::FindIndexed(std::string_view index) const {
   return nullptr;
 }
 
+ViewRef Keyspace::FindView(std::string_view view) const {
+  for (const auto& [table_name, table] : tables) {
+    for (const View& one : table.views) {
+      if (one.table.name == view) return {&table, &one};
+    }
+  }
+  return {};
+}
+
 std::string StoredName(std::string_view keyspace) {
   std::string stored;
   for (const char c : keyspace) {
@@ -305,8 +337,9 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
   std::uint64_t format = kDefinitionFormat;
   for (const auto& [name, table] : keyspace.tables) {
     for (const Index& index : table.indexes) {
-      if (index.scans || !index.options.empty()) format = kFormatWithIndexOptions;
+      if (index.scans || !index.options.empty()) format = std::max(format, kFormatWithIndexOptions);
     }
+    if (!table.views.empty()) format = kFormatWithViews;
   }
   PutVarint(out, format);
   PutPairs(out, keyspace.replication);
@@ -322,6 +355,9 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
   PutList(out, keyspace.tables, [&](const auto& entry) {
     const Table& table = entry.second;
     PutTable(out, table, format);
+    if (format == kFormatWithViews) PutViews(out, table);
+    for (const View& view : table.views)
+      schema.tables[view.table.version.id] = {table.version.revision, kIndexGraceSeconds};
     const auto grace_s = static_cast<std::uint32_t>(IntegerOption(table, "gc_grace_seconds"));
     schema.tables[table.version.id] = {table.version.revision, grace_s, table.dropped_columns};
     for (const Index& index : table.indexes)
@@ -345,12 +381,12 @@ CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
   if (schema.revision > 0) {
     VarintReader in(schema.definition);
     const std::uint64_t format = in.Varint();
-    if (format != kDefinitionFormat && format != kFormatWithIndexOptions)
-      return Malformed(keyspace);
+    if (format < kDefinitionFormat || format > kFormatWithViews) return Malformed(keyspace);
     for (auto& [name, value] : GetPairs(in)) keyspace.replication[name] = std::move(value);
     COT_TRY(GetTypes(in, keyspace));
     for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
       COT_ASSIGN(Table table, GetTable(in, keyspace, schema, format));
+      if (format == kFormatWithViews) COT_TRY(GetViews(in, keyspace, schema, table));
       keyspace.tables[table.name] = std::move(table);
     }
     if (!in.Finished()) return Malformed(keyspace);

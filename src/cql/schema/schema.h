@@ -43,6 +43,8 @@ struct Index {
   bool scans = false;  ///< it has no entries, and its queries read the table
 };
 
+struct View;
+
 struct Table {
   std::string keyspace;
   std::string name;
@@ -55,6 +57,7 @@ struct Table {
   std::vector<tables::ColumnId> dropped_columns;
   ast::Options options;  ///< those that differ from the defaults
   std::vector<Index> indexes;
+  std::vector<View> views;  ///< they need Feature::kCqlViews
 
   std::span<const Column> partition_key() const { return {columns.data(), partition_columns}; }
   std::span<const Column> clustering() const {
@@ -71,6 +74,20 @@ struct Table {
   void Arrange();
 };
 
+/// A materialized view of the table that lists it.
+struct View {
+  Table table;  ///< its columns have the base table's IDs, and its own ID is that of its entries
+  std::string where;
+  bool selects_all = false;
+  bool built = false;  ///< it has the rows that were written before it was created
+};
+
+/// Both are null if there is no such view.
+struct ViewRef {
+  const Table* base = nullptr;
+  const View* view = nullptr;
+};
+
 struct Keyspace {
   std::string name;
   bool is_system = false;
@@ -82,6 +99,7 @@ struct Keyspace {
   std::size_t shards = 1;
   bool durable_writes = true;
   bool takes_index_options = false;  ///< is set only for a change of the schema
+  bool takes_views = false;          ///< likewise
   std::uint64_t revision = 0;
   tables::TableId next_table = 1;
 
@@ -91,6 +109,11 @@ struct Keyspace {
 
   /// The table that has the index; null: there is none.
   const Table* FindIndexed(std::string_view index) const;
+  ViewRef FindView(std::string_view view) const;
+  /// Tables and views share their names.
+  bool HasTableOrView(std::string_view wanted) const {
+    return tables.contains(wanted) || FindView(wanted).view != nullptr;
+  }
 };
 using KeyspacePtr = std::shared_ptr<const Keyspace>;
 

@@ -22,6 +22,29 @@ std::string NamesOf(std::span<const Column> columns, bool with_order = false) {
   return text;
 }
 
+std::string PrimaryKeyText(const Table& table) {
+  std::string key = NamesOf(table.partition_key());
+  if (table.partition_columns > 1) key = "(" + key + ")";
+  if (table.clustering_columns > 0) key += ", " + NamesOf(table.clustering());
+  return fmt::format("PRIMARY KEY ({})", key);
+}
+
+std::string OptionsText(const Table& table, bool of_view) {
+  std::string text = "WITH ";
+  if (table.clustering_columns > 0) {
+    text += fmt::format("CLUSTERING ORDER BY ({})\n    AND ", NamesOf(table.clustering(), true));
+  }
+  for (const OptionInfo& info : TableOptions()) {
+    if (of_view && info.name == "default_time_to_live") continue;
+    const ast::Option option = OptionOf(table, info.name);
+    text += fmt::format("{}{} = {}", &info == TableOptions().data() ? "" : "\n    AND ", info.name,
+                        option.map                   ? MapText(*option.map)
+                        : info.type == TypeId::kText ? QuoteText(option.text)
+                                                     : option.text);
+  }
+  return text + ";";
+}
+
 }  // namespace
 
 std::string CreateStatement(const Keyspace& keyspace) {
@@ -51,24 +74,18 @@ std::string CreateStatement(const Table& table) {
                         : column.is_static() ? " static"
                                              : "");
   }
-  if (table.key_columns() > 1) {
-    std::string key = NamesOf(table.partition_key());
-    if (table.partition_columns > 1) key = "(" + key + ")";
-    if (table.clustering_columns > 0) key += ", " + NamesOf(table.clustering());
-    text += fmt::format(",\n    PRIMARY KEY ({})", key);
-  }
-  text += "\n) WITH ";
-  if (table.clustering_columns > 0) {
-    text += fmt::format("CLUSTERING ORDER BY ({})\n    AND ", NamesOf(table.clustering(), true));
-  }
-  for (const OptionInfo& info : TableOptions()) {
-    const ast::Option option = OptionOf(table, info.name);
-    text += fmt::format("{}{} = {}", &info == TableOptions().data() ? "" : "\n    AND ", info.name,
-                        option.map                   ? MapText(*option.map)
-                        : info.type == TypeId::kText ? QuoteText(option.text)
-                                                     : option.text);
-  }
-  return text + ";";
+  if (table.key_columns() > 1) text += ",\n    " + PrimaryKeyText(table);
+  return text + "\n) " + OptionsText(table, false);
+}
+
+std::string CreateStatement(const Table& base, const View& view) {
+  const Table& table = view.table;
+  return fmt::format(
+      "CREATE MATERIALIZED VIEW {0}.{1} AS\n    SELECT {2}\n    FROM {0}.{3}\n    WHERE {4}\n    "
+      "{5}\n {6}",
+      QuoteName(table.keyspace), QuoteName(table.name),
+      view.selects_all ? "*" : NamesOf(table.columns), QuoteName(base.name), view.where,
+      PrimaryKeyText(table), OptionsText(table, true));
 }
 
 std::string TargetText(const Table& table, const Index& index) {

@@ -10,6 +10,7 @@ namespace coterie::cql {
 std::string CreateStatement(const Keyspace& keyspace);
 std::string CreateStatement(const Type& type);
 std::string CreateStatement(const Table& table);
+std::string CreateStatement(const Table& base, const View& view);
 std::string CreateStatement(const Table& table, const Index& index);
 /// "keys(m)".
 std::string TargetText(const Table& table, const Index& index);

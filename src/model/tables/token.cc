@@ -15,18 +15,29 @@ std::uint64_t Avalanche(std::uint64_t k) {
   return k ^ (k >> 33);
 }
 
+/// Removes a partition's ID from the front of `in`; empty: there is none.
+std::string_view TakePartitionId(std::string_view& in) {
+  if (in.size() <= kTokenBytes) return {};
+  std::string_view rest = in.substr(kTokenBytes);
+  if (!GetLengthPrefixed(rest)) return {};
+  const std::string_view id = in.substr(0, in.size() - rest.size());
+  in = rest;
+  return id;
+}
+
 /// The ID of the partition that an index entry names; nullopt: the record is no entry. A row of a
 /// table may have the index's token, but its clustering key holds no key with that key's token.
 std::optional<std::string_view> TargetOfEntry(const RecordKey& record) {
-  if (record.kind != RecordKind::kRow || LoadOrdered(record.partition) != kIndexToken ||
-      record.clustering.size() <= 1 + kTokenBytes || record.clustering.front() != kIndexEntryMark) {
+  if (record.kind != RecordKind::kRow || LoadOrdered(record.partition) != kIndexToken)
     return std::nullopt;
+  if (PartitionKeyOf(record.partition).empty()) {
+    if (const auto entry = ParseViewEntry(record.clustering)) return entry->base_partition;
   }
-  const std::string_view target = record.clustering.substr(1);
-  std::string_view rest = target.substr(kTokenBytes);
-  const std::optional<std::string_view> key = GetLengthPrefixed(rest);
-  if (!key || TokenOf(*key) != LoadOrdered(target)) return std::nullopt;
-  return target.substr(0, target.size() - rest.size());
+  if (!record.clustering.starts_with(kIndexEntryMark)) return std::nullopt;
+  std::string_view rest = record.clustering.substr(1);
+  const std::string_view target = TakePartitionId(rest);
+  if (target.empty() || TokenOf(PartitionKeyOf(target)) != LoadOrdered(target)) return std::nullopt;
+  return target;
 }
 
 }  // namespace
@@ -58,6 +69,32 @@ std::int64_t TokenOf(std::string_view partition_key) {
   const auto token = static_cast<std::int64_t>(Avalanche(low) + Avalanche(high));
   if (partition_key.empty()) return INT64_MIN;
   return token == INT64_MIN ? INT64_MAX : token;
+}
+
+// The zero byte keeps the key below kAfterPrefix of the view's clustering key. The final length
+// finds the base row without the types of the columns.
+std::string EncodeViewEntry(const ViewEntryKey& key) {
+  std::string out(1, kViewEntryMark);
+  out.append(key.partition).append(key.clustering).push_back('\0');
+  out.append(key.base_partition).append(key.base_clustering);
+  PutFixed32(out, static_cast<std::uint32_t>(key.clustering.size()));
+  return out;
+}
+
+std::optional<ViewEntryKey> ParseViewEntry(std::string_view clustering) {
+  constexpr std::size_t kLengthBytes = 4;
+  if (clustering.size() <= kLengthBytes || clustering.front() != kViewEntryMark)
+    return std::nullopt;
+  const std::size_t length = LoadFixed32(&clustering[clustering.size() - kLengthBytes]);
+  std::string_view rest = clustering.substr(1, clustering.size() - 1 - kLengthBytes);
+  ViewEntryKey key;
+  key.partition = TakePartitionId(rest);
+  if (key.partition.empty() || length >= rest.size()) return std::nullopt;
+  key.clustering = rest.substr(0, length);
+  rest.remove_prefix(length + 1);
+  key.base_partition = TakePartitionId(rest);
+  key.base_clustering = rest;
+  return key.base_partition.empty() ? std::nullopt : std::optional(key);
 }
 
 bool IsIndexEntry(const RecordKey& record) { return TargetOfEntry(record).has_value(); }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "model/tables/keys.h"
@@ -14,9 +15,24 @@ namespace coterie::tables {
 inline constexpr std::int64_t kIndexToken = 0;
 inline constexpr char kIndexEntryMark = '0';
 
+/// A materialized view has its entries in one partition, at the index's token and with an empty
+/// key, which no table can have. They sort as the view's rows do.
+inline constexpr char kViewEntryMark = '1';
+struct ViewEntryKey {
+  std::string_view partition;  ///< of the view's row
+  std::string_view clustering;
+  std::string_view base_partition;
+  std::string_view base_clustering;
+};
+/// Returns the entry's clustering key.
+std::string EncodeViewEntry(const ViewEntryKey& key);
+/// nullopt: it is of no entry. Total on any input.
+std::optional<ViewEntryKey> ParseViewEntry(std::string_view clustering);
+
 /// As Cassandra's Murmur3Partitioner.
 std::int64_t TokenOf(std::string_view partition_key);
 
+/// Also true of the entry of a view.
 bool IsIndexEntry(const RecordKey& record);
 
 /// The ID of the partition whose shard holds the record: its own, or an index entry's target.

@@ -62,8 +62,12 @@ void HideOtherHalf(const Slot& slot, const tables::ReadRequest& request, tables:
           .table = request.table.id, .partition = partition.id, .clustering = row.clustering};
       return tables::OwnerOf(record).value_or("") >= end;
     };
-    // Entries sort by their rows' tokens, so none of this shard follows.
-    if (std::erase_if(partition.rows, is_beyond) > 0 && request.single) partition.resume.reset();
+    // An index's entries sort by their rows' tokens, so none of this shard follows. A view's do
+    // not.
+    const bool by_token =
+        partition.resume && partition.resume->starts_with(tables::kIndexEntryMark);
+    if (std::erase_if(partition.rows, is_beyond) > 0 && request.single && by_token)
+      partition.resume.reset();
   }
 }
 
