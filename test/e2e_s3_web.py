@@ -148,6 +148,21 @@ def conditions_limit_statements(demo):
     root.delete_bucket_policy(Bucket="site")
 
 
+def owners_are_checked_and_absence_is_told_to_listers(demo):
+    s3 = client(demo)
+    s3.create_bucket(Bucket="owned")
+    s3.put_object(Bucket="owned", Key="private", ExpectedBucketOwner="root")
+    copy = {"Bucket": "owned", "Key": "copy", "CopySource": "owned/private"}
+    s3.copy_object(**copy, ExpectedSourceBucketOwner="root")
+    for header in ("ExpectedBucketOwner", "ExpectedSourceBucketOwner"):
+        claim(code_of(s3.copy_object, **copy, **{header: "bob"}) == "AccessDenied", f"{header} is checked")
+    claim(outcome(demo, "GET", "/owned/absent") == "AccessDenied", "a client that may not list learns nothing")
+    s3.put_bucket_acl(Bucket="owned", ACL="public-read")
+    claim([outcome(demo, "GET", f"/owned/{key}") for key in ("absent", "private")] == ["NoSuchKey", "AccessDenied"], "one that may does")
+    waiting = {"Expect": "100-continue", "Content-Length": "9"}
+    claim(outcome(demo, "PUT", "/owned/new", None, waiting) == "AccessDenied", "an anonymous upload is refused before its body")
+
+
 def locked_versions_cannot_be_deleted(demo):
     root, bob = client(demo), client(demo, "bob")
     vault, bypass = {"Bucket": "vault"}, {"BypassGovernanceRetention": True}
@@ -239,6 +254,7 @@ if __name__ == "__main__":
         urls_of_both_signature_versions_work,
         forms_upload_what_their_policy_allows,
         conditions_limit_statements,
+        owners_are_checked_and_absence_is_told_to_listers,
         locked_versions_cannot_be_deleted,
         notifications_survive_a_refusing_queue_and_a_crash,
         cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}),

@@ -95,8 +95,19 @@ std::string PartsXml(const Request& request, const Object& object) {
 
 Task<FileResult<Entry>> FindRequested(Request* request) {
   const std::string version = request->Parameter("versionId");
-  COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, FindVersion,
-                                                          &request->path, version));
+  // As in S3, a client that may list a key is told that it is absent.
+  const auto guard = [request, &version](const Bucket& bucket, const Object* object) -> FileStatus {
+    if (object == nullptr && version.empty() &&
+        request->caller.May(kListBucket, bucket, request->path.key, nullptr))
+      return NoSuchKey();
+    return request->path.guard(bucket, object);
+  };
+  const Path path{request->path.bucket, request->path.key, guard};
+  FileResult<Entry> found =
+      co_await Transact<kReadOnly>(request->service, FindVersion, &path, version);
+  if (!found && found.error().code.name == kNoSuchKey.name)
+    request->http.Add("x-amz-delete-marker", "false");
+  COT_CO_ASSIGN(Entry entry, std::move(found));
   AddVersion(request->http, *entry.object);
   if (!entry.object->delete_marker()) co_return entry;
   co_return version.empty() ? NoSuchKey()

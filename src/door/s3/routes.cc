@@ -155,7 +155,7 @@ bool IsSubresource(std::string_view name, std::string_view value,
 
 FileStatus CheckHeader(const Request& request, std::string_view name, std::string_view value) {
   constexpr std::string_view kUnsupported[] = {"x-amz-server-side-encryption", "x-amz-grant-",
-                                               "x-amz-website-", "x-amz-expected-bucket-owner"};
+                                               "x-amz-website-"};
   if (name == kEncryptionHeader && value == kAes256) return CheckEncryption(request);
   for (const std::string_view prefix : kUnsupported) {
     if (name.starts_with(prefix) && value != "false" && value != "False")

@@ -42,6 +42,21 @@ Action ActionOf(const Operation& operation, bool of_version) {
   return action;
 }
 
+/// An owner's ID is the name of the user who created the bucket.
+Task<FileStatus> CheckExpectedOwner(Request* request, std::string name, std::string_view expected) {
+  const Path unguarded{std::move(name)};
+  COT_CO_ASSIGN(const Bucket bucket,
+                co_await Transact<kReadOnly>(request->service, LoadBucket, &unguarded));
+  if (expected == (bucket.owner().empty() ? "anonymous" : bucket.owner())) co_return FileStatus();
+  co_return Refuse(kAccessDenied, "The bucket does not have the expected owner.");
+}
+
+std::string SourceBucketOf(const Request& request) {
+  const std::string source = text::PercentDecode(request.Header("x-amz-copy-source"), false);
+  std::string_view rest = std::string_view(source).substr(source.starts_with('/') ? 1 : 0);
+  return std::string(text::Cut(rest, '/'));
+}
+
 AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* name) {
   if (refusal != nullptr) co_return std::unexpected(RefusalOf(*refusal));
   Path& path = request->path;
@@ -61,6 +76,10 @@ AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* na
     COT_CO_TRY(Authenticate(*request));
     COT_CO_TRY(request->caller.Admit());
   }
+  if (const auto owner = request->http.Header("x-amz-expected-bucket-owner"))
+    COT_CO_TRY(co_await CheckExpectedOwner(request, path.bucket, *owner));
+  if (const auto owner = request->http.Header("x-amz-source-expected-bucket-owner"))
+    COT_CO_TRY(co_await CheckExpectedOwner(request, SourceBucketOf(*request), *owner));
   request->caller.context = {
       .encrypted = request->http.stream().encrypted(),
       .continues_upload =

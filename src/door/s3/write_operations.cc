@@ -78,6 +78,9 @@ AsyncReply EditRequested(Request* request, ObjectEdit edit) {
 AsyncReply OnPutObject(Request* request) {
   COT_CO_ASSIGN(const Write write, ReadWrite(*request));
   if (request->http.Header("x-amz-copy-source")) co_return co_await CopyRequested(request, write);
+  // A small object is otherwise authorized only as it commits, which saves a transaction.
+  if (request->caller.access.on() && !request->caller.identity && request->http.Header("expect"))
+    COT_CO_TRY(co_await Transact<kReadOnly>(request->service, Locate, &write.path, false));
   COT_CO_ASSIGN(RequestBody body, RequestBody::Open(*request));
   COT_CO_ASSIGN(const Object object, co_await PutObject(request->service, &write, &body));
   request->http.Add("ETag", QuotedEtag(object));

@@ -7,6 +7,7 @@
 
 #include "base/coding.h"
 #include "model/files/checksum.h"
+#include "service/files/bucket_placement.h"
 #include "service/files/references.h"
 #include "service/files/writer.h"
 
@@ -40,6 +41,7 @@ Task<FileStatus> CommitTruncation(Metadata* metadata, const Path* path, const Ob
   Object& file = *entry.object;
   if (file.sequence() != read->sequence() || file.etag() != read->etag())
     co_return Refuse(kSlowDown, "The file changed while it was being truncated.");
+  COT_CO_TRY(co_await CheckBlobPlacement(metadata, &entry.bucket, tail));
   Object removed;
   while (file.blobs_size() > kept)
     removed.mutable_blobs()->AddAllocated(file.mutable_blobs()->ReleaseLast());
