@@ -18,6 +18,7 @@
 #include <fstream>
 #include <optional>
 
+#include "runtime/log_syncs.h"
 #include "runtime/real/direct_writer.h"
 #include "runtime/real/disk_faults.h"
 #include "runtime/real/system_error.h"
@@ -193,6 +194,7 @@ class RealFile final : public File {
 };
 
 Task<Status> RealFile::WriteAndSync(std::uint64_t offset, std::string data) {
+  ++LogSyncs();
   if (data.size() <= kInlineWriteMax &&
       sync_ns_->load(std::memory_order_relaxed) < RealDisk::kInlineSyncMax.count()) {
     const bool quiet = co_await reactor_.Quiet();

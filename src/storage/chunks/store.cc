@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "runtime/log_syncs.h"
 #include "storage/chunks/mutants.h"
 
 #include "base/coding.h"
@@ -17,8 +18,10 @@ using runtime::Task;
 using Mode = runtime::Disk::Mode;
 
 constexpr std::size_t kPoolThreadsMax = 3;
-/// A sync of much more would hold up the syncs of the write-ahead log.
-constexpr std::uint64_t kSyncEveryBytes = 8 * kFrameBytes;
+/// Small objects and ranges are small requests themselves.
+constexpr std::uint32_t kUnpacedFrames = 2;
+/// Of the transactions that record a chunk and its object. Uploads must not yield to those.
+constexpr std::int64_t kLogSyncsOfChunk = 8;
 /// More than the node's own reserve, so that uploads stop before the other keyspaces do.
 constexpr std::uint64_t kReserveShare = 10;
 constexpr std::uint64_t kReserveBytesMax = 4ull << 30;
@@ -29,13 +32,43 @@ constexpr std::string_view kCorruptSuffix = ".corrupt";
 
 std::string FragmentName::FileName() const { return fmt::format("{}-{:016x}", Hex(chunk), id); }
 
-Task<Status> FragmentFile::Append(std::string frame) {
+Task<bool> FragmentFile::BeginFrame() {
+  if (++frames_ <= kUnpacedFrames) co_return false;
+  // Unlike a yield, a timer lets the event loop poll its sockets before it goes on. So an iteration
+  // handles at most one frame of each transfer.
+  co_await runtime::Sleep(store_.world_.executor(), Duration(1));
+  co_return store_.pacer_.IsLogBusy(store_.world_.Now(), runtime::LogSyncs());
+}
+
+Task<Result<bool>> FragmentFile::Write(std::string bytes, std::size_t sync_every) {
   const auto permit = co_await store_.pool_.Acquire(1);
-  const std::uint64_t offset = std::exchange(size_, size_ + frame.size());
-  store_.written_bytes_.Add(frame.size());
-  COT_CO_TRY(co_await file_->Write(offset, std::move(frame)));
-  if (size_ % kSyncEveryBytes != 0) co_return Ok();
-  co_return co_await file_->Sync();
+  const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
+  store_.written_bytes_.Add(bytes.size());
+  COT_CO_TRY(co_await file_->Write(offset, std::move(bytes)));
+  if (size_ - synced_ < sync_every) co_return false;
+  synced_ = size_;
+  COT_CO_TRY(co_await file_->Sync());
+  co_return true;
+}
+
+Task<Status> FragmentFile::Append(std::string frame) {
+  if (const bool paced = co_await BeginFrame(); !paced) {
+    COT_CO_TRY(co_await Write(std::move(frame), IoPacer::kStepBytesMax));
+    co_return Ok();
+  }
+  runtime::World& world = store_.world_;
+  const auto permit = co_await store_.paced_writes_.Acquire(1);
+  for (std::string_view rest = frame; !rest.empty();) {
+    const std::size_t step = store_.pacer_.step_bytes();
+    // The checksums go with the last part.
+    const std::size_t size = rest.size() <= step + kFrameTrailerBytes ? rest.size() : step;
+    const Instant began = world.BootNow();
+    COT_CO_ASSIGN(const bool synced, co_await Write(std::string(rest.substr(0, size)), step));
+    rest.remove_prefix(size);
+    if (synced)
+      co_await runtime::Sleep(world.executor(), store_.pacer_.AfterSync(world.BootNow() - began));
+  }
+  co_return Ok();
 }
 
 Task<Status> FragmentFile::Seal() {
@@ -46,6 +79,16 @@ Task<Status> FragmentFile::Seal() {
 }
 
 Task<Result<std::string>> FragmentFile::Read(std::uint32_t frame) {
+  if (const bool paced = co_await BeginFrame(); !paced) co_return co_await ReadChecked(frame);
+  runtime::World& world = store_.world_;
+  const auto permit = co_await store_.paced_reads_.Acquire(1);
+  const Instant began = world.BootNow();
+  Result<std::string> bytes = co_await ReadChecked(frame);
+  co_await runtime::Sleep(world.executor(), IoPacer::AfterRead(world.BootNow() - began));
+  co_return bytes;
+}
+
+Task<Result<std::string>> FragmentFile::ReadChecked(std::uint32_t frame) {
   const auto permit = co_await store_.pool_.Acquire(1);
   Result<std::string> bytes = co_await file_->Read(std::uint64_t{frame} * kFrameBytes, kFrameBytes);
   if (bytes &&
@@ -105,6 +148,7 @@ Task<Result<std::uint64_t>> Store::Prepare(std::size_t disk, std::string directo
 }
 
 Task<Result<std::unique_ptr<FragmentFile>>> Store::Create(FragmentName name) {
+  runtime::LogSyncs() -= kLogSyncsOfChunk;
   const auto permit = co_await pool_.Acquire(1);
   const std::string file_name = name.FileName();
   std::vector<std::string> usable;  // the drawn one first

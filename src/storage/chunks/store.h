@@ -10,6 +10,7 @@
 #include "runtime/semaphore.h"
 #include "runtime/world.h"
 #include "storage/chunks/frame.h"
+#include "storage/chunks/io_pacer.h"
 
 namespace coterie::chunks {
 
@@ -44,11 +45,19 @@ class FragmentFile {
   runtime::Task<Result<std::string>> Read(std::uint32_t frame);
 
  private:
+  /// Counts a frame, and returns whether it must yield to the log.
+  runtime::Task<bool> BeginFrame();
+  /// Returns whether it has synced, which it does once so many bytes have gathered.
+  runtime::Task<Result<bool>> Write(std::string bytes, std::size_t sync_every);
+  runtime::Task<Result<std::string>> ReadChecked(std::uint32_t frame);
+
   Store& store_;
   const FragmentName name_;
   const std::string directory_;
   const std::unique_ptr<runtime::File> file_;
   std::uint64_t size_ = 0;
+  std::uint64_t synced_ = 0;
+  std::uint32_t frames_ = 0;  // read or written
 };
 
 /// The fragments on a node's disks, one file each. All state is on the disks, so each reactor has a
@@ -95,6 +104,10 @@ class Store {
   const std::uint64_t reserve_;
   std::set<std::string> durable_directories_;
   runtime::Semaphore pool_;
+  IoPacer pacer_;
+  // Each is held through a paced operation and its pause.
+  runtime::Semaphore paced_reads_{world_.executor(), 1};
+  runtime::Semaphore paced_writes_{world_.executor(), 1};
   Counter& read_bytes_;
   Counter& written_bytes_;
 };
