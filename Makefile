@@ -98,8 +98,9 @@ upgrade: test-configure ## upgrade and roll back a live cluster of an older bina
 	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(OLD_BINARY)
 	/usr/bin/python3 test/e2e_rollback.py $(BINARY) --old $(OLD_BINARY)
 
-bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md (over an hour for all)
+bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md (about 45 minutes for all)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie kafka_load
+	@ctest --test-dir $(BUILD) --output-on-failure -R '^(kafka|kurrent)_clients_packages$$'
 	/usr/bin/python3 bench/report.py '$(ONLY)'
 
 fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=

@@ -185,17 +185,19 @@ def machine():
 
 def print_table(rounds, peer, decimals=0, ours="coterie"):
     """`rounds`: system -> a list of {load: {figure: value}}. Medians beside each other; above 1 is better than `peer`."""
-    figures = [("per_second", "calls/s", True), ("p50_us", "p50 us", False), ("p99_us", "p99 us", False),
-               ("cpu_us_per_call", "server CPU us/call", False), ("mib", "MiB", False)]
-    print(f"| load | figure | {peer} | {ours} | ratio |\n|---|---|---|---|---|")
+    print(f"| load | {peer}, calls/s | {ours}, calls/s | ratio | p99 us of each | server CPU us/call of each |\n|---|---|---|---|---|---|")
+    memory = []
     for load in rounds[ours][0]:
-        for figure, label, more_is_better in figures:
-            values = [[r[load][figure] for r in rounds[who] if figure in r.get(load, {})] for who in (ours, peer)]
-            here, there = (statistics.median(v) if v else None for v in values)
-            if not here or not there:
-                continue
-            ratio = here / there if more_is_better else there / here
-            print(f"| {load} | {label} | {there:,.{decimals}f} | {here:,.{decimals}f} | {ratio:.2f} |")
+        def medians(figure, load=load):
+            values = [[r[load][figure] for r in rounds[who] if figure in r.get(load, {})] for who in (peer, ours)]
+            return [statistics.median(v) for v in values] if all(values) else []
+
+        if rates := medians("per_second"):
+            p99 = " / ".join(f"{value:,.0f}" for value in medians("p99_us"))
+            cpu = " / ".join(f"{value:,.{decimals}f}" for value in medians("cpu_us_per_call"))
+            print(f"| {load} | {rates[0]:,.0f} | {rates[1]:,.0f} | {rates[1] / rates[0]:.2f} | {p99} | {cpu} |")
+        memory = medians("mib") or memory
+    print(f"\nMemory of all servers: {memory[0]:,.0f} MiB ({peer}) and {memory[1]:,.0f} MiB ({ours})." if memory else "")
 
 
 def arguments():

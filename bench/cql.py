@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from compare import ROOT, Coterie, arguments, cpu_seconds, in_turns, print_table, resident_mib
+from warm_up import until_steady
 
 sys.path.insert(0, str(ROOT / "test"))
 from cassandra_server import CassandraNode  # type: ignore[import-not-found]  # noqa: E402
@@ -83,10 +84,16 @@ def measure(system: Any, options: argparse.Namespace, directory: Path) -> dict[s
             "cpu_us_per_call": (cpu_seconds(system.pids) - before) * 1e6 / done["calls"],
         }
 
+    def warm_up(operation: str) -> None:
+        if isinstance(system, Cassandra):
+            until_steady(lambda: load(operation, options.warm_up, options.keys)["per_second"], 30)
+        else:
+            load(operation, options.seconds, options.keys)
+
     figures = {}
     load("fill", 0, options.keys)
     for operation in ("write", "read", "transaction"):
-        load(operation, options.warm_up, options.keys)
+        warm_up(operation)
         figures[operation] = load(operation, options.seconds, options.keys)
     figures["afterwards"] = {"mib": resident_mib(system.pids)}
     load("fill", 0, 10 * options.keys)
@@ -98,7 +105,7 @@ def measure(system: Any, options: argparse.Namespace, directory: Path) -> dict[s
 def main() -> None:
     parser = arguments()
     parser.add_argument("--seconds", type=int, default=15)
-    parser.add_argument("--warm-up", type=int, default=45, help="seconds of each load before it is measured, for Java's compiler")
+    parser.add_argument("--warm-up", type=int, default=15, help="seconds of each run that warms Cassandra up, until its rate is steady")
     parser.add_argument("--clients", type=int, default=128)
     options = parser.parse_args()
     fetch = ROOT / "test/redis_software/packages.py"

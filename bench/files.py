@@ -110,16 +110,22 @@ def pass_large_object(system: Any, options: argparse.Namespace, directory: Path)
         return float(json.loads(system.command(*words.split()))["p99_us"]) / 1000
 
     system.command("fs", "mb", "bench", "--redundancy", "xor-2-1")
-    alone = etcd_p99()
+    alone = statistics.median(etcd_p99() for _ in range(3))
+    size = options.large_gib << 30
     for method in ("PUT", "GET"):
+        unhindered = load(system, method, "/large", size=size)["per_second"] * size / MIB
         with ThreadPoolExecutor() as pool:
-            transfer = pool.submit(load, system, method, "/large", size=options.large_gib << 30)
-            beside = etcd_p99()
+            transfer = pool.submit(load, system, method, "/large", size=size)
+            beside = [etcd_p99()]
+            while not transfer.done():
+                beside.append(etcd_p99())
         peak = max(int(kib) for pid in system.pids for kib in re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text()))
+        beside = beside[:-1] or beside  # the last run outlasted the transfer
         print(
-            f"- {method} of {options.large_gib} GiB on three nodes with `xor-2-1`:",
-            f"{transfer.result()['per_second'] * options.large_gib * 1024:,.0f} MiB/s,",
-            f"and at most {peak >> 10} MiB in a node. etcd puts beside it have a p99 of {beside:.1f} ms, and {alone:.1f} ms alone.",
+            f"- {method} of {options.large_gib} GiB on three nodes with `xor-2-1`: {unhindered:,.0f} MiB/s alone,",
+            f"{transfer.result()['per_second'] * size / MIB:,.0f} MiB/s beside etcd puts, and at most {peak >> 10} MiB in a node.",
+            f"The puts have a p99 of {statistics.median(beside):.1f} ms in the median run of 3 s and {max(beside):.1f} ms in the worst,",
+            f"against {alone:.1f} ms alone.",
         )
 
 

@@ -93,7 +93,7 @@ def main():
     options = parser.parse_args()
     rounds = in_turns([Coterie], measure, options)["coterie"]
     print(f"{datetime.date.today()}, {machine()}, coterie {commit()}; three nodes on one machine, {options.clients} clients, "
-          f"medians of {options.rounds} rounds of {options.seconds} s.\n")
+          f"medians of {options.rounds} rounds of {options.seconds} s.\n", file=sys.stderr)
     print("| received by one request | received and acknowledged/s | server CPU us/message |\n|---|---|---|")
     for max_at_once in AT_ONCE:
         median = {figure: statistics.median(one[max_at_once][figure] for one in rounds) for figure in ("per_second", "cpu_us")}

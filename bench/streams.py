@@ -9,7 +9,9 @@ servers: on a machine that clients share with them it tells more than the rates 
 
 import base64
 import datetime
+import itertools
 import json
+import os
 import shutil
 import socket
 import statistics
@@ -20,6 +22,7 @@ import uuid
 from pathlib import Path
 
 from compare import ROOT, START_SECONDS, Coterie, arguments, commit, cpu_seconds, in_turns, machine, resident_mib
+from warm_up import until_steady
 
 POM = Path(__file__).resolve().parent / "kafka_server/pom.xml"
 JARS = ROOT / "build/kafka_server"
@@ -30,10 +33,6 @@ FIGURES = [("mib_per_second", "MiB/s", True), ("cpu_ms_per_mib", "server CPU ms/
            ("p99_ms", "p99 ms", False), ("idle_percent", "% of a core, idle", False), ("resident_mib", "MiB of memory", False)]
 WIDE = 1000  # partitions, of a topic that nobody uses
 HALF = "1 KiB at half load, from end to end"
-# What is to be reached: load, figure, peer, ratio.
-GOALS = [("produce, 1024 B", "mib_per_second", "kafka, flushed", 1.5), ("produce, 100 B", "mib_per_second", "kafka, flushed", 1.0),
-         ("produce, 1024 B", "mib_per_second", "kafka", 0.7), ("produce, 100 B", "mib_per_second", "kafka", 0.7),
-         (HALF, "p99_ms", "kafka, flushed", 2.0)]
 
 
 class Kafka:
@@ -118,8 +117,23 @@ def load(system, options, what, topic, *words):
     return said
 
 
+def warm_up(system, options):
+    """Small records keep the disk from deciding the rate. Each run has its own topic, which it also consumes."""
+    topics = (f"warm-{number}" for number in itertools.count())
+
+    def rate():
+        topic = next(topics)
+        load(system, options, "create", topic, PARTITIONS)
+        produced = load(system, options, "produce", topic, min(SIZES), options.seconds)
+        load(system, options, "consume", topic, PARTITIONS, produced["records"])
+        return produced["mib_per_second"]
+    until_steady(rate, 20) if isinstance(system, Kafka) else rate()
+    os.sync()
+
+
 def measure(system, options, _directory):
     results, seconds = {}, options.seconds
+    warm_up(system, options)
     for size, topic in SIZES.items():
         load(system, options, "create", topic, PARTITIONS)
         produced = load(system, options, "produce", topic, size, seconds)
@@ -148,19 +162,10 @@ def median(all_of, load, figure):
     return statistics.median(one[load][figure] for one in all_of)
 
 
-def print_goals(rounds):
-    more_is_better = {figure: better for figure, _, better in FIGURES}
-    print("\n| goal | reached |\n|---|---|")
-    for load, figure, peer, goal in GOALS:
-        if peer in rounds:
-            reached = ratio(median(rounds["coterie"], load, figure), median(rounds[peer], load, figure), more_is_better[figure])
-            print(f"| {load}: {goal}x {peer} | {reached:.2f}x |")
-
-
 def print_table(rounds):
     """Medians; a ratio above 1 is better than that peer."""
     peers = [name for name in rounds if name != "coterie"]
-    print(f"| load | figure | {' | '.join(peers)} | coterie | {' | '.join('ratio' for _ in peers)} |")
+    print(f"| load | figure | {' | '.join(peers)} | coterie | {' | '.join('ratio to ' + peer for peer in peers)} |")
     print("|---" * (3 + 2 * len(peers)) + "|")
     for name in rounds["coterie"][0]:
         for figure, label, more_is_better in FIGURES:
@@ -185,10 +190,9 @@ def main():
     rounds = in_turns(kinds, measure, options)
     print(f"{datetime.date.today()}, {machine()}, Apache Kafka {next(JARS.glob('lib/kafka_2*.jar'), Path('not run')).stem}, "
           f"coterie {commit()}; three nodes each on one machine,\nthree copies, acks=all, {PARTITIONS} partitions, librdkafka's "
-          f"defaults, medians of {options.rounds} rounds of {options.seconds} s. Ratio: above 1 is better than that peer.\n")
+          f"defaults, medians of {options.rounds} rounds of {options.seconds} s. Ratio: above 1 is better than that peer.\n", file=sys.stderr)
     if "coterie" in rounds:
         print_table(rounds)
-        print_goals(rounds)
 
 
 if __name__ == "__main__":

@@ -194,7 +194,7 @@ def verdict(number: int, theirs: Measured, ours: Measured) -> str:
     return "equal" if ours.rows == theirs.rows else "DIFFERENT"
 
 
-def print_table(scale: str, pairs: dict[int, tuple[Measured, Measured]]) -> bool:
+def print_table(scale: str, pairs: dict[int, tuple[Measured, Measured]], summary: bool) -> bool:
     """Returns whether all results are equal. The median and the maximum are shown only then."""
     print(f"| scale {scale} | PostgreSQL ms | Coterie ms | times as long | PostgreSQL CPU ms | Coterie CPU ms | times the CPU | result |")
     print("|---|---|---|---|---|---|---|---|")
@@ -205,6 +205,8 @@ def print_table(scale: str, pairs: dict[int, tuple[Measured, Measured]]) -> bool
             print(f"| Q{number} | | | | | | | {result} |")
             continue
         ratios.append((ours.seconds / theirs.seconds, ours.cpu_seconds / theirs.cpu_seconds))
+        if summary:
+            continue
         print(f"| Q{number} | {theirs.seconds * 1000:,.0f} | {ours.seconds * 1000:,.0f} | {ratios[-1][0]:.1f} "
               f"| {theirs.cpu_seconds * 1000:,.0f} | {ours.cpu_seconds * 1000:,.0f} | {ratios[-1][1]:.1f} | {result} |")
     if ratios and len(ratios) == len(pairs):
@@ -227,6 +229,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--timeout", type=int, default=600, help="seconds for one query")
     parser.add_argument("--explain", action="store_true", help="also print each plan, with EXPLAIN ANALYZE")
+    parser.add_argument("--summary", action="store_true", help="print only the median and the maximum")
     return parser.parse_args()
 
 
@@ -244,7 +247,7 @@ def main() -> int:
             measured = {server: measure(server, scale, home, options) for server in SERVERS if options.only in (None, server)}
             theirs, ours = (with_kept(home / f"{server}.json", measured.get(server, {})) for server in SERVERS)
             if pairs := {number: (theirs[number], ours[number]) for number in options.queries if number in theirs and number in ours}:
-                equal &= print_table(scale, pairs)
+                equal &= print_table(scale, pairs, options.summary)
     return 0 if equal else 1
 
 

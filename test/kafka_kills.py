@@ -97,7 +97,7 @@ def leaders_are_killed():
                 claim(demo.coterie("fault", "kill", victim).code == 0, f"{victim} is killed")
                 load.all_go_on(f"all go on without {victim}")
                 gaps.append(max(load.gap(partition, killed_at) for partition in led))
-                print(f"        {kill + 1}: {gaps[-1]:.2f} s without {victim}", flush=True)
+                print(f"        {kill + 1}: {gaps[-1]:.2f} s without {victim}", file=sys.stderr)
                 claim(demo.coterie("fault", "restart", victim).code == 0, f"{victim} starts again")
                 wait_for(f"{victim} is back", lambda victim=victim: demo.ready(victim))
         finally:
