@@ -133,10 +133,12 @@ def queries_and_events_need_grants(demo):
     does(demo, "auth", "enable")
     login = {"headers": {"Authorization": "Basic " + base64.b64encode(b"ada:secret").decode()}}
     template = ("query", "POST", {**own, "Template": {"Type": "name_prefix_match"}})
-    for request in ((f"query/{other}", "PUT", own), (f"query/{other}", "DELETE"), ("query/no-/explain",), ("event/fire/1", "PUT"), template):
+    changes = ((f"query/{other}", "PUT", own), (f"query/{other}", "DELETE"))
+    for request in (*changes, ("query/no-/explain",), ("event/fire/1", "PUT"), template):
         claim(consul(*request, **login).status == 403, "it is refused", request)
     claim(consul("query", "POST", own, **login).status == 200, "a user creates its own query")
-    claim([one["Name"] for path in ("query", "event/list") for one in consul(path, **login).body] == ["own", "299"], "and sees only its own")
+    visible = [one["Name"] for path in ("query", "event/list") for one in consul(path, **login).body]
+    claim(visible == ["own", "299"], "and sees only its own")
     claim(consul("query/own/execute", **login).body["Nodes"] == [], "a query does not reveal a service")
 
 

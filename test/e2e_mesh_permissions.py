@@ -13,10 +13,11 @@ require_clients("python")
 
 import grpc  # noqa: E402
 from envoy.service.accesslog.v3.als_pb2 import StreamAccessLogsMessage  # noqa: E402
-from envoy.service.discovery.v3.discovery_pb2 import DiscoveryRequest  # noqa: E402
+from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DiscoveryRequest  # noqa: E402
 from envoy.service.load_stats.v3.lrs_pb2 import LoadStatsRequest  # noqa: E402
 
 OBJECTS = ("service/web", "service/other", "node/n1", "node/far", "kv/k", "session/n1", "check/web", "identity/web", "policy/web")
+OBJECTS += ("query/q", "query/new", "event/deploy")
 SINGLE = [f"{access} {key}" for key in OBJECTS for access in ("read", "write")]
 READ, WRITE = "read service/web", "write service/web"
 PROBE, IDENTITY = (WRITE, "write check/web"), (READ, "write identity/web")
@@ -27,6 +28,7 @@ USERS = {grants: f"u{number}" for number, grants in enumerate([ANYONE, *((one,) 
 }
 WEB = {"Name": "web", "Address": f"{NETWORK}.9", "Port": 80, "Check": {"TTL": "1h", "Status": "passing"}}
 FAR = {"Node": "far", "Address": f"{NETWORK}.8"}
+QUERY = {"Name": "q", "Service": {"Service": "web"}}
 CHECKED = {**WEB, "Check": {"TCP": at(9, 80), "Interval": "1h"}}
 
 # Each row: the method, the path, the grants that it needs, and the body of a write or what only a permitted read shows.
@@ -83,6 +85,17 @@ CONSUL = (
     ("PUT", "/v1/agent/check/warn/service:web", WRITE, None),
     ("PUT", "/v1/agent/check/fail/service:web", WRITE, None),
     ("PUT", "/v1/agent/check/update/service:web", WRITE, {"Status": "warning"}),
+    ("POST", "/v1/query", "write query/new", {**QUERY, "Name": "new"}),
+    ("POST", "/v1/query", ROOT, {**QUERY, "Name": "new", "Template": {"Type": "name_prefix_match"}}),
+    ("GET", "/v1/query", "read query/q", "web"),
+    ("GET", "/v1/query/QUERY", "read query/q", "web"),
+    ("GET", "/v1/query/q/explain", "read query/q", "web"),
+    ("GET", "/v1/query/q/execute", READ, "Port"),
+    ("PUT", "/v1/query/QUERY", "write query/q", QUERY),
+    ("PUT", "/v1/query/QUERY", ROOT, {**QUERY, "Name": "new"}),
+    ("DELETE", "/v1/query/QUERY", "write query/q", None),
+    ("PUT", "/v1/event/fire/deploy", "write event/deploy", "payload"),
+    ("GET", "/v1/event/list", "read event/deploy", "deploy"),
     ("GET", "/v1/status/leader", ANYONE, "7071"),
     ("GET", "/v1/status/peers", ANYONE, "7071"),
 )
@@ -112,6 +125,7 @@ ADMIN = (
     ("POST", "/mesh/settings", ROOT, {"dns_ttl": "1s"}),
 )
 DISCOVERY = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources"
+DELTA = "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources"
 LOGS = "/envoy.service.accesslog.v3.AccessLogService/StreamAccessLogs"
 LOAD = "/envoy.service.load_stats.v3.LoadReportingService/StreamLoadStats"
 NODE = {"cluster": "web", "id": "watcher"}
@@ -134,6 +148,11 @@ XDS = (
     (LOGS, READ, StreamAccessLogsMessage(identifier={"node": NODE, "log_name": "web"})),
     (LOAD, READ, TRAFFIC),
 )
+XDS += tuple(
+    (DELTA, needed, DeltaDiscoveryRequest(node=NODE, type_url=message.type_url, resource_names_subscribe=message.resource_names))
+    for method, needed, message in XDS
+    if method == DISCOVERY
+)
 
 
 def login(user):
@@ -148,7 +167,7 @@ def open_stream(user, method, message):
     """Only a discovery stream stays open after its first message."""
     requests = queue.Queue()
     requests.put(message.SerializeToString())
-    if method != DISCOVERY:
+    if method not in (DISCOVERY, DELTA):
         requests.put(None)
     stream = grpc.insecure_channel(at(1, 8502)).stream_stream(method)
     return stream(iter(requests.get, None), timeout=600, metadata=list(login(user).items()))
@@ -157,7 +176,7 @@ def open_stream(user, method, message):
 def stream_is_served(user, method, message):
     stream = open_stream(user, method, message)
     try:
-        next(stream) if method == DISCOVERY else list(stream)
+        next(stream) if method in (DISCOVERY, DELTA) else list(stream)
     except grpc.RpcError as error:
         claim(error.code() == grpc.StatusCode.PERMISSION_DENIED, "a refusal has its code", error)
         return False
@@ -170,7 +189,7 @@ def covers(grants, needed):
 
 
 def restore():
-    """Undoes what a permitted write may have changed, and returns a session's ID."""
+    """Undoes what a permitted write may have changed, and returns the IDs of a session and a query."""
     # Its first probe would change the registry at any moment. It is not on n1, so the agent's API cannot remove it.
     removed = call("root", "DELETE", "/mesh/services/web/second")
     claim(removed.status in (200, 404), "no second instance remains", removed)
@@ -182,7 +201,9 @@ def restore():
         ("PUT", "/v1/kv/k", "old"),
     ):
         claim(call("root", method, path, body).status == 200, f"root may {method} {path}")
-    return call("root", "PUT", "/v1/session/create", {"LockDelay": "0s"}).body["ID"]
+    for query in call("root", "GET", "/v1/query").body:
+        call("root", "DELETE", f"/v1/query/{query['ID']}")
+    return call("root", "PUT", "/v1/session/create", {"LockDelay": "0s"}).body["ID"], call("root", "POST", "/v1/query", QUERY).body["ID"]
 
 
 def add_user(demo, user, grants):
@@ -214,7 +235,7 @@ def the_tables_have_every_route(_demo):
 
 
 def each_request_needs_its_grants(_demo):
-    session = restore()
+    session, query = restore()
     watcher = open_stream("root", DISCOVERY, ENDPOINTS)
     next(watcher)
     stream_is_served("root", LOAD, TRAFFIC)
@@ -229,14 +250,14 @@ def each_request_needs_its_grants(_demo):
             if allowed and index:
                 claim(call("root", "GET", "/mesh/settings").body["index"] == index, f"a refused {method} {path} changes nothing")
                 index = None
-            response = call(USERS[grants], method, path.replace("SESSION", session), body)
+            response = call(USERS[grants], method, path.replace("SESSION", session).replace("QUERY", query), body)
             if method == "GET":
                 holds = (response.status == 200 and more in str(response.body)) == allowed and response.status in (200, 403, 404)
             else:
                 holds = response.status == (200 if allowed else 403)
             claim(holds, f"{method} {path} needs {needed}: with {grants}", response)
             if allowed and method != "GET":
-                session = restore()
+                session, query = restore()
     watcher.cancel()
 
 
@@ -271,6 +292,7 @@ def dns_needs_its_grants(demo):
         answers = dig("+short", "web.service.consul", "far.node.consul").split()
         expected = {READ: [f"{NETWORK}.9"], "read node/far": [f"{NETWORK}.8"]}.get(grant, [])
         claim(answers == expected, f"DNS with {grant}", answers)
+        claim(dig("+short", "q.query.consul").split() == (expected if grant == READ else []), f"a prepared query with {grant}")
         does(demo, "user", "revoke", "dns", access, "coterie-mesh", "--key", key)
 
 
