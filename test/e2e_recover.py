@@ -112,14 +112,19 @@ def storage_key(number):
 
 @contextlib.contextmanager
 def open_transaction(database, statement):
-    with subprocess.Popen(["psql", "-XqAt", "-h", "127.0.0.1", "-U", "postgres", database], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          text=True) as psql:
-        try:
-            print(f"BEGIN; {statement}; SELECT 'open';", file=psql.stdin, flush=True)
-            claim(psql.stdout.readline() == "open\n", "a transaction is open")
-            yield
-        finally:
-            psql.kill()
+    """A change of leader aborts the transaction with 40001, and it is then repeated."""
+    command = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=sqlstate", "-h", "127.0.0.1", "-U", "postgres", database]
+    for attempts_left in reversed(range(10)):
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as psql:
+            try:
+                print(f"BEGIN; {statement}; SELECT 'open';", file=psql.stdin, flush=True)
+                outcome = psql.stdout.readline()
+                if outcome == "open\n":
+                    yield
+                    return
+                claim("40001" in outcome and attempts_left, "a transaction is open", outcome)
+            finally:
+                psql.kill()
 
 
 def every_model_survives_on_one_node():
