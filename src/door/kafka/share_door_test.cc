@@ -216,9 +216,10 @@ TEST_F(ShareDoorTest, SaysWhereGroupsBegin) {
   };
   EXPECT_EQ(set("share.auto.offset.reset", "earliest"), 0);
   EXPECT_EQ(set("share.auto.offset.reset", "latest"), Code(KafkaError::kInvalidConfig));
-  EXPECT_EQ(set("share.record.lock.duration.ms", "1000"), Code(KafkaError::kInvalidConfig));
+  EXPECT_EQ(set("share.record.lock.duration.ms", "999"), Code(KafkaError::kInvalidConfig));
   DescribeConfigsRequest describe;
   describe.resources.push_back({32, "g", std::nullopt});
+  describe.resources.back().configuration_keys.emplace().emplace_back("share.auto.offset.reset");
   EXPECT_EQ(client.Ask(4, describe)->results.at(0).configs.at(0).value, "earliest");
 }
 
