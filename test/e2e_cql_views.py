@@ -3,6 +3,7 @@
 
 import os
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from e2e_cql import REPLICATION, PlainTextAuthProvider, SimpleStatement, connect, error_of, fill
@@ -158,6 +159,39 @@ def a_large_partition_pages_past_stale_entries(demo):
     wait_for("the stale entries are deleted", lambda: reads() == 1)
 
 
+def a_backup_under_writes_restores_every_entry(demo):
+    session = connect(demo)
+    session.execute(f"CREATE KEYSPACE busy WITH {REPLICATION}")
+    session.execute("CREATE TABLE busy.t (p int, c int, v int, s set<int>, padding blob, PRIMARY KEY (p, c))")
+    session.execute(f"CREATE MATERIALIZED VIEW busy.v AS SELECT p, c, v FROM busy.t WHERE {VALUED} PRIMARY KEY (v, p, c)")
+    session.execute("CREATE INDEX ON busy.t (s)")
+    draw = random.Random(3)
+    keys = [(p, c) for p in range(100) for c in range(4)]
+    fill(session, "INSERT INTO busy.t (p, c, v, s, padding) VALUES (?, ?, 0, {0}, ?)", [(*key, draw.randbytes(10_000)) for key in keys])
+    backup = (demo.path / "busy", "--keyspace", "busy")
+    with ThreadPoolExecutor() as pool:
+        copying = pool.submit(does, demo, "backup", "create", *backup, "--rate", "1MiB", timeout=600)
+        value = 0
+        while not copying.done():
+            value += 1
+            fill(session, "UPDATE busy.t SET v = ?, s = ? WHERE p = ? AND c = ?", [(value, {value}, *key) for key in keys])
+            # These reads delete the entries of the values that the backup has copied.
+            rows(session, f"SELECT p FROM busy.v WHERE v = {value - 1}")
+            rows(session, f"SELECT p FROM busy.t WHERE s CONTAINS {value - 1}")
+        copying.result()
+    does(demo, "backup", "restore", *backup, "--replace", timeout=600)
+    does(demo, "backup", "restore", *backup, "--table", "t", "--as", "u", timeout=600)
+    session = connect(demo)
+    stored = sorted(rows(session, "SELECT p, c, v FROM busy.t"))
+    viewed = sorted(rows(session, "SELECT p, c, v FROM busy.v"))
+    claim(len(stored) == len(keys) and viewed == stored, "the view has every row", len(viewed))
+    for table in "tu":
+        query = f"SELECT p, c, v FROM busy.{table} WHERE s CONTAINS"
+        found = sorted(row for value in {row[2] for row in stored} for row in rows(session, f"{query} {value}"))
+        claim(found == stored, f"the index of {table} finds every row", len(found))
+    session.execute("DROP KEYSPACE busy")
+
+
 def views_survive_a_restore_and_a_lost_node(demo):
     backup = (demo.path / "backup", "--keyspace", "app")
     does(demo, "backup", "create", *backup)
@@ -191,6 +225,7 @@ if __name__ == "__main__":
     main(
         views_follow_their_table,
         a_large_partition_pages_past_stale_entries,
+        a_backup_under_writes_restores_every_entry,
         views_survive_a_restore_and_a_lost_node,
         a_view_has_the_permissions_of_its_table,
         cluster=DemoCluster(environment={"COTERIE_HOLD_VERSION": "10"}),

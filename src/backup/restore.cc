@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "backup/copy.h"
+#include "backup/cql_records.h"
 #include "backup/object_audit.h"
 #include "backup/restore_placement.h"
 #include "backup/restore_redis.h"
@@ -300,6 +301,10 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                                    : CopyAndCompare(copy, reading, backup, from, declared);
   EndProgress();
   if (!copied) return copied;
+  if (from.declared["partition"].Text() == "token") {
+    RestoreTarget target(spec, session, declared);
+    COT_TRY(WriteDerivedEntries(target, spec.pause, backup, from));
+  }
   for (const std::string& warning : from.warnings)
     fmt::print(stderr, "Warning: {}: {}\n", from.name, warning);
   const std::uint32_t had = RedisDatabaseOf(from.declared), has = RedisDatabaseOf(declared);

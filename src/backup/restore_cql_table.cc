@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "backup/cql_records.h"
 #include "backup/selective_restore.h"
-#include "base/varint_reader.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
 #include "cql/schema/define.h"
@@ -20,23 +20,6 @@ namespace {
 constexpr std::size_t kCqlTableNameBytesMax = 222;
 
 using SchemaEdit = std::function<Status(cql::Keyspace& schema)>;
-
-/// `record` nullopt: the keyspace has no schema yet.
-Result<cql::Keyspace> DecodeCqlSchema(const Json& declared,
-                                      const std::optional<std::string>& record) {
-  placement::Keyspace stored;
-  COT_ASSIGN(stored.promise, PromiseFromJson(declared));
-  const std::size_t shards = std::max<std::size_t>(declared["shards"].items().size(), 1);
-  stored.shards = placement::ShardList(std::vector<placement::Shard>(shards));
-  if (record) {
-    std::optional<placement::TableSchema> schema = node::backup::DecodeSchemaRecord(*record);
-    if (!schema) return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
-    stored.schema = placement::SharedTableSchema(std::move(*schema));
-  }
-  auto decoded = cql::DecodeSchema(stored);
-  if (!decoded) return Fail(ErrorCode::kDamagedBackup, decoded.error().message);
-  return std::move(*decoded);
-}
 
 /// Applies `edit` to the newest schema, again if a client has changed it meanwhile.
 Status EditCqlSchema(RestoreTarget& target, const SchemaEdit& edit) {
@@ -89,7 +72,7 @@ class CqlTableRestore {
       index.id = schema.next_table++;
       index.name = fmt::format("{}_{}", staging_, index.id);
     }
-    id_ = staged.version.id;
+    staged_ = staged;
     schema.tables[staging_] = std::move(staged);
     return Ok();
   }
@@ -117,16 +100,17 @@ class CqlTableRestore {
     prefixes.reserve(ids_.size());
     for (const auto& [before, after] : ids_) prefixes.push_back(after);
     if (!from.replayed) COT_TRY(target.Compare(std::move(prefixes), digest));
+    COT_TRY(WriteDerivedEntries(target, pause, backup, from, {{table_.version.id, staged_}}));
     return digest.records + digest.passing;
   }
 
   /// Gives the table and its indexes their real names.
   Status Publish(cql::Keyspace& schema) const {
     const auto named = schema.tables.find(name_);
-    if (named != schema.tables.end() && named->second.version.id == id_) return Ok();
+    if (named != schema.tables.end() && named->second.version.id == staged_.version.id) return Ok();
     COT_TRY(CheckNameIsFree(schema));
     auto staged = schema.tables.extract(staging_);
-    if (staged.empty() || staged.mapped().version.id != id_ ||
+    if (staged.empty() || staged.mapped().version.id != staged_.version.id ||
         staged.mapped().indexes.size() != table_.indexes.size()) {
       return Fail(ErrorCode::kContended,
                   fmt::format("A client has changed table '{}' during the restore.", staging_));
@@ -153,43 +137,24 @@ class CqlTableRestore {
                 fmt::format("Table '{}' exists. Drop it, or pass --as NAME.", name_));
   }
 
-  /// "": the record is of another table. service/backup/tables.cc has its layout.
+  /// "": the record is of another table.
   Result<std::string> WithNewId(std::string_view record) const {
-    VarintReader in(record);
-    const std::uint64_t shards = in.Varint();
-    const std::string_view bound = in.View();
-    tables::WriteRequest write = tables::GetWriteRequest(in);
-    if (!in.Finished()) return Fail(ErrorCode::kDamagedBackup, "a row of a table");
-    std::string bytes;
-    for (tables::RecordUpdate& update : write.records) {
+    COT_ASSIGN(CqlRowRecord row, CqlRowRecord::Decode(record));
+    for (tables::RecordUpdate& update : row.write.records) {
       const auto id = ids_.find(update.key.substr(0, tables::kTableBytes));
-      if (id == ids_.end()) return bytes;
+      if (id == ids_.end()) return "";
       update.key.replace(0, tables::kTableBytes, id->second);
     }
-    PutVarint(bytes, shards);
-    PutLengthPrefixed(bytes, bound);
-    tables::Put(bytes, write);
-    return bytes;
+    return row.Encode();
   }
 
   const cql::Keyspace& source_;
   const cql::Table& table_;
   const std::string name_;
   const std::string staging_;
-  tables::TableId id_ = 0;
+  cql::Table staged_;
   std::map<std::string, std::string> ids_;  // as key prefixes: from the backup's to the new ones
 };
-
-Result<cql::Keyspace> ReadCqlSchema(OpenBackup& backup, const BackedUpKeyspace& from) {
-  std::optional<std::string> record;
-  const auto first = [&record](const storage::BackupRecord& one,
-                               const BlockPlace&) -> Result<bool> {
-    if (one.kind == storage::BackupKind::kTableSchema) record.emplace(one.bytes);
-    return false;
-  };
-  COT_TRY(VisitRecords(backup, from.parts, first));
-  return DecodeCqlSchema(from.declared, record);
-}
 
 }  // namespace
 

@@ -204,8 +204,8 @@ class ViewReader {
   const tables::ReadRequest& request_;
   const node::Quorums quorums_;
   std::vector<tables::Row> entries_;  // in the order of the read
-  std::optional<std::string>
-      horizon_;  // the last entry that this step covers; nullopt: it covers all
+  /// The last entry that this step covers; nullopt: it covers all.
+  std::optional<std::string> horizon_;
   std::vector<tables::Row> stale_;
   tables::ReadReply reply_;
   Status failure_;
