@@ -86,7 +86,9 @@ def measure(system: Any, options: argparse.Namespace, directory: Path) -> dict[s
 
     def warm_up(operation: str) -> None:
         if isinstance(system, Cassandra):
-            until_steady(lambda: load(operation, options.warm_up, options.keys)["per_second"], 30)
+            # The rate of the first load stays level for a minute before it rises.
+            runs_min = 6 if operation == "write" else 3
+            until_steady(lambda: load(operation, options.warm_up, options.keys)["per_second"], runs_min, runs_max=30)
         else:
             load(operation, options.seconds, options.keys)
 

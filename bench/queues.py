@@ -59,8 +59,7 @@ def consume(client, max_at_once, until, done):
 def fill(endpoint, queue, seconds, max_at_once):
     maker = Client(endpoint, queue)
     maker.ask("", method="PUT")
-    # More than it could give in that time.
-    for _ in range(max(4, seconds * (30_000 if max_at_once >= 100 else 15_000 if max_at_once > 1 else 4_000) // LINES)):
+    for _ in range(max(4, seconds * (150_000 if max_at_once >= 100 else 40_000 if max_at_once > 1 else 8_000) // LINES)):
         maker.ask("/messages?lines=1", BODY * LINES)
 
 
@@ -80,7 +79,8 @@ def measure(system, options, _directory):
             thread.join()
         spent, all_of = cpu_seconds(system.pids) - before, [one for some in done for one in some]
         counted = sum(count for when, count in all_of if when >= begin)
-        results[max_at_once] = {"per_second": counted / options.seconds,
+        # The queue may have run empty before the time was over.
+        results[max_at_once] = {"per_second": counted / (max(when for when, _ in all_of) - begin),
                                 "cpu_us": 1e6 * spent / max(sum(count for _, count in all_of), 1)}
         print(f"  {max_at_once} at once: {results[max_at_once]}", file=sys.stderr)
     return results

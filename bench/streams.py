@@ -30,8 +30,7 @@ PARTITIONS = 6
 # record bytes -> topic
 SIZES = {1024: "large", 100: "small"}
 FIGURES = [("mib_per_second", "MiB/s", True), ("cpu_ms_per_mib", "server CPU ms/MiB", False), ("p50_ms", "p50 ms", False),
-           ("p99_ms", "p99 ms", False), ("idle_percent", "% of a core, idle", False), ("resident_mib", "MiB of memory", False)]
-WIDE = 1000  # partitions, of a topic that nobody uses
+           ("p99_ms", "p99 ms", False), ("resident_mib", "MiB of memory", False)]
 HALF = "1 KiB at half load, from end to end"
 
 
@@ -46,7 +45,7 @@ class Kafka:
         if not (JARS / "lib").exists():
             JARS.mkdir(parents=True, exist_ok=True)
             subprocess.run(["mvn", "--batch-mode", "--quiet", "-f", POM, "dependency:copy-dependencies", "-DincludeScope=runtime",
-                            f"-DoutputDirectory={JARS}/lib"], check=True)
+                            f"-DoutputDirectory={JARS}/lib"], stdout=sys.stderr, check=True)
         hosts, cluster = [f"{self.network}.{n}" for n in (11, 12, 13)], uuid.uuid4()
         self.endpoints = [f"{host}:9092" for host in hosts]
         for number, host in enumerate(hosts, 1):
@@ -127,7 +126,7 @@ def warm_up(system, options):
         produced = load(system, options, "produce", topic, min(SIZES), options.seconds)
         load(system, options, "consume", topic, PARTITIONS, produced["records"])
         return produced["mib_per_second"]
-    until_steady(rate, 20) if isinstance(system, Kafka) else rate()
+    until_steady(rate, runs_min=6, runs_max=20) if isinstance(system, Kafka) else rate()
     os.sync()
 
 
@@ -141,14 +140,13 @@ def measure(system, options, _directory):
         results[f"consume, {size} B"] = load(system, options, "consume", topic, PARTITIONS, produced["records"])
     # The same for all of them: half of what the first one takes.
     options.delay_mib = options.delay_mib or max(results["produce, 1024 B"]["mib_per_second"] / 2, 1)
-    results[HALF] = load(system, options, "delay", "large", PARTITIONS, 1024, seconds, int(options.delay_mib * 1024))
+
+    def delay():
+        return load(system, options, "delay", "large", PARTITIONS, 1024, seconds, int(options.delay_mib * 1024))
+    if isinstance(system, Kafka):  # small batches run other code than the loads before
+        until_steady(lambda: 1 / delay()["p50_ms"], runs_min=3, runs_max=20)
+    results[HALF] = delay()
     results["memory of the three servers"] = {"resident_mib": resident_mib(system.pids)}
-    load(system, options, "create", "wide", WIDE)
-    time.sleep(5)  # what came before is settled
-    before = cpu_seconds(system.pids)
-    time.sleep(2 * seconds)
-    results[f"the three servers with {WIDE:,} partitions more"] = {
-        "idle_percent": 100 * (cpu_seconds(system.pids) - before) / (2 * seconds), "resident_mib": resident_mib(system.pids)}
     return results
 
 
