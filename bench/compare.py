@@ -35,6 +35,8 @@ LOADS = [
 SIZES = ["--key-bytes", "32", "--value-bytes", "256"]
 START_SECONDS = 30
 FIRST_ADDRESS = os.environ.get("BENCH_ADDRESS", "127.0.0.21")  # of Coterie's three nodes
+# To simulate a power loss, a demo's nodes copy whatever a write replaces. Production nodes do not.
+NO_FAULT_INJECTION = {"COTERIE_DEMO": "false"}
 
 
 def cpu_seconds(pids):
@@ -58,7 +60,7 @@ class Coterie:
 
     def __init__(self, binary, directory):
         self.binary, self.directory = binary, directory / "coterie"
-        self.environment = dict(os.environ, XDG_RUNTIME_DIR=str(directory))
+        self.environment = dict(os.environ | NO_FAULT_INJECTION, XDG_RUNTIME_DIR=str(directory))
 
     def start(self):
         out = subprocess.run(

@@ -28,7 +28,7 @@ import subprocess
 import sys
 import time
 
-from compare import FIRST_ADDRESS, arguments, commit, cpu_seconds, in_turns, machine, print_table, resident_mib
+from compare import FIRST_ADDRESS, NO_FAULT_INJECTION, arguments, commit, cpu_seconds, in_turns, machine, print_table, resident_mib
 
 # As libraries do it: so many in a window of time.
 LIMITER = """local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
@@ -111,7 +111,8 @@ class Coterie:
 
     def __init__(self, binary, directory):
         self.binary, self.directory = binary, directory / "coterie"
-        self.environment = dict(os.environ, XDG_RUNTIME_DIR=str(directory), COTERIE_CLOCK_SOURCE="1ms")  # the nodes read the same clock
+        self.environment = dict(os.environ | NO_FAULT_INJECTION, XDG_RUNTIME_DIR=str(directory),
+                                COTERIE_CLOCK_SOURCE="1ms")  # the nodes read the same clock
 
     def run(self, *words):
         return subprocess.run([self.binary, *words, "--dir", self.directory, "--output", "json"],

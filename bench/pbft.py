@@ -27,6 +27,10 @@ NAMES = [f"n{number}" for number in range(1, 5)]
 class FourNodes(Coterie):
     first_address, nodes = "127.0.61.1", 4
 
+    def __init__(self, binary, directory):
+        super().__init__(binary, directory)
+        self.environment["COTERIE_DEMO"] = "true"  # for --faults
+
 
 def coterie(system, *words, patience=1):
     command = [system.binary, *map(str, words)]
