@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "cql/index.h"
+#include "cql/index_range.h"
 #include "cql/select.h"
 #include "cql/similarity.h"
 #include "cql/view_read.h"
@@ -78,6 +78,14 @@ const Index* FindAttachedIndex(const Table& table, const Column& column) {
   return nullptr;
 }
 
+void ChooseRangeIndex(SelectPlan& plan) {
+  for (std::size_t i = 0; i < plan.where.filters.size() && plan.index == nullptr; ++i) {
+    plan.index = FindRangeIndex(*plan.table, plan.where.filters[i]);
+    plan.indexed_filter = i;
+  }
+  plan.indexed_range = plan.index != nullptr;
+}
+
 /// Chooses an index, and refuses what needs ALLOW FILTERING without it.
 CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
   const Where& where = plan.where;
@@ -86,8 +94,7 @@ CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
   for (std::size_t i = 0; i < where.filters.size(); ++i) {
     const Restriction& filter = where.filters[i];
     const Index* const index = FindIndex(*plan.table, filter);
-    // Storage-attached indexes serve ranges, and any number of restrictions. Here those are
-    // filtered.
+    // Storage-attached indexes serve any number of restrictions. Here all but one are filtered.
     const bool attached = FindAttachedIndex(*plan.table, filter.column()) != nullptr &&
                           (index != nullptr || !filter.column().type.is_collection());
     served += attached || (index != nullptr && !std::exchange(has_plain_index, true)) ? 1 : 0;
@@ -96,6 +103,7 @@ CqlStatus ChooseAccess(const ast::Select& select, SelectPlan& plan) {
     plan.index = index;
     plan.indexed_filter = i;
   }
+  if (plan.index == nullptr && where.partition.empty()) ChooseRangeIndex(plan);
   std::size_t unserved = where.filters.size() - served;
   if (where.partition.empty() && (where.token.empty() || served == 0)) {
     for (const auto* group : {&where.prefix, &where.bounds}) {

@@ -8,6 +8,7 @@
 #include "cql/view_entries.h"
 #include "model/tables/row_writer.h"
 #include "model/tables/token.h"
+#include "runtime/at_once.h"
 #include "runtime/jobs.h"
 
 namespace coterie::cql {
@@ -23,6 +24,7 @@ constexpr char kEntryMark = tables::kIndexEntryMark;
 constexpr Knob kEntriesAtOnce("cql_index_entries", 100);
 constexpr Knob kBuiltRowsAtOnce("cql_index_build_rows", 1000);
 constexpr Knob kLookupBytesMax("cql_index_lookup_bytes", 1U << 20, 64);
+constexpr std::size_t kPartitionsAtOnce = 16;
 
 /// Entries with one value are one partition of the index, in the shard of their rows.
 std::string EntryPartition(std::string_view key) {
@@ -136,22 +138,23 @@ Task<void> DeleteStale(Engine* engine, StaleCandidates candidates) {
 /// Reads the rows that the entries of one partition name.
 Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* lookup,
                                             const ReadRequest* request,
-                                            std::span<const tables::Row> entries,
+                                            std::span<const IndexEntry> entries,
                                             StaleCandidates* stale) {
   const Column& column = lookup->filter->restriction->column();
   ReadRequest read = *request;
   read.single = true;
-  read.from = TargetOf(entries.front()).first;
+  read.from = TargetOf(*entries.front().row).first;
   if (read.from != request->from) read.resume.reset();
   const bool all_slices = read.slices == std::vector{tables::Slice()};
   if (!IsOfPartitions(column)) {
     read.slices.clear();
-    for (const tables::Row& entry : entries) {
-      const std::string clustering(TargetOf(entry).second);
+    for (const IndexEntry& entry : entries) {
+      const std::string clustering(TargetOf(*entry.row).second);
       const bool wanted = std::ranges::any_of(request->slices, [&](const tables::Slice& slice) {
         return slice.begin <= clustering && clustering < slice.end;
       });
-      if (wanted) read.slices.push_back(tables::PrefixSlice(clustering));
+      const bool repeated = !read.slices.empty() && read.slices.back().begin == clustering;
+      if (wanted && !repeated) read.slices.push_back(tables::PrefixSlice(clustering));
     }
   }
   COT_CO_ASSIGN(ReadReply reply,
@@ -161,12 +164,57 @@ Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* l
                                                      : std::move(reply.partitions.front());
   const bool sees_all = column.is_static() || (all_slices && !found.resume);
   if (!sees_all || column.is_key()) co_return found;
-  const std::string key = KeyOfFilter(*lookup->filter);
-  for (const tables::Row& entry : entries) {
-    if (!StaleCells(*lookup->table, *lookup->index, key, entry, found).empty())
-      stale->entries.emplace_back(key, entry);
+  for (const auto& [key, entry] : entries) {
+    if (!StaleCells(*lookup->table, *lookup->index, key, *entry, found).empty())
+      stale->entries.emplace_back(key, *entry);
   }
   co_return found;
+}
+
+std::vector<std::span<const IndexEntry>> ByPartition(std::span<const IndexEntry> entries) {
+  std::vector<std::span<const IndexEntry>> groups;
+  while (!entries.empty()) {
+    const auto other = std::ranges::find_if(entries, [&](const IndexEntry& entry) {
+      return TargetOf(*entry.row).first != TargetOf(*entries.front().row).first;
+    });
+    groups.emplace_back(entries.begin(), other);
+    entries = {other, entries.end()};
+  }
+  return groups;
+}
+
+Task<void> StoreResult(Task<Result<tables::Partition>> read, Result<tables::Partition>* result) {
+  *result = co_await std::move(read);
+}
+
+/// Reads partitions until the reply is full. The reads begin one at a time, and double while the
+/// partitions are small. Returns whether the reply covers all the entries.
+Task<Result<bool>> ReadAllTargets(Engine* engine, const IndexLookup* lookup,
+                                  const ReadRequest* request, std::span<const IndexEntry> entries,
+                                  ReadReply* reply) {
+  const std::vector<std::span<const IndexEntry>> groups = ByPartition(entries);
+  StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index, request->now_s};
+  std::size_t bytes = 0;
+  bool cut = false;
+  while (reply->partitions.size() < groups.size() && bytes < kLookupBytesMax.value() && !cut) {
+    const std::size_t done = reply->partitions.size();
+    std::vector<Result<tables::Partition>> found(
+        std::min({groups.size() - done, done + 1, kPartitionsAtOnce}));
+    const auto read = [&](std::size_t i) {
+      return StoreResult(ReadTargets(engine, lookup, request, groups[done + i], &stale), &found[i]);
+    };
+    co_await runtime::ForEachAtOnce(&engine->world().executor(), found.size(), found.size(), &read);
+    for (std::size_t i = 0; i < found.size() && !cut; ++i) {
+      COT_CO_ASSIGN(tables::Partition partition, std::move(found[i]));
+      bytes += partition.Bytes();
+      cut = partition.resume.has_value();
+      reply->partitions.push_back(std::move(partition));
+    }
+  }
+  // What is skipped while another cleanup runs is found again by a later lookup.
+  if (!stale.entries.empty() && engine->index_cleanup().empty())
+    engine->index_cleanup().Spawn(DeleteStale(engine, std::move(stale)));
+  co_return !cut && reply->partitions.size() == groups.size();
 }
 
 void AddMissingEntries(tables::WriteRequest& request, const Table& table,
@@ -240,57 +288,54 @@ const Index* FindIndex(const Table& table, const Restriction& restriction) {
   return nullptr;
 }
 
+tables::Slice EntriesOfRequest(const IndexLookup& lookup, const ReadRequest& request) {
+  const bool of_partitions = IsOfPartitions(lookup.filter->restriction->column());
+  return {kEntryMark + request.from + (of_partitions ? "" : request.resume.value_or("")),
+          request.to.empty() ? tables::Slice().end : kEntryMark + request.to};
+}
+
 Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                                     const ReadRequest* request) {
-  const std::string& keyspace = lookup->keyspace->stored_name;
-  const bool of_partitions = IsOfPartitions(lookup->filter->restriction->column());
-  const tables::Slice range{
-      kEntryMark + request->from + (of_partitions ? "" : request->resume.value_or("")),
-      request->to.empty() ? tables::Slice().end : kEntryMark + request->to};
   const ReadRequest read{.table = {lookup->index->id, request->table.revision},
                          .from = EntryPartition(KeyOfFilter(*lookup->filter)),
                          .single = true,
-                         .slices = {range},
+                         .slices = {EntriesOfRequest(*lookup, *request)},
                          .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
                          .now_s = request->now_s};
-  std::string next;
-  COT_CO_ASSIGN(ReadReply listed,
-                co_await engine->tables().ReadShard(keyspace, request->from, &read, lookup->quorums,
-                                                    engine->Deadline(), &next));
-  const tables::Partition entries =
-      listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
+  EntryBatch batch;
+  COT_CO_ASSIGN(ReadReply listed, co_await engine->tables().ReadShard(
+                                      lookup->keyspace->stored_name, request->from, &read,
+                                      lookup->quorums, engine->Deadline(), &batch.shard_end));
+  listed.partitions.resize(1);
+  const tables::Partition& partition = listed.partitions.front();
+  std::vector<IndexEntry> entries;
+  entries.reserve(partition.rows.size());
+  for (const tables::Row& row : partition.rows)
+    entries.push_back({tables::PartitionKeyOf(read.from), &row});
+  batch.entries = entries;
+  if (partition.resume) batch.ends_at = partition.resume->substr(0, partition.resume->size() - 1);
+  co_return co_await ReadIndexedRows(engine, lookup, request, std::move(batch));
+}
+
+Task<Result<ReadReply>> ReadIndexedRows(Engine* engine, const IndexLookup* lookup,
+                                        const ReadRequest* request, EntryBatch batch) {
   ReadReply reply;
-  StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index, request->now_s};
-  std::span rest(entries.rows);
-  for (std::size_t bytes = 0; !rest.empty() && bytes < kLookupBytesMax.value() &&
-                              (reply.partitions.empty() || !reply.partitions.back().resume);) {
-    const auto other = std::ranges::find_if(rest, [&](const tables::Row& entry) {
-      return TargetOf(entry).first != TargetOf(rest.front()).first;
-    });
-    const auto count = static_cast<std::size_t>(other - rest.begin());
-    COT_CO_ASSIGN(tables::Partition found,
-                  co_await ReadTargets(engine, lookup, request, rest.first(count), &stale));
-    bytes += found.Bytes();
-    reply.partitions.push_back(std::move(found));
-    rest = rest.subspan(count);
-  }
-  // What is skipped while another cleanup runs is found again by a later lookup.
-  if (!stale.entries.empty() && engine->index_cleanup().empty())
-    engine->index_cleanup().Spawn(DeleteStale(engine, std::move(stale)));
-  const bool ends_early =
-      !rest.empty() || (!reply.partitions.empty() && reply.partitions.back().resume);
-  if (entries.resume && !ends_early) {
-    const tables::Row last{.clustering = entries.resume->substr(0, entries.resume->size() - 1)};
+  COT_CO_ASSIGN(const bool complete,
+                co_await ReadAllTargets(engine, lookup, request, batch.entries, &reply));
+  if (batch.ends_at && complete) {
+    const tables::Row last{.clustering = *batch.ends_at};
     const auto [partition, clustering] = TargetOf(last);
     if (reply.partitions.empty() || reply.partitions.back().id != partition)
       reply.partitions.push_back({.id = std::string(partition)});
-    if (!of_partitions) reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
+    if (!IsOfPartitions(lookup->filter->restriction->column()))
+      reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
   }
-  if (entries.resume || ends_early) {
+  if (batch.ends_at || !complete) {
     // The caller continues here if it wants no more rows of the last partition.
     reply.next = reply.partitions.back().id + tables::kAfterPrefix;
     co_return reply;
   }
+  std::string& next = batch.shard_end;
   if (!next.empty() && (request->to.empty() || next < request->to)) reply.next = std::move(next);
   co_return reply;
 }

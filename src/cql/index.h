@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,25 @@ struct IndexLookup {
 /// As TableClient::Read, but it leaves out most rows that do not match. All outlive the task.
 runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                                                      const tables::ReadRequest* request);
+
+/// The clustering keys of the entries whose rows `request` asks for.
+tables::Slice EntriesOfRequest(const IndexLookup& lookup, const tables::ReadRequest& request);
+
+struct IndexEntry {
+  std::string_view key;  ///< of the indexed value
+  const tables::Row* row = nullptr;
+};
+/// The next entries of one shard, in the order of their rows.
+struct EntryBatch {
+  std::span<const IndexEntry> entries;
+  /// The clustering key up to which the batch is complete; nullopt: to the end of the shard.
+  std::optional<std::string> ends_at{};
+  std::string shard_end;  ///< "": the end of the ring
+};
+/// The second step of ReadByIndex: it reads the rows that the entries name.
+runtime::Task<Result<tables::ReadReply>> ReadIndexedRows(Engine* engine, const IndexLookup* lookup,
+                                                         const tables::ReadRequest* request,
+                                                         EntryBatch batch);
 
 struct SweptEntries {
   std::uint64_t checked = 0;

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "cql/index.h"
+#include "cql/index_range.h"
 #include "cql/page_builder.h"
 #include "cql/select.h"
 #include "cql/system_tables.h"
@@ -87,6 +87,7 @@ class Scan {
     COT_ASSIGN(request_.slices, where.Slices(context_));
     COT_ASSIGN(filters_, MakeFilters(where.filters, context_));
     COT_ASSIGN(view_filters_, MakeFilters(plan_.view_filter, context_));
+    if (plan_.indexed_range) range_.emplace(Lookup({}), filters_);
     if (request_.single) {
       COT_ASSIGN(partitions_, where.Partitions(context_));
     } else {
@@ -156,9 +157,14 @@ class Scan {
     return {};
   }
 
+  IndexLookup Lookup(node::Quorums quorums) const {
+    return {plan_.keyspace, plan_.table, plan_.index, &filters_[plan_.indexed_filter],
+            std::move(quorums)};
+  }
+
   /// One reply exists at a time, so the largest is counted.
   CqlStatus ReserveReply(const ReadReply& reply) {
-    std::size_t bytes = 0;
+    std::size_t bytes = range_ ? range_->bytes() : 0;
     for (const tables::Partition& partition : reply.partitions) bytes += partition.Bytes();
     if (bytes <= reply_bytes_) return {};
     return context_.Reserve(bytes - std::exchange(reply_bytes_, bytes));
@@ -194,9 +200,10 @@ class Scan {
     if (plan_.of.view != nullptr) {
       const ViewAccess access{&engine, plan_.keyspace, plan_.of, request_.now_s};
       reply = co_await ReadView(&access, &view_filters_, &request_, std::move(quorums));
+    } else if (range_) {
+      reply = co_await range_->Read(&engine, &request_, std::move(quorums));
     } else if (plan_.index != nullptr) {
-      const IndexLookup lookup{plan_.keyspace, plan_.table, plan_.index,
-                               &filters_[plan_.indexed_filter], std::move(quorums)};
+      const IndexLookup lookup = Lookup(std::move(quorums));
       reply = co_await ReadByIndex(&engine, &lookup, &request_);
     } else {
       reply = co_await engine.tables().Read(keyspace.stored_name, &request_, std::move(quorums),
@@ -205,8 +212,9 @@ class Scan {
     if (!reply) co_return std::unexpected(call_.Translate(reply.error(), keyspace, level_, ""));
     std::size_t rows = 0;
     for (const tables::Partition& partition : reply->partitions) rows += partition.rows.size();
+    const bool indexed = range_ ? range_->used_index() : plan_.index != nullptr;
     call_.Note("Read {} rows of {} partitions{}", rows, reply->partitions.size(),
-               plan_.index != nullptr ? " through an index" : "");
+               indexed ? " through an index" : "");
     co_return std::move(*reply);
   }
 
@@ -283,6 +291,7 @@ class Scan {
   bool paged_ = false;
   std::vector<Filter> filters_;
   std::vector<Filter> view_filters_;
+  std::optional<IndexRange> range_;
   std::vector<std::string> partitions_;  // or where the one range begins
   std::size_t next_ = 0;                 // in partitions_
   tables::ReadRequest request_;

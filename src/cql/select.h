@@ -18,6 +18,7 @@ struct SelectPlan {
   Where where;
   const Index* index = nullptr;
   std::size_t indexed_filter = 0;  ///< in where.filters
+  bool indexed_range = false;      ///< that filter is a bound or LIKE
 
   std::vector<Expression> selectors;
   std::vector<Aggregate> aggregates;

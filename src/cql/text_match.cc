@@ -94,6 +94,11 @@ CqlResult<TextMatch> TextMatch::Create(const Index& index, ast::Operator op,
   return match;
 }
 
+std::optional<std::string> TextMatch::RequiredPrefix() const {
+  if (any_start_ || !analyzer_.delimiter.empty() || terms_.begin()->empty()) return std::nullopt;
+  return *terms_.begin();
+}
+
 bool TextMatch::MatchesToken(std::string_view token) const {
   if (!any_start_ && !any_end_) return terms_.contains(token);
   return std::ranges::any_of(terms_, [&](const std::string& term) {

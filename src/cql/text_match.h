@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -18,6 +19,8 @@ class TextMatch {
   static CqlResult<TextMatch> Create(const Index& index, ast::Operator op,
                                      std::string_view pattern);
   bool Matches(std::string_view text) const;
+  /// What every matching text begins with, once it is analyzed; nullopt: nothing.
+  std::optional<std::string> RequiredPrefix() const;
 
  private:
   bool MatchesToken(std::string_view token) const;

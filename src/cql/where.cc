@@ -205,6 +205,8 @@ CqlResult<Restriction> BindRelation(Binder& binder, const Relation& relation) {
   return bound;
 }
 
+bool Restriction::is_bound() const { return IsBound(op); }
+
 CqlResult<Values> Restriction::Evaluate(const Context& context) const {
   Values evaluated;
   for (const Expression& expression : values) {

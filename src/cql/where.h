@@ -27,6 +27,8 @@ struct Restriction {
   bool is_exact() const {
     return !key && (op == ast::Operator::kEqual || op == ast::Operator::kIn);
   }
+  /// Whether it is <, <=, > or >=.
+  bool is_bound() const;
   CqlResult<Values> Evaluate(const Context& context) const;
 };
 CqlResult<Restriction> BindRelation(Binder& binder, const ast::Relation& relation);
