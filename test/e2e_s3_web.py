@@ -248,6 +248,41 @@ def notifications_survive_a_refusing_queue_and_a_crash(demo):
     wait_for("the outbox is delivered", lambda: received() == expected, evidence=lambda: len(seen))
 
 
+def notifications_fan_out_through_an_sns_topic(demo):
+    s3, sns, sqs = (client(demo, service=service) for service in ("s3", "sns", "sqs"))
+    inbox, topic = {"Bucket": "inbox"}, sns.create_topic(Name="changes")["TopicArn"]
+    urls = {name: sqs.create_queue(QueueName=name)["QueueUrl"] for name in ("wrapped", "raw")}
+    for name in urls:
+        raw = {"RawMessageDelivery": str(name == "raw").lower()}
+        sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=f"arn:aws:sqs:coterie:000000000000:{name}", Attributes=raw)
+    rule = {"Id": "all", "TopicArn": topic, "Events": ["s3:ObjectCreated:*"]}
+    in_order = sns.create_topic(Name="changes.fifo", Attributes={"FifoTopic": "true"})["TopicArn"]
+    refused = [("root", arn, "InvalidArgument") for arn in (in_order, topic.replace("changes", "uploads"), "arn:")]
+    for user, arn, error in [("bob", topic, "AccessDenied"), *refused, ("root", topic, None)]:
+        configure = client(demo, user).put_bucket_notification_configuration
+        configuration = {"TopicConfigurations": [rule | {"TopicArn": arn}]}
+        claim(code_of(configure, **inbox, NotificationConfiguration=configuration) == error, f"{user} and {arn}: {error}")
+    claim(s3.get_bucket_notification_configuration(**inbox)["TopicConfigurations"] == [rule], "the rule is shown")
+    seen = {name: set() for name in urls}
+
+    def received(name):
+        while messages := sqs.receive_message(QueueUrl=urls[name], MaxNumberOfMessages=10, VisibilityTimeout=3600).get("Messages"):
+            for body in (json.loads(message["Body"]) for message in messages):
+                claim(name == "raw" or (body["TopicArn"], body["Subject"]) == (topic, "Amazon S3 Notification"), "the envelope", body)
+                seen[name].add((body if name == "raw" else json.loads(body["Message"]))["Records"][0]["s3"]["object"]["key"])
+        return seen[name]
+
+    s3.put_object(**inbox, Key="first")
+    wait_for("both queues get the event", lambda: received("wrapped") == received("raw") == {"first"}, evidence=lambda: seen)
+    keys = {f"{number}/" + "k" * 900 for number in range(150)}
+    sqs.set_queue_attributes(QueueUrl=urls["raw"], Attributes={"MaximumMessageSize": "1024"})
+    for key in keys:
+        s3.put_object(**inbox, Key=key)
+    claim(received("raw") == {"first"}, "one queue refuses the events")
+    sqs.set_queue_attributes(QueueUrl=urls["raw"], Attributes={"MaximumMessageSize": "262144"})
+    wait_for("they are retried", lambda: received("wrapped") == received("raw") == {"first", *keys}, evidence=lambda: len(seen["raw"]))
+
+
 if __name__ == "__main__":
     main(
         new_records_wait_for_version_11,
@@ -257,5 +292,6 @@ if __name__ == "__main__":
         owners_are_checked_and_absence_is_told_to_listers,
         locked_versions_cannot_be_deleted,
         notifications_survive_a_refusing_queue_and_a_crash,
+        notifications_fan_out_through_an_sns_topic,
         cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}),
     )

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "door/admin/admin_door.h"
+#include "door/queues/sns_publisher.h"
 #include "net/outgoing.h"
 #include "node/access/access_control.h"
 #include "node/control/operator_control.h"
@@ -295,10 +296,17 @@ void Server::Parts::MakeDoors() {
     lanes->first().streams = streams.get();
     lanes->first().access = access.get();
   }
+  const auto destinations_of = [this, timeout = node->config().request_timeout](
+                                   const node::Reactor* at) -> files::EventDestinations {
+    using door::queues::NewSnsPublisher;
+    if (at == nullptr)
+      return {streams.get(), NewSnsPublisher(node->world(), *streams, node->control(), timeout)};
+    return {at->streams, NewSnsPublisher(at->lane->world(), *at->streams, *at->control, timeout)};
+  };
   files = std::make_unique<files::FileStorage>(files::FileStorage::Host{
       node->world(), node->config(), kinds->shards(), node->transport(), node->operators(),
-      *streams, [](const node::Reactor& at) -> node::Streams& { return *at.streams; },
-      lanes ? &lanes->reactors() : nullptr, node->cluster_id(), former_chunk_directories});
+      destinations_of, lanes ? &lanes->reactors() : nullptr, node->cluster_id(),
+      former_chunk_directories});
   mesh = std::make_unique<mesh::ControlPlane>(
       mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,
                                 node->users(), node->config().name, node->config().failure_domain});

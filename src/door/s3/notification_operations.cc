@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "base/coding.h"
 #include "base/user_text.h"
@@ -9,13 +10,15 @@
 #include "door/s3/operations.h"
 #include "keyspace/streams.h"
 #include "model/files/rules.h"
+#include "model/streams/in_order.h"
+#include "node/kind/sns_topics.h"
 #include "node/kind/streams.h"
 #include "service/files/notifications.h"
 
 namespace coterie::door::s3 {
 namespace {
 
-constexpr int kNotificationRulesMax = 100;
+constexpr std::size_t kNotificationRulesMax = 100;
 constexpr std::size_t kRuleIdBytesMax = 255;
 constexpr std::string_view kNotifiedEvents[] = {
     "s3:ObjectCreated:Put",          "s3:ObjectCreated:Post",
@@ -23,14 +26,16 @@ constexpr std::string_view kNotifiedEvents[] = {
     "s3:ObjectRemoved:Delete",       "s3:ObjectRemoved:DeleteMarkerCreated",
     "s3:LifecycleExpiration:Delete", "s3:LifecycleExpiration:DeleteMarkerCreated"};
 
+const char* DestinationElementOf(const NotificationRule& rule) {
+  return rule.to_sns() ? "Topic" : "Queue";
+}
+
 FileStatus ReadNotificationRule(pugi::xml_node node, NotificationRule& rule) {
-  if (node.name() != std::string_view("QueueConfiguration")) {
-    return Refuse(
-        kNotImplemented,
-        "Only QueueConfiguration is supported. Its ARN may name a queue or a Kafka topic.");
-  }
+  rule.set_to_sns(node.name() == std::string_view("TopicConfiguration"));
+  if (!rule.to_sns() && node.name() != std::string_view("QueueConfiguration"))
+    return Refuse(kNotImplemented, "Only QueueConfiguration and TopicConfiguration are supported.");
   rule.set_id(node.child_value("Id"));
-  rule.set_arn(node.child_value("Queue"));
+  rule.set_arn(node.child_value(DestinationElementOf(rule)));
   for (const pugi::xml_node event : node.children("Event")) {
     const auto selects = [event](std::string_view name) {
       return MatchesWildcard(event.child_value(), name);
@@ -52,16 +57,26 @@ FileStatus ReadNotificationRule(pugi::xml_node node, NotificationRule& rule) {
 }
 
 /// Events are written with the authority of the user who configures them.
-FileStatus CheckDestination(const Request& request, std::string_view stream) {
-  const Caller& caller = request.caller;
+Task<FileStatus> CheckDestination(const Request* request, const NotificationRule* rule) {
+  const Caller& caller = request->caller;
+  const std::string name(DestinationOf(*rule));
   const access::Rights* const rights =
       caller.identity ? caller.access.RightsOf(*caller.identity) : nullptr;
   if (caller.access.on() &&
-      (rights == nullptr || !rights->AllowsKey(access::kWrite, keyspace::kStreamKeyspace, stream)))
-    return Refuse(kAccessDenied,
-                  fmt::format("Notifications need the permission to write to '{}'.", stream));
-  if (request.service->streams().Find(stream) != nullptr) return {};
-  return Refuse(kInvalidArgument, fmt::format("There is no queue or topic '{}'.", stream));
+      (rights == nullptr || !rights->AllowsKey(access::kWrite, keyspace::kStreamKeyspace, name)))
+    co_return Refuse(kAccessDenied,
+                     fmt::format("Notifications need the permission to write to '{}'.", name));
+  if (!rule->to_sns()) {
+    if (request->service->streams().Find(name) != nullptr) co_return FileStatus();
+    co_return Refuse(kInvalidArgument, fmt::format("There is no queue or Kafka topic '{}'.", name));
+  }
+  if (name.empty() || streams::IsInOrder(name))
+    co_return Refuse(kInvalidArgument, "Notifications need an SNS topic that is not FIFO.");
+  const Status exists = co_await request->service->sns_topics().CheckExists(name);
+  if (!exists && exists.error().code == ErrorCode::kNoStream)
+    co_return Refuse(kInvalidArgument, fmt::format("There is no SNS topic '{}'.", name));
+  COT_CO_TRY(exists);
+  co_return FileStatus();
 }
 
 std::string FilterRuleXml(std::string_view name, const std::string& value) {
@@ -76,12 +91,13 @@ AsyncReply OnGetNotifications(Request* request) {
   COT_CO_ASSIGN(const Bucket bucket, co_await LoadRequested(request));
   std::string rules;
   for (const NotificationRule& rule : bucket.notifications()) {
-    std::string xml = Element("Id", rule.id()) + Element("Queue", rule.arn());
+    const std::string kind = DestinationElementOf(rule);
+    std::string xml = Element("Id", rule.id()) + Element(kind, rule.arn());
     for (const std::string& event : rule.events()) xml += Element("Event", event);
     const std::string filter =
         FilterRuleXml("Prefix", rule.prefix()) + FilterRuleXml("Suffix", rule.suffix());
     if (!filter.empty()) xml += Wrap("Filter", Wrap("S3Key", filter));
-    rules += Wrap("QueueConfiguration", xml);
+    rules += Wrap(kind + "Configuration", xml);
   }
   co_return Reply{Document("NotificationConfiguration", rules)};
 }
@@ -93,19 +109,22 @@ AsyncReply OnPutNotifications(Request* request) {
   COT_CO_ASSIGN(const pugi::xml_document document, ParseXml(xml, "NotificationConfiguration"));
   COT_CO_TRY(
       co_await service.streams().CatchUp(service.world().Now() + service.config().request_timeout));
-  const auto edit = [&](Bucket& bucket) -> FileStatus {
-    bucket.clear_notifications();
-    for (const pugi::xml_node node : document.first_child()) {
-      if (node.type() != pugi::node_element) continue;
-      if (!bucket.root().empty())
-        return Refuse(kNotImplemented, "A tree bucket has no notifications. Use the change feed.");
-      if (bucket.notifications_size() == kNotificationRulesMax)
-        return Refuse(kInvalidArgument, "A bucket has at most 100 notification rules.");
-      NotificationRule& rule = *bucket.add_notifications();
-      COT_TRY(ReadNotificationRule(node, rule));
-      COT_TRY(CheckDestination(*request, StreamOf(rule)));
-      if (rule.id().empty()) rule.set_id(Hex(service.NewId()));
-    }
+  // The caller learns which destinations exist only if it may configure the bucket.
+  COT_CO_TRY(co_await LoadRequested(request));
+  std::vector<NotificationRule> rules;
+  for (const pugi::xml_node node : document.first_child()) {
+    if (node.type() != pugi::node_element) continue;
+    if (rules.size() == kNotificationRulesMax)
+      co_return Refuse(kInvalidArgument, "A bucket has at most 100 notification rules.");
+    NotificationRule& rule = rules.emplace_back();
+    COT_CO_TRY(ReadNotificationRule(node, rule));
+    COT_CO_TRY(co_await CheckDestination(request, &rule));
+    if (rule.id().empty()) rule.set_id(Hex(service.NewId()));
+  }
+  const auto edit = [&rules](Bucket& bucket) -> FileStatus {
+    if (!rules.empty() && !bucket.root().empty())
+      return Refuse(kNotImplemented, "A tree bucket has no notifications. Use the change feed.");
+    bucket.mutable_notifications()->Assign(rules.begin(), rules.end());
     return {};
   };
   co_return co_await Reconfigure(request, 200, edit);

@@ -49,20 +49,20 @@ Task<Result<StreamPtr>> ConnectOnFirst(runtime::Lane* here, runtime::Lane* first
 }  // namespace
 
 FileStorage::FileStorage(Host host)
-    : host_(host),
+    : host_(std::move(host)),
       first_(
-          host.world, host.shards, host.config, host.former_directories,
+          host_.world, host_.shards, host_.config, host_.former_directories,
           [this](NodeId node) { return host_.transport.OpenStream(node, node::Method::kChunks); }),
-      services_(host.reactors == nullptr ? 1 : CountActive(*host.reactors)),
-      census_(first_, host.operators.changed(), {host.cluster_id, host.config.id}),
+      services_(host_.reactors == nullptr ? 1 : CountActive(*host_.reactors)),
+      census_(first_, host_.operators.changed(), {host_.cluster_id, host_.config.id}),
       repairer_(first_, census_) {
   first_.set_census(&census_);
-  first_.set_streams(host.streams);
+  first_.set_destinations(host_.destinations_of(nullptr));
   first_.set_on_alteration([this] { census_.Invalidate(); });
   services_.front() = &first_;
-  host.transport.OnStream(node::Method::kChunks,
-                          [this](StreamPtr stream) { Accept(std::move(stream)); });
-  host.operators.RetainNodes([this](NodeId node) { return census_.Retains(node); });
+  host_.transport.OnStream(node::Method::kChunks,
+                           [this](StreamPtr stream) { Accept(std::move(stream)); });
+  host_.operators.RetainNodes([this](NodeId node) { return census_.Retains(node); });
 }
 
 FileStorage::~FileStorage() { host_.operators.RetainNodes(nullptr); }
@@ -75,7 +75,7 @@ Service& FileStorage::On(std::size_t reactor) {
   };
   const auto service = std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(),
                                                  host_.former_directories, open);
-  service->set_streams(host_.streams_of(own));
+  service->set_destinations(host_.destinations_of(&own));
   service->set_on_alteration(
       [this] { host_.reactors->front().lane->Post([this] { census_.Invalidate(); }); });
   own.lane->Keep(service);

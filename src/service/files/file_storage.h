@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -22,8 +23,8 @@ class FileStorage {
     node::ShardClient& shards;
     node::Transport& transport;
     node::OperatorControl& operators;
-    node::Streams& streams;  ///< of the first reactor
-    node::Streams& (*streams_of)(const node::Reactor&);
+    /// Of a reactor; null: of the first.
+    std::function<EventDestinations(const node::Reactor*)> destinations_of;
     const node::Reactors* reactors = nullptr;  ///< null: the node has one
     std::uint64_t cluster_id = 0;
     std::vector<std::string> former_directories{};  ///< from chunks::ClaimDirectories

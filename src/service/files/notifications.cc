@@ -13,7 +13,9 @@
 #include "model/streams/batch.h"
 #include "model/streams/priorities.h"
 #include "model/streams/records.h"
+#include "node/kind/sns_topics.h"
 #include "node/route/stream_append.h"
+#include "runtime/at_once.h"
 
 namespace coterie::files {
 namespace {
@@ -21,6 +23,7 @@ namespace {
 constexpr std::size_t kQueuedEventsMax = 1024;
 /// With the longest keys, a batch of these is below a stream's default limit of 1 MiB.
 constexpr Knob kEventsAtOnce{"files.events_at_once", 128};
+constexpr std::size_t kPublicationsAtOnce = 8;
 constexpr Duration kDeliveryTimeout = 5s;
 /// The node that wrote a younger event is probably delivering it.
 constexpr std::uint64_t kSweptAfterMs = 10'000;
@@ -67,22 +70,41 @@ Task<FileStatus> RemoveEvents(Metadata* metadata, const std::vector<std::string>
   co_return FileStatus();
 }
 
-/// The streams that are not tried again in one pass, so that they do not delay the others.
-using FailedStreams = std::map<std::string, Error>;
+/// Those that are not tried again in one pass, so that they do not delay the others.
+using FailedDestinations = std::map<std::string, Error>;
 
-/// The events of a stream that was deleted are dropped.
-Task<FileStatus> DeliverEvents(Service* service, const EventRows* events, FailedStreams* failed) {
+std::string DestinationName(const PendingEvent& event) {
+  return fmt::format("{} {}", event.to_sns() ? "SNS topic" : "stream", event.destination());
+}
+
+Task<void> PublishEvent(Service* service, const EventRows::value_type* row,
+                        FailedDestinations* failed, std::vector<std::string>* done) {
+  const PendingEvent& event = row->second;
+  if (!event.to_sns() || failed->contains(DestinationName(event))) co_return;
+  const Status published = co_await service->sns_topics().Publish(
+      event.destination(), "Amazon S3 Notification", event.body());
+  if (published || published.error().code == ErrorCode::kNoStream) {
+    done->push_back(row->first);
+  } else {
+    failed->emplace(DestinationName(event), published.error());
+  }
+}
+
+/// The events of a destination that was deleted are dropped.
+Task<FileStatus> DeliverEvents(Service* service, const EventRows* events,
+                               FailedDestinations* failed) {
   runtime::World& world = service->world();
   node::Streams& all = service->streams();
   const auto is_unknown = [&all](const auto& row) {
-    return all.Find(row.second.stream()) == nullptr;
+    return !row.second.to_sns() && all.Find(row.second.destination()) == nullptr;
   };
   if (std::ranges::any_of(*events, is_unknown))
     COT_CO_TRY(co_await all.CatchUp(world.Now() + kDeliveryTimeout));
   std::vector<std::string> done;
   std::map<node::StreamPartition, std::vector<const EventRows::value_type*>> batches;
   for (const auto& row : *events) {
-    const node::StreamInfo* const stream = all.Find(row.second.stream());
+    if (row.second.to_sns()) continue;
+    const node::StreamInfo* const stream = all.Find(row.second.destination());
     if (stream == nullptr) {
       done.push_back(row.first);
       continue;
@@ -93,7 +115,8 @@ Task<FileStatus> DeliverEvents(Service* service, const EventRows* events, Failed
     batches[{stream->name, partition}].push_back(&row);
   }
   for (const auto& [partition, rows] : batches) {
-    if (failed->contains(partition.stream)) continue;
+    const std::string name = DestinationName(rows.front()->second);
+    if (failed->contains(name)) continue;
     std::vector<streams::NewRecord> records;
     records.reserve(rows.size());
     for (const auto* const row : rows) {
@@ -105,11 +128,15 @@ Task<FileStatus> DeliverEvents(Service* service, const EventRows* events, Failed
                                                            streams::MakeBatch(records),
                                                            world.Now() + kDeliveryTimeout);
     if (!appended) {
-      failed->emplace(partition.stream, appended.error());
+      failed->emplace(name, appended.error());
       continue;
     }
     for (const auto* const row : rows) done.push_back(row->first);
   }
+  const auto publish = [&](std::size_t i) {
+    return PublishEvent(service, &(*events)[i], failed, &done);
+  };
+  co_await runtime::ForEachAtOnce(&world.executor(), events->size(), kPublicationsAtOnce, &publish);
   if (done.empty()) co_return FileStatus();
   co_return co_await Transact(service, RemoveEvents, &done);
 }
@@ -126,7 +153,8 @@ Status RecordEvent(Metadata& metadata, const Bucket& bucket, std::string_view ke
     }
     auto& [row, pending] = metadata.events.emplace_back();
     row = EventsFrom(metadata.now_ms) + metadata.service.NewId();
-    pending.set_stream(std::string(StreamOf(rule)));
+    pending.set_destination(std::string(DestinationOf(rule)));
+    pending.set_to_sns(rule.to_sns());
     pending.set_key(fmt::format("{}/{}", bucket.name(), key));
     pending.set_body(EventJson(bucket, rule, key, object, event, metadata.now_ms));
     COT_TRY(metadata.Put(row, pending));
@@ -147,14 +175,14 @@ Task<void> Service::DeliverQueued() {
         first + static_cast<std::ptrdiff_t>(std::min(queued_events_.size(), kEventsAtOnce.value()));
     const EventRows events(std::make_move_iterator(first), std::make_move_iterator(last));
     queued_events_.erase(first, last);
-    FailedStreams failed;
+    FailedDestinations failed;
     std::ignore = co_await DeliverEvents(this, &events, &failed);
   }
   delivers_ = false;
 }
 
 Task<FileStatus> SweepEvents(Service* service, PassJob* job) {
-  FailedStreams failed;
+  FailedDestinations failed;
   txn::ScanPart part{RowKey(Table::kEvents), EventsFrom(service->NowMs() - kSweptAfterMs),
                      static_cast<std::uint32_t>(kEventsAtOnce.value())};
   while (!part.begin.empty() && !service->IsBeingRestored()) {
@@ -171,8 +199,8 @@ Task<FileStatus> SweepEvents(Service* service, PassJob* job) {
   }
   if (failed.empty()) co_return FileStatus();
   co_return Refuse(kUnavailable,
-                   fmt::format("Bucket notifications wait for the stream {}: {}",
-                               failed.begin()->first, Describe(failed.begin()->second)));
+                   fmt::format("Bucket notifications wait for the {}: {}", failed.begin()->first,
+                               Describe(failed.begin()->second)));
 }
 
 }  // namespace coterie::files

@@ -16,8 +16,9 @@
 #include "storage/chunks/store.h"
 
 namespace coterie::node {
+class SnsTopics;
 class Streams;
-}
+}  // namespace coterie::node
 
 namespace coterie::files {
 
@@ -27,6 +28,11 @@ class Census;
 
 /// Rows of Table::kEvents, with their keys.
 using EventRows = std::vector<std::pair<std::string, PendingEvent>>;
+
+struct EventDestinations {
+  node::Streams* streams = nullptr;
+  std::shared_ptr<node::SnsTopics> sns_topics;
+};
 
 /// The most frames that a transfer buffers with this redundancy.
 std::size_t BufferedFrames(const Redundancy& redundancy);
@@ -55,9 +61,10 @@ class Service {
   /// Outdates this node's census, since a bucket's redundancy has changed.
   void NoteAlteration() const { on_alteration_(); }
   void set_on_alteration(std::function<void()> action) { on_alteration_ = std::move(action); }
-  /// This reactor's streams, which receive the notifications of buckets.
-  node::Streams& streams() const { return *streams_; }
-  void set_streams(node::Streams& streams) { streams_ = &streams; }
+  /// This reactor's streams and SNS topics, which receive the notifications of buckets.
+  node::Streams& streams() const { return *destinations_.streams; }
+  node::SnsTopics& sns_topics() const { return *destinations_.sns_topics; }
+  void set_destinations(EventDestinations destinations) { destinations_ = std::move(destinations); }
   /// Delivers committed events in the background. SweepEvents finds those that this misses.
   void DeliverSoon(EventRows events);
   /// Whether the cluster's active version has it.
@@ -115,7 +122,7 @@ class Service {
   runtime::Semaphore own_descriptors_;
   runtime::Semaphore peer_descriptors_;
   std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
-  node::Streams* streams_ = nullptr;
+  EventDestinations destinations_;
   EventRows queued_events_;
   bool delivers_ = false;
   runtime::Scope delivering_;
