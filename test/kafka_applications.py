@@ -89,7 +89,9 @@ def mirror_maker_copies_both_ways():
                      "sync.group.offsets.enabled": "true", "offset.storage.partitions": 1, "status.storage.partitions": 1}
         mirroring |= {f"{topic}.replication.factor": 1 for topic in ("checkpoints.topic", "heartbeats.topic", "offset-syncs.topic",
                                                                      "offset.storage", "status.storage", "config.storage")}
-        mirroring |= {f"{task}.interval.seconds": 5 for task in ("sync.topic.configs", "sync.group.offsets", "emit.checkpoints")}
+        # Settings are synced only to topics that MirrorMaker has listed, and Kafka may not list one directly after its creation.
+        tasks = ("refresh.topics", "sync.topic.configs", "sync.group.offsets", "emit.checkpoints")
+        mirroring |= {f"{task}.interval.seconds": 5 for task in tasks}
         for source, target in flows:
             equal(brokers[source].create("orders", settings, partitions=2)["error_code"], "NONE", f"the topic is created in {source}")
             write(addresses[source], "orders", lines, "-K:", "-H", f"origin={source}")
