@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Kafka's quotas, settings of groups and partition reassignments. kafka_peer.py compares the quota requests with a broker's."""
 
+import contextlib
 import json
 import time
 
@@ -125,6 +126,26 @@ def a_move_to_a_failed_node_is_cancelled(demo):
     wait_for("the old replicas stay", lambda: not moves() and sorted(replicas_of_first()) == [1, 2, 3], evidence=moves)
 
 
+def a_node_without_a_majority_does_not_deny_a_topic(demo):
+    does(demo, "stream", "create", "kept")
+    for name in demo.nodes:
+        demo.coterie("fault", "kill", name)  # one of them is down already
+    demo.coterie("fault", "restart", "n1")
+    wait_for("the node listens", lambda: BROKER.ask("ApiVersions"))
+    topic = BROKER.ask("Metadata", topics=[{"name": "kept"}], allow_auto_topic_creation=False)["topics"][0]
+    claim(topic["error_code"] == "LEADER_NOT_AVAILABLE", "the client is to ask again", topic)
+    described = BROKER.ask("DescribeConfigs", resources=[{"resource_type": 2, "resource_name": "kept"}])["results"][0]
+    claim(described["error_code"] == "REQUEST_TIMED_OUT", "also for its settings", described)
+    listed = None
+    with contextlib.suppress(ConnectionError):
+        listed = BROKER.ask("Metadata")
+    claim(listed is None, "it does not return an empty list of topics", listed)
+    for name in list(demo.nodes)[1:]:
+        does(demo, "fault", "restart", name)
+    names = wait_for("it lists topics again", lambda: [[one["name"] for one in BROKER.ask("Metadata")["topics"]]])[0]
+    claim("kept" in names, "its first list is complete", names)
+
+
 if __name__ == "__main__" and fetched(["java"], PACKAGES):
     main(
         they_wait_for_version_11,
@@ -134,5 +155,6 @@ if __name__ == "__main__" and fetched(["java"], PACKAGES):
         a_backup_has_quotas_and_settings,
         every_node_follows_a_new_catalog,
         a_move_to_a_failed_node_is_cancelled,
+        a_node_without_a_majority_does_not_deny_a_topic,
         cluster=DemoCluster(nodes=4, environment={"COTERIE_HOLD_VERSION": "10"}),
     )

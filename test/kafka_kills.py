@@ -22,7 +22,7 @@ options = parser.parse_args()
 sys.argv[1:] = [options.binary]
 sys.path.insert(0, str(Path(options.binary).resolve().parent / "kafka_clients/python/lib"))
 
-from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402 (it is beside the binary)
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition  # noqa: E402 (it is beside the binary)
 
 from demo_cluster import DemoCluster, claim, main, wait_for  # noqa: E402 (it reads the command line)
 
@@ -72,7 +72,11 @@ def stored(addresses, partition):
     reader = Consumer({"bootstrap.servers": addresses, "group.id": "judge", "enable.auto.commit": False})
     place = TopicPartition(TOPIC, partition, 0)
     reader.assign([place])
-    _, end = reader.get_watermark_offsets(place, timeout=30)
+
+    def watermarks():
+        with contextlib.suppress(KafkaException):  # librdkafka does not wait while the partition has no leader
+            return reader.get_watermark_offsets(place, timeout=30)
+    _, end = wait_for(f"partition {partition} has a leader", watermarks)
     found = []
     while len(found) < end:
         messages = reader.consume(min(1000, end - len(found)), timeout=120)  # it waits for as many

@@ -180,6 +180,14 @@ Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
     (route == Route::kGroup ? call->door.group_requests : call->door.transaction_requests).Add();
   }
   if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
+  if constexpr (std::same_as<Request, MetadataRequest>) {
+    // After a start the list of topics may be empty or old. The response has no error for that,
+    // and a client whose connection is closed asks another node.
+    if (ListsAllTopics(request, call->version) && !call->door.has_caught_up) {
+      co_await call->CatchUp();
+      if (call->catalog_stale) co_return std::nullopt;
+    }
+  }
   if constexpr (std::same_as<Request, FetchRequest>) {
     if (share.index != 0 && ReadsChanges(call->door, request)) {
       CloseFetchSession(*call, request);

@@ -48,8 +48,11 @@ Instant Call::Until(std::int32_t timeout_ms) const {
 
 runtime::Task<void> Call::CatchUp() {
   constexpr Duration kWithin = 1s;
+  catalog_stale = true;
   if (IsCutOff()) co_return;
-  (void)co_await door.streams.CatchUp(door.world.Now() + kWithin);
+  const Status current = co_await door.streams.CatchUp(door.world.Now() + kWithin);
+  catalog_stale = !current;
+  if (current) door.has_caught_up = true;
 }
 
 }  // namespace coterie::door::kafka

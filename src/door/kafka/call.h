@@ -34,6 +34,8 @@ struct Call {
   bool waits = false;      ///< for others: nothing is lost if it ends here
   bool waited = false;     ///< ever
   bool overflows = false;  ///< Reserve has failed
+  /// CatchUp has failed, so a topic that this node does not know may exist.
+  bool catalog_stale = false;
   runtime::MemoryAccount account{door.world, runtime::MemoryConsumer::kKafka};
   runtime::Reservation input{account};  ///< the request and its copies
   runtime::Reservation held{account};   ///< the response, until the client has it

@@ -125,6 +125,8 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
       error = KafkaError::kInvalidRequest;
     } else if (!call->May(acl::kDescribeTopicConfigs, resource.resource_name)) {
       error = KafkaError::kTopicAuthorizationFailed;
+    } else if (stream == nullptr && call->catalog_stale) {
+      error = KafkaError::kRequestTimedOut;
     } else if (stream == nullptr) {
       error = IsTopicName(resource.resource_name) ? KafkaError::kUnknownTopicOrPartition
                                                   : KafkaError::kInvalidTopic;

@@ -41,7 +41,8 @@ struct DoorState final : net::StreamServer {
   Coordinator coordinator;  ///< of this reactor's groups; forwarder.h reaches the others
   Transactions transactions;
   GroupSettings group_settings{world, streams};
-  runtime::Scope returns;  ///< of records whose consumers have gone
+  bool has_caught_up = false;  ///< Call::CatchUp has succeeded on this reactor
+  runtime::Scope returns;      ///< of records whose consumers have gone
   std::array<Histogram*, std::size(kApis)> durations{};
   Acceptor acceptor;  // last: its clients use everything above
 };

@@ -8,6 +8,7 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
+#include "door/kafka/unknown_topics.h"
 #include "node/kind/stream_admin.h"
 #include "resilience/backoff.h"
 
@@ -70,6 +71,7 @@ Task<std::expected<node::StreamInfo, KafkaError>> FindOrMake(const Call* call, s
   const node::StreamInfo* const known = call->door.streams.Find(name);
   if (known != nullptr) co_return *known;
   if (!IsTopicName(name)) co_return std::unexpected(KafkaError::kInvalidTopic);
+  if (!may_make && call->catalog_stale) co_return std::unexpected(KafkaError::kLeaderNotAvailable);
   if (!may_make) co_return std::unexpected(KafkaError::kUnknownTopicOrPartition);
   if (call->IsCutOff()) co_return std::unexpected(KafkaError::kLeaderNotAvailable);
   if (!call->May(acl::kCreateTopic, name))
@@ -119,7 +121,7 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   const bool operations = request.include_topic_authorized_operations;
   if (request.include_cluster_authorized_operations)
     response.cluster_authorized_operations = call->ClusterOperations();
-  if (!request.topics || (call->version == 0 && request.topics->empty())) {
+  if (ListsAllTopics(request, call->version)) {
     const std::vector<node::StreamInfo> streams = door.streams.All();
     for (std::size_t i = 0; i < streams.size(); ++i) {
       if (i % kTopicsOfTurn.value() == kTopicsOfTurn.value() - 1)
@@ -143,7 +145,9 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
     std::string name = by_id ? door.streams.NameOf(wanted.topic_id) : std::string(*wanted.name);
     if (by_id && name.empty()) {
       // Without a name in the response, Java's consumers would send heartbeats without end.
-      response.topics.push_back(Refused(*call, name, KafkaError::kUnknownTopicId));
+      response.topics.push_back(Refused(
+          *call, name,
+          call->catalog_stale ? KafkaError::kLeaderNotAvailable : KafkaError::kUnknownTopicId));
       response.topics.back().topic_id = wanted.topic_id;
       continue;
     }

@@ -48,6 +48,10 @@ bool AnyUnknown(DoorState& door, const Topics& topics) {
   }
 }
 
+inline bool ListsAllTopics(const MetadataRequest& request, std::int16_t version) {
+  return !request.topics || (version == 0 && request.topics->empty());
+}
+
 /// Whether a request is about a topic that this node does not know: another node may have made it a
 /// moment ago.
 template <class Request>
