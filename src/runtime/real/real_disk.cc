@@ -22,6 +22,7 @@
 #include "runtime/real/direct_writer.h"
 #include "runtime/real/disk_faults.h"
 #include "runtime/real/system_error.h"
+#include "runtime/writeback.h"
 
 namespace coterie::runtime {
 namespace {
@@ -71,6 +72,16 @@ Status SyncData(const Descriptor& file) {
   }
   operation.Succeeded();
   return Ok();
+}
+
+/// An error that this reports may be hidden from a later fdatasync, so it counts as a failed sync.
+Status WriteDirtyPages(const Descriptor& file) {
+  constexpr unsigned kFlags =
+      SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+  if (::sync_file_range(file.fd, 0, 0, kFlags) == 0) return Ok();
+  if (errno == ENOSYS || errno == EPERM) return SyncData(file);  // a sandbox forbids the call
+  return FailUnknown(ErrorCode::kSyncFailed,
+                     file.path + ": sync_file_range: " + std::strerror(errno));
 }
 
 /// Returns what DirectWriter::WriteAndSync does.
@@ -133,7 +144,7 @@ Status WriteAndSyncTimed(const Descriptor& file, std::uint64_t offset, std::stri
   return Ok();
 }
 
-class RealFile final : public File {
+class RealFile final : public File, public Writeback {
  public:
   RealFile(Reactor& reactor, OffloadPool& pool, SyncNs sync_ns, DescriptorPtr file)
       : reactor_(reactor), pool_(pool), sync_ns_(std::move(sync_ns)), file_(std::move(file)) {}
@@ -152,6 +163,9 @@ class RealFile final : public File {
   Task<Status> Write(std::uint64_t offset, std::string data) override;
   Task<Status> Sync() override {
     return pool_.Run([file = file_] { return SyncData(*file); });
+  }
+  Task<Status> WriteBack() override {
+    return pool_.Run([file = file_] { return WriteDirtyPages(*file); });
   }
   Task<Status> WriteAndSync(std::uint64_t offset, std::string data) override;
   Task<Status> Truncate(std::uint64_t size) override {

@@ -10,6 +10,7 @@ constexpr Duration kSyncWindow = 200ms;
 constexpr Duration kBusySyncInterval = 10ms;
 /// Sending and checking a frame takes several times as long as reading it from the page cache.
 constexpr int kReadPauseFactor = 20;
+constexpr int kWritePauseFactor = 2;
 constexpr Duration kPauseMax = 3ms;
 
 }  // namespace
@@ -31,7 +32,7 @@ std::size_t IoPacer::step_bytes() const {
 }
 
 Duration IoPacer::AfterSync(Duration took) {
-  const Duration pause = std::min(took, kPauseMax);
+  const Duration pause = std::min(kWritePauseFactor * took, kPauseMax);
   step_time_ += (took + pause - step_time_) / 16;
   return pause;
 }

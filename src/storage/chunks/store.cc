@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "runtime/log_syncs.h"
+#include "runtime/writeback.h"
 #include "storage/chunks/mutants.h"
 
 #include "base/coding.h"
@@ -47,7 +48,10 @@ Task<Result<bool>> FragmentFile::Write(std::string bytes, std::size_t sync_every
   COT_CO_TRY(co_await file_->Write(offset, std::move(bytes)));
   if (size_ - synced_ < sync_every) co_return false;
   synced_ = size_;
-  COT_CO_TRY(co_await file_->Sync());
+  // The log's own syncs flush the device's cache during small steps, and Seal does at the end.
+  const bool small = sync_every < IoPacer::kStepBytesMax;
+  Task<Status> step = small ? runtime::WriteBackOrSync(*file_) : file_->Sync();
+  COT_CO_TRY(co_await std::move(step));
   co_return true;
 }
 
