@@ -24,6 +24,14 @@ def rows_by_pages(session, text, page_size):
     return rows + list(result.current_rows)
 
 
+def rows_read(session, text):
+    """Returns the result, and how many rows were scanned and how many were read through an index."""
+    result = session.execute(text, trace=True)
+    steps = [event.description for event in result.get_query_trace(max_wait_sec=120).events]
+    counts = [(int(found[1]), "index" in step) for step in steps if (found := re.match(r"Read (\d+) rows", step))]
+    return list(result), *(sum(count for count, indexed in counts if indexed == wanted) for wanted in (False, True))
+
+
 def first_of_each_partition(rows, count):
     return [row for _, group in itertools.groupby(rows, lambda row: row[0]) for row in list(group)[:count]]
 
@@ -81,14 +89,13 @@ def stale_index_entries_are_deleted(demo):
     fill(session, "DELETE FROM t WHERE k = ?", [(k,) for k in range(7, 12)])
     session.execute("UPDATE t SET l = [1, 1] WHERE k = 0")
 
-    def rows_read(where):
-        result = session.execute(f"SELECT k FROM t WHERE {where}", trace=True)
-        claim(sorted(result) == [(0,), (1,)], "the lookup finds the rows that match")
-        steps = " ".join(event.description for event in result.get_query_trace(max_wait_sec=120).events)
-        return sum(map(int, re.findall(r"Read (\d+) rows", steps)))
+    def rows_read_by(where):
+        found, scanned, indexed = rows_read(session, f"SELECT k FROM t WHERE {where}")
+        claim(sorted(found) == [(0,), (1,)], "the lookup finds the rows that match")
+        return scanned + indexed
 
     for where in ("v = 1", "l CONTAINS 1"):
-        wait_for("it reads only those that match", lambda where=where: rows_read(where) == 2)
+        wait_for("it reads only those that match", lambda where=where: rows_read_by(where) == 2)
 
 
 def stale_index_entries_go_without_a_lookup(demo):

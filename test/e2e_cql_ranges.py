@@ -4,12 +4,11 @@
 import operator
 import os
 import random
-import re
 from decimal import Decimal
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from e2e_cql import REPLICATION, cassandra, connect, fill
-from e2e_cql_boundaries import first_of_each_partition, rows_by_pages
+from e2e_cql_boundaries import first_of_each_partition, rows_by_pages, rows_read
 from e2e_cql_search import ANALYZER, SASI, cassandra_session
 
 PEER = "PEER" in os.environ
@@ -89,14 +88,6 @@ def compare_with_model(session, draw, rows, queries):
         page_size = 5000 if PEER else draw.choice([None, 2, 5000])
         returned = rows_by_pages(session, f"SELECT {text}", page_size)
         claim(returned == expected, f"SELECT {text!r} in pages of {page_size}", returned, expected)
-
-
-def rows_read(session, text):
-    """Returns the result, and how many rows were scanned and how many were read through an index."""
-    result = session.execute(text, trace=True)
-    steps = [event.description for event in result.get_query_trace(max_wait_sec=120).events]
-    counts = [(int(found[1]), "index" in step) for step in steps if (found := re.match(r"Read (\d+) rows", step))]
-    return list(result), *(sum(count for count, indexed in counts if indexed == wanted) for wanted in (False, True))
 
 
 def cassandra_returns_the_same_rows():
