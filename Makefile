@@ -73,7 +73,7 @@ drawn: test-packages ## drawn SQL and Redis requests under ASan and UBSan, in 3 
 	@$(CONFIGURE) asan-ubsan >/dev/null
 	@ninja -C build/asan-ubsan -j $(JOBS) --quiet coterie
 	ASAN_OPTIONS=hard_rss_limit_mb=3072:quarantine_size_mb=64 DRAWN_SECONDS=$(or $(SECONDS),1800) DRAWN_SEED=$(or $(SEED),1) \
-	  /usr/bin/python3 test/e2e_drawn.py build/asan-ubsan/coterie
+	  test/run e2e_drawn build/asan-ubsan/coterie
 
 sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 runs as many, five times that of transactions over ranges, and a tenth of it with a replica that lies
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
@@ -83,7 +83,7 @@ sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 r
 
 judge: test-configure ## clients, faults and independent checkers over real sockets: SECONDS=7200 NODES=3 SEED=1
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
-	/usr/bin/python3 test/judge/judge.py $(BINARY) --seconds $(or $(SECONDS),7200) --nodes $(or $(NODES),3) \
+	test/run judge $(BINARY) --seconds $(or $(SECONDS),7200) --nodes $(or $(NODES),3) \
 	  --seed $(or $(SEED),1) --churn $(ARGS)
 
 redis-peer: test-configure ## ROUNDS=8 times as many random commands as the tests, 250,000 and more, to Redis and a raft keyspace
@@ -95,8 +95,8 @@ OLD_BINARY = $(or $(OLD),build/upgrade-$(OLD_COMMIT)/build/release/coterie)
 upgrade: test-configure ## upgrade and roll back a live cluster of an older binary, OLD=path; without it OLD_COMMIT=b47999b3 is built first (20 minutes)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade-$(OLD_COMMIT) $(JOBS))
-	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(OLD_BINARY)
-	/usr/bin/python3 test/e2e_rollback.py $(BINARY) --old $(OLD_BINARY)
+	test/run e2e_upgrade $(BINARY) --old $(OLD_BINARY)
+	test/run e2e_rollback $(BINARY) --old $(OLD_BINARY)
 
 bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md (about 45 minutes for all)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie kafka_load

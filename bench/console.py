@@ -13,7 +13,7 @@ from compare import ROOT, arguments, in_turns
 from files import ThreeNodes
 
 sys.path.insert(0, str(ROOT / "test"))
-from browser import chromium  # type: ignore[import-not-found]
+from support.browser import chromium  # type: ignore[import-not-found]
 
 WAIT_FOR_CHARTS = "const look = () => document.querySelector('.uplot') ? arguments[0](performance.now()) : setTimeout(look, 5); look()"
 

@@ -19,7 +19,7 @@ from compare import ROOT, Coterie, arguments, cpu_seconds, in_turns, print_table
 from warm_up import until_steady
 
 sys.path.insert(0, str(ROOT / "test"))
-from cassandra_server import CassandraNode  # type: ignore[import-not-found]  # noqa: E402
+from protocols.cql.cassandra_server import CassandraNode  # type: ignore[import-not-found]  # noqa: E402
 
 SETTINGS = {
     "commitlog_sync": "batch",
@@ -112,7 +112,8 @@ def main() -> None:
     options = parser.parse_args()
     fetch = ROOT / "test/redis_software/packages.py"
     for folder in ("cassandra", "cql_clients"):
-        subprocess.run([sys.executable, fetch, options.binary.parent / folder, ROOT / "test" / folder], check=True, stdout=sys.stderr)
+        sources = ROOT / "test/protocols/cql" / folder
+        subprocess.run([sys.executable, fetch, options.binary.parent / folder, sources], check=True, stdout=sys.stderr)
     print_table(in_turns([Cassandra, Coterie], measure, options), "cassandra")
 
 

@@ -4,7 +4,7 @@
 usage: bench/slow_disk.py [--only etcd|sql|raft|leaderless] [--keys N] [--seconds S] [--nodes N] [--binary PATH]
 
 The goal is a p99 under 5 ms with 5 million keys. `raft` and `leaderless` are Redis on such keyspaces. The slow disk is a preloaded
-library that also hides the page cache (test/slow_disk_shim.c). Every client is a process of its own.
+library that also hides the page cache (test/support/slow_disk_shim.c). Every client is a process of its own.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from typing import Protocol
 ROOT = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "test"))
 
-from disk_faults import EtcdKeys, RedisKeys, SlowDisk, SqlKeys  # type: ignore[import-not-found]  # noqa: E402
+from support.disk_faults import EtcdKeys, RedisKeys, SlowDisk, SqlKeys  # type: ignore[import-not-found]  # noqa: E402
 
 HOST = "127.0.9.1"
 HOT_KEYS, COLD_READERS, BATCH = 100, 4, 100

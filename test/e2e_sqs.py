@@ -11,7 +11,7 @@ import urllib.error
 import urllib.request
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
-from sqs_client import PORT, ClientError, sqs
+from protocols.queues.sqs_client import PORT, ClientError, sqs
 
 
 def http(demo, node, path, body=None, method="POST", **headers):

@@ -21,7 +21,7 @@ from urllib.parse import unquote, urlsplit
 
 from demo_cluster import AT_END, BINARY, NETWORK, claim, main, run, skip, wait_for
 from machines import Machines
-from oci_image import UnpackedImage
+from deployment.oci_image import UnpackedImage
 
 SOURCE = Path(__file__).parent.parent
 BUILD = SOURCE / "tools" / "package" / "build.sh"

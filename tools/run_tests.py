@@ -180,7 +180,7 @@ def run_thread_tests(run: Run) -> None:
     """A test fails if any process reports to TSan's log, even one that the test has killed."""
     for name, cases in THREAD_TESTS.items():
         options = f"TSAN_OPTIONS=log_path={run.scratch}/{name}.tsan"
-        passed = run.succeeds(name, "env", options, "/usr/bin/python3", f"test/e2e_{name}.py", THREAD_SANITIZED / "coterie", *cases)
+        passed = run.succeeds(name, "env", options, "test/run", f"e2e_{name}", THREAD_SANITIZED / "coterie", *cases)
         reports = "".join(path.read_text() for path in run.scratch.glob(f"{name}.tsan.*"))
         print(reports, end="", flush=True)
         (run.passed if passed and not reports else run.failed).append(name)

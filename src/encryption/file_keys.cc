@@ -13,7 +13,7 @@ namespace {
 
 /// What a node creates at the top of its data directory, besides chunks, audit logs and spill
 /// files. Operators keep their own files there too, such as certificates, which must stay as they
-/// are. test/e2e_encryption.py fails if a node writes a file that is missing here.
+/// are. test/security/e2e_encryption.py fails if a node writes a file that is missing here.
 constexpr std::string_view kNodeEntries[] = {
     "birth",     "births",  "book",        "cells",       "chunk-dirs",    "groups", "identity",
     "jobs",      "joining", "lanes",       "log-archive", "lost",          "map",    "pbft",

@@ -128,7 +128,7 @@ constexpr Line kOfEvents[] = {{"a stream", kEventsSim},
 constexpr std::string_view kTablesFile = "src/server/tables_sim_test.cc";
 constexpr Proof kTablesSim{"TablesSim.KeepsQuorumWritesUnderFaults", kTablesFile};
 constexpr Proof kTablesSerial{"TablesSim.TransactionsAreLinearizable", kTablesFile};
-constexpr Proof kTablesLevels{"levels_count_replicas", "test/e2e_cql.py"};
+constexpr Proof kTablesLevels{"levels_count_replicas", "test/protocols/cql/e2e_cql.py"};
 constexpr Line kOfTables[] = {
     {"at ONE", kTablesLevels},
     {"at QUORUM", kTablesSim},
@@ -141,7 +141,7 @@ constexpr Line kOfTables[] = {
     {"on disk", kTablesSim},
     {"it survives", kTablesLevels},
     {"in crashes", kTablesSim},
-    {"to a wrong clock", {"a_future_timestamp_causes_a_warning", "test/e2e_cql.py"}}};
+    {"to a wrong clock", {"a_future_timestamp_causes_a_warning", "test/protocols/cql/e2e_cql.py"}}};
 
 constexpr std::string_view kRegisterFile = "src/node/paxos/register_history_test.cc";
 constexpr Proof kRegisters{"RegisterHistory.IsOneUnderFaults", kRegisterFile};

@@ -7,7 +7,7 @@ import re
 import subprocess
 
 from demo_cluster import BINARY, wait_for
-from verify_support import UNDECIDED, VALID, VIOLATED, proxy
+from verify.verify_support import UNDECIDED, VALID, VIOLATED, proxy
 
 PORTS = (2113, 2379, 5432, 6379, 7070, 8500, 9000, 9042, 9092)
 LOAD_SECONDS = 11  # longer than a round's faults usually last

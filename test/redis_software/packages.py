@@ -83,10 +83,10 @@ def fetch(language, directory):
         shutil.copytree(package, home / package.name)
     for command in commands:
         if error := error_of(command, home):
-            skip(f"the {language} packages of test/{HERE.name}/{sources[0]}: {error}")
+            skip(f"the {language} packages of {HERE.name}/{sources[0]}: {error}")
             return False
     error = build_error(language, home) if language in BUILDS else None
-    claim(not error, f"test/{HERE.name}/{sources[-1]} compiles", error)
+    claim(not error, f"{HERE.name}/{sources[-1]} compiles", error)
     complete.write_text(digest)
     return True
 

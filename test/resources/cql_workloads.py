@@ -8,8 +8,8 @@ import socket
 import struct
 
 from claims import Failure
-from cql_frames import BATCH, ERROR, PREPARE, QUERY, STARTUP, RawConnection, long_string, string_map
 from demo_cluster import does, wait_for
+from protocols.cql.cql_frames import BATCH, ERROR, PREPARE, QUERY, STARTUP, RawConnection, long_string, string_map
 from resources.workloads import LINEAR, Cost, Greedy, Steady
 
 OVERLOADED = 0x1001

@@ -5,10 +5,10 @@ import json
 import os
 
 from claims import claim, wait_for
-from data_models import ADMIN, request
 from demo_cluster import does
 from resources.queues_workloads import Stalled, head, try_request
 from resources.workloads import Cost, Greedy, Steady
+from support.data_models import ADMIN, request
 
 ROOT = "/events/resource-events"
 

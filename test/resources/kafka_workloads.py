@@ -7,7 +7,7 @@ import struct
 import time
 
 from claims import claim, wait_for
-from kafka_wire import KEYS, Broker, Codec, batch
+from protocols.kafka.kafka_wire import KEYS, Broker, Codec, batch
 from resources.workloads import Cost, Greedy, Steady
 
 PORT = 9092

@@ -6,8 +6,8 @@ import json
 import os
 
 from claims import claim, wait_for
-from data_models import QUEUES, request, send
 from resources.workloads import Cost, Greedy, Steady
+from support.data_models import QUEUES, request, send
 
 MEGABYTE = base64.b64encode(os.urandom(750_000))
 

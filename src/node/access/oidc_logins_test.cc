@@ -1,4 +1,5 @@
-// What depends on hours of time or on counts of requests. test/e2e_logins.py has a real provider.
+// What depends on hours of time or on counts of requests. test/security/e2e_logins.py has a real
+// provider.
 #include "node/access/oidc_logins.h"
 
 #include <gtest/gtest.h>

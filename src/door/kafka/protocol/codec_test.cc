@@ -54,8 +54,8 @@ struct Sample {
   int version;
   std::string_view hex;
 };
-// Encoded by table.py. test/e2e_kafka_codecs.py shows that Kafka's Java client reads the same
-// values from these bytes, and writes the same bytes.
+// Encoded by table.py. test/protocols/kafka/e2e_kafka_codecs.py shows that Kafka's Java client
+// reads the same values from these bytes, and writes the same bytes.
 constexpr Sample kSamples[] = {
 #include "door/kafka/protocol/samples.inc"
 };

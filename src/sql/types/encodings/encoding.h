@@ -19,7 +19,7 @@ inline constexpr int kSqlAsciiEncoding = 0, kUtf8Encoding = 6;
 
 /// A character set other than UTF-8, in which clients may send and receive text. Its tables are
 /// built from iconv's at its first use, and never change, so all threads share it. Only those exist
-/// whose characters are the same as PostgreSQL's (test/e2e_sql_encodings.py).
+/// whose characters are the same as PostgreSQL's (test/protocols/postgres/e2e_sql_encodings.py).
 class Encoding {
  public:
   /// Null: UTF8 or SQL_ASCII, which need no conversion. Errors: 22023, there is no such encoding;

@@ -1,0 +1,219 @@
+#!/usr/bin/env python3
+"""Every kind of CQL statement as a user without grants and with each single grant, and what a client keeps after a revocation."""
+
+import struct
+
+from demo_cluster import DemoCluster, claim, does, main
+from protocols.cql import cql_frames as frames
+from protocols.cql.e2e_cql import REPLICATION, PlainTextAuthProvider, SimpleStatement, cassandra, connect, error_of
+
+SCHEMA = [
+    f"CREATE KEYSPACE IF NOT EXISTS app WITH {REPLICATION}",
+    "CREATE TABLE IF NOT EXISTS app.t (k int, c int, v int, w int, l list<int>, PRIMARY KEY (k, c))",
+    "CREATE TABLE IF NOT EXISTS app.u (k int PRIMARY KEY, n counter)",
+    "CREATE TABLE IF NOT EXISTS app.x (k int PRIMARY KEY)",
+    "CREATE INDEX IF NOT EXISTS by_v ON app.t (v)",
+    "CREATE TYPE IF NOT EXISTS app.point (x int)",
+]
+RESOURCES = {"t": "app.t", "u": "app.u", "app": "KEYSPACE app", "other": "KEYSPACE other", "all": "ALL KEYSPACES"}
+PARENTS = {"t": "app", "u": "app", "x": "app", "app": "all", "other": "all", "fresh": "all"}
+GRANTS = [None, *((permission, resource) for resource in RESOURCES for permission in ("SELECT", "MODIFY", "ALL"))]
+READ, WRITE, CHANGE, ADMINISTER = ("SELECT", "t"), ("MODIFY", "t"), ("ALL", "t"), ("ALL", "all")
+# Each statement with what it needs. A user that may run them all can run them in this order.
+STATEMENTS = [
+    ("USE app",),
+    ("SELECT * FROM system.local",),
+    ("SELECT * FROM system_schema.columns",),
+    ("SELECT * FROM system_auth.roles", ADMINISTER),
+    ("DESCRIBE TABLE t",),
+    ("LIST ALL PERMISSIONS OF {user}",),
+    ("LIST ROLES OF {user}",),
+    ("SELECT * FROM t", READ),
+    ("SELECT count(*) FROM t WHERE k = 1", READ),
+    ("SELECT JSON k FROM t WHERE v = 1", READ),
+    ("SELECT * FROM u", ("SELECT", "u")),
+    ("INSERT INTO t (k, c, l) VALUES (1, 1, [1, 2])", WRITE),
+    ("""INSERT INTO t JSON '{{"k": 2, "c": 1}}'""", WRITE),
+    ("UPDATE t SET l[0] = 5 WHERE k = 1 AND c = 1", WRITE),
+    ("DELETE FROM t WHERE k = 2", WRITE),
+    ("UPDATE u SET n = n + 1 WHERE k = 1", ("MODIFY", "u")),
+    ("BEGIN COUNTER BATCH UPDATE u SET n = n + 1 WHERE k = 1 APPLY BATCH", ("MODIFY", "u")),
+    ("BEGIN BATCH DELETE FROM t WHERE k = 3; DELETE FROM x WHERE k = 3 APPLY BATCH", WRITE, ("MODIFY", "x")),
+    ("INSERT INTO t (k, c) VALUES (4, 1) IF NOT EXISTS", READ, WRITE),
+    ("UPDATE t SET v = 1 WHERE k = 4 AND c = 1 IF v = 2", READ, WRITE),
+    ("BEGIN BATCH DELETE FROM t WHERE k = 4 AND c = 1 IF EXISTS APPLY BATCH", READ, WRITE),
+    ("TRUNCATE t", WRITE),
+    ("ALTER TABLE t WITH comment = 'changed'", CHANGE),
+    ("ALTER TABLE t ADD added int", CHANGE),
+    ("ALTER TABLE t DROP added", CHANGE),
+    ("ALTER TABLE t RENAME c TO d", CHANGE),
+    ("CREATE INDEX ON t (w)", CHANGE),
+    ("DROP INDEX by_v", CHANGE),
+    ("DROP TABLE t", CHANGE),
+    ("CREATE TABLE made (k int PRIMARY KEY)", ("ALL", "app")),
+    ("CREATE TYPE line (x int)", ("ALL", "app")),
+    ("ALTER TYPE point ADD y int", ("ALL", "app")),
+    ("DROP TYPE point", ("ALL", "app")),
+    ("ALTER KEYSPACE app WITH durable_writes = true", ("ALL", "app")),
+    ("CREATE ROLE made", ADMINISTER),
+    ("CREATE USER guest WITH PASSWORD 'secret'", ADMINISTER),
+    ("ALTER ROLE guest WITH PASSWORD = 'other'", ADMINISTER),
+    ("ALTER ROLE {user} WITH SUPERUSER = false", ADMINISTER),
+    ("GRANT SELECT ON u TO made", ADMINISTER),
+    ("REVOKE SELECT ON u FROM made", ADMINISTER),
+    ("GRANT made TO guest", ADMINISTER),
+    ("REVOKE made FROM guest", ADMINISTER),
+    ("LIST ROLES", ADMINISTER),
+    ("LIST USERS", ADMINISTER),
+    ("LIST ALL PERMISSIONS", ADMINISTER),
+    ("DROP ROLE made", ADMINISTER),
+    ("DROP USER guest", ADMINISTER),
+    (f"CREATE KEYSPACE fresh WITH {REPLICATION.replace('{', '{{').replace('}', '}}')}", ("ALL", "fresh")),
+    ("DROP KEYSPACE app", ("ALL", "app")),
+]
+
+
+def log_in(demo, user):
+    return connect(demo, keyspace=None, auth_provider=PlainTextAuthProvider(user, "secret"), schema_metadata_enabled=False)
+
+
+def as_root(demo):
+    """Enables authentication if no test has yet."""
+    if not hasattr(demo, "root"):
+        does(demo, "user", "add", "root", "--new-password-file", "-", stdin="secret\n")
+        does(demo, "auth", "enable")
+        demo.root = log_in(demo, "root")
+        demo.root.execute(f"CREATE KEYSPACE other WITH {REPLICATION}")
+    for text in SCHEMA:
+        demo.root.execute(text)
+    return demo.root
+
+
+def add_user(root, user, *grants):
+    root.execute(f"CREATE ROLE {user} WITH PASSWORD = 'secret' AND LOGIN = true")
+    for grant in grants:
+        root.execute(f"GRANT {grant} TO {user}")
+
+
+def covers(grant, needed):
+    permission, resource = needed
+    return bool(grant and resource) and (
+        (grant[0] in (permission, "ALL") and grant[1] == resource) or covers(grant, (permission, PARENTS.get(resource)))
+    )
+
+
+def each_statement_needs_its_grant(demo):
+    for number, grant in enumerate(GRANTS):
+        root, user = as_root(demo), f"user{number}"
+        add_user(root, user, *([f"{grant[0]} ON {RESOURCES[grant[1]]}"] if grant else []))
+        session = log_in(demo, user)
+        for text, *needs in STATEMENTS:
+            error = error_of(session, text.format(user=user))
+            if all(covers(grant, needed) for needed in needs):
+                claim(error is None, f"{grant} allows {text}", error)
+            else:
+                claim(isinstance(error, cassandra.Unauthorized), f"{grant} does not allow {text}", error)
+        session.cluster.shutdown()
+
+
+def is_unauthorized(run):
+    try:
+        run()
+    except cassandra.Unauthorized:
+        return True
+    return False
+
+
+def prepared_statements_and_pages_end_with_the_grant(demo):
+    root = as_root(demo)
+    add_user(root, "pager", "SELECT ON app.x", "MODIFY ON app.x")
+    session = log_in(demo, "pager")
+    insert, select = session.prepare("INSERT INTO app.x (k) VALUES (?)"), session.prepare("SELECT * FROM app.x")
+    for k in range(5):
+        session.execute(insert, (k,))
+    paged = SimpleStatement("SELECT * FROM app.x", fetch_size=2)
+    state = session.execute(paged).paging_state
+    claim(len(session.execute(paged, paging_state=state).current_rows) == 2, "the second page can be read")
+    root.execute("REVOKE ALL ON app.x FROM pager")
+    claim(is_unauthorized(lambda: session.execute(insert, (9,))), "a prepared write is refused")
+    claim(is_unauthorized(lambda: session.execute(select)), "a prepared read is refused")
+    claim(is_unauthorized(lambda: session.execute(paged, paging_state=state)), "the second page is refused")
+
+
+def next_event(connection):
+    try:
+        return connection.receive()[1]
+    except ConnectionError:
+        return "closed"
+
+
+def events_and_prepare_end_with_the_login(demo):
+    root, address = as_root(demo), demo.nodes["n1"]["address"]
+    register = struct.pack(">H", 1) + frames.string(b"SCHEMA_CHANGE")
+    for number, end in enumerate(["DROP ROLE {}", "ALTER ROLE {} WITH LOGIN = false", "ALTER ROLE {} WITH PASSWORD = 'other'"]):
+        user = f"listener{number}"
+        add_user(root, user)
+        with frames.RawConnection(address) as listening, frames.RawConnection(address) as asking:
+            asking.start(user, "secret")
+            listening.start(user, "secret").send(frames.REGISTER, register)
+            claim(listening.error_code() is None, "it registers")
+            root.execute(f"CREATE TYPE other.before{number} (x int)")
+            while f"before{number}".encode() not in listening.receive()[2]:
+                pass
+            root.execute(end.format(user))
+            for opcode, body in [(frames.PREPARE, frames.long_string(b"SELECT * FROM app.t")), (frames.REGISTER, register)]:
+                asking.send(opcode, body)
+                claim(asking.error_code() == frames.UNAUTHORIZED, f"opcode {opcode} is refused after {end}")
+            root.execute(f"CREATE TYPE other.after{number} (x int)")
+            claim(next_event(listening) == "closed", f"no event comes after {end}")
+
+
+def a_revoke_says_if_it_removes_nothing(demo):
+    root = as_root(demo)
+    root.execute("CREATE TABLE app.brief (k int PRIMARY KEY)")
+    add_user(root, "holder", "SELECT ON KEYSPACE app", "MODIFY ON app.brief")
+    warnings = root.execute("REVOKE SELECT ON app.t FROM holder").response_future.warnings
+    claim(warnings == ["Role 'holder' was not granted SELECT on <table app.t>"], "it warns as Cassandra does", warnings)
+    root.execute("DROP TABLE app.brief")
+    claim(not root.execute("REVOKE MODIFY ON app.brief FROM holder").response_future.warnings, "a dropped table's grant can be revoked")
+    listed = list(root.execute("LIST ALL PERMISSIONS OF holder"))
+    claim(listed == [("holder", "holder", "<keyspace app>", "SELECT")], "the other grant is left", listed)
+
+
+def what_is_not_enforced_is_refused_by_name(demo):
+    root = as_root(demo)
+    for role in ("inner_role", "outer_role"):
+        root.execute(f"CREATE ROLE {role}")
+    for text, named in [
+        ("GRANT ALL ON ALL TABLES IN KEYSPACE app TO inner_role", "ALL TABLES"),
+        ("GRANT DROP ON app.t TO inner_role", "drop"),
+        ("GRANT SELECT ON ALL ROLES TO inner_role", "roles"),
+        ('GRANT SELECT ON app."" TO inner_role', "Syntax"),
+        ("GRANT inner_role TO outer_role", "nested roles"),
+        ("REVOKE SELECT ON app.misspelled FROM inner_role", "does not exist"),
+        ("CREATE ROLE twice WITH LOGIN = false AND LOGIN = true", "Multiple definitions"),
+        ("CREATE ROLE bound WITH ACCESS TO DATACENTERS {'dc1'}", "ACCESS"),
+        ("CREATE INDEX other.by_w ON app.t (w)", "keyspace of its table"),
+        ("ALTER TABLE app.t WITH cdc = true", "cdc"),
+        ("ALTER TABLE app.t WITH extensions = {'rule': 0x00}", "extensions"),
+        ("ALTER TABLE app.t WITH compression = {'class': 'Encryptor'}", "Encryptor"),
+        ("ALTER TABLE app.t WITH compaction = {'class': 'DeletingStrategy'}", "DeletingStrategy"),
+        ("ALTER TABLE app.t WITH read_repair = 'sometimes'", "read_repair"),
+        ("ALTER TABLE app.t WITH memtable = 'persistent'", "memtable"),
+    ]:
+        error = error_of(root, text)
+        claim(named in str(error), f"{text} is refused by name", error)
+    described = root.execute("DESCRIBE TABLE app.x").one()[3]
+    claim(not error_of(root, described.replace("app.x", "app.copied")), "the options that DESCRIBE shows are accepted")
+
+
+if __name__ == "__main__":
+    main(
+        each_statement_needs_its_grant,
+        prepared_statements_and_pages_end_with_the_grant,
+        events_and_prepare_end_with_the_login,
+        a_revoke_says_if_it_removes_nothing,
+        what_is_not_enforced_is_refused_by_name,
+        # With one reactor, a change of the users is in force for every connection when its statement returns.
+        cluster=DemoCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}),
+    )

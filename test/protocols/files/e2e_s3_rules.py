@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""What an S3 client states is enforced or refused: checksums, lifecycle rules, policies and grants."""
+
+import base64
+import hashlib
+import json
+
+from demo_cluster import DemoCluster, claim, does, main, wait_for
+from protocols.files.files_support import code_of, connect, keys_of, send
+
+KEYS = {}
+GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "admin", "bob": "read,write"}
+
+
+def error_of(demo, *request):
+    status, text, _ = send(demo, *request)
+    return None if status < 300 else text.decode().split("<Code>")[1].split("<")[0]
+
+
+def digest(algorithm, data):
+    return base64.b64encode(hashlib.new(algorithm, data).digest()).decode()
+
+
+def stated_checksums_are_verified(demo):
+    s3 = connect(demo)
+    s3.create_bucket(Bucket="sums")
+    for algorithm in ("md5", "sha1", "sha256", "sha512"):
+        name = f"x-amz-checksum-{algorithm}"
+        trailer = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": name}
+        for key, stated, error in (("good", b"abc", None), ("bad", b"abd", "BadDigest")):
+            chunked = f"3\r\nabc\r\n0\r\n{name}:{digest(algorithm, stated)}\r\n\r\n"
+            claim(error_of(demo, "PUT", f"/sums/{key}", b"abc", {name: digest(algorithm, stated)}) == error, f"{name} gives {error}")
+            claim(error_of(demo, "PUT", f"/sums/{key}", chunked, trailer) == error, f"{name} in a trailer gives {error}")
+    both = {"content-md5": digest("md5", b"abc"), "x-amz-checksum-md5": digest("md5", b"abd")}
+    claim(error_of(demo, "PUT", "/sums/bad", b"abc", both) == "BadDigest", "two MD5 checksums are both checked")
+    claim(error_of(demo, "PUT", "/sums/bad", b"abc", {"x-amz-checksum-xxhash64": "AAAAAAAAAAA="}) == "NotImplemented", "others are refused")
+    target = "/sums/parts?uploadId=" + s3.create_multipart_upload(Bucket="sums", Key="parts")["UploadId"]
+    etag = send(demo, "PUT", target + "&partNumber=1", b"abc")[2]["etag"]
+    parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
+    for headers, error in [
+        ({"x-amz-mp-object-size": "99"}, "InvalidRequest"),
+        ({"x-amz-mp-object-size": "three"}, "InvalidRequest"),
+        ({"x-amz-checksum-sha512": digest("sha512", b"abd")}, "NotImplemented"),
+        ({"x-amz-mp-object-size": "3"}, None),
+    ]:
+        claim(error_of(demo, "POST", target, parts, headers) == error, f"completing with {headers} gives {error}")
+    claim(keys_of(s3, "sums") == ["good", "parts"], "no refused upload is visible")
+
+
+def contradictory_lifecycle_rules_are_refused(demo):
+    connect(demo).create_bucket(Bucket="rules")
+    days, prefix = "<Expiration><Days>1</Days></Expiration>", "<Filter><Prefix>tmp/</Prefix></Filter>"
+    tag = "<Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>"
+    abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
+    noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration>".format
+    for rule, error in [
+        (prefix + days, None),
+        ("<Prefix>tmp/</Prefix>" + days, None),
+        ("<Filter/>" + noncurrent("<NewerNoncurrentVersions>3</NewerNoncurrentVersions>") + abort, None),
+        ("<Prefix>tmp/</Prefix><Filter><Prefix/></Filter>" + days, "MalformedXML"),
+        ("<Filter><Prefix>tmp/</Prefix><Prefix/></Filter>" + days, "MalformedXML"),
+        ("<Filter><Prefix>tmp/</Prefix><And><Prefix/></And></Filter>" + days, "MalformedXML"),
+        ("<Filter/>" + prefix + days, "MalformedXML"),
+        ("<Prefix/><Filters><Prefix>tmp/</Prefix></Filters>" + days, "MalformedXML"),
+        (prefix + noncurrent("<NewerVersions>3</NewerVersions>"), "MalformedXML"),
+        (prefix + "<Expiration><Days>400</Days><Date>2020-01-01T00:00:00Z</Date></Expiration>", "MalformedXML"),
+        (tag + abort, "InvalidRequest"),
+    ]:
+        document = f"<LifecycleConfiguration><Rule><Status>Enabled</Status>{rule}</Rule></LifecycleConfiguration>"
+        claim(error_of(demo, "PUT", "/rules?lifecycle", document) == error, f"{rule} gives {error}")
+
+
+def denial(action, resource="ledger/*", principal="*"):
+    statement = {"Effect": "Deny", "Principal": principal, "Action": action, "Resource": f"arn:aws:s3:::{resource}"}
+    return json.dumps({"Statement": [statement]})
+
+
+def a_deny_that_cannot_match_is_refused(demo):
+    connect(demo).create_bucket(Bucket="ledger")
+    for statement in [
+        ("s3:DeleteObjects",),
+        ("DeleteObject",),
+        ("s3:DeleteObject", "ledger"),
+        ("s3:DeleteObject", "ledger/"),
+        ("s3:DeleteObject", "legder/*"),
+        ("s3:ListBucket",),
+        (["s3:GetObject", "s3:DeleteBucket"],),
+        ("s3:GetObject", "ledger/*", {"AWS": "123456789012"}),
+        ("s3:GetObject", "ledger/*", {"AWS": "guest-*"}),
+    ]:
+        claim(error_of(demo, "PUT", "/ledger?policy", denial(*statement)) == "MalformedPolicy", f"{statement} is refused")
+    for statement in [("s3:*",), ("*", "ledger"), ("s3:Delete*", "led*"), ("s3:PutBucketWebsite", "ledger"), ("s3:getobject", "ledger/?")]:
+        claim(error_of(demo, "PUT", "/ledger?policy", denial(*statement)) is None, f"{statement} is accepted")
+
+
+def users_get_keys(demo):
+    for user in ("root", *GRANTS):
+        does(demo, "user", "add", user, "--new-password-file", "-", stdin="secret\n")
+        if GRANTS.get(user):
+            does(demo, "user", "grant", user, GRANTS[user], "coterie-files")
+    does(demo, "auth", "enable")
+    for user in (*GRANTS, "root"):
+        demo.environment.update(COTERIE_USER=user, COTERIE_PASSWORD="secret")
+        KEYS[user] = tuple(json.loads(does(demo, "fs", "access-key", "--output", "json")).values())
+    wait_for("an anonymous client is refused", lambda: send(demo, "GET", "/")[0] == 403)
+
+
+def a_deny_covers_every_way_to_the_object(demo):
+    root, bob = (connect(demo, key=KEYS[user]) for user in ("root", "bob"))
+    key, null, tags = {"Bucket": "ledger", "Key": "2026"}, {"VersionId": "null"}, {"Tagging": {"TagSet": []}}
+    root.delete_bucket_policy(Bucket="ledger")
+    root.put_object(**key, Body=b"entries")
+    for action, call, more in [
+        ("GetObject", bob.get_object, null),
+        ("GetObject", bob.copy_object, {"Key": "copy", "CopySource": key | null}),
+        ("GetObject", bob.get_object_attributes, null | {"ObjectAttributes": ["ETag"]}),
+        ("GetObjectAttributes", bob.get_object_attributes, {"ObjectAttributes": ["ETag"]}),
+        ("DeleteObject", bob.delete_object, null),
+        ("PutObjectTagging", bob.put_object, {"Tagging": "k=v"}),
+        ("PutObjectTagging", bob.put_object_tagging, null | tags),
+        ("PutObjectVersionTagging", bob.put_object_tagging, null | tags),
+    ]:
+        root.put_bucket_policy(Bucket="ledger", Policy=denial(f"s3:{action}", principal={"AWS": "arn:aws:iam::0:user/staff/bob"}))
+        claim(code_of(call, **key | more) == "AccessDenied", f"a Deny of {action} refuses {call.__name__} with {more}")
+    root.put_bucket_policy(Bucket="ledger", Policy=denial("s3:DeleteObject"))
+    deleted = bob.delete_objects(Bucket="ledger", Delete={"Objects": [{"Key": "2026"} | null]})
+    claim([one["Code"] for one in deleted.get("Errors", [])] == ["AccessDenied"], "and a delete of several", deleted)
+    claim(keys_of(bob, "ledger") == ["2026"], "the object is still there")
+
+
+def each_operation_needs_its_grant(demo):
+    clients = {user: connect(demo, key=key) for user, key in KEYS.items()}
+    root = clients["root"]
+    root.create_bucket(Bucket="grants")
+    key, tags = {"Key": "k"}, {"Tagging": {"TagSet": [{"Key": "k", "Value": "v"}]}}
+    upload = key | {"UploadId": "none"}
+    settings = ("cors", "policy", "tagging")
+    rule = {"Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 1}}
+    needs = {
+        "reader": [
+            *((f"get_bucket_{name}", {}) for name in (*settings, "acl", "location", "versioning", "lifecycle_configuration")),
+            *((f"list_{name}", {}) for name in ("objects", "objects_v2", "object_versions", "multipart_uploads")),
+            *((name, key) for name in ("get_object", "head_object", "get_object_acl", "get_object_tagging")),
+            ("head_bucket", {}),
+            ("get_object_attributes", key | {"ObjectAttributes": ["ETag"]}),
+        ],
+        "writer": [
+            *((name, key) for name in ("put_object", "delete_object", "delete_object_tagging", "create_multipart_upload")),
+            *((name, upload) for name in ("abort_multipart_upload", "list_parts")),
+            ("upload_part", upload | {"PartNumber": 1}),
+            ("complete_multipart_upload", upload | {"MultipartUpload": {"Parts": [{"PartNumber": 1, "ETag": "e"}]}}),
+            ("put_object_tagging", key | tags),
+        ],
+        "manager": [
+            *((f"delete_bucket_{name}", {}) for name in (*settings, "lifecycle")),
+            *((name, {}) for name in ("create_bucket", "delete_bucket")),
+            ("put_bucket_acl", {"ACL": "private"}),
+            ("put_object_acl", key | {"ACL": "private"}),
+            ("put_bucket_tagging", tags),
+            ("put_bucket_cors", {"CORSConfiguration": {"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}]}}),
+            ("put_bucket_lifecycle_configuration", {"LifecycleConfiguration": {"Rules": [rule]}}),
+            ("put_bucket_policy", {"Policy": denial("s3:RestoreObject", "grants/*")}),
+            ("put_bucket_versioning", {"VersioningConfiguration": {"Status": "Suspended"}}),
+        ],
+        None: [("copy_object", {"Key": "copy", "CopySource": "grants/k"})],
+    }
+    for holder, operations in needs.items():
+        for name, more in operations:
+            root.put_object(Bucket="grants", **key)
+            codes = {user: code_of(getattr(clients[user], name), Bucket="grants", **more) for user in GRANTS if user != "bob"}
+            allowed = {user for user, code in codes.items() if code not in ("AccessDenied", "403")}
+            claim(allowed == {holder} - {None}, f"{name} is allowed for {holder}", codes)
+    claim(clients["ungranted"].list_buckets()["Buckets"] == [], "a user without grants sees no bucket")
+
+
+if __name__ == "__main__":
+    main(
+        stated_checksums_are_verified,
+        contradictory_lifecycle_rules_are_refused,
+        a_deny_that_cannot_match_is_refused,
+        users_get_keys,
+        a_deny_covers_every_way_to_the_object,
+        each_operation_needs_its_grant,
+        cluster=DemoCluster(nodes=1),
+    )

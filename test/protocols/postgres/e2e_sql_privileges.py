@@ -1,0 +1,140 @@
+#!/usr/bin/env python3
+"""Each kind of SQL statement needs exactly its privileges, and a statement about privileges takes effect or is refused."""
+
+import io
+
+import psycopg2
+
+from demo_cluster import claim, main, wait_for
+from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql_integrity import ask
+from protocols.postgres.e2e_sql_sessions import expect, refusal, session
+
+OBJECTS = """CREATE TABLE t (id serial PRIMARY KEY, n int); CREATE INDEX i ON t (n); CREATE TABLE other (n int); CREATE SEQUENCE s;
+    CREATE VIEW v AS TABLE t; CREATE MATERIALIZED VIEW m AS TABLE other; CREATE TYPE e AS ENUM ('a'); CREATE SCHEMA x;
+    CREATE FUNCTION reads() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t'; CREATE EXTENSION pgcrypto;
+    CREATE FUNCTION writes() RETURNS void LANGUAGE sql AS 'DELETE FROM t'; CREATE USER u; CREATE ROLE r"""
+OWNER = "ALL ON DATABASE postgres"
+SELECT, INSERT, UPDATE, DELETE, TRUNCATE = (f"{name} ON t" for name in ("SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE"))
+USE_S, READ_S, SET_S = (f"{name} ON SEQUENCE s" for name in ("USAGE", "SELECT", "UPDATE"))
+GRANTS = [SELECT, INSERT, UPDATE, DELETE, TRUNCATE, "REFERENCES ON t", "TRIGGER ON t", USE_S, READ_S, SET_S, "SELECT ON v", "SELECT ON m",
+          "CONNECT ON DATABASE postgres", "TEMPORARY ON DATABASE postgres", "USAGE ON SCHEMA x", "EXECUTE ON FUNCTION reads",
+          "USAGE ON TYPE e", OWNER]
+
+# The single grants that allow each statement, beside ALL on the database.
+NEEDS = {
+    **dict.fromkeys(["TABLE t", "SELECT (SELECT 1 FROM t LIMIT 1)", "EXPLAIN TABLE t", "EXPLAIN ANALYZE TABLE t", "COPY t TO STDOUT",
+                     "COPY (TABLE t) TO STDOUT", "DECLARE c CURSOR FOR TABLE t", "DECLARE c CURSOR WITH HOLD FOR TABLE t", "SELECT reads()",
+                     "PREPARE p AS TABLE t; EXECUTE p", "CREATE TEMP TABLE own AS TABLE t", "CREATE TEMP VIEW own AS TABLE t; TABLE own",
+                     "LOCK t IN ACCESS SHARE MODE", "SELECT ctid FROM t", "SELECT FROM t TABLESAMPLE SYSTEM (1)"], {SELECT}),
+    **dict.fromkeys(["INSERT INTO t (n) VALUES (1)", "COPY t FROM STDIN", "WITH w AS (INSERT INTO t DEFAULT VALUES) SELECT"], {INSERT}),
+    **dict.fromkeys(["DELETE FROM t", "SELECT writes()"], {DELETE}),
+    "UPDATE t SET n = 1": {UPDATE},
+    "TRUNCATE t": {TRUNCATE},
+    "LOCK t IN ROW EXCLUSIVE MODE": {INSERT, UPDATE, DELETE, TRUNCATE},
+    "LOCK t IN SHARE UPDATE EXCLUSIVE MODE": {UPDATE, DELETE, TRUNCATE},
+    "TABLE v": {"SELECT ON v"},
+    "TABLE m": {"SELECT ON m"},
+    "TABLE s": {READ_S},
+    "SELECT nextval('s')": {USE_S, SET_S},
+    "SELECT nextval('s'), currval('s')": {USE_S},
+    "SELECT nextval('s'), lastval()": {USE_S},
+    "SELECT pg_sequence_last_value('s')": {USE_S, READ_S},
+    "SELECT setval('s', 5)": {SET_S},
+    "SELECT nextval('t_id_seq')": {INSERT, UPDATE},
+    **dict.fromkeys([
+        "SELECT setval('t_id_seq', 1000)", "TABLE other", "SELECT FROM t FOR UPDATE", "SELECT FROM t FOR KEY SHARE",
+        "DELETE FROM t WHERE ctid IS NULL", "UPDATE t SET n = n + 1",
+        "DELETE FROM t WHERE n = 1", "INSERT INTO t DEFAULT VALUES RETURNING id", "TRUNCATE t RESTART IDENTITY",
+        "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT redis('GET', 'k')", "CREATE TABLE new ()", "CREATE TABLE new AS SELECT 1",
+        "CREATE TABLE new (id int REFERENCES t)", "CREATE VIEW new AS SELECT 1", "CREATE OR REPLACE VIEW v AS TABLE t",
+        "CREATE MATERIALIZED VIEW new AS SELECT 1", "CREATE MATERIALIZED VIEW new WITH (inline) AS SELECT count(*) FROM t",
+        "REFRESH MATERIALIZED VIEW m", "CREATE INDEX ON t (id)", "CREATE SEQUENCE new", "CREATE SCHEMA new", "CREATE TYPE new AS ENUM ()",
+        "CREATE FUNCTION new() RETURNS int RETURN 1", 'CREATE EXTENSION "uuid-ossp"', "ALTER TABLE t ADD c int",
+        "ALTER TABLE t ADD CHECK (n > 0)", "ALTER TABLE t ALTER n SET NOT NULL", "ALTER TABLE t RENAME TO new",
+        "ALTER INDEX i RENAME TO new", "ALTER SEQUENCE s RESTART", "ALTER SCHEMA x RENAME TO new", "ALTER TYPE e ADD VALUE 'b'",
+        "ALTER TYPE e RENAME TO new", "ALTER TABLE t OWNER TO postgres", "ALTER SCHEMA x OWNER TO postgres",
+        "ALTER DATABASE postgres OWNER TO postgres", "COMMENT ON TABLE t IS 'x'", "DROP TABLE t CASCADE", "DROP VIEW v",
+        "DROP MATERIALIZED VIEW m", "DROP INDEX i", "DROP SEQUENCE s", "DROP SCHEMA x", "DROP TYPE e", "DROP FUNCTION reads",
+        "DROP EXTENSION pgcrypto", "DO $$BEGIN CREATE TABLE new (); END$$"], set()),
+}
+FOR_EVERYBODY = ["SELECT count(*) FROM pg_class", "SELECT 'a'::e, gen_random_uuid()",
+                 "CREATE TEMP TABLE own (n serial); INSERT INTO own VALUES (1)",
+                 "LISTEN news", "NOTIFY news", "SELECT pg_advisory_xact_lock(1)", "SET work_mem = '1MB'", "ANALYZE t"]
+FOR_ADMINISTRATORS = ["CREATE ROLE new", "ALTER ROLE u SUPERUSER", "DROP ROLE r", "GRANT r TO u", "ALTER DATABASE postgres OWNER TO r"]
+
+
+def outcome(connection, text):
+    """The SQLSTATE or "ok", in a transaction that is rolled back."""
+    cursor = connection.cursor()
+    cursor.execute("DEALLOCATE ALL; BEGIN")
+    try:
+        if text.startswith("COPY"):
+            cursor.copy_expert(text, io.StringIO())
+        else:
+            cursor.execute(text)
+        return "ok"
+    except psycopg2.Error as error:
+        return error.pgcode
+    finally:
+        cursor.execute("ROLLBACK")
+
+
+def each_grant_allows_its_statements(demo):
+    wait_for("SQL is served", lambda: not refusal(demo))
+    with session(demo) as admin, session(demo) as user:
+        expect(admin, OBJECTS)
+        expect(user, "SET ROLE u")
+        for grant in [None, *GRANTS]:
+            expect(admin, *[f"GRANT {grant} TO u"] * bool(grant))
+            allowed = {*FOR_EVERYBODY, *(text for text, grants in NEEDS.items() if grant == OWNER or grant in grants)}
+            got = {text: outcome(user, text) for text in (*NEEDS, *FOR_EVERYBODY, *FOR_ADMINISTRATORS)}
+            wrong = [f"{text}: {state}" for text, state in got.items() if state != ("ok" if text in allowed else "42501")]
+            claim(not wrong, f"the grant {grant} allows exactly its statements", *wrong)
+            expect(user, ("CREATE DATABASE new", "42501"), ("DROP DATABASE postgres", "42501"))
+            expect(admin, "REVOKE ALL ON DATABASE postgres FROM u; REVOKE ALL ON t, v, m, s FROM u")
+
+
+def sequence_privileges_are_separate(demo):
+    acl = "SELECT relacl::text FROM pg_class WHERE relname = 'ticket'"
+    with session(demo) as admin:
+        expect(admin, "CREATE SEQUENCE ticket; CREATE ROLE teller")
+        for change, letters in (("GRANT ALL ON SEQUENCE ticket TO", "rwU"), ("REVOKE UPDATE ON SEQUENCE ticket FROM", "rU"),
+                                ("GRANT INSERT, UPDATE ON ticket TO", "rwU"), ("REVOKE USAGE, SELECT ON ticket FROM", "w")):
+            expect(admin, f"{change} teller", (acl, [(f"{{postgres=rwU/postgres,teller={letters}/postgres}}",)]))
+
+
+def rules_without_effect_are_refused(demo):
+    with session(demo) as one:
+        expect(one, "CREATE DATABASE rules")
+    with session(demo, dbname="rules") as one:
+        expect(one, "CREATE TABLE pay (); CREATE FUNCTION f() RETURNS int RETURN 1; CREATE USER app; CREATE USER reader",
+               "REVOKE ALL ON DATABASE rules FROM PUBLIC", "REVOKE CREATE ON SCHEMA public FROM PUBLIC",
+               "GRANT ALL ON DATABASE rules TO app; GRANT SELECT ON pay TO reader")
+        expect(one, *((text, "0A000") for text in (
+            "REVOKE ALL ON pay FROM app", "REVOKE SELECT ON ALL TABLES IN SCHEMA public FROM app",
+            "REVOKE CONNECT ON DATABASE rules FROM app", "REVOKE CREATE ON DATABASE rules FROM app",
+            "REVOKE CREATE ON SCHEMA public FROM app", "REVOKE CONNECT ON DATABASE rules FROM reader",
+            "REVOKE CONNECT ON DATABASE rules FROM PUBLIC", "REVOKE ALL ON DATABASE rules FROM PUBLIC",
+            "REVOKE EXECUTE ON FUNCTION abs(int) FROM PUBLIC", "REVOKE SELECT ON pg_class FROM PUBLIC",
+            "GRANT SELECT ON pay TO reader GRANTED BY app", "GRANT CREATE ON TABLESPACE pg_default TO reader")))
+        expect(one, ("GRANT SELECT ON SCHEMA public TO reader", "0LP01"), ("GRANT USAGE ON SCHEMA missing TO reader", "3F000"),
+               ("GRANT USAGE ON SEQUENCE pay TO reader", "42809"), ("ALTER TABLE pay OWNER TO missing", "42704"))
+        expect(one, "ALTER TABLE pay OWNER TO app", "CREATE SCHEMA AUTHORIZATION app", "GRANT CREATE ON SCHEMA public TO app",
+               "GRANT CONNECT ON DATABASE rules TO reader", "REVOKE CONNECT ON DATABASE rules FROM PUBLIC",
+               "CREATE TABLE app.open (); GRANT SELECT ON app.open TO reader", "SET ROLE reader", "TABLE app.open",
+               ("CREATE TEMP TABLE own ()", "42501"), "RESET ROLE", "ALTER DATABASE rules OWNER TO reader")
+        claim('"app" keeps ALL' in one.notices[-1], "a new owner of a database takes nothing from others, and says so", one.notices)
+        expect(one, "SET ROLE reader", "CREATE TABLE own ()")
+
+
+def read_only_is_enforced(demo):
+    with session(demo) as one:
+        expect(one, "CREATE TABLE kept (n int)", ("SET TRANSACTION READ ONLY; INSERT INTO kept VALUES (1)", "25006"), "BEGIN READ ONLY",
+               ("SELECT set_config('transaction_read_only', 'off', true)", "25001"), "ROLLBACK", "INSERT INTO kept VALUES (1)")
+        claim(ask(one, "TABLE kept") == [(1,)], "only the last INSERT has run")
+
+
+if __name__ == "__main__":
+    main(each_grant_allows_its_statements, sequence_privileges_are_separate, rules_without_effect_are_refused, read_only_is_enforced,
+         cluster=SqlCluster(nodes=1))

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""The requests to shards, and the heartbeat rounds, that pgbench's transactions need on three nodes with default settings.
+src/sql/request_test.cc has the counts of the single statements."""
+
+import re
+import urllib.request
+
+from demo_cluster import claim, main, run, wait_for
+from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql_sessions import expect, refusal, session
+
+TRANSACTIONS = 50
+# pgbench's own scripts, for a table of 100 accounts.
+SELECT = """\\set aid random(1, 100)
+SELECT abalance FROM pgbench_accounts WHERE aid = :aid;
+"""
+TPCB = """\\set aid random(1, 100)
+\\set bid 1
+\\set tid random(1, 10)
+\\set delta random(-5000, 5000)
+BEGIN;
+UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
+SELECT abalance FROM pgbench_accounts WHERE aid = :aid;
+UPDATE pgbench_tellers SET tbalance = tbalance + :delta WHERE tid = :tid;
+UPDATE pgbench_branches SET bbalance = bbalance + :delta WHERE bid = :bid;
+INSERT INTO pgbench_history (tid, bid, aid, delta, mtime) VALUES (:tid, :bid, :aid, :delta, CURRENT_TIMESTAMP);
+END;
+"""
+INSERT = """\\set id random(1, 1000000000000000)
+INSERT INTO member VALUES (:id, :id);
+"""
+COUNTER = re.compile(r'^coterie_(?:transaction_requests_total\{kind="(read|lock|check|write)"\}|raft_read_(rounds)_total) (\S+)$', re.M)
+
+
+def counters(demo):
+    total = {}
+    for node in demo.nodes.values():
+        with urllib.request.urlopen(f"http://{node['address']}:2379/metrics", timeout=60) as response:
+            for kind, rounds, value in COUNTER.findall(response.read().decode()):
+                total[kind or rounds] = total.get(kind or rounds, 0) + float(value)
+    return total
+
+
+def needs(demo, name, script, mode, expected):
+    """Rounding leaves out the background's requests. The first attempts may come before the node has its lease on the catalog."""
+    seen = []
+
+    def attempt():
+        before = counters(demo)
+        done = run("pgbench", *demo.at("n1"), "-n", "-M", mode, "-t", TRANSACTIONS, "--max-tries=100", "-f", "-", "postgres", stdin=script)
+        claim(done.code == 0, f"pgbench -M {mode} runs {name}", done)
+        each = {kind: round((value - before.get(kind, 0)) / TRANSACTIONS) for kind, value in counters(demo).items()}
+        seen.append({kind: count for kind, count in each.items() if count})
+        return seen[-1] == expected or len(seen) == 10
+
+    wait_for(f"{name} is counted", attempt)
+    claim(seen[-1] == expected, f"{name}, {mode}, needs {expected}", seen)
+
+
+def pgbench_needs_few_round_trips(demo):
+    wait_for("SQL is served", lambda: not refusal(demo))
+    made = run("pgbench", *demo.at("n1"), "-i", "-I", "dtp", "postgres")
+    claim(made.code == 0, "pgbench creates its tables", made)
+    with session(demo) as one:
+        expect(one, "INSERT INTO pgbench_accounts SELECT generate_series(1, 100), 1, 0",
+               "INSERT INTO pgbench_tellers SELECT generate_series(1, 10), 1, 0", "INSERT INTO pgbench_branches VALUES (1, 0)",
+               "CREATE TABLE member (id bigint PRIMARY KEY, code bigint UNIQUE)")
+
+        def has_lease():
+            before = counters(demo)["read"]
+            expect(one, *["SELECT abalance FROM pgbench_accounts WHERE aid = 1"] * 10)
+            return counters(demo)["read"] - before < 15
+
+        wait_for("the node leases the catalog's version", has_lease)
+    for mode in ("simple", "extended", "prepared"):
+        needs(demo, "a point select", SELECT, mode, {"read": 1, "rounds": 1})
+        needs(demo, "TPC-B", TPCB, mode, {"lock": 3, "write": 1, "rounds": 1})
+        needs(demo, "an INSERT", INSERT, mode, {"write": 1})
+
+
+def a_lone_insert_reports_its_duplicate(demo):
+    wait_for("SQL is served", lambda: not refusal(demo))
+    with session(demo) as one, session(demo, "n2") as other:
+        expect(one, "CREATE TABLE account (id serial PRIMARY KEY, mail text UNIQUE)", "INSERT INTO account (mail) VALUES ('a')")
+        expect(other, "BEGIN", "SELECT FROM account FOR UPDATE")
+        expect(one, ("INSERT INTO account VALUES (1, 'b')", "23505"), ("INSERT INTO account (mail) VALUES ('a')", "23505"),
+               ("INSERT INTO account (mail) VALUES ('b') RETURNING id", [(3,)]))
+        expect(other, "COMMIT", "DELETE FROM account WHERE id = 1")
+        expect(one, "INSERT INTO account VALUES (1, 'a')", ("SELECT count(*) FROM account", [(2,)]))
+
+
+if __name__ == "__main__":
+    main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips, cluster=SqlCluster())
