@@ -8,6 +8,8 @@
 
 #include "base/hint.h"
 
+template class coterie::ErrorBox<coterie::Error>;
+
 namespace coterie {
 namespace {
 
@@ -55,6 +57,18 @@ bool NeedsNoTitle(const Error& error) {
 }
 
 }  // namespace
+
+std::unexpected<Error> Fail(ErrorCode code, std::string message) noexcept {
+  return std::unexpected(Error{code, Outcome::kNotApplied, std::move(message)});
+}
+
+std::unexpected<Error> Fail(ErrorCode code, const char* message) noexcept {
+  return Fail(code, std::string(message));
+}
+
+std::unexpected<Error> FailUnknown(ErrorCode code, std::string message) noexcept {
+  return std::unexpected(Error{code, Outcome::kUnknown, std::move(message)});
+}
 
 const ErrorInfo& InfoOf(ErrorCode code) {
   const auto* row = std::find_if(kTable.begin(), kTable.end(),

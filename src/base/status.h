@@ -6,6 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/expected.h"
+
 namespace coterie {
 
 /// What went wrong, from the one error table (error_table.inc). Printed as COT-nnnn.
@@ -28,9 +30,15 @@ struct [[nodiscard]] Error {
   std::string message;
 };
 
+}  // namespace coterie
+
+COT_BOXED_ERROR(coterie::Error);
+
+namespace coterie {
+
 template <class T>
-using Result = std::expected<T, Error>;
-using Status = std::expected<void, Error>;
+using Result = Expected<T, Error>;
+using Status = Expected<void, Error>;
 
 /// A row of the error table. Views are static.
 struct ErrorInfo {
@@ -50,13 +58,10 @@ std::string CodeText(ErrorCode code);
 std::string Describe(const Error& error);
 
 /// The failure that did not take effect.
-inline std::unexpected<Error> Fail(ErrorCode code, std::string message = {}) {
-  return std::unexpected(Error{code, Outcome::kNotApplied, std::move(message)});
-}
+[[gnu::cold]] std::unexpected<Error> Fail(ErrorCode code, std::string message) noexcept;
+[[gnu::cold]] std::unexpected<Error> Fail(ErrorCode code, const char* message = "") noexcept;
 /// The failure that may have taken effect.
-inline std::unexpected<Error> FailUnknown(ErrorCode code, std::string message = {}) {
-  return std::unexpected(Error{code, Outcome::kUnknown, std::move(message)});
-}
+[[gnu::cold]] std::unexpected<Error> FailUnknown(ErrorCode code, std::string message = {}) noexcept;
 inline Status Ok() { return {}; }
 
 }  // namespace coterie
@@ -66,28 +71,30 @@ inline Status Ok() { return {}; }
 
 /// Returns from the calling function with the error of `expression`, a Status or Result, if it has
 /// one.
-#define COT_TRY(expression)                                                         \
-  do {                                                                              \
-    auto&& cot_try_result = (expression);                                           \
-    if (!cot_try_result) return std::unexpected(std::move(cot_try_result.error())); \
+#define COT_TRY(expression)                           \
+  do {                                                \
+    auto&& cot_try_result = (expression);             \
+    if (!cot_try_result) [[unlikely]]                 \
+      return ::coterie::ForwardError(cot_try_result); \
   } while (0)
 
 /// `COT_ASSIGN(auto x, F())`: x is F's value, or the calling function returns F's error.
-#define COT_ASSIGN(declaration, expression)                                       \
-  auto COT_CONCAT(cot_result_, __LINE__) = (expression);                          \
-  if (!COT_CONCAT(cot_result_, __LINE__))                                         \
-    return std::unexpected(std::move(COT_CONCAT(cot_result_, __LINE__).error())); \
+#define COT_ASSIGN(declaration, expression)                            \
+  auto COT_CONCAT(cot_result_, __LINE__) = (expression);               \
+  if (!COT_CONCAT(cot_result_, __LINE__)) [[unlikely]]                 \
+    return ::coterie::ForwardError(COT_CONCAT(cot_result_, __LINE__)); \
   declaration = std::move(*COT_CONCAT(cot_result_, __LINE__))
 
 /// The same two inside a coroutine.
-#define COT_CO_TRY(expression)                                                         \
-  do {                                                                                 \
-    auto cot_try_result = (expression);                                                \
-    if (!cot_try_result) co_return std::unexpected(std::move(cot_try_result.error())); \
+#define COT_CO_TRY(expression)                           \
+  do {                                                   \
+    auto cot_try_result = (expression);                  \
+    if (!cot_try_result) [[unlikely]]                    \
+      co_return ::coterie::ForwardError(cot_try_result); \
   } while (0)
 
-#define COT_CO_ASSIGN(declaration, expression)                                       \
-  auto COT_CONCAT(cot_result_, __LINE__) = (expression);                             \
-  if (!COT_CONCAT(cot_result_, __LINE__))                                            \
-    co_return std::unexpected(std::move(COT_CONCAT(cot_result_, __LINE__).error())); \
+#define COT_CO_ASSIGN(declaration, expression)                            \
+  auto COT_CONCAT(cot_result_, __LINE__) = (expression);                  \
+  if (!COT_CONCAT(cot_result_, __LINE__)) [[unlikely]]                    \
+    co_return ::coterie::ForwardError(COT_CONCAT(cot_result_, __LINE__)); \
   declaration = std::move(*COT_CONCAT(cot_result_, __LINE__))

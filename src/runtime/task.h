@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/expected.h"
 
 namespace coterie::runtime {
 
@@ -60,19 +61,40 @@ struct PromiseBase {
   [[noreturn]] void unhandled_exception() noexcept { std::terminate(); }
 };
 
+/// Holds the result in a union, since a std::optional of each result type is slow to compile.
 template <class T>
-struct Promise : PromiseBase {
-  std::optional<T> value;
-  Task<T> get_return_object();
+struct ValuePromise : PromiseBase {
+  bool has_value = false;
+  union {
+    T value;
+  };
+
+  ValuePromise() noexcept {}
+  ~ValuePromise() { Reset(); }
+  Task<T> get_return_object() noexcept;
   template <class U>
-  void return_value(U&& v) {
-    value.emplace(std::forward<U>(v));
+  void return_value(U&& v) noexcept(__is_nothrow_constructible(T, U)) {
+    ::new (&value) T(std::forward<U>(v));
+    has_value = true;
   }
-  T Take() {
-    COT_ASSERT(value.has_value());
-    return std::move(*value);
+  /// The one exit of all COT_CO_TRY and COT_CO_ASSIGN that fail.
+  template <class E>
+  [[gnu::cold, gnu::noinline]] void return_value(ForwardedError<E> failure) noexcept {
+    ::new (&value) T(failure);
+    has_value = true;
+  }
+  [[gnu::noinline]] T Take() noexcept {
+    COT_ASSERT(has_value);
+    return std::move(value);
+  }
+  [[gnu::noinline]] void Reset() noexcept {
+    if (has_value) value.~T();
+    has_value = false;
   }
 };
+
+template <class T>
+struct Promise : ValuePromise<T> {};
 
 template <>
 struct Promise<void> : PromiseBase {
@@ -126,7 +148,7 @@ class [[nodiscard]] Task {
       }
       return handle;
     }
-    T await_resume() { return handle.promise().Take(); }
+    T await_resume() noexcept { return handle.promise().Take(); }
   };
   Handle handle_;
 };
@@ -149,8 +171,8 @@ class [[nodiscard]] CurrentWaits {
 
 namespace internal {
 template <class T>
-Task<T> Promise<T>::get_return_object() {
-  return Task<T>(std::coroutine_handle<Promise<T>>::from_promise(*this));
+Task<T> ValuePromise<T>::get_return_object() noexcept {
+  return Task<T>(std::coroutine_handle<Promise<T>>::from_promise(static_cast<Promise<T>&>(*this)));
 }
 inline Task<void> Promise<void>::get_return_object() {
   return Task<void>(std::coroutine_handle<Promise<void>>::from_promise(*this));

@@ -1,9 +1,6 @@
 #pragma once
 
-#include <coroutine>
-#include <optional>
 #include <string_view>
-#include <utility>
 
 #include "runtime/task.h"
 #include "sql/types/error.h"  // A statement fails in the same terms as a value.
@@ -23,20 +20,10 @@ namespace coterie::runtime::internal {
 /// cast) into XX000, which then unwinds the statement like any other error. Other coroutines abort
 /// the process instead; a statement has no replicated state to damage before it commits.
 template <class T>
-struct Promise<sql::SqlResult<T>> : PromiseBase {
-  std::optional<sql::SqlResult<T>> value;
-
-  Task<sql::SqlResult<T>> get_return_object() {
-    return Task<sql::SqlResult<T>>(std::coroutine_handle<Promise>::from_promise(*this));
-  }
-  template <class U>
-  void return_value(U&& result) {
-    value.emplace(std::forward<U>(result));
-  }
-  void unhandled_exception() noexcept { value.emplace(std::unexpect, sql::CaughtError()); }
-  sql::SqlResult<T> Take() {
-    COT_ASSERT(value.has_value());
-    return std::move(*value);
+struct Promise<sql::SqlResult<T>> : ValuePromise<sql::SqlResult<T>> {
+  [[gnu::cold, gnu::noinline]] void unhandled_exception() noexcept {
+    this->Reset();
+    this->return_value(std::unexpected(sql::CaughtError()));
   }
 };
 

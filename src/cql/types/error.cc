@@ -1,5 +1,7 @@
 #include "cql/types/error.h"
 
+template class coterie::ErrorBox<coterie::cql::CqlError>;
+
 namespace coterie::cql {
 
 std::unexpected<CqlError> MakeError(Code code, fmt::string_view format,

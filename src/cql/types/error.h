@@ -61,8 +61,14 @@ struct CqlError {
   bool lacks_memory = false;
 };
 
+}  // namespace coterie::cql
+
+COT_BOXED_ERROR(coterie::cql::CqlError);
+
+namespace coterie::cql {
+
 template <class T>
-using CqlResult = std::expected<T, CqlError>;
+using CqlResult = Expected<T, CqlError>;
 using CqlStatus = CqlResult<void>;
 
 /// Not a template, so that each message costs little code.

@@ -54,13 +54,17 @@ struct FileError {
   std::optional<Error> cause;
 };
 
+}  // namespace coterie::files
+
+COT_BOXED_ERROR(coterie::files::FileError);
+
+namespace coterie::files {
+
 template <class T>
-using FileResult = std::expected<T, FileError>;
+using FileResult = Expected<T, FileError>;
 using FileStatus = FileResult<void>;
 
-inline std::unexpected<FileError> Refuse(Code code, std::string message) {
-  return std::unexpected(FileError(code, std::move(message)));
-}
+[[gnu::cold]] std::unexpected<FileError> Refuse(Code code, std::string message) noexcept;
 inline std::unexpected<FileError> NoSuchBucket() {
   return Refuse(kNoSuchBucket, "The specified bucket does not exist.");
 }

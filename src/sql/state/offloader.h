@@ -33,7 +33,7 @@ class Offloader {
     const auto answer = std::make_shared<std::optional<Answer>>();
     std::function<void()> job = [answer, work = std::move(work)]() mutable {
       SqlStatus sound = Contain([&] { answer->emplace(work()); });
-      if (!sound) answer->emplace(std::unexpect, std::move(sound.error()));
+      if (!sound) answer->emplace(ForwardError(sound));
     };
     co_await RunJob(std::move(job));
     co_return std::move(**answer);

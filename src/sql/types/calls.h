@@ -52,7 +52,7 @@ template <class T, class F>
 auto Then(SqlResult<T> value, F then) {
   using Out = std::invoke_result_t<F, T>;
   using Result = std::conditional_t<kIsResult<Out>, Out, SqlResult<Out>>;
-  if (!value) return Result(std::unexpect, std::move(value.error()));
+  if (!value) return Result(ForwardError(value));
   return Result(then(std::move(*value)));
 }
 

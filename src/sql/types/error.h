@@ -6,6 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/expected.h"
+
 namespace coterie::sql {
 
 /// A statement that failed, in the terms that PostgreSQL's clients understand [PG15 §55.8, App. A].
@@ -55,12 +57,19 @@ struct SqlError {
   }
 };
 
-template <class T>
-using SqlResult = std::expected<T, SqlError>;
-using SqlStatus = std::expected<void, SqlError>;
+}  // namespace coterie::sql
 
-inline std::unexpected<SqlError> Refuse(std::string_view state, std::string message) {
-  return std::unexpected(SqlError{.state = state, .message = std::move(message)});
-}
+COT_BOXED_ERROR(coterie::sql::SqlError);
+
+namespace coterie::sql {
+
+template <class T>
+using SqlResult = Expected<T, SqlError>;
+using SqlStatus = Expected<void, SqlError>;
+
+[[gnu::cold]] std::unexpected<SqlError> Refuse(std::string_view state,
+                                               std::string message) noexcept;
+[[gnu::cold]] std::unexpected<SqlError> Refuse(std::string_view state,
+                                               const char* message) noexcept;
 
 }  // namespace coterie::sql
