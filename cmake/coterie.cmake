@@ -41,39 +41,90 @@ execute_process(COMMAND dpkg-query --show clang-19 libclang-common-19-dev libc6-
                         libprotobuf-dev libgtest-dev OUTPUT_VARIABLE COTERIE_HEADER_PACKAGES ERROR_QUIET)
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/packages.txt CONTENT "${COTERIE_HEADER_PACKAGES}")
 
-# coterie_precompile(NAME HEADER FLAGS...): cmake/precompiled/HEADER, compiled once with the flags of everything else and FLAGS. Its
-# .sum is what ccache takes for its content: the file itself names the folder that it was made in.
+# coterie_precompile(NAME HEADER FLAGS...): HEADER, by default in cmake/precompiled/, compiled once with the flags of everything else and
+# FLAGS. Its .sum is what ccache takes for its content: the file itself names the folder that it was made in.
 function(coterie_precompile name header)
-  set(header ${CMAKE_SOURCE_DIR}/cmake/precompiled/${header})
+  cmake_path(ABSOLUTE_PATH header BASE_DIRECTORY ${CMAKE_SOURCE_DIR}/cmake/precompiled)
   set(out ${CMAKE_BINARY_DIR}/precompiled/${name}.pch)
   get_directory_property(options COMPILE_OPTIONS)
   get_directory_property(definitions COMPILE_DEFINITIONS)
   list(TRANSFORM definitions PREPEND -D)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
   set(compile ${CMAKE_CXX_COMPILER} ${flags} -std=c++2b ${options} ${definitions} ${ARGN} -I${CMAKE_SOURCE_DIR}/src
-              -x c++-header ${header})
+              -I${CMAKE_BINARY_DIR}/made -isystem ${CMAKE_BINARY_DIR}/proto -x c++-header ${header})
   list(JOIN compile " " preprocess)
   add_custom_command(
     OUTPUT ${out} ${out}.sum
     COMMAND ${COTERIE_COMPILER_ENVIRONMENT} ${compile} -o ${out} -Xclang -fno-pch-timestamp -fpch-instantiate-templates -MD -MT ${out} -MF ${out}.d
-    COMMAND sh -c "${preprocess} -E -P | sha256sum >${out}.sum"
+    COMMAND sh -c "${preprocess} -E -P -dD | sha256sum >${out}.sum"
     DEPENDS ${header} ${CMAKE_SOURCE_DIR}/cmake/precompiled/common.h ${CMAKE_BINARY_DIR}/precompiled/packages.txt
     DEPFILE ${out}.d VERBATIM)
   add_custom_target(coterie_precompiled_${name} DEPENDS ${out} ${out}.sum)
+  set_target_properties(coterie_precompiled_${name} PROPERTIES COTERIE_HEADER ${header} COTERIE_FLAGS "${ARGN}")
 endfunction()
 coterie_precompile(common common.h -DFMT_SHARED)
-coterie_precompile(module module.h -DFMT_SHARED)
+coterie_precompile(speed module.h -DFMT_SHARED)
+coterie_precompile(size module.h -DFMT_SHARED ${COTERIE_SIZE_FLAGS})
 
-# coterie_use_precompiled(TARGET NAME): its sources begin with that header.
+# coterie_use_precompiled(TARGET NAME [SOURCES...]): its sources, or only those, begin with that header. The target gets the header's flags.
 function(coterie_use_precompiled target name)
-  target_compile_options(${target} PRIVATE "SHELL:-include-pch ${CMAKE_BINARY_DIR}/precompiled/${name}.pch")
+  get_property(flags TARGET coterie_precompiled_${name} PROPERTY COTERIE_FLAGS)
+  target_compile_options(${target} PRIVATE ${flags})
+  set(file ${CMAKE_BINARY_DIR}/precompiled/${name}.pch)
+  if(ARGN)
+    # The copies of a library share its generated sources.
+    set_property(SOURCE ${ARGN} TARGET_DIRECTORY ${target} APPEND PROPERTY
+                 COMPILE_OPTIONS "$<$<STREQUAL:$<TARGET_PROPERTY:NAME>,${target}>:-include-pch$<SEMICOLON>${file}>")
+  else()
+    target_compile_options(${target} PRIVATE "SHELL:-include-pch ${file}")
+  endif()
   add_dependencies(${target} coterie_precompiled_${name})
 endfunction()
 
-# coterie_batch(TARGET): its sources are compiled several as one (docs/building.md), once coterie_make_batches has been called.
+# coterie_batch(TARGET [PRECOMPILED]): its sources are compiled several as one (docs/building.md), once coterie_make_batches has been
+# called. They begin with the precompiled header of that name, or with a larger one that includes it.
 function(coterie_batch target)
-  set_property(GLOBAL APPEND PROPERTY COTERIE_BATCHED ${target})
+  if(COTERIE_BATCHES)
+    set_property(GLOBAL APPEND PROPERTY COTERIE_BATCHED ${target})
+    set_property(TARGET ${target} PROPERTY COTERIE_PRECOMPILED ${ARGN})
+  elseif(ARGN)
+    coterie_use_precompiled(${target} ${ARGN})
+  endif()
 endfunction()
+
+# coterie_sources_of(TARGET OUT): as absolute paths.
+function(coterie_sources_of target out)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(dir ${target} SOURCE_DIR)
+  set(paths)
+  foreach(source ${sources})
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${dir} NORMALIZE)
+    list(APPEND paths ${source})
+  endforeach()
+  set(${out} ${paths} PARENT_SCOPE)
+endfunction()
+
+# coterie_set_batches(TARGET PRECOMPILED files... OTHERS files...): tools/batches.py writes a call for each target.
+function(coterie_set_batches target)
+  cmake_parse_arguments(ARG "" "" "PRECOMPILED;OTHERS" ${ARGN})
+  set_property(TARGET ${target} PROPERTY SOURCES ${ARG_PRECOMPILED} ${ARG_OTHERS})
+  get_property(base TARGET ${target} PROPERTY COTERIE_PRECOMPILED)
+  if(base AND ARG_OTHERS)
+    coterie_use_precompiled(${target} ${base} ${ARG_OTHERS})
+  endif()
+  if(base AND ARG_PRECOMPILED)
+    get_property(first TARGET coterie_precompiled_${base} PROPERTY COTERIE_HEADER)
+    get_property(flags TARGET coterie_precompiled_${base} PROPERTY COTERIE_FLAGS)
+    set(header ${CMAKE_BINARY_DIR}/precompiled/${target}.h)
+    cmake_path(RELATIVE_PATH first BASE_DIRECTORY ${CMAKE_BINARY_DIR}/precompiled)
+    file(CONFIGURE OUTPUT ${header} CONTENT "#include \"${first}\"\n#include \"../batches/${target}/precompiled.h\"\n")
+    coterie_precompile(${target} ${header} ${flags})
+    add_dependencies(coterie_precompiled_${target} coterie_generated_headers)
+    coterie_use_precompiled(${target} ${target} ${ARG_PRECOMPILED})
+  endif()
+endfunction()
+add_custom_target(coterie_generated_headers)
+add_dependencies(coterie_generated_headers coterie_door_kafka_protocol)
 
 # coterie_make_batches(): after all targets are declared.
 function(coterie_make_batches)
@@ -81,14 +132,9 @@ function(coterie_make_batches)
   get_property(targets GLOBAL PROPERTY COTERIE_BATCHED)
   set(lines)
   foreach(target ${targets})
-    get_target_property(sources ${target} SOURCES)
-    get_target_property(dir ${target} SOURCE_DIR)
-    string(APPEND lines ${target})
-    foreach(source ${sources})
-      cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${dir} NORMALIZE)
-      string(APPEND lines "\t${source}")
-    endforeach()
-    string(APPEND lines "\n")
+    coterie_sources_of(${target} sources)
+    list(JOIN sources "\t" sources)
+    string(APPEND lines "${target}\t${sources}\n")
   endforeach()
   set(out ${CMAKE_BINARY_DIR}/batches)
   file(WRITE ${out}/sources.tsv "${lines}")
@@ -97,20 +143,20 @@ function(coterie_make_batches)
   include(${out}/targets.cmake)
 endfunction()
 
-# Libraries that no client request spends its time in. They compile faster at -O1.
-set(COTERIE_COLD_LIBRARIES
-    "^coterie_(cli|client|health|backup|import|verify|sim|sim_etcd|check|node_backup|node_control|node_settings|model_redis_rdb|.*_(testing|simulated|asking))$")
-
 # coterie_library(NAME SOURCES a.cc b.cc DEPS coterie_base fmt::fmt)
 function(coterie_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
   add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS})
-  if(name MATCHES "${COTERIE_COLD_LIBRARIES}")
-    target_compile_options(${name} PRIVATE -O1)
+  if(COTERIE_BATCHES AND NOT name MATCHES "${COTERIE_UNLAYERED_LIBRARIES}")
+    coterie_add_to_layer(${name})
+    return()
   endif()
-  coterie_use_precompiled(${name} module)
-  coterie_batch(${name})
-  coterie_sanitized_library(${name} ${ARG_SOURCES})
+  if(name MATCHES "_(testing|asking)$")
+    coterie_batch(${name} size)
+  else()
+    coterie_batch(${name} speed)
+  endif()
+  coterie_sanitized_library(${name})
 endfunction()

@@ -3,32 +3,31 @@
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
 
-set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|cql|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|cql.*|model_tables|model_redis_.*|node_ordered|node_redis)$")
+set(COTERIE_SANITIZED_LIBRARIES "^coterie_(layer_(core|models|nodes|services|sql.*|protocols|http)|door_kafka_protocol)$")
 set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis)|model_redis)_")
 set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered")  # planted mistakes, other processes, and long runs
 set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB
 
 set(COTERIE_SANITIZER_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=all)
 set(COTERIE_SANITIZED_COMPILE_FLAGS ${COTERIE_SANITIZER_FLAGS} -O0 -g0)
-if(COTERIE_TESTS AND NOT COTERIE_SANITIZE)
+if(COTERIE_TESTS AND COTERIE_BATCHES AND NOT COTERIE_SANITIZE)
   set(COTERIE_SANITIZED_COPIES ON)
   coterie_precompile(sanitized module.h -DFMT_SHARED ${COTERIE_SANITIZED_COMPILE_FLAGS})
 endif()
 
-# coterie_sanitized_library(LIBRARY SOURCES...): the instrumented copy of a library, if it is one of those above.
+# coterie_sanitized_library(LIBRARY): the instrumented copy of a library, if it is one of those above.
 function(coterie_sanitized_library library)
   if(NOT COTERIE_SANITIZED_COPIES OR NOT library MATCHES "${COTERIE_SANITIZED_LIBRARIES}")
     return()
   endif()
   set(copy ${library}_sanitized)
-  add_library(${copy} STATIC EXCLUDE_FROM_ALL ${ARGN})
+  coterie_sources_of(${library} sources)
+  add_library(${copy} STATIC EXCLUDE_FROM_ALL ${sources})
   target_include_directories(${copy} SYSTEM PRIVATE $<TARGET_PROPERTY:${library},INCLUDE_DIRECTORIES>)
   target_compile_definitions(${copy} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
-  target_compile_options(${copy} PRIVATE ${COTERIE_SANITIZED_COMPILE_FLAGS})
   add_dependencies(${copy} ${library})  # for generated sources
   target_link_libraries(${copy} INTERFACE ${library})  # for its dependencies
-  coterie_use_precompiled(${copy} sanitized)
-  coterie_batch(${copy})
+  coterie_batch(${copy} sanitized)
   set_property(GLOBAL APPEND PROPERTY COTERIE_SANITIZED_ARCHIVES ${copy})
 endfunction()
 

@@ -7,6 +7,7 @@ function(coterie_proto name)
   target_include_directories(${name} SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
   target_compile_options(${name} PRIVATE -w)
   coterie_use_precompiled(${name} common)
+  add_dependencies(coterie_generated_headers ${name})
 endfunction()
 
 coterie_proto(coterie_proto_etcd etcd/kv.proto etcd/rpc.proto etcd/auth.proto etcd/lock.proto

@@ -22,7 +22,7 @@ def batch(a, b, **headers):
         listed.write_text(f"room\t{src}/a.cc\t{src}/b.cc\n")
         subprocess.run([sys.executable, Path(__file__).with_name("batches.py"), src, listed, out], check=True)
         made = list(out.glob("room/*.cc"))
-        return "".join(line.split('"')[1][0] for line in made[0].read_text().splitlines()) if made else None
+        return "".join(line.split('"')[1][0] for line in made[0].read_text().splitlines()) if len(made) == 1 else None
 
 
 class Batches(unittest.TestCase):
@@ -45,6 +45,28 @@ class Batches(unittest.TestCase):
 
     def test_a_qualifier_meets_no_namespace_that_it_did_not_meet_alone(self):
         self.assertEqual(batch('#include "script.h"\n', local("testing::Test* test;"), script="namespace coterie::testing {\n}\n"), "ba")
+
+    def test_local_names_of_sibling_namespaces_go_together(self):
+        a, b = (local("struct Row {};").replace("coterie", name) for name in ("coterie::sql", "coterie::cql"))
+        self.assertEqual(batch(a, b), "ab")
+
+    def test_no_header_hides_a_name_of_an_outer_namespace(self):
+        outer, inner = (f"namespace {name} {{\nconstexpr int kMax = 1;\n}}\n" for name in ("coterie", "coterie::sql"))
+        user = '#include "outer.h"\nnamespace coterie::sql {\nint most = kMax;\n}\n'
+        self.assertIsNone(batch(user, '#include "inner.h"\n', outer=outer, inner=inner))
+
+    def test_a_source_that_conflicts_with_the_precompiled_header_does_not_get_it(self):
+        with tempfile.TemporaryDirectory() as name:
+            src, out, listed = Path(name), Path(name, "out"), Path(name, "list")
+            files = {"kind.h": "class Kind {};\n", "rare.h": "", "odd.cc": '#include "rare.h"\n' + local("struct Kind {};"),
+                     **{f"user{number:02}.cc": '#include "kind.h"\n' for number in range(30)}}
+            for file, text in files.items():
+                (src / file).write_text(text)
+            listed.write_text("\t".join(["layer", *map(str, sorted(src.glob("*.cc")))]))
+            subprocess.run([sys.executable, Path(__file__).with_name("batches.py"), src, listed, out], check=True)
+            self.assertEqual((out / "layer/precompiled.h").read_text(), '#include "kind.h"\n')
+            self.assertEqual((out / "targets.cmake").read_text(),
+                             f'coterie_set_batches(layer PRECOMPILED "{out}/layer/user00.cc" OTHERS "{out}/layer/odd.cc")\n')
 
     def test_two_classes_of_one_name_are_refused(self):
         with self.assertRaises(subprocess.CalledProcessError):

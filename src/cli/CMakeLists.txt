@@ -35,6 +35,7 @@ target_link_libraries(coterie PRIVATE coterie_cli)
 if(NOT COTERIE_SANITIZE)
   target_link_libraries(coterie PRIVATE ${JEMALLOC})
 endif()
+coterie_batch(coterie speed)
 set_target_properties(coterie PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # The tests of backup/, health/ and import/ are declared here so that they share one binary with the command's.
