@@ -7,8 +7,8 @@
 #include <random>
 
 #include "base/feature.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/mutants.h"
+#include "sql/scoped_assign.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {

@@ -12,6 +12,8 @@
 #include "base/random.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/row_order.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/work.h"
 #include "sql/testing/bed.h"
@@ -26,7 +28,7 @@ constexpr int kLeftPlace = 0;
 constexpr int kRightPlace = 2;
 
 /// Gives rows of a number and a key, exactly as many as are wanted, and counts them.
-struct GivenRows final : Plan {
+struct GivenRows final : CustomScan {
   class Reader final : public Cursor {
    public:
     Reader(const GivenRows& plan, Row base) : plan_(plan), base_(std::move(base)) {}
@@ -143,7 +145,7 @@ struct JoinCase {
 Task<SqlResult<Batch>> TakeRowsOf(const Plan* plan, Execution* x, std::size_t want,
                                   std::size_t enough) {
   const Row base(4);
-  const std::unique_ptr<Cursor> cursor = plan->Open(*x, Frame{.row = &base});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, *x, Frame{.row = &base});
   Batch out;
   while (out.size() < enough) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(std::min(want, enough - out.size())));

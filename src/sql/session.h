@@ -46,6 +46,7 @@ struct Prepared {
   std::vector<int> outputs{};     ///< of CALL: see ProcedureCall::outputs
   mutable runtime::MemoryCharge charge;  ///< once it is kept: see state/node_memory.h
   // For pg_prepared_statements.
+  std::string source{};                  ///< the whole PREPARE statement, if there was one
   mutable std::int64_t prepared_at = 0;  ///< as timestamptz
   mutable std::uint64_t executions = 0;
 

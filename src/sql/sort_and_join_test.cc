@@ -6,9 +6,10 @@
 #include <vector>
 
 #include "base/random.h"
-#include "sql/run/join_table.h"
+#include "sql/run/join/join_table.h"
+#include "sql/run/row_order.h"
 #include "sql/run/sort_prefix.h"
-#include "sql/run/spill_file.h"
+#include "sql/run/spill/spill_file.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -14,8 +14,9 @@ namespace coterie::txn {
 /// that has written there itself. Not in reverse.
 inline constexpr std::uint32_t kOnlyValues = UINT32_MAX;
 
-/// The key of the item that has what a Read's `program` made of the values (sql/types/scan_page.h).
-/// No table's row has such a key. There is no such item where the transaction has written itself.
+/// The key of the item that has what a Read's `program` made of the values
+/// (sql/types/scan/scan_page.h). No table's row has such a key. There is no such item where the
+/// transaction has written itself.
 inline constexpr std::string_view kScanned("\0", 1);
 
 struct RowCounts {

@@ -11,7 +11,7 @@
 #include "model/ranges/removals.h"
 #include "model/ranges/runs.h"
 #include "model/ranges/store.h"
-#include "sql/types/row_scan.h"
+#include "sql/types/scan/row_scan.h"
 #include "storage/nonblocking_read.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"

@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "sql/activity/combine.h"
-#include "sql/activity/monitor.h"
 #include "sql/activity/process_ids.h"
-#include "sql/activity/session_activity.h"
 #include "sql/mutants.h"
+#include "sql/state/activity/monitor.h"
+#include "sql/state/activity/session_activity.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {

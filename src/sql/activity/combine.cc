@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include "sql/activity/statement_table.h"
+#include "sql/state/activity/statement_table.h"
 
 namespace coterie::sql {
 

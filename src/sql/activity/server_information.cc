@@ -3,8 +3,8 @@
 #include <ranges>
 #include <string>
 
-#include "sql/activity/monitor.h"
 #include "sql/activity/survey.h"
+#include "sql/state/activity/monitor.h"
 #include "sql/types/arrays.h"
 #include "sql/types/encodings/encoding.h"
 #include "sql/types/reals.h"

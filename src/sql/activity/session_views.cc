@@ -5,7 +5,7 @@
 
 #include "base/utf8.h"
 #include "sql/activity/survey.h"
-#include "sql/serve/statement.h"
+#include "sql/session.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -144,7 +144,7 @@ Task<SqlStatus> LoadProgress(Execution* x, Rows* rows) {
 void FillPreparedStatements(const Catalog&, Execution& x, Rows& rows) {
   if (!x.session.activity.prepared_statements) return;
   for (const SessionActivity::NamedStatement& one : x.session.activity.prepared_statements()) {
-    const auto& statement = static_cast<const Statement&>(*one.statement);
+    const Prepared& statement = *one.statement;
     rows.Add({{"name", Text(utf8::Repaired(one.name))},
               {"statement", Text(statement.source.empty() ? statement.text : statement.source)},
               {"prepare_time", Number(statement.prepared_at)},

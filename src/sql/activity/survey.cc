@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "runtime/network.h"
-#include "sql/activity/monitor.h"
+#include "sql/state/activity/monitor.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -3,9 +3,9 @@
 
 #include <utility>
 
-#include "sql/activity/transaction_ids.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
+#include "sql/state/activity/transaction_ids.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/transaction_snapshots.h"

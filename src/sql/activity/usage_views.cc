@@ -3,8 +3,8 @@
 #include <map>
 #include <utility>
 
-#include "sql/activity/monitor.h"
 #include "sql/activity/survey.h"
+#include "sql/state/activity/monitor.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
 

@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include "sql/bind/variables.h"
 #include "sql/catalog/catalog.h"
+#include "sql/expr/variables.h"
 
 namespace coterie::sql {
 

@@ -12,10 +12,10 @@
 
 #include "sql/bind/scope.h"
 #include "sql/bind/security.h"
-#include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
+#include "sql/expr/routine_call.h"
+#include "sql/expr/variables.h"
 #include "sql/parse/tree.h"
-#include "sql/plan/routine_call.h"
 #include "sql/plan/write.h"
 #include "sql/state/session_state.h"
 
@@ -471,7 +471,7 @@ class Binder {
   /// Has the keys with a nondeterministic collation grouped by their sort keys.
   SqlStatus CollateGroups(Groups* groups);
   SqlStatus Regroup(ExprPtr& expression, const Groups& groups);
-  SqlResult<std::vector<Group::Grouping>> PlanGroupings(const Groups& groups);
+  SqlResult<std::vector<GroupingCall>> PlanGroupings(const Groups& groups);
 
   // with.cc
   /// Null: there is no WITH. `inner` is bound where its queries can be seen.

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/collations.h"
+#include "sql/expr/collations.h"
 #include "sql/types/collation/collated.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/names.h"

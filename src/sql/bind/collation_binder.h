@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "sql/bind/binder.h"
-#include "sql/bind/collations.h"
 #include "sql/catalog/collations.h"
+#include "sql/expr/collations.h"
 
 namespace coterie::sql {
 

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/bind/collations.h"
+#include "sql/expr/collations.h"
 
 namespace coterie::sql {
 

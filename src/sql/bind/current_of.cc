@@ -4,8 +4,8 @@
 
 #include <utility>
 
+#include "sql/bind/hooks.h"
 #include "sql/bind/write_binder.h"
-#include "sql/run/current_row.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -45,7 +45,7 @@ logical::NodePtr WithComputedKey(logical::NodePtr root, const logical::Scan& sca
   }
   ExprPtr key = Expr::Make(Expr::Kind::kSession, type_oid::kBytea,
                            {Expr::Make(Expr::Kind::kRecord, type_oid::kRecord, std::move(parts))});
-  key->session = &RowKeyFunction();
+  key->session = &Hooks<BindHooks>().row_key();
   return MakeCompute(std::move(root), {scan.first + scan.width()}, {std::move(key)});
 }
 
@@ -66,7 +66,7 @@ std::vector<Oid> AddRowKeys(Query* query) {
   const logical::NodePtr root = query->root;
   const logical::Node& bottom = BelowRowFilters(*root, /*sorts=*/true);
   if (bottom.kind == logical::Kind::kLock) {
-    for (const LockRows::Target& target : bottom.locks) {
+    for (const RowLockTarget& target : bottom.locks) {
       tables.push_back(target.table->oid());
       AppendKeyOutputs(*target.table, target.key_place, target.tree != nullptr, query);
     }
@@ -99,7 +99,7 @@ SqlResult<logical::NodePtr> WriteBinder::CurrentRow(const PgQuery__CurrentOfExpr
       Expr::Kind::kSession, type_oid::kRecord,
       {std::move(cursor), Expr::Constant(type_oid::kOid, Datum(std::int64_t{scan.table->oid()})),
        Expr::Constant(type_oid::kBool, Datum(scan.tree != nullptr))});
-  row->session = &CurrentRowFunction();
+  row->session = &Hooks<BindHooks>().current_row();
   std::vector<Oid> types = scan.table->types;
   types.insert(types.end(), {type_oid::kBytea, type_oid::kOid});
   // The columns of a VALUES list get consecutive places, as those of a scan do.

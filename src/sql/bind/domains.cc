@@ -4,13 +4,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/collations.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/collations.h"
+#include "sql/expr/collations.h"
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
-#include "sql/run/costly_calls.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/names.h"
 

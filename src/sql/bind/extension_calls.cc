@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/session_calls.h"
 #include "sql/catalog/shown_text.h"
-#include "sql/run/extensions.h"
 #include "sql/types/coercion.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
@@ -59,7 +59,7 @@ SqlResult<ExprPtr> RoutineBinder::CallOfExtension(Resolved resolved) {
   const Function* const member = FindExtensionFunction(entry.oid());
   if (member != nullptr && member->call != nullptr)
     return CallBuiltIn(*member, std::move(resolved));
-  const SessionFunction* const function = FindExtensionSessionFunction(entry);
+  const SessionFunction* const function = Hooks<BindHooks>().find_extension_function(entry);
   if (function == nullptr) return binder_.BindFunction("gen_random_uuid", {}, resolved.location);
   ExprPtr out = MakeSessionCall(*function, std::move(resolved.arguments), binder_.session_);
   if (IsVolatile(*out)) ++binder_.volatiles_;

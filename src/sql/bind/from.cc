@@ -5,18 +5,18 @@
 
 #include "base/feature.h"
 #include "sql/bind/binder.h"
-#include "sql/bind/collations.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/system_columns.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/system_tables.h"
+#include "sql/expr/collations.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
-#include "sql/run/transition_table.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/sequences.h"
+#include "sql/state/trigger_data.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

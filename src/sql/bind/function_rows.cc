@@ -9,11 +9,10 @@
 #include "sql/bind/json_records.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/routine_inliner.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/routines.h"
+#include "sql/expr/result_fields.h"
 #include "sql/parse/fields.h"
-#include "sql/run/function_scan.h"
-#include "sql/run/routine.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 

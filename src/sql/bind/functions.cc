@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/routines.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
 

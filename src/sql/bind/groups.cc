@@ -330,11 +330,10 @@ SqlResult<ExprPtr> Binder::BindGrouping(const PgQuery__GroupingFunc& grouping) {
   return Expr::Slot(known->place, type_oid::kInt4, -1, "grouping");
 }
 
-SqlResult<std::vector<Group::Grouping>> Binder::PlanGroupings(const Groups& groups) {
-  std::vector<Group::Grouping> out;
+SqlResult<std::vector<GroupingCall>> Binder::PlanGroupings(const Groups& groups) {
+  std::vector<GroupingCall> out;
   for (const QueryLevel::Grouping& grouping : level_->groupings) {
-    std::vector<std::size_t>& keys =
-        out.emplace_back(Group::Grouping{.place = grouping.place}).keys;
+    std::vector<std::size_t>& keys = out.emplace_back(GroupingCall{.place = grouping.place}).keys;
     for (const ExprPtr& argument : grouping.arguments) {
       const auto key = std::ranges::find(groups.texts, TextOf(*argument));
       if (key == groups.texts.end()) {

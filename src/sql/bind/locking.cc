@@ -119,7 +119,7 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
                   fmt::format("{} cannot be applied to the nullable side of an outer join", words));
   }
   item.key_place = source.places.first + source.places.count;
-  auto target = std::ranges::find(out->locks, item.key_place, &LockRows::Target::key_place);
+  auto target = std::ranges::find(out->locks, item.key_place, &RowLockTarget::key_place);
   const bool fresh = target == out->locks.end();
   if (fresh) {
     out->locks.push_back({.table = source.table,

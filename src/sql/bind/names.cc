@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/collations.h"
 #include "sql/bind/system_columns.h"
 #include "sql/bind/type_binders.h"
+#include "sql/expr/collations.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

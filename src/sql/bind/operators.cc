@@ -7,8 +7,8 @@
 
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/function_versions.h"

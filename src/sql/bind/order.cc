@@ -6,7 +6,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -8,7 +8,7 @@
 
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
-#include "sql/run/session_functions.h"
+#include "sql/catalog/session_function.h"
 #include "sql/types/function_parameters.h"
 #include "sql/types/function_versions.h"
 #include "sql/types/names.h"

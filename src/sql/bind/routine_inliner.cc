@@ -4,13 +4,12 @@
 #include <utility>
 
 #include "sql/bind/argument_variables.h"
-#include "sql/bind/collations.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/routines.h"
+#include "sql/estimate/constant_evaluator.h"
+#include "sql/expr/collations.h"
 #include "sql/parse/fields.h"
-#include "sql/run/routine.h"
 #include "sql/state/binding_scope.h"
-#include "sql/stats/constant_evaluator.h"
 
 namespace coterie::sql {
 

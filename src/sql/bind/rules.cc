@@ -4,19 +4,19 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/bind/collations.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/trigger_binder.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/session_function.h"
+#include "sql/expr/collations.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/ascii_case.h"
-#include "sql/run/session_functions.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
 

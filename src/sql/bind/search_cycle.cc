@@ -7,7 +7,7 @@
 #include <deque>
 #include <utility>
 
-#include "sql/bind/scoped_assign.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/type.h"
 

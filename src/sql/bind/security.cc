@@ -10,14 +10,14 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/bind/collations.h"
 #include "sql/bind/no_parameters.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/view_options.h"
+#include "sql/expr/collations.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/mutants.h"
 #include "sql/parse/parser.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "sql/bind/column_name.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/run/execution.h"
-#include "sql/run/session_functions.h"
+#include "sql/catalog/session_function.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -26,19 +26,6 @@ bool SessionFunctionTakes(const SessionFunction& function, std::span<const Oid> 
     }
   }
   return true;
-}
-
-/// inet_client_addr() of version 10, which had no type inet.
-const SessionFunction& ClientAddressAsText() {
-  static const SessionFunction function{
-      .name = "inet_client_addr",
-      .arguments = {},
-      .result = type_oid::kText,
-      .call = [](std::span<const Datum>, Execution& x) -> SqlResult<Datum> {
-        const std::string& address = x.session.start.client_address;
-        return address.empty() ? Datum() : Datum::Text(address);
-      }};
-  return function;
 }
 
 }  // namespace
@@ -71,7 +58,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   if (found == nullptr) return ExprPtr();
   if (name == "inet_client_addr" &&
       (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins))) {
-    found = &ClientAddressAsText();
+    found = &Hooks<BindHooks>().client_address_as_text();
   }
   if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name);
       !storable && IsFunctionOfVersion11(*found)) {

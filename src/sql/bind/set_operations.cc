@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "sql/bind/collation_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/type_binders.h"
 #include "sql/parse/fields.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -129,13 +129,13 @@ void Binder::Close(logical::Node* node, Query* query) {
 
 SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query* left,
                           logical::Node* node) {
-  SetOperation::Kind operation = SetOperation::Kind::kUnion;
+  SetOperationKind operation = SetOperationKind::kUnion;
   std::string_view word = "UNION";
   if (select.op == PG_QUERY__SET_OPERATION__SETOP_INTERSECT) {
-    operation = SetOperation::Kind::kIntersect;
+    operation = SetOperationKind::kIntersect;
     word = "INTERSECT";
   } else if (select.op == PG_QUERY__SET_OPERATION__SETOP_EXCEPT) {
-    operation = SetOperation::Kind::kExcept;
+    operation = SetOperationKind::kExcept;
     word = "EXCEPT";
   }
   if (left->columns.size() != right.columns.size()) {
@@ -148,7 +148,7 @@ SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query*
   };
   // Some have got a type since their columns were described, as from GROUP BY.
   settle_parameters(std::vector<Oid>(left->columns.size(), type_oid::kUnknown));
-  const bool adds = operation == SetOperation::Kind::kUnion;
+  const bool adds = operation == SetOperationKind::kUnion;
   std::vector<Oid> types;
   for (std::size_t i = 0; i < left->columns.size(); ++i) {
     COT_ASSIGN(Oid type, CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type},

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/type_binders.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/extensions/hstore.h"
 #include "sql/types/names.h"

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
-#include "sql/run/row_identity.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -43,7 +43,8 @@ ExprPtr SystemColumnBinder::TidOf(Source* source) {
   if (!HasComputedTid(*source)) {
     source->reads_keys = true;
     return CallOfRowIdentity(
-        TidOfKeyFunction(), {Expr::Slot(places.first + places.count, type_oid::kBytea, -1, "key")});
+        Hooks<BindHooks>().tid_of_key(),
+        {Expr::Slot(places.first + places.count, type_oid::kBytea, -1, "key")});
   }
   std::vector<ExprPtr> parts;
   for (const catalog::IndexPart& part : source->table->primary()->parts()) {
@@ -51,14 +52,14 @@ ExprPtr SystemColumnBinder::TidOf(Source* source) {
     const catalog::Column& column = source->table->stored.columns(at);
     parts.push_back(Expr::Slot(places.first + at, column.type(), column.modifier(), column.name()));
   }
-  return CallOfRowIdentity(TidOfPrimaryKeyFunction(),
+  return CallOfRowIdentity(Hooks<BindHooks>().tid_of_primary_key(),
                            {Expr::Make(Expr::Kind::kRecord, type_oid::kRecord, std::move(parts))});
 }
 
 SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view name) {
   if (name == "xmin" && !source->nullable && FollowsCatalogVersion(*source->table)) {
     COT_TRY(RoutineBinder(binder_).CheckStorable(name));
-    return CallOfRowIdentity(CatalogVersionFunction(), {});
+    return CallOfRowIdentity(Hooks<BindHooks>().catalog_version(), {});
   }
   const bool inserted = source->xmax != nullptr;
   const bool has_tid = source->gives_keys || (inserted && HasComputedTid(*source));
@@ -150,7 +151,7 @@ SqlResult<FromItemPtr> SystemColumnBinder::BindSample(const PgQuery__RangeTableS
     COT_ASSIGN(arguments.emplace_back(), argument(sample.repeatable, type_oid::kFloat8));
   }
   // Like a policy, it decides which rows the rest of the query sees.
-  item->policies.push_back(CallOfRowIdentity(SampleFunction(), std::move(arguments)));
+  item->policies.push_back(CallOfRowIdentity(Hooks<BindHooks>().sample(), std::move(arguments)));
   return item;
 }
 

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/hooks.h"
 #include "sql/bind/no_parameters.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/plpgsql/plpgsql.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 
 namespace coterie::sql {
@@ -59,7 +59,7 @@ SqlResult<TableRules::Trigger> TriggerBinder::Bind(SessionState& session, const 
     // The trigger of a temporary table does not keep other sessions from dropping its function.
     if (out.function == nullptr)
       return Refuse("42883", "the function of trigger \"" + trigger.name() + "\" does not exist");
-    out.uses_tables = plpgsql::MayUseTables(session, *out.function);
+    out.uses_tables = Hooks<BindHooks>().may_use_tables(session, *out.function);
   }
   if (trigger.condition().empty()) return out;
   COT_ASSIGN(const Parsed parsed, ParseExpression(trigger.condition()));

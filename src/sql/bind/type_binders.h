@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "sql/bind/binder.h"
-#include "sql/plan/type_checks.h"
+#include "sql/expr/type_checks.h"
 
 // The parts of a Binder that know domains, composite values and subscripts. Each lives for one
 // call.

@@ -6,10 +6,10 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/search_cycle.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 

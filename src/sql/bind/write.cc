@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/hooks.h"
 #include "sql/bind/write_binder.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/routines.h"
 #include "sql/logical/expressions.h"
-#include "sql/plpgsql/plpgsql.h"
-#include "sql/run/transition_table.h"
+#include "sql/state/trigger_data.h"
 
 namespace coterie::sql {
 
@@ -24,7 +24,7 @@ bool CallsTableUser(SessionState& session, const ExprPtr& e) {
   if (e->routine != nullptr) {
     const catalog::Function& function = *e->routine->function;
     if (function.volatility() == "v" &&
-        (!IsPlpgsql(function) || plpgsql::MayUseTables(session, function))) {
+        (!IsPlpgsql(function) || Hooks<BindHooks>().may_use_tables(session, function))) {
       return true;
     }
   }

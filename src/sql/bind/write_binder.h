@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include "sql/bind/scoped_assign.h"
 #include "sql/bind/write_target.h"
+#include "sql/scoped_assign.h"
 
 namespace coterie::sql {
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/view_options.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 
 namespace coterie::sql {

@@ -8,7 +8,7 @@
 
 #include "base/status.h"
 #include "sql/catalog/object_names.h"
-#include "sql/plan/expression.h"
+#include "sql/types/collation/collatable.h"
 #include "sql/types/collation/collated.h"
 #include "sql/types/collation/icu.h"
 #include "sql/types/names.h"

@@ -8,7 +8,6 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/names.h"
-#include "sql/define/definer.h"
 #include "sql/parse/parser.h"
 
 namespace coterie::sql {
@@ -206,7 +205,7 @@ Oid ReferencedIndexOf(const Catalog& catalog, const catalog::ForeignKey& key) {
   const TablePtr parent = catalog.Find(key.table());
   if (parent == nullptr) return 0;
   const catalog::Index* const index =
-      Definer::UniqueIndexOver(parent->stored, {key.references().begin(), key.references().end()});
+      UniqueIndexOver(parent->stored, {key.references().begin(), key.references().end()});
   return index == nullptr ? 0 : index->oid();
 }
 
@@ -240,6 +239,19 @@ std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32
     if (column == 0 || one->stored.sequence().owner_column() == column) out.push_back(one);
   }
   return out;
+}
+
+const catalog::Index* UniqueIndexOver(const catalog::Relation& table,
+                                      const std::vector<std::uint32_t>& columns) {
+  for (const catalog::Index& index : table.indexes()) {
+    std::vector<std::uint32_t> parts;
+    for (const catalog::IndexPart& part : index.parts()) parts.push_back(part.column());
+    if (index.unique() && !index.invalid() && index.predicate().empty() &&
+        std::ranges::is_permutation(parts, columns)) {
+      return &index;
+    }
+  }
+  return nullptr;
 }
 
 }  // namespace coterie::sql

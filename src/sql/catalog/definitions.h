@@ -45,4 +45,8 @@ bool IsAltered(const TableChanged& change);
 /// The sequences that go with a table, or with one of its columns, from 1.
 std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column = 0);
 
+/// One that a foreign key to these columns, from 1, can rest on; null: there is none.
+const catalog::Index* UniqueIndexOver(const catalog::Relation& table,
+                                      const std::vector<std::uint32_t>& columns);
+
 }  // namespace coterie::sql

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "sql/run/session_functions.h"
+#include "sql/catalog/session_function.h"
 #include "sql/types/type_io.h"
 
 namespace coterie::sql {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "access/sql_role.h"
+#include "sql/catalog/column_set.h"
 #include "sql/error.h"
-#include "sql/logical/column_set.h"
 #include "sql/types/datum.h"
 
 namespace coterie::sql {

@@ -76,4 +76,8 @@ std::string DescribeRoutine(const catalog::Function& function, const CatalogName
   return fmt::format("function {}({})", Quoted(function.name()), fmt::join(types, ","));
 }
 
+bool HasOwnEnvironment(const catalog::Function& function) {
+  return function.security_definer() || !function.settings().empty();
+}
+
 }  // namespace coterie::sql

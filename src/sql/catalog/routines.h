@@ -63,4 +63,7 @@ RoutineReferences ReferencesOf(const catalog::Function& function);
 /// As errors about dependencies name it: "function f(integer)", "operator ===(text,text)".
 std::string DescribeRoutine(const catalog::Function& function, const CatalogNames& names);
 
+/// Whether calling it changes settings or the current user, so that it needs RunAsRoutine.
+bool HasOwnEnvironment(const catalog::Function& function);
+
 }  // namespace coterie::sql

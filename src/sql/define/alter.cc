@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "sql/define/clauses.h"
-#include "sql/define/security.h"
-#include "sql/define/table_commands.h"
-#include "sql/define/triggers.h"
+#include "sql/define/routines/triggers.h"
+#include "sql/define/security/security.h"
+#include "sql/define/tables/table_commands.h"
 
 namespace coterie::sql {
 

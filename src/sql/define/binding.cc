@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "sql/bind/index_entry.h"
-#include "sql/define/table_commands.h"
+#include "sql/define/tables/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/type.h"

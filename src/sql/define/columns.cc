@@ -6,7 +6,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
-#include "sql/define/table_commands.h"
+#include "sql/define/tables/table_commands.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"

@@ -6,11 +6,12 @@
 #include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
-#include "sql/define/exclusion.h"
-#include "sql/define/table_commands.h"
+#include "sql/define/indexes/exclusion.h"
+#include "sql/define/tables/table_commands.h"
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
@@ -230,19 +231,6 @@ SqlResult<std::vector<std::uint32_t>> Definer::NumbersOf(Nodes names, const Rela
                     fmt::format("column \"{}\" named in key does not exist", WordOf(node)));
   }
   return out;
-}
-
-const catalog::Index* Definer::UniqueIndexOver(const Relation& table,
-                                               const std::vector<std::uint32_t>& columns) {
-  for (const catalog::Index& index : table.indexes()) {
-    std::vector<std::uint32_t> parts;
-    for (const catalog::IndexPart& part : index.parts()) parts.push_back(part.column());
-    if (index.unique() && !index.invalid() && index.predicate().empty() &&
-        std::ranges::is_permutation(parts, columns)) {
-      return &index;
-    }
-  }
-  return nullptr;
 }
 
 SqlStatus Definer::AddConstraints(Relation* table, Todo* todo) {

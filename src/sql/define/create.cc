@@ -9,13 +9,14 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
-#include "sql/define/table_commands.h"
-#include "sql/define/table_placement.h"
+#include "sql/define/tables/table_commands.h"
+#include "sql/define/tables/table_placement.h"
 #include "sql/define/view_options.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/inserter.h"
+#include "sql/run/open_plan.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
 
@@ -191,7 +192,7 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
               session_.MakeContext());
   const Frame frame{.row = &none};
   Inserter inserter(*plan, x, frame);
-  const std::unique_ptr<Cursor> cursor = rows->Open(x, frame);
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*rows, x, frame);
   for (Batch unused;;) {
     COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows.value()));
     if (batch.empty()) break;

@@ -14,7 +14,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/dependencies.h"
 #include "sql/catalog/layout.h"
-#include "sql/define/definition_guard.h"
+#include "sql/define/security/definition_guard.h"
 #include "sql/define/violations.h"
 #include "sql/state/work.h"
 
@@ -42,10 +42,6 @@ class Definer {
   Oid building() const { return building_; }
   /// It is there for all; if not `good`, for nobody any more. Instead of Run.
   runtime::Task<SqlStatus> EndBuilding(Oid index, bool good);
-
-  /// One that a foreign key to these columns, from 1, can rest on; null: there is none.
-  static const catalog::Index* UniqueIndexOver(const catalog::Relation& table,
-                                               const std::vector<std::uint32_t>& columns);
 
   // The rest is for the code that runs statements (statements.h).
 

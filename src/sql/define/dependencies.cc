@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sql/catalog/collations.h"
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/object_descriptions.h"
@@ -48,8 +49,8 @@ class Losses {
     const TablePtr is = now_.Find(key.table());
     if (was == is || was == nullptr || is == nullptr) return "";
     const std::vector<std::uint32_t> columns(key.references().begin(), key.references().end());
-    const catalog::Index* const index = Definer::UniqueIndexOver(was->stored, columns);
-    if (index == nullptr || Definer::UniqueIndexOver(is->stored, columns) != nullptr) return "";
+    const catalog::Index* const index = UniqueIndexOver(was->stored, columns);
+    if (index == nullptr || UniqueIndexOver(is->stored, columns) != nullptr) return "";
     if (!index->constraint()) return "index " + index->name();
     return fmt::format("constraint {} on table {}", index->name(), was->name());
   }

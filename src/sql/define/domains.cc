@@ -9,7 +9,7 @@
 #include "sql/catalog/shown_text.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/define/clauses.h"
-#include "sql/define/span_lock.h"
+#include "sql/define/tables/span_lock.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"

@@ -11,7 +11,7 @@
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/routines.h"
 #include "sql/define/definer.h"
-#include "sql/define/routine_lookup.h"
+#include "sql/define/routines/routine_lookup.h"
 #include "sql/define/statements.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"

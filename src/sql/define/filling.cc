@@ -4,18 +4,19 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
-#include "sql/define/backfill.h"
 #include "sql/define/definer.h"
-#include "sql/define/exclusion.h"
-#include "sql/define/index_collations.h"
-#include "sql/define/index_parts.h"
-#include "sql/define/span_lock.h"
-#include "sql/define/table_placement.h"
+#include "sql/define/indexes/backfill.h"
+#include "sql/define/indexes/exclusion.h"
+#include "sql/define/indexes/index_collations.h"
+#include "sql/define/indexes/index_parts.h"
+#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/table_placement.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
-#include "sql/run/sorter.h"
-#include "sql/run/table_loader.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/spill/sorter.h"
 #include "sql/run/table_writer.h"
+#include "sql/run/write/table_loader.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
 
@@ -153,7 +154,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
   const PlanPtr plan = ReadAll(from);
-  const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, x, Frame{.row = &none});
   TableWriter writer(rules, x);
   const auto loader = TableLoader::OpenIfNew(rules, x, TableLoader::Fills::kTable);
   std::vector<ExprPtr> sources;
@@ -196,7 +197,7 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   const auto loader = TableLoader::OpenIfNew(rules, x, TableLoader::Fills::kIndexes);
   const PlanPtr plan =
       loader != nullptr ? ScanOfColumns(table, IndexedColumns(rules)) : ReadAll(table);
-  const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, x, Frame{.row = &none});
   TableWriter writer(rules, x);
   Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
   Backfill backfill(session_, *table, "indexes of");

@@ -5,8 +5,8 @@
 
 #include "sql/catalog/building.h"
 #include "sql/define/clauses.h"
-#include "sql/define/index_parts.h"
-#include "sql/define/table_commands.h"
+#include "sql/define/indexes/index_parts.h"
+#include "sql/define/tables/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"

@@ -8,6 +8,7 @@
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/run/open_plan.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -80,7 +81,7 @@ Task<SqlStatus> Definer::FillInlineView(Oid oid) {
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
   const PlanPtr plan = ReadAll(catalog_->Find(view->stored.source()));
-  const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, x, Frame{.row = &none});
   InlineViews filled(only, x, /*anew=*/true);
   for (;;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));

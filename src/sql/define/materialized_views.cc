@@ -9,7 +9,7 @@
 
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
-#include "sql/define/table_placement.h"
+#include "sql/define/tables/table_placement.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
 #include "sql/state/actor.h"

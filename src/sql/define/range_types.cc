@@ -10,7 +10,7 @@
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/define/clauses.h"
-#include "sql/define/routine_lookup.h"
+#include "sql/define/routines/routine_lookup.h"
 #include "sql/define/statements.h"
 #include "sql/define/type_definer.h"
 #include "sql/state/object_rights.h"

@@ -9,7 +9,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
-#include "sql/define/table_placement.h"
+#include "sql/define/tables/table_placement.h"
 #include "sql/state/sequences.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"

@@ -11,7 +11,7 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/objects.h"
-#include "sql/define/routine_clauses.h"
+#include "sql/define/routines/routine_clauses.h"
 #include "sql/define/statements.h"
 
 namespace coterie::sql {

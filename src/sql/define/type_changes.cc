@@ -9,7 +9,7 @@
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/catalog/type_nesting.h"
-#include "sql/define/span_lock.h"
+#include "sql/define/tables/span_lock.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/parser.h"
 #include "sql/state/binding_scope.h"

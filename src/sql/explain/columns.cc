@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "sql/catalog/names.h"
-#include "sql/explain/steps.h"
+#include "sql/plan/step_text.h"
 #include "sql/plan/table_scan.h"
 #include "sql/plan/write.h"
 
@@ -69,7 +69,7 @@ std::string ShownCall(std::string_view name, std::span<const ExprPtr> arguments,
 
 ShownRow ShownGroupColumns(const Group& group) {
   ShownRow out = ShownValues(group.keys, group.first_key_place);
-  for (const Group::Grouping& grouping : group.groupings) {
+  for (const GroupingCall& grouping : group.groupings) {
     std::vector<std::string> keys;
     keys.reserve(grouping.keys.size());
     for (const std::size_t key : grouping.keys) keys.push_back(DisplayText(*group.keys[key]));

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "sql/explain/expression_text.h"
+#include "sql/plan/expression_text.h"
 #include "sql/plan/plan.h"
 
 namespace coterie::sql {

@@ -11,10 +11,10 @@
 
 #include "sql/catalog/names.h"
 #include "sql/explain/columns.h"
-#include "sql/explain/expression_text.h"
 #include "sql/explain/identity.h"
 #include "sql/guard.h"
 #include "sql/plan/append.h"
+#include "sql/plan/expression_text.h"
 #include "sql/plan/startup_cost.h"
 #include "sql/plan/write.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "sql/explain/steps.h"
+#include "sql/plan/step_text.h"
 #include "sql/plan/table_scan.h"
 #include "sql/plan/write.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/collations.h"
+#include "sql/expr/collations.h"
 #include "sql/logical/node.h"
 #include "sql/types/type.h"
 

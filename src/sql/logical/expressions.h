@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include "sql/logical/column_set.h"
-#include "sql/plan/nodes.h"
+#include "sql/catalog/column_set.h"
+#include "sql/logical/operands.h"
 
 /// Questions about the expressions of a logical plan, and changes to them. No function changes an
 /// expression in place, since others may share it.

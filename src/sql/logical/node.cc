@@ -53,7 +53,7 @@ void AddUsedColumns(const Node& node, ColumnSet* out) {
   });
   for (const SortKey& key : node.partition) out->Add(key.column);
   for (const SortKey& key : node.keys) out->Add(key.column);
-  for (const LockRows::Target& target : node.locks) {
+  for (const RowLockTarget& target : node.locks) {
     AddRange(target.places.first, target.places.count, out);
     out->Add(target.key_place);
     if (target.tree != nullptr) out->Add(target.key_place + 1);
@@ -64,7 +64,7 @@ void AddUsedColumns(const Node& node, ColumnSet* out) {
 void AddOwnColumns(const Node& node, ColumnSet* out) {
   for (const ColumnId column : node.columns) out->Add(column);
   for (const AggregateCall& aggregate : node.aggregates) out->Add(aggregate.place);
-  for (const Group::Grouping& grouping : node.groupings) out->Add(grouping.place);
+  for (const GroupingCall& grouping : node.groupings) out->Add(grouping.place);
   for (const WindowCall& call : node.calls) out->Add(call.place);
   if (node.kind == Kind::kScan) AddScanned(*node.scan, out);
 }

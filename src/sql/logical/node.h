@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sql/logical/column_set.h"
-#include "sql/plan/write.h"
+#include "sql/catalog/column_set.h"
+#include "sql/logical/write_command.h"
 
 /// What a statement computes, as a tree of relational operators. The binder makes it, the rules of
 /// rewrite/ transform it, and the planner chooses how to run it. Wherever the structures that it
@@ -115,17 +115,17 @@ struct Node {
   std::vector<SortKey> partition{};
   std::vector<SortKey> keys{};
   std::vector<std::vector<bool>> sets{};
-  std::vector<Group::Grouping> groupings{};
+  std::vector<GroupingCall> groupings{};
   std::vector<AggregateCall> aggregates{};
   std::vector<WindowCall> calls{};
   ExprPtr count{};  ///< null: all
   ExprPtr offset{};
-  SetOperation::Kind operation = SetOperation::Kind::kUnion;
+  SetOperationKind operation = SetOperationKind::kUnion;
   bool all = false;
   std::vector<Oid> types{};
   std::vector<std::shared_ptr<const Shared>> shared{};
   bool step = false;
-  std::vector<LockRows::Target> locks{};
+  std::vector<RowLockTarget> locks{};
   std::string_view words{};
   std::shared_ptr<const InsertTarget> insert{};
   std::shared_ptr<const ModifyTarget> modify{};

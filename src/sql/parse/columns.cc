@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "sql/catalog/names.h"
+#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
@@ -101,7 +101,7 @@ std::set<std::string> ColumnsIn(const std::string& expression) {
 
 std::string WithColumnRenamed(std::string expression, std::string_view from, std::string_view to) {
   for (const Mention& one : Mentions(expression)) {
-    if (one.name == from) expression.replace(one.at, one.end - one.at, Quoted(to));
+    if (one.name == from) expression.replace(one.at, one.end - one.at, QuoteIdentifier(to));
   }
   return expression;
 }

@@ -3,9 +3,9 @@
 #include <optional>
 #include <span>
 
-#include "sql/plan/options.h"
+#include "sql/estimate/estimator.h"
 #include "sql/plan/path.h"
-#include "sql/stats/estimator.h"
+#include "sql/state/planner_options.h"
 
 namespace coterie::sql {
 

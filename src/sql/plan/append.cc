@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/run/key_spans.h"
+#include "sql/plan/bound_spans.h"
 
 namespace coterie::sql {
 
@@ -59,7 +59,7 @@ std::vector<int> PruningStep::PartitionsFor(const Row& values, std::string_view 
     return key.starts_with(prefix) ? key.substr(prefix.size()) : std::string_view();
   };
   std::vector<int> out;
-  for (const KeySpan& span : SpansFor(keys, values, zone)) {
+  for (const KeySpan& span : SpansOfBounds(keys, values, zone)) {
     map->AddOverlapping(behind_prefix(span.begin), behind_prefix(span.end), &out);
     if (out.size() <= 2 * map->partitions().size()) continue;
     std::ranges::sort(out);

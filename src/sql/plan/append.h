@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/logical/table_tree.h"
 #include "sql/plan/table_scan.h"
-#include "sql/plan/table_tree.h"
 
 namespace coterie::sql {
 
@@ -30,7 +30,7 @@ struct PruningStep {
 };
 
 /// Reads the tables of a partition or inheritance tree. All scans fill in the same places.
-struct Append final : Plan {
+struct Append final : PlanStep<StepKind::kAppend> {
   struct Member {
     TablePtr table;
     std::size_t pattern = 0;  ///< in `patterns`
@@ -58,10 +58,5 @@ struct Append final : Plan {
 
 /// Whether a scan of one table can serve as the pattern for the other.
 bool HaveSameShape(const Table& a, const Table& b);
-
-/// The members that can have rows for the frame, in the order in which they are read. All outlive
-/// the call. Errors: those of the values that the partition keys are compared with.
-runtime::Task<SqlResult<std::vector<std::size_t>>> MembersToRead(const Append* plan,
-                                                                 Execution* execution, Frame frame);
 
 }  // namespace coterie::sql

@@ -83,7 +83,7 @@ const TableScan* FoundByKey(const LockRows& plan) {
   const bool alone = found != nullptr && IsByKey(*found) && HasOneKey(found->bounds) &&
                      found->index->primary() && found->condition.empty();
   if (!alone || plan.targets.size() != 1) return nullptr;
-  const LockRows::Target& target = plan.targets.front();
+  const RowLockTarget& target = plan.targets.front();
   const bool waits =
       target.mode >= txn::LockMode::kNoKeyUpdate && target.if_locked == txn::IfLocked::kWait;
   return waits ? found : nullptr;

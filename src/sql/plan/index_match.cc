@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "sql/bind/collations.h"
 #include "sql/catalog/building.h"
+#include "sql/expr/collations.h"
 #include "sql/plan/normal_form.h"
 #include "sql/types/letter_case.h"
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sql/logical/node.h"
+#include "sql/plan/write.h"
 
 namespace coterie::sql {
 

@@ -6,7 +6,7 @@ namespace coterie::sql {
 
 /// The right side of a LoopJoin, which remembers the rows of `inner` by the values that it looks
 /// at. Requires: `inner` is not volatile.
-struct Memoize final : Plan {
+struct Memoize final : PlanStep<StepKind::kMemoize> {
   PlanPtr inner;
   /// Those values, as columns. Its `captures` are their places, as a SubqueryCache needs them.
   ExprPtr key;

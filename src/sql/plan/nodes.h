@@ -7,37 +7,28 @@
 #include <vector>
 
 #include "sql/catalog/catalog.h"
+#include "sql/logical/operands.h"
 #include "sql/plan/plan.h"
 
-/// The steps that plans are made of. Their cursors are in run/, their texts in explain.cc.
+/// The steps that plans are made of. Their cursors are in run/, their texts in step_text.cc.
 namespace coterie::sql {
 
 /// What every step says of itself.
-#define COT_PLAN_STEP                                                                          \
-  std::unique_ptr<Cursor> OpenCursor(Execution& execution, const Frame& frame) const override; \
-  std::string Title() const override;                                                          \
-  std::vector<std::string> Details() const override;                                           \
+#define COT_PLAN_STEP                                \
+  std::string Title() const override;                \
+  std::vector<std::string> Details() const override; \
   std::vector<const Plan*> Inner() const override
-
-/// None, or one that all conditions are joined to.
-using Condition = std::vector<ExprPtr>;
-
-/// Places of a wide row, from the first on, `count` of them.
-struct Places {
-  int first = 0;
-  int count = 0;
-};
 
 // Steps whose rows are wide.
 
 /// The row that it is opened with.
-struct OneRow final : Plan {
+struct OneRow final : PlanStep<StepKind::kOneRow> {
   Condition condition{};
   COT_PLAN_STEP;
 };
 
 /// A table of pg_catalog.
-struct SystemScan final : Plan {
+struct SystemScan final : PlanStep<StepKind::kSystemScan> {
   TablePtr table;
   Places places{};
   Condition condition{};
@@ -45,7 +36,7 @@ struct SystemScan final : Plan {
 };
 
 /// A query in FROM.
-struct QueryScan final : Plan {
+struct QueryScan final : PlanStep<StepKind::kQueryScan> {
   PlanPtr query;
   Places places{};
   Condition condition{};
@@ -54,7 +45,7 @@ struct QueryScan final : Plan {
 };
 
 /// Functions in FROM, side by side: rows of the shorter ones are filled up with NULLs.
-struct FunctionScan final : Plan {
+struct FunctionScan final : PlanStep<StepKind::kFunctionScan> {
   std::vector<ExprPtr> calls{};
   Places places{};
   bool ordinality = false;
@@ -64,22 +55,8 @@ struct FunctionScan final : Plan {
   COT_PLAN_STEP;
 };
 
-/// Which rows a join gives. Those of kSemi and kAnti have only the left side's values, and those of
-/// kRightSemi and kRightAnti only the right side's.
-enum class JoinKind : std::uint8_t {
-  kInner,
-  kLeft,  ///< also the rows of the left side that match none
-  kFull,
-  kSemi,  ///< each row of the left side that matches any, once
-  kAnti,  ///< each that matches none
-  // The same with the sides exchanged. Only a HashJoin has these.
-  kRight,
-  kRightSemi,
-  kRightAnti,
-};
-
 /// Opens `right` anew for each row of `left`, which it may look at. Keeps the order of `left`.
-struct LoopJoin final : Plan {
+struct LoopJoin final : PlanStep<StepKind::kLoopJoin> {
   PlanPtr left;
   PlanPtr right;
   JoinKind kind = JoinKind::kInner;  ///< kInner, kLeft, kSemi or kAnti
@@ -88,7 +65,7 @@ struct LoopJoin final : Plan {
 };
 
 /// Keeps all rows of `right`, by their keys. No keys: each row meets all.
-struct HashJoin final : Plan {
+struct HashJoin final : PlanStep<StepKind::kHashJoin> {
   PlanPtr left;
   PlanPtr right;
   JoinKind kind = JoinKind::kInner;
@@ -103,51 +80,21 @@ struct HashJoin final : Plan {
   COT_PLAN_STEP;
 };
 
-struct Filter final : Plan {
+struct Filter final : PlanStep<StepKind::kFilter> {
   PlanPtr inner;
   Condition condition{};
   bool lazy = false;  ///< tests no more rows than it takes to find those that are wanted
   COT_PLAN_STEP;
 };
 
-struct SortKey {
-  int column = 0;  ///< of the rows that are sorted
-  Oid type = 0;
-  bool descending = false;
-  bool nulls_first = false;
-};
-/// < 0: `a` comes first.
-int CompareRows(const std::vector<SortKey>& keys, const Row& a, const Row& b);
-/// Equal rows stay as they are to each other.
-void SortRows(const std::vector<SortKey>& keys, Batch* rows);
-
-struct UserAggregate;
-struct AggregateCall {
-  FunctionCall call{};
-  std::vector<ExprPtr> arguments{};  ///< and behind them what its order needs
-  std::size_t own = 0;               ///< so many are the aggregate's
-  std::vector<SortKey> order{};      ///< of `arguments`
-  bool distinct = false;
-  Condition filter{};
-  int place = 0;
-  std::shared_ptr<const UserAggregate> user{};  ///< owns call.aggregate; null: that is built in
-  /// With `distinct`: the positions of the arguments that tell rows apart; empty: the own ones.
-  std::vector<std::size_t> distinct_by{};
-};
-
 /// A row for each group: its first one, with the keys and aggregates in places of their own.
-struct Group final : Plan {
+struct Group final : PlanStep<StepKind::kGroup> {
   PlanPtr inner;
   std::vector<ExprPtr> keys{};
   int first_key_place = 0;
   /// Grouping sets: for each, which keys count. The others are NULL. One with all: GROUP BY.
   std::vector<std::vector<bool>> sets{};
-  /// GROUPING: a number with a bit for each of some keys, set where that does not count.
-  struct Grouping {
-    int place = 0;
-    std::vector<std::size_t> keys{};  ///< the last one's bit is the lowest
-  };
-  std::vector<Grouping> groupings{};
+  std::vector<GroupingCall> groupings{};
   std::vector<AggregateCall> aggregates{};
   /// The places of the first row that a step above looks at. The others may be NULL.
   std::vector<int> passed_places{};
@@ -156,36 +103,9 @@ struct Group final : Plan {
   COT_PLAN_STEP;
 };
 
-struct WindowFrame {
-  enum class Unit : std::uint8_t { kRows, kRange, kGroups } unit = Unit::kRange;
-  enum class Bound : std::uint8_t {
-    kUnboundedPreceding,
-    kPreceding,
-    kCurrent,
-    kFollowing,
-    kUnboundedFollowing
-  };
-  Bound begin = Bound::kUnboundedPreceding;
-  Bound end = Bound::kCurrent;
-  ExprPtr begin_offset{};
-  ExprPtr end_offset{};
-  /// RANGE with offsets: what the order's only key is, as the frame's ends are told. `begin_offset`
-  /// and `end_offset` are then where it begins and ends, or NULL for an invalid offset.
-  ExprPtr value{};
-  enum class Exclusion : std::uint8_t { kNone, kCurrentRow, kGroup, kTies } exclusion{};
-};
-struct WindowCall {
-  std::string name{};   ///< of one that is no aggregate
-  FunctionCall call{};  ///< else
-  std::vector<ExprPtr> arguments{};
-  Condition filter{};
-  WindowFrame frame{};
-  int place = 0;
-  std::shared_ptr<const UserAggregate> user{};  ///< owns call.aggregate; null: that is built in
-};
 /// All window functions over one order. `inner` is sorted by its keys, and each of those has a
 /// place. Keeps a partition's rows.
-struct Window final : Plan {
+struct Window final : PlanStep<StepKind::kWindow> {
   PlanPtr inner;
   std::vector<SortKey> partition{};
   std::vector<SortKey> order{};
@@ -194,7 +114,7 @@ struct Window final : Plan {
 };
 
 /// Puts values into places of their own.
-struct Extend final : Plan {
+struct Extend final : PlanStep<StepKind::kExtend> {
   PlanPtr inner;
   std::vector<ExprPtr> values{};
   int first_place = 0;
@@ -204,7 +124,7 @@ struct Extend final : Plan {
 
 /// A query's own rows: makes wide ones for what is inside, seeing the row it is opened with from
 /// one query further in.
-struct Level final : Plan {
+struct Level final : PlanStep<StepKind::kLevel> {
   PlanPtr inner;
   int width = 0;
   COT_PLAN_STEP;
@@ -212,19 +132,19 @@ struct Level final : Plan {
 
 // Steps whose rows are the columns of a result.
 
-struct Project final : Plan {
+struct Project final : PlanStep<StepKind::kProject> {
   PlanPtr inner;
   std::vector<ExprPtr> targets{};
   bool lazy = false;  ///< computes no more rows than are wanted
   COT_PLAN_STEP;
 };
 
-struct Values final : Plan {
+struct Values final : PlanStep<StepKind::kValues> {
   std::vector<std::vector<ExprPtr>> rows{};
   COT_PLAN_STEP;
 };
 
-struct Sort final : Plan {
+struct Sort final : PlanStep<StepKind::kSort> {
   PlanPtr inner;
   std::vector<SortKey> keys{};
   ExprPtr limit{};  ///< no more than this and `offset` are looked at; null: all
@@ -235,14 +155,14 @@ struct Sort final : Plan {
 };
 
 /// Rows that are equal in the first `columns` come once; requires for DISTINCT ON: sorted by them.
-struct Distinct final : Plan {
+struct Distinct final : PlanStep<StepKind::kDistinct> {
   PlanPtr inner;
   std::vector<SortKey> keys{};
   bool sorted = false;  ///< equal rows come one after the other, and their order is kept
   COT_PLAN_STEP;
 };
 
-struct Limit final : Plan {
+struct Limit final : PlanStep<StepKind::kLimit> {
   PlanPtr inner;
   ExprPtr count{};   ///< null: all
   ExprPtr offset{};  ///< null: 0
@@ -252,14 +172,14 @@ struct Limit final : Plan {
 };
 
 /// Leaves the first columns: the others were there to sort by.
-struct Trim final : Plan {
+struct Trim final : PlanStep<StepKind::kTrim> {
   PlanPtr inner;
   std::size_t columns = 0;
   COT_PLAN_STEP;
 };
 
-struct SetOperation final : Plan {
-  enum class Kind : std::uint8_t { kUnion, kIntersect, kExcept } kind = Kind::kUnion;
+struct SetOperation final : PlanStep<StepKind::kSetOperation> {
+  SetOperationKind kind = SetOperationKind::kUnion;
   bool all = false;
   PlanPtr left;
   PlanPtr right;
@@ -276,12 +196,12 @@ struct SharedQuery {
   std::vector<Oid> types{};  ///< of a recursive one
   bool eager = false;        ///< it changes something: it is run to its end whoever refers to it
 };
-struct With final : Plan {
+struct With final : PlanStep<StepKind::kWith> {
   std::vector<std::shared_ptr<const SharedQuery>> queries{};
   PlanPtr inner;
   COT_PLAN_STEP;
 };
-struct SharedScan final : Plan {
+struct SharedScan final : PlanStep<StepKind::kSharedScan> {
   const SharedQuery* query;  ///< of a With around this
   bool step = false;         ///< of the recursive part itself: only what the step before gave
   COT_PLAN_STEP;

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "sql/stats/estimator.h"
+#include "sql/estimate/estimator.h"
 
 /// Gives the many ways to write a condition the few shapes that index selection knows.
 namespace coterie::sql::indexing {

@@ -68,7 +68,7 @@ std::shared_ptr<Group> BuildGroup(const logical::Node& node, const Path& input,
   group->first_key_place = layout.Add(node.columns).first;
   group->sets = node.sets;
   group->groupings = node.groupings;
-  for (Group::Grouping& grouping : group->groupings) grouping.place = layout.Add(grouping.place);
+  for (GroupingCall& grouping : group->groupings) grouping.place = layout.Add(grouping.place);
   group->aggregates = node.aggregates;
   for (AggregateCall& call : group->aggregates) {
     call.arguments = layout.Lower(call.arguments);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include <cstdint>
 #include "runtime/task.h"
 #include "sql/error.h"
 #include "sql/plan/expression.h"
@@ -21,16 +22,47 @@ class Cursor {
   virtual runtime::Task<SqlResult<Batch>> Next(std::size_t want) = 0;
 };
 
+enum class StepKind : std::uint8_t {
+  kAppend,
+  kCustomScan,
+  kDistinct,
+  kExtend,
+  kFilter,
+  kFunctionScan,
+  kGroup,
+  kHashJoin,
+  kIndexUnion,
+  kInsert,
+  kLevel,
+  kLimit,
+  kLockRows,
+  kLoopJoin,
+  kMemoize,
+  kModify,
+  kOneRow,
+  kProject,
+  kQueryScan,
+  kSetOperation,
+  kSharedScan,
+  kSort,
+  kSystemScan,
+  kTableScan,
+  kTrim,
+  kValues,
+  kWindow,
+  kWith,
+};
+
 /// A step of how a statement is answered. Below a query's Level, rows are wide: each gives what it
 /// was opened with and fills in its own places. So whatever is opened with a row may look at it,
 /// and a join is no more than to open the one for each row of the other. Never changes; any number
 /// of executions may run it at once.
 struct Plan {
+  explicit Plan(StepKind its_kind) : step_kind(its_kind) {}
   virtual ~Plan() = default;
-  /// All outlive the cursor; `frame` keeps its row until the cursor is gone.
-  std::unique_ptr<Cursor> Open(Execution& execution, const Frame& frame) const;
-  /// What Open does for this kind of step. Open adds the counting for EXPLAIN ANALYZE.
-  virtual std::unique_ptr<Cursor> OpenCursor(Execution& execution, const Frame& frame) const = 0;
+
+  /// OpenPlan (run/open_plan.h) chooses the cursor by it.
+  StepKind step_kind;
 
   // For EXPLAIN.
   /// What the planner expects each time that it is opened, with the steps below it.
@@ -41,5 +73,11 @@ struct Plan {
   virtual std::vector<const Plan*> Inner() const { return {}; }
 };
 using PlanPtr = std::shared_ptr<const Plan>;
+
+/// The base of the one struct that has this kind.
+template <StepKind kKind>
+struct PlanStep : Plan {
+  PlanStep() : Plan(kKind) {}
+};
 
 }  // namespace coterie::sql

@@ -4,15 +4,15 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/plan/by_key.h"
 #include "sql/plan/planner.h"
 #include "sql/rewrite/rewriter.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
-#include "sql/stats/statistics_cache.h"
+#include "sql/state/statistics/statistics_cache.h"
 
 namespace coterie::sql {
 

@@ -5,10 +5,10 @@
 #include <optional>
 #include <vector>
 
+#include "sql/estimate/assumptions.h"
 #include "sql/logical/node.h"
-#include "sql/plan/options.h"
 #include "sql/plan/point_read.h"
-#include "sql/stats/assumptions.h"
+#include "sql/state/planner_options.h"
 
 namespace coterie::sql {
 

@@ -1,7 +1,8 @@
 #pragma once
 
+#include "sql/estimate/estimator.h"
 #include "sql/logical/node.h"
-#include "sql/stats/estimator.h"
+#include "sql/plan/plan.h"
 
 namespace coterie::sql {
 

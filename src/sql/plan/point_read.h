@@ -8,7 +8,7 @@
 namespace coterie::sql {
 
 /// A query that returns columns of the row with a given primary key, and computes nothing. It can
-/// run without an Execution (run/point_read.h). Its pointers are into the plan.
+/// run without an Execution (run/scan/point_read.h). Its pointers are into the plan.
 struct PointRead {
   const TableScan* scan = nullptr;  ///< its bounds are constants and parameters
   /// Constants, parameters, and places that the scan fills.

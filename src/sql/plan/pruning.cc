@@ -6,11 +6,12 @@
 #include <numeric>
 #include <utility>
 
+#include "sql/estimate/constant_evaluator.h"
 #include "sql/logical/expressions.h"
+#include "sql/plan/hooks.h"
 #include "sql/plan/index_match.h"
 #include "sql/plan/normal_form.h"
 #include "sql/rewrite/rules.h"
-#include "sql/stats/constant_evaluator.h"
 
 namespace coterie::sql {
 
@@ -46,7 +47,7 @@ class TreePruner {
  private:
   /// Returns the number of its step; -1: planning has failed.
   int AddPartitions(const TablePtr& table, PrunedTree::Leaf inherited) {
-    const auto level = scan_.tree->PartitioningOf(rewriter_.session(), *table);
+    const auto level = Hooks<PlanHooks>().partitioning_of(rewriter_.session(), *scan_.tree, *table);
     if (!level) rewriter_.Fail(level.error());
     if (!rewriter_.Step()) return -1;
     logical::Exprs key;

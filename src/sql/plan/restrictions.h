@@ -5,8 +5,8 @@
 #include <span>
 #include <vector>
 
+#include "sql/estimate/estimator.h"
 #include "sql/plan/table_scan.h"
-#include "sql/stats/estimator.h"
 
 /// What the conditions of a scan say about values of its table, whichever index has those.
 namespace coterie::sql::indexing {

@@ -81,7 +81,7 @@ IndexOrder OrderOfRowKeys(const AccessContext& context, const IndexShape& shape,
 bool AreRowKeysEnough(const AccessContext& context, const ScanChoice& choice) {
   if (!context.options.indexonlyscan || context.request.scan.key >= 0 || !choice.conditions.empty())
     return false;
-  // Such an entry may have outlasted its row (run/row_fetcher.cc).
+  // Such an entry may have outlasted its row (run/scan/row_fetcher.cc).
   if (choice.inverted->has_expressions) return false;
   ColumnSet available;
   for (const IndexShape::Part& part :

@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "sql/explain/expression_text.h"
+#include "sql/plan/expression_text.h"
 #include "sql/plan/table_scan.h"
 
 namespace coterie::sql {

@@ -3,12 +3,12 @@
 #include <numeric>
 #include <utility>
 
-#include "sql/catalog/system_keys.h"
+#include "sql/expr/routine_call.h"
 #include "sql/logical/expressions.h"
 #include "sql/plan/access.h"
 #include "sql/plan/costs.h"
-#include "sql/plan/routine_call.h"
 #include "sql/plan/search.h"
+#include "sql/plan/system_keys.h"
 
 namespace coterie::sql {
 
@@ -38,7 +38,7 @@ PlanPtr Combined(const logical::Node& node, std::span<const PlanPtr> branches, b
   if (branches.size() == 1) return branches[0];
   const PlanPtr left = Combined(node, branches.first(branches.size() / 2), true);
   const PlanPtr right = Combined(node, branches.subspan(branches.size() / 2), true);
-  const bool adds = node.operation == SetOperation::Kind::kUnion;
+  const bool adds = node.operation == SetOperationKind::kUnion;
   auto out = MakeStep<SetOperation>(left->estimated_rows + (adds ? right->estimated_rows : 0),
                                     left->estimated_cost + right->estimated_cost);
   out->kind = node.operation;
@@ -127,7 +127,7 @@ Path Search::SharedScanPath(const NodePtr& node) {
 }
 
 Path Search::SetOperationPath(const NodePtr& node, const Goal& goal) {
-  const bool adds = node->operation == SetOperation::Kind::kUnion;
+  const bool adds = node->operation == SetOperationKind::kUnion;
   const auto branches = std::make_shared<std::vector<Path>>();
   double rows = 0, total = 0;
   for (std::size_t i = 0; i < node->inputs.size(); ++i) {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "sql/plan/indexed_call.h"
+#include "sql/expr/indexed_call.h"
 #include "sql/plan/nodes.h"
 
 /// The steps that read a table.
@@ -63,8 +63,9 @@ struct InvertedTest {
   KeyOperation operation{};  ///< none: the part is a scalar
 };
 
-/// How a scan uses an inverted index (run/inverted_scan.h). The operands are in Bounds::values, and
-/// become keys when the scan is opened. Rows come in the order of their own keys.
+/// How a scan uses an inverted index (run/scan/inverted_scan.h). The operands are in
+/// Bounds::values, and become keys when the scan is opened. Rows come in the order of their own
+/// keys.
 struct InvertedSearch {
   InvertedTest root{};
   Condition shown{};  ///< the conditions that `root` comes from, for EXPLAIN
@@ -74,7 +75,7 @@ struct InvertedSearch {
   bool needs_only_keys = false;  ///< apart from the recheck, only `row_key_values` are looked at
 };
 
-struct TableScan final : Plan {
+struct TableScan final : PlanStep<StepKind::kTableScan> {
   /// A value that an index entry holds.
   struct EntryValue {
     Oid type = 0;
@@ -118,7 +119,7 @@ struct TableScan final : Plan {
 
 /// The rows of several scans of one table, one scan after the other. The condition of each leaves
 /// out the rows of those before it.
-struct IndexUnion final : Plan {
+struct IndexUnion final : PlanStep<StepKind::kIndexUnion> {
   std::vector<PlanPtr> scans{};
   COT_PLAN_STEP;
 };

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/knob.h"
-#include "sql/bind/index_entry.h"
 #include "sql/logical/expressions.h"
 #include "sql/plan/costs.h"
+#include "sql/plan/hooks.h"
 #include "sql/plan/pruning.h"
 #include "sql/plan/search.h"
 #include "sql/rewrite/rules.h"
@@ -182,7 +182,7 @@ class TreeScanPlanner {
     logical::Scan scan{.table = table, .alias = root_.alias};
     scan.first = rewriter_.ids.Take(scan.width() + 1);
     if (root_.key >= 0) scan.key = scan.first + scan.width();
-    scan.forms = IndexFormsOf(rewriter_.session(), table, scan.first);
+    scan.forms = Hooks<PlanHooks>().index_forms_of(rewriter_.session(), table, scan.first);
     FoldIndexForms(&scan, rewriter_.estimator);
     rewriter_.estimator.AddScan(scan);
     // The root has no statistics of the whole tree, so those of its first member stand in.

@@ -1,119 +1,24 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
-#include "sql/catalog/triggers.h"
+#include "sql/logical/write_command.h"
 #include "sql/plan/nodes.h"
-#include "sql/plan/table_tree.h"
-#include "txn/options.h"
 
 /// The steps that change tables.
 namespace coterie::sql {
-
-class ViewQuery;
-
-/// What a table's rows must be like, and what is written with each. Expressions are about a row
-/// that begins with the table's columns.
-struct TableRules {
-  TablePtr table;
-  std::vector<std::pair<int, ExprPtr>> generated{};  ///< by column
-  struct Check {
-    std::string name;
-    Condition holds;
-  };
-  std::vector<Check> checks{};
-  /// Of an index that is not the table's own order.
-  struct Entry {
-    const catalog::Index* index;
-    std::vector<ExprPtr> parts;
-    Condition predicate;  ///< which rows are in it
-  };
-  std::vector<Entry> entries{};
-  /// Tables whose foreign keys refer to this one.
-  struct Child {
-    TablePtr table;
-    const catalog::ForeignKey* key;
-    TablePtr parent;  ///< that the key names: this table, or a partitioned table above it
-  };
-  std::vector<Child> children{};
-  /// An inline view that is made from it.
-  struct View {
-    std::shared_ptr<const TableRules> rules;
-    mutable std::shared_ptr<ViewQuery> query{};  ///< null until a row is written
-  };
-  std::vector<View> views{};
-  struct Trigger {
-    const catalog::Trigger* stored;
-    FunctionPtr function{};    ///< null: suppress_redundant_updates_trigger
-    Condition when{};          ///< over the columns of OLD, followed by those of NEW
-    bool uses_tables = false;  ///< it may read or write tables
-  };
-  std::vector<Trigger> triggers{};  ///< in the order of firing, disabled ones too
-  TableTreePtr tree{};              ///< null: the table has neither parents nor children
-  /// The rules of descendants, which are bound when a row of theirs is first written.
-  mutable std::map<Oid, std::shared_ptr<const TableRules>> descendants{};
-};
-using TableRulesPtr = std::shared_ptr<const TableRules>;
 
 struct Assignment {
   int column;
   ExprPtr value;
 };
 
-/// Why a statement tests a condition on the rows that it writes.
-struct RowCheck {
-  enum class Kind : std::uint8_t {
-    // Policies for the new row, which are tested before its constraints.
-    kInsertPolicy,
-    kUpdatePolicy,
-    // Policies for the row that ON CONFLICT or MERGE is about to change.
-    kConflictPolicy,
-    kMergeUpdatePolicy,
-    kMergeDeletePolicy,
-    kView,  ///< WITH CHECK OPTION, which is tested after the row is written
-  };
-  Kind kind;
-  std::string relation;
-  std::string policy{};  ///< "": the permissive ones together
-};
-
-/// What all statements that change rows have in common.
-struct WriteCommand {
-  /// Of a table, or of a view whose INSTEAD OF triggers take the rows.
-  TableRulesPtr rules;
-  std::uint32_t events = 0;        ///< the bits of the TriggerEvents that it may cause
-  std::vector<int> updated{};      ///< the columns that SET names
-  std::vector<RowCheck> checks{};  ///< their conditions are in the node, and in its step
-  bool counts = false;             ///< its rows are what the statement's tag tells
-  bool calls_writers = false;      ///< a function of its expressions may read or change its rows
-};
-
-/// Whether anything can tell in which order, and in which batches, the statement writes its rows.
-/// Every shortcut of the write path requires that nothing does.
-inline bool ObservesRows(const WriteCommand& command) {
-  const TableRules& rules = *command.rules;
-  return command.calls_writers || !command.checks.empty() || !rules.triggers.empty() ||
-         rules.tree != nullptr;
-}
-
-/// What an INSERT does, apart from where its rows come from and from its expressions over them.
-struct InsertTarget : WriteCommand {
-  std::vector<int> columns{};       ///< of the table, by those of the source
-  std::vector<ExprPtr> defaults{};  ///< by column of the table; null: the source has it, or NULL
-  std::vector<ExprPtr> inputs{};    ///< of COPY: a row with its domains checked; none: it has none
-  enum class Conflict : std::uint8_t { kError, kNothing, kUpdate } conflict = Conflict::kError;
-  std::vector<const catalog::Index*> arbiters{};  ///< none: any unique index
-  bool gather = false;  ///< the source may read the table: all of it is taken before the first row
-};
-
 /// Inserts what `source` gives. Its own wide row has the table's columns and behind them, for ON
 /// CONFLICT, those that were to be inserted.
-struct Insert final : Plan, InsertTarget {
+struct Insert final : PlanStep<StepKind::kInsert>, InsertTarget {
   PlanPtr source;  ///< opened with the row around the statement
   std::vector<Assignment> assignments{};
   Condition condition{};  ///< of DO UPDATE
@@ -125,52 +30,22 @@ struct Insert final : Plan, InsertTarget {
 
 /// Has nobody else change the rows that `inner` finds until the transaction ends. Who has waited
 /// for one looks at it as it is then: it stays if the condition still holds.
-struct LockRows final : Plan {
+struct LockRows final : PlanStep<StepKind::kLockRows> {
   PlanPtr inner;
-  struct Target {
-    TablePtr table;
-    Places places{};    ///< of all of its columns
-    int key_place = 0;  ///< of the row's own key
-    txn::LockMode mode = txn::LockMode::kExclusive;
-    bool whole = false;  ///< nor may anybody refer to it
-    txn::IfLocked if_locked = txn::IfLocked::kWait;
-    TableTreePtr tree{};  ///< not null: the place after the key tells the row's table
-  };
-  std::vector<Target> targets{};
+  std::vector<RowLockTarget> targets{};
   Condition condition{};
   std::string_view words{};  ///< "FOR UPDATE"; "": UPDATE and DELETE, which lock at read committed
   COT_PLAN_STEP;
 };
 
-/// A WHEN clause of MERGE.
-struct MergeAction {
-  enum class Kind : std::uint8_t { kNothing, kInsert, kUpdate, kDelete } kind = Kind::kNothing;
-  bool matched = false;
-  std::vector<int> columns{};  ///< of the table, which get the clause's values
-};
-
-/// What an UPDATE, DELETE or MERGE does, apart from which rows it finds and from its expressions
-/// over them.
-struct ModifyTarget : WriteCommand {
-  bool remove = false;
-  bool joins = false;  ///< it has FROM or USING, so a row may be found several times
-  std::vector<MergeAction> actions{};  ///< none: it is no MERGE
-};
-
-/// "Update", "Delete" or "Merge".
-inline std::string_view ModifyVerb(const ModifyTarget& target) {
-  if (!target.actions.empty()) return "Merge";
-  return target.remove ? "Delete" : "Update";
-}
-
 /// UPDATE, DELETE and MERGE of the rows that `inner` finds. All are found before the first is
 /// changed. `inner` is a LockRows, except for MERGE, which locks only the rows that it changes, and
 /// for a view.
-struct Modify final : Plan, ModifyTarget {
+struct Modify final : PlanStep<StepKind::kModify>, ModifyTarget {
   PlanPtr inner;
   Places places{};      ///< of the table's columns
   int key_place = 0;    ///< of the row's own key, which is NULL where MERGE has found no match
-  TableTreePtr tree{};  ///< as in LockRows::Target
+  TableTreePtr tree{};  ///< as in RowLockTarget
   std::vector<Assignment> assignments{};
   std::vector<Condition> check_conditions{};
   /// Of a view: OLD. Its `places` then get only the row that the triggers return.

@@ -66,7 +66,7 @@ Path Search::LockPath(const NodePtr& node, const Goal& goal) {
     auto lock = MakeStep<LockRows>(input->rows, total);
     lock->inner = input->build(layout);
     lock->targets = node->locks;
-    for (LockRows::Target& target : lock->targets) {
+    for (RowLockTarget& target : lock->targets) {
       target.key_place = layout.PlaceOf(target.key_place);
       target.places = PlacesBefore(target.key_place, target.places.count);
     }

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 

@@ -10,9 +10,9 @@
 #include <variant>
 #include <vector>
 
-#include "sql/bind/scoped_assign.h"
 #include "sql/plpgsql/session_cache.h"
 #include "sql/run/routine.h"
+#include "sql/scoped_assign.h"
 
 namespace coterie::sql::plpgsql {
 

@@ -8,10 +8,10 @@
 #include "sql/catalog/routines.h"
 #include "sql/plpgsql/compiler.h"
 #include "sql/plpgsql/interpreter.h"
-#include "sql/run/trigger_data.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/offloader.h"
+#include "sql/state/trigger_data.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
 

@@ -48,7 +48,7 @@ void DropColumns(logical::Node* node, Drops drops) {
 NodePtr WithoutUnneeded(const NodePtr& node, const ColumnSet& needed) {
   using enum logical::Kind;
   const bool appends =
-      node->kind == kSetOperation && node->all && node->operation == SetOperation::Kind::kUnion;
+      node->kind == kSetOperation && node->all && node->operation == SetOperationKind::kUnion;
   if (!appends && node->kind != kCompute && node->kind != kGroup && node->kind != kWindow)
     return node;
   ColumnSet own;

@@ -154,7 +154,7 @@ class FilterPusher {
     for (std::size_t i = 0; i < node->inputs.size(); ++i) {
       Exprs own;
       // The rows that EXCEPT takes away were never tested, and might make a condition fail.
-      const bool subtracted = i > 0 && node->operation == SetOperation::Kind::kExcept;
+      const bool subtracted = i > 0 && node->operation == SetOperationKind::kExcept;
       for (const ExprPtr& one : below) {
         if (subtracted && !IsLeakproof(*one, node->outputs)) continue;
         own.push_back(Substitute(one, node->columns, node->rows[i]));

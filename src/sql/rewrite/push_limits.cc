@@ -40,7 +40,7 @@ NodePtr LimitBranches(const NodePtr& node, std::vector<SortKey> keys, const Expr
     return WithInputs(node, {LimitBranches(node->input(), std::move(keys), count)});
   }
   const auto is_own = [&](const SortKey& key) { return node->outputs.Contains(key.column); };
-  if (node->kind != kSetOperation || node->operation != SetOperation::Kind::kUnion || !node->all ||
+  if (node->kind != kSetOperation || node->operation != SetOperationKind::kUnion || !node->all ||
       keys.empty() || !std::ranges::all_of(keys, is_own)) {
     return node;
   }

@@ -146,7 +146,7 @@ NodePtr Rewriter::ShiftOwnColumns(const NodePtr& node, int by) {
   auto out = std::make_unique<logical::Node>(*node);
   for (ColumnId& column : out->columns) column += by;
   for (AggregateCall& aggregate : out->aggregates) aggregate.place += by;
-  for (Group::Grouping& grouping : out->groupings) grouping.place += by;
+  for (GroupingCall& grouping : out->groupings) grouping.place += by;
   for (WindowCall& call : out->calls) call.place += by;
   if (node->scan != nullptr) {
     auto scan = std::make_shared<logical::Scan>(*node->scan);

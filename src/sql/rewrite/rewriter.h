@@ -4,9 +4,9 @@
 #include <functional>
 #include <optional>
 
+#include "sql/estimate/estimator.h"
 #include "sql/logical/node.h"
-#include "sql/plan/options.h"
-#include "sql/stats/estimator.h"
+#include "sql/state/planner_options.h"
 
 namespace coterie::sql {
 

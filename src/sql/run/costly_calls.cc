@@ -117,16 +117,6 @@ SqlResult<Datum> Apply(const Expr& e, std::span<const Datum> arguments,
   return function.call(gathered, e.call.arguments, context);
 }
 
-bool IsSlowCall(const Expr& e) {
-  return e.kind == Expr::Kind::kCall && e.call.function != nullptr &&
-         e.call.function->oid == kCryptFunction;
-}
-
-bool HasSlowCall(const Expr& e) {
-  return IsSlowCall(e) ||
-         std::ranges::any_of(e.arguments, [](const ExprPtr& one) { return HasSlowCall(*one); });
-}
-
 bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
   std::size_t total = 0, largest = 0, second = 0;
   for (const Datum& argument : arguments) {

@@ -14,10 +14,6 @@ SqlResult<Datum> Apply(const Expr& call, std::span<const Datum> arguments,
 
 /// Whether Apply may take more than a few milliseconds, and depends on nothing of the reactor's.
 bool IsCostly(const Expr& call, std::span<const Datum> arguments);
-/// Whether it is a call that is slow by design, as a password hash is. It must leave the reactor
-/// even where an evaluation could not otherwise pause.
-bool IsSlowCall(const Expr& expression);
-bool HasSlowCall(const Expr& expression);
 /// Requires: IsCostly.
 runtime::Task<SqlResult<Datum>> ApplyOffReactor(const Expr* call, Row arguments,
                                                 Execution* execution);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "sql/catalog/inheritance.h"
+#include "sql/run/hooks.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/state/nested.h"
@@ -29,7 +30,8 @@ Task<SqlResult<Datum>> ReadCurrentRow(Row arguments, Execution* x) {
   const CatalogPtr catalog = x->session.catalog;
   const TablePtr table = catalog->Find(static_cast<Oid>(arguments[1].integer()));
   if (table == nullptr) co_return Datum();
-  COT_CO_ASSIGN(const auto current, CurrentRowKey(x->session, arguments[0].text(), *table));
+  COT_CO_ASSIGN(const auto current,
+                Hooks<RunHooks>().current_row_key(x->session, arguments[0].text(), *table));
   const TablePtr holder = current ? catalog->Find(current->first) : nullptr;
   if (holder == nullptr || (holder != table && !arguments[2].boolean())) co_return Datum();
   COT_CO_ASSIGN(std::optional<std::string> stored,

@@ -3,10 +3,11 @@
 #include <utility>
 
 #include "sql/guard.h"
+#include "sql/run/constraints/type_checks.h"
 #include "sql/run/costly_calls.h"
+#include "sql/run/open_plan.h"
 #include "sql/run/routine.h"
-#include "sql/run/type_checks.h"
-#include "sql/run/value_set.h"
+#include "sql/run/spill/value_set.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/arrays.h"
@@ -298,7 +299,7 @@ Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row argume
   }
   Spend(8 * kStepWork);
   for (int depth = e->place.depth; depth > 0; --depth) frame = *frame.outer;
-  const std::unique_ptr<Cursor> cursor = e->plan->Open(*this, frame);
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*e->plan, *this, frame);
   if (e->subquery == Expr::Subquery::kArray) co_return co_await Collect(e, cursor.get());
   const bool exists = e->subquery == Expr::Subquery::kExists;
   COT_CO_ASSIGN(Batch rows, co_await cursor->Next(exists ? 1 : 2));

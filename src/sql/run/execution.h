@@ -282,4 +282,8 @@ class BufferMemory {
   std::size_t bytes_ = 0;
 };
 
+/// Its value for a row. Does not suspend: what cannot be had so (a subquery's answer, the next of a
+/// sequence) it asks `execution` for, and is to be called again; see Execution::Compute.
+Datum Evaluate(const Expr& expression, const Frame& frame, Execution& execution);
+
 }  // namespace coterie::sql

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "sql/activity/survey.h"
 #include "sql/run/execution.h"
 #include "sql/run/text_search.h"
 #include "sql/state/session_state.h"
@@ -85,17 +84,6 @@ std::span<const SessionFunction> UuidOsspFunctions() {
        .call = NameBasedUuid<5>},
   };
   return all;
-}
-
-const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry) {
-  for (const auto list : {UuidOsspFunctions, TrigramSessionFunctions, StatStatementsFunctions}) {
-    for (const SessionFunction& one : list()) {
-      if (one.name == entry.name() &&
-          std::ranges::equal(one.arguments, entry.arguments(), {}, {}, &catalog::Argument::type))
-        return &one;
-    }
-  }
-  return nullptr;
 }
 
 }  // namespace coterie::sql

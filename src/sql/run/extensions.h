@@ -3,7 +3,7 @@
 #include <span>
 
 #include "coterie/sql.pb.h"
-#include "sql/run/session_function.h"
+#include "sql/catalog/session_function.h"
 
 // The functions of extensions that need the session.
 
@@ -11,8 +11,5 @@ namespace coterie::sql {
 
 /// All of uuid-ossp but uuid_generate_v4, which is gen_random_uuid.
 std::span<const SessionFunction> UuidOsspFunctions();
-
-/// What runs an extension's function that types/ does not have. Null: it is gen_random_uuid.
-const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry);
 
 }  // namespace coterie::sql

@@ -1,11 +1,12 @@
-#include "sql/run/function_scan.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "sql/catalog/set_functions.h"
+#include "sql/expr/result_fields.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/routine.h"
+#include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -203,14 +204,8 @@ class FunctionCursor final : public Cursor {
 
 }  // namespace
 
-std::size_t SpreadFieldsOf(const Expr& call) {
-  if (call.routine != nullptr) return ReturnsSet(call) ? call.routine->columns.size() : 0;
-  if (call.kind != Expr::Kind::kCall || call.type != type_oid::kRecord) return 0;
-  return RecordFieldsOf(call.type, RecordModifierOf(call.call)).size();
-}
-
-std::unique_ptr<Cursor> FunctionScan::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<FunctionCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const FunctionScan& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<FunctionCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

@@ -5,12 +5,13 @@
 #include <utility>
 
 #include "sql/plan/nodes.h"
+#include "sql/run/aggregate/group_input.h"
+#include "sql/run/aggregate/group_states.h"
+#include "sql/run/aggregate/sorted_group.h"
 #include "sql/run/execution.h"
-#include "sql/run/group_input.h"
-#include "sql/run/group_states.h"
-#include "sql/run/sorted_group.h"
-#include "sql/run/spill_file.h"
-#include "sql/types/key_index.h"
+#include "sql/run/spill/spill_file.h"
+#include "sql/run/step_cursors.h"
+#include "sql/types/scan/key_index.h"
 
 namespace coterie::sql {
 
@@ -184,9 +185,9 @@ class GroupCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Group::OpenCursor(Execution& x, const Frame& frame) const {
-  if (sorted && !keys.empty()) return OpenSortedGroup(*this, x, frame);
-  return std::make_unique<GroupCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Group& plan, Execution& x, const Frame& frame) {
+  if (plan.sorted && !plan.keys.empty()) return OpenSortedGroup(plan, x, frame);
+  return std::make_unique<GroupCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

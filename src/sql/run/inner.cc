@@ -5,7 +5,8 @@
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/plan_variants.h"
-#include "sql/run/found_row.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/scan/found_row.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -45,7 +46,7 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
               parameters, around->context());
   x.after_events = around->after_events;
   const Row nothing;
-  const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &nothing});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, x, Frame{.row = &nothing});
   bool any = false;
   for (;;) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
@@ -64,7 +65,7 @@ Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::st
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
   const Row nothing;
-  const std::unique_ptr<Cursor> cursor = finds.Open(x, Frame{.row = &nothing});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(finds, x, Frame{.row = &nothing});
   std::vector<std::string> keys;
   for (;;) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "sql/run/row_changer.h"
-#include "sql/run/table_loader.h"
+#include "sql/run/write/row_changer.h"
+#include "sql/run/write/table_loader.h"
 
 namespace coterie::sql {
 

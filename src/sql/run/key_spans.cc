@@ -2,146 +2,19 @@
 
 #include <algorithm>
 #include <optional>
-#include <span>
 #include <utility>
 
 #include "base/knob.h"
-#include "base/prefix_end.h"
-#include "sql/catalog/index_key.h"
-#include "sql/catalog/layout.h"
-#include "sql/run/inverted_scan.h"
-#include "sql/run/key_intervals.h"
 #include "sql/run/locking.h"
-#include "sql/types/type.h"
+#include "sql/run/scan/inverted_scan.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
 
-namespace {
-
-/// Lists on several parts are multiplied out to so many spans. Beyond that, all from the first to
-/// the last value of a list is read, and the scan's condition tests the rest.
-constexpr Knob kMultipliedSpans("sql.multiplied_spans", 20'000);
-
-class SpanCollector {
- public:
-  SpanCollector(const TableScan& plan, const Row& values, std::string_view zone)
-      : plan_(plan), values_(values), zone_(zone) {}
-
-  void AddBox(std::span<const KeyTest> tests) {
-    Prefix first{.key = plan_.is_secondary() ? StorageKey(plan_.index->storage())
-                                             : plan_.table->prefix};
-    const std::size_t parts = tests.empty() ? 0 : tests.back().part + 1;
-    // Most bounds are only these, and they need no intervals.
-    for (; BeginsWithLoneEquality(tests); tests = tests.subspan(1)) {
-      const KeyPart& part = plan_.parts[tests[0].part];
-      const Datum& value = values_[tests[0].value];
-      if (value.is_null() || !FitsKeyPart(part, value)) return;
-      AppendIndexKey(part.type, value, part.descending, part.nulls_reversed, first.key);
-    }
-    if (tests.empty()) return AddPrefix(std::move(first), parts);
-    std::vector<Prefix> prefixes = {std::move(first)};
-    while (!tests.empty()) {
-      std::vector<KeyInterval> intervals = TakePart(&tests);
-      const std::size_t spans = prefixes.size() * intervals.size() * plan_.bounds.boxes.size();
-      if (prefixes.size() > 1 && intervals.size() > 1 && spans > kMultipliedSpans.value())
-        intervals = {KeyInterval{.begin = intervals.front().begin, .end = intervals.back().end}};
-      if (!std::ranges::all_of(intervals, &KeyInterval::point))
-        return AddRanges(prefixes, intervals);
-      prefixes = Extended(prefixes, intervals);
-    }
-    for (Prefix& prefix : prefixes) AddPrefix(std::move(prefix), parts);
-  }
-
-  std::vector<KeySpan> Finish() && {
-    if (spans_.size() <= 1) return std::move(spans_);
-    if (plan_.bounds.boxes.size() > 1) std::ranges::sort(spans_, {}, &KeySpan::begin);
-    std::vector<KeySpan> merged;
-    for (KeySpan& span : spans_) {
-      KeySpan* const last = merged.empty() ? nullptr : &merged.back();
-      // Neighbouring keys stay apart: looking them up tells more cheaply that there are no more.
-      if (last == nullptr || last->end < span.begin ||
-          (last->end == span.begin && (last->single || span.single))) {
-        merged.push_back(std::move(span));
-        continue;
-      }
-      last->single = last->single && span.single;
-      if (last->end < span.end) last->end = std::move(span.end);
-    }
-    if (plan_.reverse) std::ranges::reverse(merged);
-    return merged;
-  }
-
- private:
-  /// Values of the first parts, behind the index's storage key.
-  struct Prefix {
-    std::string key;
-    bool has_null = false;
-  };
-
-  static bool BeginsWithLoneEquality(std::span<const KeyTest> tests) {
-    return !tests.empty() && tests[0].kind == KeyTest::Kind::kCompare &&
-           tests[0].comparison == Comparison::kEqual && tests[0].time_type == 0 &&
-           (tests.size() == 1 || tests[1].part != tests[0].part);
-  }
-
-  /// Takes the tests of the first part off, and gives what passes all of them.
-  std::vector<KeyInterval> TakePart(std::span<const KeyTest>* tests) const {
-    const std::size_t part = tests->front().part;
-    const Datum none;
-    std::optional<std::vector<KeyInterval>> all;
-    for (; !tests->empty() && tests->front().part == part; *tests = tests->subspan(1)) {
-      const KeyTest& test = tests->front();
-      const Datum& value = test.kind >= KeyTest::Kind::kIsNull ? none : values_[test.value];
-      std::vector<KeyInterval> one = IntervalsOfTest(test, plan_.parts[part], value, zone_);
-      all = all ? IntersectIntervals(*all, one) : std::move(one);
-    }
-    return std::move(*all);
-  }
-
-  static std::vector<Prefix> Extended(const std::vector<Prefix>& prefixes,
-                                      const std::vector<KeyInterval>& points) {
-    std::vector<Prefix> out;
-    out.reserve(prefixes.size() * points.size());
-    for (const Prefix& prefix : prefixes) {
-      for (const KeyInterval& point : points)
-        out.push_back({.key = prefix.key + point.begin, .has_null = prefix.has_null || point.null});
-    }
-    return out;
-  }
-
-  void AddPrefix(Prefix prefix, std::size_t parts) {
-    const bool single = plan_.index != nullptr && plan_.index->unique() && !prefix.has_null &&
-                        std::cmp_equal(parts, plan_.index->parts_size());
-    std::string end = PrefixEnd(prefix.key);
-    spans_.push_back({.begin = std::move(prefix.key), .end = std::move(end), .single = single});
-  }
-
-  void AddRanges(const std::vector<Prefix>& prefixes, const std::vector<KeyInterval>& intervals) {
-    for (const Prefix& prefix : prefixes) {
-      for (const KeyInterval& one : intervals) {
-        const bool to_end = one.end == KeyInterval::kBehindAll;
-        spans_.push_back({.begin = prefix.key + one.begin,
-                          .end = to_end ? PrefixEnd(prefix.key) : prefix.key + one.end});
-      }
-    }
-  }
-
-  const TableScan& plan_;
-  const Row& values_;
-  const std::string_view zone_;
-  std::vector<KeySpan> spans_;
-};
-
-}  // namespace
-
 std::vector<KeySpan> SpansFor(const TableScan& plan, const Row& values, std::string_view zone) {
   if (plan.inverted) return SpansOfOneKey(plan, values);
-  SpanCollector out(plan, values, zone);
-  if (plan.bounds.empty()) out.AddBox({});
-  for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);
-  return std::move(out).Finish();
+  return SpansOfBounds(plan, values, zone);
 }
 
 Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* x, Frame frame) {

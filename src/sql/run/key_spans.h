@@ -4,17 +4,11 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/plan/bound_spans.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/execution.h"
 
 namespace coterie::sql {
-
-/// A part of the keys of a table or an index.
-struct KeySpan {
-  std::string begin;
-  std::string end;
-  bool single = false;  ///< `begin` is the only key that it can have
-};
 
 /// Where the rows are that a scan is about, in the order in which it gives them. All outlive the
 /// call. Errors: those of its bounds.

@@ -10,11 +10,13 @@
 
 #include "runtime/scope.h"
 #include "runtime/sync.h"
-#include "sql/activity/scan_counts.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
 #include "sql/run/large_rows.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/scan/scan_counts.h"
+#include "sql/run/step_cursors.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -85,7 +87,7 @@ class LockCursor final : public Cursor {
  public:
   LockCursor(const LockRows& plan, Execution& x, const Frame& frame)
       : plan_(plan), x_(x), frame_(frame), by_key_(FoundByKey(plan)) {
-    if (by_key_ == nullptr || x.profile != nullptr) inner_ = plan.inner->Open(x, frame);
+    if (by_key_ == nullptr || x.profile != nullptr) inner_ = OpenPlan(*plan.inner, x, frame);
   }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
@@ -106,7 +108,7 @@ class LockCursor final : public Cursor {
       Batch rows(std::make_move_iterator(found_.begin() + static_cast<std::ptrdiff_t>(at_)),
                  std::make_move_iterator(found_.begin() + static_cast<std::ptrdiff_t>(end)));
       at_ = end;
-      for (const LockRows::Target& target : plan_.targets) {
+      for (const RowLockTarget& target : plan_.targets) {
         COT_CO_TRY(co_await Lock(&target, &rows));
       }
       if (!rows.empty()) co_return rows;
@@ -115,7 +117,7 @@ class LockCursor final : public Cursor {
 
  private:
   Cursor& Inner() {
-    if (inner_ == nullptr) inner_ = plan_.inner->Open(x_, frame_);
+    if (inner_ == nullptr) inner_ = OpenPlan(*plan_.inner, x_, frame_);
     return *inner_;
   }
 
@@ -138,7 +140,7 @@ class LockCursor final : public Cursor {
 
   /// A write by key needs no scan: the lock has returned the row that it is to change.
   SqlStatus TakeLockedRow(std::string_view key, const std::optional<std::string>& stored) {
-    const LockRows::Target& target = plan_.targets.front();
+    const RowLockTarget& target = plan_.targets.front();
     if (!stored || IsLargeRow(*stored) || inner_ != nullptr || !plan_.words.empty() ||
         target.tree != nullptr || x_.snapshot.has_later_writes()) {
       return {};
@@ -162,20 +164,20 @@ class LockCursor final : public Cursor {
   }
 
   /// Null: the target has no descendants.
-  static const TableTree::Member* MemberOf(const LockRows::Target& target, const Row& row) {
+  static const TableTree::Member* MemberOf(const RowLockTarget& target, const Row& row) {
     if (target.tree == nullptr) return nullptr;
     return &target.tree->MemberOf(row[static_cast<std::size_t>(target.key_place) + 1]);
   }
-  static const Table& TableOf(const LockRows::Target& target, const Row& row) {
+  static const Table& TableOf(const RowLockTarget& target, const Row& row) {
     const TableTree::Member* const member = MemberOf(target, row);
     return member == nullptr ? *target.table : *member->table;
   }
-  static std::string KeyOf(const LockRows::Target& target, const Row& row) {
+  static std::string KeyOf(const RowLockTarget& target, const Row& row) {
     return TableOf(target, row).prefix +
            std::string(row[static_cast<std::size_t>(target.key_place)].text());
   }
 
-  Task<SqlStatus> Lock(const LockRows::Target* target, Batch* rows) {
+  Task<SqlStatus> Lock(const RowLockTarget* target, Batch* rows) {
     std::vector<std::string> keys;
     for (const Row& row : *rows) {
       keys.push_back(KeyOf(*target, row));
@@ -232,7 +234,7 @@ class LockCursor final : public Cursor {
   }
 
   /// Whether the row is wanted as it is now.
-  Task<SqlResult<bool>> Holds(const LockRows::Target* target, const std::string* now, Row* row) {
+  Task<SqlResult<bool>> Holds(const RowLockTarget* target, const std::string* now, Row* row) {
     const std::span<Datum> own =
         std::span(*row).subspan(static_cast<std::size_t>(target->places.first),
                                 static_cast<std::size_t>(target->places.count));
@@ -250,7 +252,7 @@ class LockCursor final : public Cursor {
     co_return co_await Passes(row);
   }
 
-  Task<SqlResult<bool>> HoldsLarge(const LockRows::Target* target, std::string now,
+  Task<SqlResult<bool>> HoldsLarge(const RowLockTarget* target, std::string now,
                                    std::span<Datum> own, Row* row) {
     const std::span<const Oid> types = target->table->types;
     Row newest(own.size());
@@ -267,7 +269,7 @@ class LockCursor final : public Cursor {
     co_return co_await Passes(row);
   }
 
-  Task<SqlResult<bool>> HoldsInMember(const LockRows::Target* target, std::string now,
+  Task<SqlResult<bool>> HoldsInMember(const RowLockTarget* target, std::string now,
                                       std::span<Datum> own, Row* row) {
     const TableTree::Member* const member = MemberOf(*target, *row);
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now));
@@ -300,8 +302,8 @@ class LockCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> LockRows::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<LockCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const LockRows& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<LockCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

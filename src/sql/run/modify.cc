@@ -7,14 +7,16 @@
 #include "base/knob.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/found_row.h"
 #include "sql/run/inserter.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
-#include "sql/run/range_delete.h"
-#include "sql/run/removed_entries.h"
-#include "sql/run/spill_file.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/scan/found_row.h"
+#include "sql/run/spill/spill_file.h"
+#include "sql/run/step_cursors.h"
+#include "sql/run/write/range_delete.h"
+#include "sql/run/write/removed_entries.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -51,7 +53,7 @@ class InsertCursor final : public Cursor {
   InsertCursor(const Insert& plan, Execution& x, const Frame& frame)
       : plan_(plan),
         x_(x),
-        source_(plan.source->Open(x, *frame.outer)),
+        source_(OpenPlan(*plan.source, x, *frame.outer)),
         inserter_(plan, x, frame) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
@@ -125,7 +127,7 @@ class ModifyCursor final : public Cursor {
         frame_(frame),
         outer_(frame.outer),
         lock_(dynamic_cast<const LockRows*>(plan.inner.get())),
-        inner_(plan.inner->Open(x, frame)),
+        inner_(OpenPlan(*plan.inner, x, frame)),
         changer_(plan, ChecksOf(plan, frame), x),
         memory_(x),
         file_(x) {
@@ -371,7 +373,7 @@ class ModifyCursor final : public Cursor {
   /// What rows hold now that were found after the transaction had stopped locking. They are locked
   /// if that is possible; otherwise their writes fail if others write them from now on.
   Task<SqlResult<Work::Held>> LookAgain(std::span<const Row> rows) {
-    const LockRows::Target& target = lock_->targets.front();
+    const RowLockTarget& target = lock_->targets.front();
     // Only version 11 has trees, and then locks are always recycled.
     const bool locks =
         plan_.tree != nullptr || (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
@@ -470,12 +472,12 @@ class ModifyCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Insert::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<InsertCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Insert& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<InsertCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Modify::OpenCursor(Execution& x, const Frame& frame) const {
-  if (!actions.empty()) return OpenMerge(*this, x, frame);
-  return std::make_unique<ModifyCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Modify& plan, Execution& x, const Frame& frame) {
+  if (!plan.actions.empty()) return OpenMerge(plan, x, frame);
+  return std::make_unique<ModifyCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

@@ -6,37 +6,6 @@
 #include "sql/state/work.h"
 
 namespace coterie::sql {
-namespace {
-
-class MeteredCursor final : public Cursor {
- public:
-  MeteredCursor(const Plan& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), inner_(plan.OpenCursor(x, frame)) {}
-
-  runtime::Task<SqlResult<Batch>> Next(std::size_t want) override {
-    const StepMeter meter(x_, plan_);
-    COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
-    meter.AddRows(rows.size());
-    if (!std::exchange(begun_, true)) {
-      meter.AddLoops(1);
-      meter.NoteStartup();
-    }
-    co_return rows;
-  }
-
- private:
-  const Plan& plan_;
-  Execution& x_;
-  const std::unique_ptr<Cursor> inner_;
-  bool begun_ = false;
-};
-
-}  // namespace
-
-std::unique_ptr<Cursor> Plan::Open(Execution& execution, const Frame& frame) const {
-  if (execution.profile == nullptr) return OpenCursor(execution, frame);
-  return std::make_unique<MeteredCursor>(*this, execution, frame);
-}
 
 StepCounts Profile::CountsOf(const Plan& step) const {
   const auto found = steps_.find(&step);

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "sql/catalog/routines.h"
-#include "sql/plpgsql/plpgsql.h"
+#include "sql/run/hooks.h"
 #include "sql/run/sql_function.h"
 #include "sql/state/rights.h"
 #include "sql/state/routine_settings.h"
@@ -21,10 +21,6 @@ namespace {
 Task<SqlResult<Datum>> ResultOfStrictRoutine() { co_return Datum(); }
 
 }  // namespace
-
-bool HasOwnEnvironment(const catalog::Function& function) {
-  return function.security_definer() || !function.settings().empty();
-}
 
 Task<SqlResult<Datum>> RunAsRoutine(SessionState* session, const catalog::Function* function,
                                     Task<SqlResult<Datum>> body) {
@@ -44,27 +40,11 @@ Task<SqlResult<Datum>> CallRoutine(Invocation invocation) {
   const bool own_environment = HasOwnEnvironment(function);
   // The end of a transaction would undo its settings and its user.
   invocation.atomic = invocation.atomic || own_environment;
-  Task<SqlResult<Datum>> body = IsPlpgsql(function) ? plpgsql::Call(std::move(invocation))
-                                                    : CallSqlFunction(std::move(invocation));
+  Task<SqlResult<Datum>> body = IsPlpgsql(function)
+                                    ? Hooks<RunHooks>().call_plpgsql(std::move(invocation))
+                                    : CallSqlFunction(std::move(invocation));
   if (!own_environment) return body;
   return RunAsRoutine(session, &function, std::move(body));
-}
-
-SqlStatus CheckReturnedFields(const Array& record, std::span<const Oid> types) {
-  if (std::ranges::equal(record.fields, types)) return {};
-  SqlError error{.state = "42804",
-                 .message = "function return row and query-specified return row do not match"};
-  if (record.fields.size() != types.size()) {
-    error.detail =
-        fmt::format("Returned row contains {} attribute{}, but query expects {}.",
-                    record.fields.size(), record.fields.size() == 1 ? "" : "s", types.size());
-  } else {
-    const auto [returned, expected] = std::ranges::mismatch(record.fields, types);
-    error.detail = fmt::format("Returned type {} at ordinal position {}, but query expects {}.",
-                               FormatType(*returned, -1), expected - types.begin() + 1,
-                               FormatType(*expected, -1));
-  }
-  return std::unexpected(std::move(error));
 }
 
 Datum RecordOfResult(const RoutineCall& call, Row fields) {

@@ -1,8 +1,8 @@
 #pragma once
 
-#include "sql/plan/routine_call.h"
+#include "sql/expr/routine_call.h"
 #include "sql/run/execution.h"
-#include "sql/run/row_store.h"
+#include "sql/run/spill/row_store.h"
 
 namespace coterie::sql {
 
@@ -25,16 +25,12 @@ struct Invocation {
 /// call->columns if there are any. A set-returning function returns NULL.
 runtime::Task<SqlResult<Datum>> CallRoutine(Invocation invocation);
 
-/// Whether calling it changes settings or the current user, so that it needs RunAsRoutine.
-bool HasOwnEnvironment(const catalog::Function& function);
 /// Awaits `body`, which has not begun, with the function's SET clauses and user. Both are restored
 /// however it ends. For calls that do not go through CallRoutine, such as those of triggers.
 runtime::Task<SqlResult<Datum>> RunAsRoutine(SessionState* session,
                                              const catalog::Function* function,
                                              runtime::Task<SqlResult<Datum>> body);
 
-/// For a record that stands for the columns of a result. Error: 42804, it has other types.
-SqlStatus CheckReturnedFields(const Array& record, std::span<const Oid> types);
 /// A record of call.result with these values as its fields. Requires: one for each call.columns.
 Datum RecordOfResult(const RoutineCall& call, Row fields);
 

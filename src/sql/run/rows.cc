@@ -5,6 +5,9 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/row_order.h"
+#include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -37,7 +40,7 @@ class OneRowCursor final : public Cursor {
 class QueryCursor final : public Cursor {
  public:
   QueryCursor(const QueryScan& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), inner_(plan.query->Open(x, frame)) {}
+      : plan_(plan), x_(x), frame_(frame), inner_(OpenPlan(*plan.query, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     for (;;) {
@@ -63,7 +66,7 @@ class QueryCursor final : public Cursor {
 class FilterCursor final : public Cursor {
  public:
   FilterCursor(const Filter& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(OpenPlan(*plan.inner, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     for (;;) {
@@ -85,7 +88,7 @@ class FilterCursor final : public Cursor {
 class LazyFilterCursor final : public Cursor {
  public:
   LazyFilterCursor(const Filter& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(OpenPlan(*plan.inner, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
@@ -121,7 +124,7 @@ class LevelCursor final : public Cursor {
   LevelCursor(const Level& plan, Execution& x, const Frame& frame)
       : base_(static_cast<std::size_t>(plan.width)),
         outer_(frame),
-        inner_(plan.inner->Open(x, Frame{.row = &base_, .outer = &outer_})) {}
+        inner_(OpenPlan(*plan.inner, x, Frame{.row = &base_, .outer = &outer_})) {}
   Task<SqlResult<Batch>> Next(std::size_t want) override { return inner_->Next(want); }
 
  private:
@@ -133,7 +136,11 @@ class LevelCursor final : public Cursor {
 class ProjectCursor final : public Cursor {
  public:
   ProjectCursor(const Project& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+      : plan_(plan),
+        x_(x),
+        outer_(frame.outer),
+        inner_(OpenPlan(*plan.inner, x, frame)),
+        memory_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     memory_.GiveAll();
@@ -171,7 +178,11 @@ class ProjectCursor final : public Cursor {
 class ExtendCursor final : public Cursor {
  public:
   ExtendCursor(const Extend& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+      : plan_(plan),
+        x_(x),
+        outer_(frame.outer),
+        inner_(OpenPlan(*plan.inner, x, frame)),
+        memory_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     memory_.GiveAll();
@@ -236,7 +247,7 @@ class ValuesCursor final : public Cursor {
 class LimitCursor final : public Cursor {
  public:
   LimitCursor(const Limit& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), frame_(frame), inner_(OpenPlan(*plan.inner, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!begun_) COT_CO_TRY(co_await Begin());
@@ -302,7 +313,7 @@ class LimitCursor final : public Cursor {
 class TrimCursor final : public Cursor {
  public:
   TrimCursor(const Trim& plan, Execution& x, const Frame& frame)
-      : columns_(plan.columns), inner_(plan.inner->Open(x, frame)) {}
+      : columns_(plan.columns), inner_(OpenPlan(*plan.inner, x, frame)) {}
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
     for (Row& row : rows) row.resize(columns_);
@@ -316,33 +327,33 @@ class TrimCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> OneRow::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<OneRowCursor>(condition, x, frame);
+std::unique_ptr<Cursor> OpenStep(const OneRow& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<OneRowCursor>(plan.condition, x, frame);
 }
-std::unique_ptr<Cursor> QueryScan::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<QueryCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const QueryScan& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<QueryCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Filter::OpenCursor(Execution& x, const Frame& frame) const {
-  if (lazy) return std::make_unique<LazyFilterCursor>(*this, x, frame);
-  return std::make_unique<FilterCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Filter& plan, Execution& x, const Frame& frame) {
+  if (plan.lazy) return std::make_unique<LazyFilterCursor>(plan, x, frame);
+  return std::make_unique<FilterCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Level::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<LevelCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Level& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<LevelCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Project::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<ProjectCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Project& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<ProjectCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Extend::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<ExtendCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Extend& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<ExtendCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Values::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<ValuesCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Values& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<ValuesCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Limit::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<LimitCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Limit& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<LimitCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> Trim::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<TrimCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Trim& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<TrimCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

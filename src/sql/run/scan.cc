@@ -1,11 +1,13 @@
 #include <utility>
 
-#include "sql/activity/scan_counts.h"
 #include "sql/plan/table_scan.h"
-#include "sql/run/inverted_scan.h"
-#include "sql/run/row_fetcher.h"
-#include "sql/run/span_reader.h"
-#include "sql/run/stream_scan.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/scan/inverted_scan.h"
+#include "sql/run/scan/row_fetcher.h"
+#include "sql/run/scan/scan_counts.h"
+#include "sql/run/scan/span_reader.h"
+#include "sql/run/scan/stream_scan.h"
+#include "sql/run/step_cursors.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -74,7 +76,7 @@ class IndexUnionCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     for (; next_ < plan_.scans.size(); ++next_) {
-      if (scan_ == nullptr) scan_ = plan_.scans[next_]->Open(x_, frame_);
+      if (scan_ == nullptr) scan_ = OpenPlan(*plan_.scans[next_], x_, frame_);
       COT_CO_ASSIGN(Batch rows, co_await scan_->Next(want));
       if (!rows.empty()) co_return rows;
       scan_.reset();
@@ -92,14 +94,14 @@ class IndexUnionCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> TableScan::OpenCursor(Execution& execution, const Frame& frame) const {
-  if (inverted) return OpenInvertedScan(*this, execution, frame);
-  if (std::unique_ptr<Cursor> stream = OpenStreamScan(*this, execution, frame)) return stream;
-  return std::make_unique<IndexScanCursor>(*this, execution, frame);
+std::unique_ptr<Cursor> OpenStep(const TableScan& plan, Execution& execution, const Frame& frame) {
+  if (plan.inverted) return OpenInvertedScan(plan, execution, frame);
+  if (std::unique_ptr<Cursor> stream = OpenStreamScan(plan, execution, frame)) return stream;
+  return std::make_unique<IndexScanCursor>(plan, execution, frame);
 }
 
-std::unique_ptr<Cursor> IndexUnion::OpenCursor(Execution& execution, const Frame& frame) const {
-  return std::make_unique<IndexUnionCursor>(*this, execution, frame);
+std::unique_ptr<Cursor> OpenStep(const IndexUnion& plan, Execution& execution, const Frame& frame) {
+  return std::make_unique<IndexUnionCursor>(plan, execution, frame);
 }
 
 }  // namespace coterie::sql

@@ -11,7 +11,6 @@
 #include "sql/run/execution.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
-#include "sql/system/privilege_functions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/forms.h"
 #include "sql/types/texts.h"
@@ -172,7 +171,6 @@ std::vector<SessionFunction> ListSessionFunctions() {
       {.name = "pg_jit_available", .arguments = {}, .result = kBool, .call = No},
       {.name = "getpgusername", .arguments = {}, .result = kName, .call = CurrentUser},
   };
-  AddPrivilegeFunctions(&all);
   return all;
 }
 
@@ -181,6 +179,18 @@ std::vector<SessionFunction> ListSessionFunctions() {
 std::span<const SessionFunction> SessionFunctions() {
   static const std::vector<SessionFunction> kAll = ListSessionFunctions();
   return kAll;
+}
+
+const SessionFunction& ClientAddressAsText() {
+  static const SessionFunction function{
+      .name = "inet_client_addr",
+      .arguments = {},
+      .result = type_oid::kText,
+      .call = [](std::span<const Datum>, Execution& x) -> SqlResult<Datum> {
+        const std::string& address = x.session.start.client_address;
+        return address.empty() ? Datum() : Datum::Text(address);
+      }};
+  return function;
 }
 
 }  // namespace coterie::sql

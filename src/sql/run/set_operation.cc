@@ -7,7 +7,10 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/input_demand.h"
-#include "sql/run/sorter.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/row_order.h"
+#include "sql/run/spill/sorter.h"
+#include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -21,7 +24,7 @@ namespace {
 /// be counted, and those that stay are sorted back into the order in which they came.
 class RowMatcher {
  public:
-  RowMatcher(Execution& x, SetOperation::Kind kind, bool all, std::vector<SortKey> keys)
+  RowMatcher(Execution& x, SetOperationKind kind, bool all, std::vector<SortKey> keys)
       : x_(x), kind_(kind), all_(all), keys_(std::move(keys)), memory_(x), file_(x) {}
 
   /// Of the right side of INTERSECT or EXCEPT, which comes first.
@@ -96,10 +99,10 @@ class RowMatcher {
   /// [PG15 §7.4]: with ALL, a row that is m times on the left and n times on the right comes
   /// min(m, n) times out of INTERSECT, and max(m - n, 0) times out of EXCEPT.
   bool Stays(Tally* tally) const {
-    if (kind_ != SetOperation::Kind::kUnion) {
+    if (kind_ != SetOperationKind::kUnion) {
       const bool there = tally->right > 0;
       if (there && all_) --tally->right;
-      if (there != (kind_ == SetOperation::Kind::kIntersect)) return false;
+      if (there != (kind_ == SetOperationKind::kIntersect)) return false;
       if (all_) return true;
     }
     return !std::exchange(tally->given, true);
@@ -151,7 +154,7 @@ class RowMatcher {
   }
 
   Execution& x_;
-  const SetOperation::Kind kind_;
+  const SetOperationKind kind_;
   const bool all_;
   const std::vector<SortKey> keys_;
   Memory memory_;
@@ -174,14 +177,14 @@ class SetCursor final : public Cursor {
  public:
   SetCursor(const SetOperation& plan, Execution& x, const Frame& frame)
       : x_(x),
-        left_(plan.left->Open(x, frame)),
-        right_(plan.right->Open(x, frame)),
-        appends_(plan.kind == SetOperation::Kind::kUnion) {
+        left_(OpenPlan(*plan.left, x, frame)),
+        right_(OpenPlan(*plan.right, x, frame)),
+        appends_(plan.kind == SetOperationKind::kUnion) {
     if (!appends_ || !plan.all) matcher_.emplace(x, plan.kind, plan.all, KeysOfColumns(plan.types));
   }
   SetCursor(const Distinct& plan, Execution& x, const Frame& frame)
-      : x_(x), left_(plan.inner->Open(x, frame)), appends_(true) {
-    matcher_.emplace(x, SetOperation::Kind::kUnion, false, plan.keys);
+      : x_(x), left_(OpenPlan(*plan.inner, x, frame)), appends_(true) {
+    matcher_.emplace(x, SetOperationKind::kUnion, false, plan.keys);
   }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
@@ -219,7 +222,7 @@ class SetCursor final : public Cursor {
 class SortedDistinctCursor final : public Cursor {
  public:
   SortedDistinctCursor(const Distinct& plan, Execution& x, const Frame& frame)
-      : keys_(plan.keys), x_(x), inner_(plan.inner->Open(x, frame)) {}
+      : keys_(plan.keys), x_(x), inner_(OpenPlan(*plan.inner, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
@@ -248,12 +251,12 @@ class SortedDistinctCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Distinct::OpenCursor(Execution& x, const Frame& frame) const {
-  if (sorted) return std::make_unique<SortedDistinctCursor>(*this, x, frame);
-  return std::make_unique<SetCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Distinct& plan, Execution& x, const Frame& frame) {
+  if (plan.sorted) return std::make_unique<SortedDistinctCursor>(plan, x, frame);
+  return std::make_unique<SetCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> SetOperation::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<SetCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const SetOperation& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<SetCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

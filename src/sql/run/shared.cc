@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "sql/plan/nodes.h"
-#include "sql/run/after_events.h"
 #include "sql/run/execution.h"
-#include "sql/run/row_store.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/spill/row_store.h"
+#include "sql/run/step_cursors.h"
+#include "sql/run/write/after_events.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
 
@@ -24,7 +26,7 @@ class SharedRows {
       : query_(query),
         x_(x),
         frame_(frame),
-        cursor_(query.query->Open(x, frame)),
+        cursor_(OpenPlan(*query.query, x, frame)),
         memory_(x),
         rows_(x) {}
 
@@ -58,7 +60,7 @@ class SharedRows {
     step_begin_ = std::exchange(step_end_, rows_.size());
     if (query_.step != nullptr && step_begin_ < step_end_) {
       x_.subqueries.Invalidate();
-      cursor_ = query_.step->Open(x_, frame_);
+      cursor_ = OpenPlan(*query_.step, x_, frame_);
     }
   }
 
@@ -113,7 +115,7 @@ class WithCursor final : public Cursor {
       shared_.push_back(std::make_unique<SharedRows>(*query, x, frame));
       before_.push_back(std::exchange(x.shared[query.get()], shared_.back().get()));
     }
-    inner_ = plan.inner->Open(x, frame);
+    inner_ = OpenPlan(*plan.inner, x, frame);
   }
   ~WithCursor() override {
     inner_.reset();
@@ -179,11 +181,11 @@ class SharedCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> With::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<WithCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const With& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<WithCursor>(plan, x, frame);
 }
-std::unique_ptr<Cursor> SharedScan::OpenCursor(Execution& x, const Frame&) const {
-  return std::make_unique<SharedCursor>(*this, x);
+std::unique_ptr<Cursor> OpenStep(const SharedScan& plan, Execution& x, const Frame&) {
+  return std::make_unique<SharedCursor>(plan, x);
 }
 
 }  // namespace coterie::sql

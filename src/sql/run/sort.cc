@@ -4,8 +4,11 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/row_order.h"
 #include "sql/run/sort_prefix.h"
-#include "sql/run/sorter.h"
+#include "sql/run/spill/sorter.h"
+#include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -73,7 +76,7 @@ class SortCursor final : public Cursor {
       : plan_(plan),
         x_(x),
         frame_(frame),
-        inner_(plan.inner->Open(x, frame)),
+        inner_(OpenPlan(*plan.inner, x, frame)),
         sorter_(x, plan.keys) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
@@ -110,7 +113,7 @@ class IncrementalSortCursor final : public Cursor {
         x_(x),
         frame_(frame),
         prefix_(plan.keys.begin(), plan.keys.begin() + static_cast<std::ptrdiff_t>(plan.presorted)),
-        inner_(plan.inner->Open(x, frame)) {}
+        inner_(OpenPlan(*plan.inner, x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     for (;;) {
@@ -163,9 +166,9 @@ class IncrementalSortCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Sort::OpenCursor(Execution& x, const Frame& frame) const {
-  if (presorted > 0) return std::make_unique<IncrementalSortCursor>(*this, x, frame);
-  return std::make_unique<SortCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Sort& plan, Execution& x, const Frame& frame) {
+  if (plan.presorted > 0) return std::make_unique<IncrementalSortCursor>(plan, x, frame);
+  return std::make_unique<SortCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

@@ -10,8 +10,9 @@
 
 #include "sql/bind/argument_variables.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/routines.h"
+#include "sql/expr/result_fields.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/nested.h"
 #include "sql/state/node_memory.h"

@@ -3,7 +3,7 @@
 #include "base/knob.h"
 #include "sql/mutants.h"
 #include "sql/run/execution.h"
-#include "sql/run/spill_file.h"
+#include "sql/run/spill/spill_file.h"
 
 namespace coterie::sql {
 namespace {

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "sql/run/pushed_scan.h"
-#include "sql/run/table_pager.h"
+#include "sql/run/scan/pushed_scan.h"
+#include "sql/run/scan/table_pager.h"
 #include "sql/types/forms.h"
 
 namespace coterie::sql {

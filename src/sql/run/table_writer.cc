@@ -10,20 +10,20 @@
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
-#include "sql/run/entry_encoding.h"
-#include "sql/run/exclusion.h"
-#include "sql/run/inverted_writer.h"
+#include "sql/run/constraints/exclusion.h"
+#include "sql/run/hooks.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
-#include "sql/run/removed_entries.h"
-#include "sql/run/sorter.h"
-#include "sql/run/spill_file.h"
-#include "sql/run/triggers.h"
+#include "sql/run/spill/sorter.h"
+#include "sql/run/spill/spill_file.h"
+#include "sql/run/write/entry_encoding.h"
+#include "sql/run/write/inverted_writer.h"
+#include "sql/run/write/removed_entries.h"
+#include "sql/run/write/triggers.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
-#include "sql/views/inline_views.h"
 
 namespace coterie::sql {
 
@@ -76,7 +76,7 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
     : rules_(rules), x_(execution), table_(*rules.table) {
   x_.work.NoteWriting(table_.oid(), x_.session.catalog);
   x_.work.LimitBuffer(WorkMemory(x_.session));
-  if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
+  if (!rules.views.empty()) views_ = Hooks<RunHooks>().maintain_views(rules.views, x_);
   replica_ =
       (!rules.children.empty() || !table_.stored.foreign_keys().empty()) && IsReplica(x_.session);
   for (const TableRules::Entry& entry : rules.entries) {

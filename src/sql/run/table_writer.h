@@ -13,7 +13,7 @@
 
 namespace coterie::sql {
 
-class InlineViews;
+class ViewMaintainer;
 class RowStore;
 class RemovedEntries;
 class Sorter;
@@ -179,9 +179,9 @@ class TableWriter {
   const TableRules& rules_;
   Execution& x_;
   const Table& table_;
-  std::shared_ptr<InlineViews> views_;  // null: it has none
-  bool replica_ = false;                // session_replication_role, if it has foreign keys
-  bool has_deferrable_ = false;         // or an exclusion constraint
+  std::shared_ptr<ViewMaintainer> views_;  // null: it has none
+  bool replica_ = false;                   // session_replication_role, if it has foreign keys
+  bool has_deferrable_ = false;            // or an exclusion constraint
   bool has_inverted_ = false;
   bool notes_lost_keys_ = true;
   bool remembers_ = false;  // Look adds to prefetched_

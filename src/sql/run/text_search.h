@@ -3,8 +3,8 @@
 #include <span>
 
 #include "runtime/task.h"
-#include "sql/run/session_function.h"
-#include "sql/run/trigger_data.h"
+#include "sql/catalog/session_function.h"
+#include "sql/state/trigger_data.h"
 
 namespace coterie::sql {
 

@@ -5,9 +5,12 @@
 #include <utility>
 
 #include "sql/plan/nodes.h"
+#include "sql/run/aggregate/user_aggregate_state.h"
 #include "sql/run/execution.h"
-#include "sql/run/row_store.h"
-#include "sql/run/user_aggregate_state.h"
+#include "sql/run/open_plan.h"
+#include "sql/run/row_order.h"
+#include "sql/run/spill/row_store.h"
+#include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -106,7 +109,7 @@ class WindowCursor final : public Cursor {
       : plan_(plan),
         x_(x),
         outer_(frame.outer),
-        inner_(plan.inner->Open(x, frame)),
+        inner_(OpenPlan(*plan.inner, x, frame)),
         rows_(x),
         states_memory_(x) {
     for (const WindowCall& call : plan.calls) {
@@ -466,8 +469,8 @@ class WindowCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Window::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<WindowCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenStep(const Window& plan, Execution& x, const Frame& frame) {
+  return std::make_unique<WindowCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

@@ -9,9 +9,9 @@
 
 #include "sql/bind/binder.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/run/analyze.h"
 #include "sql/state/rights.h"
-#include "sql/stats/analyze.h"
-#include "sql/stats/statistics_cache.h"
+#include "sql/state/statistics/statistics_cache.h"
 
 namespace coterie::sql {
 

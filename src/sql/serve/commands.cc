@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
-#include "sql/define/table_statements.h"
-#include "sql/define/truncate_triggers.h"
-#include "sql/run/deferred_keys.h"
+#include "sql/define/routines/truncate_triggers.h"
+#include "sql/define/tables/table_statements.h"
+#include "sql/run/constraints/deferred_keys.h"
+#include "sql/scoped_assign.h"
 #include "sql/serve/analyze.h"
 #include "sql/serve/create_table_as.h"
 #include "sql/serve/cursors.h"

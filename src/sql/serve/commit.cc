@@ -4,16 +4,16 @@
 #include <string>
 #include <utility>
 
-#include "sql/activity/transaction_ids.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
-#include "sql/run/deferred_keys.h"
+#include "sql/run/constraints/deferred_keys.h"
 #include "sql/serve/roles.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
-#include "sql/stats/statistics_cache.h"
+#include "sql/state/statistics/statistics_cache.h"
 #include "sql/types/names.h"
 #include "sql/types/user_types.h"
 

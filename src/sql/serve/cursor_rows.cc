@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "sql/bind/scoped_assign.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/node_memory.h"
 
 namespace coterie::sql {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "sql/run/row_store.h"
+#include "sql/run/spill/row_store.h"
 #include "sql/serve/portal.h"
 
 namespace coterie::sql {

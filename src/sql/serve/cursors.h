@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include <optional>
+#include <utility>
 #include "sql/serve/commands.h"
 #include "sql/state/nested.h"
 
@@ -43,5 +45,12 @@ SqlStatus CheckResultTypes(const Statement& statement, const std::vector<Column>
 /// All rows of a portal, and its tag. Error: 53200.
 runtime::Task<SqlResult<CommandAnswer>> RunWhole(SessionState* session, Portal* portal,
                                                  const Statement* statement);
+
+/// For WHERE CURRENT OF: the table that has the row on which the cursor stands, which is `table` or
+/// one of its partitions, and the row's key behind that table's prefix. Nullopt: an outer join
+/// found no row. Errors: 34000, 24000.
+SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const SessionState& session,
+                                                                    std::string_view cursor,
+                                                                    const Table& table);
 
 }  // namespace coterie::sql

@@ -8,8 +8,8 @@
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
-#include "sql/define/access_changes.h"
-#include "sql/define/grant_clause.h"
+#include "sql/define/security/access_changes.h"
+#include "sql/define/security/grant_clause.h"
 #include "sql/serve/grant_checks.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"

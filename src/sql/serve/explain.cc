@@ -11,11 +11,12 @@
 
 #include "runtime/waits.h"
 #include "sql/bind/binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/define/materialized_views.h"
 #include "sql/explain/describe.h"
 #include "sql/plan/plan_variants.h"
+#include "sql/run/open_plan.h"
 #include "sql/run/profile.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/rights.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
@@ -146,7 +147,7 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   const std::size_t rounds = work->rounds();
   const std::uint64_t rows_read = work->rows_read();
   const Instant begin = world.BootNow();
-  const std::unique_ptr<Cursor> cursor = query->variant->plan->Open(x, Frame{.row = &nothing});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*query->variant->plan, x, Frame{.row = &nothing});
   std::size_t rows = 0;
   for (;;) {
     COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows.value()));

@@ -9,7 +9,7 @@
 
 #include "access/public_role.h"
 #include "access/rights.h"
-#include "sql/define/access_changes.h"
+#include "sql/define/security/access_changes.h"
 #include "sql/state/key_grants.h"
 
 namespace coterie::sql {

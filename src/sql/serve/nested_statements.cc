@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "sql/bind/scoped_assign.h"
-#include "sql/plan/routine_call.h"
+#include "sql/expr/routine_call.h"
+#include "sql/scoped_assign.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/portal.h"
 #include "sql/state/offloader.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "sql/define/reindex.h"
+#include "sql/define/indexes/reindex.h"
 #include "sql/serve/commands.h"
 
 namespace coterie::sql {

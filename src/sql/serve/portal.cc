@@ -8,13 +8,14 @@
 
 #include "base/knob.h"
 #include "resilience/backoff.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/define/materialized_views.h"
+#include "sql/run/open_plan.h"
+#include "sql/scoped_assign.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/online_index.h"
 #include "sql/state/rights.h"
-#include "sql/state/sequences.h"
+#include "sql/system/sequence_functions.h"
 
 namespace coterie::sql {
 
@@ -247,7 +248,8 @@ void StatementPortal::OpenPlan(Work& work, std::shared_ptr<const Context> contex
   if (statement_->copy_plan != nullptr) {
     inserter_ = std::make_unique<Inserter>(*statement_->copy_plan, *execution_, frame);
   } else if (statement_->has_plan()) {
-    cursor_ = (variant_ != nullptr ? variant_->plan : statement_->plan)->Open(*execution_, frame);
+    cursor_ = sql::OpenPlan(*(variant_ != nullptr ? variant_->plan : statement_->plan), *execution_,
+                            frame);
   }
 }
 

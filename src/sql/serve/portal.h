@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "sql/activity/progress.h"
-#include "sql/activity/statement_tracker.h"
-#include "sql/run/conditional_keys.h"
+#include "sql/run/constraints/conditional_keys.h"
 #include "sql/run/execution.h"
 #include "sql/run/inserter.h"
 #include "sql/serve/sql_session.h"
+#include "sql/serve/statement_tracker.h"
+#include "sql/state/activity/progress.h"
 #include "sql/state/nested.h"
 
 namespace coterie::sql {

@@ -9,7 +9,7 @@
 
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/deferred_keys.h"
+#include "sql/run/constraints/deferred_keys.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/advisory_locks.h"

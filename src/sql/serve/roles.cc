@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "node/access/access_control.h"
-#include "sql/define/access_changes.h"
+#include "sql/define/security/access_changes.h"
 #include "sql/serve/databases.h"
 #include "sql/serve/grant_checks.h"
 #include "sql/serve/role_statements.h"

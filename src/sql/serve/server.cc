@@ -11,8 +11,8 @@
 #include "node/control/needed_keyspace.h"
 #include "resilience/backoff.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/stored_settings.h"
-#include "sql/stats/statistics_cache.h"
 #include "sql/types/reals.h"
 
 namespace coterie::sql {

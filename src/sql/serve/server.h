@@ -10,9 +10,9 @@
 #include "node/control/control.h"
 #include "node/route/directory.h"
 #include "runtime/world.h"
-#include "sql/activity/monitor.h"
 #include "sql/serve/notifier.h"
 #include "sql/session.h"
+#include "sql/state/activity/monitor.h"
 #include "sql/state/database.h"
 #include "sql/state/offloader.h"
 

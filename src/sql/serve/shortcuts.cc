@@ -7,7 +7,7 @@
 
 #include "sql/define/materialized_views.h"
 #include "sql/mutants.h"
-#include "sql/run/point_read.h"
+#include "sql/run/scan/point_read.h"
 #include "sql/serve/portal.h"
 #include "sql/state/rights.h"
 

@@ -7,14 +7,14 @@
 #include <tuple>
 #include <utility>
 
-#include "sql/activity/monitor.h"
-#include "sql/activity/transaction_ids.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/mutants.h"
-#include "sql/run/point_read.h"
+#include "sql/run/scan/point_read.h"
+#include "sql/scoped_assign.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/nested_statements.h"
 #include "sql/serve/portal.h"
+#include "sql/state/activity/monitor.h"
+#include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/fiber.h"
 #include "sql/state/node_memory.h"

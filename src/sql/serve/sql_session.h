@@ -94,8 +94,8 @@ class SqlSession final : public Session {
   runtime::Task<SqlResult<Work*>> EnterNested(bool read_only) {
     return EnterWithin(read_only, /*defines=*/false);
   }
-  /// Instead of Enter, for a point read (run/point_read.h). False: it is not the whole transaction,
-  /// may read the past, or has no leased catalog. Enter may still follow.
+  /// Instead of Enter, for a point read (run/scan/point_read.h). False: it is not the whole
+  /// transaction, may read the past, or has no leased catalog. Enter may still follow.
   bool EnterWithoutWork();
   /// Null: no transaction is open.
   Work* work() const { return work_.get(); }

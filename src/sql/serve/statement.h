@@ -5,13 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "sql/activity/statement_tracker.h"
-#include "sql/bind/variables.h"
 #include "sql/catalog/privileges.h"
+#include "sql/expr/routine_call.h"
+#include "sql/expr/variables.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/plan_variants.h"
-#include "sql/plan/routine_call.h"
 #include "sql/plan/write.h"
+#include "sql/serve/statement_tracker.h"
 #include "sql/session.h"
 
 namespace coterie::sql {
@@ -45,7 +45,6 @@ struct Statement final : Prepared {
   /// Of a nested statement. A query uses them only while it is bound, and a command as it runs.
   Variables* variables = nullptr;
   mutable StatementIdentity identity{};
-  std::string source{};  ///< of PREPARE's statement: what pg_prepared_statements shows
 
   /// Whether it is executed by opening a plan.
   bool has_plan() const { return plans != nullptr || plan != nullptr; }

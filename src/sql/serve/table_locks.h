@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "sql/activity/waits.h"
 #include "sql/serve/statement.h"
+#include "sql/state/activity/waits.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 

@@ -8,19 +8,19 @@
 #include "keyspace/placement_rules.h"
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
-#include "sql/activity/monitor.h"
-#include "sql/activity/transaction_ids.h"
 #include "sql/catalog/layout.h"
+#include "sql/state/activity/monitor.h"
+#include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/catalog_reader.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
+#include "sql/state/statistics/refresher.h"
+#include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/sweeper.h"
 #include "sql/state/tablespaces.h"
 #include "sql/state/work.h"
-#include "sql/stats/refresher.h"
-#include "sql/stats/statistics_cache.h"
 
 namespace coterie::sql {
 

@@ -14,8 +14,8 @@
 #include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
-#include "sql/activity/counters.h"
 #include "sql/catalog/catalog.h"
+#include "sql/state/activity/counters.h"
 #include "sql/state/channels.h"
 
 namespace coterie::node {

@@ -11,8 +11,9 @@ namespace coterie::sql {
 
 class DeferredLog;
 
-/// The constraint checks and triggers that a transaction has put off (run/deferred_keys.h). A
-/// savepoint keeps a copy and assigns it back, and the end of the transaction assigns `{}`.
+/// The constraint checks and triggers that a transaction has put off
+/// (run/constraints/deferred_keys.h). A savepoint keeps a copy and assigns it back, and the end of
+/// the transaction assigns `{}`.
 struct DeferredState {
   // What SET CONSTRAINTS has said; true: DEFERRED.
   std::optional<bool> all{};

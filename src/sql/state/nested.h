@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "sql/bind/variables.h"
+#include "sql/expr/variables.h"
 #include "sql/parse/parser.h"
 #include "sql/state/session_state.h"
 
@@ -147,12 +147,5 @@ class NestedStatements {
 
 /// Error: 0A000, the session belongs to a background job, which cannot run routines.
 SqlResult<NestedStatements*> NestedStatementsOf(SessionState& session);
-
-/// For WHERE CURRENT OF: the table that has the row on which the cursor stands, which is `table` or
-/// one of its partitions, and the row's key behind that table's prefix. Nullopt: an outer join
-/// found no row. Errors: 34000, 24000.
-SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const SessionState& session,
-                                                                    std::string_view cursor,
-                                                                    const Table& table);
 
 }  // namespace coterie::sql

@@ -6,9 +6,6 @@
 #include "base/prefix_end.h"
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/execution.h"
-#include "sql/state/session_state.h"
-#include "sql/system/system_rows.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -58,20 +55,6 @@ Task<SqlResult<std::vector<PreparedTransaction>>> ListPrepared(Work* work, const
     }
   }
   co_return out;
-}
-
-Task<SqlResult<Batch>> PreparedRows(const Table* table, Execution* execution) {
-  COT_CO_ASSIGN(const std::vector<PreparedTransaction> all,
-                co_await ListPrepared(&execution->work, nullptr));
-  Rows rows(*table);
-  for (const PreparedTransaction& one : all) {
-    rows.Add({{"transaction", Number(one.number)},
-              {"gid", Text(one.gid)},
-              {"prepared", Number(one.since)},
-              {"owner", Text(one.owner)},
-              {"database", Text(execution->session.database.keyspace())}});
-  }
-  co_return std::move(rows.all);
 }
 
 }  // namespace coterie::sql

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "sql/catalog/catalog.h"
-#include "sql/plan/plan.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -29,8 +28,5 @@ std::string EncodePrepared(const std::string& gid, const std::string& owner, std
 /// `gid`: the one of that name, if there is one; null: all. Error: XX001.
 runtime::Task<SqlResult<std::vector<PreparedTransaction>>> ListPrepared(Work* work,
                                                                         const std::string* gid);
-
-/// The rows of pg_prepared_xacts.
-runtime::Task<SqlResult<Batch>> PreparedRows(const Table* table, Execution* execution);
 
 }  // namespace coterie::sql

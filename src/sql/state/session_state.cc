@@ -6,8 +6,8 @@
 #include <cstdlib>
 #include <tuple>
 
-#include "sql/activity/statement_tracker.h"
 #include "sql/catalog/system_tables.h"
+#include "sql/state/activity/statement_table.h"
 #include "sql/state/rights.h"
 #include "sql/state/search_settings.h"
 #include "sql/types/type.h"

@@ -14,16 +14,16 @@
 #include <vector>
 
 #include "base/knob.h"
-#include "sql/activity/session_activity.h"
 #include "sql/catalog/row_types.h"
-#include "sql/plan/options.h"
 #include "sql/session.h"
+#include "sql/state/activity/session_activity.h"
 #include "sql/state/context.h"
 #include "sql/state/database.h"
 #include "sql/state/deferred_state.h"
+#include "sql/state/planner_options.h"
 #include "sql/state/role_state.h"
 #include "sql/state/settings.h"
-#include "sql/stats/transaction_statistics.h"
+#include "sql/state/statistics/transaction_statistics.h"
 
 namespace coterie::sql {
 

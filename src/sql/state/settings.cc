@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/status.h"
-#include "sql/plan/options.h"
+#include "sql/state/planner_options.h"
 #include "sql/state/search_settings.h"
 #include "sql/types/encodings/encoding.h"
 #include "sql/types/reals.h"
@@ -36,7 +36,7 @@ constexpr std::pair<std::string_view, std::int64_t> kSizes[] = {
     {"TB", 1 << 30}, {"GB", 1 << 20}, {"MB", 1 << 10}, {"kB", 1}};
 
 /// In the order of their names. Most of those that say how PostgreSQL plans and what it may use are
-/// taken and told, and mean nothing here; plan/options.h has the others.
+/// taken and told, and mean nothing here; state/planner_options.h has the others.
 constexpr SettingInfo kSettings[] = {
     {"DateStyle", "ISO, MDY", Kind::kText, true},
     {"IntervalStyle", "postgres", Kind::kEnum, true,

@@ -17,8 +17,8 @@
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
 #include "runtime/memory_budget.h"
-#include "sql/activity/waits.h"
 #include "sql/error.h"
+#include "sql/state/activity/waits.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/database.h"
 #include "sql/state/snapshot.h"
@@ -227,7 +227,7 @@ class Work : public runtime::ListNode {
   /// It begins to stream when it holds so many bytes of writes, if not before.
   void LimitBuffer(std::size_t bytes) { buffer_bytes_max_ = bytes; }
 
-  // work_ingest.cc: see run/table_loader.h. All need Ranges::CanIngest.
+  // work_ingest.cc: see run/write/table_loader.h. All need Ranges::CanIngest.
 
   /// Whether it has begun the storage, and has written nothing there.
   bool IsUntouched(std::uint32_t storage) const;

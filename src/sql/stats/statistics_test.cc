@@ -4,11 +4,11 @@
 #include <memory>
 
 #include "sql/catalog/layout.h"
+#include "sql/estimate/estimator.h"
 #include "sql/mutants.h"
 #include "sql/state/session_state.h"
-#include "sql/stats/estimator.h"
+#include "sql/state/statistics/refresher.h"
 #include "sql/stats/refresh_policy.h"
-#include "sql/stats/refresher.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {

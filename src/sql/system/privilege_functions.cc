@@ -1,5 +1,4 @@
 // pg_has_role, the has_..._privilege functions, and those of ACLs [PG15 §9.26].
-#include "sql/system/privilege_functions.h"
 
 #include <fmt/format.h>
 
@@ -8,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "sql/catalog/session_function.h"
 #include "sql/run/execution.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
@@ -304,8 +304,6 @@ SqlResult<Datum> AclDefault(std::span<const Datum> arguments, Execution& x) {
   return Refuse("22023", "unrecognized object type abbreviation");
 }
 
-}  // namespace
-
 void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
   AddInquiry<HasTablePrivilege>("has_table_privilege", all);
   AddInquiry<HasColumnPrivilege>("has_any_column_privilege", all);
@@ -326,6 +324,8 @@ void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
                   .call = RowSecurityActive});
 }
 
+}  // namespace
+
 std::span<const SessionFunction> PrivilegeCatalogFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> functions = {
@@ -335,6 +335,16 @@ std::span<const SessionFunction> PrivilegeCatalogFunctions() {
        .arguments = {kOid, kOid, kText, kBool},
        .result = kText,
        .call = MakeAclItemText}};
+  return functions;
+}
+
+/// pg_has_role and the has_..._privilege functions [PG15 §9.26].
+std::span<const SessionFunction> PrivilegeFunctions() {
+  static const std::vector<SessionFunction> functions = [] {
+    std::vector<SessionFunction> all;
+    AddPrivilegeFunctions(&all);
+    return all;
+  }();
   return functions;
 }
 

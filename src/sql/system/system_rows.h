@@ -77,11 +77,6 @@ struct SystemRowSource {
   /// For rows that must be waited for. A statement calls it once for a table.
   runtime::Task<SqlStatus> (*load)(Execution* execution, Rows* rows) = nullptr;
 };
-#define COT_ROW_SOURCES(name) std::span<const SystemRowSource> name();
-#define COT_SESSION_FUNCTIONS(name)
-#include "sql/system/subjects.inc"
-#undef COT_SESSION_FUNCTIONS
-#undef COT_ROW_SOURCES
 
 // system_relations.cc
 void FillClass(const Catalog& catalog, Execution& execution, Rows& rows);

@@ -6,9 +6,11 @@
 #include "sql/plan/nodes.h"
 #include "sql/plan/planner.h"
 #include "sql/run/execution.h"
-#include "sql/run/transition_table.h"
-#include "sql/state/prepared.h"
-#include "sql/state/sequences.h"
+#include "sql/run/scan/transition_table.h"
+#include "sql/state/work.h"
+#include "sql/system/sequence_functions.h"
+#include "sql/system/system_prepared.h"
+#include "sql/system/system_scan.h"
 #include "sql/system/system_tables.h"
 #include "sql/types/type.h"
 
@@ -128,9 +130,9 @@ class SystemCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> SystemScan::OpenCursor(Execution& x, const Frame& frame) const {
-  if (IsTransitionTable(*table)) return OpenTransitionTable(*this, x, frame);
-  return std::make_unique<SystemCursor>(*this, x, frame);
+std::unique_ptr<Cursor> OpenSystemScan(const SystemScan& plan, Execution& x, const Frame& frame) {
+  if (IsTransitionTable(*plan.table)) return OpenTransitionTable(plan, x, frame);
+  return std::make_unique<SystemCursor>(plan, x, frame);
 }
 
 }  // namespace coterie::sql

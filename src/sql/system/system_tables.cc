@@ -13,6 +13,7 @@
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/state/session_state.h"
+#include "sql/system/hooks.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
 #include "sql/system/view_definitions.h"
@@ -179,22 +180,6 @@ void FillTablespaces(const Catalog&, Execution&, Rows& rows) {
             {"spcowner", Number(kPostgresRole)}});
 }
 
-std::vector<const SystemRowSource*> RowSourcesOf(const Table& table) {
-  std::vector<const SystemRowSource*> out;
-  for (const auto list : {
-#define COT_ROW_SOURCES(name) name,
-#define COT_SESSION_FUNCTIONS(name)
-#include "sql/system/subjects.inc"
-#undef COT_SESSION_FUNCTIONS
-#undef COT_ROW_SOURCES
-       }) {
-    for (const SystemRowSource& source : list()) {
-      if (source.table == table.name()) out.push_back(&source);
-    }
-  }
-  return out;
-}
-
 std::string SystemKeyText(const Datum& value) {
   return value.is_text() ? value.text() : std::to_string(value.integer());
 }
@@ -228,7 +213,7 @@ std::span<const SystemRowSource> CommonRowSources() {
 Batch SystemRows(const Table& table, Execution& x, std::optional<std::vector<TablePtr>> wanted) {
   Rows rows(table, std::move(wanted));
   const CatalogPtr catalog = x.session.catalog;
-  for (const SystemRowSource* source : RowSourcesOf(table)) {
+  for (const SystemRowSource* source : Hooks<SystemHooks>().row_sources_of(table)) {
     if (source->fill != nullptr) source->fill(*catalog, x, rows);
   }
   return std::move(rows.all);
@@ -237,7 +222,7 @@ Batch SystemRows(const Table& table, Execution& x, std::optional<std::vector<Tab
 runtime::Task<SqlStatus> SystemRowCache::Load(const Table* table, Execution* x) {
   if (tables_[table->oid()].loaded) co_return SqlStatus();
   std::optional<Rows> rows;
-  for (const SystemRowSource* source : RowSourcesOf(*table)) {
+  for (const SystemRowSource* source : Hooks<SystemHooks>().row_sources_of(*table)) {
     if (source->load == nullptr) continue;
     if (!rows) rows.emplace(*table).all = SystemRows(*table, *x);
     COT_CO_TRY(co_await source->load(x, &*rows));

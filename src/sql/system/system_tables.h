@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "sql/catalog/catalog.h"
-#include "sql/catalog/system_keys.h"
 #include "sql/plan/plan.h"
+#include "sql/plan/system_keys.h"
 
 namespace coterie::sql {
 

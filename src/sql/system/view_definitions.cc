@@ -8,11 +8,11 @@
 
 #include "base/status.h"
 #include "sql/bind/binder.h"
-#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/parser.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {

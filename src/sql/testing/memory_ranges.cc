@@ -8,7 +8,7 @@
 #include "base/coding.h"
 #include "node/kind/ranges.h"
 #include "sql/catalog/layout.h"
-#include "sql/types/row_scan.h"
+#include "sql/types/scan/row_scan.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql::testing {

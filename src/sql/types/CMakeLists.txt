@@ -10,7 +10,7 @@ set(sql_types_sources
     size_functions.cc subscripts.cc text_form.cc texts.cc tid.cc time_arithmetic.cc time_casts.cc time_comparisons.cc time_fields.cc time_format.cc time_making.cc
     time_parts.cc time_scan.cc time_template.cc time_truncation.cc transaction_snapshots.cc transitions.cc type_methods.cc type_names.cc type_table.cc
     unicode_functions.cc user_types.cc value_parts.cc values.cc zones.cc
-    collation/builtin.cc collation/collated.cc collation/icu.cc
+    collation/builtin.cc collation/collatable.cc collation/collated.cc collation/icu.cc
     encodings/conversions.cc encodings/encoding.cc
     extensions/builder.cc extensions/citext.cc extensions/distances.cc extensions/extension.cc extensions/hstore.cc extensions/hstore_functions.cc
     extensions/lquery.cc extensions/ltree.cc extensions/ltree_functions.cc extensions/ltree_keys.cc extensions/ltxtquery.cc extensions/passwords.cc
@@ -28,13 +28,13 @@ set(sql_types_sources
     search/tsvector_keys.cc search/unaccent.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
   DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 stemmer crypt xxhash OpenSSL::Crypto)
-coterie_library(coterie_sql_fold SOURCES bloom_filter.cc key_index.cc row_fold.cc row_scan.cc scan_compile.cc scan_expression.cc scan_functions.cc scan_page.cc scan_value.cc
+coterie_library(coterie_sql_fold SOURCES scan/bloom_filter.cc scan/key_index.cc row_fold.cc scan/row_scan.cc scan/scan_compile.cc scan/scan_expression.cc scan/scan_functions.cc scan/scan_page.cc scan/scan_value.cc
   DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)
-coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc row_scan_test.cc types_test.cc ranges/ranges_test.cc search/search_test.cc ${sql_types_testing} DEPS coterie_sql_fold)
+coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc scan/row_scan_test.cc types_test.cc ranges/ranges_test.cc search/search_test.cc ${sql_types_testing} DEPS coterie_sql_fold)
 coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testing} DEPS coterie_sql_types)
 coterie_fuzz(sql_types_forms_fuzz SOURCES forms_fuzz.cc DEPS coterie_sql_types)
-coterie_fuzz(sql_types_row_scan_fuzz SOURCES row_scan_fuzz.cc DEPS coterie_sql_fold)
+coterie_fuzz(sql_types_row_scan_fuzz SOURCES scan/row_scan_fuzz.cc DEPS coterie_sql_fold)
 coterie_fuzz(sql_types_search_fuzz SOURCES search/search_fuzz.cc DEPS coterie_sql_types)
 coterie_fuzz(sql_types_collation_fuzz SOURCES collation/collation_fuzz.cc DEPS coterie_sql_types)

@@ -10,9 +10,9 @@
 
 #include "coterie/pushdown.pb.h"
 #include "sql/types/folded.h"
-#include "sql/types/key_index.h"
 #include "sql/types/numeric_total.h"
-#include "sql/types/scan_expression.h"
+#include "sql/types/scan/key_index.h"
+#include "sql/types/scan/scan_expression.h"
 
 namespace coterie::sql {
 

@@ -7,6 +7,7 @@
 
 #include "sql/plan/write.h"
 #include "sql/run/execution.h"
+#include "sql/run/hooks.h"
 #include "sql/views/folding.h"
 
 namespace coterie::sql {
@@ -18,17 +19,15 @@ SqlResult<std::unique_ptr<ViewQuery>> OpenInlineView(const Database& database,
 
 /// What one statement's changes of a table do to its inline views, which are tables themselves and
 /// written in the same transaction. Errors of all: those of their SELECTs, and of a TableWriter.
-class InlineViews {
+class InlineViews final : public ViewMaintainer {
  public:
   /// Both outlive it. `anew`: the views have nothing yet, not even the row of a SELECT that
   /// aggregates all there is.
   InlineViews(const std::vector<TableRules::View>& views, Execution& execution, bool anew = false)
       : views_(views), x_(execution), anew_(anew), foldings_(views.size()) {}
 
-  /// A row came, went or changed; `change.key` is behind the table's prefix.
-  runtime::Task<SqlStatus> Take(RowChange change);
-  /// Writes what was taken. It waits for others who change the same rows of a view.
-  runtime::Task<SqlStatus> Write();
+  runtime::Task<SqlStatus> Take(RowChange change) override;
+  runtime::Task<SqlStatus> Write() override;
 
  private:
   SqlResult<Folding*> FoldingOf(std::size_t view);

@@ -35,7 +35,7 @@ struct ExtensionFunction {
   std::string_view name;
   std::vector<Oid> arguments;
   Oid result = 0;
-  /// Null: it needs the session. FindExtensionSessionFunction (run/extensions.h) then finds one of
+  /// Null: it needs the session. FindExtensionSessionFunction (serve/hooks.cc) then finds one of
   /// the same name and arguments.
   decltype(Function::call) call = nullptr;
   char volatility = 'i';

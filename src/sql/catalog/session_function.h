@@ -1,0 +1,48 @@
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "runtime/task.h"
+#include "sql/types/function.h"
+
+namespace coterie::sql {
+
+class Execution;
+
+/// What looks at the session, the catalog or the keyspace, and so is no Function of types/.
+struct SessionFunction {
+  struct Output {
+    std::string_view name;
+    Oid type;
+  };
+
+  std::string_view name;
+  std::vector<Oid> arguments;  ///< 0: any type
+  Oid result;
+  bool strict = true;
+  std::size_t defaults = 0;  ///< so many of the last arguments may be left out
+  /// It does a command on keys of the database's keyspace, as a part of the transaction: it writes,
+  /// and takes its arguments as texts or bytes.
+  bool on_keys = false;
+  bool set = false;          ///< it returns an Array of all its rows, each of type `result`
+  bool is_volatile = false;  ///< `call` has effects, or changes within a statement; `ask` always is
+  bool runs_queries = false;      ///< `ask` runs nested statements, as a user's function does
+  std::vector<Output> outputs{};  ///< the fields of a record result: see SessionRecord
+  // One of these.
+  SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;
+  runtime::Task<SqlResult<Datum>> (*ask)(Row arguments, Execution* execution) = nullptr;
+};
+
+/// The functions of all layers, ordered by name.
+std::span<const SessionFunction* const> AllSessionFunctions();
+
+std::span<const SessionFunction* const> SessionFunctionsNamed(std::string_view name);
+
+/// Whether nodes of format version 10 lack it, so that no stored definition may call it before the
+/// upgrade.
+bool IsFunctionOfVersion11(const SessionFunction& function);
+
+}  // namespace coterie::sql

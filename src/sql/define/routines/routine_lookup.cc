@@ -1,0 +1,280 @@
+#include "sql/define/routines/routine_lookup.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/feature.h"
+#include "sql/bind/overloads.h"
+#include "sql/catalog/extension_members.h"
+#include "sql/define/clauses.h"
+#include "sql/define/definer.h"
+#include "sql/types/coercion.h"
+#include "sql/types/names.h"
+#include "sql/types/ranges/range_types.h"
+
+namespace coterie::sql {
+
+namespace {
+
+std::vector<std::string> WordsOfRoutineName(Nodes name) {
+  std::vector<std::string> words;
+  for (const Node* node : name) words.emplace_back(WordOf(node));
+  return words;
+}
+
+std::vector<Oid> InputTypesOf(const catalog::Function& function) {
+  std::vector<Oid> types;
+  for (const catalog::Argument& input : function.arguments()) types.push_back(input.type());
+  return types;
+}
+
+/// The entries that a name can mean, without those that an earlier schema of the path hides.
+SqlResult<std::vector<FunctionPtr>> EntriesNamed(Definer& definer,
+                                                 const std::vector<std::string>& name,
+                                                 bool operators) {
+  const Catalog& catalog = definer.current();
+  std::vector<Oid> schemas = definer.session().SearchPath();
+  std::erase(schemas, kTemporary);
+  if (name.size() > 1) {
+    const std::string& schema = name[name.size() - 2];
+    schemas = {catalog.SchemaOf(schema)};
+    if (schemas[0] == 0)
+      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", schema));
+  }
+  std::vector<FunctionPtr> all = catalog.FunctionsNamed(name.back());
+  // A user's function comes before one of pgcrypto's, and so hides it.
+  std::ranges::sort(
+      all, {}, [](const FunctionPtr& one) { return std::pair(YieldsToUsers(*one), one->oid()); });
+  std::vector<FunctionPtr> out;
+  for (const Oid schema : schemas) {
+    for (const FunctionPtr& one : all) {
+      const bool fits = operators ? KindOf(*one) == RoutineKind::kOperator : IsRoutine(*one);
+      const auto hides = [&](const FunctionPtr& other) {
+        return InputTypesOf(*other) == InputTypesOf(*one);
+      };
+      if (fits && one->schema() == schema && std::ranges::none_of(out, hides)) out.push_back(one);
+    }
+  }
+  return out;
+}
+
+/// A procedure may also be named by the types of all its parameters, unless a mode is written.
+bool HasWrittenTypes(const catalog::Function& function, const PgQuery__ObjectWithArgs& named,
+                     PgQuery__ObjectType type, const std::vector<Oid>& types) {
+  const bool procedure = KindOf(function) == RoutineKind::kProcedure;
+  if (named.args_unspecified) {
+    return type == PG_QUERY__OBJECT_TYPE__OBJECT_ROUTINE ||
+           procedure == (type == PG_QUERY__OBJECT_TYPE__OBJECT_PROCEDURE);
+  }
+  if (InputTypesOf(function) == types) return true;
+  const auto has_mode = [](const Node* node) {
+    return node->function_parameter->mode != PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_DEFAULT;
+  };
+  const bool by_all = type == PG_QUERY__OBJECT_TYPE__OBJECT_ROUTINE ||
+                      (type == PG_QUERY__OBJECT_TYPE__OBJECT_PROCEDURE && procedure);
+  return by_all && std::ranges::none_of(COT_NODES(&named, objfuncargs), has_mode) &&
+         std::ranges::equal(ParametersOf(function), types, {}, &catalog::Argument::type);
+}
+
+SqlStatus CheckRoutineKind(const catalog::Function& function, PgQuery__ObjectType type,
+                           std::string_view shown) {
+  const RoutineKind kind = KindOf(function);
+  if (type == PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION && kind == RoutineKind::kProcedure)
+    return Refuse("42809", fmt::format("{} is not a function", shown));
+  if (type == PG_QUERY__OBJECT_TYPE__OBJECT_PROCEDURE && kind != RoutineKind::kProcedure)
+    return Refuse("42809", fmt::format("{} is not a procedure", shown));
+  if (type == PG_QUERY__OBJECT_TYPE__OBJECT_AGGREGATE && kind != RoutineKind::kAggregate)
+    return Refuse("42809", fmt::format("function {} is not an aggregate", shown));
+  return {};
+}
+
+bool IsBuiltInRoutine(const CallSignature& call, bool any_types) {
+  if (call.name.size() > 1 && call.name[call.name.size() - 2] != "pg_catalog") return false;
+  const auto fits = [&](const auto& one) {
+    return any_types || std::ranges::equal(one.arguments, call.types);
+  };
+  return std::ranges::any_of(FunctionsNamed(call.name.back()), fits) ||
+         std::ranges::any_of(AggregatesNamed(call.name.back()), fits);
+}
+
+SqlResult<FunctionPtr> FindUserCast(Definer& definer, Nodes types) {
+  catalog::Function cast;
+  cast.set_name(std::string(kCastName));
+  cast.set_kind("c");
+  COT_ASSIGN(const TypeRef source, definer.NewBinder().FindTypeOf(*types[0]->type_name));
+  COT_ASSIGN(const TypeRef target, definer.NewBinder().FindTypeOf(*types[1]->type_name));
+  cast.add_arguments()->set_type(source.type);
+  cast.set_result(target.type);
+  if (FunctionPtr found = FindSameSignature(definer.current(), cast)) return found;
+  if (const ExtensionCast* const member = FindExtensionCast(source.type, target.type)) {
+    if (FunctionPtr found = definer.current().FindFunction(member->oid)) return found;
+  }
+  return Refuse("42704", fmt::format("cast from type {} to type {} does not exist",
+                                     definer.NameOf(source.type), definer.NameOf(target.type)));
+}
+
+/// An aggregate's polymorphic types stand for one type that is not known yet. To find its
+/// functions, enums that do not exist take their places: those convert to no other type.
+constexpr Oid kSomeType = kLastEnum - 5;
+
+Oid StandInFor(Oid type) {
+  using namespace type_oid;
+  if (type == kAnyarray) return PartnerOf(kSomeElement);
+  if (type == kAnycompatiblearray) return PartnerOf(kSomeCompatible);
+  if (type == kAnycompatible || type == kAnycompatiblenonarray) return kSomeCompatible;
+  if (type == kAnyrange) return kSomeRange;
+  if (type == kAnymultirange) return MultirangeOf(kSomeRange);
+  if (type == kAnycompatiblerange) return kSomeCompatibleRange;
+  if (type == kAnycompatiblemultirange) return MultirangeOf(kSomeCompatibleRange);
+  if (type == kAny) return kSomeType;
+  return IsPolymorphic(type) ? kSomeElement : type;
+}
+
+Oid PolymorphicFor(Oid stand_in, const std::vector<Oid>& given) {
+  using namespace type_oid;
+  const auto same = std::ranges::find(given, stand_in, StandInFor);
+  if (same != given.end()) return *same;
+  for (const Oid type : {kAnyelement, kAnyarray, kAnycompatible, kAnycompatiblearray, kAnyrange,
+                         kAnymultirange, kAnycompatiblerange, kAnycompatiblemultirange}) {
+    if (StandInFor(type) == stand_in) return type;
+  }
+  return stand_in;
+}
+
+}  // namespace
+
+std::string_view KeywordOfRoutine(PgQuery__ObjectType type) {
+  switch (type) {
+    case PG_QUERY__OBJECT_TYPE__OBJECT_PROCEDURE:
+      return "PROCEDURE";
+    case PG_QUERY__OBJECT_TYPE__OBJECT_ROUTINE:
+      return "ROUTINE";
+    case PG_QUERY__OBJECT_TYPE__OBJECT_AGGREGATE:
+      return "AGGREGATE";
+    case PG_QUERY__OBJECT_TYPE__OBJECT_OPERATOR:
+      return "OPERATOR";
+    case PG_QUERY__OBJECT_TYPE__OBJECT_CAST:
+      return "CAST";
+    default:
+      return "FUNCTION";
+  }
+}
+
+SqlStatus CheckRoutinesUpgraded(const Definer& definer, std::string_view what) {
+  if (definer.session().database.host.has_feature(Feature::kSqlRoutines)) return {};
+  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
+}
+
+SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name) {
+  if (name.size() > 3) return Refuse("42601", "improper qualified name (too many dotted names)");
+  if (name.size() == 3) {
+    COT_TRY(
+        CheckDatabaseName(std::string(WordOf(name[0])).c_str(), definer.session().start.database));
+  }
+  const std::string_view schema = name.size() > 1 ? WordOf(name[name.size() - 2]) : "";
+  if (schema != "pg_temp") return definer.session().CreationSchema(schema);
+  COT_TRY(CheckRoutinesUpgraded(definer, "a temporary function"));
+  definer.BeTemporary();
+  return kTemporary;
+}
+
+FunctionPtr FindSameSignature(const Catalog& catalog, const catalog::Function& function) {
+  const bool cast = KindOf(function) == RoutineKind::kCast;
+  for (const FunctionPtr& other : catalog.FunctionsNamed(function.name())) {
+    if (!YieldsToUsers(*other) && SystemTableOf(*other) == SystemTableOf(function) &&
+        InputTypesOf(*other) == InputTypesOf(function) &&
+        (cast ? other->result() == function.result() : other->schema() == function.schema())) {
+      return other;
+    }
+  }
+  return nullptr;
+}
+
+SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithArgs& named,
+                                   PgQuery__ObjectType type) {
+  const bool operators = type == PG_QUERY__OBJECT_TYPE__OBJECT_OPERATOR;
+  CallSignature call{.name = WordsOfRoutineName(COT_NODES(&named, objname))};
+  for (const Node* node : COT_NODES(&named, objargs)) {
+    if (node->node_case != COT_NODE(TYPE_NAME)) continue;  // the NONE of a prefix operator
+    COT_ASSIGN(const TypeRef found, definer.NewBinder().FindTypeOf(*node->type_name));
+    call.types.push_back(found.type);
+  }
+  if (operators && named.objargs[1]->node_case != COT_NODE(TYPE_NAME))
+    return Refuse("42601", "postfix operators are not supported");
+  COT_ASSIGN(std::vector<FunctionPtr> found, EntriesNamed(definer, call.name, operators));
+  std::erase_if(found, [&](const FunctionPtr& one) {
+    return !HasWrittenTypes(*one, named, type, call.types);
+  });
+  const auto yields = [](const FunctionPtr& one) { return YieldsToUsers(*one); };
+  if (!std::ranges::all_of(found, yields)) std::erase_if(found, yields);
+  const std::string shown = definer.names().WithNames(DescribeCall(call));
+  if (found.size() == 1) {
+    COT_TRY(CheckRoutineKind(*found[0], type, shown));
+    return found[0];
+  }
+  std::string word(KeywordOfRoutine(type));
+  std::ranges::transform(word, word.begin(),
+                         [](char c) { return static_cast<char>(c - 'A' + 'a'); });
+  const std::string name = fmt::format("{}", fmt::join(call.name, "."));
+  if (found.size() > 1) {
+    return std::unexpected(SqlError{
+        .state = "42725",
+        .message = fmt::format("{} name \"{}\" is not unique", word, name),
+        .hint = fmt::format("Specify the argument list to select the {} unambiguously.", word)});
+  }
+  if (!operators && IsBuiltInRoutine(call, named.args_unspecified != 0))
+    return Refuse("0A000", fmt::format("changing the built-in function {} is not supported", name));
+  if (type == PG_QUERY__OBJECT_TYPE__OBJECT_ROUTINE) word = "function";
+  if (named.args_unspecified)
+    return Refuse("42883", fmt::format("could not find a {} named \"{}\"", word, name));
+  return Refuse("42883", fmt::format("{} {} does not exist", word, shown));
+}
+
+SqlResult<FunctionPtr> FindRoutine(Definer& definer, const Node& object, PgQuery__ObjectType type) {
+  if (type == PG_QUERY__OBJECT_TYPE__OBJECT_CAST)
+    return FindUserCast(definer, COT_NODES(object.list, items));
+  return FindRoutine(definer, *object.object_with_args, type);
+}
+
+bool NeedsNoConversion(Oid from, Oid to, const CatalogNames& names) {
+  return from == to || to == type_oid::kAny || (to == type_oid::kRecord && IsComposite(from)) ||
+         (!IsDomain(to) &&
+          FindPathway(from, to, CastContext::kImplicit, &names).kind == Pathway::Kind::kSame);
+}
+
+SqlResult<SupportFunction> FindSupportFunction(Definer& definer, Nodes name,
+                                               const std::vector<Oid>& types, bool exact) {
+  const CatalogNames names = definer.names();
+  const CallSignature written{.name = WordsOfRoutineName(name), .types = types};
+  CallSignature call{.name = written.name, .types = types, .exact_count = true};
+  if (!exact) std::ranges::transform(types, call.types.begin(), StandInFor);
+  const auto chosen = ChooseOverload(call, definer.session(), names);
+  const std::string shown = names.WithNames(DescribeCall(written));
+  if (!chosen || !*chosen || (exact && (*chosen)->types != types) ||
+      ((*chosen)->user != nullptr && KindOf(*(*chosen)->user) != RoutineKind::kFunction)) {
+    return Refuse("42883", fmt::format("function {} does not exist", shown));
+  }
+  const Overload& found = **chosen;
+  SupportFunction out{.types = found.types};
+  if (found.user != nullptr) {
+    out = {found.user->oid(), found.types, found.user->result(), found.user->strict(),
+           found.user->set()};
+  } else if (const Function* const function = found.built_in) {
+    out = {function->oid, found.types, function->result, function->strict, function->set};
+  } else {
+    return Refuse("0A000", fmt::format("function {} is not supported here", shown));
+  }
+  if (exact) return out;
+  std::vector<Oid> actual = found.types;
+  COT_ASSIGN(const Oid result, SettleTypes(call.types, actual, out.result, &names));
+  out.result = PolymorphicFor(result, types);
+  for (std::size_t i = 0; i < actual.size(); ++i) {
+    if (NeedsNoConversion(call.types[i], actual[i], names)) continue;
+    return Refuse("42804", fmt::format("function {} requires run-time type coercion", shown));
+  }
+  return out;
+}
+
+}  // namespace coterie::sql

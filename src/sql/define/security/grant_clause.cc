@@ -1,0 +1,145 @@
+#include "sql/define/security/grant_clause.h"
+
+#include <fmt/format.h>
+
+#include <bit>
+
+#include "sql/define/security/access_changes.h"
+#include "sql/state/key_grants.h"
+#include "sql/state/object_rights.h"
+#include "sql/types/texts.h"
+
+namespace coterie::sql {
+
+namespace {
+
+SqlResult<Privileges> ReadPrivilege(std::string_view name, Privileges valid,
+                                    std::string_view word) {
+  if (name == "rule") return 0;  // it no longer exists, and PostgreSQL ignores it
+  const Privileges named = privilege::Named(name);
+  if (named == 0) return Refuse("42601", fmt::format("unrecognized privilege type \"{}\"", name));
+  if ((named & valid) != 0) return named;
+  return Refuse("0LP01", fmt::format("invalid privilege type {} for {}", ToUpper(name), word));
+}
+
+/// Among the roles whose privileges the actor has, the one with the most of the wanted grant
+/// options, and those options. The actor itself is preferred.
+std::pair<RoleId, Privileges> BestGrantor(const Actor& actor, Privileges wanted,
+                                          const GrantedObject& object, const catalog::Acl& acl) {
+  const auto options_of = [&](RoleId role) {
+    Privileges options = HeldBy({role}, acl, object.owner).grantable;
+    if (object.of_table != nullptr)
+      options |= HeldBy({role}, *object.of_table, object.owner).grantable;
+    return options & wanted;
+  };
+  std::pair<RoleId, Privileges> best = {actor.id, options_of(actor.id)};
+  for (const RoleId role : actor.roles) {
+    const Privileges options = options_of(role);
+    if (std::popcount(options) > std::popcount(best.second)) best = {role, options};
+  }
+  return best;
+}
+
+void WarnOfMissingOptions(SessionState& session, const GrantClause& clause, bool none,
+                          std::string_view object) {
+  session.Notice("WARNING", {.state = clause.is_grant ? "01007" : "01006",
+                             .message = fmt::format(
+                                 "{} privileges {} for \"{}\"", none ? "no" : "not all",
+                                 clause.is_grant ? "were granted" : "could be revoked", object)});
+}
+
+}  // namespace
+
+SqlResult<GrantClause> ReadGrantClause(const PgQuery__GrantStmt& s, const SessionState& session,
+                                       Privileges valid, std::string_view word) {
+  if (s.grantor != nullptr) {
+    COT_ASSIGN(const RoleId grantor, RoleIdOf(session, *s.grantor));
+    if (grantor != CurrentActor(session)->id)
+      return Refuse("0A000", "grantor must be current user");
+  }
+  GrantClause out{.is_grant = s.is_grant != 0,
+                  .grant_option = s.grant_option != 0,
+                  .cascade = s.behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE,
+                  .all = s.n_privileges == 0};
+  for (const Node* node : COT_NODES(&s, grantees)) {
+    RoleId grantee = kPublicRoleId;
+    if (node->role_spec->roletype != PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) {
+      COT_ASSIGN(grantee, RoleIdOf(session, *node->role_spec));
+    }
+    out.grantees.push_back(grantee);
+  }
+  for (const Node* node : COT_NODES(&s, privileges)) {
+    const PgQuery__AccessPriv& one = *node->access_priv;
+    if (one.n_cols == 0) {
+      COT_ASSIGN(const Privileges named, ReadPrivilege(one.priv_name, valid, word));
+      out.privileges |= named;
+      continue;
+    }
+    if (s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_TABLE)
+      return Refuse("0LP01", "column privileges are only valid for relations");
+    Privileges named = privilege::kOfColumn;
+    if (*one.priv_name != '\0') {
+      COT_ASSIGN(named, ReadPrivilege(one.priv_name, privilege::kOfColumn, "column"));
+    }
+    out.on_columns.push_back({.privileges = named, .columns = COT_NODES(&one, cols)});
+  }
+  return out;
+}
+
+SqlStatus EditAclByClause(const SessionState& session, const GrantClause& clause,
+                          Privileges privileges, RoleId grantor, RoleId owner, catalog::Acl* acl) {
+  const RoleSetOf roles_of = [&session](RoleId role) { return ActorOf(session, role)->roles; };
+  for (const RoleId grantee : clause.grantees) {
+    COT_TRY(EditAcl({.grantee = grantee,
+                     .grantor = grantor,
+                     .privileges = privileges,
+                     .is_grant = clause.is_grant,
+                     .grant_option = clause.grant_option,
+                     .cascade = clause.cascade},
+                    owner, roles_of, acl));
+  }
+  return {};
+}
+
+SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_owner,
+                           const GrantClause& clause, Privileges privileges,
+                           const GrantedObject& object, catalog::Acl* acl) {
+  const auto [grantor, options] =
+      as_owner ? std::pair(object.owner, privileges) : BestGrantor(actor, privileges, object, *acl);
+  if (options == 0 && !as_owner) {
+    HeldPrivileges held = HeldBy(actor.roles, *acl, object.owner);
+    if (object.of_table != nullptr) held |= HeldBy(actor.roles, *object.of_table, object.owner);
+    if ((held.privileges | held.grantable) == 0) return DenyPrivilege(object.word, object.name);
+  }
+  const bool lacks = options != privileges && (options == 0 || !clause.all);
+  if (lacks && object.warns) WarnOfMissingOptions(session, clause, options == 0, object.name);
+  return EditAclByClause(session, clause, options, grantor, object.owner, acl);
+}
+
+SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& clause,
+                               Privileges privileges, std::string_view object) {
+  if (clause.is_grant || clause.grant_option) return {};
+  const std::string& keyspace = session.start.database;
+  for (const RoleId grantee : clause.grantees) {
+    const std::vector<access::Grant>* const grants = GrantsOfHolder(VisibleUsers(session), grantee);
+    if (grants == nullptr) continue;
+    access::User alone;
+    alone.grants = *grants;
+    const access::Rights own(access::Users(), alone);
+    const bool reads = own.AllowsAll(access::kRead, keyspace);
+    const bool writes = own.AllowsAll(access::kWrite, keyspace);
+    if (!(reads && writes) && !(reads && (privileges & privilege::kSelect) != 0) &&
+        !(writes && (privileges & privilege::kChanges) != 0)) {
+      continue;
+    }
+    SqlError error{.state = "0A000"};
+    error.message =
+        fmt::format("REVOKE on \"{}\" is not supported while {} has a grant on the whole database",
+                    object, grantee == kPublicRoleId ? "PUBLIC" : RoleNameOf(session, grantee));
+    error.hint = "REVOKE ALL ON DATABASE, and grant the privileges that the role needs.";
+    return std::unexpected(std::move(error));
+  }
+  return {};
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,3 @@
+coterie_library(coterie_sql_logical
+  SOURCES equivalence.cc expressions.cc node.cc properties.cc table_tree.cc
+  DEPS coterie_sql_expr coterie_txn)
