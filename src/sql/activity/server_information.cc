@@ -108,28 +108,31 @@ std::span<const SessionFunction> ServerFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> functions = [] {
     std::vector<SessionFunction> all = {{.name = "pg_encoding_to_char",
+                                         .since = 10,
                                          .arguments = {kInt4},
                                          .result = kName,
                                          .call = NameOfEncoding},
                                         {.name = "pg_char_to_encoding",
+                                         .since = 10,
                                          .arguments = {kName},
                                          .result = kInt4,
                                          .call = NumberOfEncoding}};
-    const auto add = [&all](std::string_view name, Oid result,
+    const auto add = [&all](std::string_view name, Since since, Oid result,
                             decltype(SessionFunction::call) call) {
-      all.push_back({.name = name, .arguments = {}, .result = result, .call = call});
+      all.push_back(
+          {.name = name, .since = since, .arguments = {}, .result = result, .call = call});
     };
-    add("getdatabaseencoding", kName, EncodingOfDatabase);
-    add("pg_client_encoding", kName, EncodingOfClient);
-    add("inet_client_addr", kInet, HostOfClient);
-    add("inet_client_port", kInt4, PortOfClient);
-    add("current_query", kText, QueryOfClient);
-    add("pg_postmaster_start_time", kTimestamptz, StartOfNode);
-    add("pg_last_xact_replay_timestamp", kTimestamptz, NoLogPosition);
+    add("getdatabaseencoding", 10, kName, EncodingOfDatabase);
+    add("pg_client_encoding", 11, kName, EncodingOfClient);
+    add("inet_client_addr", 10, kInet, HostOfClient);
+    add("inet_client_port", 11, kInt4, PortOfClient);
+    add("current_query", 11, kText, QueryOfClient);
+    add("pg_postmaster_start_time", 11, kTimestamptz, StartOfNode);
+    add("pg_last_xact_replay_timestamp", 11, kTimestamptz, NoLogPosition);
     for (const std::string_view name :
          {"pg_current_wal_lsn", "pg_current_wal_insert_lsn", "pg_current_wal_flush_lsn",
           "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn"}) {
-      add(name, kPgLsn, NoLogPosition);
+      add(name, 11, kPgLsn, NoLogPosition);
     }
     return all;
   }();

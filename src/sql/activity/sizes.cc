@@ -111,11 +111,13 @@ std::span<const SessionFunction> SizeFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> functions = {
       {.name = "pg_relation_size",
+       .since = 10,
        .arguments = {kRegclass, kText},
        .result = kInt8,
        .defaults = 1,
        .ask = RelationSize<kMainPart>},
       {.name = "pg_table_size",
+       .since = 10,
        .arguments = {kRegclass},
        .result = kInt8,
        .ask = RelationSize < kMainPart | kLargeRowsPart > },
@@ -124,13 +126,22 @@ std::span<const SessionFunction> SizeFunctions() {
        .result = kInt8,
        .ask = RelationSize<kIndexesPart>},
       {.name = "pg_total_relation_size",
+       .since = 10,
        .arguments = {kRegclass},
        .result = kInt8,
        .ask = RelationSize < kMainPart | kLargeRowsPart | kIndexesPart > },
       {.name = "pg_tablespace_size", .arguments = {kName}, .result = kInt8, .ask = TablespaceSize},
       {.name = "pg_tablespace_size", .arguments = {kOid}, .result = kInt8, .ask = TablespaceSize},
-      {.name = "pg_database_size", .arguments = {kName}, .result = kInt8, .ask = DatabaseSize},
-      {.name = "pg_database_size", .arguments = {kOid}, .result = kInt8, .ask = DatabaseSize}};
+      {.name = "pg_database_size",
+       .since = 10,
+       .arguments = {kName},
+       .result = kInt8,
+       .ask = DatabaseSize},
+      {.name = "pg_database_size",
+       .since = 10,
+       .arguments = {kOid},
+       .result = kInt8,
+       .ask = DatabaseSize}};
   return functions;
 }
 

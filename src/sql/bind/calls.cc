@@ -11,7 +11,6 @@
 #include "sql/catalog/routines.h"
 #include "sql/catalog/set_functions.h"
 #include "sql/types/coercion.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -73,7 +72,7 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
 }
 
 SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
-  if (call.function != nullptr && IsFunctionOfVersion11(call.function->oid))
+  if (call.function != nullptr && call.function->since > kSinceBase)
     COT_TRY(RoutineBinder(*this).CheckStorable(call.function->name));
   COT_TRY(CheckTypeVersion(call.result));
   if (call.function != nullptr && call.function->volatility == 'v') ++volatiles_;
@@ -126,8 +125,7 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
     for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
     auto found = ResolveFunction(name, types, false, context_->names.get());
     if (found && found->aggregate != nullptr) {
-      if (IsFunctionOfVersion11(found->aggregate->oid))
-        COT_TRY(RoutineBinder(*this).CheckStorable(name));
+      if (found->aggregate->since > kSinceBase) COT_TRY(RoutineBinder(*this).CheckStorable(name));
       for (std::size_t i = 0; i < arguments.size(); ++i) {
         COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), found->arguments[i], -1,
                                         CastContext::kImplicit));

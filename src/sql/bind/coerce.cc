@@ -11,7 +11,6 @@
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 #include "sql/types/arrays.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 #include "sql/types/value_parts.h"
@@ -91,7 +90,8 @@ Oid Binder::TypeOf(const Expr& expression) const {
 }
 
 SqlStatus Binder::CheckTypeVersion(Oid type) const {
-  if (!IsTypeOfVersion11(type) || session_.database.host.has_feature(Feature::kSqlMoreBuiltins))
+  if (SinceOfType(type) <= kSinceBase ||
+      session_.database.host.has_feature(Feature::kSqlMoreBuiltins))
     return {};
   return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
                                      FormatType(type, -1)));

@@ -69,7 +69,7 @@ void UseColumnsOfVersion10(const Table& relation, QueryLevel* level) {
   const std::span visible = std::span(level->visible).last(columns.size());
   for (std::size_t i = 0; i < columns.size(); ++i) {
     ExprPtr& value = columns[i].value;
-    columns[i].skipped_by_star = IsSystemColumnOfVersion11(relation, value->name);
+    columns[i].skipped_by_star = SinceOfColumn(relation, value->name) > kSinceBase;
     if (relation.name() == "pg_stat_activity" && value->type == type_oid::kInet) {
       value = Expr::Make(Expr::Kind::kCast, type_oid::kText, {value});
       value->compared = type_oid::kInet;
@@ -165,7 +165,7 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges 
   const bool bound = names.bound() != nullptr;
   if (TablePtr table = bound ? names.BoundTable(name.schemaname, name.relname)
                              : session_.FindTable(name.schemaname, name.relname, !in_view)) {
-    if (table->oid() < kFirstUserOid && IsSystemTableOfVersion11(*table))
+    if (table->oid() < kFirstUserOid && SinceOfRelation(*table) > kSinceBase)
       COT_TRY(RoutineBinder(*this).CheckStorable(table->name()));
     names.NoteTable(name.schemaname, *table, name.location);
     COT_TRY(UseRelation(*table, name, needed));

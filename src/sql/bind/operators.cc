@@ -11,7 +11,6 @@
 #include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/extensions/extension.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -106,7 +105,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
   auto call = FindOperator(sign, left_type, TypeOf(*right), location);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
-  if (IsFunctionOfVersion11(call->function->oid)) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
+  if (call->function->since > kSinceBase) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
   COT_TRY(CheckTypeVersion(call->result));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));

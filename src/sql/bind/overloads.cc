@@ -10,7 +10,6 @@
 #include "sql/catalog/routines.h"
 #include "sql/catalog/session_function.h"
 #include "sql/types/function_parameters.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -79,16 +78,16 @@ class OverloadSet {
   void AddBuiltIn(int path_position) {
     const std::string& name = call_.name.back();
     for (const Function& one : FunctionsNamed(name)) {
-      if (of_version_10_ && IsFunctionOfVersion11(one.oid)) continue;
+      if (of_version_10_ && one.since > kSinceBase) continue;
       Add({.built_in = &one, .parameters = BuiltInParameters(one.oid, one.arguments)}, one.defaults,
           one.variadic, path_position);
     }
     for (const Aggregate& one : AggregatesNamed(name)) {
-      if (of_version_10_ && IsFunctionOfVersion11(one.oid)) continue;
+      if (of_version_10_ && one.since > kSinceBase) continue;
       Add({.parameters = BuiltInParameters(0, one.arguments)}, 0, false, path_position);
     }
     for (const SessionFunction* one : SessionFunctionsNamed(name)) {
-      if (of_version_10_ && IsFunctionOfVersion11(*one)) continue;
+      if (of_version_10_ && one->since > kSinceBase) continue;
       Add({.parameters = BuiltInParameters(0, one->arguments)}, one->defaults, false,
           path_position);
     }
@@ -140,11 +139,11 @@ std::string_view WordForCall(const CallSignature& call) {
 /// Whether a function that format version 10 lacks has the call's name.
 bool HasNewNamesake(const CallSignature& call, const std::vector<FunctionPtr>& visible) {
   const std::string& name = call.name.back();
-  const auto is_new = [](const auto& one) { return IsFunctionOfVersion11(one.oid); };
+  const auto is_new = [](const auto& one) { return one.since > kSinceBase; };
   return std::ranges::any_of(FunctionsNamed(name), is_new) ||
          std::ranges::any_of(AggregatesNamed(name), is_new) ||
          std::ranges::any_of(SessionFunctionsNamed(name),
-                             [](const auto* one) { return IsFunctionOfVersion11(*one); }) ||
+                             [](const auto* one) { return one->since > kSinceBase; }) ||
          std::ranges::any_of(visible, [](const FunctionPtr& one) { return YieldsToUsers(*one); });
 }
 
@@ -225,7 +224,7 @@ SqlResult<std::optional<Overload>> ChooseOverload(const CallSignature& call,
   // A call that meant a user's function in an earlier release keeps that meaning.
   const auto is_users = [](const FunctionPtr& one) { return one->extension() == 0; };
   if (std::ranges::any_of(visible, is_users) && HasNewNamesake(call, visible) &&
-      std::ranges::none_of(call.types, IsTypeOfVersion11)) {
+      std::ranges::none_of(call.types, [](Oid type) { return SinceOfType(type) > kSinceBase; })) {
     auto chosen = ChooseAmong(call, visible, /*of_version_10=*/true, session, names);
     if (chosen && *chosen && (*chosen)->user != nullptr) return chosen;
   }

@@ -61,7 +61,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     found = &Hooks<BindHooks>().client_address_as_text();
   }
   if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name);
-      !storable && IsFunctionOfVersion11(*found)) {
+      !storable && found->since > kSinceBase) {
     return std::unexpected(std::move(storable.error()));
   }
   for (std::size_t i = 0; i < arguments->size(); ++i) {

@@ -2,13 +2,11 @@
 
 #include <string>
 
-#include "sql/types/function_versions.h"
-
 namespace coterie::sql {
 
 const Type* FindUnqualifiedBuiltInType(std::string_view name, const CatalogNames& names) {
   const Type* const type = FindType(name);
-  if (type == nullptr || !IsTypeOfVersion11(type->oid)) return type;
+  if (type == nullptr || type->since <= kSinceBase) return type;
   const Oid own = names.PeekType({std::string(name)});
   return IsEnum(DefiningType(own)) ? nullptr : type;
 }

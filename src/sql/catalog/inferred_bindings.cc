@@ -7,7 +7,6 @@
 
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -82,7 +81,7 @@ class BindingInference {
     if (words.empty()) return;
     // The definition is older than format version 11, and cannot mean what that added.
     const Type* const built_in = words.size() == 1 ? FindType(words[0]) : nullptr;
-    if (built_in != nullptr && !IsTypeOfVersion11(built_in->oid)) return;
+    if (built_in != nullptr && built_in->since <= kSinceBase) return;
     const Oid type = Resolve(words, [this](const Name& one) { return names_.FindType(one); });
     if (type != 0) Add("t", words, type);
   }
@@ -92,7 +91,7 @@ class BindingInference {
     const std::string& last = words.back();
     if (call.n_args > 0 && (last == "nextval" || last == "currval" || last == "setval"))
       AddSequence(call.args[0]);
-    const auto is_old = [](const Function& one) { return !IsFunctionOfVersion11(one.oid); };
+    const auto is_old = [](const Function& one) { return one.since <= kSinceBase; };
     if (words.size() == 1 && std::ranges::any_of(FunctionsNamed(last), is_old)) return;
     const Oid function = Resolve(words, [this](const Name& one) -> Oid {
       for (const FunctionPtr& candidate : catalog_.FunctionsNamed(one.back())) {

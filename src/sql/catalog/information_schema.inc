@@ -1,10 +1,11 @@
-// The views of information_schema that there are [PG15 ch. 37]: COT_INFORMATION_VIEW(name, query).
-COT_INFORMATION_VIEW(schemata,
+// The views of information_schema that there are [PG15 ch. 37]:
+// COT_INFORMATION_VIEW(name, since, query).
+COT_INFORMATION_VIEW(schemata, 10,
   "SELECT current_database() AS catalog_name, nspname AS schema_name, "
   "pg_get_userbyid(nspowner) AS schema_owner, NULL::name AS default_character_set_catalog, "
   "NULL::name AS default_character_set_schema, NULL::name AS default_character_set_name, "
   "NULL::text AS sql_path FROM pg_catalog.pg_namespace")
-COT_INFORMATION_VIEW(tables,
+COT_INFORMATION_VIEW(tables, 10,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, CASE WHEN c.relkind = 'v' THEN 'VIEW' WHEN c.relpersistence = 't' THEN 'LOCAL "
   "TEMPORARY' ELSE 'BASE TABLE' END::varchar AS table_type, NULL::name AS "
@@ -15,7 +16,7 @@ COT_INFORMATION_VIEW(tables,
   "THEN 'YES' ELSE 'NO' END::varchar AS is_typed, NULL::text AS commit_action FROM "
   "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind"
   " IN ('r', 'p', 'v')")
-COT_INFORMATION_VIEW(views,
+COT_INFORMATION_VIEW(views, 10,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, pg_get_viewdef(c.oid) AS view_definition, CASE WHEN 'check_option=cascaded' = "
   "ANY (c.reloptions) THEN 'CASCADED' WHEN 'check_option=local' = ANY (c.reloptions) THEN "
@@ -29,7 +30,7 @@ COT_INFORMATION_VIEW(views,
   "pg_catalog.pg_trigger WHERE tgrelid = c.oid AND tgtype & 69 = 69) THEN 'YES' ELSE 'NO' "
   "END::varchar AS is_trigger_insertable_into FROM pg_catalog.pg_class c JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'v'")
-COT_INFORMATION_VIEW(triggers,
+COT_INFORMATION_VIEW(triggers, 11,
   "SELECT current_database() AS trigger_catalog, n.nspname AS trigger_schema, t.tgname AS "
   "trigger_name, e.word::varchar AS event_manipulation, current_database() AS "
   "event_object_catalog, n.nspname AS event_object_schema, c.relname AS event_object_table, "
@@ -44,14 +45,14 @@ COT_INFORMATION_VIEW(triggers,
   "created FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN (VALUES (4, 'INSERT'), (8, "
   "'DELETE'), (16, 'UPDATE')) e (flag, word) ON t.tgtype & e.flag <> 0")
-COT_INFORMATION_VIEW(triggered_update_columns,
+COT_INFORMATION_VIEW(triggered_update_columns, 11,
   "SELECT current_database() AS trigger_catalog, n.nspname AS trigger_schema, t.tgname AS "
   "trigger_name, current_database() AS event_object_catalog, n.nspname AS event_object_schema, "
   "c.relname AS event_object_table, a.attname AS event_object_column FROM pg_catalog.pg_trigger "
   "t JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid JOIN pg_catalog.pg_namespace n ON n.oid = "
   "c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = ANY "
   "(t.tgattr)")
-COT_INFORMATION_VIEW(table_constraints,
+COT_INFORMATION_VIEW(table_constraints, 10,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
   "table_schema, c.relname AS table_name, CASE k.contype WHEN 'p' THEN 'PRIMARY KEY' WHEN "
@@ -62,7 +63,7 @@ COT_INFORMATION_VIEW(table_constraints,
   "indexrelid = k.conindid) THEN 'NO' ELSE 'YES' END::varchar AS nulls_distinct FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = k.conrelid JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE k.contype NOT IN ('t', 'x')")
-COT_INFORMATION_VIEW(key_column_usage,
+COT_INFORMATION_VIEW(key_column_usage, 10,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
   "table_schema, c.relname AS table_name, a.attname AS column_name, u.place::int AS "
@@ -71,7 +72,7 @@ COT_INFORMATION_VIEW(key_column_usage,
   "ON c.oid = k.conrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace CROSS JOIN "
   "LATERAL unnest(k.conkey) WITH ORDINALITY AS u(number, place) JOIN pg_catalog.pg_attribute "
   "a ON a.attrelid = k.conrelid AND a.attnum = u.number WHERE k.contype IN ('p', 'u', 'f')")
-COT_INFORMATION_VIEW(referential_constraints,
+COT_INFORMATION_VIEW(referential_constraints, 10,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS unique_constraint_catalog, pn.nspname "
   "AS unique_constraint_schema, pk.conname AS unique_constraint_name, "
@@ -84,7 +85,7 @@ COT_INFORMATION_VIEW(referential_constraints,
   "JOIN pg_catalog.pg_constraint pk ON pk.conrelid = k.confrelid AND pk.contype IN ('p', "
   "'u') AND pk.conkey = k.confkey LEFT JOIN pg_catalog.pg_namespace pn ON pn.oid = "
   "pk.connamespace WHERE k.contype = 'f'")
-COT_INFORMATION_VIEW(sequences,
+COT_INFORMATION_VIEW(sequences, 10,
   "SELECT current_database() AS sequence_catalog, n.nspname AS sequence_schema, c.relname AS "
   "sequence_name, format_type(seqtypid, NULL)::varchar AS data_type, "
   "CASE seqtypid WHEN 21 THEN 16 WHEN "
@@ -96,7 +97,7 @@ COT_INFORMATION_VIEW(sequences,
   "seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid NOT IN "
   "(SELECT to_regclass(pg_get_serial_sequence(attrelid::regclass::text, attname::text))::oid "
   "FROM pg_catalog.pg_attribute WHERE attidentity IN ('a', 'd'))")
-COT_INFORMATION_VIEW(constraint_column_usage,
+COT_INFORMATION_VIEW(constraint_column_usage, 10,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name, current_database() AS constraint_catalog, o.nspname "
   "AS constraint_schema, k.conname AS constraint_name FROM pg_catalog.pg_constraint k JOIN "
@@ -105,18 +106,18 @@ COT_INFORMATION_VIEW(constraint_column_usage,
   "n ON n.oid = c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND "
   "a.attnum = ANY (CASE k.contype WHEN 'f' THEN k.confkey ELSE k.conkey END) WHERE "
   "k.contype <> 'x'")
-COT_INFORMATION_VIEW(check_constraints,
+COT_INFORMATION_VIEW(check_constraints, 10,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, k.conname "
   "AS constraint_name, substr(pg_get_constraintdef(k.oid), 7)::varchar AS check_clause FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace n ON n.oid = k.connamespace WHERE "
   "k.contype = 'c'")
-COT_INFORMATION_VIEW(domain_constraints,
+COT_INFORMATION_VIEW(domain_constraints, 11,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, k.conname "
   "AS constraint_name, current_database() AS domain_catalog, n.nspname AS domain_schema, "
   "t.typname AS domain_name, 'NO'::varchar AS is_deferrable, 'NO'::varchar AS "
   "initially_deferred FROM pg_catalog.pg_type t JOIN pg_catalog.pg_namespace n ON n.oid = "
   "t.typnamespace JOIN pg_catalog.pg_constraint k ON k.contypid = t.oid")
-COT_INFORMATION_VIEW(column_domain_usage,
+COT_INFORMATION_VIEW(column_domain_usage, 11,
   "SELECT current_database() AS domain_catalog, n.nspname AS domain_schema, t.typname AS "
   "domain_name, current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name FROM pg_catalog.pg_type t JOIN pg_catalog.pg_namespace "
@@ -124,7 +125,7 @@ COT_INFORMATION_VIEW(column_domain_usage,
   "pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace o ON o.oid = "
   "c.relnamespace WHERE t.typtype = 'd' AND c.relkind IN ('r', 'v', 'p') AND a.attnum > 0 AND "
   "NOT a.attisdropped")
-COT_INFORMATION_VIEW(routine_routine_usage,
+COT_INFORMATION_VIEW(routine_routine_usage, 11,
   "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
   "un.nspname AS routine_schema, (u.proname || '_' || u.oid)::name AS routine_name FROM "
@@ -132,7 +133,7 @@ COT_INFORMATION_VIEW(routine_routine_usage,
   "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_proc u ON "
   "u.oid = d.refobjid AND d.refclassid = 1255 JOIN pg_catalog.pg_namespace un ON un.oid = "
   "u.pronamespace WHERE p.prokind IN ('f', 'p') AND u.prokind IN ('f', 'p')")
-COT_INFORMATION_VIEW(routine_table_usage,
+COT_INFORMATION_VIEW(routine_table_usage, 11,
   "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
   "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS table_catalog, "
@@ -141,7 +142,7 @@ COT_INFORMATION_VIEW(routine_table_usage,
   "p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON c.oid = d.refobjid AND d.refclassid ="
   " 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = c.relnamespace WHERE c.relkind IN ('r', 'v',"
   " 'p')")
-COT_INFORMATION_VIEW(routine_column_usage,
+COT_INFORMATION_VIEW(routine_column_usage, 11,
   "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
   "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS table_catalog, "
@@ -151,7 +152,7 @@ COT_INFORMATION_VIEW(routine_column_usage,
   "c.oid = d.refobjid AND d.refclassid = 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = "
   "c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = "
   "d.refobjsubid WHERE c.relkind IN ('r', 'v', 'p')")
-COT_INFORMATION_VIEW(routine_sequence_usage,
+COT_INFORMATION_VIEW(routine_sequence_usage, 11,
   "SELECT DISTINCT current_database() AS specific_catalog, n.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, "
   "n.nspname AS routine_schema, p.proname AS routine_name, current_database() AS "
@@ -160,36 +161,36 @@ COT_INFORMATION_VIEW(routine_sequence_usage,
   "pg_catalog.pg_depend d ON d.objid = p.oid AND d.classid = 1255 JOIN pg_catalog.pg_class c ON "
   "c.oid = d.refobjid AND d.refclassid = 1259 JOIN pg_catalog.pg_namespace cn ON cn.oid = "
   "c.relnamespace WHERE c.relkind = 'S'")
-COT_INFORMATION_VIEW(information_schema_catalog_name,
+COT_INFORMATION_VIEW(information_schema_catalog_name, 11,
   "SELECT current_database() AS catalog_name")
-COT_INFORMATION_VIEW(character_sets,
+COT_INFORMATION_VIEW(character_sets, 11,
   "SELECT NULL::name AS character_set_catalog, NULL::name AS character_set_schema, "
   "'UTF8'::name AS character_set_name, 'UCS'::name AS character_repertoire, 'UTF8'::name AS "
   "form_of_use, current_database() AS default_collate_catalog, NULL::name AS "
   "default_collate_schema, NULL::name AS default_collate_name")
-COT_INFORMATION_VIEW(collations,
+COT_INFORMATION_VIEW(collations, 11,
   "SELECT current_database() AS collation_catalog, n.nspname AS collation_schema, c.collname "
   "AS collation_name, 'NO PAD'::varchar AS pad_attribute FROM pg_catalog.pg_collation c JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.collnamespace")
-COT_INFORMATION_VIEW(collation_character_set_applicability,
+COT_INFORMATION_VIEW(collation_character_set_applicability, 11,
   "SELECT current_database() AS collation_catalog, n.nspname AS collation_schema, c.collname "
   "AS collation_name, NULL::name AS character_set_catalog, NULL::name AS "
   "character_set_schema, 'UTF8'::name AS character_set_name FROM pg_catalog.pg_collation c "
   "JOIN pg_catalog.pg_namespace n ON n.oid = c.collnamespace")
-COT_INFORMATION_VIEW(column_udt_usage,
+COT_INFORMATION_VIEW(column_udt_usage, 11,
   "SELECT udt_catalog, udt_schema, udt_name, table_catalog, table_schema, table_name, "
   "column_name FROM information_schema.columns")
-COT_INFORMATION_VIEW(domain_udt_usage,
+COT_INFORMATION_VIEW(domain_udt_usage, 11,
   "SELECT udt_catalog, udt_schema, udt_name, domain_catalog, domain_schema, domain_name FROM "
   "information_schema.domains")
-COT_INFORMATION_VIEW(constraint_table_usage,
+COT_INFORMATION_VIEW(constraint_table_usage, 11,
   "SELECT current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
   "table_name, current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name FROM pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace "
   "n ON n.oid = k.connamespace JOIN pg_catalog.pg_class c ON c.oid = CASE k.contype WHEN 'f' "
   "THEN k.confrelid ELSE k.conrelid END JOIN pg_catalog.pg_namespace o ON o.oid = "
   "c.relnamespace WHERE k.contype IN ('f', 'p', 'u')")
-COT_INFORMATION_VIEW(view_table_usage,
+COT_INFORMATION_VIEW(view_table_usage, 11,
   "SELECT DISTINCT current_database() AS view_catalog, n.nspname AS view_schema, v.relname AS "
   "view_name, current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
   "table_name FROM pg_catalog.pg_class v JOIN pg_catalog.pg_namespace n ON n.oid = "
@@ -198,7 +199,7 @@ COT_INFORMATION_VIEW(view_table_usage,
   "ON d.refclassid = 1259 AND c.oid = d.refobjid AND c.oid <> v.oid JOIN "
   "pg_catalog.pg_namespace o ON o.oid = c.relnamespace WHERE v.relkind = 'v' AND c.relkind IN "
   "('r', 'v', 'p')")
-COT_INFORMATION_VIEW(view_column_usage,
+COT_INFORMATION_VIEW(view_column_usage, 11,
   "SELECT DISTINCT current_database() AS view_catalog, n.nspname AS view_schema, v.relname AS "
   "view_name, current_database() AS table_catalog, o.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name FROM pg_catalog.pg_class v JOIN "
@@ -208,7 +209,7 @@ COT_INFORMATION_VIEW(view_column_usage,
   "v.oid JOIN pg_catalog.pg_namespace o ON o.oid = c.relnamespace JOIN "
   "pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum = d.refobjsubid WHERE "
   "v.relkind = 'v' AND c.relkind IN ('r', 'v', 'p')")
-COT_INFORMATION_VIEW(view_routine_usage,
+COT_INFORMATION_VIEW(view_routine_usage, 11,
   "SELECT DISTINCT current_database() AS table_catalog, n.nspname AS table_schema, v.relname "
   "AS table_name, current_database() AS specific_catalog, o.nspname AS specific_schema, "
   "(p.proname || '_' || p.oid)::name AS specific_name FROM pg_catalog.pg_class v JOIN "
@@ -217,16 +218,16 @@ COT_INFORMATION_VIEW(view_routine_usage,
   "JOIN pg_catalog.pg_proc p ON d.refclassid = 1255 AND p.oid = d.refobjid JOIN "
   "pg_catalog.pg_namespace o ON o.oid = p.pronamespace WHERE v.relkind = 'v'")
 // There are no foreign tables.
-COT_INFORMATION_VIEW(foreign_data_wrappers,
+COT_INFORMATION_VIEW(foreign_data_wrappers, 11,
   "SELECT NULL::name AS foreign_data_wrapper_catalog, NULL::name AS "
   "foreign_data_wrapper_name, NULL::name AS authorization_identifier, NULL::varchar AS "
   "library_name, NULL::varchar AS foreign_data_wrapper_language WHERE false")
-COT_INFORMATION_VIEW(foreign_servers,
+COT_INFORMATION_VIEW(foreign_servers, 11,
   "SELECT NULL::name AS foreign_server_catalog, NULL::name AS foreign_server_name, NULL::name "
   "AS foreign_data_wrapper_catalog, NULL::name AS foreign_data_wrapper_name, NULL::varchar AS "
   "foreign_server_type, NULL::varchar AS foreign_server_version, NULL::name AS "
   "authorization_identifier WHERE false")
-COT_INFORMATION_VIEW(foreign_tables,
+COT_INFORMATION_VIEW(foreign_tables, 11,
   "SELECT NULL::name AS foreign_table_catalog, NULL::name AS foreign_table_schema, NULL::name "
   "AS foreign_table_name, NULL::name AS foreign_server_catalog, NULL::name AS "
   "foreign_server_name WHERE false")

@@ -39,7 +39,7 @@
   "NULL::int AS maximum_cardinality, "
 #define COT_COLUMN_MODIFIER "coalesce(d0.typtypmod, a.atttypmod)"
 
-COT_INFORMATION_VIEW(columns,
+COT_INFORMATION_VIEW(columns, 10,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name, a.attnum::int AS ordinal_position, CASE WHEN "
   "a.attgenerated = 's' THEN NULL ELSE pg_get_expr(d.adbin, d.adrelid) END AS column_default, "
@@ -70,7 +70,7 @@ COT_INFORMATION_VIEW(columns,
   "JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace LEFT JOIN pg_catalog.pg_attrdef "
   "d ON d.adrelid = a.attrelid AND d.adnum = a.attnum "
   "WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')")
-COT_INFORMATION_VIEW(attributes,
+COT_INFORMATION_VIEW(attributes, 11,
   "SELECT current_database() AS udt_catalog, n.nspname AS udt_schema, c.relname AS udt_name, "
   "a.attname AS attribute_name, a.attnum::int AS ordinal_position, NULL::varchar AS "
   "attribute_default, CASE WHEN t.typnotnull THEN 'NO' ELSE 'YES' END::varchar AS "
@@ -85,7 +85,7 @@ COT_INFORMATION_VIEW(attributes,
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_type t ON t.oid = "
   "a.atttypid JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace "
   "WHERE c.relkind = 'c' AND a.attnum > 0 AND NOT a.attisdropped")
-COT_INFORMATION_VIEW(domains,
+COT_INFORMATION_VIEW(domains, 11,
   "SELECT current_database() AS domain_catalog, n.nspname AS domain_schema, d.typname AS "
   "domain_name, "
   COT_DATA_TYPE COT_LENGTHS("d.typtypmod")
@@ -97,7 +97,7 @@ COT_INFORMATION_VIEW(domains,
   "n.oid = d.typnamespace JOIN pg_catalog.pg_type t ON t.oid = d.typbasetype JOIN "
   "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace "
   "WHERE d.typtype = 'd'")
-COT_INFORMATION_VIEW(user_defined_types,
+COT_INFORMATION_VIEW(user_defined_types, 11,
   "SELECT current_database() AS user_defined_type_catalog, n.nspname AS "
   "user_defined_type_schema, c.relname AS user_defined_type_name, 'STRUCTURED'::varchar AS "
   "user_defined_type_category, 'YES'::varchar AS is_instantiable, NULL::varchar AS is_final, "
@@ -108,7 +108,7 @@ COT_INFORMATION_VIEW(user_defined_types,
   "NULL::name AS source_dtd_identifier, NULL::name AS ref_dtd_identifier FROM "
   "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
   "c.relkind = 'c'")
-COT_INFORMATION_VIEW(routines,
+COT_INFORMATION_VIEW(routines, 11,
   "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || "
   "'_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, n.nspname AS "
   "routine_schema, p.proname AS routine_name, CASE p.prokind WHEN 'f' THEN 'FUNCTION' WHEN "
@@ -148,7 +148,7 @@ COT_INFORMATION_VIEW(routines,
   "pg_catalog.pg_language l ON l.oid = p.prolang LEFT JOIN (pg_catalog.pg_type t JOIN "
   "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace) ON t.oid = p.prorettype AND "
   "p.prokind <> 'p'")
-COT_INFORMATION_VIEW(parameters,
+COT_INFORMATION_VIEW(parameters, 11,
   "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || "
   "'_' || p.oid)::name AS specific_name, a.at::int AS ordinal_position, CASE "
   "p.proargmodes[a.at] WHEN 'o' THEN 'OUT' WHEN 't' THEN 'OUT' WHEN 'b' THEN 'INOUT' ELSE "
@@ -162,7 +162,7 @@ COT_INFORMATION_VIEW(parameters,
   "p.pronamespace CROSS JOIN unnest(COALESCE(p.proallargtypes, p.proargtypes::oid[])) WITH "
   "ORDINALITY a(type, at) JOIN pg_catalog.pg_type t ON t.oid = a.type JOIN "
   "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace")
-COT_INFORMATION_VIEW(element_types,
+COT_INFORMATION_VIEW(element_types, 11,
   "SELECT current_database() AS object_catalog, n.nspname AS object_schema, x.name AS "
   "object_name, x.kind::varchar AS object_type, x.at::text::name AS "
   "collection_type_identifier, "

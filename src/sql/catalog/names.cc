@@ -274,7 +274,7 @@ Oid CatalogNames::FindRelation(const std::vector<std::string>& name) const {
   Oid newer = 0;  // a system table that must not hide an older relation of a user
   for (const Oid schema : schemas) {
     if (const TablePtr table = catalog_->Find(schema, name.back())) {
-      if (!IsSystemTableOfVersion11(*table)) return table->oid();
+      if (SinceOfRelation(*table) <= kSinceBase) return table->oid();
       newer = table->oid();
     }
     if (const auto found = catalog_->FindIndex(schema, name.back()); found.index != nullptr) {

@@ -20,6 +20,7 @@ struct SessionFunction {
   };
 
   std::string_view name;
+  Since since = kSinceDefault;
   std::vector<Oid> arguments;  ///< 0: any type
   Oid result;
   bool strict = true;
@@ -40,9 +41,5 @@ struct SessionFunction {
 std::span<const SessionFunction* const> AllSessionFunctions();
 
 std::span<const SessionFunction* const> SessionFunctionsNamed(std::string_view name);
-
-/// Whether nodes of format version 10 lack it, so that no stored definition may call it before the
-/// upgrade.
-bool IsFunctionOfVersion11(const SessionFunction& function);
 
 }  // namespace coterie::sql

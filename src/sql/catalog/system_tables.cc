@@ -13,17 +13,14 @@ namespace {
 struct SystemTable {
   std::string_view name;
   Oid oid;
+  Since since;
   std::string_view columns;
 };
 constexpr SystemTable kTables[] = {
-#define COT_SYSTEM_TABLE(name, oid, columns) {#name, oid, columns},
-#include "sql/catalog/system_tables.inc"
-#undef COT_SYSTEM_TABLE
-};
-constexpr SystemTable kTablesOfVersion11[] = {
-#define COT_SYSTEM_TABLE(name, oid, columns) {#name, oid, columns},
+#define COT_SYSTEM_TABLE(name, oid, since, columns) {#name, oid, since, columns},
 #include "sql/catalog/more_system_tables.inc"
 #include "sql/catalog/statistics_views.inc"
+#include "sql/catalog/system_tables.inc"
 #undef COT_SYSTEM_TABLE
 };
 
@@ -59,12 +56,32 @@ TablePtr Make(const SystemTable& table) {
 
 struct InformationView {
   std::string_view name;
+  Since since;
   std::string_view query;
 };
 constexpr InformationView kViews[] = {
-#define COT_INFORMATION_VIEW(name, query) {#name, query},
+#define COT_INFORMATION_VIEW(name, since, query) {#name, since, query},
 #include "sql/catalog/information_schema.inc"
 #undef COT_INFORMATION_VIEW
+};
+
+/// Columns that are newer than their relations.
+struct AddedSystemColumns {
+  std::string_view relation;
+  std::string_view prefix;
+  Since since;
+};
+constexpr AddedSystemColumns kAddedSystemColumns[] = {
+    {"columns", "character_octet_length", 11},   {"columns", "character_set_", 11},
+    {"columns", "collation_catalog", 11},        {"columns", "collation_schema", 11},
+    {"columns", "domain_catalog", 11},           {"columns", "domain_schema", 11},
+    {"columns", "dtd_identifier", 11},           {"columns", "identity_cycle", 11},
+    {"columns", "identity_increment", 11},       {"columns", "identity_m", 11},
+    {"columns", "identity_start", 11},           {"columns", "interval_", 11},
+    {"columns", "maximum_cardinality", 11},      {"columns", "scope_", 11},
+    {"pg_statio_all_tables", "heap_blks_", 11},  {"pg_statio_all_tables", "idx_blks_", 11},
+    {"pg_statio_all_tables", "tidx_blks_", 11},  {"pg_statio_all_tables", "toast_blks_", 11},
+    {"table_constraints", "nulls_distinct", 11}, {"views", "is_trigger_", 11},
 };
 
 }  // namespace
@@ -88,45 +105,30 @@ const std::map<std::string, TablePtr, std::less<>>& InformationViews() {
   return kAll;
 }
 
-bool IsSystemTableOfVersion11(const Table& table) {
-  if (table.stored.schema() == kInformationSchema) {
-    constexpr std::string_view kOlder[] = {"check_constraints",
-                                           "columns",
-                                           "constraint_column_usage",
-                                           "key_column_usage",
-                                           "referential_constraints",
-                                           "schemata",
-                                           "sequences",
-                                           "table_constraints",
-                                           "tables",
-                                           "views"};
-    return std::ranges::count(kOlder, table.name()) == 0;
-  }
-  return table.stored.schema() == kPgCatalog &&
-         std::ranges::count(kTablesOfVersion11, table.oid(), &SystemTable::oid) > 0;
-}
-
-bool IsSystemColumnOfVersion11(const Table& view, std::string_view column) {
-  if (view.name() == "pg_statio_all_tables") return column.contains("_blks_");
-  if (view.name() == "views") return column.starts_with("is_trigger_");
-  if (view.name() == "table_constraints") return column == "nulls_distinct";
-  constexpr std::string_view kAdded[] = {
-      "character_octet_length", "character_set_", "collation_catalog", "collation_schema",
-      "domain_catalog",         "domain_schema",  "dtd_identifier",    "identity_cycle",
-      "identity_increment",     "identity_m",     "identity_start",    "interval_",
-      "maximum_cardinality",    "scope_"};
-  const auto is_it = [column](std::string_view prefix) { return column.starts_with(prefix); };
-  return view.name() == "columns" && std::ranges::any_of(kAdded, is_it);
-}
-
 const std::map<std::string, TablePtr, std::less<>>& SystemTables() {
   static const std::map<std::string, TablePtr, std::less<>> kAll = [] {
     std::map<std::string, TablePtr, std::less<>> all;
     for (const SystemTable& table : kTables) all.emplace(table.name, Make(table));
-    for (const SystemTable& table : kTablesOfVersion11) all.emplace(table.name, Make(table));
     return all;
   }();
   return kAll;
+}
+
+Since SinceOfRelation(const Table& table) {
+  if (table.stored.schema() == kInformationSchema) {
+    const auto* const view = std::ranges::find(kViews, table.name(), &InformationView::name);
+    return view != std::end(kViews) ? view->since : kSinceDefault;
+  }
+  if (table.stored.schema() != kPgCatalog) return kSinceBase;
+  const auto* const row = std::ranges::find(kTables, table.oid(), &SystemTable::oid);
+  return row != std::end(kTables) ? row->since : kSinceBase;
+}
+
+Since SinceOfColumn(const Table& relation, std::string_view column) {
+  for (const AddedSystemColumns& added : kAddedSystemColumns) {
+    if (added.relation == relation.name() && column.starts_with(added.prefix)) return added.since;
+  }
+  return kSinceBase;
 }
 
 }  // namespace coterie::sql

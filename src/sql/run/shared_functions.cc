@@ -103,24 +103,30 @@ Task<SqlResult<Datum>> CallRedis(Row arguments, Execution* x) {
 std::span<const SessionFunction> SharedFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> kAll = [] {
-    std::vector<SessionFunction> all = {
-        {.name = "pg_advisory_unlock_all", .arguments = {}, .result = kVoid, .ask = GiveLocks},
-        {.name = "redis",
-         .arguments = std::vector<Oid>(kRedisWordsMax, 0),
-         .result = kText,
-         .strict = false,
-         .defaults = kRedisWordsMax - 1,
-         .on_keys = true,
-         .ask = CallRedis},
-        {.name = "pg_notify",
-         .arguments = {kText, kText},
-         .result = kVoid,
-         .strict = false,
-         .call = TellChannel},
-        {.name = "pg_notification_queue_usage",
-         .arguments = {},
-         .result = kFloat8,
-         .call = UsageOfChannels}};
+    std::vector<SessionFunction> all = {{.name = "pg_advisory_unlock_all",
+                                         .since = 10,
+                                         .arguments = {},
+                                         .result = kVoid,
+                                         .ask = GiveLocks},
+                                        {.name = "redis",
+                                         .since = 10,
+                                         .arguments = std::vector<Oid>(kRedisWordsMax, 0),
+                                         .result = kText,
+                                         .strict = false,
+                                         .defaults = kRedisWordsMax - 1,
+                                         .on_keys = true,
+                                         .ask = CallRedis},
+                                        {.name = "pg_notify",
+                                         .since = 10,
+                                         .arguments = {kText, kText},
+                                         .result = kVoid,
+                                         .strict = false,
+                                         .call = TellChannel},
+                                        {.name = "pg_notification_queue_usage",
+                                         .since = 10,
+                                         .arguments = {},
+                                         .result = kFloat8,
+                                         .call = UsageOfChannels}};
     const std::pair<std::string_view, decltype(SessionFunction::ask)> locks[] = {
         {"pg_advisory_lock", TakeLock<false, false, true>},
         {"pg_advisory_lock_shared", TakeLock<true, false, true>},
@@ -134,8 +140,10 @@ std::span<const SessionFunction> SharedFunctions() {
         {"pg_advisory_unlock_shared", GiveLock<true>}};
     for (const auto& [name, ask] : locks) {
       const Oid result = name.starts_with("pg_try") || name.contains("unlock") ? kBool : kVoid;
-      all.push_back({.name = name, .arguments = {kInt8}, .result = result, .ask = ask});
-      all.push_back({.name = name, .arguments = {kInt4, kInt4}, .result = result, .ask = ask});
+      all.push_back(
+          {.name = name, .since = 10, .arguments = {kInt8}, .result = result, .ask = ask});
+      all.push_back(
+          {.name = name, .since = 10, .arguments = {kInt4, kInt4}, .result = result, .ask = ask});
     }
     return all;
   }();

@@ -232,7 +232,7 @@ TablePtr SessionState::FindTable(std::string_view schema, std::string_view name,
     if (oid == kTemporary && !own) continue;
     TablePtr table = catalog->Find(oid, name);
     if (table == nullptr) continue;
-    if (!IsSystemTableOfVersion11(*table)) return table;
+    if (SinceOfRelation(*table) <= kSinceBase) return table;
     newer = std::move(table);
   }
   return newer;

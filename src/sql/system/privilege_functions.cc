@@ -250,11 +250,12 @@ SqlResult<Datum> Inquire(std::span<const Datum> arguments, Execution& x) {
 }
 
 template <SqlResult<Datum> (*kAnswer)(const Inquiry&), std::size_t kObjects = 1>
-void AddInquiry(std::string_view name, std::vector<SessionFunction>* all) {
+void AddInquiry(std::string_view name, Since since, std::vector<SessionFunction>* all) {
   for (const std::size_t users : {0, 1}) {
     std::vector<Oid> arguments(users + kObjects, 0);
     arguments.push_back(type_oid::kText);
     all->push_back({.name = name,
+                    .since = since,
                     .arguments = std::move(arguments),
                     .result = type_oid::kBool,
                     .call = Inquire<kAnswer, kObjects>});
@@ -305,19 +306,19 @@ SqlResult<Datum> AclDefault(std::span<const Datum> arguments, Execution& x) {
 }
 
 void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
-  AddInquiry<HasTablePrivilege>("has_table_privilege", all);
-  AddInquiry<HasColumnPrivilege>("has_any_column_privilege", all);
-  AddInquiry<HasColumnPrivilege, 2>("has_column_privilege", all);
-  AddInquiry<HasSequencePrivilege>("has_sequence_privilege", all);
-  AddInquiry<HasSchemaPrivilege>("has_schema_privilege", all);
-  AddInquiry<HasFunctionPrivilege>("has_function_privilege", all);
-  AddInquiry<HasTypePrivilege>("has_type_privilege", all);
-  AddInquiry<HasLanguagePrivilege>("has_language_privilege", all);
-  AddInquiry<HasDatabasePrivilege>("has_database_privilege", all);
-  AddInquiry<HasTablespacePrivilege>("has_tablespace_privilege", all);
-  AddInquiry<HasForeignPrivilege<true>>("has_server_privilege", all);
-  AddInquiry<HasForeignPrivilege<false>>("has_foreign_data_wrapper_privilege", all);
-  AddInquiry<HasRole>("pg_has_role", all);
+  AddInquiry<HasTablePrivilege>("has_table_privilege", 10, all);
+  AddInquiry<HasColumnPrivilege>("has_any_column_privilege", 10, all);
+  AddInquiry<HasColumnPrivilege, 2>("has_column_privilege", 10, all);
+  AddInquiry<HasSequencePrivilege>("has_sequence_privilege", 10, all);
+  AddInquiry<HasSchemaPrivilege>("has_schema_privilege", 10, all);
+  AddInquiry<HasFunctionPrivilege>("has_function_privilege", 11, all);
+  AddInquiry<HasTypePrivilege>("has_type_privilege", 11, all);
+  AddInquiry<HasLanguagePrivilege>("has_language_privilege", 11, all);
+  AddInquiry<HasDatabasePrivilege>("has_database_privilege", 10, all);
+  AddInquiry<HasTablespacePrivilege>("has_tablespace_privilege", 11, all);
+  AddInquiry<HasForeignPrivilege<true>>("has_server_privilege", 11, all);
+  AddInquiry<HasForeignPrivilege<false>>("has_foreign_data_wrapper_privilege", 11, all);
+  AddInquiry<HasRole>("pg_has_role", 10, all);
   all->push_back({.name = "row_security_active",
                   .arguments = {0},
                   .result = type_oid::kBool,
@@ -328,13 +329,20 @@ void AddPrivilegeFunctions(std::vector<SessionFunction>* all) {
 
 std::span<const SessionFunction> PrivilegeCatalogFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> functions = {
-      {.name = "pg_get_userbyid", .arguments = {kOid}, .result = kName, .call = UserById},
-      {.name = "acldefault", .arguments = {kChar, kOid}, .result = kTextArray, .call = AclDefault},
-      {.name = "makeaclitem",
-       .arguments = {kOid, kOid, kText, kBool},
-       .result = kText,
-       .call = MakeAclItemText}};
+  static const std::vector<SessionFunction> functions = {{.name = "pg_get_userbyid",
+                                                          .since = 10,
+                                                          .arguments = {kOid},
+                                                          .result = kName,
+                                                          .call = UserById},
+                                                         {.name = "acldefault",
+                                                          .since = 10,
+                                                          .arguments = {kChar, kOid},
+                                                          .result = kTextArray,
+                                                          .call = AclDefault},
+                                                         {.name = "makeaclitem",
+                                                          .arguments = {kOid, kOid, kText, kBool},
+                                                          .result = kText,
+                                                          .call = MakeAclItemText}};
   return functions;
 }
 

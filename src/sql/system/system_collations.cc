@@ -95,6 +95,7 @@ std::span<const SessionFunction> CollationFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> functions = {
       {.name = "pg_collation_is_visible",
+       .since = 10,
        .arguments = {kOid},
        .result = kBool,
        .call = IsCollationVisible},

@@ -134,6 +134,7 @@ std::span<const SystemRowSource> ExtensionRowSources() {
 
 std::span<const SessionFunction> ExtensionCatalogFunctions() {
   static const std::vector<SessionFunction> all = {{.name = "pg_operator_is_visible",
+                                                    .since = 10,
                                                     .arguments = {type_oid::kOid},
                                                     .result = type_oid::kBool,
                                                     .call = IsOperatorVisible}};

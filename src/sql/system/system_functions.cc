@@ -311,7 +311,8 @@ std::span<const SessionFunction> RoutineCatalogFunctions() {
   using type_oid::kOid;
   using type_oid::kText;
   const auto text_of = [](std::string_view name, decltype(SessionFunction::call) call) {
-    return SessionFunction{.name = name, .arguments = {kOid}, .result = kText, .call = call};
+    return SessionFunction{
+        .name = name, .since = 10, .arguments = {kOid}, .result = kText, .call = call};
   };
   static const std::vector<SessionFunction> all = {
       text_of("pg_get_function_arguments", RoutineArguments<true>),

@@ -158,10 +158,12 @@ std::span<const SessionFunction> IndexCatalogFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> all = {
       {.name = "pg_opclass_is_visible",
+       .since = 10,
        .arguments = {kOid},
        .result = kBool,
        .call = IsClassVisibleBy<&OperatorClass::oid>},
       {.name = "pg_opfamily_is_visible",
+       .since = 10,
        .arguments = {kOid},
        .result = kBool,
        .call = IsClassVisibleBy<&OperatorClass::family>},

@@ -90,6 +90,7 @@ std::span<const SystemRowSource> TableRowSources() {
 std::span<const SessionFunction> TableCatalogFunctions() {
   using namespace type_oid;
   static const std::vector<SessionFunction> functions = {{.name = "pg_get_partkeydef",
+                                                          .since = 10,
                                                           .arguments = {kOid},
                                                           .result = kText,
                                                           .call = PartitionKeyDefinition},
@@ -98,6 +99,7 @@ std::span<const SessionFunction> TableCatalogFunctions() {
                                                           .result = kText,
                                                           .call = PartitionConstraintDefinition},
                                                          {.name = "pg_partition_root",
+                                                          .since = 10,
                                                           .arguments = {kRegclass},
                                                           .result = kRegclass,
                                                           .call = PartitionRoot}};

@@ -104,6 +104,7 @@ std::span<const SystemRowSource> StoredSettingRowSources() {
 
 std::span<const SessionFunction> StoredSettingFunctions() {
   static const std::vector<SessionFunction> all = {{.name = "shobj_description",
+                                                    .since = 10,
                                                     .arguments = {type_oid::kOid, type_oid::kName},
                                                     .result = type_oid::kText,
                                                     .call = SharedComment},

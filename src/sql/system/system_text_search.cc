@@ -133,8 +133,11 @@ std::span<const SystemRowSource> SearchRowSources() {
 std::span<const SessionFunction> SearchCatalogFunctions() {
   using enum ObjectKind;
   const auto of_oid = [](std::string_view name, decltype(SessionFunction::call) call) {
-    return SessionFunction{
-        .name = name, .arguments = {type_oid::kOid}, .result = type_oid::kBool, .call = call};
+    return SessionFunction{.name = name,
+                           .since = 10,
+                           .arguments = {type_oid::kOid},
+                           .result = type_oid::kBool,
+                           .call = call};
   };
   static const SessionFunction all[] = {
       of_oid("pg_ts_config_is_visible", CallIsSearchObjectVisible<kConfiguration>),

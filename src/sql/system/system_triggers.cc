@@ -185,6 +185,7 @@ std::span<const SystemRowSource> TriggerRowSources() {
 std::span<const SessionFunction> TriggerCatalogFunctions() {
   static const std::vector<SessionFunction> functions = {
       {.name = "pg_get_triggerdef",
+       .since = 10,
        .arguments = {type_oid::kOid, type_oid::kBool},
        .result = type_oid::kText,
        .defaults = 1,

@@ -10,6 +10,7 @@ import json
 import re
 import subprocess
 import sys
+from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
@@ -111,18 +112,27 @@ def write(name: str, rows: list[str]) -> None:
     print(f"{name}.inc: {len(rows)} rows")
 
 
+def versions(name: str) -> defaultdict[int, int]:
+    """The `since` column of a table by OID. A row that it lacks gets the newest format version."""
+    newest = int(re.findall(r"kNewestVersion = (\d+)", (HERE / "../../node/host/config.h").read_text())[0])
+    text = "".join(path.read_text() for path in HERE.glob(f"{name}*.inc"))
+    return defaultdict(lambda: newest, {int(oid): int(since) for oid, since in re.findall(r"^COT_\w+\((\d+), (\d+),", text, re.M)})
+
+
 def in_order(rows: list[Row], name: str) -> list[Row]:
     return sorted(rows, key=lambda row: (row[name], row["oid"]))
 
 
 def types() -> set[int]:
     methods = implementations("COT_SQL_TYPE")
+    since = versions("types")
     named = [row for row in FACTS["types"] if row["typname"] in TYPES or row["typname"] in methods]
     known = {oid for row in named for oid in (row["oid"], row["typarray"]) if oid}
     rows = [row for row in FACTS["types"] if row["oid"] in known]
-    write("types", [line("COT_TYPE", row["oid"], row["typname"], row["sql"], row["typlen"], letter(row["typcategory"]),
-                         row["typispreferred"], row["typelem"], row["typarray"], letter(row["typtype"]),
-                         letter(row["typalign"]), letter(row["typstorage"]), row["typcollation"]) for row in rows])
+    write("types", [line("COT_TYPE", row["oid"], since[row["oid"]], row["typname"], row["sql"], row["typlen"],
+                         letter(row["typcategory"]), row["typispreferred"], row["typelem"], row["typarray"],
+                         letter(row["typtype"]), letter(row["typalign"]), letter(row["typstorage"]), row["typcollation"])
+                    for row in rows])
     write("type_methods", [line("COT_TYPE_METHODS", row["oid"], Name(methods.pop(row["typname"])))
                            for row in rows if row["typname"] in methods])
     PROBLEMS.extend(f"PostgreSQL has no type {name}" for name in methods)
@@ -144,6 +154,7 @@ def parameters(row: Row) -> list[str]:
 
 def functions(known: set[int]) -> set[int]:
     here = implementations("COT_SQL")
+    since = versions("functions")
     rows, used = [], set()
     for row in in_order(FACTS["functions"], "proname"):
         keys = [str(row["oid"]), row["signature"], *([row["prosrc"]] if row["prolang"] != 14 else [])]
@@ -155,8 +166,8 @@ def functions(known: set[int]) -> set[int]:
             traits = row["provolatile"] + "s" * row["proisstrict"] + "v" * row["variadic"] + "r" * row["proretset"]
             rows.append(row | {"call": Name(here[key]), "traits": traits + str(row["pronargdefaults"] or "")})
     PROBLEMS.extend(f"PostgreSQL has no function {key} ({here[key]})" for key in sorted(set(here) - used))
-    write("functions", [line("COT_FUNCTION", row["oid"], row["proname"], row["prorettype"], row["traits"], row["call"],
-                             *row["proargtypes"]) for row in rows])
+    write("functions", [line("COT_FUNCTION", row["oid"], since[row["oid"]], row["proname"], row["prorettype"],
+                             row["traits"], row["call"], *row["proargtypes"]) for row in rows])
     order = sorted(range(len(rows)), key=lambda i: rows[i]["oid"])
     write("function_order", [", ".join(map(str, order[i:i + 16])) + "," for i in range(0, len(order), 16)])
     write("function_parameters", [text for i in order for text in parameters(rows[i])])
@@ -180,11 +191,13 @@ def casts(known: set[int], present: set[int]) -> None:
 
 def aggregates(known: set[int]) -> None:
     here = implementations("COT_SQL_AGGREGATE")
+    since = versions("aggregates")
     rows = []
     for row in in_order(FACTS["functions"], "proname"):
         begin = here.pop(row["signature"], None) if row["prokind"] == "a" else None
         if begin and known.issuperset([row["prorettype"], *row["proargtypes"]]):
-            rows.append(line("COT_AGGREGATE", row["oid"], row["proname"], row["prorettype"], Name(begin), *row["proargtypes"]))
+            rows.append(line("COT_AGGREGATE", row["oid"], since[row["oid"]], row["proname"], row["prorettype"], Name(begin),
+                             *row["proargtypes"]))
     PROBLEMS.extend(f"PostgreSQL has no aggregate {signature} ({begin})" for signature, begin in here.items())
     write("aggregates", rows)
 

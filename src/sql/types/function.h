@@ -10,6 +10,7 @@
 
 #include "sql/types/datum.h"
 #include "sql/types/error.h"
+#include "sql/types/since.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -34,11 +35,11 @@ struct SearchSettings;
 /// What a function may look at beside its arguments.
 struct CallContext {
   TextStyle style{};
-  std::int64_t statement_time = 0;           ///< as timestamptz
-  std::function<std::int64_t()> clock{};     ///< clock_timestamp()
-  std::function<std::uint64_t()> random{};   ///< 64 random bits
-  std::size_t result_bytes_max = 64u << 20;  ///< repeat() and the like: 54000 beyond
-  PatternCache* patterns = nullptr;          ///< null: each call compiles its own
+  std::int64_t statement_time = 0;                 ///< as timestamptz
+  std::function<std::int64_t()> clock{};           ///< clock_timestamp()
+  std::function<std::uint64_t()> random{};         ///< 64 random bits
+  std::size_t result_bytes_max = 64u << 20;        ///< repeat() and the like: 54000 beyond
+  PatternCache* patterns = nullptr;                ///< null: each call compiles its own
   std::shared_ptr<const SearchSettings> search{};  ///< search/settings.h; null: the defaults
 };
 
@@ -58,6 +59,7 @@ struct Function {
   /// `types`: those of the arguments, as FunctionCall tells them.
   SqlResult<Datum> (*call)(std::span<const Datum> arguments, std::span<const Oid> types,
                            const CallContext& context);
+  Since since = kSinceDefault;
 };
 
 /// An aggregate's state over one group. Also fed in parts and joined.
@@ -77,6 +79,7 @@ struct Aggregate {
   Oid result;
   /// `types`: those of the arguments, as FunctionCall tells them. `context` outlives what is made.
   std::unique_ptr<Accumulator> (*begin)(std::span<const Oid> types, const CallContext& context);
+  Since since = kSinceDefault;
 };
 
 /// What a call turned out to mean. The types are those that each argument is to be turned into.

@@ -15,11 +15,11 @@ constexpr std::array<Oid, sizeof...(kTypes)> kList = {kTypes...};
 
 namespace functions {
 
-#define COT_FUNCTION(oid, name, result, traits, call, ...) \
+#define COT_FUNCTION(oid, since, name, result, traits, call, ...) \
   SqlResult<Datum> call(Arguments, Types, const CallContext&);
 #include "sql/types/functions.inc"
 #undef COT_FUNCTION
-#define COT_AGGREGATE(oid, name, result, begin, ...) \
+#define COT_AGGREGATE(oid, since, name, result, begin, ...) \
   std::unique_ptr<Accumulator> begin(Types, const CallContext&);
 #include "sql/types/aggregates.inc"
 #undef COT_AGGREGATE
@@ -30,8 +30,9 @@ namespace {
 
 /// `traits`: its volatility, 's' if it is strict, 'v' if variadic, 'r' if it gives rows, and how
 /// many arguments may be left out.
-constexpr Function RowOf(Oid oid, std::string_view name, std::span<const Oid> arguments, Oid result,
-                         std::string_view traits, decltype(Function::call) call) {
+constexpr Function RowOf(Oid oid, Since since, std::string_view name,
+                         std::span<const Oid> arguments, Oid result, std::string_view traits,
+                         decltype(Function::call) call) {
   const char last = traits.back();
   return {.oid = oid,
           .name = name,
@@ -42,25 +43,26 @@ constexpr Function RowOf(Oid oid, std::string_view name, std::span<const Oid> ar
           .strict = traits.find('s', 1) != std::string_view::npos,
           .set = traits.find('r', 1) != std::string_view::npos,
           .volatility = traits[0],
-          .call = call};
+          .call = call,
+          .since = since};
 }
 
 constexpr Function kFunctions[] = {
-#define COT_FUNCTION(oid, name, result, traits, call, ...) \
-  RowOf(oid, name, kList<__VA_ARGS__>, result, traits, functions::call),
+#define COT_FUNCTION(oid, since, name, result, traits, call, ...) \
+  RowOf(oid, since, name, kList<__VA_ARGS__>, result, traits, functions::call),
 #include "sql/types/functions.inc"
 #undef COT_FUNCTION
 };
 
 constexpr Aggregate kAggregates[] = {
-#define COT_AGGREGATE(oid, name, result, begin, ...) \
-  {oid, name, kList<__VA_ARGS__>, result, functions::begin},
+#define COT_AGGREGATE(oid, since, name, result, begin, ...) \
+  {oid, name, kList<__VA_ARGS__>, result, functions::begin, since},
 #include "sql/types/aggregates.inc"
 #undef COT_AGGREGATE
 };
 
 constexpr Operator kOperators[] = {
-#define COT_OPERATOR(oid, name, left, right, result, function) \
+#define COT_OPERATOR(oid, since, name, left, right, result, function) \
   {oid, name, left, right, result, function},
 #include "sql/types/operators.inc"
 #undef COT_OPERATOR

@@ -3,7 +3,6 @@
 
 #include "sql/types/enums.h"
 #include "sql/types/extensions/extension.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/missing_types.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
@@ -100,7 +99,7 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
     const auto type = ReadTypeName(name);
     if (!type) return std::unexpected(type.error());
     // A user's enum may hide a new type (catalog/built_in_types.h).
-    if (*type && IsTypeOfVersion11((*type)->type) && style.names != nullptr) {
+    if (*type && SinceOfType((*type)->type) > kSinceBase && style.names != nullptr) {
       const SqlResult<Oid> own = style.names->Find(reg_type, name);
       if (own && IsOfCatalog(*own)) return Integer(*own);
     }

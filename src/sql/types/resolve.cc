@@ -1,7 +1,6 @@
 #include <algorithm>
 
 #include "sql/types/coercion.h"
-#include "sql/types/function_versions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -136,7 +135,7 @@ std::optional<FunctionCall> ResolveAsVersion10(Candidates all, const Candidates&
                                                std::span<const Oid> given,
                                                const ObjectNames* names) {
   const auto is_new = [](const Candidate& c) {
-    return IsFunctionOfVersion11(c.function != nullptr ? c.function->oid : c.aggregate->oid);
+    return (c.function != nullptr ? c.function->since : c.aggregate->since) > kSinceBase;
   };
   if (std::ranges::none_of(tied, is_new)) return std::nullopt;
   std::erase_if(all, is_new);

@@ -9,6 +9,7 @@
 
 #include "sql/types/datum.h"
 #include "sql/types/error.h"
+#include "sql/types/since.h"
 #include "sql/types/user_types.h"
 
 namespace coterie::sql {
@@ -53,6 +54,7 @@ struct Type {
   char alignment = 'i';
   char storage = 'x';
   Oid collation = 0;
+  Since since = kSinceDefault;
 };
 
 /// Null: no such type.
@@ -61,6 +63,8 @@ const Type* FindType(Oid oid);
 /// case.
 const Type* FindType(std::string_view name);
 std::span<const Type> AllTypes();
+/// kSinceBase for the types of the catalog, which have features of their own.
+Since SinceOfType(Oid type);
 /// "character varying(20)", "numeric(10,2)", "integer[]".
 std::string FormatType(Oid type, std::int32_t modifier);
 /// atttypmod of a type written with numbers: varchar(20), numeric(10,2), timestamp(3); of an

@@ -9,7 +9,7 @@ namespace coterie::sql {
 namespace {
 
 constexpr Type kTypes[] = {
-#define COT_TYPE(...) {__VA_ARGS__},
+#define COT_TYPE(oid, since, ...) {oid, __VA_ARGS__, since},
 #include "sql/types/types.inc"
 #undef COT_TYPE
 };
@@ -66,6 +66,12 @@ const Type* FindType(std::string_view name) {
 }
 
 std::span<const Type> AllTypes() { return kTypes; }
+
+Since SinceOfType(Oid type) {
+  if (type == 0 || IsOfCatalog(type)) return kSinceBase;
+  const Type* const known = FindType(type);
+  return known != nullptr ? known->since : kSinceDefault;
+}
 
 char CategoryOf(Oid type) {
   if (IsDomain(type) && IsComposite(type)) return 'C';

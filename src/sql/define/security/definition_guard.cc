@@ -10,7 +10,6 @@
 #include "sql/define/security/access_changes.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
-#include "sql/types/function_versions.h"
 
 namespace coterie::sql {
 
@@ -76,7 +75,7 @@ SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, co
 SqlStatus CheckColumnTypesKnown(const SessionState& session, const catalog::Relation& relation) {
   if (session.database.host.has_feature(Feature::kSqlMoreBuiltins)) return {};
   for (const catalog::Column& column : relation.columns()) {
-    if (!IsTypeOfVersion11(column.type())) continue;
+    if (SinceOfType(column.type()) <= kSinceBase) continue;
     return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
                                        FormatType(column.type(), -1)));
   }
