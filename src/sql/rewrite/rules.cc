@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/rewrite/verify.h"
+#include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -32,43 +34,83 @@ bool IsPlain(const logical::Node& node) {
   return node.kind == kValues || (passes && IsPlain(*node.input()));
 }
 
+/// Replaces a query by the result of a rule, which tests verify.
+class RuleResults {
+ public:
+  RuleResults(logical::Query& query, Rewriter& rewriter) : query_(query), rewriter_(rewriter) {}
+
+  void Adopt(std::string_view rule, logical::Query result) {
+    if (verifies()) Verify(rule, result);
+    query_ = std::move(result);
+  }
+  /// Returns whether the tree has changed.
+  bool Adopt(std::string_view rule, logical::NodePtr root) {
+    if (root == query_.root) return false;
+    if (verifies()) Verify(rule, {.root = root, .outputs = query_.outputs});
+    query_.root = std::move(root);
+    return true;
+  }
+
+ private:
+  // Once planning has failed, a rule may return any tree.
+  bool verifies() const {
+    return rewriter_.session().database.verifies_rewrites && rewriter_.status().has_value();
+  }
+  void Verify(std::string_view rule, const logical::Query& result) {
+    if (SqlStatus valid = VerifyRewrite(rule, query_, result); !valid)
+      rewriter_.Fail(std::move(valid.error()));
+  }
+
+  logical::Query& query_;
+  Rewriter& rewriter_;
+};
+
 }  // namespace
 
 logical::Query Rewrite(logical::Query query, Rewriter& rewriter) {
   using logical::Kind;
-  logical::NodePtr& root = query.root;
+  const logical::NodePtr& root = query.root;
   const auto applies = [&](Rule rule, bool may_match) {
     return may_match && rewriter.options.Allows(rule);
   };
   if (!root->has_subquery && IsPlain(*root)) return query;
   if (root->has_subquery || root->Has(Kind::kJoin)) query = rewriter.Rename(query, WithoutDepth);
-  if (applies(Rule::kInlineWith, root->Has(Kind::kWith))) root = InlineWith(root, rewriter);
+  RuleResults results(query, rewriter);
+  if (applies(Rule::kInlineWith, root->Has(Kind::kWith)))
+    results.Adopt("InlineWith", InlineWith(root, rewriter));
   if (applies(Rule::kMergeSubqueries, root->Has(Kind::kCompute)))
-    query = RemoveAliases(query, rewriter);
-  if (applies(Rule::kFoldConstants, true)) root = FoldConstants(root, rewriter);
-  if (applies(Rule::kFactorOr, true)) root = FactorOr(root, rewriter);
+    results.Adopt("RemoveAliases", RemoveAliases(query, rewriter));
+  if (applies(Rule::kFoldConstants, true))
+    results.Adopt("FoldConstants", FoldConstants(root, rewriter));
+  if (applies(Rule::kFactorOr, true)) results.Adopt("FactorOr", FactorOr(root, rewriter));
   if (applies(Rule::kUnnestSubqueries, root->has_subquery || root->Has(Kind::kJoin)))
-    root = UnnestSubqueries(root, rewriter);
+    results.Adopt("UnnestSubqueries", UnnestSubqueries(root, rewriter));
   const auto merge = [&] {
     if (applies(Rule::kMergeSubqueries, root->Has(Kind::kCompute)))
-      root = PullUpComputes(root, rewriter);
-    if (applies(Rule::kPushFilters, true)) root = PushFilters(root, {}, rewriter);
+      results.Adopt("PullUpComputes", PullUpComputes(root, rewriter));
+    if (applies(Rule::kPushFilters, true))
+      results.Adopt("PushFilters", PushFilters(root, {}, rewriter));
   };
   // A join that these make or change gives the conditions around it new places to go.
-  const auto merge_after = [&](logical::NodePtr changed) {
-    if (std::exchange(root, std::move(changed)) == root) return false;
+  const auto merge_after = [&](std::string_view rule, logical::NodePtr changed) {
+    if (!results.Adopt(rule, std::move(changed))) return false;
     merge();
     return true;
   };
   merge();
   // Those may in turn reduce the outer joins of a subquery. Each round leaves fewer of them.
   while (applies(Rule::kReduceOuterJoins, root->Has(Kind::kJoin)) &&
-         merge_after(ReduceOuterJoins(root, rewriter)) && !rewriter.is_hurried()) {
+         merge_after("ReduceOuterJoins", ReduceOuterJoins(root, rewriter)) &&
+         !rewriter.is_hurried()) {
   }
-  if (applies(Rule::kPruneColumns, true)) query = PruneColumns(query, rewriter);
-  if (applies(Rule::kDecorrelate, root->has_subquery)) merge_after(Decorrelate(root, rewriter));
-  if (applies(Rule::kMinMax, root->Has(Kind::kGroup))) root = ReadMinMax(root, rewriter);
-  if (applies(Rule::kPushLimits, root->Has(Kind::kSetOperation))) root = PushLimits(root, rewriter);
+  if (applies(Rule::kPruneColumns, true))
+    results.Adopt("PruneColumns", PruneColumns(query, rewriter));
+  if (applies(Rule::kDecorrelate, root->has_subquery))
+    merge_after("Decorrelate", Decorrelate(root, rewriter));
+  if (applies(Rule::kMinMax, root->Has(Kind::kGroup)))
+    results.Adopt("ReadMinMax", ReadMinMax(root, rewriter));
+  if (applies(Rule::kPushLimits, root->Has(Kind::kSetOperation)))
+    results.Adopt("PushLimits", PushLimits(root, rewriter));
   return query;
 }
 

@@ -2,10 +2,28 @@
 #include <gtest/gtest.h>
 
 #include "sql/mutants.h"
+#include "sql/rewrite/verify.h"
 #include "sql/testing/bed.h"
+#include "sql/types/type.h"
 
 namespace coterie::sql {
 namespace {
+
+TEST(RewriteCheck, NoticesLostColumnsAndChangedTypes) {
+  const ExprPtr column = Expr::Slot(0, type_oid::kBool);
+  const logical::NodePtr empty = logical::Make({.kind = logical::Kind::kOneRow});
+  const auto computed_over = [&](const logical::NodePtr& input) {
+    return logical::MakeCompute(input, {0}, {Expr::Constant(type_oid::kBool, Datum(true))});
+  };
+  const logical::Query before{.root = computed_over(empty), .outputs = {column}};
+  const auto accepts = [&](const logical::NodePtr& root, const ExprPtr& output) {
+    return VerifyRewrite("a rule", before, {.root = root, .outputs = {output}}).has_value();
+  };
+  EXPECT_TRUE(accepts(logical::MakeFilter(before.root, {column}), column));
+  EXPECT_FALSE(accepts(computed_over(logical::MakeFilter(empty, {column})), column));
+  EXPECT_FALSE(accepts(empty, column));
+  EXPECT_FALSE(accepts(before.root, Expr::Slot(0, type_oid::kText)));
+}
 
 class PlannerRules : public ::testing::Test {
  protected:

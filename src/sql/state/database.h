@@ -120,6 +120,7 @@ class Database {
         revoke_leases{};
   };
   Host host;
+  bool verifies_rewrites = false;  ///< tests check the plan after each rule (rewrite/verify.h)
   /// Never null. The databases of a reactor share one.
   std::shared_ptr<Offloader> offloader;
   std::uint64_t revocations_seen = 0;  ///< see AreRightsStale

@@ -85,6 +85,7 @@ Bed::Bed() : sim_(runtime::SimOptions{}) {
   ranges_.executor = &sim_.world(node).executor();
   database_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
   elsewhere_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
+  database_->verifies_rewrites = elsewhere_->verifies_rewrites = true;
   session_ = Connect();
 }
 
