@@ -13,8 +13,8 @@
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
-#include "service/redis/across_shards.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/across_shards.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -17,7 +17,7 @@
 #include "model/redis/words/range_kind.h"
 #include "node/control/control.h"
 #include "node/kind/lanes.h"
-#include "service/redis/memory_use.h"
+#include "service/redis/cache/memory_use.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -12,7 +12,7 @@
 #include "keyspace/sites.h"
 #include "model/redis/words/range_kind.h"
 #include "node/route/kv_reactor.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 #include "session/seen.h"
 
 namespace coterie::door::redis {

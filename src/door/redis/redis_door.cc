@@ -17,7 +17,7 @@
 #include "node/node.h"
 #include "node/settings/live_settings.h"
 #include "node/settings/read_default.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {

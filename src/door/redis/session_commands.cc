@@ -8,7 +8,7 @@
 #include "model/redis/reply/text.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/kind/site_copies.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 #include "service/views/views.h"
 #include "session/token.h"
 

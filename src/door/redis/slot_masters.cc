@@ -9,7 +9,7 @@
 #include "door/redis/sentinel.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/command_slot.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {

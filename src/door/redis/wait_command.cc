@@ -11,7 +11,7 @@
 #include "model/redis/types/gather.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/kv_reactor.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {

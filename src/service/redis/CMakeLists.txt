@@ -3,8 +3,8 @@ coterie_library(coterie_node_redis
           large_jobs.cc large_reads.cc large_removals.cc leader_jobs.cc other_database.cc paxos.cc queues.cc raft.cc range_jobs.cc
           range_keys.cc range_lines.cc read_records.cc register_view.cc submit.cc transaction.cc user_registers.cc waiting.cc
           other_reactor.cc expiry.cc expiry_passes.cc key_conversion_job.cc keyspace_jobs.cc
-          across_shards.cc followed_keyspace.cc leader_balance.cc shard_routing.cc
-          access_reports.cc cache.cc deadline_expiry.cc eviction.cc memory_use.cc victim_picker.cc
+          shards/across_shards.cc followed_keyspace.cc shards/leader_balance.cc shards/shard_routing.cc
+          cache/access_reports.cc cache/cache.cc cache/deadline_expiry.cc cache/eviction.cc cache/memory_use.cc cache/victim_picker.cc
   DEPS coterie_model_redis_commands coterie_node_route fmt::fmt)
 
 coterie_test(node_redis_mutants_test SOURCES mutants_test.cc
@@ -13,10 +13,10 @@ coterie_test(node_redis_mutants_test SOURCES mutants_test.cc
 coterie_test(node_redis_test
   SOURCES any_words_test.cc batch_test.cc blocked_clients_test.cc collections_test.cc following_test.cc functions_test.cc
           history_test.cc key_records_test.cc lists_test.cc other_database_test.cc paxos_test.cc ranks_test.cc scripting_test.cc streams_test.cc
-          shards_test.cc strings_test.cc transaction_test.cc shards_test.cc effects_test.cc
+          shards/shards_test.cc strings_test.cc transaction_test.cc effects_test.cc
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc redis8_test.cc scripts_peer_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_net coterie_placement coterie_sql coterie_storage)
-coterie_test(node_redis_range_commands_test SOURCES cache_test.cc expiry_test.cc field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
+coterie_test(node_redis_range_commands_test SOURCES cache/cache_test.cc expiry_test.cc field_expiry_test.cc range_commands_test.cc sampling_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql coterie_storage)

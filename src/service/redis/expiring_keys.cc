@@ -7,7 +7,7 @@
 
 #include "base/knob.h"
 #include "model/redis/reply/text.h"
-#include "service/redis/cache.h"
+#include "service/redis/cache/cache.h"
 #include "service/redis/raft.h"
 
 namespace coterie::redis::ordered {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/knob.h"
-#include "service/redis/cache.h"
+#include "service/redis/cache/cache.h"
 #include "service/redis/raft.h"
 #include "storage/nonblocking_read.h"
 

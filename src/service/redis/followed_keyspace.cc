@@ -8,7 +8,7 @@
 #include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "service/redis/commands_state.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
 

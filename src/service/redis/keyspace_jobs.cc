@@ -6,8 +6,8 @@
 #include "runtime/jobs.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/key_conversion_job.h"
-#include "service/redis/leader_balance.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/leader_balance.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/text.h"
-#include "service/redis/cache.h"
+#include "service/redis/cache/cache.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/long_exec.h"
 #include "service/redis/raft.h"

@@ -9,7 +9,7 @@
 #include "node/route/kv_reactor.h"
 #include "runtime/lane.h"
 #include "service/redis/commands_state.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 #include "session/seen.h"
 
 namespace coterie::redis {

@@ -9,7 +9,7 @@
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/types/commands.h"
 #include "model/redis/types/gather.h"
-#include "service/redis/cache.h"
+#include "service/redis/cache/cache.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/register_view.h"
 #include "storage/nonblocking_read.h"

@@ -7,7 +7,7 @@
 #include "node/route/client_session.h"
 #include "service/redis/commands_state.h"
 #include "service/redis/forwarded_jobs.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
 

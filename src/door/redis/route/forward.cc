@@ -13,7 +13,7 @@
 #include "node/kind/kv_keyspace.h"
 #include "node/route/client_session.h"
 #include "placement/hash_range.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::door::redis {
 namespace {

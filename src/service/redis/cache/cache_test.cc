@@ -8,10 +8,10 @@
 
 #include "model/kv/redis_model.h"
 #include "model/redis/types/gather.h"
-#include "service/redis/cache_mutants.h"
+#include "service/redis/cache/cache_mutants.h"
+#include "service/redis/cache/victim_picker.h"
 #include "service/redis/testing/fixture.h"
 #include "service/redis/testing/record_audit.h"
-#include "service/redis/victim_picker.h"
 
 namespace coterie::redis {
 namespace {

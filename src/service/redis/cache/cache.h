@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "model/redis/commands/cache_state.h"
-#include "service/redis/access_reports.h"
+#include "service/redis/cache/access_reports.h"
+#include "service/redis/cache/victim_picker.h"
 #include "service/redis/raft.h"
-#include "service/redis/victim_picker.h"
 
 namespace coterie::redis::ordered {
 

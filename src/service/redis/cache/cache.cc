@@ -1,4 +1,4 @@
-#include "service/redis/cache.h"
+#include "service/redis/cache/cache.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,7 +6,7 @@
 #include "model/kv/redis_model.h"
 #include "model/redis/commands/settings.h"
 #include "model/redis/reply/text.h"
-#include "service/redis/cache_mutants.h"
+#include "service/redis/cache/cache_mutants.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::redis::ordered {

@@ -7,8 +7,8 @@
 #include "model/redis/commands/memory_usage.h"
 #include "model/redis/commands/notifications.h"
 #include "model/redis/commands/settings.h"
-#include "service/redis/cache.h"
-#include "service/redis/cache_mutants.h"
+#include "service/redis/cache/cache.h"
+#include "service/redis/cache/cache_mutants.h"
 
 namespace coterie::redis::ordered {
 namespace {

@@ -16,8 +16,8 @@
 #include "model/redis/types/gather.h"
 #include "placement/hash_slot.h"
 #include "service/redis/blocked_client.h"
-#include "service/redis/leader_balance.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/leader_balance.h"
+#include "service/redis/shards/shard_routing.h"
 #include "service/redis/testing/fixture.h"
 #include "service/redis/testing/random_commands.h"
 

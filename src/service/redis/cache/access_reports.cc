@@ -1,4 +1,4 @@
-#include "service/redis/access_reports.h"
+#include "service/redis/cache/access_reports.h"
 
 #include <algorithm>
 #include <utility>

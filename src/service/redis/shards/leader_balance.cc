@@ -1,4 +1,4 @@
-#include "service/redis/leader_balance.h"
+#include "service/redis/shards/leader_balance.h"
 
 #include <map>
 #include <tuple>

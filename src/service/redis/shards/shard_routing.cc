@@ -1,4 +1,4 @@
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 #include <fmt/format.h>
 
@@ -11,8 +11,8 @@
 #include "model/redis/types/gather.h"
 #include "model/redis/words/command_slot.h"
 #include "placement/hash_slot.h"
-#include "service/redis/across_shards.h"
 #include "service/redis/commands_state.h"
+#include "service/redis/shards/across_shards.h"
 
 namespace coterie::redis {
 

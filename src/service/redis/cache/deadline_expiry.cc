@@ -6,8 +6,8 @@
 
 #include "base/knob.h"
 #include "model/redis/types/gather.h"
-#include "service/redis/cache.h"
-#include "service/redis/cache_mutants.h"
+#include "service/redis/cache/cache.h"
+#include "service/redis/cache/cache_mutants.h"
 
 namespace coterie::redis::ordered {
 namespace {

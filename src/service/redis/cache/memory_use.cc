@@ -1,4 +1,4 @@
-#include "service/redis/memory_use.h"
+#include "service/redis/cache/memory_use.h"
 
 #include <charconv>
 #include <utility>
@@ -6,7 +6,7 @@
 
 #include "model/redis/types/gather.h"
 #include "node/route/client_session.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
 namespace {

@@ -1,4 +1,4 @@
-#include "service/redis/across_shards.h"
+#include "service/redis/shards/across_shards.h"
 
 #include <fmt/format.h>
 
@@ -15,7 +15,7 @@
 #include "model/redis/types/gather.h"
 #include "runtime/lane.h"
 #include "service/redis/expiring_keys.h"
-#include "service/redis/shard_routing.h"
+#include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
 namespace {

@@ -1,4 +1,4 @@
-#include "service/redis/victim_picker.h"
+#include "service/redis/cache/victim_picker.h"
 
 #include <algorithm>
 #include <functional>
