@@ -26,6 +26,20 @@ inline std::size_t CharacterBytes(std::string_view text) {
   return overlong || surrogate || code > 0x10ffff ? 0 : bytes;
 }
 
+/// Appends the encoding of `code_point`, which is at most U+10FFFF [RFC 3629 §3].
+inline void Append(std::uint32_t code_point, std::string& out) {
+  if (code_point < 0x80) {
+    out += static_cast<char>(code_point);
+    return;
+  }
+  unsigned following = 1;
+  if (code_point >= 0x800) following = code_point >= 0x10000 ? 3 : 2;
+  // The first byte begins with a one bit for each byte of the character.
+  out += static_cast<char>((0xff80U >> following) | (code_point >> (6 * following)));
+  while (following-- > 0)
+    out += static_cast<char>(0x80U | ((code_point >> (6 * following)) & 0x3fU));
+}
+
 inline bool IsValid(std::string_view text) {
   while (const std::size_t bytes = CharacterBytes(text)) text.remove_prefix(bytes);
   return text.empty();

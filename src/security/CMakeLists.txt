@@ -3,7 +3,7 @@ find_package(simdjson REQUIRED)
 find_library(SODIUM sodium REQUIRED)
 
 coterie_library(coterie_security
-  SOURCES audit_log.cc authority.cc aws_signature.cc base64.cc config.cc context.cc credentials.cc explain.cc handshake_pool.cc owner_secret.cc saslprep.cc scram.cc seal.cc session.cc signing.cc
+  SOURCES audit_log.cc authority.cc aws_signature.cc config.cc context.cc credentials.cc explain.cc handshake_pool.cc owner_secret.cc saslprep.cc scram.cc seal.cc session.cc signing.cc
           tls_stream.cc token.cc jwt.cc oidc_claims.cc
   DEPS coterie_json coterie_access coterie_clock coterie_runtime OpenSSL::SSL ${SODIUM} icuuc)
 target_link_libraries(coterie_security PRIVATE simdjson::simdjson)

@@ -1,18 +1,12 @@
 #pragma once
 
-#include <optional>
-#include <string>
-#include <string_view>
+#include "base/base64.h"
 
 namespace coterie::security {
 
-/// With padding [RFC 4648 §4].
-std::string ToBase64(std::string_view bytes);
-/// nullopt: it is not what ToBase64 makes of anything.
-std::optional<std::string> FromBase64(std::string_view text);
-
-/// For names and headers: '-' and '_', no padding [RFC 4648 §5].
-std::string ToBase64Url(std::string_view bytes);
-std::optional<std::string> FromBase64Url(std::string_view text);
+using coterie::FromBase64;
+using coterie::FromBase64Url;
+using coterie::ToBase64;
+using coterie::ToBase64Url;
 
 }  // namespace coterie::security

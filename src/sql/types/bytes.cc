@@ -6,6 +6,7 @@
 #include <bit>
 #include <bitset>
 
+#include "base/base64.h"
 #include "base/coding.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
@@ -23,52 +24,42 @@ std::string Digest(std::string_view bytes, const EVP_MD* how) {
   return out;
 }
 
-constexpr std::string_view kBase64 =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 /// In lines of 76, as MIME has it.
-std::string ToBase64(std::string_view bytes) {
+std::string ToMimeBase64(std::string_view bytes) {
+  constexpr std::size_t kLineBytes = 57;
   std::string out;
-  std::size_t line = 0;
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const std::size_t count = std::min<std::size_t>(3, bytes.size() - i);
-    std::uint32_t group = 0;
-    for (std::size_t j = 0; j < 3; ++j) {
-      group = group << 8 | (j < count ? static_cast<std::uint8_t>(bytes[i + j]) : 0);
-    }
-    for (std::size_t j = 0; j < 4; ++j) {
-      out += j <= count ? kBase64[group >> (18 - 6 * j) & 63] : '=';
-    }
-    line += 4;
-    if (line % 76 == 0 && count == 3) out += '\n';
-  }
+  for (; bytes.size() >= kLineBytes; bytes.remove_prefix(kLineBytes))
+    out.append(ToBase64(bytes.substr(0, kLineBytes))).push_back('\n');
+  out += ToBase64(bytes);
   return out;
 }
 
-SqlResult<std::string> FromBase64(std::string_view text) {
-  std::string out;
-  std::uint32_t group = 0;
-  int count = 0, padding = 0;
+SqlResult<std::string> FromMimeBase64(std::string_view text) {
+  std::string digits;
+  std::size_t padding = 0;
   for (const char& c : text) {
     if (std::string_view(" \t\n\r").contains(c)) continue;
-    const std::size_t digit = kBase64.find(c);
     if (c == '=') {
-      if (padding == 0 && count < 2) {
+      if (digits.size() % 4 < 2) {
         return Refuse(state::kBadParameter, "unexpected \"=\" while decoding base64 sequence");
       }
       ++padding;
-    } else if (digit == std::string_view::npos || padding > 0) {
+    } else if (padding == 0 && kBase64Digits.contains(c)) {
+      digits += c;
+    } else {
       return Refuse(state::kBadParameter,
                     fmt::format("invalid symbol \"{}\" found while decoding base64 sequence",
                                 FirstCharacterOf({&c, text.data() + text.size()})));
     }
-    group = group << 6 | static_cast<std::uint32_t>(c == '=' ? 0 : digit);
-    if (++count < 4) continue;
-    for (int i = 0; i < 3 - padding; ++i) out += static_cast<char>(group >> (16 - 8 * i) & 0xff);
-    group = 0;
-    count = 0;
   }
-  if (count == 0) return out;
+  if ((digits.size() + padding) % 4 == 0) {
+    // PostgreSQL ignores the unused bits of the last digit, which FromBase64 refuses before '='.
+    const std::size_t size = digits.size() * 3 / 4;
+    digits.append(padding, 'A');
+    std::string bytes = *FromBase64(digits);
+    bytes.resize(size);
+    return bytes;
+  }
   auto error = Refuse(state::kBadParameter, "invalid base64 end sequence");
   error.error().hint = "Input data is missing padding, is truncated, or is otherwise corrupted.";
   return error;
@@ -126,7 +117,7 @@ COT_SQL(Sha512, "sha512_bytea") { return Datum(Digest(a[0].text(), EVP_sha512())
 COT_SQL(Encode, "binary_encode") {
   const std::string how = ToLower(a[1].text());
   if (how == "hex") return CheckedResult(Hex(a[0].text()), context);
-  if (how == "base64") return CheckedResult(ToBase64(a[0].text()), context);
+  if (how == "base64") return CheckedResult(ToMimeBase64(a[0].text()), context);
   if (how == "escape") return CheckedResult(ToEscaped(a[0].text()), context);
   return NoEncoding(a[1].text());
 }
@@ -134,7 +125,7 @@ COT_SQL(Decode, "binary_decode") {
   const std::string how = ToLower(a[1].text());
   const auto datum = [](std::string bytes) { return Datum(std::move(bytes)); };
   if (how == "hex") return Then(FromHex(a[0].text()), datum);
-  if (how == "base64") return Then(FromBase64(a[0].text()), datum);
+  if (how == "base64") return Then(FromMimeBase64(a[0].text()), datum);
   if (how != "escape") return NoEncoding(a[1].text());
   const std::string& text = a[0].text();
   return text.starts_with("\\x") ? Refuse(state::kBadText, "invalid input syntax for type bytea")

@@ -29,25 +29,6 @@ bool IsCharacter(std::string_view bytes) {
 
 }  // namespace
 
-void AppendUtf8(std::uint32_t character, std::string& out) {
-  const auto put = [&](std::uint32_t byte) { out += static_cast<char>(byte); };
-  if (character < 0x80) {
-    put(character);
-  } else if (character < 0x800) {
-    put(0xc0 | character >> 6);
-    put(0x80 | (character & 0x3f));
-  } else if (character < 0x10000) {
-    put(0xe0 | character >> 12);
-    put(0x80 | (character >> 6 & 0x3f));
-    put(0x80 | (character & 0x3f));
-  } else {
-    put(0xf0 | character >> 18);
-    put(0x80 | (character >> 12 & 0x3f));
-    put(0x80 | (character >> 6 & 0x3f));
-    put(0x80 | (character & 0x3f));
-  }
-}
-
 SqlStatus CheckText(std::string_view bytes) {
   for (std::size_t at = 0; at < bytes.size();) {
     const std::size_t size = bytes[at] == 0 ? 0 : SizeOf(bytes[at]);

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/utf8.h"
 #include "sql/types/json.h"
 #include "sql/types/json_limits.h"
 #include "sql/types/numeric.h"
@@ -268,7 +269,7 @@ SqlResult<std::string> ReadJsonString(std::string_view quoted) {
       character = 0x10000 + ((character - 0xd800) << 10) + (low - 0xdc00);
       quoted.remove_prefix(6);
     }
-    AppendUtf8(character, text);
+    utf8::Append(character, text);
   }
   return text;
 }

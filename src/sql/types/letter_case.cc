@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/utf8.h"
 #include "sql/types/arrays.h"
 #include "sql/types/patterns.h"
 #include "sql/types/text_cursor.h"
@@ -27,7 +28,7 @@ void AppendInCase(std::string_view character, bool upper, std::string& out) {
   const auto code = static_cast<UChar32>(CodePointOf(character));
   const UChar32 mapped = upper ? u_toupper(code) : u_tolower(code);
   if (mapped != code && IsInUnicode15(code) && IsInUnicode15(mapped)) {
-    AppendUtf8(static_cast<std::uint32_t>(mapped), out);
+    utf8::Append(static_cast<std::uint32_t>(mapped), out);
   } else {
     out += character;
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/random.h"
+#include "base/utf8.h"
 #include "sql/types/arrays.h"
 #include "sql/types/json.h"
 #include "sql/types/jsonpath/jsonpath.h"
@@ -323,7 +324,7 @@ TEST(LetterCase, AsciiKeyRangesHoldEveryMatchingKey) {
     std::vector<std::string> texts = {
         "", "Kiss", "kİss", "Kiſs", "kıSS", "École", std::string(300, 'i') + "İ"};
     for (std::uint32_t character = 0x80; character < 0x2200; ++character) {
-      AppendUtf8(character, texts.emplace_back("x"));
+      utf8::Append(character, texts.emplace_back("x"));
     }
     for (const std::string& text : texts) {
       const std::string key = apply(AsciiVariant(&function), Datum(text)).text();

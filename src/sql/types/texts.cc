@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "base/utf8.h"
 #include "sql/types/forms.h"
 #include "sql/types/text_search.h"
 #include "sql/types/value_size.h"
@@ -254,7 +255,7 @@ COT_SQL(Character, "chr") {
                                                 code > 0x10ffff ? "too large" : "not valid"));
   }
   std::string out;
-  AppendUtf8(static_cast<std::uint32_t>(code), out);
+  utf8::Append(static_cast<std::uint32_t>(code), out);
   return Datum(std::move(out));
 }
 

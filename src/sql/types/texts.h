@@ -10,7 +10,6 @@ namespace coterie::sql {
 
 // Texts are UTF-8, and their letters those of ASCII where case matters: the collation is "C".
 
-void AppendUtf8(std::uint32_t character, std::string& out);
 /// Whether it is UTF-8 without a zero byte, as every text must be.
 bool IsText(std::string_view bytes);
 /// Error: 22021.

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <string>
 
+#include "base/utf8.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
@@ -123,7 +124,7 @@ COT_SQL(UnescapeUnicode, "unistr") {
     if (U16_IS_LEAD(*code)) {
       lead = *code;
     } else {
-      AppendUtf8(lead == 0 ? *code : 0x10000 + ((lead & 0x3FFU) << 10U) + (*code & 0x3FFU), out);
+      utf8::Append(lead == 0 ? *code : 0x10000 + ((lead & 0x3FFU) << 10U) + (*code & 0x3FFU), out);
       lead = 0;
     }
   }

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/utf8.h"
 #include "model/redis/scripts/machine.h"
 
 namespace coterie::redis::scripts {
@@ -57,10 +58,7 @@ std::size_t UnescapeCodePoint(std::string_view text, std::string& out) {
     if (!surrogate(second, 0xdc00)) return 0;
     code = 0x10000 + (code - 0xd800) * 0x400 + (*second - 0xdc00);
   }
-  constexpr char32_t kLeadBytes[] = {0x00, 0xc0, 0xe0, 0xf0};  // [RFC 3629 §3]
-  int following = (code >= 0x80 ? 1 : 0) + (code >= 0x800 ? 1 : 0) + (pair ? 1 : 0);
-  out += static_cast<char>(kLeadBytes[following] | code >> 6 * following);
-  while (following-- > 0) out += static_cast<char>(0x80 | (code >> 6 * following & 0x3f));
+  utf8::Append(code, out);
   return pair ? 12 : 6;
 }
 

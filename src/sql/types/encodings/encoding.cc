@@ -138,20 +138,9 @@ char16_t CodePointOfUtf8(std::string_view character) {
   return static_cast<char16_t>(point);
 }
 
-/// Requires: it is not ASCII.
-void AppendCodePointAsUtf8(unsigned point, std::string& out) {
-  if (point < 0x800) {
-    out += static_cast<char>(0xc0U | (point >> 6U));
-  } else {
-    out += static_cast<char>(0xe0U | (point >> 12U));
-    out += static_cast<char>(0x80U | ((point >> 6U) & 0x3fU));
-  }
-  out += static_cast<char>(0x80U | (point & 0x3fU));
-}
-
 std::string Utf8OfCodePoint(unsigned point) {
   std::string character;
-  AppendCodePointAsUtf8(point, character);
+  utf8::Append(point, character);
   return character;
 }
 
@@ -309,7 +298,7 @@ SqlStatus Encoding::Decode(std::string_view text, std::string& out) const {
     if (!character) return std::unexpected(character.error());
     const char16_t point = code_points_[CodeOfCharacter(*character)];
     if (point == 0) return NoEquivalent(*character, name(), "UTF8");
-    AppendCodePointAsUtf8(point, out);
+    utf8::Append(point, out);
   }
   return {};
 }

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/status.h"
+#include "base/utf8.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -67,7 +68,7 @@ SqlStatus TakeJsonpathCharacter(TextCursor& in, std::string& out) {
                                     .detail = "\\u0000 cannot be converted to text."});
   }
   if (code > 0x10ffff) return BadJsonpathToken("invalid Unicode code point");
-  AppendUtf8(code, out);
+  utf8::Append(code, out);
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/utf8.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/search/characters.h"
 #include "sql/types/search/trigrams.h"
@@ -196,7 +197,7 @@ class RegexTrigrams {
     Symbols out;
     for (std::int32_t i = 0; i < characters.size(); ++i) {
       std::string character;
-      AppendUtf8(static_cast<std::uint32_t>(characters.charAt(i)), character);
+      utf8::Append(static_cast<std::uint32_t>(characters.charAt(i)), character);
       out.insert(SymbolOf(character));
     }
     return out;

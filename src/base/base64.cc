@@ -1,14 +1,12 @@
-#include "security/base64.h"
+#include "base/base64.h"
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
 
-namespace coterie::security {
+namespace coterie {
 namespace {
 
-constexpr std::string_view kPlain =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 constexpr std::string_view kUrl =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -23,7 +21,7 @@ constexpr Values ValuesOf(std::string_view digits) {
   }
   return values;
 }
-constexpr Values kPlainValues = ValuesOf(kPlain);
+constexpr Values kPlainValues = ValuesOf(kBase64Digits);
 constexpr Values kUrlValues = ValuesOf(kUrl);
 
 std::string Encode(std::string_view bytes, std::string_view digits) {
@@ -61,7 +59,7 @@ std::optional<std::string> Decode(std::string_view text, const Values& values) {
 }  // namespace
 
 std::string ToBase64(std::string_view bytes) {
-  std::string text = Encode(bytes, kPlain);
+  std::string text = Encode(bytes, kBase64Digits);
   text.resize((text.size() + 3) / 4 * 4, '=');
   return text;
 }
@@ -76,4 +74,4 @@ std::optional<std::string> FromBase64(std::string_view text) {
 std::string ToBase64Url(std::string_view bytes) { return Encode(bytes, kUrl); }
 std::optional<std::string> FromBase64Url(std::string_view text) { return Decode(text, kUrlValues); }
 
-}  // namespace coterie::security
+}  // namespace coterie
