@@ -15,32 +15,6 @@ namespace {
 
 constexpr int kDepthMax = kTypeDepthMax;
 
-void Put(std::uint64_t value, int bytes, std::string& out) {
-  for (int i = bytes - 1; i >= 0; --i) out += static_cast<char>(value >> (8 * i) & 0xff);
-}
-
-/// Reads numbers off the front; zeros after the end, and then `good` is false.
-struct Reader {
-  std::string_view rest;
-  bool good = true;
-
-  std::uint64_t Unsigned(std::size_t bytes) {
-    if (rest.size() < bytes) {
-      good = false;
-      rest = {};
-      return 0;
-    }
-    std::uint64_t value = 0;
-    for (const char byte : rest.substr(0, bytes))
-      value = value << 8 | static_cast<std::uint8_t>(byte);
-    rest.remove_prefix(bytes);
-    return value;
-  }
-  std::int32_t Int4() { return static_cast<std::int32_t>(Unsigned(4)); }
-  std::int64_t Int8() { return static_cast<std::int64_t>(Unsigned(8)); }
-  bool complete() const { return good && rest.empty(); }
-};
-
 std::unexpected<SqlError> BadBinary(std::string_view what) {
   return Refuse(state::kBadBinary, fmt::format("incorrect binary data format in {}", what));
 }
@@ -48,13 +22,13 @@ std::unexpected<SqlError> BadBinary(std::string_view what) {
 void PutElements(const Array& array, std::string& out) {
   for (std::size_t i = 0; i < array.elements.size(); ++i) {
     const Oid type = array.fields.empty() ? array.element : array.fields[i];
-    if (!array.fields.empty()) Put(type, 4, out);
+    if (!array.fields.empty()) AppendBigEndian(type, 4, out);
     if (array.elements[i].is_null()) {
-      Put(UINT32_MAX, 4, out);
+      AppendBigEndian(UINT32_MAX, 4, out);
       continue;
     }
     const std::string bytes = ToBinary(type, array.elements[i]);
-    Put(bytes.size(), 4, out);
+    AppendBigEndian(bytes.size(), 4, out);
     out += bytes;
   }
 }
@@ -63,12 +37,12 @@ std::string ArrayToBinary(const Array& array) {
   std::string out;
   bool nulls = false;
   for (const Datum& element : array.elements) nulls |= element.is_null();
-  Put(array.dimensions.size(), 4, out);
-  Put(nulls ? 1 : 0, 4, out);
-  Put(array.element, 4, out);
+  AppendBigEndian(array.dimensions.size(), 4, out);
+  AppendBigEndian(nulls ? 1 : 0, 4, out);
+  AppendBigEndian(array.element, 4, out);
   for (const auto& dimension : array.dimensions) {
-    Put(static_cast<std::uint32_t>(dimension.length), 4, out);
-    Put(static_cast<std::uint32_t>(dimension.lower), 4, out);
+    AppendBigEndian(static_cast<std::uint32_t>(dimension.length), 4, out);
+    AppendBigEndian(static_cast<std::uint32_t>(dimension.lower), 4, out);
   }
   PutElements(array, out);
   return out;
@@ -79,11 +53,11 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
 
 SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string_view bytes,
                                  const TextStyle& style, int depth) {
-  Reader in{bytes};
+  WireReader in(bytes);
   const auto dimensions = in.Unsigned(4);
   const auto flags = in.Unsigned(4);
   const auto type = static_cast<Oid>(in.Unsigned(4));
-  if (!in.good || dimensions > kDimensionsMax || flags > 1) return BadBinary("an array");
+  if (!in.good() || dimensions > kDimensionsMax || flags > 1) return BadBinary("an array");
   if (type != element && !IsOfCatalog(type) && !IsOfCatalog(element)) {
     return Refuse(
         state::kMismatch,
@@ -96,7 +70,7 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
     if (length < 0 || std::int64_t{lower} + length > INT32_MAX) return BadBinary("an array");
     array.dimensions.push_back({length, lower});
     count *= static_cast<std::size_t>(length);
-    if (count > in.rest.size()) return BadBinary("an array");
+    if (count > in.rest().size()) return BadBinary("an array");
   }
   if (count == 0) array.dimensions.clear();
   for (std::size_t i = 0; i < count; ++i) {
@@ -105,12 +79,11 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
       array.elements.emplace_back();
       continue;
     }
-    if (size < 0 || static_cast<std::size_t>(size) > in.rest.size()) return BadBinary("an array");
+    if (size < 0 || static_cast<std::size_t>(size) > in.rest().size()) return BadBinary("an array");
     const auto length = static_cast<std::size_t>(size);
-    auto value = ReadAny(element, modifier, in.rest.substr(0, length), style, depth + 1);
+    auto value = ReadAny(element, modifier, in.Bytes(length), style, depth + 1);
     if (!value) return value;
     array.elements.push_back(std::move(*value));
-    in.rest.remove_prefix(length);
   }
   if (!in.complete()) return BadBinary("an array");
   return Datum(std::move(array));
@@ -118,9 +91,9 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
 
 SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
                                   const TextStyle& style, int depth) {
-  Reader in{bytes};
+  WireReader in(bytes);
   const std::uint64_t count = in.Unsigned(4);
-  if (!in.good) return BadBinary("a record");
+  if (!in.good()) return BadBinary("a record");
   if (count != shape.fields().size()) {
     return Refuse(state::kMismatch, fmt::format("wrong number of columns: {}, expected {}", count,
                                                 shape.fields().size()));
@@ -129,7 +102,7 @@ SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
   for (const Field& field : shape.fields()) {
     const auto type = static_cast<Oid>(in.Unsigned(4));
     const std::int32_t size = in.Int4();
-    if (!in.good || size < -1 || size > std::ssize(in.rest)) return BadBinary("a record");
+    if (!in.good() || size < -1 || size > std::ssize(in.rest())) return BadBinary("a record");
     // The OIDs of users' types differ between databases.
     if (type != field.type && !IsOfCatalog(type) && !IsOfCatalog(field.type)) {
       return Refuse(
@@ -140,10 +113,9 @@ SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
     values.emplace_back();
     if (size == -1) continue;
     const auto length = static_cast<std::size_t>(size);
-    auto value = ReadAny(field.type, field.modifier, in.rest.substr(0, length), style, depth + 1);
+    auto value = ReadAny(field.type, field.modifier, in.Bytes(length), style, depth + 1);
     if (!value) return value;
     values.back() = std::move(*value);
-    in.rest.remove_prefix(length);
   }
   if (!in.complete()) return BadBinary("a record");
   return shape.Record(std::move(values));
@@ -151,7 +123,7 @@ SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
 
 SqlResult<Datum> IntegerFromBinary(Oid type, std::int32_t modifier, std::string_view bytes) {
   const int width = WidthOf(type);
-  Reader in{bytes};
+  WireReader in(bytes);
   const std::uint64_t bits = in.Unsigned(static_cast<std::size_t>(width));
   if (!in.complete()) return BadBinary(FormatType(type, -1));
   switch (type) {
@@ -180,7 +152,7 @@ SqlResult<Datum> IntegerFromBinary(Oid type, std::int32_t modifier, std::string_
 }
 
 SqlResult<Datum> TimetzFromBinary(std::int32_t modifier, std::string_view bytes) {
-  Reader in{bytes};
+  WireReader in(bytes);
   const std::int64_t time = in.Int8();
   const std::int32_t west = in.Int4();
   if (!in.complete()) return BadBinary("time with time zone");
@@ -193,7 +165,7 @@ SqlResult<Datum> TimetzFromBinary(std::int32_t modifier, std::string_view bytes)
 }
 
 SqlResult<Datum> RealFromBinary(Oid type, std::string_view bytes) {
-  Reader in{bytes};
+  WireReader in(bytes);
   const std::uint64_t bits = in.Unsigned(type == type_oid::kFloat4 ? 4 : 8);
   if (!in.complete()) return BadBinary(FormatType(type, -1));
   if (type == type_oid::kFloat8) return Datum(std::bit_cast<double>(bits));
@@ -232,7 +204,7 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
     case Form::kTimetz:
       return TimetzFromBinary(modifier, bytes);
     case Form::kInterval: {
-      Reader in{bytes};
+      WireReader in(bytes);
       Interval interval{.microseconds = in.Int8(), .days = in.Int4(), .months = in.Int4()};
       if (!in.complete()) return BadBinary("interval");
       return Then(ApplyIntervalModifier(interval, modifier),
@@ -280,26 +252,26 @@ std::string ToBinary(Oid type, const Datum& value) {
     case Form::kByte:
       return std::string(1, static_cast<char>(value.integer()));
     case Form::kInteger:
-      Put(static_cast<std::uint64_t>(value.integer()), WidthOf(type), out);
+      AppendBigEndian(static_cast<std::uint64_t>(value.integer()), WidthOf(type), out);
       return out;
     case Form::kReal:
       if (type == type_oid::kFloat4) {
-        Put(std::bit_cast<std::uint32_t>(static_cast<float>(value.real())), 4, out);
+        AppendBigEndian(std::bit_cast<std::uint32_t>(static_cast<float>(value.real())), 4, out);
       } else {
-        Put(std::bit_cast<std::uint64_t>(value.real()), 8, out);
+        AppendBigEndian(std::bit_cast<std::uint64_t>(value.real()), 8, out);
       }
       return out;
     case Form::kNumeric:
       return NumericToBinary(Unpack(value.text()));
     case Form::kInterval:
-      Put(static_cast<std::uint64_t>(value.interval().microseconds), 8, out);
-      Put(static_cast<std::uint32_t>(value.interval().days), 4, out);
-      Put(static_cast<std::uint32_t>(value.interval().months), 4, out);
+      AppendBigEndian(static_cast<std::uint64_t>(value.interval().microseconds), 8, out);
+      AppendBigEndian(static_cast<std::uint32_t>(value.interval().days), 4, out);
+      AppendBigEndian(static_cast<std::uint32_t>(value.interval().months), 4, out);
       return out;
     case Form::kTimetz: {
       const Timetz time = UnpackTimetz(value.text());
-      Put(static_cast<std::uint64_t>(time.time), 8, out);
-      Put(static_cast<std::uint32_t>(time.west), 4, out);
+      AppendBigEndian(static_cast<std::uint64_t>(time.time), 8, out);
+      AppendBigEndian(static_cast<std::uint32_t>(time.west), 4, out);
       return out;
     }
     case Form::kJsonb:
@@ -307,7 +279,7 @@ std::string ToBinary(Oid type, const Datum& value) {
     case Form::kArray:
       return ArrayToBinary(value.array());
     case Form::kRecord:
-      Put(value.array().elements.size(), 4, out);
+      AppendBigEndian(value.array().elements.size(), 4, out);
       PutElements(value.array(), out);
       return out;
     case Form::kCustom: {

@@ -83,11 +83,14 @@ class WireReader {
   /// Requires: `bytes` is at most 8.
   std::uint64_t Unsigned(std::size_t bytes);
   std::int32_t Int4() { return static_cast<std::int32_t>(Unsigned(4)); }
+  std::int64_t Int8() { return static_cast<std::int64_t>(Unsigned(8)); }
   std::string_view Bytes(std::size_t count);
   /// Up to a zero byte, which is taken too.
   std::string_view String();
   std::string_view rest() const { return rest_; }
   bool good() const { return good_; }
+  /// Whether Finish would succeed.
+  bool complete() const { return good_ && rest_.empty(); }
   /// Errors: 08P01, there were too few bytes; 22P03, some are left.
   SqlStatus Finish() const;
 
