@@ -5,9 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/coding.h"
-#include "model/files/checksum.h"
 #include "service/files/bucket_placement.h"
+#include "service/files/objects.h"
 #include "service/files/references.h"
 #include "service/files/writer.h"
 
@@ -21,17 +20,12 @@ Task<FileResult<Entry>> StatFile(Metadata* metadata, const Path* path) {
 }
 
 /// Stores a file whose list of blobs has changed. `change` distinguishes its new ETag.
-Status PutChangedFile(Metadata& metadata, Entry& entry, std::string_view change) {
+Status PutEditedFile(Metadata& metadata, Entry& entry, std::string_view change) {
   Object& file = *entry.object;
   file.set_size(0);
   for (const Blob& blob : file.blobs()) file.set_size(file.size() + blob.size());
-  const std::string history = fmt::format("{} {} {}", file.etag(), change, file.size());
-  file.set_etag(fmt::format("{}-{}", Hex(ChecksumOf("md5", history)), file.blobs_size()));
-  file.set_modified_ms(metadata.now_ms);
-  file.clear_checksum_algorithm();
   file.clear_upload();
-  if (file.has_attributes()) file.mutable_attributes()->clear_modified_ms();
-  return metadata.Put(entry.row, file);
+  return PutChangedFile(metadata, entry.row, file, fmt::format(" {} {}", change, file.size()));
 }
 
 /// Keeps the first `kept` blobs of the file that was `read`, followed by `tail`.
@@ -47,7 +41,7 @@ Task<FileStatus> CommitTruncation(Metadata* metadata, const Path* path, const Ob
     removed.mutable_blobs()->AddAllocated(file.mutable_blobs()->ReleaseLast());
   COT_CO_TRY(metadata->Discard(entry.row, removed));
   COT_CO_TRY(co_await CommitBlob(metadata, &(*file.add_blobs() = *tail), kept == 0));
-  co_return PutChangedFile(*metadata, entry, "truncated");
+  co_return PutEditedFile(*metadata, entry, "truncated");
 }
 
 /// Chunks get the redundancy of the buckets that they are labelled with.
@@ -104,7 +98,7 @@ Task<FileStatus> Concatenate(Metadata* metadata, const Path* path,
     etags += source.object->etag();
     COT_CO_TRY(metadata->rows.Remove(source.row));
   }
-  co_return PutChangedFile(*metadata, target, etags);
+  co_return PutEditedFile(*metadata, target, etags);
 }
 
 Task<FileStatus> Truncate(Service* service, const Path* path, std::uint64_t size,

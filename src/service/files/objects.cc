@@ -127,6 +127,15 @@ Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::st
   co_return object;
 }
 
+Status PutChangedFile(Metadata& metadata, std::string row, Object& file, std::string_view change) {
+  const std::string history = file.etag() + std::string(change);
+  file.set_etag(fmt::format("{}-{}", Hex(ChecksumOf("md5", history)), file.blobs_size()));
+  file.set_modified_ms(metadata.now_ms);
+  file.clear_checksum_algorithm();
+  if (file.has_attributes()) file.mutable_attributes()->clear_modified_ms();
+  return metadata.Put(std::move(row), file);
+}
+
 Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, const Object* stored) {
   COT_CO_ASSIGN(const Entry entry, co_await CheckWrite(metadata, write, true));
   const bool extends = write->append && entry.object;
@@ -138,12 +147,8 @@ Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, con
   if (!extends)
     co_return co_await Install(metadata, &entry, write->path.key, std::move(object), write->event);
   object.set_size(entry.object->size() + stored->size());
-  object.set_etag(fmt::format(
-      "{}-{}", Hex(ChecksumOf("md5", entry.object->etag() + stored->etag())), object.blobs_size()));
-  object.set_modified_ms(metadata->now_ms);
-  object.clear_checksum_algorithm();
-  if (object.has_attributes()) object.mutable_attributes()->clear_modified_ms();
-  COT_CO_TRY(metadata->Put(entry.row, object));
+  object.set_etag(entry.object->etag());  // MergeFrom has replaced it
+  COT_CO_TRY(PutChangedFile(*metadata, entry.row, object, stored->etag()));
   co_return object;
 }
 

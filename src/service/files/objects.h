@@ -34,6 +34,9 @@ Task<FileResult<Entry>> CheckWrite(Metadata* metadata, const Write* write, bool 
 /// Makes `object`, whose blobs are committed, the newest version at `entry`.
 Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::string key,
                                  Object object, std::string_view event);
+/// Stores a file whose blobs and size have changed in place. Its new ETag derives from the old one
+/// and from `change`.
+Status PutChangedFile(Metadata& metadata, std::string row, Object& file, std::string_view change);
 
 struct DeleteOptions {
   Precondition condition{};
