@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "cql/read_steps.h"
 #include "cql/types/key.h"
 #include "cql/view_entries.h"
 #include "model/tables/row_writer.h"
 #include "model/tables/token.h"
-#include "runtime/at_once.h"
 #include "runtime/jobs.h"
 
 namespace coterie::cql {
@@ -24,7 +24,6 @@ constexpr char kEntryMark = tables::kIndexEntryMark;
 constexpr Knob kEntriesAtOnce("cql_index_entries", 100);
 constexpr Knob kBuiltRowsAtOnce("cql_index_build_rows", 1000);
 constexpr Knob kLookupBytesMax("cql_index_lookup_bytes", 1U << 20, 64);
-constexpr std::size_t kPartitionsAtOnce = 16;
 
 /// Entries with one value are one partition of the index, in the shard of their rows.
 std::string EntryPartition(std::string_view key) {
@@ -183,27 +182,21 @@ std::vector<std::span<const IndexEntry>> ByPartition(std::span<const IndexEntry>
   return groups;
 }
 
-Task<void> StoreResult(Task<Result<tables::Partition>> read, Result<tables::Partition>* result) {
-  *result = co_await std::move(read);
-}
-
-/// Reads partitions until the reply is full. The reads begin one at a time, and double while the
-/// partitions are small. Returns whether the reply covers all the entries.
+/// Reads partitions until the reply is full. Returns whether the reply covers all the entries.
 Task<Result<bool>> ReadAllTargets(Engine* engine, const IndexLookup* lookup,
                                   const ReadRequest* request, std::span<const IndexEntry> entries,
                                   ReadReply* reply) {
   const std::vector<std::span<const IndexEntry>> groups = ByPartition(entries);
   StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index, request->now_s};
+  const auto read = [&](std::size_t i) {
+    return ReadTargets(engine, lookup, request, groups[i], &stale);
+  };
   std::size_t bytes = 0;
   bool cut = false;
   while (reply->partitions.size() < groups.size() && bytes < kLookupBytesMax.value() && !cut) {
     const std::size_t done = reply->partitions.size();
-    std::vector<Result<tables::Partition>> found(
-        std::min({groups.size() - done, done + 1, kPartitionsAtOnce}));
-    const auto read = [&](std::size_t i) {
-      return StoreResult(ReadTargets(engine, lookup, request, groups[done + i], &stale), &found[i]);
-    };
-    co_await runtime::ForEachAtOnce(&engine->world().executor(), found.size(), found.size(), &read);
+    auto found = co_await ReadNextBatch<tables::Partition>(&engine->world().executor(), done,
+                                                           groups.size() - done, &read);
     for (std::size_t i = 0; i < found.size() && !cut; ++i) {
       COT_CO_ASSIGN(tables::Partition partition, std::move(found[i]));
       bytes += partition.Bytes();
@@ -354,7 +347,7 @@ Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, cons
                                       node::AnyReplicas(1), engine->Deadline(), &next_shard));
   StaleCandidates stale{keyspace, table, index, read.now_s};
   SweptEntries swept;
-  std::optional<std::string> resume;
+  std::optional<std::string> resume = EndAtIncompletePartition(listed);
   for (tables::Partition& partition : listed.partitions) {
     const std::string_view key = tables::PartitionKeyOf(partition.id);
     for (tables::Row& entry : partition.rows) {
@@ -365,10 +358,6 @@ Task<Result<SweptEntries>> SweepIndex(Engine* engine, KeyspacePtr keyspace, cons
       ++swept.checked;
       if (cells && !cells->empty()) stale.entries.emplace_back(key, std::move(entry));
     }
-    if (!partition.resume) continue;
-    listed.next = partition.id;
-    resume = partition.resume;
-    break;
   }
   swept.stale = stale.entries.size();
   if (swept.stale > 0) co_await DeleteStale(engine, std::move(stale));
@@ -395,14 +384,10 @@ Task<Status> BuildEntries(Engine* engine, KeyspacePtr keyspace, const Table* tab
                            read.from,
                            {.tables = {table->version}},
                            node::AnyReplicas(keyspace->replicas)};
-    read.resume.reset();
+    read.resume = EndAtIncompletePartition(reply);
     for (const tables::Partition& partition : reply.partitions) {
       AddMissingEntries(write.request, *table, partition);
       rows += partition.rows.size();
-      if (!partition.resume) continue;
-      reply.next = partition.id;
-      read.resume = partition.resume;
-      break;
     }
     if (!write.request.empty())
       COT_CO_TRY(co_await engine->tables().Write(&write, engine->Deadline()));

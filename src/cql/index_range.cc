@@ -6,6 +6,7 @@
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "cql/read_steps.h"
 #include "cql/types/key.h"
 #include "model/tables/token.h"
 
@@ -187,14 +188,10 @@ Task<Result<bool>> IndexRange::ListKeysOfLength(Engine* engine, const tables::Re
                            .now_s = request->now_s};
   while (!IsOverLimit()) {
     COT_CO_ASSIGN(tables::ReadReply reply, co_await ReadEntries(engine, request->from, &read));
-    read.resume.reset();
+    read.resume = EndAtIncompletePartition(reply);
     for (tables::Partition& partition : reply.partitions) {
       listed_->bytes += partition.Bytes();
-      const tables::Partition& kept = listed_->partitions.emplace_back(std::move(partition));
-      if (!kept.resume) continue;
-      reply.next = kept.id;
-      read.resume = kept.resume;
-      break;
+      listed_->partitions.push_back(std::move(partition));
     }
     if (!reply.next) co_return true;
     read.from = std::move(*reply.next);

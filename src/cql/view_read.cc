@@ -6,6 +6,7 @@
 
 #include "base/knob.h"
 #include "cql/parse/parse.h"
+#include "cql/read_steps.h"
 #include "cql/types/key.h"
 #include "model/tables/token.h"
 #include "runtime/at_once.h"
@@ -162,14 +163,10 @@ class ViewReader {
     return reply_.partitions.back();
   }
 
-  Task<void> ReadRow(const tables::Row* entry, std::optional<tables::Row>* row) {
-    auto read = co_await ReadBaseRow(&access_, entry, quorums_);
-    if (read) *row = std::move(*read);
-    if (!read) failure_ = std::unexpected(read.error());
-  }
-
-  /// The reads begin one at a time, and double while the rows are small.
   Task<Status> ReadRows() {
+    const auto read = [this](std::size_t i) {
+      return ReadBaseRow(&access_, &entries_[i], quorums_);
+    };
     std::size_t bytes = 0;
     std::size_t left = std::max(request_.rows_max, 1U);
     for (std::size_t next = 0; next < entries_.size();) {
@@ -177,13 +174,10 @@ class ViewReader {
         horizon_ = entries_[next - 1].clustering;
         break;
       }
-      std::vector<std::optional<tables::Row>> rows(
-          std::min({entries_.size() - next, left, next + 1, kViewReadsAtOnce}));
-      const auto read = [&](std::size_t i) { return ReadRow(&entries_[next + i], &rows[i]); };
-      co_await runtime::ForEachAtOnce(&access_.engine->world().executor(), rows.size(), rows.size(),
-                                      &read);
-      COT_CO_TRY(failure_);
-      for (std::optional<tables::Row>& row : rows) {
+      auto rows = co_await ReadNextBatch<std::optional<tables::Row>>(
+          &access_.engine->world().executor(), next, std::min(entries_.size() - next, left), &read);
+      for (auto& result : rows) {
+        COT_CO_ASSIGN(std::optional<tables::Row> row, std::move(result));
         const tables::Row& entry = entries_[next++];
         if (!row) {
           stale_.push_back(entry);
