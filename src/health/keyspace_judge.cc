@@ -95,9 +95,8 @@ class Judgement {
   std::string DomainOf(const Host& host) const {
     const auto known = evidence_.domains.find(host.name);
     if (known != evidence_.domains.end() && !known->second.empty())
-      return "domain " + known->second;
-    if (host.report == nullptr || host.report->failure_domain.empty()) return "node " + host.name;
-    return "domain " + host.report->failure_domain;
+      return FailureDomainKey(host.name, known->second);
+    return FailureDomainKey(host.name, host.report == nullptr ? "" : host.report->failure_domain);
   }
 
   /// Of a shard's replicas, those that answer a node that does not reach `lost`.
@@ -206,6 +205,10 @@ PlacedKeyspace ParsePlacedKeyspace(const Json& document) {
   const bool one_log = document["partition"].Text() == "slot" && keyspace.shards.size() == 1;
   keyspace.by_range = !document["partition"].IsNull() && !one_log;
   return keyspace;
+}
+
+std::string FailureDomainKey(const std::string& node, const std::string& domain) {
+  return domain.empty() ? "node " + node : "domain " + domain;
 }
 
 KeyspaceView JudgePlaced(const PlacedKeyspace& keyspace, const Evidence& evidence) {

@@ -22,6 +22,9 @@ struct PlacedKeyspace {
 /// Of one of GET /keyspaces' "keyspaces".
 PlacedKeyspace ParsePlacedKeyspace(const Json& document);
 
+/// A key that is equal for the nodes of one failure domain. A node without a domain is its own.
+std::string FailureDomainKey(const std::string& node, const std::string& domain);
+
 /// What a keyspace without a leader can do now: a node answers a read, or a
 /// write, of a shard if it, or a replica that it reaches, reaches as many active replicas as the
 /// promise waits for; of a leaderless write those are of distinct failure domains.

@@ -10,6 +10,7 @@
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "health/cluster_view.h"
+#include "health/keyspace_judge.h"
 #include "node/kind/lanes.h"
 #include "runtime/sync.h"
 #include "runtime/turns.h"
@@ -67,8 +68,7 @@ placement::ClusterMap WithoutSimilarShards(placement::ClusterMap map,
   const auto add = [&](NodeId node) {
     const auto info = map.nodes.find(node);
     if (info == map.nodes.end()) return;
-    const std::string& domain = info->second.failure_domain;
-    reached[node] = domain.empty() ? "node " + info->second.name : "domain " + domain;
+    reached[node] = cli::FailureDomainKey(info->second.name, info->second.failure_domain);
   };
   add(NodeId(report.id));
   for (const cli::PeerReport& peer : report.peers) {
