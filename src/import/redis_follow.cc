@@ -52,7 +52,7 @@ class Writer {
   /// Leaves nothing of its own behind.
   Task<Status> End() {
     std::string command;
-    AddCommand(command, {"DEL", marker_});
+    AppendRespCommand(command, {"DEL", marker_});
     COT_CO_TRY(co_await target_->AskForGood(std::move(command), 1));
     co_return Ok();
   }
@@ -63,14 +63,14 @@ class Writer {
     refused->clear();
     const std::string number = std::to_string(++number_);
     std::string look, make;
-    AddCommand(look, {"WATCH", marker_});
-    AddCommand(look, {"GET", marker_});
-    AddCommand(make, {"MULTI"});
+    AppendRespCommand(look, {"WATCH", marker_});
+    AppendRespCommand(look, {"GET", marker_});
+    AppendRespCommand(make, {"MULTI"});
     for (const RedisChange& change : changes) {
-      AddCommand(make, {change.words.begin(), change.words.end()});
+      AppendRespCommand(make, {change.words.begin(), change.words.end()});
     }
-    AddCommand(make, {"SET", marker_, number, "EX", "86400"});
-    AddCommand(make, {"EXEC"});
+    AppendRespCommand(make, {"SET", marker_, number, "EX", "86400"});
+    AppendRespCommand(make, {"EXEC"});
     resilience::Backoff backoff(resilience::kPeerRetry);
     for (int tries = 1; tries <= kTriesMax; ++tries) {
       if (tries > 1) co_await runtime::Sleep(world_->executor(), backoff.Next());
@@ -113,10 +113,10 @@ class Writer {
 /// Errors: kUnimplemented.
 Task<Status> NeedTransactions(RedisTarget* target, std::string keyspace) {
   std::string commands;
-  AddCommand(commands, {"MULTI"});
+  AppendRespCommand(commands, {"MULTI"});
   // The slots of these keys are in different shards, if there are several.
-  AddCommand(commands, {"EXISTS", "a", "b"});
-  AddCommand(commands, {"EXEC"});
+  AppendRespCommand(commands, {"EXISTS", "a", "b"});
+  AppendRespCommand(commands, {"EXEC"});
   COT_CO_ASSIGN(const std::vector<std::string> replies,
                 co_await target->AskForGood(std::move(commands), 3));
   const bool sharded = std::ranges::any_of(
@@ -174,7 +174,7 @@ class Follower {
     std::vector<RedisChange> changes = selection_.Take();
     COT_CO_TRY(co_await writer_.Make(changes));
     std::string time;
-    AddCommand(time, {"TIME"});
+    AppendRespCommand(time, {"TIME"});
     COT_CO_ASSIGN(const std::vector<std::string> now,
                   co_await target_->AskForGood(std::move(time), 1));
     target_ms_ = MillisecondsOfTime(now.front());

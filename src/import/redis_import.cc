@@ -30,7 +30,7 @@ struct Batch {
   std::string commands;
   std::vector<std::string> names;  ///< of what each command is about
   void Add(const std::string& name, const std::vector<std::string_view>& words) {
-    AddCommand(commands, words);
+    AppendRespCommand(commands, words);
     names.push_back(name);
   }
 };

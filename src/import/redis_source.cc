@@ -78,20 +78,11 @@ Result<RedisSource::Dump> ParseDump(const std::vector<std::string_view>& replies
 
 }  // namespace
 
-Task<Status> RedisSource::Connection::More() {
-  std::vector<char> buffer(kReadBytes);
-  COT_CO_ASSIGN(const std::size_t got, co_await stream->Read(buffer));
-  if (got == 0)
-    co_return Fail(ErrorCode::kConnectionClosed, "The Redis server closed the connection.");
-  input.append(buffer.data(), got);
-  co_return Ok();
-}
-
 Task<Result<std::string>> RedisSource::Connection::Line() {
   for (;;) {
     const std::size_t end = input.find('\n');
     if (end == input.npos) {
-      COT_CO_TRY(co_await More());
+      COT_CO_TRY(co_await Receive());
       continue;
     }
     std::string line = input.substr(0, end);
@@ -103,28 +94,10 @@ Task<Result<std::string>> RedisSource::Connection::Line() {
 
 Task<Result<std::string>> RedisSource::Connection::Ask(std::vector<std::string_view> words) {
   std::string command;
-  AddCommand(command, words);
+  AppendRespCommand(command, words);
   COT_CO_TRY(co_await stream->Write(std::move(command)));
   Result<std::string> line = co_await Line();
   co_return line;
-}
-
-Task<Result<std::vector<std::string>>> RedisSource::Connection::Exchange(std::string commands,
-                                                                         std::size_t count) {
-  COT_CO_TRY(co_await stream->Write(std::move(commands)));
-  std::vector<std::string> replies;
-  std::size_t at = 0;
-  while (replies.size() < count) {
-    const std::size_t end = ReplyEnd(input, at);
-    if (end == input.npos) {
-      COT_CO_TRY(co_await More());
-      continue;
-    }
-    replies.push_back(input.substr(at, end - at));
-    at = end;
-  }
-  input.erase(0, at);
-  co_return replies;
 }
 
 Task<Result<RedisSource::Connection>> RedisSource::Connect() {
@@ -162,7 +135,7 @@ Task<Status> RedisSource::Snapshot(std::string path) {
   COT_CO_ASSIGN(const std::unique_ptr<runtime::File> file,
                 co_await world_->disk().Open(path, runtime::Disk::Mode::kCreate));
   for (std::uint64_t at = 0; at < size;) {
-    if (from.input.empty()) COT_CO_TRY(co_await from.More());
+    if (from.input.empty()) COT_CO_TRY(co_await from.Receive());
     const auto part =
         static_cast<std::size_t>(std::min<std::uint64_t>(size - at, from.input.size()));
     std::string bytes = from.input.substr(0, part);
@@ -232,7 +205,7 @@ Task<void> RedisSource::Acknowledge() {
   for (;;) {
     co_await runtime::Sleep(world_->executor(), kSourcePollInterval);
     std::string command;
-    AddCommand(command, {"REPLCONF", "ACK", std::to_string(offset_)});
+    AppendRespCommand(command, {"REPLCONF", "ACK", std::to_string(offset_)});
     const std::shared_ptr<runtime::Stream> stream = stream_;
     static_cast<void>(co_await stream->Write(std::move(command)));
   }
@@ -288,18 +261,18 @@ Task<Result<std::vector<std::string>>> RedisSource::Query(std::string commands, 
 Task<Result<RedisSource::Dump>> RedisSource::DumpKeys(std::uint64_t database,
                                                       std::vector<std::string> keys) {
   std::string probe, read;
-  AddCommand(probe, {"PEXPIRETIME", keys.front()});  // new in Redis 7
+  AppendRespCommand(probe, {"PEXPIRETIME", keys.front()});  // new in Redis 7
   COT_CO_ASSIGN(const std::vector<std::string> probed, co_await Query(std::move(probe), 1));
   const bool relative = probed.front().starts_with('-');
-  AddCommand(read, {"SELECT", std::to_string(database)});
-  AddCommand(read, {"MULTI"});
-  AddCommand(read, {"INFO", "replication"});
+  AppendRespCommand(read, {"SELECT", std::to_string(database)});
+  AppendRespCommand(read, {"MULTI"});
+  AppendRespCommand(read, {"INFO", "replication"});
   for (const std::string& key : keys) {
-    AddCommand(read, {"DUMP", key});
-    AddCommand(read, {relative ? "PTTL" : "PEXPIRETIME", key});
-    if (relative) AddCommand(read, {"TIME"});
+    AppendRespCommand(read, {"DUMP", key});
+    AppendRespCommand(read, {relative ? "PTTL" : "PEXPIRETIME", key});
+    if (relative) AppendRespCommand(read, {"TIME"});
   }
-  AddCommand(read, {"EXEC"});
+  AppendRespCommand(read, {"EXEC"});
   const std::size_t count = 4 + keys.size() * (relative ? 3 : 2);
   COT_CO_ASSIGN(const std::vector<std::string> replies, co_await Query(std::move(read), count));
   for (const std::string& reply : replies) {

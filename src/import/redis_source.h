@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "client/resp_connection.h"
 #include "door/redis/wire/request_parser.h"
 #include "import/rdb_file.h"
 #include "runtime/network.h"
@@ -65,16 +66,10 @@ class RedisSource {
   runtime::Task<Result<Dump>> DumpKeys(std::uint64_t database, std::vector<std::string> keys);
 
  private:
-  /// Of one connection, with what came and nobody has taken.
-  struct Connection {
-    std::shared_ptr<runtime::Stream> stream;
-    std::string input;
-    runtime::Task<Status> More();
+  struct Connection : RespConnection {
     /// The next line that is not empty.
     runtime::Task<Result<std::string>> Line();
     runtime::Task<Result<std::string>> Ask(std::vector<std::string_view> words);
-    runtime::Task<Result<std::vector<std::string>>> Exchange(std::string commands,
-                                                             std::size_t count);
   };
   runtime::Task<Result<Connection>> Connect();
   /// The replies to `count` commands, on a connection of its own that is reopened if it breaks.

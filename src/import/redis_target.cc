@@ -23,32 +23,6 @@ constexpr int kTargetTriesMax = 35;  // about a minute
 
 }  // namespace
 
-void AddCommand(std::string& out, const std::vector<std::string_view>& words) {
-  out += fmt::format("*{}\r\n", words.size());
-  for (const std::string_view word : words) {
-    out += fmt::format("${}\r\n", word.size());
-    out.append(word).append("\r\n");
-  }
-}
-
-std::size_t ReplyEnd(std::string_view bytes, std::size_t at) {
-  for (std::uint64_t missing = 1; missing > 0; --missing) {
-    const std::size_t end = at < bytes.size() ? bytes.find("\r\n", at) : bytes.npos;
-    if (end == bytes.npos) return bytes.npos;
-    const std::string_view line = bytes.substr(at, end - at);
-    at = end + 2;
-    if (!line.starts_with('$') && !line.starts_with('*')) continue;
-    std::uint32_t size = 0;  // stays 0 for "-1"
-    std::from_chars(line.data() + 1, line.data() + line.size(), size);
-    if (line.front() == '*') {
-      missing += size;
-    } else if (line != "$-1") {
-      at += std::size_t{size} + 2;
-    }
-  }
-  return at <= bytes.size() ? at : bytes.npos;
-}
-
 std::uint64_t MillisecondsOfTime(std::string_view reply) {
   if (!reply.starts_with("*2\r\n")) return 0;
   const auto number_in_line = [reply](int line) {
@@ -67,7 +41,7 @@ bool MayPass(std::string_view reply) {
 }
 
 Task<Result<std::vector<std::string>>> RedisTarget::Ask(std::string commands, std::size_t replies) {
-  if (stream_ == nullptr) COT_CO_TRY(co_await Connect());
+  if (connection_.stream == nullptr) COT_CO_TRY(co_await Connect());
   std::vector<std::string> all;
   // The commands of a large key go in slices, so that the timeout does not limit its size.
   for (std::size_t at = 0; all.size() < replies;) {
@@ -77,10 +51,10 @@ Task<Result<std::vector<std::string>>> RedisTarget::Ask(std::string commands, st
       at = ReplyEnd(commands, at);
     }
     std::optional<Result<std::vector<std::string>>> got = co_await runtime::WithDeadline(
-        world_->executor(), Exchange(commands.substr(begin, at - begin), count),
+        world_->executor(), connection_.Exchange(commands.substr(begin, at - begin), count),
         world_->Now() + kPatience);
     if (!got || !*got) {
-      stream_.reset();
+      connection_.stream.reset();
       if (got) co_return std::move(*got);
       co_return Fail(ErrorCode::kTimedOut, "The node did not respond.");
     }
@@ -103,7 +77,7 @@ Task<Result<std::vector<std::string>>> RedisTarget::AskForGood(std::string comma
 
 Task<Result<std::vector<std::string>>> RedisTarget::AskOnward(std::string commands,
                                                               std::size_t replies) {
-  if (stream_ == nullptr) co_return Fail(ErrorCode::kConnectionClosed);
+  if (connection_.stream == nullptr) co_return Fail(ErrorCode::kConnectionClosed);
   Result<std::vector<std::string>> got = co_await Ask(std::move(commands), replies);
   co_return got;
 }
@@ -114,35 +88,16 @@ Task<Status> RedisTarget::Connect() {
                                                                      security::Role::kClient));
   }
   const runtime::Address node = nodes_[next_++ % nodes_.size()];
-  COT_CO_ASSIGN(stream_,
+  COT_CO_ASSIGN(connection_.stream,
                 co_await security::Connect(world_, node, Duration(5s), credentials_.get()));
-  input_.clear();
+  connection_.input.clear();
   std::string use;
-  AddCommand(use, {"COTERIE", "USE", keyspace_});
-  COT_CO_ASSIGN(const std::vector<std::string> answer, co_await Exchange(std::move(use), 1));
+  AppendRespCommand(use, {"COTERIE", "USE", keyspace_});
+  COT_CO_ASSIGN(const std::vector<std::string> answer,
+                co_await connection_.Exchange(std::move(use), 1));
   if (answer.front() == "+OK\r\n") co_return Ok();
-  stream_.reset();
+  connection_.stream.reset();
   co_return Fail(ErrorCode::kNoKeyspace, answer.front().substr(0, answer.front().find('\r')));
-}
-
-Task<Result<std::vector<std::string>>> RedisTarget::Exchange(std::string commands,
-                                                             std::size_t replies) {
-  COT_CO_TRY(co_await stream_->Write(std::move(commands)));
-  std::vector<std::string> got;
-  while (got.size() < replies) {
-    const std::size_t end = ReplyEnd(input_, 0);
-    if (end == input_.npos) {
-      std::vector<char> buffer(64u << 10);
-      COT_CO_ASSIGN(const std::size_t read, co_await stream_->Read(buffer));
-      if (read == 0)
-        co_return Fail(ErrorCode::kConnectionClosed, "The node closed the connection.");
-      input_.append(buffer.data(), read);
-      continue;
-    }
-    got.push_back(input_.substr(0, end));
-    input_.erase(0, end);
-  }
-  co_return got;
 }
 
 }  // namespace coterie::cli

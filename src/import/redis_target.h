@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "client/resp_connection.h"
 #include "runtime/network.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
@@ -16,11 +17,6 @@
 
 namespace coterie::cli {
 
-/// Adds a command as clients send it.
-void AddCommand(std::string& out, const std::vector<std::string_view>& words);
-/// Where the reply that begins at `at` ends; npos: not all of it is there. Pure, total on any
-/// input.
-std::size_t ReplyEnd(std::string_view bytes, std::size_t at);
 /// A reply to TIME as milliseconds since the epoch; 0 if it is none.
 std::uint64_t MillisecondsOfTime(std::string_view reply);
 /// Whether an error says that the same may be answered otherwise in a moment.
@@ -51,8 +47,6 @@ class RedisTarget {
 
  private:
   runtime::Task<Status> Connect();
-  runtime::Task<Result<std::vector<std::string>>> Exchange(std::string commands,
-                                                           std::size_t replies);
 
   runtime::World* const world_;
   const std::vector<runtime::Address> nodes_;
@@ -60,8 +54,7 @@ class RedisTarget {
   const std::string certs_;
   const std::string keyspace_;
   std::shared_ptr<security::Credentials> credentials_;
-  std::unique_ptr<runtime::Stream> stream_;
-  std::string input_;
+  RespConnection connection_{.peer = "node", .read_bytes_max = 64U << 10};
 };
 
 }  // namespace coterie::cli

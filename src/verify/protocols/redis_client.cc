@@ -1,7 +1,6 @@
 #include "verify/protocols/redis_client.h"
 
 #include <fmt/format.h>
-#include <array>
 #include <limits>
 #include "base/text.h"
 #include "runtime/sync.h"
@@ -66,11 +65,8 @@ Task<Result<RedisReply>> RedisClient::Call(RedisCommand command) {
 
 Task<Result<std::vector<RedisReply>>> RedisClient::Pipeline(std::vector<RedisCommand> commands) {
   std::string request;
-  for (const RedisCommand& command : commands) {
-    request += fmt::format("*{}\r\n", command.size());
-    for (const std::string& word : command)
-      request += fmt::format("${}\r\n{}\r\n", word.size(), word);
-  }
+  for (const RedisCommand& command : commands)
+    cli::AppendRespCommand(request, std::vector<std::string_view>(command.begin(), command.end()));
   auto replies = co_await runtime::WithDeadline(world_.executor(),
                                                 Exchange(std::move(request), commands.size()),
                                                 world_.Now() + kRequestTimeout);
@@ -80,8 +76,8 @@ Task<Result<std::vector<RedisReply>>> RedisClient::Pipeline(std::vector<RedisCom
 
 Task<Result<std::vector<RedisReply>>> RedisClient::Exchange(std::string request,
                                                             std::size_t count) {
-  input_.erase(0, std::exchange(parsed_, 0));
-  const Status sent = co_await stream_->Write(std::move(request));
+  connection_.input.erase(0, std::exchange(parsed_, 0));
+  const Status sent = co_await connection_.stream->Write(std::move(request));
   if (!sent) co_return FailUnknown(sent.error().code, "the connection was closed");
   std::vector<RedisReply> replies(count);
   for (RedisReply& reply : replies) {
@@ -91,20 +87,18 @@ Task<Result<std::vector<RedisReply>>> RedisClient::Exchange(std::string request,
 }
 
 Task<Status> RedisClient::Receive() {
-  if (input_.size() > kRedisResponseBytesMax)
+  if (connection_.input.size() > kRedisResponseBytesMax)
     co_return FailUnknown(ErrorCode::kMalformed, "the reply is too long");
-  std::array<char, 4096> buffer{};
-  const Result<std::size_t> count = co_await stream_->Read(buffer);
-  if (count.value_or(0) == 0)
-    co_return FailUnknown(ErrorCode::kConnectionClosed, "the connection was closed");
-  input_.append(buffer.data(), *count);
+  const Status received = co_await connection_.Receive();
+  if (!received) co_return FailUnknown(ErrorCode::kConnectionClosed, "the connection was closed");
   co_return Ok();
 }
 
 Task<Result<RedisReply>> RedisClient::ReadReply(int depth) {
   using enum RedisReply::Type;
-  while (input_.find("\r\n", parsed_) == std::string::npos) COT_CO_TRY(co_await Receive());
-  const std::string line = input_.substr(parsed_, input_.find("\r\n", parsed_) - parsed_);
+  const std::string& input = connection_.input;
+  while (input.find("\r\n", parsed_) == std::string::npos) COT_CO_TRY(co_await Receive());
+  const std::string line = input.substr(parsed_, input.find("\r\n", parsed_) - parsed_);
   parsed_ += line.size() + 2;
   if (line == "$-1" || line == "*-1") co_return RedisReply{};
   if (line.starts_with('+')) co_return RedisReply{kStatus, line.substr(1)};
@@ -115,10 +109,10 @@ Task<Result<RedisReply>> RedisClient::ReadReply(int depth) {
   if (!size || *size > kRedisResponseBytesMax || depth > kRedisNestingMax)
     co_return NotRedisProtocol();
   if (line.starts_with('$')) {
-    while (input_.size() < parsed_ + *size + 2) COT_CO_TRY(co_await Receive());
-    if (input_.compare(parsed_ + *size, 2, "\r\n") != 0) co_return NotRedisProtocol();
+    while (input.size() < parsed_ + *size + 2) COT_CO_TRY(co_await Receive());
+    if (input.compare(parsed_ + *size, 2, "\r\n") != 0) co_return NotRedisProtocol();
     parsed_ += *size + 2;
-    co_return RedisReply{kString, input_.substr(parsed_ - *size - 2, *size)};
+    co_return RedisReply{kString, input.substr(parsed_ - *size - 2, *size)};
   }
   RedisReply array{kArray};
   while (array.elements.size() < *size) {

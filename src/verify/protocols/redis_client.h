@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "client/resp_connection.h"
 #include "verify/run/target.h"
 
 namespace coterie::verify {
@@ -38,7 +39,7 @@ class RedisClient {
   static Task<Result<std::unique_ptr<RedisClient>>> Connect(const Target* target,
                                                             std::size_t endpoint);
   RedisClient(runtime::World& world, std::unique_ptr<runtime::Stream> stream)
-      : world_(world), stream_(std::move(stream)) {}
+      : world_(world), connection_{.stream = std::move(stream), .read_bytes_max = 4096} {}
 
   /// An error reply becomes its RedisFailure.
   Task<Result<RedisReply>> Call(RedisCommand command);
@@ -52,8 +53,7 @@ class RedisClient {
   Task<Status> Receive();
 
   runtime::World& world_;
-  const std::unique_ptr<runtime::Stream> stream_;
-  std::string input_;  // of the current exchange
+  cli::RespConnection connection_;  // keeps all input of the current exchange
   std::size_t parsed_ = 0;
 };
 
