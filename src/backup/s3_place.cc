@@ -8,6 +8,7 @@
 
 #include "backup/s3_requests.h"
 #include "client/process.h"
+#include "client/s3_protocol.h"
 
 namespace coterie::cli {
 
@@ -31,7 +32,7 @@ std::string ObjectOf(const std::string& path) {
 
 /// A bucket that is not there is another thing than an object of it.
 Status CheckBucket(const net::HttpAnswer& answer, const std::string& object) {
-  if (answer.status != 404 || ElementOf(answer.body, "Code") != "NoSuchBucket") return Ok();
+  if (answer.status != 404 || S3Document(answer.body).Text("Code") != "NoSuchBucket") return Ok();
   return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no bucket '{}'. Create it first.",
                                                        object.substr(0, object.find('/'))));
 }
@@ -113,8 +114,9 @@ class NewObject final : public NewFile {
                requests_.Send({.method = "GET",
                                .object = object_.substr(0, slash),
                                .query = {{"prefix", key}, {"uploads", ""}}}));
-    for (const std::string_view upload : ElementsOf(answer.body, "Upload")) {
-      if (ElementOf(upload, "Key") == key) COT_TRY(GiveUp(ElementOf(upload, "UploadId")));
+    const S3Document listing(answer.body);
+    for (const pugi::xml_node upload : listing.root().children("Upload")) {
+      if (upload.child_value("Key") == key) COT_TRY(GiveUp(upload.child_value("UploadId")));
     }
     return Ok();
   }
@@ -152,7 +154,7 @@ class NewObject final : public NewFile {
       COT_ASSIGN(const net::HttpAnswer begun,
                  requests_.Send({.method = "POST", .object = object_, .query = {{"uploads", ""}}}));
       COT_TRY(Stored(begun));
-      upload_ = ElementOf(begun.body, "UploadId");
+      upload_ = S3Document(begun.body).Text("UploadId");
       if (upload_.empty()) {
         return Fail(ErrorCode::kIo,
                     fmt::format("s3://{}: the store returned no upload id.", object_));
@@ -226,16 +228,17 @@ class S3Place final : public BackupPlace {
       COT_ASSIGN(const net::HttpAnswer answer,
                  requests_->Send({.method = "GET", .object = bucket, .query = query}));
       COT_TRY(CheckBucket(answer, object));
+      const S3Document listing(answer.body);
       const auto add = [&](std::string key) {
         if (key.ends_with('/')) key.pop_back();
         if (key.size() > within.size()) paths.push_back("s3://" + bucket + "/" + key);
       };
-      for (const std::string_view one : ElementsOf(answer.body, "Contents"))
-        add(ElementOf(one, "Key"));
-      for (const std::string_view one : ElementsOf(answer.body, "CommonPrefixes")) {
-        add(ElementOf(one, "Prefix"));
+      for (const pugi::xml_node one : listing.root().children("Contents"))
+        add(one.child_value("Key"));
+      for (const pugi::xml_node one : listing.root().children("CommonPrefixes")) {
+        add(one.child_value("Prefix"));
       }
-      const std::string next = ElementOf(answer.body, "NextContinuationToken");
+      const std::string next = listing.Text("NextContinuationToken");
       if (next.empty()) break;
       query["continuation-token"] = next;
     }

@@ -57,10 +57,6 @@ class S3Requests {
   runtime::Address store_;
 };
 
-/// What stands between <name> and </name>, each time.
-std::vector<std::string_view> ElementsOf(std::string_view xml, std::string_view name);
-/// The text of the first of them, or "".
-std::string ElementOf(std::string_view xml, std::string_view name);
 /// What a refusal says: "NoSuchBucket: The specified bucket does not exist".
 std::string WhyRefused(const net::HttpAnswer& answer);
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "backup/s3_requests.h"
 #include "base/random.h"
 #include "cli/bench/etcd_load.h"
 #include "cli/bench/latency_histogram.h"
@@ -114,14 +113,6 @@ TEST(LoadKeyTest, FixedLengthInOrder) {
       before = key;
     }
   }
-}
-
-// Stores differ in how they escape the names in a listing.
-TEST(S3, CharacterReferencesAreResolvedOnce) {
-  EXPECT_EQ(ElementOf("<Key>a&#39;b&#x27;&apos;&amp;lt;&#38;gt;&#9;</Key>", "Key"),
-            "a'b''&lt;&gt;\t");
-  EXPECT_EQ(ElementOf("<Key>&#252;&#x20AC;&#x1F600;</Key>", "Key"), "\u00fc\u20ac\U0001F600");
-  EXPECT_EQ(ElementOf("<Key>&;&#;&#x;&#x110000;&x</Key>", "Key"), "&;&#;&#x;&#x110000;&x");
 }
 
 }  // namespace

@@ -56,7 +56,7 @@ coterie_library(coterie_verify
     workloads/transactions.cc
     workloads/watches.cc
   DEPS coterie_check coterie_client coterie_json coterie_proto_etcd)
-target_link_libraries(coterie_verify PRIVATE coterie_clock coterie_cql_schema pugixml simdjson::simdjson)
+target_link_libraries(coterie_verify PRIVATE coterie_clock coterie_cql_schema simdjson::simdjson)
 target_link_libraries(coterie_verify PRIVATE coterie_door_kafka_asking coterie_model_streams coterie_net coterie_proto_kurrent)
 coterie_test(verify_test
   SOURCES

@@ -7,6 +7,7 @@
 #include "cli/common/exit_code.h"
 #include "cli/files/fs_command.h"
 #include "cli/files/transfer.h"
+#include "client/s3_protocol.h"
 #include "keyspace/placement_rules.h"
 #include "node/settings/setting_text.h"
 
@@ -78,28 +79,29 @@ Status SumFiles(const FsOptions& options, const ObjectStore& store) {
 }
 
 /// The lines of `explain` for a bucket with a placement.
-std::string BucketPlacementText(const std::string& xml) {
+std::string BucketPlacementText(const S3Document& xml) {
   std::string text;
-  if (const std::string names = ElementOf(xml, "ConfinedTo"); !names.empty()) {
+  if (const std::string names = xml.Text("ConfinedTo"); !names.empty()) {
     text += fmt::format(
         "\nConfined to  {}: the bytes of objects. Their names, tags and headers are in the "
         "keyspace "
         "coterie-files. The chunks {} the loss of a data center.",
-        names, ElementOf(xml, "ChunksSurviveDataCenter") == "true" ? "survive" : "do not survive");
+        names, xml.Text("ChunksSurviveDataCenter") == "true" ? "survive" : "do not survive");
   }
-  if (const std::string name = ElementOf(xml, "LeadersIn"); !name.empty())
+  if (const std::string name = xml.Text("LeadersIn"); !name.empty())
     text += fmt::format("\nLeaders in   {}: the shards with the bucket's listing.", name);
   return text;
 }
 
 Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
   const std::string bucket = BucketOf(FsOptions::Remote(options.path));
-  COT_ASSIGN(const std::string xml, store.OptionsOf(bucket));
+  COT_ASSIGN(const std::string body, store.OptionsOf(bucket));
+  const S3Document xml(body);
   const auto number = [&xml](const char* name) {
-    return text::ParseUnsigned(ElementOf(xml, name)).value_or(0);
+    return text::ParseUnsigned(xml.Text(name)).value_or(0);
   };
-  const std::string layout = ElementOf(xml, "Layout");
-  const std::string redundancy = ElementOf(xml, "Redundancy");
+  const std::string layout = xml.Text("Layout");
+  const std::string redundancy = xml.Text("Redundancy");
   const std::uint64_t parity = number("ParityFragments");
   const std::uint64_t width = number("DataFragments") + parity;
   const std::uint64_t quota = number("Quota");
@@ -116,7 +118,7 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
                 survives, survives == 1 ? "" : "s", parity, replicas, replicas == 1 ? "" : "s",
                 spare);
   const auto text_or_null = [&xml](const char* name) {
-    const std::string text = ElementOf(xml, name);
+    const std::string text = xml.Text(name);
     return text.empty() ? Json() : Json(text);
   };
   return options.Print(
@@ -184,7 +186,7 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
   // An older node ignores the header.
   if (!options.confine_to.empty() && options.confine_to != keyspace::kNoDataCenter) {
     COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
-    if (ElementOf(xml, "ConfinedTo").empty()) {
+    if (S3Document(xml).Text("ConfinedTo").empty()) {
       return Fail(ErrorCode::kUnimplemented,
                   "The bucket exists, but is not confined. Remove it, and upgrade all nodes.");
     }
@@ -200,7 +202,7 @@ Status RemoveBucket(const FsOptions& options, const ObjectStore& store) {
 
 bool IsInTree(const ObjectStore& store, const std::string& path) {
   return !ObjectKeyOf(path).empty() &&
-         ElementOf(store.OptionsOf(path).value_or(""), "Layout") == "tree";
+         S3Document(store.OptionsOf(path).value_or("")).Text("Layout") == "tree";
 }
 
 Status RemoveFiles(const FsOptions& options, const ObjectStore& store) {

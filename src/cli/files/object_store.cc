@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "cli/files/object_store.h"
+#include "client/s3_protocol.h"
 
 namespace coterie::cli {
 namespace {
@@ -93,20 +94,21 @@ Status ObjectStore::List(const std::string& prefix, bool recursive,
   if (!recursive) ask.query["delimiter"] = "/";
   for (;;) {
     COT_ASSIGN(const net::HttpAnswer page, Send(ask));
-    for (const std::string_view item : ElementsOf(page.body, "Bucket")) {
-      const std::string bucket = ElementOf(item, "Name") + '/';
+    const S3Document listing(page.body);
+    for (const pugi::xml_node item : listing.root().child("Buckets").children("Bucket")) {
+      const std::string bucket = std::string(item.child_value("Name")) + '/';
       COT_TRY(recursive ? List(bucket, true, visit)
-                        : visit({.path = bucket, .modified = ElementOf(item, "CreationDate")}));
+                        : visit({.path = bucket, .modified = item.child_value("CreationDate")}));
     }
-    for (const std::string_view item : ElementsOf(page.body, "CommonPrefixes"))
-      COT_TRY(visit({ask.object + '/' + ElementOf(item, "Prefix")}));
-    for (const std::string_view item : ElementsOf(page.body, "Contents")) {
-      COT_TRY(visit({ask.object + '/' + ElementOf(item, "Key"),
-                     text::ParseUnsigned(ElementOf(item, "Size")).value_or(0),
-                     ElementOf(item, "ETag"), ElementOf(item, "LastModified")}));
+    for (const pugi::xml_node item : listing.root().children("CommonPrefixes"))
+      COT_TRY(visit({ask.object + '/' + item.child_value("Prefix")}));
+    for (const pugi::xml_node item : listing.root().children("Contents")) {
+      COT_TRY(visit({ask.object + '/' + item.child_value("Key"),
+                     text::ParseUnsigned(item.child_value("Size")).value_or(0),
+                     item.child_value("ETag"), item.child_value("LastModified")}));
     }
-    if (ElementOf(page.body, "IsTruncated") != "true") return Ok();
-    const std::string token = ElementOf(page.body, "NextContinuationToken");
+    if (listing.Text("IsTruncated") != "true") return Ok();
+    const std::string token = listing.Text("NextContinuationToken");
     if (token.empty() || std::exchange(ask.query["continuation-token"], token) == token)
       return Fail(ErrorCode::kMalformed, "The store's listing does not continue.");
   }

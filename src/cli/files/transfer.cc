@@ -2,6 +2,7 @@
 
 #include "cli/files/transfer.h"
 #include "client/process_files.h"
+#include "client/s3_protocol.h"
 
 namespace coterie::cli {
 namespace {
@@ -93,7 +94,7 @@ Status CopyOneFile(const Transfer& transfer, const ObjectInfo& info, const std::
                                                        .object = target,
                                                        .query = {{"uploads", ""}},
                                                        .headers = info.headers}));
-  const std::string upload = ElementOf(begun.body, "UploadId");
+  const std::string upload = S3Document(begun.body).Text("UploadId");
   Status sent = SendParts(source, *store, target, upload);
   if (!sent) std::ignore = store->Send({"DELETE", target, {{"uploadId", upload}}});
   return sent;

@@ -1,14 +1,12 @@
 #include "verify/protocols/s3_client.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <ctime>
-#include <pugixml.hpp>
 #include <string_view>
 #include <utility>
 #include "base/text.h"
+#include "client/s3_protocol.h"
 #include "clock/wall_interval.h"
-#include "security/aws_signature.h"
 
 namespace coterie::verify {
 namespace {
@@ -17,9 +15,8 @@ constexpr std::size_t kS3ResponseBytesMax = 4U << 20;
 constexpr std::size_t kS3ListingBytesMax = 256U << 20;  // of all pages together
 
 std::string S3ErrorField(const net::HttpAnswer& response, const char* name) {
-  pugi::xml_document document;
-  document.load_buffer(response.body.data(), response.body.size());
-  return document.child("Error").child_value(name);
+  const cli::S3Document document(response.body);
+  return std::string_view(document.root().name()) == "Error" ? document.Text(name) : "";
 }
 
 std::unexpected<Error> MalformedS3Listing() {
@@ -29,10 +26,10 @@ std::unexpected<Error> MalformedS3Listing() {
 /// Adds the keys of a page, and returns the token of the next one, or "" after the last.
 Result<std::string> ParseS3Page(std::string_view xml, std::string_view prefix,
                                 std::vector<std::string>& keys) {
-  pugi::xml_document document;
-  if (document.load_buffer(xml.data(), xml.size()).status != pugi::status_ok)
+  const cli::S3Document document(xml);
+  const pugi::xml_node page = document.root();
+  if (!document.well_formed() || std::string_view(page.name()) != "ListBucketResult")
     return MalformedS3Listing();
-  const pugi::xml_node page = document.child("ListBucketResult");
   for (const pugi::xml_node object : page.children("Contents")) {
     const std::string_view key = object.child_value("Key");
     // TearDown deletes what is listed, so a key outside the prefix must never get through.
@@ -59,22 +56,17 @@ Task<Result<net::HttpAnswer>> S3Client::Send(S3Request request) const {
   const runtime::Address& address = target_.endpoints[endpoint_];
   net::HttpRequest http{.method = std::move(request.method),
                         .path = "/" + text::PercentEncode(bucket_),
-                        .query = "",
+                        .query = cli::EncodeS3Query(request.query),
                         .headers = std::move(request.headers),
                         .body = std::move(request.body)};
   if (!request.key.empty()) http.path += "/" + text::PercentEncode(request.key, "/");
-  for (const auto& [name, value] : request.query)
-    http.query += (http.query.empty() ? "" : "&") + name + "=" + text::PercentEncode(value);
   const auto now = static_cast<std::time_t>(clock::MiddleMs(world.WallNow()) / 1000);
-  http.headers.emplace_back("host", runtime::ToText(address));
-  http.headers.emplace_back("x-amz-content-sha256", security::Sha256(http.body));
-  http.headers.emplace_back("x-amz-date", fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(now)));
+  const std::string host = runtime::ToText(address);
   // Some stores accept any access key, but no request without one.
   const auto& [key_id, secret] = target_.login;
-  std::string signature =
-      security::SignAws({http.method, http.path, http.query, http.headers, http.body},
-                        {key_id.empty() ? "anonymous" : key_id, secret, target_.region, "s3"});
-  http.headers.emplace_back("authorization", std::move(signature));
+  cli::SignS3Request(http, host, now,
+                     {key_id.empty() ? "anonymous" : key_id, secret, target_.region, "s3"});
+  http.headers.emplace_back("host", host);
   auto stream = co_await security::Connect(&world, address, request.timeout, target_.credentials,
                                            "\x08http/1.1");
   if (!stream) co_return Fail(stream.error().code, stream.error().message);
