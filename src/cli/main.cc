@@ -24,6 +24,7 @@
 #include "cli/mesh/commands.h"
 #include "cli/start/start_etcd.h"
 #include "cli/verify/verify_command.h"
+#include "client/items.h"
 #include "client/process.h"
 #include "client/version.h"
 #include "runtime/real/process_limits.h"
@@ -114,6 +115,68 @@ void AddHelp(Command& app, Run& run) {
   });
 }
 
+struct CommandFamily {
+  void (*add)(Command& app, Run& run);
+  /// The top-level commands that it adds, except those that describe the other commands.
+  std::string_view names;
+};
+
+constexpr CommandFamily kCommandFamilies[] = {
+    {AddDemo, "demo"},
+    {AddStatus, "status"},
+    {AddKeyspace, "keyspace"},
+    {AddKv, "kv"},
+    {AddTxn, "txn"},
+    {AddSagas, "saga"},
+    {AddBreakers, "breakers"},
+    {AddJobs, "jobs"},
+    {AddUpgrade, "upgrade"},
+    {AddBft, "bft"},
+    {AddNode, "node"},
+    {AddFault, "fault"},
+#ifdef COTERIE_RUNS_NODES
+    {AddStart, "start"},
+    {AddStartEtcd, "etcd"},
+    {AddSim, "sim"},
+#endif
+    {AddCert, "cert"},
+    {AddBackup, "backup"},
+    {AddRecover, "recover"},
+    {AddShards, "shard"},
+    {AddStreams, "stream"},
+    {AddGroups, "group"},
+    {AddQueues, "queue"},
+    {AddEvents, "events"},
+    {AddFeed, "feed"},
+    {AddFiles, "fs"},
+    {AddMesh, "mesh"},
+    {AddVerify, "verify"},
+    {AddViews, "view"},
+    {AddSettings, "settings,set"},
+    {AddContexts, "context"},
+    {AddDoctor, "doctor"},
+    {AddDebug, "debug"},
+    {AddUsers, "user,role,login,logout,auth,audit"},
+    {AddEncryption, "encryption"},
+    {AddBench, "bench"},
+    {AddImport, "import"},
+    {AddErrors, "errors"},
+    {AddVersion, "version"},
+    {AddCommandPages, ""},
+    {AddHelp, ""},
+};
+
+/// Declaring the options of all commands would slow every start, so a known command gets only its
+/// own family. Help, completion and the suggestion for a mistyped command need them all.
+void AddNeededCommands(Command& app, Run& run, std::string_view first_argument) {
+  for (const CommandFamily& family : kCommandFamilies) {
+    if (std::ranges::count(ItemsIn(family.names), first_argument) == 0) continue;
+    family.add(app, run);
+    return;
+  }
+  for (const CommandFamily& family : kCommandFamilies) family.add(app, run);
+}
+
 int Main(std::span<char*> arguments) {
   KeepFilesPrivate();
   Command app("coterie",
@@ -122,48 +185,7 @@ int Main(std::span<char*> arguments) {
   app.RequireSubcommand();
   app.SetFooter(kFooter);
   Run run;
-  AddDemo(app, run);
-  AddStatus(app, run);
-  AddKeyspace(app, run);
-  AddKv(app, run);
-  AddTxn(app, run);
-  AddSagas(app, run);
-  AddBreakers(app, run);
-  AddJobs(app, run);
-  AddUpgrade(app, run);
-  AddBft(app, run);
-  AddNode(app, run);
-  AddFault(app, run);
-#ifdef COTERIE_RUNS_NODES
-  AddStart(app, run);
-  AddStartEtcd(app, run);
-  AddSim(app, run);
-#endif
-  AddCert(app, run);
-  AddBackup(app, run);
-  AddRecover(app, run);
-  AddShards(app, run);
-  AddStreams(app, run);
-  AddGroups(app, run);
-  AddQueues(app, run);
-  AddEvents(app, run);
-  AddFeed(app, run);
-  AddFiles(app, run);
-  AddMesh(app, run);
-  AddVerify(app, run);
-  AddViews(app, run);
-  AddSettings(app, run);
-  AddContexts(app, run);
-  AddDoctor(app, run);
-  AddDebug(app, run);
-  AddUsers(app, run);
-  AddEncryption(app, run);
-  AddBench(app, run);
-  AddImport(app, run);
-  AddErrors(app, run);
-  AddVersion(app, run);
-  AddCommandPages(app, run);
-  AddHelp(app, run);
+  AddNeededCommands(app, run, arguments.size() > 1 ? arguments[1] : "");
   const Command::Parsed parsed = app.Parse(arguments);
   if (parsed == Command::Parsed::kHelpShown) return kExitOk;
   if (parsed == Command::Parsed::kUsageError) {
