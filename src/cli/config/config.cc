@@ -430,6 +430,8 @@ std::string ConfigFileText(const node::NodeConfig& config) {
   for (const Setting& setting : Settings()) {
     if (setting.name == "members") continue;
     if (setting.name == "id" && config.id == NodeId()) continue;  // it joins
+    // Earlier releases refuse this setting, and must be able to read the file after a rollback.
+    if (setting.name == "leader_grace" && config.leader_grace == Duration::zero()) continue;
     const bool bare =
         setting.form == kTrueOrFalse || setting.form == "NUMBER" || setting.form == "COUNT";
     const std::string value = setting.get(config);

@@ -17,6 +17,9 @@ struct Config {
   bool appointed = false;
   /// A follower campaigns after a random silence in [election_timeout, 2 * election_timeout).
   Duration election_timeout = 1000ms;
+  /// Added to the silence that a follower accepts from its leader, and a leader from its majority.
+  /// It does not delay an election if no leader is known, or the leader is reported unreachable.
+  Duration leader_grace = Duration::zero();
   Duration heartbeat_interval = 100ms;
   /// A commit index that nobody is known to wait for elsewhere goes with the next entries, or after
   /// this time by itself. 0: at once.

@@ -35,7 +35,7 @@ void Core::HeardFromLeader(NodeId leader) {
   COT_ASSERT(leader != NodeId(0));
   follower.leader = leader;
   follower.heard = now_;
-  follower.election_at = NextElection();
+  follower.election_at = NextElection() + config_.leader_grace;
   follower.quiesced = false;
 }
 

@@ -120,7 +120,7 @@ bool Core::QuorumHeard(const Leader& leader) const {
   });
   if (heard == Instant::max()) return true;
   const Duration unasked = leader.quiesced ? QuiescedSilenceMax() : Duration::zero();
-  return heard > now_ - config_.election_timeout - unasked;
+  return heard > now_ - config_.election_timeout - config_.leader_grace - unasked;
 }
 
 // CheckQuorum [thesis §6.2]: a leader that a majority no longer answers steps down, so that its

@@ -63,7 +63,8 @@ void Core::Quiesce(const AppendEntries& message) {
                      message.prev_log_term == log_.last_term();
   if (!message.quiesce || follower == nullptr || !level) return;
   follower->quiesced = true;
-  follower->election_at = NextElection() + (kPatienceInHeartbeats * QuiescedSilenceMax());
+  follower->election_at =
+      NextElection() + config_.leader_grace + (kPatienceInHeartbeats * QuiescedSilenceMax());
   if (COT_MUTANT(R23)) follower->election_at = now_ + 3600s;
 }
 
@@ -81,11 +82,12 @@ void Core::Wake() {
 /// The leader's process is gone, or nobody knows for a moment that it is not: one that lives is
 /// heard again within some heartbeats. In a quiesced group the silence began long ago.
 void Core::OnLeaderUnreachable(Follower& follower) {
-  if (!follower.quiesced && !HasLiveLeader()) return;  // told before
+  const Instant silent_since = now_ - config_.election_timeout - config_.leader_grace;
+  if (!follower.quiesced && follower.heard <= silent_since) return;  // told before
   const Duration patience = follower.quiesced ? Duration::zero() : 3 * config_.heartbeat_interval;
   const Instant election_at = NextElection() - config_.election_timeout + patience;
   follower.quiesced = false;
-  follower.heard = now_ - config_.election_timeout;
+  follower.heard = silent_since;
   follower.election_at = std::min(follower.election_at, election_at);
 }
 

@@ -53,5 +53,45 @@ TEST(RaftScenario, ASoleCandidateKeepsItsTermWhileItsVoteIsWritten) {
   EXPECT_EQ(raft.term(), Term(1));
 }
 
+class LeaderGraceTest : public ::testing::Test {
+ protected:
+  static Restored ThreeVoters() {
+    Restored restored;
+    restored.configuration.voters = {NodeId(1), NodeId(2), NodeId(3)};
+    return restored;
+  }
+  Role RoleAt(Duration time) {
+    raft_.Tick(Instant{} + time);
+    return raft_.role();
+  }
+
+  Random random_{1};
+  Raft raft_{{.self = NodeId(2), .leader_grace = 10s}, ThreeVoters(), random_, Instant{}};
+};
+
+TEST_F(LeaderGraceTest, DoesNotDelayTheFirstElection) {
+  EXPECT_EQ(RoleAt(2s), Role::kPreCandidate);
+}
+
+TEST_F(LeaderGraceTest, AFollowerWaitsForASilentLeader) {
+  raft_.Step(NodeId(1), AppendEntries{.term = Term(3)}, Instant{});
+  EXPECT_EQ(RoleAt(10s), Role::kFollower);
+  EXPECT_EQ(RoleAt(12s), Role::kPreCandidate);
+}
+
+TEST_F(LeaderGraceTest, EndsWhenTheLeaderIsUnreachable) {
+  raft_.Step(NodeId(1), AppendEntries{.term = Term(3)}, Instant{});
+  raft_.OnUnreachable(NodeId(1), Instant{} + 3s);
+  EXPECT_EQ(RoleAt(5s), Role::kPreCandidate);
+}
+
+TEST_F(LeaderGraceTest, ALeaderWaitsForASilentMajority) {
+  raft_.Campaign(Instant{});
+  raft_.OnPersisted(raft_.TakeOutput().persist_id, Instant{});
+  raft_.Step(NodeId(1), RequestVoteReply{.term = Term(1), .granted = true}, Instant{});
+  EXPECT_EQ(RoleAt(10s), Role::kLeader);
+  EXPECT_EQ(RoleAt(12s), Role::kFollower);
+}
+
 }  // namespace
 }  // namespace coterie::raft

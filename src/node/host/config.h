@@ -118,6 +118,7 @@ struct NodeConfig {
   Duration heartbeat_interval = 100ms;
   Duration quiesce_after = 3s;  ///< raft groups in which nothing happens for so long; 0: never
   Duration election_timeout = 1000ms;
+  Duration leader_grace{};  ///< see raft::Config
   Duration request_timeout = kRequestTimeout;
   std::size_t request_bytes_max = 1536u << 10;
   Duration watch_progress_interval = std::chrono::minutes(10);  ///< of the etcd door's watchers

@@ -29,6 +29,7 @@ RaftReplicaOptions OptionsOf(const GroupHost& host, ShardId shard) {
   options.shard = shard;
   options.raft.self = host.self;
   options.raft.election_timeout = config.election_timeout;
+  options.raft.leader_grace = config.leader_grace;
   options.raft.heartbeat_interval = config.heartbeat_interval;
   options.raft.commit_notice_delay = kCommitNoticeDelay;
   options.raft.read_hedge_delay = kReadHedgeDelay;
@@ -37,7 +38,7 @@ RaftReplicaOptions OptionsOf(const GroupHost& host, ShardId shard) {
   options.raft.uncommitted_bytes_max =
       std::min(std::max(host.log_memory->bytes_max, 2 * options.command_bytes_max),
                options.raft.uncommitted_bytes_max);
-  options.leader_patience = 3 * config.election_timeout;
+  options.leader_patience = (3 * config.election_timeout) + config.leader_grace;
   options.log_memory = host.log_memory;
   options.read_scheduler = host.read_scheduler;
   options.move_rate = host.move_rate;
