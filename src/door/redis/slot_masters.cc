@@ -125,6 +125,14 @@ runtime::Task<bool> SlotMasters::AwaitLeaders(Context context, Instant until) {
   co_return true;
 }
 
+runtime::Task<NodeId> SlotMasters::FindLeader(Context context) {
+  const placement::Shard* const shard = RoutedShardOf(context);
+  if (shard == nullptr) co_return NodeId();
+  if (!KnowsLeader(*shard) && !IsPlacedOn(*shard, router_.directory().self()))
+    co_await AskForLeader(context, shard->id);
+  co_return LeaderOf(*shard).node;
+}
+
 runtime::Task<bool> SlotMasters::AskForLeader(Context context, ShardId shard) {
   Context question{.command = &RowOf(CommandId::kCluster),
                    .keyspace = context.keyspace,

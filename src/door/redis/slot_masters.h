@@ -35,11 +35,15 @@ class SlotMasters {
   /// The reply to that question, on the reactor of the context's shard.
   std::string ServeLeader(const Context& context) const;
 
-  using Leader = node::ShardClient::Leader;
-  /// By this node's replica, or else as AwaitLeaders last learned it.
-  Leader LeaderOf(const placement::Shard& shard) const;
+  /// The leader of the context's shard, or 0. Without a replica, this node asks one, until the
+  /// context's deadline.
+  runtime::Task<NodeId> FindLeader(Context context);
 
  private:
+  using Leader = node::ShardClient::Leader;
+
+  /// By this node's replica, or else as it last learned it.
+  Leader LeaderOf(const placement::Shard& shard) const;
   bool Reaches(NodeId node) const;
   /// Whether a client can be sent there.
   bool Serves(const placement::ClusterMap& map, NodeId node) const;

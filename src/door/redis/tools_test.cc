@@ -36,6 +36,28 @@ TEST_F(ToolsTest, WaitTellsThePromise) {
   EXPECT_TRUE(client->Ask("SWAPDB 0 1").starts_with("-ERR SWAPDB is refused"));
 }
 
+TEST_F(ToolsTest, WaitOutlastsAnElection) {
+  node.view.match = {{NodeId(2), LogIndex(99)}, {NodeId(3), LogIndex(99)}};
+  for (const std::uint64_t at : {1u, 2u}) {
+    const auto client = Connect(at);
+    node.mutable_status().leader = NodeId();
+    EXPECT_EQ(client->Ask("WAIT 1 0"), ":1");  // A majority has every acknowledged write.
+    EXPECT_EQ(client->Ask("WAIT 2 0"), "(none)");
+    node.mutable_status().leader = NodeId(1);
+    client->Run(100ms);
+    EXPECT_EQ(client->Take(), ":2");
+  }
+}
+
+TEST_F(ToolsTest, WaitDoesNotTrustAnUnconfirmedLeader) {
+  node.view.match = {{NodeId(2), LogIndex(99)}, {NodeId(3), LogIndex(99)}};
+  const auto client = Connect();
+  node.barrier_error = Fail(ErrorCode::kNoLeader).error();
+  EXPECT_EQ(client->Ask("WAIT 2 50"), "(none)");
+  client->Run(100ms);
+  EXPECT_EQ(client->Take(), ":1");
+}
+
 // Who leads knows how far each copy is, and whoever is asked asks that one: of a write that went on
 // with fewer copies than its keyspace is to have this is told.
 class WaitTest : public DoorTest {
@@ -91,8 +113,25 @@ TEST_F(WaitTest, TellsThePromiseWhileNobodyLeads) {
   for (const std::uint64_t at : {1u, 2u}) {
     Client client(world, NodeId(at));
     EXPECT_EQ(client.Ask("SELECT 3"), "+OK");
-    EXPECT_EQ(client.Ask("WAIT 1 0"), ":0");
+    EXPECT_EQ(client.Ask("WAIT 1 50"), "(none)");
+    client.Run(100ms);
+    EXPECT_EQ(client.Take(), ":0");
   }
+}
+
+TEST_F(WaitTest, DoesNotCountTheCopiesOfALaterPrimary) {
+  node.mutable_status().leading = false;
+  Client client(world, NodeId(1));
+  EXPECT_EQ(client.Ask("SELECT 3"), "+OK");
+  EXPECT_EQ(client.Ask("WAIT 1 0"), "(none)");
+  auto map = std::make_shared<placement::ClusterMap>(*control.map());
+  ++map->version;
+  map->keyspaces["stock"].shards[0].leadership.epoch = Term(2);
+  machines[0]->control.Set(std::move(map));
+  node.mutable_status().leading = true;
+  node.view.match[NodeId(2)] = LogIndex(5);
+  client.Run(100ms);
+  EXPECT_EQ(client.Take(), ":0");
 }
 
 TEST_F(ToolsTest, PausesHoldClients) {

@@ -18,6 +18,10 @@ namespace {
 
 using runtime::Task;
 
+constexpr Duration kWaitRetryPause = 50ms;
+/// For finding the leader, if the keyspace's guarantee already satisfies the client.
+constexpr Duration kWaitLookupTimeout = 200ms;
+
 struct Wish {
   std::int64_t copies = 0;
   Duration timeout{};  ///< 0: none
@@ -63,10 +67,13 @@ void Tell(CommandId id, const placement::Keyspace* keyspace, std::int64_t copies
 }
 
 /// Copies that have on disk all that was answered before this call, as who leads is told by each:
-/// as soon as there are `wanted`, or at `until`. Errors: kNotLeader, kNotReplica.
-Task<Result<std::int64_t>> CountHere(const node::KvClient* here, std::int64_t wanted,
+/// as soon as there are `wanted`, or at `until`. Errors: kNotLeader, kNotReplica, and those of
+/// ReadBarrier.
+Task<Result<std::int64_t>> CountHere(const node::KvClient* here, std::int64_t wanted, bool elected,
                                      Instant until) {
   constexpr Duration kLookAgain = 2ms;
+  // The commit index of a new or a deposed leader may be below an acknowledged write.
+  if (elected && wanted > 0) COT_CO_TRY(co_await here->ReadBarrier({.deadline = until}));
   std::optional<LogIndex> answered;
   for (;;) {
     COT_CO_ASSIGN(const node::KvStatus status, here->status());
@@ -79,6 +86,59 @@ Task<Result<std::int64_t>> CountHere(const node::KvClient* here, std::int64_t wa
     if (copies >= wanted || here->world().Now() >= until) co_return copies;
     co_await runtime::Sleep(here->world().executor(), kLookAgain);
   }
+}
+
+/// The node that can count the copies of the context's shard; 0: none is known.
+Task<NodeId> FindCountingNode(DoorState* door, Context context, Instant until) {
+  if (keyspace::TraitsOf(context.keyspace->promise).appointed)
+    co_return context.keyspace->shards.front().leadership.primary;
+  const auto status = [](const node::KvClient& replica) {
+    return runtime::Ready(replica.status());
+  };
+  const auto here = co_await node::RunAtKvReplica<node::KvStatus>(
+      &door->world, &door->directory, context.keyspace->promise.name, ShardIdOf(context),
+      context.deadline, status);
+  if (here || context.forwarded) co_return here ? here->leader : NodeId();
+  context.deadline = until;
+  co_return co_await door->slot_masters.FindLeader(std::move(context));
+}
+
+/// One attempt to have the leader count. Returns the encoded reply; nullopt: no leader responded.
+Task<std::optional<std::string>> CountAtLeader(DoorState* door, Context context, OwnedWords words,
+                                               std::int64_t wanted, Instant until) {
+  const Instant find_by =
+      wanted > 0 ? until : std::min(until, door->world.Now() + kWaitLookupTimeout);
+  const NodeId leader = co_await FindCountingNode(door, context, find_by);
+  if (leader != door->directory.self()) {
+    if (leader == NodeId() || context.forwarded) co_return std::nullopt;
+    // The leader gets the time that is left. A timeout of 0 would mean none.
+    words.back() = std::to_string(std::max<std::int64_t>((until - door->world.Now()) / 1ms, 1));
+    std::string told = co_await door->forwarder.RunAt(leader, context, std::move(words));
+    if (told.starts_with('-')) co_return std::nullopt;
+    co_return told;
+  }
+  const keyspace::Promise& promise = context.keyspace->promise;
+  const bool elected = !keyspace::TraitsOf(promise).appointed;
+  const auto count = [wanted, elected, until](const node::KvClient& replica) {
+    return CountHere(&replica, wanted, elected, until);
+  };
+  const auto copies = co_await node::RunAtKvReplica<std::int64_t>(
+      &door->world, &door->directory, promise.name, ShardIdOf(context), until, count);
+  if (!copies) co_return std::nullopt;
+  std::string out;
+  Reply reply(out, context.protocol);
+  // What is promised is so whoever leads, also when that one has just begun and knows of nobody.
+  Tell(context.command->id, context.keyspace, std::max(*copies, CopiesPromised(promise)), reply);
+  co_return out;
+}
+
+/// Whether the leader of `now` has all writes that were acknowledged in `before`. An elected leader
+/// does, but a new primary may not, and its count would then vouch for a lost write.
+bool KeepsAcknowledgedWrites(const placement::Keyspace& before, const placement::Keyspace* now) {
+  if (now == nullptr || now->shards.front().id != before.shards.front().id) return false;
+  const auto& old = before.shards.front().leadership;
+  const auto& current = now->shards.front().leadership;
+  return current.epoch == old.epoch && current.primary == old.primary;
 }
 
 }  // namespace
@@ -99,8 +159,6 @@ bool WaitingCommands::CountsCopies(const Command& command) {
 Task<std::string> WaitingCommands::CountCopiesOfShards(Context context, OwnedWords words) {
   BlockedClient* const blocked = std::exchange(context.blocked, nullptr);
   const Instant began = door_.world.Now();
-  // Only a leader can count, and this node may have no replica that would know it.
-  co_await door_.slot_masters.AwaitLeaders(context, began + Duration(200ms));
   std::vector<Task<std::string>> counts;
   for (const ShardId shard : RoutesOf(*context.keyspace)) {
     context.shard = shard;
@@ -121,44 +179,35 @@ Task<std::string> WaitingCommands::CountCopies(Context context, OwnedWords words
   if (!wish) co_return out;
   if (IsUnrouted(context))
     co_return co_await CountCopiesOfShards(std::move(context), std::move(words));
-  const ShardId shard = ShardIdOf(context);
-  const placement::Keyspace& keyspace = *context.keyspace;
-  const std::string& name = keyspace.promise.name;
-  const std::int64_t promised = CopiesPromised(keyspace.promise);
-  std::int64_t wanted = std::min<std::int64_t>(wish->copies, keyspace.promise.replicas - 1);
+  const std::int64_t promised = CopiesPromised(context.keyspace->promise);
+  std::int64_t wanted =
+      std::min<std::int64_t>(wish->copies, context.keyspace->promise.replicas - 1);
   if (wanted <= promised) wanted = 0;  // they have it: how many more do is told at once
-  const auto status = [](const node::KvClient& replica) {
-    return runtime::Ready(replica.status());
-  };
-  const auto here = co_await node::RunAtKvReplica<node::KvStatus>(
-      &door_.world, &door_.directory, name, shard, context.deadline, status);
-  NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
-  if (!here && IsSharded(keyspace)) {
-    leader = door_.slot_masters.LeaderOf(keyspace.shards[ShardIndexOf(keyspace, shard)]).node;
-  }
   const Instant began = door_.world.Now();
   const bool bounded = wish->timeout > Duration::zero();
   const Instant until =
       bounded ? std::min(context.deadline, began + wish->timeout) : context.deadline;
-  std::optional<std::int64_t> copies;
-  if (leader == door_.directory.self()) {
-    const auto count = [wanted, until](const node::KvClient& replica) {
-      return CountHere(&replica, wanted, until);
-    };
-    const auto counted = co_await node::RunAtKvReplica<std::int64_t>(&door_.world, &door_.directory,
-                                                                     name, shard, until, count);
-    if (counted) copies = *counted;
-  } else if (leader != NodeId() && !context.forwarded) {
-    std::string told = co_await door_.forwarder.RunAt(leader, context, std::move(words));
-    if (!told.starts_with('-')) co_return told;
-  }
+  std::optional<std::string> counted;
+  node::View view;  // owns the context's keyspace after the first attempt
+  do {
+    counted = co_await CountAtLeader(&door_, context, words, wanted, until);
+    // The client's own node retries a forwarded command.
+    if (counted || wanted == 0 || context.forwarded) break;
+    co_await runtime::Sleep(door_.world.executor(), std::clamp(until - door_.world.Now(),
+                                                               Duration::zero(), kWaitRetryPause));
+    node::View newest = door_.forwarder.CurrentView(context);
+    if (!KeepsAcknowledgedWrites(*context.keyspace, newest.keyspace.get())) break;
+    view = std::move(newest);
+    context.map = view.map;
+    context.keyspace = view.keyspace.get();
+  } while (door_.world.Now() < until);
   if (context.blocked != nullptr) context.blocked->waited += door_.world.Now() - began;
-  if (!copies && context.forwarded) {
-    reply.Error(Error{ErrorCode::kNotLeader, Outcome::kNotApplied, name});
-    co_return out;
+  if (counted) co_return std::move(*counted);
+  if (context.forwarded) {
+    reply.Error(Error{ErrorCode::kNotLeader, Outcome::kNotApplied, context.keyspace->promise.name});
+  } else {
+    Tell(context.command->id, context.keyspace, promised, reply);
   }
-  // What is promised is so whoever leads, also when that one has just begun and knows of nobody.
-  Tell(context.command->id, &keyspace, std::max(copies.value_or(0), promised), reply);
   co_return out;
 }
 
