@@ -1,6 +1,7 @@
 // Every function, operator and cast of the tables with drawn literals, here and by Debian's
 // PostgreSQL: the same type and text, or the same SQLSTATE.
 #include <gtest/gtest.h>
+#include <re2/re2.h>
 
 #include <array>
 #include <cstdlib>
@@ -13,6 +14,7 @@
 #include "sql/types/testing/evaluate.h"
 #include "sql/types/testing/literals.h"
 #include "sql/types/texts.h"
+#include "sql/types/time_template.h"
 
 namespace coterie::sql {
 namespace {
@@ -25,6 +27,7 @@ struct Question {
   std::string_view about;  ///< the function's or operator's name
   TextStyle style{};
   bool styled = false;  ///< a date, time or interval literal
+  std::string input{};  ///< the literal, or the last argument, if it was drawn from a grammar
 };
 
 /// Types that stand for any, as some draw them.
@@ -226,7 +229,7 @@ void AskTimeLiterals(Random& random, int rounds, std::vector<Question>& out) {
     out.push_back({Shown({type, text}),
                    value ? FormatType(type, -1) + ":" + ToText(type, *value, style)
                          : "!" + std::string(value.error().state),
-                   FindType(type)->name, style, true});
+                   FindType(type)->name, style, true, text});
   };
   for (int i = 0; i < rounds; ++i) {
     ask(type_oid::kDate, DrawDate(random) + OneOf({"", "", " BC"}, random));
@@ -243,6 +246,7 @@ void AskStructuredCalls(Random& random, int rounds, std::vector<Question>& out) 
   const auto ask = [&](std::string_view name, const std::vector<Literal>& literals) {
     out.push_back({fmt::format("pg_catalog.{}({})", QuoteIdentifier(name), Shown(literals)),
                    Answer([&] { return testing::CallFunction(name, literals); }), name});
+    out.back().input = literals.back().text;
   };
   const auto text_of = [&](Choices pieces) {
     Literal literal{type_oid::kText};
@@ -291,6 +295,7 @@ void AskScalarLiterals(Random& random, int rounds, std::vector<Question>& out) {
   const auto ask = [&](Oid type, const std::string& text) {
     out.push_back({Shown({type, text}), testing::CallCast({type_oid::kUnknown, text}, type),
                    FindType(type)->name});
+    out.back().input = text;
   };
   const auto joined = [&](std::uint64_t count, Choices parts, std::string_view separator) {
     std::string text = OneOf(parts, random);
@@ -431,6 +436,38 @@ copy asked (question, dates, spans, zone) from stdin;
   return answers;
 }
 
+/// Outside the documented notations of a macaddr, PostgreSQL takes a hyphen for an octet's sign.
+bool HasMisplacedHyphen(const std::string& address) {
+  return address.contains('-') &&
+         !RE2::FullMatch(address, R"(\w+(-\w+){5}|\w{4}(-\w{4}){2}|\w{6}-\w{6})");
+}
+
+/// PostgreSQL converts a year, a fraction of a second or a day's name when it reads it, and
+/// compares a repetition of the field with the converted value.
+bool RepeatsConvertedField(std::string_view format) {
+  using enum TimePattern::Kind;
+  const auto patterns = ReadTimeTemplate(format);
+  const auto repeats = [&](auto... kinds) {
+    return (std::ranges::count(*patterns, kinds, &TimePattern::kind) + ...) > 1;
+  };
+  return patterns && (repeats(kYear, kYearComma) || repeats(kMillisecond) ||
+                      repeats(kFraction, kMicrosecond) || repeats(kDayName, kDayShort));
+}
+
+/// Differences that follow from the form of an input, whatever its values are.
+bool IsQuirkOfTheirParser(const Question& question, const std::string& theirs) {
+  if (question.about == "macaddr")
+    return question.ours == "!22P02" && HasMisplacedHyphen(question.input);
+  if (question.ours.starts_with('!')) return false;
+  // It loses the fraction of a day that follows a time with colons.
+  if (question.about == "interval")
+    return !theirs.starts_with('!') && RE2::PartialMatch(question.input, R"(:.*\.\d+ days?)");
+  if (theirs != "!22007") return false;
+  if (question.about == "to_timestamp") return RepeatsConvertedField(question.input);
+  // It rejects some zones after a time that has a fraction and no colons.
+  return question.about == "timetz" && RE2::FullMatch(question.input, R"(\d+\.\d+ .+)");
+}
+
 bool IsMeantInSpecialCases(const Question& question, const std::string& theirs) {
   const auto about = [&](std::string_view text) { return question.expression.contains(text); };
   // A literal there is a bytea, as it was before there were bit strings.
@@ -443,18 +480,12 @@ bool IsMeantInSpecialCases(const Question& question, const std::string& theirs) 
                                             : answer;
   };
   if (question.about.ends_with("cmp") && sign(question.ours) == sign(theirs)) return true;
-  // Its division traps, and it takes the separator of a macaddr for a sign.
+  // Its division traps.
   if (question.ours == "!22003" && theirs == "!22P01") return true;
-  if (question.about == "macaddr" && question.ours == "!22P02" && about("123456") && about("-"))
-    return true;
   // It has pg_trgm's operators on texts too.
   if ((question.about == "%" || question.about == "<->") && !about("::")) return true;
-  // It loses the fraction of a day that follows a time with colons.
-  if (question.styled && about("0.7 days") &&
-      question.expression.find(':') < question.expression.rfind("0.7 days"))
-    return true;
   // It cannot negate the least bigint.
-  if (theirs == "!22003" && question.ours.starts_with("inet:") && about("-9223372036854775808"))
+  if (theirs == "!22003" && question.ours.starts_with("inet:") && about(std::to_string(INT64_MIN)))
     return true;
   // The catalog parses qualified names, and there is none here.
   if (question.ours == "!42704" &&
@@ -468,7 +499,7 @@ bool IsMeantInSpecialCases(const Question& question, const std::string& theirs) 
   return false;
 }
 
-/// Differences that are meant: README.md says why.
+/// Differences that are meant: README.md says why. Each is a rule, and none names a drawn value.
 bool IsMeant(const Question& question, const std::string& theirs) {
   const auto about = [&](std::string_view text) { return question.expression.contains(text); };
   if (question.ours == "!0A000") return true;  // Refused by name.
@@ -479,25 +510,16 @@ bool IsMeant(const Question& question, const std::string& theirs) {
     return true;
   }
   if (question.ours == "!22003" && (about("int2_sum(") || about("int4_sum("))) return true;
-  if (IsMeantInSpecialCases(question, theirs)) return true;
-  if (question.about == "right" && about("-2147483648")) return true;
+  if (IsMeantInSpecialCases(question, theirs) || IsQuirkOfTheirParser(question, theirs))
+    return true;
+  // Its negation of the least integer overflows.
+  if (question.about == "right" && about(std::to_string(INT32_MIN))) return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
   if (question.ours == "!22007" && theirs == "!22023") return true;
   if (question.about == "timezone" && question.ours == "!22023") return true;
   // A drawn literal may have several faults, and the two find them in another order.
   if (question.styled && question.ours.starts_with("!220") && theirs.starts_with("!220")) {
     return true;
-  }
-  if (theirs == "!22007" && !question.ours.starts_with('!')) {
-    const auto twice = [&](std::string_view field) {
-      return question.expression.rfind(field) - question.expression.find(field) >= field.size();
-    };
-    // PostgreSQL compares a repeated field with the first value after it has scaled that.
-    if (question.about == "to_timestamp" &&
-        (twice("MS") || twice("YYY") || twice("FF2") || twice("71") || twice("Thu")))
-      return true;
-    // It rejects some zones after a time that has a fraction and no colons.
-    if (question.styled && about("'040506.5 ")) return true;
   }
   // Its estimate of the weight of a power of ten may fall short by one, which drops a last zero.
   if (question.about == "^" && question.ours == theirs + "0" && theirs.contains('.')) return true;
