@@ -4,9 +4,11 @@ folder has, nor most likely another build, so that several can run at once."""
 
 import base64
 import contextlib
+import http.client
 import json
 import os
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -131,12 +133,36 @@ class DemoCluster:
         except FileNotFoundError:
             return True
 
+    def addresses(self):
+        """By name, including the nodes that have joined since the start."""
+        return {node["name"]: node["address"] for node in (*self.coterie_state()["nodes"], *self.nodes.values())}
+
+    def admin_request(self, name, path, method="GET", timeout=60):
+        """The body of a response of a node's admin API. Polls use this, because each `coterie` process costs 60 ms of CPU time."""
+        scheme, context, headers = "http", None, {}
+        if "--tls" in self.options:
+            certs = self.directory / "certs" / "client"
+            scheme, context = "https", ssl.create_default_context(cafile=certs / "ca.crt")
+            context.load_cert_chain(certs / "tls.crt", certs / "tls.key")
+        if "COTERIE_PASSWORD" in self.environment:
+            login = "{COTERIE_USER}:{COTERIE_PASSWORD}".format_map(self.environment)
+            headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
+        request = urllib.request.Request(f"{scheme}://{self.addresses()[name]}:7070{path}", headers=headers, method=method)
+        with urllib.request.urlopen(request, timeout=timeout, context=context) as response:
+            return response.read()
+
+    def _get_from_all(self, path):
+        """The JSON responses of the nodes that are neither down nor paused."""
+        responses = []
+        for name in self.addresses():
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                responses.append(json.loads(self.admin_request(name, path, timeout=5)))
+        return responses
+
     def conditions(self, name):
         """What lasts at a node and somebody should know of, by name; it must answer."""
-        address = self.nodes[name]["address"] if name in self.nodes else next(
-            node["address"] for node in self.coterie_state()["nodes"] if node["name"] == name)
-        with urllib.request.urlopen(f"http://{address}:7070/status", timeout=10) as answer:
-            return {condition["name"] for condition in json.load(answer).get("conditions", [])}
+        status = json.loads(self.admin_request(name, "/status", timeout=10))
+        return {condition["name"] for condition in status.get("conditions", [])}
 
     def ready(self, name):
         """Whether it answers at its admin port."""
@@ -148,11 +174,11 @@ class DemoCluster:
 
     def settled(self, without=None):
         """Whether every shard has all its replicas, all of them are active, and none is on that node."""
-        listed = self.coterie("keyspace", "list", "--output", "json")
-        return listed.code == 0 and all(
+        newest = max(self._get_from_all("/keyspaces"), key=lambda listed: listed["version"], default=None)
+        return newest is not None and all(
             len(shard["replicas"]) >= keyspace["promise"].get("replicas", 0) and
             all(replica["phase"] == "active" and f"n{replica['node']}" != without for replica in shard["replicas"])
-            for keyspace in listed.json() for shard in keyspace["shards"])
+            for keyspace in newest["keyspaces"] for shard in keyspace["shards"])
 
     def endpoint(self, *names):
         return ",".join(f"{self.nodes[name]['address']}:2379" for name in names or self.nodes)
@@ -197,8 +223,12 @@ class DemoCluster:
         return wait_for("a leader is elected", self._leader)
 
     def _leader(self):
-        status = self.coterie("status", "--output", "json")
-        return status.json()["leader"] if status.code == 0 else None
+        leaders = [status for status in self._get_from_all("/status") if status["role"] == "leader"]
+        if not leaders:
+            return None
+        name = max(leaders, key=lambda status: status["term"])["node"]
+        self.admin_request(name, "/healthz")  # It fails if the node is cut off, or a keyspace cannot serve.
+        return name
 
 
 _idle = []  # the shared cluster, between two tests that use it
