@@ -4,6 +4,7 @@ folder has, nor most likely another build, so that several can run at once."""
 
 import base64
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -63,6 +64,12 @@ def does(demo, *words, **more):
     return done.out
 
 
+@functools.cache
+def _stable_leader_settings():
+    """Tests also run with earlier releases, which would refuse the setting."""
+    return {"COTERIE_LEADER_GRACE": "10s"} if "--leader-grace" in run(BINARY, "start", "--help").out else {}
+
+
 class Running:
     """A command that runs in the background."""
 
@@ -78,13 +85,16 @@ class Running:
 
 
 class DemoCluster:
-    """with DemoCluster(nodes=3) as demo: ..."""
+    """with DemoCluster(nodes=3) as demo: ...
 
-    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=(), first_address=None):
+    With `stable_leaders`, a node that stalls on a busy machine causes no election. Use it unless the test injects faults."""
+
+    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=(), first_address=None, stable_leaders=False):
         self.count, self.directory, self.more_environment = nodes, directory, environment or {}
         self.launch = launch  # a command that starts it: prlimit, say
         self.options = options
         self.first_address = first_address
+        self.stable_leaders = stable_leaders
 
     def __enter__(self):
         stop_shared_cluster()  # it has the same addresses
@@ -95,6 +105,8 @@ class DemoCluster:
         self.directory = self.directory or self.path / "demo"
         self.environment = {"XDG_RUNTIME_DIR": self.home.name, "XDG_CONFIG_HOME": self.home.name,
                              "ETCDCTL_API": "3", "COTERIE_REACTORS": os.environ.get("COTERIE_REACTORS", "2"), **self.more_environment}
+        if self.stable_leaders:
+            self.environment.update(_stable_leader_settings())
         try:
             started = run(*self.launch, BINARY, "demo", "--detach", "--nodes", self.count, "--dir", self.directory,
                           "--first-address", self.first_address or f"{NETWORK}.1", "--output", "json", *self.options,
@@ -180,6 +192,22 @@ class DemoCluster:
             all(replica["phase"] == "active" and f"n{replica['node']}" != without for replica in shard["replicas"])
             for keyspace in newest["keyspaces"] for shard in keyspace["shards"])
 
+    @contextlib.contextmanager
+    def jobs_paused(self, keyspace):
+        """Pauses the keyspace's background work, as a restore does, so that a test can count rows or files. A step that has begun still
+        ends, so enter the block before the writes that cause the work."""
+        def mark(step):
+            for name in self.nodes:  # Each node knows of the mark when it responds.
+                self.admin_request(name, f"/keyspaces/{keyspace}/restore?step={step}", "POST")
+
+        wait_for("the format version has the mark of a restore", lambda: all(
+            json.loads(self.admin_request(name, "/status"))["active_version"] >= 11 for name in self.nodes))
+        mark("begin")
+        try:
+            yield
+        finally:
+            mark("end")
+
     def endpoint(self, *names):
         return ",".join(f"{self.nodes[name]['address']}:2379" for name in names or self.nodes)
 
@@ -238,7 +266,7 @@ _idle = []  # the shared cluster, between two tests that use it
 def shared_cluster(nodes=3):
     """A cluster for tests that inject no fault and use names of their own. It keeps running for the next such test of the file, unless
     this one fails or another cluster starts in between. List these tests next to each other in `main`."""
-    demo = _idle.pop() if _idle and _idle[0].count == nodes else DemoCluster(nodes).__enter__()
+    demo = _idle.pop() if _idle and _idle[0].count == nodes else DemoCluster(nodes, stable_leaders=True).__enter__()
     with contextlib.ExitStack() as on_failure:
         on_failure.push(demo)
         yield demo

@@ -10,7 +10,7 @@ from demo_cluster import DemoCluster, claim, main, run
 
 
 def check_perf_runs_to_its_end():
-    with DemoCluster() as demo:
+    with DemoCluster(stable_leaders=True) as demo:
         first = demo.revision()
         done = run("etcdctl", f"--endpoints={demo.endpoint()}", "check", "perf", "--load=s", environment=demo.environment, timeout=600)
         # The first may stand behind the progress bar, and one that fails has no PASS or FAIL in front of it.

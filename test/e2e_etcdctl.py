@@ -254,4 +254,4 @@ if __name__ == "__main__":
          watches_tell_history_and_news, leases_live_as_long_as_they_are_kept,
          a_lease_that_nobody_keeps_ends, a_lock_is_held_by_one_at_a_time,
          an_election_has_one_leader_and_then_the_next, endpoints_tell_their_state,
-         leadership_moves_where_it_is_sent, what_is_not_served_says_so, cluster=DemoCluster())
+         leadership_moves_where_it_is_sent, what_is_not_served_says_so, cluster=DemoCluster(stable_leaders=True))

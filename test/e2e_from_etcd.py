@@ -60,7 +60,7 @@ def a_snapshot_comes_over():
             revision, wanted = everything(etcd.endpoint)
             claim(len(wanted) == 30, "there is something", wanted.keys())
             etcdctl(etcd.endpoint, "snapshot", "save", snapshot)
-        with DemoCluster() as demo:
+        with DemoCluster(stable_leaders=True) as demo:
             damaged = home / "damaged.db"
             whole = bytearray(snapshot.read_bytes())
             whole[len(whole) // 2] ^= 1

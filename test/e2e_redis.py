@@ -230,7 +230,7 @@ def a_slow_subscriber_is_dropped_and_others_are_not(demo):
 
 
 def all_of_it():
-    with DemoCluster() as demo:
+    with DemoCluster(stable_leaders=True) as demo:
         for part in (a_library_uses_crdt_values_at_every_node, a_library_uses_an_ordered_keyspace_at_every_node,
                      a_library_uses_registers_decided_by_ballots, messages_reach_subscribers_at_other_nodes,
                      redis_benchmark_runs, bytes_that_are_not_the_protocols_are_refused,
@@ -241,7 +241,7 @@ def all_of_it():
 
 
 def keyspaces_are_declared_listed_explained_and_dropped():
-    with DemoCluster() as demo:
+    with DemoCluster(stable_leaders=True) as demo:
         made = demo.coterie("keyspace", "create", "orders", "--replication", "leaderless", "--replicas", "3",
                             "--read", "2", "--write", "2", "--conflict", "lww", "--durability", "interval")
         claim(made.code == 0, "a keyspace is made", made)

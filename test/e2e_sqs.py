@@ -161,7 +161,7 @@ def boto3_works_unchanged():
 
 
 def plain_http_will_do():
-    with DemoCluster() as demo:
+    with DemoCluster(stable_leaders=True) as demo:
         wait_for("a queue is made", lambda: http(demo, "n1", "/v1/queues/jobs", method="PUT"))
         wait_for("all nodes know it", lambda: all(http(demo, node, "/v1/queues/jobs", method="PUT") for node in demo.nodes))
         events = subprocess.Popen(["curl", "-sN", f"http://{demo.nodes['n3']['address']}:{PORT}/v1/streams/jobs?from=start"],

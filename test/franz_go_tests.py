@@ -68,4 +68,4 @@ def transactions(demo):
 
 
 if __name__ == "__main__":
-    main(reported, shares, groups, transactions, cluster=DemoCluster())
+    main(reported, shares, groups, transactions, cluster=DemoCluster(stable_leaders=True))

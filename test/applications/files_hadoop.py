@@ -31,4 +31,4 @@ def spark_reads_and_writes_parquet(demo):
 
 
 if __name__ == "__main__":
-    main(contract_tests_pass, spark_reads_and_writes_parquet, cluster=DemoCluster())
+    main(contract_tests_pass, spark_reads_and_writes_parquet, cluster=DemoCluster(stable_leaders=True))

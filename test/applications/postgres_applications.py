@@ -98,4 +98,4 @@ def superset_serves_dashboards(demo):
 
 if __name__ == "__main__":
     main(procrastinate_runs_jobs, graphile_worker_runs_jobs, pg_boss_runs_jobs, drizzle_kit_pushes_only_changes,
-         langgraph_stores_memories, mlflow_tracks_runs, superset_serves_dashboards, cluster=SqlCluster())
+         langgraph_stores_memories, mlflow_tracks_runs, superset_serves_dashboards, cluster=SqlCluster(stable_leaders=True))

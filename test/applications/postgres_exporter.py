@@ -99,4 +99,4 @@ def the_exporter_reports_the_cluster(demo):
 
 
 if __name__ == "__main__":
-    main(the_exporter_reports_the_cluster, cluster=SqlCluster())
+    main(the_exporter_reports_the_cluster, cluster=SqlCluster(stable_leaders=True))

@@ -20,4 +20,4 @@ def prefect_runs_flows(demo):
 
 
 if __name__ == "__main__":
-    main(prefect_runs_flows, cluster=SqlCluster())
+    main(prefect_runs_flows, cluster=SqlCluster(stable_leaders=True))

@@ -58,4 +58,4 @@ def rails_runs_an_application(demo):
 
 
 if __name__ == "__main__":
-    main(rails_runs_an_application, cluster=SqlCluster())
+    main(rails_runs_an_application, cluster=SqlCluster(stable_leaders=True))

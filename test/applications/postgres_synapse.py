@@ -17,4 +17,4 @@ def synapse_chats_and_searches(demo):
 
 
 if __name__ == "__main__":
-    main(synapse_chats_and_searches, cluster=SqlCluster())
+    main(synapse_chats_and_searches, cluster=SqlCluster(stable_leaders=True))

@@ -11,4 +11,4 @@ def wagtail_searches_pages(demo):
 
 
 if __name__ == "__main__":
-    main(wagtail_searches_pages, cluster=SqlCluster())
+    main(wagtail_searches_pages, cluster=SqlCluster(stable_leaders=True))

@@ -113,5 +113,5 @@ if __name__ == "__main__":
         cassio_finds_the_nearest_documents,
         flink_copies_a_topic_exactly_once,
         django_and_a_browser_upload_files,
-        cluster=DemoCluster(),
+        cluster=DemoCluster(stable_leaders=True),
     )

@@ -110,5 +110,5 @@ if __name__ == "__main__":
         a_partition_stays_through_dumps_and_backups,
         a_topic_gets_a_keyspace_with_its_placement,
         a_bucket_keeps_even_small_objects_in_its_data_center,
-        cluster=DemoCluster(nodes=5, options=("--data-centers", 2)),
+        cluster=DemoCluster(nodes=5, options=("--data-centers", 2), stable_leaders=True),
     )

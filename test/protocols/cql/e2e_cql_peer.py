@@ -89,7 +89,7 @@ def drawn_statements_agree():
             peer.wait()
             theirs, differences, counts = connect(peer.address, 1), [], Counter()
             for first in range(FIRST, FIRST + STATEMENTS, PER_SCHEMA):
-                with DemoCluster(NODES, environment={"COTERIE_KNOB_SEED": str(SEED + first + 1)}) as demo:
+                with DemoCluster(NODES, environment={"COTERIE_KNOB_SEED": str(SEED + first + 1)}, stable_leaders=True) as demo:
                     ours = connect(demo.nodes["n1"]["address"], NODES)
                     run_one_schema([theirs, ours], first, counts, differences)
                     ours.cluster.shutdown()

@@ -98,4 +98,4 @@ def a_backup_of_split_shards_is_restored(demo):
 
 
 if __name__ == "__main__":
-    main(shards_split_at_their_limit, a_backup_of_split_shards_is_restored, cluster=DemoCluster(nodes=3))
+    main(shards_split_at_their_limit, a_backup_of_split_shards_is_restored, cluster=DemoCluster(nodes=3, stable_leaders=True))

@@ -193,5 +193,5 @@ if __name__ == "__main__":
         webhdfs_has_directories,
         the_command_copies_and_mirrors,
         bad_input_leaves_no_object,
-        cluster=DemoCluster(environment={"AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any"}),
+        cluster=DemoCluster(environment={"AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any"}, stable_leaders=True),
     )

@@ -143,5 +143,5 @@ if __name__ == "__main__":
         checksums_do_not_depend_on_the_layout,
         drawn_edits_match_a_model,
         edits_are_restored_to_a_point_in_time,
-        cluster=DemoCluster(environment=delays | {"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(environment=delays | {"COTERIE_HOLD_VERSION": "10"}, stable_leaders=True),
     )

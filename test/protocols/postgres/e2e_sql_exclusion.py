@@ -85,7 +85,7 @@ def checks_and_searches_read_few_rows(demo):
 
 
 def all_of_it():
-    with SqlCluster() as demo:
+    with SqlCluster(stable_leaders=True) as demo:
         wait_for("SQL is served", lambda: not refusal(demo))
         with session(demo) as admin:
             wait_for("extensions are available", lambda: ask(admin, "CREATE EXTENSION btree_gist") == [])

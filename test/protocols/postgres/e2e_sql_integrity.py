@@ -115,7 +115,7 @@ def a_statement_never_reads_a_swept_table(demo):
 
 
 def all_of_it():
-    with SqlCluster() as demo:
+    with SqlCluster(stable_leaders=True) as demo:
         a_dropped_database_is_gone_everywhere(demo)
         foreign_keys_hold_at_every_level(demo)
         a_statement_never_reads_a_swept_table(demo)

@@ -81,4 +81,4 @@ def entries_of_a_key_span_shards(demo):
 
 
 if __name__ == "__main__":
-    main(entries_of_a_key_span_shards, a_row_has_100000_keys, writers_go_on_during_a_rebuild, cluster=SqlCluster())
+    main(entries_of_a_key_span_shards, a_row_has_100000_keys, writers_go_on_during_a_rebuild, cluster=SqlCluster(stable_leaders=True))

@@ -64,4 +64,4 @@ def the_largest_value_is_stored(demo):
 
 
 if __name__ == "__main__":
-    main(rows_are_changed_and_followed, rows_are_restored, the_largest_value_is_stored, cluster=SqlCluster())
+    main(rows_are_changed_and_followed, rows_are_restored, the_largest_value_is_stored, cluster=SqlCluster(stable_leaders=True))

@@ -64,7 +64,7 @@ def compare(connection):
 
 
 def results_are_the_same_while_shards_split():
-    with SqlCluster(environment={"COTERIE_KNOB_SEED": "6"}) as demo:
+    with SqlCluster(environment={"COTERIE_KNOB_SEED": "6"}, stable_leaders=True) as demo:
         load(demo, 600)
         does(demo, "shard", "limit", "postgres", "--split-bytes", "16KiB", "--merge", "no")
         with session(demo) as one:

@@ -164,7 +164,7 @@ def a_later_feed_gets_each_row(demo, one):
 
 
 def sessions_cannot_tell():
-    with SqlCluster(environment={"COTERIE_KNOB_SEED": "3"}) as demo:
+    with SqlCluster(environment={"COTERIE_KNOB_SEED": "3"}, stable_leaders=True) as demo:
         serve(demo)
         with session(demo) as one, session(demo, "n2") as other:
             a_later_feed_gets_each_row(demo, one)

@@ -111,4 +111,4 @@ def a_new_user_of_the_same_name_inherits_nothing(demo):
 
 if __name__ == "__main__":
     main(prepare, other_protocols_show_nothing_hidden, the_past_has_todays_rules, roles_reach_no_further,
-         a_new_user_of_the_same_name_inherits_nothing, cluster=SqlCluster(nodes=2))
+         a_new_user_of_the_same_name_inherits_nothing, cluster=SqlCluster(nodes=2, stable_leaders=True))

@@ -177,4 +177,4 @@ def users_are_limited_to_their_roles(demo):
 if __name__ == "__main__":
     main(rows_without_columns, public_stays_dropped, lock_modes_conflict, locks_block_statements,
          locks_serialize_writers, roles_have_single_privileges, databases_are_created_and_dropped, users_are_limited_to_their_roles,
-         cluster=SqlCluster())
+         cluster=SqlCluster(stable_leaders=True))

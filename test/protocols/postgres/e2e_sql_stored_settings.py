@@ -80,4 +80,4 @@ def a_setting_that_fails_does_not_prevent_the_login(demo):
 
 if __name__ == "__main__":
     main(the_most_specific_setting_counts, dumps_keep_them_and_drops_remove_them, others_settings_need_privileges,
-         a_setting_that_fails_does_not_prevent_the_login, cluster=SqlCluster())
+         a_setting_that_fails_does_not_prevent_the_login, cluster=SqlCluster(stable_leaders=True))

@@ -51,4 +51,4 @@ def merge_and_deferred_checks_stream(demo):
 
 
 if __name__ == "__main__":
-    main(events_and_transition_tables_spill, merge_and_deferred_checks_stream, cluster=SqlCluster())
+    main(events_and_transition_tables_spill, merge_and_deferred_checks_stream, cluster=SqlCluster(stable_leaders=True))

@@ -39,7 +39,7 @@ def elections(demo):
 
 
 def all_of_it():
-    with SqlCluster(environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}) as demo:
+    with SqlCluster(environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}, stable_leaders=True) as demo:
         wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
         writer, reader = Client(demo, "n1", "256MB"), Client(demo, "n2")
         writer.expect("CREATE TABLE t (id int PRIMARY KEY, n int, code int, note text)", "CREATE TABLE")

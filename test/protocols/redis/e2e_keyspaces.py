@@ -33,7 +33,7 @@ def redis_cli(demo, *words, stdin=""):
 
 
 def redis_numbers_change_online():
-    with DemoCluster(options=PRODUCTION) as demo:
+    with DemoCluster(options=PRODUCTION, stable_leaders=True) as demo:
         succeeds(demo, "status")
         claim(numbers(demo) == {"main": None, "redis": 0}, "a new cluster has these keyspaces", numbers(demo))
         replicas = [one["promise"]["replicas"] for one in succeeds(demo, "keyspace", "list", "--output", "json").json()]
@@ -69,7 +69,7 @@ def redis_numbers_change_online():
 
 def an_empty_default_keyspace_gives_up_database_0():
     zero = ("--redis-database", 0)
-    with DemoCluster(options=PRODUCTION) as demo:
+    with DemoCluster(options=PRODUCTION, stable_leaders=True) as demo:
         wait_for("database 0 serves", lambda: redis_cli(demo, "SET", "owner", "redis") == "OK")
         for name in ("cart", "redis"):
             refused(demo, "which has keys", "keyspace", "create", name, "--replication", "raft", *zero)
@@ -94,7 +94,7 @@ def an_empty_default_keyspace_gives_up_database_0():
 
 
 def a_write_during_the_move_stays_in_database_0():
-    with DemoCluster(options=PRODUCTION) as demo, ThreadPoolExecutor(1) as pool:
+    with DemoCluster(options=PRODUCTION, stable_leaders=True) as demo, ThreadPoolExecutor(1) as pool:
         wait_for("database 0 serves", lambda: redis_cli(demo, "DBSIZE") == "0")
         create = pool.submit(demo.coterie, "keyspace", "create", "cart", "--replication", "raft", "--redis-database", 0)
         wait_for("a write is acknowledged", lambda: redis_cli(demo, "SET", "owner", "client") == "OK")
@@ -142,7 +142,7 @@ def check_transactions(demo, name):
 
 
 def kv_serves_every_keyspace():
-    with DemoCluster(options=["--sites", 3]) as demo:
+    with DemoCluster(options=["--sites", 3], stable_leaders=True) as demo:
         kinds = {"single": ["raft", "--replicas", 1], "stock": ["primary"], "sites": ["multi-leader", "--replicas", 1],
                  "lww": ["leaderless", "--conflict", "lww", "--replicas", 1]}
         for name, kind in kinds.items():

@@ -42,7 +42,7 @@ def write_batch(client, first):
 
 
 def keys_memory_and_disk_level_off():
-    with DemoCluster(NODES, options=["--production-defaults"]) as demo:
+    with DemoCluster(NODES, options=["--production-defaults"], stable_leaders=True) as demo:
         client = Client(demo.nodes["n1"]["address"])
         wait_for("Redis is served", lambda: client("SET", "first", 1, "PX", 1) == "OK")
         samples, began = [], time.monotonic()
