@@ -149,15 +149,15 @@ def every_model_survives_on_one_node():
                 wait_for("n3 has the map", lambda: admin("keyspaces", node=3)["version"] >= late)
                 fill.fill_users()
                 does("status", "--wait", "healthy", "--timeout", "100s", **root)
-                report = recover("n1", "n2", **root)
+                # n1 coordinates the open transaction. If it died first, the other two could abort the transaction.
+                report = recover("n2", "n1", **root)
 
         # One node has a third of each chunk in the bucket `coded`.
         claim(incomplete(report) == ["coterie-files"], "only files are incomplete", report)
         unreadable = re.findall(r"Unreadable.*: (.*)", section(report, "coterie-files"))
         claim(unreadable == ["s3://coded/large", "s3://coded/parts"], "the unreadable objects are named", report)
         store = section(report, "store")
-        # The open transaction is listed only while it is pending, which a busy machine does not guarantee.
-        claim("Undecided: prepared transaction 'transfer'" in store, "the prepared transaction is listed", report)
+        claim("Undecided: prepared transaction 'transfer'" in store and "Undecided: transaction" in store, "both are listed", report)
         claim("Indexes may be wrong" in store and "MISSING" not in report.out, "the doubts are reported", report)
 
         with cluster():

@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
 """Greedy clients cannot take a node with memory = 256MiB beyond 768 MiB, or stop the small requests of others.
 
-By default, one client of every kind uses a single node at the same time. Words after the binary select protocols, which then have 64
-clients in turn. FULL=1 runs 64 clients of each protocol in turn and then together, on three nodes. It needs a quiet machine, because it
-also requires that there is no election, and that no small request times out."""
+By default, 8 clients of every protocol use a single node together. Words after the binary select protocols, which then have 64 clients in
+turn. FULL=1 runs 64 clients of each protocol in turn and then together, on three nodes, and also requires that there is no election."""
 
 import os
-import re
 import signal
 import sys
 import threading
@@ -19,19 +17,17 @@ from resources.workloads import Node, modules, named
 
 FULL = os.environ.get("FULL") == "1"
 LIMIT_MIB = 768
-CLIENTS = 64 if FULL or sys.argv[2:] else None
+CLIENTS = 64 if FULL or sys.argv[2:] else 8
 SECONDS = int(os.environ.get("GREEDY_SECONDS", "15" if FULL else "6"))
-SMALL_ROUNDS = 2
-TIMEOUT = re.compile(r"COT-1005|timed?.?out|deadline|0x1[12]00", re.IGNORECASE)
+SMALL_ROUNDS = 3
 MODULES = {name: module for name, module in modules().items() if module.GREEDY}
 # These hold memory without any client.
 RESIDENT = ("admin", "background", "catalogs", "replication")
 
-cluster = DemoCluster(3 if FULL else 1, options=["--production-defaults"], environment={"COTERIE_MEMORY": "256MiB"})
+# The short run shares its machine with other tests, so only a request that is starved may reach its timeout.
+SETTINGS = {"COTERIE_MEMORY": "256MiB"} | ({} if FULL else {"COTERIE_REQUEST_TIMEOUT": "60s"})
+cluster = DemoCluster(3 if FULL else 1, options=["--production-defaults"], environment=SETTINGS)
 prepared = set()
-# Cleared while a small request is retried after a timeout. Greedy clients then keep what they hold, but begin no new request.
-unpaused = threading.Event()
-unpaused.set()
 
 
 def process_ids():
@@ -90,36 +86,14 @@ def prepare(node, names):
         MODULES[name].small_request(node)
 
 
-def unless_timed_out(call, *arguments):
-    """False if the node was too busy to finish the request in time, which says nothing about its memory."""
-    try:
-        return call(*arguments)
-    except Exception as error:
-        # A socket's own timeout means that the node never replied.
-        if isinstance(error, TimeoutError) or not TIMEOUT.search(reason(error)):
-            raise
-        return False
-
-
 def be_greedy(greedy, node, number, stop, outcomes, errors):
     try:
-        while unpaused.wait() and not stop.is_set():
-            outcomes.append(served := unless_timed_out(greedy.run, node, number, stop))
+        while not stop.is_set():
+            outcomes.append(served := greedy.run(node, number, stop))
             if served is False:
                 stop.wait(0.2)
     except Exception as error:
         errors.append(f"{greedy.name}: {reason(error)}")
-
-
-def small_request(node, name):
-    if FULL:
-        MODULES[name].small_request(node)
-    elif unless_timed_out(MODULES[name].small_request, node) is False:
-        unpaused.clear()
-        try:
-            wait_for(f"a small request of {name} succeeds", lambda: unless_timed_out(MODULES[name].small_request, node) is not False)
-        finally:
-            unpaused.set()
 
 
 def greedy_clients(*names):
@@ -128,14 +102,14 @@ def greedy_clients(*names):
     terms, watchdog = elections(), Watchdog()
     stop, outcomes, errors = threading.Event(), [], []
     threads = [threading.Thread(target=be_greedy, daemon=True, args=(ways[number % len(ways)], node, number, stop, outcomes, errors))
-               for ways in (MODULES[name].GREEDY for name in names) for number in range(CLIENTS or len(ways))]
+               for ways in (MODULES[name].GREEDY for name in names) for number in range(CLIENTS)]
     began, rounds = time.monotonic(), 0
     try:
         for thread in threads:
             thread.start()
         while rounds < SMALL_ROUNDS or time.monotonic() < began + SECONDS:
             for name in sorted(prepared):
-                small_request(node, name)
+                MODULES[name].small_request(node)
             claim("coterie_memory_budget_bytes" in node.metrics(), "the admin API responds")
             rounds += 1
             time.sleep(0.2)
@@ -151,7 +125,7 @@ def greedy_clients(*names):
     claim(not FULL or elections() == terms, "there is no election")
     wait_for("all reservations end with their clients", lambda: not reserved(node), evidence=lambda: reserved(node))
     for greedy in (greedy for name in names for greedy in MODULES[name].GREEDY):
-        wait_for(f"alone, it is served: {greedy.name}", lambda greedy=greedy: unless_timed_out(greedy.run, node, 0, stop) is not False)
+        wait_for(f"alone, it is served: {greedy.name}", lambda greedy=greedy: greedy.run(node, 0, stop) is not False, seconds=120)
 
 
 if __name__ == "__main__":

@@ -84,18 +84,20 @@ def stale_index_entries_are_deleted(demo):
     session.execute("CREATE TABLE t (k int PRIMARY KEY, v int, l list<int>)")
     session.execute("CREATE INDEX ON t (v)")
     session.execute("CREATE INDEX ON t (l)")
-    fill(session, "INSERT INTO t (k, v, l) VALUES (?, 1, [1, 2])", [(k,) for k in range(12)])
-    fill(session, "UPDATE t SET v = 2, l = [2] WHERE k = ?", [(k,) for k in range(2, 7)])
-    fill(session, "DELETE FROM t WHERE k = ?", [(k,) for k in range(7, 12)])
-    session.execute("UPDATE t SET l = [1, 1] WHERE k = 0")
 
     def rows_read_by(where):
         found, scanned, indexed = rows_read(session, f"SELECT k FROM t WHERE {where}")
         claim(sorted(found) == [(0,), (1,)], "the lookup finds the rows that match")
         return scanned + indexed
 
-    for where in ("v = 1", "l CONTAINS 1"):
-        wait_for("it reads only those that match", lambda where=where: rows_read_by(where) == 2)
+    with demo.jobs_paused("stale"):  # Only the lookups can then delete entries.
+        fill(session, "INSERT INTO t (k, v, l) VALUES (?, 1, [1, 2])", [(k,) for k in range(12)])
+        fill(session, "UPDATE t SET v = 2, l = [2] WHERE k = ?", [(k,) for k in range(2, 7)])
+        fill(session, "DELETE FROM t WHERE k = ?", [(k,) for k in range(7, 12)])
+        session.execute("UPDATE t SET l = [1, 1] WHERE k = 0")
+        for where in ("v = 1", "l CONTAINS 1"):
+            claim(rows_read_by(where) > 2, "it reads rows that no longer match")
+            wait_for("it reads only those that match", lambda where=where: rows_read_by(where) == 2)
 
 
 def stale_index_entries_go_without_a_lookup(demo):

@@ -95,15 +95,9 @@ def few_rows_are_sent(demo, one):
             ("SELECT id FROM sale WHERE id + 0 = (SELECT max(id) FROM chosen)", range(12020, 12021), 1100),
             ("SELECT sale.id FROM sale JOIN chosen USING (note)", range(12020, 12021), 300),
             ("UPDATE sale SET shop = shop WHERE note = 'note 77'", range(12000, 12003), 3)):
-        got = []
-
-        def holds(statement=statement, read=read, sent=sent, got=got):
-            before = rows_sent(demo)
-            got[:] = rows_read(one, statement), rows_sent(demo) - before
-            return got[0] in read and got[1] <= sent
-
-        # The metric also counts the sample of a background analysis.
-        wait_for(f"{statement} reads {read} rows, of which at most {sent} are sent", holds, evidence=got.copy)
+        before = rows_sent(demo)
+        got = rows_read(one, statement), rows_sent(demo) - before
+        claim(got[0] in read and got[1] <= sent, f"{statement} reads {read} rows, of which at most {sent} are sent", got)
 
 
 def own_writes_and_large_rows_are_tested(one):
@@ -139,9 +133,11 @@ def a_cursor_outlasts_other_statements(one):
 
 def shards_do_the_work():
     with SqlCluster(nodes=1) as demo:
-        load(demo, 12000)
+        wait_for("SQL is served", lambda: not refusal(demo))
         with session(demo) as one, session(demo) as other:
-            few_rows_are_sent(demo, one)
+            with demo.jobs_paused("postgres"):  # The metric would also count the sample of a background analysis.
+                load(demo, 12000)
+                few_rows_are_sent(demo, one)
             does(demo, "shard", "limit", "postgres", "--split-bytes", "400KiB", "--merge", "no")
             wait_for("the table has several shards", lambda: shards(demo) >= 3)
             compare(one)

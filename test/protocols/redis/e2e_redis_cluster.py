@@ -175,7 +175,7 @@ def standalone_clients_use_all_shards_at_any_node(demo):
             claim(client("DBSIZE") == 100 and sorted(scan(client)) == sorted(client("KEYS", "*")), "each node has the whole database")
             claim([client("GET", f"key{number}") for number in range(12)] == [b"%d" % number for number in range(12)], "and every key")
         wait_for("INFO counts all shards", lambda: b"db0:keys=100,expires=100" in clients[1]("INFO", "keyspace"))
-        wait_for("WAIT counts the copies of all shards", lambda: clients[0]("WAIT", 2, 0) == 2)
+        claim([client("WAIT", 2, 0) for client in clients] == [2] * 4, "WAIT counts the copies of all shards")
         token = clients[0]("COTERIE", "TOKEN")
         reader = connect(demo, "n3", "COTERIE READ session")
         claim(reader("COTERIE", "TOKEN", token) == "OK" and reader("GET", "key99") == b"99", "a session token covers all shards", token)
