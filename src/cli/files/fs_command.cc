@@ -357,7 +357,7 @@ void AddFiles(Command& app, Run& run) {
     one->AddFlag("-r,--recursive", options->recursive, "everything below the path");
   for (Command* one : {mb, alter}) {
     one->AddOption("--redundancy", options->redundancy,
-                   "for new objects: replicas-1 to replicas-5, xor-2-1, rs-3-2 or rs-6-3");
+                   "for all objects: replicas-1 to replicas-5, xor-2-1, rs-3-2 or rs-6-3");
     one->AddOption("--quota", options->quota, "size at which writes are refused; 0: none")
         ->TypeName("BYTES");
     one->AddOption("--leaders-in", options->leaders_in,

@@ -32,11 +32,11 @@ int StartEtcd(const std::vector<std::string>& words) {
 
 void AddStartEtcd(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "etcd", "Run one node as etcd's flags and ETCD_ variables say it; see `coterie start`.");
+      "etcd", "Run one node with etcd's flags and ETCD_ variables; see `coterie start`.");
   command->SetFooter(R"(Example:
   coterie etcd --name n1 --initial-cluster n1=http://127.0.0.1:2380
-A link to this program that is called etcd does the same. `coterie start --show-config` has all that
-a node can be told; its settings may stand beside etcd's flags.)");
+A link to this program that is named etcd does the same. You can combine etcd's flags with the
+settings that `coterie start --show-config` lists.)");
   command->KeepUnparsed();
   command->OnChosen(
       [&run, command] { run = [words = command->Unparsed()] { return StartEtcd(words); }; });
