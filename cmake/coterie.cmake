@@ -124,7 +124,6 @@ function(coterie_set_batches target)
   endif()
 endfunction()
 add_custom_target(coterie_generated_headers)
-add_dependencies(coterie_generated_headers coterie_door_kafka_protocol)
 
 # coterie_make_batches(): after all targets are declared.
 function(coterie_make_batches)

@@ -9,6 +9,8 @@ add_custom_command(
 
 coterie_library(coterie_door_kafka_protocol SOURCES errors.cc reader.cc writer.cc ${made}/serving.cc ${made}/messages.h DEPS coterie_base)
 target_include_directories(coterie_door_kafka_protocol PUBLIC ${CMAKE_BINARY_DIR}/made)
+add_custom_target(coterie_kafka_codecs DEPENDS ${made}/messages.h)
+add_dependencies(coterie_generated_headers coterie_kafka_codecs)
 # The client's side of the same.
 coterie_library(coterie_door_kafka_asking SOURCES ${made}/asking.cc DEPS coterie_door_kafka_protocol)
 coterie_test(door_kafka_protocol_test SOURCES codec_test.cc DEPS coterie_door_kafka_asking)
