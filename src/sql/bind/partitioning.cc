@@ -17,7 +17,7 @@ SqlResult<const TableTree::Partitioning*> PartitioningOf(SessionState& session,
   const TablePtr& root = tree.root();
   const catalog::PartitionKey& key = table.stored.partition_key();
   COT_TRY(CheckCollatorVersions(table));
-  Partitioning out{.map = PartitionMap::Of(tree.catalog(), table), .key = {}};
+  TableTree::Partitioning out{.map = PartitionMap::Of(tree.catalog(), table), .key = {}};
   for (const catalog::IndexPart& part : key.parts()) {
     if (part.column() != 0) {
       const int at = static_cast<int>(MapColumn(table.stored, part.column(), root->stored)) - 1;

@@ -43,7 +43,7 @@ class Profile {
   std::uint64_t requests_ = 0;
 };
 
-/// Charges a step with the time, the rows read and the requests while it lives. Plan::Open does
+/// Charges a step with the time, the rows read and the requests while it lives. OpenPlan does
 /// this for every cursor; a step that runs another without opening it does so for that one. Meters
 /// must nest like calls. It does nothing if the execution has no profile.
 class StepMeter {

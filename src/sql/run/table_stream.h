@@ -21,7 +21,7 @@ class TableStream {
   /// Whether a scan can be read so: it reads the table itself, and there may be many rows.
   static bool Takes(const TableScan& plan);
 
-  /// As Plan::Open. `group`: the step that the rows are for, if it takes folded() rows; else null.
+  /// As OpenPlan. `group`: the step that the rows are for, if it takes folded() rows; else null.
   TableStream(const TableScan& plan, const Group* group, Execution& x, const Frame& frame);
 
   /// Reads on; `want` as of Cursor::Next. False: there are no more rows. Requires: Next has

@@ -62,7 +62,7 @@ constexpr Aggregate kAggregates[] = {
 };
 
 constexpr Operator kOperators[] = {
-#define COT_OPERATOR(oid, since, name, left, right, result, function) \
+#define COT_OPERATOR(oid, name, left, right, result, function) \
   {oid, name, left, right, result, function},
 #include "sql/types/operators.inc"
 #undef COT_OPERATOR

@@ -31,7 +31,7 @@ struct GroupArguments {
 /// shards can aggregate and no row is copied.
 class GroupInput {
  public:
-  /// As Plan::Open.
+  /// As OpenPlan.
   GroupInput(const Group& plan, Execution& x, const Frame& frame);
 
   /// To the next row, if that can be had at once. False: await Advance.

@@ -19,7 +19,7 @@ namespace coterie::sql {
 /// rows, and their aggregates. Errors: 53200, and those of the aggregates and of Sorter.
 class GroupStates {
  public:
-  /// As Plan::Open. `budget` says when memory is short, and outlives it.
+  /// As OpenPlan. `budget` says when memory is short, and outlives it.
   GroupStates(const Group& plan, Execution& x, const Frame& frame, SpillFile& budget);
 
   std::size_t size() const { return sets_.size(); }

@@ -24,7 +24,7 @@ constexpr bool GivesUnmatchedRight(JoinKind kind) {
 /// if it has further candidates.
 class HashProbe {
  public:
-  /// As Plan::Open. `left_keys` outlives it too.
+  /// As OpenPlan. `left_keys` outlives it too.
   HashProbe(const HashJoin& plan, Execution& execution, const Frame& frame,
             JoinKeyEncoder& left_keys);
 

@@ -6,7 +6,7 @@
 
 namespace coterie::sql {
 
-/// As Plan::Open, for a join whose right side is a scan with bounds: it looks up the matches of
+/// As OpenPlan, for a join whose right side is a scan with bounds: it looks up the matches of
 /// many left rows together. Null: the right side is no such scan.
 std::unique_ptr<Cursor> OpenLookupJoin(const LoopJoin& plan, Execution& execution,
                                        const Frame& frame);
