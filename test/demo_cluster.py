@@ -145,12 +145,9 @@ class DemoCluster:
         except FileNotFoundError:
             return True
 
-    def addresses(self):
-        """By name, including the nodes that have joined since the start."""
-        return {node["name"]: node["address"] for node in (*self.coterie_state()["nodes"], *self.nodes.values())}
-
     def admin_request(self, name, path, method="GET", timeout=60):
         """The body of a response of a node's admin API. Polls use this, because each `coterie` process costs 60 ms of CPU time."""
+        node = self.nodes.get(name) or {one["name"]: one for one in self.coterie_state()["nodes"]}[name]
         scheme, context, headers = "http", None, {}
         if "--tls" in self.options:
             certs = self.directory / "certs" / "client"
@@ -159,16 +156,16 @@ class DemoCluster:
         if "COTERIE_PASSWORD" in self.environment:
             login = "{COTERIE_USER}:{COTERIE_PASSWORD}".format_map(self.environment)
             headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
-        request = urllib.request.Request(f"{scheme}://{self.addresses()[name]}:7070{path}", headers=headers, method=method)
+        request = urllib.request.Request(f"{scheme}://{node['address']}:7070{path}", headers=headers, method=method)
         with urllib.request.urlopen(request, timeout=timeout, context=context) as response:
             return response.read()
 
     def _get_from_all(self, path):
         """The JSON responses of the nodes that are neither down nor paused."""
         responses = []
-        for name in self.addresses():
+        for node in self.coterie_state()["nodes"]:
             with contextlib.suppress(OSError, http.client.HTTPException):
-                responses.append(json.loads(self.admin_request(name, path, timeout=5)))
+                responses.append(json.loads(self.admin_request(node["name"], path, timeout=5)))
         return responses
 
     def conditions(self, name):
@@ -194,16 +191,20 @@ class DemoCluster:
 
     @contextlib.contextmanager
     def jobs_paused(self, keyspace):
-        """Pauses the keyspace's background work, as a restore does, so that a test can count rows or files. A step that has begun still
-        ends, so enter the block before the writes that cause the work."""
+        """Pauses the keyspace's background work, as a restore does, so that a test can count rows or files."""
         def mark(step):
             for name in self.nodes:  # Each node knows of the mark when it responds.
                 self.admin_request(name, f"/keyspaces/{keyspace}/restore?step={step}", "POST")
+
+        def running_jobs():
+            jobs = [job for name in self.nodes for job in json.loads(self.admin_request(name, "/jobs"))["jobs"]]
+            return [job for job in jobs if job["state"] == "running"]
 
         wait_for("the format version has the mark of a restore", lambda: all(
             json.loads(self.admin_request(name, "/status"))["active_version"] >= 11 for name in self.nodes))
         mark("begin")
         try:
+            wait_for("the steps that had begun have ended", lambda: not running_jobs(), evidence=running_jobs)
             yield
         finally:
             mark("end")

@@ -133,10 +133,9 @@ def a_cursor_outlasts_other_statements(one):
 
 def shards_do_the_work():
     with SqlCluster(nodes=1) as demo:
-        wait_for("SQL is served", lambda: not refusal(demo))
+        load(demo, 12000)
         with session(demo) as one, session(demo) as other:
             with demo.jobs_paused("postgres"):  # The metric would also count the sample of a background analysis.
-                load(demo, 12000)
                 few_rows_are_sent(demo, one)
             does(demo, "shard", "limit", "postgres", "--split-bytes", "400KiB", "--merge", "no")
             wait_for("the table has several shards", lambda: shards(demo) >= 3)
