@@ -167,8 +167,9 @@ COT_SQL(MoneyInWords, "cash_words") {
       out.append(NumberInWords(count)).append(scale);
     unit /= 1000;
   }
-  out = fmt::format("{} dollar{} and {} cent{}", out.empty() ? "zero" : out,
-                    dollars == 1 ? "" : "s", NumberInWords(cents), cents == 1 ? "" : "s");
+  if (dollars == 0) out += "zero";
+  out = fmt::format("{} dollar{} and {} cent{}", out, dollars == 1 ? "" : "s", NumberInWords(cents),
+                    cents == 1 ? "" : "s");
   out[0] = static_cast<char>(out[0] - 'a' + 'A');
   return Datum(std::move(out));
 }

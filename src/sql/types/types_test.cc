@@ -164,5 +164,10 @@ TEST(Types, AggregatesMayBeFedInParts) {
   EXPECT_EQ(Fold("bool_and", kBool, {"t", "f"}), "f");
 }
 
+TEST(Money, WordsOfANegativeAmountBelowADollar) {
+  EXPECT_EQ(CallFunction("cash_words", {Literal{kMoney, "-0.01"}}),
+            "text:Minus zero dollars and one cent");
+}
+
 }  // namespace
 }  // namespace coterie::sql
