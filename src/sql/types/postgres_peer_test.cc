@@ -458,6 +458,9 @@ bool RepeatsConvertedField(std::string_view format) {
 bool IsQuirkOfTheirParser(const Question& question, const std::string& theirs) {
   if (question.about == "macaddr")
     return question.ours == "!22P02" && HasMisplacedHyphen(question.input);
+  // Without a year it does not check the length of February, and goes on into March of 1 BC.
+  if (question.about == "to_timestamp" && question.ours == "!22008")
+    return !question.input.contains('Y') && RE2::PartialMatch(theirs, ":0001-03-.* BC");
   if (question.ours.starts_with('!')) return false;
   // It loses the fraction of a day that follows a time with colons.
   if (question.about == "interval")
@@ -484,8 +487,10 @@ bool IsMeantInSpecialCases(const Question& question, const std::string& theirs) 
   if (question.ours == "!22003" && theirs == "!22P01") return true;
   // It has pg_trgm's operators on texts too.
   if ((question.about == "%" || question.about == "<->") && !about("::")) return true;
-  // It cannot negate the least bigint.
-  if (theirs == "!22003" && question.ours.starts_with("inet:") && about(std::to_string(INT64_MIN)))
+  // It cannot negate the least bigint to subtract it from an address.
+  if ((question.about == "-" || question.about == "inetmi_int8") &&
+      about(std::to_string(INT64_MIN)) &&
+      (question.ours.starts_with("inet:") || theirs.starts_with("inet:")))
     return true;
   // The catalog parses qualified names, and there is none here.
   if (question.ours == "!42704" &&
@@ -513,7 +518,8 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (IsMeantInSpecialCases(question, theirs) || IsQuirkOfTheirParser(question, theirs))
     return true;
   // Its negation of the least integer overflows.
-  if (question.about == "right" && about(std::to_string(INT32_MIN))) return true;
+  if ((question.about == "right" || question.about == "index") && about(std::to_string(INT32_MIN)))
+    return true;
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
   if (question.ours == "!22007" && theirs == "!22023") return true;
   if (question.about == "timezone" && question.ours == "!22023") return true;
@@ -521,8 +527,12 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   if (question.styled && question.ours.starts_with("!220") && theirs.starts_with("!220")) {
     return true;
   }
-  // Its estimate of the weight of a power of ten may fall short by one, which drops a last zero.
-  if (question.about == "^" && question.ours == theirs + "0" && theirs.contains('.')) return true;
+  // Its estimate of the weight of a power of ten may be off by one, which adds or drops a last
+  // zero.
+  if ((question.about == "^" || question.about == "power" || question.about == "pow" ||
+       question.about == "numeric_power") &&
+      theirs.contains('.') && (question.ours == theirs + "0" || question.ours + "0" == theirs))
+    return true;
   // There, three literals may also be a text, a pattern and its escape character.
   if (question.about == "substring" && theirs == "text:NULL") return true;
   // A "char" of 0 in a text ends it.
