@@ -85,6 +85,12 @@ def redis_in_cluster_mode(demo):
             process.kill()
 
 
+def wait_counts_copies_at_a_node_without_a_replica(demo):
+    wait_for("all replicas are active", demo.settled)
+    counts = [connect(demo, node, "SET waited 1", "DEL waited")("WAIT", 2, 0) for node in demo.nodes]
+    claim(counts == [2] * 4, "every node asks the leader", counts)
+
+
 def only_cluster_clients_are_redirected_by_default(demo):
     (leader,) = agreed_masters(demo, 1, 1)
     for node in demo.nodes:
@@ -255,7 +261,8 @@ def a_cluster_client_survives_a_master(demo):
 
 
 if __name__ == "__main__":
-    main(only_cluster_clients_are_redirected_by_default, the_setting_redirects_all_clients_or_none, all_descriptions_of_the_shards_agree,
+    main(wait_counts_copies_at_a_node_without_a_replica,
+         only_cluster_clients_are_redirected_by_default, the_setting_redirects_all_clients_or_none, all_descriptions_of_the_shards_agree,
          slots_and_their_errors_are_as_in_redis, standalone_clients_use_all_shards_at_any_node,
          a_database_is_created_again_with_other_shards, a_cluster_client_survives_a_master,
          cluster=DemoCluster(nodes=4, options=["--production-defaults"]))
