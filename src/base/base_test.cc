@@ -1,9 +1,11 @@
 #include <gtest/gtest.h>
 
+#include <iterator>
 #include <set>
 
 #include "base/coding.h"
 #include "base/conditions.h"
+#include "base/feature.h"
 #include "base/ids.h"
 #include "base/json_quote.h"
 #include "base/prefix_end.h"
@@ -150,6 +152,20 @@ TEST(Conditions, RaisedHoldUntilCleared) {
   EXPECT_FALSE(conditions.Clear(ConditionKind::kClockSkew));
   EXPECT_FALSE(conditions.Holds(ConditionKind::kClockSkew));
   EXPECT_TRUE(conditions.Holds(ConditionKind::kContradiction));
+}
+
+// The nodes of a release could not read a feature that was added to its version later. These counts
+// therefore never change: give a new feature the next version.
+TEST(Features, ReleasedVersionsAreClosed) {
+  const auto features_of = [](std::uint32_t version) {
+    int count = 0;
+    for (std::size_t i = 0; i < std::size(kFeatureVersions); ++i)
+      count += HasFeature(version, static_cast<Feature>(i)) ? 1 : 0;
+    return count;
+  };
+  EXPECT_EQ(features_of(9), 37);
+  EXPECT_EQ(features_of(10), 64);
+  EXPECT_EQ(features_of(11), 119);
 }
 
 }  // namespace
