@@ -150,7 +150,8 @@ class Source:
         self.called = set(re.findall(r"\b(\w+)\(", code))
         self.shared = set(re.findall(r"^using [\w:]*::\w+;|^namespace \w+ = [\w:]+;", code, re.M))
         self.scopes = {(), *namespaces(path)} if written else set()
-        self.headers = set().union(*map(closure, included(text)))
+        self.includes = included(text)
+        self.headers = set().union(*map(closure, self.includes))
         files = [path, *self.headers] if written else []
         self.namespaces, self.lookups = (set().union(*map(of, files)) for of in (namespaces, lookups))
         defined, undefined = (set(re.findall(rf"^#{word} (\w+)", text, re.M)) for word in ("define", "undef"))
@@ -218,7 +219,10 @@ def file_of(batch, folder):
     first = batch[0].path
     if SRC not in first.parents:
         return first
-    return write(folder / first.relative_to(SRC).as_posix().replace("/", "_"), including(source.path for source in batch))
+    # Headers come first where they can, so that they meet no local name of an earlier source.
+    headers = {path: None for place, source in enumerate(batch[1:], 1)
+               if all(other.may_see(source.headers, source.namespaces) for other in batch[:place]) for path in source.includes}
+    return write(folder / first.relative_to(SRC).as_posix().replace("/", "_"), including([*headers, *(source.path for source in batch)]))
 
 
 def common_headers(sources):

@@ -22,7 +22,7 @@ def batch(a, b, **headers):
         listed.write_text(f"room\t{src}/a.cc\t{src}/b.cc\n")
         subprocess.run([sys.executable, Path(__file__).with_name("batches.py"), src, listed, out], check=True)
         made = list(out.glob("room/*.cc"))
-        return "".join(line.split('"')[1][0] for line in made[0].read_text().splitlines()) if len(made) == 1 else None
+        return "".join(line.split('"')[1][0] for line in made[0].read_text().splitlines() if ".cc" in line) if len(made) == 1 else None
 
 
 class Batches(unittest.TestCase):
