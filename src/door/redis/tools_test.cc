@@ -107,6 +107,15 @@ TEST_F(WaitTest, CountsTheCopiesThatHaveIt) {
   }
 }
 
+TEST_F(WaitTest, AForwardedWaitReturnsItsPartialCount) {
+  node.view.match[NodeId(2)] = LogIndex(5);
+  Client client(world, NodeId(2));
+  EXPECT_EQ(client.Ask("SELECT 3"), "+OK");
+  EXPECT_EQ(client.Ask("WAIT 2 0"), "(none)");
+  client.Run(30s);
+  EXPECT_EQ(client.Take(), ":1");
+}
+
 // Who leads next is not known yet: what is promised of every write is so whoever that is.
 TEST_F(WaitTest, TellsThePromiseWhileNobodyLeads) {
   node.mutable_status().leading = false;

@@ -21,6 +21,8 @@ using runtime::Task;
 constexpr Duration kWaitRetryPause = 50ms;
 /// For finding the leader, if the keyspace's guarantee already satisfies the client.
 constexpr Duration kWaitLookupTimeout = 200ms;
+/// For the leader's count to come back after the wait has ended there.
+constexpr Duration kWaitReplyMargin = 500ms;
 
 struct Wish {
   std::int64_t copies = 0;
@@ -111,6 +113,8 @@ Task<std::optional<std::string>> CountAtLeader(DoorState* door, Context context,
   const NodeId leader = co_await FindCountingNode(door, context, find_by);
   if (leader != door->directory.self()) {
     if (leader == NodeId() || context.forwarded) co_return std::nullopt;
+    until = std::min(until, context.deadline - kWaitReplyMargin);
+    context.deadline = until + kWaitReplyMargin;
     // The leader gets the time that is left. A timeout of 0 would mean none.
     words.back() = std::to_string(std::max<std::int64_t>((until - door->world.Now()) / 1ms, 1));
     std::string told = co_await door->forwarder.RunAt(leader, context, std::move(words));
