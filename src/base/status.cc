@@ -63,7 +63,7 @@ std::unexpected<Error> Fail(ErrorCode code, std::string message) noexcept {
 }
 
 std::unexpected<Error> Fail(ErrorCode code, const char* message) noexcept {
-  return Fail(code, std::string(message));
+  return Fail(code, std::string(message != nullptr ? message : ""));  // `{}` is null
 }
 
 std::unexpected<Error> FailUnknown(ErrorCode code, std::string message) noexcept {

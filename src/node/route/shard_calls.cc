@@ -195,8 +195,9 @@ NodeId ShardClient::ChooseNode(ShardId shard, Method method, Target target) {
 }
 
 Task<Result<std::string>> ShardClient::CallAnyReplica(ShardId shard, ReplicaRead read) {
-  Result<std::string> response = Fail(ErrorCode::kTooFewReplicas, "no replica can be reached");
   const std::vector<NodeId> nodes = ReplicasToTry(shard, read);
+  if (nodes.empty()) co_return Fail(ErrorCode::kTooFewReplicas, "no replica can be reached");
+  Result<std::string> response;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     const Instant deadline = world_.Now() + read.timeout;
     response = co_await CallNode(nodes[i], shard, read.method, read.body, deadline);

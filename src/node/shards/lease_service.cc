@@ -239,7 +239,7 @@ runtime::Task<Result<std::int64_t>> LeaseService::AskLeader(Method method, std::
                                                             Instant deadline) {
   for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     const ReplicaStatus status = replica_.status();
-    Result<std::int64_t> answer = Fail(ErrorCode::kNoLeader);
+    Result<std::int64_t> answer;
     if (status.leading) {
       answer = co_await Here(method, id, deadline);
     } else {

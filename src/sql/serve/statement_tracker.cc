@@ -93,11 +93,11 @@ std::size_t PreparedBodyOffset(std::string_view text) {
 
 /// `context`: what else tells it from other statements.
 StatementIdentity IdentityOfText(const std::string& text, bool has_plan, std::string context) {
-  SqlResult<std::string> normal = Refuse("54000", "");
+  std::optional<std::string> normal;
   if (has_plan && text.size() <= kNormalizedBytesMax) {
     const std::size_t body = PreparedBodyOffset(text);
-    normal = NormalizeStatement(text.substr(body));
-    if (normal) normal->insert(0, text, 0, body);
+    if (SqlResult<std::string> rest = NormalizeStatement(text.substr(body)))
+      normal = std::move(rest->insert(0, text, 0, body));
   }
   std::string_view shown = normal ? std::string_view(*normal) : std::string_view(text);
   if (has_plan && !normal) shown = shown.substr(0, shown.find_first_of("'$"));

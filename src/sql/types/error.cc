@@ -9,7 +9,7 @@ std::unexpected<SqlError> Refuse(std::string_view state, std::string message) no
 }
 
 std::unexpected<SqlError> Refuse(std::string_view state, const char* message) noexcept {
-  return Refuse(state, std::string(message));
+  return Refuse(state, std::string(message != nullptr ? message : ""));  // `{}` is null
 }
 
 }  // namespace coterie::sql
