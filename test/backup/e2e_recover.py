@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`coterie recover` saves what the survivors have of every data model, and names what it cannot save. So does a backup."""
 
+import base64
 import contextlib
 import json
 import os
@@ -25,6 +26,7 @@ import add_version as fill  # noqa: E402
 HOME = fill.ROOT
 BACKUP = HOME / "backup"
 INCOMPLETE = 8
+ROOT_LOGIN = {"Authorization": "Basic " + base64.b64encode(b"root:root-password").decode()}
 
 
 def coterie(*words, **more):
@@ -37,9 +39,10 @@ def does(*words, **more):
     return done
 
 
-def admin(path, body=None, node=1):
+def admin(path, body=None, node=1, headers=None):
     data = None if body is None else json.dumps(body).encode()
-    with urllib.request.urlopen(f"http://127.0.0.{node}:7070/{path}", data, timeout=60) as response:
+    request = urllib.request.Request(f"http://127.0.0.{node}:7070/{path}", data, headers or {})
+    with urllib.request.urlopen(request, timeout=60) as response:
         return json.load(response)
 
 
@@ -74,11 +77,12 @@ def cluster(*options, nodes=3):
         shutil.rmtree(fill.DEMO, ignore_errors=True)
 
 
-def wait_until_n3_has_everything():
+def wait_until_n3_has_everything(headers=None):
     def applied(keyspace, node):
-        return {one["shard"]: one["applied"] for one in admin(f"keyspaces/{keyspace}/backup?salvage=replicas", {}, node)["replicas"]}
+        replicas = admin(f"keyspaces/{keyspace}/backup?salvage=replicas", {}, node, headers)["replicas"]
+        return {one["shard"]: one["applied"] for one in replicas}
 
-    for keyspace in admin("keyspaces")["keyspaces"]:
+    for keyspace in admin("keyspaces", headers=headers)["keyspaces"]:
         name = keyspace["name"]
         for shard, index in [*applied(name, 1).items(), *applied(name, 2).items()]:
             wait_for(f"n3 catches up in {name}", lambda name=name, shard=shard, index=index: applied(name, 3).get(shard, index) >= index)
@@ -113,7 +117,7 @@ def storage_key(number):
 @contextlib.contextmanager
 def open_transaction(database, statement):
     """A change of leader aborts the transaction with 40001, and it is then repeated."""
-    command = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=sqlstate", "-h", "127.0.0.1", "-U", "postgres", database]
+    command = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=sqlstate", f"postgresql://root:root-password@127.0.0.1/{database}"]
     for attempts_left in reversed(range(10)):
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as psql:
             try:
@@ -142,12 +146,12 @@ def every_model_survives_on_one_node():
             fill.s3("DELETE", "tree/deleted")
             fill.sql("\\connect store\nCREATE TABLE dropped AS SELECT generate_series(1, 100) AS n; DROP TABLE dropped;"
                      "BEGIN; UPDATE doc SET title = 'Bob' WHERE id = 2; PREPARE TRANSACTION 'transfer';")
+            fill.fill_users()  # Enabling authentication ends the sessions without a login, and rolls back their transactions.
             # It is large enough to write intents before it commits.
             with open_transaction("store", "INSERT INTO doc SELECT n, n, '' FROM generate_series(100, 110000) n"):
-                wait_until_n3_has_everything()
-                late = admin("keyspaces")["version"]
-                wait_for("n3 has the map", lambda: admin("keyspaces", node=3)["version"] >= late)
-                fill.fill_users()
+                wait_until_n3_has_everything(ROOT_LOGIN)
+                late = admin("keyspaces", headers=ROOT_LOGIN)["version"]
+                wait_for("n3 has the map", lambda: admin("keyspaces", node=3, headers=ROOT_LOGIN)["version"] >= late)
                 does("status", "--wait", "healthy", "--timeout", "100s", **root)
                 # n1 coordinates the open transaction. If it died first, the other two could abort the transaction.
                 report = recover("n2", "n1", **root)
