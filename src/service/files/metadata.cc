@@ -10,6 +10,7 @@
 namespace coterie::files {
 namespace {
 
+/// A longer `request_timeout` in the configuration of the node replaces it.
 constexpr Duration kTransactionTimeout = 15s;
 
 Task<Status> RunAttempt(Metadata metadata, const TransactionBody* body, FileStatus* refusal) {
@@ -50,7 +51,8 @@ Status Metadata::RemoveRestored(std::string_view id, const Chunk& chunk) {
 }
 
 Task<FileStatus> RunTransaction(Service* service, TransactionBody body, txn::Isolation isolation) {
-  const Instant deadline = service->world().Now() + kTransactionTimeout;
+  const Instant deadline =
+      service->world().Now() + std::max(kTransactionTimeout, service->config().request_timeout);
   // Another node may just have created the first bucket.
   if (service->generation() == 0)
     COT_CO_TRY(co_await service->directory().control().Newest(deadline));
