@@ -6,7 +6,7 @@ Without --write it only compares, and fails on a difference."""
 
 import re
 
-from doc_cli import prose, query, table
+from doc_cli import prose, query, setting_flags, table
 from reference_page import generate
 
 INTRODUCTION = """\
@@ -67,9 +67,7 @@ def value(text: str) -> str:
 def node_rows(binary: str) -> list[list[str]]:
     options = {flag: option for option in query(binary, "help", "start")["options"] for flag in option["flags"]}
     rows = []
-    for setting in query(binary, "start", "--data-dir", "unused", "--show-config"):
-        name = setting["name"]
-        flag = "--" + name.replace("_", "-")
+    for name, flag in setting_flags(binary).items():
         description = options[flag]["description"]
         stated = DEFAULT.fullmatch(description)
         description, default = stated.groups() if stated else (description, "")
