@@ -119,7 +119,7 @@ def differences(explanation: str, base: str) -> str:
         rows, base_rows = ours.get(heading, []), theirs.get(heading, [])
         labels = {row[:LABEL_WIDTH] for row in rows}
         changed = [row for row in rows if row not in base_rows]
-        changed += [f"{row[:LABEL_WIDTH]}(does not apply)\n" for row in base_rows if row[:LABEL_WIDTH] not in labels]
+        changed += [f"{row[:LABEL_WIDTH]}(no such guarantee)\n" for row in base_rows if row[:LABEL_WIDTH] not in labels]
         if changed:
             text += f"\n{heading}\n" + "".join(changed)
     return text
