@@ -59,7 +59,7 @@ Task<Result<Stored>> GetAll(GroupStore* store, const std::vector<std::string>* k
 
 }  // namespace
 
-std::optional<std::string> Folding::JsonOf(const ShownRow& row) const {
+std::optional<std::string> Folding::JsonOf(const FoldedRow& row) const {
   const TextStyle& style = query_.call().style;
   if (row.values && !*row.values) return std::nullopt;
   if (row.values) return ObjectOf(select_.columns, **row.values, style);
@@ -236,7 +236,7 @@ Task<Result<std::optional<std::string>>> Folding::WriteSome(GroupStore* store, S
     if (state.back().is_null()) {
       state.back() = Datum(PlaceOfKey(group.keys.empty() ? "all" : KeyText(key_types, group.keys)));
     }
-    ShownRow& shown = rows_[some[n]->first] = {.place = state.back().text()};
+    FoldedRow& shown = rows_[some[n]->first] = {.place = state.back().text()};
     if (state[0].integer() == 0 && !group.keys.empty()) {
       COT_CO_TRY(store->Remove(keys[1 + n]));
       continue;

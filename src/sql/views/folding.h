@@ -38,7 +38,7 @@ class GroupStore {
 };
 
 /// One of a view's own rows, as changes leave it.
-struct ShownRow {
+struct FoldedRow {
   std::string place;  ///< by the key that people know it by (service/views/rows.h)
   SqlResult<std::optional<Row>> values{};  ///< nullopt: there is no such row
 };
@@ -68,9 +68,9 @@ class Folding {
   runtime::Task<Result<std::optional<std::string>>> Write(GroupStore* store, std::string also);
   /// What has changed of the view's own, by the keys of groups, or of the rows that they are made
   /// from. Requires, of one that groups: Write.
-  const std::map<std::string, ShownRow>& rows() const { return rows_; }
+  const std::map<std::string, FoldedRow>& rows() const { return rows_; }
   /// One of them as clients of a keyspace get it; how the SELECT fails for it is in "error".
-  std::optional<std::string> JsonOf(const ShownRow& row) const;
+  std::optional<std::string> JsonOf(const FoldedRow& row) const;
   /// Of what was written, once it is committed.
   const Extents& extents() const { return extents_; }
 
@@ -138,7 +138,7 @@ class Folding {
   const Extents& known_;
   Extents extents_;
   std::vector<Oid> state_types_;  // of what is kept of a group; the last is where its row is
-  std::map<std::string, ShownRow> rows_;
+  std::map<std::string, FoldedRow> rows_;
   Groups groups_;
   std::size_t entries_ = 0;  // of all groups
   Row wide_;                 // the row that is looked at

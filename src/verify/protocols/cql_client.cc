@@ -50,7 +50,8 @@ std::unexpected<Error> CqlErrorOf(std::string_view body, bool from_coterie) {
       return Fail(ErrorCode::kInvalidArgument, std::move(message));
     case cql::Code::kUnavailable:
     case cql::Code::kOverloaded:
-      return (from_coterie ? Fail : FailUnknown)(ErrorCode::kTooFewReplicas, std::move(message));
+      if (from_coterie) return Fail(ErrorCode::kTooFewReplicas, std::move(message));
+      return FailUnknown(ErrorCode::kTooFewReplicas, std::move(message));
     default:
       return FailUnknown(ErrorCode::kTimedOut, std::move(message));
   }
