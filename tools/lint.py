@@ -4,7 +4,7 @@
 C++ gets clang-format and clang-tidy, Python gets ruff, and Go gets go vet. Python and TypeScript that is not a test also gets mypy or tsc.
 
 clang-tidy and go vet are slow. Without --all they check only the files whose inputs changed since the commit in tools/linted-commit.txt,
-at which this check passed. If a changed header reaches too many unchanged sources, those wait for --all.
+at which this check passed. If a changed header reaches too many unchanged sources, those wait for --all, and --record refuses.
 """
 
 import argparse
@@ -79,18 +79,22 @@ def includes(path: Path, root: Path) -> list[Path]:
     return [path.parent / name if (path.parent / name).is_file() else root / "src" / name for name in names]
 
 
-def without_dependents(due: Sequence[Path], changed: set[Path], root: Path) -> list[Path]:
+def without_dependents(due: Sequence[Path], changed: set[Path], root: Path, recording: bool) -> list[Path]:
     """Of the C++ sources in `due`, keeps the changed ones, and one for each changed header that none of those includes."""
     sources = [path for path in due if path.suffix == ".cc"]
     kept = [path for path in sources if path in changed]
     for header in (path for path in due if path.suffix == ".h" and path in changed):
         if not any(header in includes(source, root) for source in kept):
             kept += [source for source in sources if header in includes(source, root)][:1]
-    print(f"lint: {len(sources) - len(kept)} unchanged sources that include a changed header are left to `make test-long`", flush=True)
+    if left_out := len(sources) - len(kept):
+        what = f"{left_out} unchanged sources that include a changed header"
+        if recording:
+            sys.exit(f"lint: --record refuses a run that leaves out {what}. Add --dependents-max={len(sources)} to check them.")
+        print(f"lint: {what} are left to `make test-all`", flush=True)
     return [path for path in due if path.suffix != ".cc" or path in kept]
 
 
-def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int) -> list[Path]:
+def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int, recording: bool) -> list[Path]:
     """The files that differ from the recorded commit, or depend on a file that does. All of them if that commit is unknown."""
     commit = (root / RECORD).read_text().strip() if (root / RECORD).exists() else ""
     if not commit or not has_commit(root, commit):
@@ -114,7 +118,7 @@ def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int) 
 
     due = [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
     dependents = sum(path.suffix == ".cc" and path not in changed for path in due)
-    return due if dependents <= dependents_max else without_dependents(due, changed, root)
+    return due if dependents <= dependents_max else without_dependents(due, changed, root, recording)
 
 
 def is_python(path: Path) -> bool:
@@ -250,7 +254,7 @@ def main() -> int:
     if options.record and (options.files or any(git(root, "status", "-z", "--porcelain"))):
         sys.exit("lint: --record takes no files, and needs a checkout without uncommitted changes.")
     head = git(root, "rev-parse", "HEAD")[0]
-    changed = files if options.all or options.files else with_changed_inputs(files, root, options.dependents_max)
+    changed = files if options.all or options.files else with_changed_inputs(files, root, options.dependents_max, options.record)
     checks = [*python_checks(files, root, build), *go_checks(changed), *typescript_checks(files, root), *format_checks(files),
               *cpp_checks(files, changed, build)]
     failures = 0

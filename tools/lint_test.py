@@ -92,6 +92,18 @@ class Lint(unittest.TestCase):
         self.assertEqual(self.lint("HEAD", "--record").returncode, 0)
         self.assertEqual(len((self.root / "tools/linted-commit.txt").read_text().strip()), 40)
 
+    def test_a_run_that_leaves_out_includers_is_not_recorded(self):
+        self.commit()
+        self.write({"src/one.cc": '#include "shared.h"\n', "src/two.cc": '#include "shared.h"\n', "src/shared.h": ""})
+        self.commit()
+        recorded = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=self.root, text=True)
+        self.write({"tools/linted-commit.txt": recorded, "src/shared.h": "// Changed.\n"})
+        self.commit()
+        done = self.lint("HEAD~2", "--record", "--dependents-max=1")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn("leaves out 1 unchanged sources", done.stderr)
+        self.assertEqual((self.root / "tools/linted-commit.txt").read_text(), recorded)
+
 
 if __name__ == "__main__":
     unittest.main()
