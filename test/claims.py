@@ -10,10 +10,13 @@ import sys
 import threading
 import time
 import traceback
+import urllib.error
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 SECONDS = 1100  # of all tests of a file, below ctest's TIMEOUT, which would neither say where they hang nor stop their nodes
+POLL_SECONDS_MAX = 2
+TIMEOUT_EXIT_CODE = 124  # tools/run_tests.py runs such a test once more
 LINES, COLUMNS = 48, 400  # of all failures, in short
 AT_END = contextlib.ExitStack()  # closed after the last test; atexit would not do, because a failed run ends with os._exit
 
@@ -67,7 +70,15 @@ def wait_for(what, condition, seconds=300, evidence=lambda: ""):
             claim(False, f"in {seconds} s: {what}", *filter(None, (silence, seen)))
         # A long wait polls a costly condition, such as one that starts a process, less often. A cheap one may be watching for a brief state.
         now = time.monotonic()
-        time.sleep(max(0.05, min(0.25, (now - began) / 8, (now - asked) * 10)))
+        time.sleep(max(0.05, min(POLL_SECONDS_MAX, (now - began) / 8, (now - asked) * 10)))
+
+
+def is_timeout(error):
+    """Whether only a time limit ran out. A wait that expires does not count, because its condition may have seen a wrong value."""
+    if isinstance(error, urllib.error.URLError):
+        error = error.reason
+    # The context is an earlier error, after which the cleanup timed out.
+    return isinstance(error, (Overdue, TimeoutError, subprocess.TimeoutExpired)) and (not error.__context__ or is_timeout(error.__context__))
 
 
 def reason(error):
@@ -104,7 +115,7 @@ def in_short(text, most):
 
 
 def main(*tests, cluster=None, seconds=None):
-    """Runs the tests, or those whose names hold a word of the command line; exits with 1 if one fails. `cluster`: one for all of them."""
+    """Runs the tests, or those whose names hold a word of the command line; exits with 0 if all pass. `cluster`: one for all of them."""
     chosen = [test for test in tests if not sys.argv[2:] or any(word in test.__name__ for word in sys.argv[2:])]
     failures, dead = [], []
 
@@ -122,7 +133,8 @@ def main(*tests, cluster=None, seconds=None):
                 print(f"ok      {test.__name__} ({time.monotonic() - began:.0f} s)", flush=True)
             except (Exception, Overdue) as error:
                 after = f"after {time.monotonic() - began:.0f} s, load {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors"
-                failures.append("\n".join([f"FAILED  {test.__name__}: {reason(error)}", *dead[:3],
+                verdict = "TIMEOUT" if is_timeout(error) and not dead else "FAILED "
+                failures.append("\n".join([f"{verdict} {test.__name__}: {reason(error)}", *dead[:3],
                                            f"at {places(traceback.extract_tb(error.__traceback__))}, {after}"]))
                 print(failures[-1], flush=True)
                 if isinstance(error, Overdue):
@@ -133,4 +145,5 @@ def main(*tests, cluster=None, seconds=None):
         sys.exit(0 if chosen else 1)
     sys.stderr.flush()
     print(f"--- {len(failures)} of {len(chosen)} failed", *(in_short(failure, max(4, LINES // len(failures))) for failure in failures), sep="\n", flush=True)
-    os._exit(1)  # threads that hang would keep it
+    only_timeouts = all(failure.startswith("TIMEOUT") for failure in failures)
+    os._exit(TIMEOUT_EXIT_CODE if only_timeouts else 1)  # threads that hang would keep it

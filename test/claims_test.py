@@ -51,9 +51,32 @@ def the_end_tells_what_failed():
     claims.claim("ok      passes" in before and "ok      asks_again" in before and "\n99\n" in before, "the rest is before it", before)
 
 
+def times_out():
+    subprocess.run(["sleep", "60"], timeout=0.01)
+
+
+def fails_before_a_timeout():
+    try:
+        fails()
+    finally:
+        times_out()
+
+
+def waits_in_vain():
+    claims.wait_for("the right value", lambda: False, seconds=0)
+
+
+def only_timeouts_get_their_own_exit_code():
+    for cases, code in {"passes times_out": 124, "fails times_out": 1, "fails_before_a_timeout": 1, "waits_in_vain": 1}.items():
+        done = subprocess.run([sys.executable, __file__, "named", *cases.split()], capture_output=True, text=True, timeout=300)
+        claims.claim(done.returncode == code and ("FAILED" in done.stdout) == (code == 1), f"{cases} exits with {code}", done)
+
+
 if __name__ == "__main__":
+    if "named" in sys.argv:
+        claims.main(*(globals()[name] for name in sys.argv[2:]))
     if "inner" in sys.argv:
         claims.SECONDS = 3
         sys.argv = sys.argv[:2]
         claims.main(passes, fails, misses_a_thread, asks_again, hangs)
-    claims.main(the_end_tells_what_failed)
+    claims.main(the_end_tells_what_failed, only_timeouts_get_their_own_exit_code)
