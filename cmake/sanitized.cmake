@@ -1,10 +1,10 @@
-# The part of ASan and UBSan that `make test-long` runs. `make sanitize` instruments and runs everything, in a build of its own.
+# The part of ASan and UBSan that `make test-all` runs. `make sanitize` instruments and runs everything, in a build of its own.
 #
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
 
 set(COTERIE_SANITIZED_LIBRARIES "^coterie_(layer_(core|models|nodes|services|sql.*|protocols|http)|door_kafka_protocol)$")
-set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis)|model_redis)_")
+set(COTERIE_SANITIZED_TESTS "^(net|door|model_redis|cql|sql|txn|node_txn|commit|saga)_")
 set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered")  # planted mistakes, other processes, and long runs
 set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB
 
@@ -34,9 +34,9 @@ endfunction()
 # coterie_sanitized_run(NAME BINARY ARGUMENTS...): a ctest entry that runs the instrumented copy of a binary.
 function(coterie_sanitized_run name binary)
   if(COTERIE_SANITIZED_COPIES)
-    add_test(NAME ${name}_sanitized COMMAND ${binary}_sanitized ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(${name}_sanitized PROPERTIES TIMEOUT 1500 LABELS "sanitized;long" ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
-    coterie_test_needs(${name}_sanitized ${binary}_sanitized)
+    add_test(NAME ${name}_sanitized COMMAND env $<TARGET_FILE:${binary}_sanitized> ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(${name}_sanitized PROPERTIES TIMEOUT 3600 LABELS "sanitized;long" ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
+    coterie_test_needs(${name}_sanitized libraries_sanitized ${binary}_sanitized)
     set_property(GLOBAL APPEND PROPERTY COTERIE_SANITIZED_BINARIES ${binary})
   endif()
 endfunction()
@@ -59,5 +59,12 @@ function(coterie_link_sanitized_tests)
     add_executable(${binary}_sanitized $<TARGET_OBJECTS:${binary}>)
     target_link_libraries(${binary}_sanitized PRIVATE ${archives} ${libraries})
     target_link_options(${binary}_sanitized PRIVATE ${COTERIE_SANITIZER_FLAGS})
+    get_target_property(directory ${binary} RUNTIME_OUTPUT_DIRECTORY)  # cluster tests look for their client packages beside the binary
+    set_target_properties(${binary}_sanitized PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${directory})
   endforeach()
+  if(binaries)
+    # A fixture of its own, so that test/costs.txt does not charge the libraries to whichever binary is built first.
+    add_custom_target(libraries_sanitized)
+    add_dependencies(libraries_sanitized ${archives})
+  endif()
 endfunction()

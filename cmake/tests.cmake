@@ -6,7 +6,7 @@ set(COTERIE_SHARED_TESTS
     "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node|service=node_tests" "server=server_tests"
     "sim=sim_tests" "runtime|security|storage=system_tests" "cli=cli_tests")
 
-# These search for planted mistakes in simulations of a minute or more, so only `make test-long` runs them.
+# These search for planted mistakes in simulations of a minute or more, so they are not part of `make test`.
 set(COTERIE_LONG_TESTS "^(node|paxos|raft|server_(files|mesh|reactors)|sim|txn)_mutants_test$")
 
 # Tests spend their time in the libraries, and compile twice as fast without optimisation.
@@ -23,7 +23,8 @@ if(COTERIE_TESTS)
   target_link_libraries(coterie_test_main PUBLIC GTest::gtest)
 endif()
 
-# coterie_test_needs(TEST TARGETS...): ctest builds those targets first, and starts the test as soon as they are linked.
+# coterie_test_needs(TEST TARGETS...): those targets are built first, and the test starts as soon as they are linked. If its program is
+# one of them, its command must begin with `env`, because ctest does not list the command of a missing program.
 function(coterie_test_needs test)
   set_property(GLOBAL APPEND PROPERTY COTERIE_TEST_TARGETS ${ARGN})
   list(TRANSFORM ARGN PREPEND build_ OUTPUT_VARIABLE fixtures)
@@ -31,15 +32,16 @@ function(coterie_test_needs test)
 endfunction()
 
 # coterie_add_build_fixtures(): a ctest entry that builds each target that a test needs, after all tests are declared. They run one at a
-# time, because two ninja processes cannot share a build directory, and at a low priority, because tests have timeouts.
+# time, because two ninja processes cannot share a build directory.
 function(coterie_add_build_fixtures)
   get_property(targets GLOBAL PROPERTY COTERIE_TEST_TARGETS)
+  list(PREPEND targets coterie)
   list(REMOVE_DUPLICATES targets)
   cmake_host_system_information(RESULT jobs QUERY NUMBER_OF_LOGICAL_CORES)
   foreach(target ${targets})
     add_test(NAME build_${target}
-             COMMAND sh -c "exec nice ${CMAKE_MAKE_PROGRAM} -k0 -j\${TEST_BUILD_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
-    set_tests_properties(build_${target} PROPERTIES FIXTURES_SETUP build_${target} RESOURCE_LOCK ninja LABELS build TIMEOUT 7200)
+             COMMAND sh -c "exec ${CMAKE_MAKE_PROGRAM} -k0 -j\${TEST_BUILD_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+    set_tests_properties(build_${target} PROPERTIES FIXTURES_SETUP build_${target} RESOURCE_LOCK ninja LABELS build TIMEOUT 14400)
     if(target MATCHES "_sanitized$")
       set_property(TEST build_${target} APPEND PROPERTY LABELS long)
     endif()
@@ -83,7 +85,7 @@ endfunction()
 #
 # A test gets a binary of its own if it says ALONE, or links something that changes the compiler's flags (OTHER_FLAGS). For any other
 # test, `bin/NAME` is a script that selects its sources in a shared binary. PROGRAMS are the helper programs that it starts.
-# LONG is a GoogleTest pattern of the cases that only `make test-long` runs.
+# LONG is a GoogleTest pattern of the cases that `make test` leaves out.
 function(coterie_test name)
   if(NOT COTERIE_TESTS)
     return()
@@ -117,11 +119,11 @@ function(coterie_test name)
   set(filter)
   if(ARG_LONG)
     set(filter --gtest_filter=-${ARG_LONG})
-    add_test(NAME ${name}_long COMMAND ${program} --gtest_filter=${ARG_LONG} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    add_test(NAME ${name}_long COMMAND env ${program} --gtest_filter=${ARG_LONG} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(${name}_long PROPERTIES TIMEOUT 14400 LABELS long)
     coterie_test_needs(${name}_long ${binary} ${ARG_PROGRAMS})
   endif()
-  add_test(NAME ${name} COMMAND ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  add_test(NAME ${name} COMMAND env ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES TIMEOUT 1500)
   if(name MATCHES "${COTERIE_LONG_TESTS}")
     set_tests_properties(${name} PROPERTIES LABELS long)

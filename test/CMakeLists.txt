@@ -13,7 +13,7 @@ set(COTERIE_SCRIPT_AREAS
     "http=e2e_(feed|gateway|ranges|sagas|txn|views)"
     "kafka=e2e_(kafka|streams)|franz_go_tests|kafka_kills"
     "operations=e2e_(help|malformed|mended|operate|process|refusals|shards|status)"
-    "postgres=e2e_(isolation|postgres_software|prepared|sql)|tpcc|sql/.*"
+    "postgres=e2e_(isolation|postgres_software|prepared|sql)|tpcc"
     "queues=e2e_(queue|sqs)"
     "redis=e2e_(redis.*|scripts)"
     "replication=e2e_(bft|convergent|faults|primary|read_levels|sites)|failover|judge/.*"
@@ -59,6 +59,18 @@ function(coterie_cluster_test name script)
   set_tests_properties(${name} PROPERTIES RESOURCE_LOCK ${script})  # two runs of one script would have the same addresses
 endfunction()
 
+# coterie_sanitized_cluster_test(SCRIPT CASES...): those cases, or all, against the binary with ASan and UBSan (cmake/sanitized.cmake).
+function(coterie_sanitized_cluster_test script)
+  if(COTERIE_SANITIZED_COPIES)
+    cmake_path(GET script STEM name)
+    coterie_script_area(${script} area)
+    coterie_script_test(${name}_sanitized ${script} LABELS long sanitized ${area} ARGS $<TARGET_FILE:coterie_sanitized> ${ARGN}
+                        ENVIRONMENT UBSAN_OPTIONS=print_stacktrace=1)
+    set_tests_properties(${name}_sanitized PROPERTIES RESOURCE_LOCK ${script} PROCESSORS 3)
+    coterie_test_needs(${name}_sanitized libraries_sanitized coterie_sanitized)
+  endif()
+endfunction()
+
 # coterie_packages(FOLDER [NAME TEST] [INTO DIRECTORY] [USERS PATTERN]): a fixture that installs the third-party packages which FOLDER
 # describes, into a directory of the same name beside the binary. A test asks for it with PACKAGES, or its name matches USERS.
 function(coterie_packages folder)
@@ -96,7 +108,7 @@ coterie_cluster_test(mesh_consul_peers protocols/mesh/e2e_mesh_peer.py PACKAGES 
 coterie_cluster_test(mesh_consumers_peers protocols/mesh/mesh_consumers.py PACKAGES mesh_peers)
 coterie_cluster_test(redis8_import_peers protocols/redis/e2e_import_formats.py ENVIRONMENT SERVERS=${redis8} PACKAGES redis_peer)
 coterie_cluster_test(verify_consul_peers verify/e2e_verify_locks.py ENVIRONMENT PEER=consul PACKAGES mesh_peers)
-add_test(NAME redis8_peers COMMAND ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/node_redis_peer_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+add_test(NAME redis8_peers COMMAND env ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/node_redis_peer_test WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(redis8_peers PROPERTIES LABELS "peers;redis" TIMEOUT 1500 ENVIRONMENT COTERIE_REDIS8=${redis8}
                      FIXTURES_REQUIRED redis_peer)
 coterie_test_needs(redis8_peers node_redis_peer_test)
@@ -175,6 +187,20 @@ foreach(name prefect synapse wagtail)
   coterie_cluster_test(postgres_${name}_long applications/postgres_${name}.py PACKAGES ${name})
 endforeach()
 set_tests_properties(memory_budget_long redis_level_off_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election
+
+# The front ends that have no C++ test of their own: CQL, S3, WebHDFS, Consul, DNS, xDS, SQS and the HTTP API's transactions.
+coterie_sanitized_cluster_test(protocols/cql/e2e_cql.py every_version changed_table vectors condition bad_input an_error)
+coterie_sanitized_cluster_test(protocols/files/e2e_files.py listings conditional versions webhdfs bad_input)
+coterie_sanitized_cluster_test(protocols/mesh/e2e_mesh_discovery.py dns_answers fields bad_input)
+coterie_sanitized_cluster_test(protocols/mesh/e2e_mesh_grpc.py clients_balance bad_requests)
+coterie_sanitized_cluster_test(protocols/queues/e2e_sqs_api.py message_ids dead_letter)
+coterie_sanitized_cluster_test(e2e_ranges.py by_hand)
+
+coterie_script_test(postgres_source_packages protocols/postgres/fetch_source.py LABELS packages ARGS ${CMAKE_BINARY_DIR}/postgres_source)
+set_tests_properties(postgres_source_packages PROPERTIES FIXTURES_SETUP postgres_source)
+foreach(group types queries definitions routines extensions)
+  coterie_cluster_test(sql_regress_${group}_long protocols/postgres/sql_regress.py ARGS ${group} PACKAGES postgres_source TIMEOUT 3600)
+endforeach()
 
 coterie_packages(kafka_clients USERS "^e2e_(kafka|sqs|defaults|traces)")
 coterie_packages(kurrent_clients USERS "^e2e_(events|operation_grants|production)")

@@ -3,14 +3,14 @@ find_program(PYTHON3 python3 REQUIRED)
 add_test(NAME tidy COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --report)
 add_test(NAME tidy_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --self-test)
 add_test(NAME batches COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/batches_test.py)
-set(lint nice ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint.py --jobs 2 --build ${CMAKE_BINARY_DIR})
+set(lint ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint.py --jobs 2 --build ${CMAKE_BINARY_DIR})
 add_test(NAME lint COMMAND ${lint})
 add_test(NAME lint_all_long COMMAND ${lint} --all)
 add_test(NAME run_tests COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/run_tests_test.py)
 add_test(NAME lint_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint_test.py ${CMAKE_BINARY_DIR})
 set_tests_properties(tidy tidy_self_test batches lint_self_test run_tests PROPERTIES LABELS tidy TIMEOUT 600)
-set_tests_properties(lint PROPERTIES LABELS tidy TIMEOUT 4800 COST 1000)  # it is the longest after a change to a common header
-set_tests_properties(lint_all_long PROPERTIES LABELS long TIMEOUT 7200)
+set_tests_properties(lint PROPERTIES LABELS tidy TIMEOUT 4800 PROCESSORS 2)  # it is the longest after a change to a common header
+set_tests_properties(lint_all_long PROPERTIES LABELS long TIMEOUT 14400 PROCESSORS 2)
 
 # Every page with a tested fence is a test. Each runs in a network namespace of its own.
 file(GLOB_RECURSE pages RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/*.md)

@@ -8,6 +8,7 @@ contrib/*/sql; `btree_gin/inet` says which extension's. test_setup.sql runs firs
 A statement takes effect on both servers or on neither, so one refusal does not make later answers differ.
 EXPLAIN is skipped. Statements are equal if their rows, column names, types and SQLSTATE are.
 The notices of statements other than DDL are compared too. Exits with 1 after a crash, a hang or an internal error.
+protocols/postgres/sql_regress.py runs it as a test.
 """
 import argparse
 import collections
@@ -212,8 +213,8 @@ def describe(kind, got, right):
 
 
 class Replay:
-    def __init__(self, options, folder):
-        self.options, self.folder = options, folder
+    def __init__(self, options, folder, host="127.0.0.1"):
+        self.options, self.folder, self.host = options, folder, host
         self.ours = self.theirs = None
 
     def coterie(self, *words):
@@ -226,7 +227,7 @@ class Replay:
         self.theirs = Client(os.environ["PGHOST"], self.options.timeout, may_hang=False)
         for _ in range(200):
             with contextlib.suppress(psycopg2.Error):
-                self.ours = Client("127.0.0.1", self.options.timeout, may_hang=True)
+                self.ours = Client(self.host, self.options.timeout, may_hang=True)
                 if not self.ours.ask("SELECT 1").state:
                     return
             time.sleep(0.3)
