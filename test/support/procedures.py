@@ -301,7 +301,7 @@ class Table:
 
     def finish(self):
         """Prints this script's columns, with the number of values that each cell required."""
-        columns = COLUMNS[TEST.name]
+        columns = COLUMNS[str(TEST.relative_to(HERE))]
         for name, cells in [("", columns), *((row.client.name, [row.cells.get(one, "") for one in columns]) for row in self.all_rows)]:
             print(f"        {name:24}", *(f"{cell:>16}" for cell in cells))
         empty = [f"{row.client.name}, {column}" for row in self.all_rows for column in columns if not row.cells.get(column)]
