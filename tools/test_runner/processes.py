@@ -15,7 +15,7 @@ GRACE_SECONDS = 20.0
 POLL_SECONDS = 0.1
 TIMEOUT_EXIT_CODE = 124  # of test/claims.py, as of timeout(1)
 # How test/claims.py, GoogleTest and ninja report a failure before they end.
-FAILURE = re.compile(r"^(FAILED\b|\[  FAILED  \])|:\d+: Failure$", re.M)
+FAILURE = re.compile(r"^(FAILED[ :] |\[  FAILED  \])|:\d+: Failure$", re.M)
 SANITIZER_REPORT = re.compile(r"ERROR: \w+Sanitizer|ThreadSanitizer|runtime error:")
 
 

@@ -18,6 +18,8 @@ RECORD = Path(__file__).resolve().with_suffix(".txt")
 SOURCE = BINARY.parent / "postgres_source"
 FAULTS = ["crash", "hang", "internal", "slow"]
 STATEMENT_SECONDS = 300  # only ends a hang
+# PostgreSQL's own schedule has these from create_index.sql. Without them, some correlated subqueries take minutes.
+INDEXES = ["onek (unique1)", "onek (unique2)", "tenk1 (unique1)", "tenk1 (unique2)", "tenk1 (hundred)", "tenk1 (thousand, tenthous)"]
 
 
 def regressions(counts, recorded):
@@ -37,6 +39,8 @@ def answers_agree_as_recorded(pair):
     for line in lines:
         _, name, *recorded = line.split()
         kinds = replay.run(name)
+        if (GROUP, name) == ("queries", "test_setup"):
+            pair.prepare(*(f"CREATE INDEX ON {index}" for index in INDEXES))
         claim(kinds.total() > 0, f"{name} has statements")
         counts = kinds.total(), kinds["same"] + kinds["notices"], kinds["differs"]
         problems += [f"{name}: {kinds[kind]} times: {regress.KINDS[kind]}" for kind in FAULTS if kinds[kind]]
