@@ -18,6 +18,8 @@ struct DiskImage {
   std::map<std::string, std::string> files;
   std::set<std::string> dirs;
   std::uint32_t write_unit = 512;  ///< what a torn write may destroy
+
+  auto operator<=>(const DiskImage&) const = default;
 };
 
 /// One change of a disk, as recorded.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace coterie::storage::testing {
@@ -181,11 +182,15 @@ CrashReport EnumerateCrashes(const WalTrace& trace, int draws, std::uint64_t see
   CrashReport report;
   Random random(seed);
   for (std::size_t ops = 0; ops <= trace.ops.size(); ++ops) {
+    // With few unsynced changes, most draws leave the same disk, and recovery is deterministic.
+    std::map<DiskImage, std::optional<std::string>> verdicts;
     for (const Loss loss : {Loss::kDropAll, Loss::kKeepAll, Loss::kTear, Loss::kReorder}) {
       const int times = loss == Loss::kTear || loss == Loss::kReorder ? draws : 1;
       for (int i = 0; i < times; ++i) {
-        const auto broken =
-            CheckRecovery(trace, ops, Materialise(trace.start, trace.ops, ops, loss, random));
+        const auto [entry, is_new] =
+            verdicts.try_emplace(Materialise(trace.start, trace.ops, ops, loss, random));
+        auto& [image, broken] = *entry;
+        if (is_new) broken = CheckRecovery(trace, ops, image);
         ++report.states;
         if (!broken) continue;
         ++report.violations;
