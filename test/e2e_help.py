@@ -32,7 +32,11 @@ def every_example():
         wait_for("a primary keyspace can be made",
                  lambda: demo.coterie("keyspace", "create", "probe", "--replication", "primary").code == 0)
         ran = set()  # a command shows those of the one above it, too
+        notes = {" ".join(one["path"].split()[1:]): one["notes"] for one in command_tree()}
+        first_with_notes = {}  # many commands share their notes, and each call of `help` starts a process
         for command in commands():
+            first_with_notes.setdefault(notes.get(command, command), command)
+        for command in first_with_notes.values():
             for line in examples(command):
                 if line in ran:
                     continue

@@ -46,7 +46,11 @@ class Console(DemoCluster):
         self.browser.get(f"http://{ADMIN}/#{page}")
 
     def shows(self, *texts):
-        wait_for(f"the page shows {texts}", lambda: all(text in self.text() for text in texts), evidence=self.text)
+        def shows_all():
+            shown = self.text()
+            return all(text in shown for text in texts)
+
+        wait_for(f"the page shows {texts}", shows_all, evidence=self.text)
 
     def click(self, text):
         def clicked():
