@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 ROOT = Path(__file__).resolve().parent.parent
 README_LINES_MAX = 150
-MAY_NAME_COMMITS = {"docs/performance.md", "docs/operate/upgrade-and-compatibility.md"}
+MAY_NAME_COMMITS = {"CHANGELOG.md", "docs/performance.md", "docs/operate/upgrade-and-compatibility.md"}
 LINK = re.compile(r"\]\(([^)\s]+)(?:\s+\"[^\"]*\")?\)|^\[[^\]]+\]:\s+(\S+)$")
 # A word of hexadecimal digits with both a letter and a digit, and not part of an identifier, a UUID or a number.
 COMMIT = re.compile(r"(?<![\w.\\-])(?=[a-f]*\d)(?=\d*[a-f])(?:[0-9a-f]{7,12}|[0-9a-f]{40})(?![\w-])")
