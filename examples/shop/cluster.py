@@ -56,7 +56,7 @@ class Demo:
                 sql.execute(f"CREATE DATABASE {DATABASE}")
         with shop.connect() as sql:
             sql.execute((HERE / "schema.sql").read_text())
-        if "streams" not in keyspaces or TOPIC not in {stream["name"] for stream in self.run("stream", "list")}:
+        if "streams" not in keyspaces or TOPIC not in {stream["name"] for stream in self.run("stream", "list")["streams"]}:
             self.run("stream", "create", TOPIC, "--partitions", "1", "--set", "retention.ms=-1")
         if BUCKET not in {bucket["Name"] for bucket in shop.s3.list_buckets()["Buckets"]}:
             shop.s3.create_bucket(Bucket=BUCKET)

@@ -19,7 +19,7 @@ DATABASE = "shop"
 CART_DATABASE = 42
 TOPIC = "shop-paid"
 BUCKET = "shop-receipts"
-# Longer than a node's request_timeout of 7 s, so that the node's own error arrives first.
+# Long enough for an election, during which requests wait.
 TIMEOUT_SECONDS = 15
 
 # What the clients raise when a node cannot serve a request.
