@@ -6,7 +6,8 @@ usage: e2e_upgrade.py BINARY --old OLDER_BINARY
 Half-way it stops: for a while both serve, and one of each sort is killed and comes back. Whatever was acknowledged is there
 at the end, at every node; what was stored before reads as it did; clients of machines that are up meet refusals that
 say "not applied" at most, but for a machine's sudden death; the cluster's active version rises when the last machine is
-new, not before; and the older binary refuses a directory that the newer one has used."""
+new, not before; and the older binary refuses a directory that the newer one has used. If both binaries have the same format
+version, the active version stays, and the older binary serves all data from that directory."""
 
 import json
 import signal
@@ -15,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -105,6 +107,16 @@ class Machines:
         """Older ones do not say: they know one only."""
         with urllib.request.urlopen(f"http://{self.hosts[name]}:7070/status", timeout=20) as answer:
             return json.load(answer).get("active_version", 1)
+
+    def supported_version(self, name):
+        """The format version of the node's binary, or None before version 11, which added this route."""
+        try:
+            with urllib.request.urlopen(f"http://{self.hosts[name]}:7070/upgrade", timeout=20) as answer:
+                return json.load(answer)["supported_version"]
+        except urllib.error.HTTPError as error:
+            if error.code != 404:
+                raise
+            return None
 
 
 class Clients:
@@ -214,17 +226,26 @@ def an_older_cluster_becomes_a_new_one_under_load():
                 machines.serves(name)
                 clients.progress(f"with {name} again")
             upgrade(machines, clients, "n2")
-            half_way = machines.active_version("n2")  # what older ones know: had it risen, it could not rise below
+            newest = machines.supported_version("n2")
+            same_format = machines.supported_version("n3") == newest
+            half_way = machines.active_version("n2")
+            claim(half_way == newest if same_format else half_way < newest, "the active version is one that all nodes support", half_way)
             upgrade(machines, clients, "n3")
-            wait_for("the active version rises when all are new, and not before",
-                     lambda: all(machines.active_version(name) > half_way for name in NAMES), evidence=lambda: half_way)
+            wait_for(f"version {newest} is active when all are new",
+                     lambda: all(machines.active_version(name) == newest for name in NAMES), evidence=lambda: half_way)
             clients.progress("at the end")
         check(machines, clients, before)
         machines.end("n3")
-        refused = run(OLD, "start", "--config", machines.home / "n3.toml", timeout=60)
-        # Of a format that it cannot read, or of a cluster whose version it does not know.
-        claim((refused.code, refused.err.count("COT-2007"), refused.err.count("COT-1020")) in ((4, 1, 0), (5, 0, 1)),
-              "the older binary refuses the newer one's directory", refused)
+        if same_format:
+            machines.start("n3", OLD)
+            machines.serves("n3")
+            check_data(machines, clients, before, "n3")
+            machines.end("n3")
+        else:
+            refused = run(OLD, "start", "--config", machines.home / "n3.toml", timeout=60)
+            # Of a format that it cannot read, or of a cluster whose version it does not know.
+            claim((refused.code, refused.err.count("COT-2007"), refused.err.count("COT-1020")) in ((4, 1, 0), (5, 0, 1)),
+                  "the older binary refuses the newer one's directory", refused)
         machines.start("n3", BINARY)
         machines.serves("n3")
 
@@ -235,11 +256,15 @@ def check(machines, clients, before):
     unsure = [failure for failure in clients.failed if not failure[3] and not failure[4]]
     claim(not unsure, "every refusal says that it was not applied", len(unsure), *unsure[:5])
     for name in NAMES:
-        wait_for(f"{name} has all that was acknowledged", lambda: not lost(machines, clients, name),
-                 evidence=lambda: lost(machines, clients, name)[:5])
-        now = read(machines, name)
-        claim(now == before, f"{name} reads what was stored as it was", {
-            key: (before[key], now[key]) for key in now if now[key] != before[key]})
+        check_data(machines, clients, before, name)
+
+
+def check_data(machines, clients, before, name):
+    wait_for(f"{name} has all that was acknowledged", lambda: not lost(machines, clients, name),
+             evidence=lambda: lost(machines, clients, name)[:5])
+    now = read(machines, name)
+    claim(now == before, f"{name} reads what was stored as it was", {
+        key: (before[key], now[key]) for key in now if now[key] != before[key]})
 
 
 if __name__ == "__main__":
