@@ -3,7 +3,7 @@
 restarted, and their backups restore. docs/compatibility-tests.md says how to add a version."""
 
 import contextlib
-import json
+import hashlib
 import os
 import re
 import signal
@@ -11,21 +11,26 @@ import subprocess
 import sys
 import tempfile
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from claims import HERE, claim, main, wait_for
-from golden import checks, checks_v10
+from golden import checks, checks_operations, checks_v10, checks_v11
 from golden.loopback import isolate
 
 NEWEST = int(re.search(r"kNewestVersion = (\d+);", (HERE.parent / "src/node/host/config.h").read_text())[1])
+RELEASED = (1, 9, 10, 11)
 
 
 @dataclass
 class Archive:
-    """What add_version.py writes: every kind of object of its time, with authentication and an encrypted backup."""
+    """What add_version.py writes: the objects of every data model, with authentication and an encrypted backup.
+
+    In the methods, `home` is the unpacked archive, and `restored` says that the cluster was restored from its backup."""
 
     path: Path
     user = "root"
+    node_count = 3
     demo_options = ()
 
     @property
@@ -36,16 +41,19 @@ class Archive:
     def has_v10_objects(self):
         return int(self.name[1:]) > 10  # those of version 10 itself are in an archive of their own
 
+    def environment(self, home):
+        return ()
+
     def restore_options(self, home):
         return "--key-file", str(home / "backup.key")
 
-    def stored_values(self, restored):
+    def stored_values(self, home, restored):
         yield checks.keyspaces(checks.KEYSPACES | (checks_v10.KEYSPACES if self.has_v10_objects else set()))
         yield from checks.stored_values(restored)
         if self.has_v10_objects:
             yield from checks_v10.stored_values(self.user, redis_keyspace="k1-raft")
 
-    def continued_work(self):
+    def continued_work(self, home, restored):
         yield from checks.continued_work()
         if self.has_v10_objects:
             yield from checks_v10.continued_work(self.user)
@@ -60,17 +68,72 @@ class V10Additions(Archive):
     def restore_options(self, home):
         return ()
 
-    def stored_values(self, restored):
+    def stored_values(self, home, restored):
         yield checks.keyspaces(checks_v10.KEYSPACES | {"main raft", "postgres raft", "redis raft"})
         yield from checks_v10.stored_values(self.user, redis_keyspace="redis")
 
-    def continued_work(self):
+    def continued_work(self, home, restored):
         return checks_v10.continued_work(self.user)
 
 
+class V11Additions(V10Additions):
+    """The same for version 11, from nodes with two reactors."""
+
+    def environment(self, home):
+        return ("COTERIE_REACTORS=2",)
+
+    def stored_values(self, home, restored):
+        return checks_v11.stored_values(large=True)
+
+    def continued_work(self, home, restored):
+        return checks_v11.continued_work()
+
+
+class V11Encrypted(V11Additions):
+    """One node that encrypts at rest, and its encrypted backup. The keys exist only for this test."""
+
+    node_count = 1
+
+    @staticmethod
+    def write_key(home, purpose):
+        path = home / f"{purpose}.key"
+        path.touch(mode=0o600)
+        path.write_text(hashlib.sha256(f"Coterie's stored test data of format version 11: {purpose}".encode()).hexdigest() + "\n")
+        return str(path)
+
+    def environment(self, home):
+        return *super().environment(home), f"COTERIE_ENCRYPTION_KEY_FILE={self.write_key(home, 'master')}"
+
+    def restore_options(self, home):
+        return "--key-file", self.write_key(home, "backup")
+
+    def stored_values(self, home, restored):
+        return *checks_v11.stored_values(large=False), checks_v11.encryption()
+
+
+class Operations(Archive):
+    """What add_operations.py writes."""
+
+    demo_options = ("--production-defaults", "--data-centers", "3")
+
+    def restore_options(self, home):
+        return *super().restore_options(home), "--stage-anywhere"  # the confined bucket's data center has only one node
+
+    def stored_values(self, home, restored):
+        return checks_operations.stored_values(home, restored)
+
+    def continued_work(self, home, restored):
+        return checks_operations.point_in_time_recovery(home) if restored else checks_operations.schedules_go_on(home)
+
+
 VERSIONS = {int(match[1]): path for path in (HERE / "golden").iterdir() if (match := re.fullmatch(r"v(\d+)\.tar\.xz", path.name))}
-LATER_RELEASES = [*(Archive(VERSIONS[version]) for version in sorted(VERSIONS.keys() - {1})),
-                  V10Additions(HERE / "golden/v10-additions.tar.xz")]
+LATER_RELEASES = [
+    *(Archive(VERSIONS[version]) for version in sorted(VERSIONS.keys() - {1})),
+    V10Additions(HERE / "golden/v10-additions.tar.xz"),
+    V11Additions(HERE / "golden/v11-additions.tar.xz"),
+    V11Encrypted(HERE / "golden/v11-encrypted.tar.xz"),
+    *(Operations(HERE / f"golden/v{version}-operations.tar.xz") for version in RELEASED if version >= 11),
+]
 
 
 def must(answer):
@@ -81,27 +144,27 @@ def must(answer):
 def compare(when, cases):
     """Reads are retried until they are right, since a replica may be catching up."""
     for case in cases:
-        what = f"{when}: {case.name} is {case.expected!r}"
+        what = f"{when}: {case.name} is {case.expected!r:.2000}"
         if case.repeatable:
-            wait_for(what, lambda case=case: case.ask() == case.expected, seconds=120, evidence=case.ask)
+            wait_for(what, lambda case=case: case.ask() == case.expected, seconds=120, evidence=lambda case=case: f"{case.ask()!s:.4000}")
         else:
             answer = case.ask()
             claim(answer == case.expected, what, answer)
 
 
 def active_version(node):
-    return json.loads(checks.http("GET", f"http://127.0.0.{node}:7070/status"))["active_version"]
+    return checks.admin("status", node=node)["active_version"]
 
 
-def wait_for_newest_version():
-    wait_for(f"the cluster rises to version {NEWEST}", lambda: all(active_version(node) == NEWEST for node in (1, 2, 3)))
+def wait_for_newest_version(node_count=3):
+    wait_for(f"the cluster rises to version {NEWEST}", lambda: all(active_version(node) == NEWEST for node in range(1, node_count + 1)))
 
 
 @contextlib.contextmanager
-def unpacked(path):
+def unpacked(path, *tar_options):
     with tempfile.TemporaryDirectory(prefix="coterie-golden-") as name:
         os.environ.update(XDG_RUNTIME_DIR=name, XDG_CONFIG_HOME=name)
-        must(checks.run("tar", "-C", name, "--no-same-owner", "-xJf", str(path)))
+        must(checks.run("tar", "-C", name, "--no-same-owner", *tar_options, "-xJf", str(path)))
         try:
             yield Path(name)
         except BaseException:
@@ -124,10 +187,13 @@ def nodes(home, *names):
 
 
 @contextlib.contextmanager
-def demo(directory, user, options):
+def demo(directory, archive, user):
+    """The nodes' working directory is the unpacked archive, in which stored backup schedules have their destinations."""
+    home = directory.parent
     try:
-        must(checks.run(sys.argv[1], "demo", "--detach", "--nodes", "3", "--dir", str(directory), *options, user=""))
-        wait_for_newest_version()
+        must(checks.run("env", "-C", str(home), *archive.environment(home), os.path.abspath(sys.argv[1]), "demo", "--detach",
+                        "--nodes", str(archive.node_count), "--dir", str(directory), *archive.demo_options, user=""))
+        wait_for_newest_version(archive.node_count)
         must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=user))
         yield
     finally:
@@ -147,13 +213,28 @@ def the_first_release_opens():
             wait_for("it takes writes", lambda: checks.run("etcdctl", "put", "new", "1", user="") == "OK")
 
 
-def later_releases_open():
+def opens(archive):
+    with unpacked(archive.path) as home:
+        with demo(home / "demo", archive, archive.user):
+            compare("at the first start", archive.stored_values(home, restored=False))
+        with demo(home / "demo", archive, archive.user):
+            compare("after a restart", [*archive.stored_values(home, restored=False), *archive.continued_work(home, restored=False)])
+
+
+def restores(archive):
+    with unpacked(archive.path, "--exclude=demo") as home, demo(home / "restored", archive, user=""):
+        must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", *archive.restore_options(home), user=""))
+        must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=archive.user))
+        compare("after the restore", [*archive.stored_values(home, restored=True), *archive.continued_work(home, restored=True)])
+
+
+def tests_of_later_releases():
+    """They have names such as v10_additions_opens, by which the command line selects them."""
     for archive in LATER_RELEASES:
-        with unpacked(archive.path) as home:
-            with demo(home / "demo", archive.user, archive.demo_options):
-                compare(archive.name, archive.stored_values(restored=False))
-            with demo(home / "demo", archive.user, archive.demo_options):
-                compare(f"{archive.name} after a restart", [*archive.stored_values(restored=False), *archive.continued_work()])
+        for check in (opens, restores):
+            test = partial(check, archive)
+            test.__name__ = f"{archive.name.replace('-', '_')}_{check.__name__}"
+            yield test
 
 
 def statistics_are_stored_from_version_11_on():
@@ -174,22 +255,14 @@ def statistics_are_stored_from_version_11_on():
             wait_for("they are stored afterwards", lambda: distinct() == "4" and "\x01m" in records())
 
 
-def their_backups_restore():
-    for archive in LATER_RELEASES:
-        with unpacked(archive.path) as home, demo(home / "restored", "", archive.demo_options):
-            must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", *archive.restore_options(home), user=""))
-            must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=archive.user))
-            compare(f"{archive.name}'s backup", [*archive.stored_values(restored=True), *archive.continued_work()])
-
-
 def every_released_version_is_stored():
     """Versions 2 to 8 were never released, and the newest may be unreleased."""
-    missing = {1, 9, 10, *range(9, NEWEST)} - VERSIONS.keys()
+    claim(set(range(9, NEWEST)) <= set(RELEASED), "RELEASED has the versions before the newest", RELEASED)
+    missing = set(RELEASED) - VERSIONS.keys()
     claim(not missing, "test/golden/add_version.py was run with the binary of each released version", missing)
 
 
 if __name__ == "__main__":
     isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    main(every_released_version_is_stored, the_first_release_opens, later_releases_open, statistics_are_stored_from_version_11_on,
-         their_backups_restore)
+    main(every_released_version_is_stored, the_first_release_opens, statistics_are_stored_from_version_11_on, *tests_of_later_releases())

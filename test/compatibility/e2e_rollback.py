@@ -3,9 +3,11 @@
 
 usage: e2e_rollback.py BINARY --old PREVIOUS_BINARY
 
-The cluster has every kind of object that test/golden/add_version.py creates. Clients of every protocol write throughout."""
+The cluster has every kind of object that test/golden/add_version.py creates. Clients of every protocol write throughout.
+The previous release has the current format version until a new feature raises it, and the one before from then on."""
 
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -26,7 +28,6 @@ from golden.loopback import isolate
 
 NEW = sys.argv[1]
 OLD = sys.argv[sys.argv.index("--old") + 1]
-PREVIOUS = NEWEST - 1
 NAMES = ("n1", "n2", "n3")
 # These cases list all of etcd's keys or all buckets, to which the load adds.
 CHANGED_BY_LOAD = {"etcd keys", "live view", "buckets"}
@@ -161,8 +162,22 @@ class Load(contextlib.AbstractContextManager):
                      evidence=writer.missing)
 
 
-def stored_cases(archive):
-    return [case for case in archive.stored_values(restored=False) if case.name not in CHANGED_BY_LOAD | {"keyspaces"}]
+def stored_cases(archive, home):
+    return [case for case in archive.stored_values(home, restored=False) if case.name not in CHANGED_BY_LOAD | {"keyspaces"}]
+
+
+@functools.cache
+def old_version():
+    """The old binary's format version, or None if it is older than version 10, which added listen_host."""
+    if "listen_host" not in must(checks.run(OLD, "start", "--data-dir", "unused", "--show-config", user="")):
+        return None
+    with tempfile.TemporaryDirectory(prefix="coterie-rollback-") as directory:
+        with subprocess.Popen([OLD, "start", "--data-dir", directory], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
+            try:
+                wait_for("a new cluster of the old binary activates its version", lambda: active_version(1) > 1)
+                return active_version(1)
+            finally:
+                node.kill()
 
 
 def created_by(binary, *options):
@@ -170,7 +185,7 @@ def created_by(binary, *options):
     done = subprocess.run([sys.executable, HERE / "golden/add_version.py", binary, directory, *options], check=False,
                           env={**os.environ, "XDG_RUNTIME_DIR": str(directory), "XDG_CONFIG_HOME": str(directory)})
     claim(done.returncode == 0, f"{binary} creates every kind of object")
-    return Release(directory / f"v{PREVIOUS}.tar.xz")
+    return Release(directory / f"v{old_version()}.tar.xz")
 
 
 def upgrade_state():
@@ -178,7 +193,8 @@ def upgrade_state():
 
 
 def a_held_upgrade_goes_back_and_then_forward_under_load():
-    archive = created_by(OLD)
+    previous = old_version()
+    archive = Release(VERSIONS[previous]) if previous > 10 else created_by(OLD)  # v10.tar.xz lacks the objects that version 10 added
     with unpacked(archive.path) as home, Nodes(home / "demo", OLD) as nodes:
         nodes.wait_until_healthy()
         with Load() as load:
@@ -186,46 +202,52 @@ def a_held_upgrade_goes_back_and_then_forward_under_load():
                 for name in names:  # one node is killed, so that the other binary replays its log
                     nodes.replace(name, binary, signal.SIGKILL if name == "n2" else signal.SIGTERM)
                     load.goes_on(f"after {name} was {when}")
-                claim(all(active_version(node) == PREVIOUS for node in (1, 2, 3)), f"version {PREVIOUS} stays when nodes are {when}")
+                claim(all(active_version(node) == previous for node in (1, 2, 3)), f"version {previous} stays when nodes are {when}")
 
-            claim("hold_version" in checks.coterie("upgrade", "hold"), "the previous release cannot hold, and the error says what can")
-            roll(NEW, NAMES[2:], "upgraded")
-            must(checks.coterie("upgrade", "hold"))
-            claim("COT-" in checks.coterie("upgrade", "finalize"), "finalizing is refused while nodes are old")
+            if previous == 10:
+                claim("hold_version" in checks.coterie("upgrade", "hold"), "the previous release cannot hold, and the error says what can")
+                roll(NEW, NAMES[2:], "upgraded")
+                must(checks.coterie("upgrade", "hold"))
+            else:
+                must(checks.coterie("upgrade", "hold"))
+                roll(NEW, NAMES[2:], "upgraded")
+            if previous < NEWEST:
+                claim("COT-" in checks.coterie("upgrade", "finalize"), "finalizing is refused while nodes are old")
             roll(NEW, NAMES[:2], "upgraded")
-            compare("while it is held", stored_cases(archive))
+            compare("while it is held", stored_cases(archive, home))
             state = upgrade_state()
-            claim((state["active_version"], state["held_version"]) == (PREVIOUS, PREVIOUS), "the version is held", state)
+            claim((state["active_version"], state["held_version"]) == (previous, previous), "the version is held", state)
             claim([node["supported_version"] for node in state["nodes"]] == [NEWEST] * 3, "all nodes are new", state)
             roll(OLD, NAMES, "rolled back")
-            compare("after the rollback", stored_cases(archive))
+            compare("after the rollback", stored_cases(archive, home))
             load.is_intact("after the rollback")
             roll(NEW, NAMES, "upgraded again")
             must(checks.coterie("upgrade", "finalize"))
             wait_for_newest_version()
             load.goes_on("after finalizing")
         load.is_intact("at the end")
-        compare("at the end", [*stored_cases(archive), *archive.continued_work()])
+        compare("at the end", [*stored_cases(archive, home), *archive.continued_work(home, restored=False)])
         claim(upgrade_state()["held_version"] is None, "the hold has ended")
         print(f"        {sum(len(writer.acknowledged) for writer in load.writers)} writes acknowledged", flush=True)
 
 
 def the_previous_release_opens_all_that_a_held_cluster_creates():
-    archive = created_by(NEW, "--hold", str(PREVIOUS))
-    with unpacked(VERSIONS[PREVIOUS]) as released, unpacked(archive.path) as home:
+    archive = created_by(NEW, "--hold", str(old_version()))
+    with unpacked(VERSIONS[old_version()]) as released, unpacked(archive.path) as home:
         for name in NAMES:  # the new binary's configuration files have settings that the old one refuses
             shutil.copy(released / "demo" / f"{name}.toml", home / "demo")
         with Nodes(home / "demo", OLD) as nodes:
             nodes.wait_until_healthy()
-            compare("with the previous release", [*archive.stored_values(restored=False), *archive.continued_work()])
+            compare("with the previous release",
+                    [*archive.stored_values(home, restored=False), *archive.continued_work(home, restored=False)])
 
 
 if __name__ == "__main__":
     isolate()
     del sys.argv[sys.argv.index("--old"):sys.argv.index("--old") + 2]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    if "listen_host" not in checks.run(OLD, "start", "--show-config", user=""):
-        skip(f"{Path(OLD)} is older than format version 10, and only the previous release can be rolled back to")
+    if old_version() not in (NEWEST - 1, NEWEST):
+        skip(f"{Path(OLD)} is older than format version {NEWEST - 1}, and only the previous release can be rolled back to")
     else:
         main(a_held_upgrade_goes_back_and_then_forward_under_load, the_previous_release_opens_all_that_a_held_cluster_creates,
              seconds=3000)

@@ -14,6 +14,7 @@ whatever else expires lasts until 2100.
 Needs etcdctl, redis-cli, psql, kcat, curl, tar, xz and fallocate.
 """
 
+import contextlib
 import hashlib
 import json
 import os
@@ -22,9 +23,11 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from xml.etree import ElementTree
 
+from checks import field
 from loopback import isolate
 
 import cql
@@ -167,8 +170,8 @@ def active_version() -> int:
     return min(int(json.loads(run("curl", "-sS", f"http://127.0.0.{n}:7070/status"))["active_version"]) for n in (1, 2, 3))
 
 
-def start() -> None:
-    coterie("demo", "--detach", "--nodes", "3")
+def start(*options: str) -> None:
+    coterie("demo", "--detach", "--nodes", "3", *options)
     coterie("status", "--wait", "healthy", "--patience", "90s")
     deadline = time.monotonic() + 90
     while active_version() == 1:  # a new cluster raises it once its nodes have compared versions
@@ -202,11 +205,6 @@ def queue(method: str, path: str, body: str = "") -> str:
 
 def s3(method: str, path: str, body: str = "", *options: str) -> str:
     return http(method, 9000, path, body, *options)
-
-
-def field(number: int, content: bytes) -> bytes:
-    """A protobuf field of fewer than 128 bytes."""
-    return bytes([number << 3 | 2, len(content)]) + content
 
 
 def subscribe(stream: bytes, group: bytes) -> None:
@@ -400,6 +398,41 @@ def fill_users() -> None:
     coterie("auth", "enable")
 
 
+@contextlib.contextmanager
+def workspace() -> Iterator[None]:
+    ROOT.mkdir()
+    try:
+        (ROOT / "backup.key").write_text("0123456789abcdef" * 4 + "\n")
+        yield
+    finally:
+        subprocess.run([sys.argv[1], "demo", "--stop", "--dir", str(DEMO)], capture_output=True)
+        shutil.rmtree(ROOT)
+
+
+def new_archive(directory: Path, suffix: str = "") -> Path:
+    archive = directory / f"v{active_version()}{suffix}.tar.xz"
+    if archive.exists():
+        sys.exit(f"{archive} exists. Archives of released versions are never replaced.")
+    return archive
+
+
+def back_up_and_pack(archive: Path, *more_files: str) -> None:
+    coterie("backup", "create", str(ROOT / "backup"), "--key-file", str(ROOT / "backup.key"),
+            "--user", "root", "--password-file", "-", stdin="root-password\n")
+    coterie("demo", "--stop")
+    state = json.loads((DEMO / "demo.json").read_text())
+    (DEMO / "demo.json").write_text(json.dumps({**state, "executable": "coterie"}, indent=2) + "\n")
+    files = [path for path in DEMO.rglob("*") if path.is_file()]
+    for path in files:  # what people read; the engines' numbered *.log files are data
+        if path.match("n?.log") or path.match("audit*.log") or path.match("LOG*"):
+            path.unlink()
+        elif path.stat().st_size > 0:
+            run("fallocate", "--dig-holes", str(path))
+    run("tar", "-C", str(ROOT), "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
+        "-I", "xz --lzma2=preset=2,dict=64MiB", "-cf", str(archive), "demo", "backup", "backup.key", *more_files)
+    print(f"{archive.name}: {archive.stat().st_size} bytes, written by {run(sys.argv[1], 'version')}")
+
+
 def main() -> None:
     isolate()
     if len(sys.argv) == 5 and sys.argv[3] == "--hold":
@@ -408,12 +441,9 @@ def main() -> None:
     if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
     directory = Path(sys.argv[2] if len(sys.argv) == 3 else Path(__file__).parent).resolve()
-    ROOT.mkdir()
-    try:
+    with workspace():
         start()
-        archive = directory / f"v{active_version()}.tar.xz"
-        if archive.exists():
-            sys.exit(f"{archive} exists. Archives of released versions are never replaced.")
+        archive = new_archive(directory)
         fill_models()
         flush()
         coterie("demo", "--stop")
@@ -421,24 +451,7 @@ def main() -> None:
         fill_late()
         fill_users()
         time.sleep(3)  # asynchronous copies catch up
-        (ROOT / "backup.key").write_text("0123456789abcdef" * 4 + "\n")
-        coterie("backup", "create", str(ROOT / "backup"), "--key-file", str(ROOT / "backup.key"),
-                "--user", "root", "--password-file", "-", stdin="root-password\n")
-        coterie("demo", "--stop")
-        state = json.loads((DEMO / "demo.json").read_text())
-        (DEMO / "demo.json").write_text(json.dumps({**state, "executable": "coterie"}, indent=2) + "\n")
-        files = [path for path in DEMO.rglob("*") if path.is_file()]
-        for path in files:  # what people read; the engines' numbered *.log files are data
-            if path.match("n?.log") or path.match("audit*.log") or path.match("LOG*"):
-                path.unlink()
-            elif path.stat().st_size > 0:
-                run("fallocate", "--dig-holes", str(path))
-        run("tar", "-C", str(ROOT), "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
-            "-cJf", str(archive), "demo", "backup", "backup.key")
-        print(f"{archive.name}: {archive.stat().st_size} bytes, written by {run(sys.argv[1], 'version')}")
-    finally:
-        subprocess.run([sys.argv[1], "demo", "--stop", "--dir", str(DEMO)], capture_output=True)
-        shutil.rmtree(ROOT)
+        back_up_and_pack(archive)
 
 
 if __name__ == "__main__":

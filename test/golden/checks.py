@@ -1,12 +1,20 @@
-"""The values of the first release, and of the objects that version 9 could store. checks_v10.py has those of newer objects."""
+"""The values of the first release, and of the objects that version 9 could store. The other checks_*.py have those of newer objects."""
 
+import base64
 import json
 import os
 import subprocess
 import sys
+import urllib.error
+import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
+
+# On Debian, psql and pg_dump on the PATH are a Perl script, which takes several times the CPU time of the program that it starts.
+PATH = os.pathsep.join([*(str(psql.parent) for psql in sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1:]), os.environ["PATH"]])
+WITHOUT_PROXY = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 STRINGS = {
     "GET text": r'"gr\xc3\xbc\xc3\x9fe"',
@@ -72,15 +80,16 @@ SQL = {
 @dataclass
 class Case:
     name: str
-    ask: Callable[[], str]
-    expected: str
+    ask: Callable[[], object]
+    expected: object
     repeatable: bool = True  # a replica may be catching up, so a read is retried
 
 
 def run(*words: str, user: str = "root", stdin: str = "") -> str:
     """The command's output, or its error."""
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("COTERIE_", "PG"))}
-    environment |= {"ETCDCTL_API": "3", "ETCDCTL_DIAL_TIMEOUT": "60s", "no_proxy": "*", "PGTZ": "UTC", "PGCLIENTENCODING": "UTF8"}
+    environment |= {"ETCDCTL_API": "3", "ETCDCTL_DIAL_TIMEOUT": "60s", "no_proxy": "*", "PGTZ": "UTC", "PGCLIENTENCODING": "UTF8",
+                    "PATH": PATH}
     if user:
         password = f"{user}-password"
         environment |= {"COTERIE_USER": user, "COTERIE_PASSWORD": password, "ETCDCTL_USER": f"{user}:{password}",
@@ -97,6 +106,15 @@ def coterie(*words: str, user: str = "root", stdin: str = "") -> str:
     return run(sys.argv[1], *words, "--endpoints", "127.0.0.1:7070", user=user, stdin=stdin)
 
 
+def succeeds(name: str, *words: str, user: str = "root", repeatable: bool = True) -> Case:
+    """A case that expects exit code 0 from a `coterie` command."""
+    def ask() -> str:
+        answer = coterie(*words, user=user)
+        return answer if answer.startswith("failed: ") else "successful"
+
+    return Case(name, ask, "successful", repeatable)
+
+
 def redis(choice: str, command: str, user: str = "root") -> str:
     login = ("--user", user) if user else ()
     return run("redis-cli", "-h", "127.0.0.2", "--csv", *login, user=user, stdin=f"{choice}\n{command}\n").removeprefix('"OK"\n')
@@ -111,19 +129,40 @@ def wrong_replies(database: int, answers: dict[str, str]) -> str:
     return "\n".join(f"{command} gives {reply}, not {answer}" for (command, answer), reply in pairs if reply != answer) or "none"
 
 
-def sql(text: str, user: str = "root", database: str = "postgres") -> str:
-    answer = run("psql", "-X", "-h", "127.0.0.3", "-U", user or "postgres", "-d", database, "-v", "VERBOSITY=sqlstate", "-qAtc", text,
-                 user=user)
+def sql(text: str, user: str = "root", database: str = "postgres", host: str = "127.0.0.3") -> str:
+    answer = run("psql", "-X", "-h", host, "-U", user or "postgres", "-d", database, "-v", "VERBOSITY=sqlstate", "-qAtc", text, user=user)
     return answer.removeprefix("failed: ")
 
 
 def kcat(*words: str, user: str = "root") -> str:
-    return run("kcat", "-b", "127.0.0.1", "-X", "security.protocol=sasl_plaintext", "-X", "sasl.mechanism=PLAIN",
-               "-X", f"sasl.username={user}", "-X", f"sasl.password={user}-password", "-e", "-q", *words)
+    settings = ["fetch.wait.max.ms=20"]  # kcat finds the end of a partition by a fetch that waits this long
+    if user:
+        settings += ["security.protocol=sasl_plaintext", "sasl.mechanism=PLAIN", f"sasl.username={user}", f"sasl.password={user}-password"]
+    return run("kcat", "-b", "127.0.0.1", *(f"-X{setting}" for setting in settings), "-e", "-q", *words)
 
 
-def http(method: str, url: str) -> str:
-    return run("curl", "-sS", "--fail-with-body", "-u", "root:root-password", "-X", method, url)
+def authorization(user: str) -> dict[str, str]:
+    return {"authorization": "Basic " + base64.b64encode(f"{user}:{user}-password".encode()).decode()} if user else {}
+
+
+def request(method: str, url: str, body: bytes | None = None, user: str = "root") -> bytes:
+    """The body of the HTTP response. Raises OSError if the request fails."""
+    try:
+        with WITHOUT_PROXY.open(urllib.request.Request(url, body, authorization(user), method=method), timeout=180) as response:
+            return response.read()
+    except urllib.error.HTTPError as error:
+        raise OSError(f"{method} {url}: {error.code} {error.read(600)!r}") from None
+
+
+def admin(path: str, body: dict | None = None, user: str = "root", node: int = 1) -> dict:
+    """Calls the admin API, with POST if there is a body."""
+    url = f"http://127.0.0.{node}:7070/{path}"
+    return json.loads(request("GET", url, user=user) if body is None else request("POST", url, json.dumps(body).encode(), user))
+
+
+def field(number: int, content: bytes) -> bytes:
+    """A protobuf field of fewer than 128 bytes."""
+    return bytes([number << 3 | 2, len(content)]) + content
 
 
 def columns(table: str, *wanted: int) -> str:
@@ -140,14 +179,14 @@ def etcd_key(key: str) -> str:
 def keyspaces(expected: set[str]) -> Case:
     """Each keyspace is given as its name and its replication protocol."""
     def ask() -> str:
-        found = json.loads(http("GET", "http://127.0.0.1:7070/keyspaces"))["keyspaces"]
+        found = admin("keyspaces")["keyspaces"]
         return ", ".join(sorted(f"{one['name']} {one['replication']}" for one in found))
 
     return Case("keyspaces", ask, ", ".join(sorted(expected)))
 
 
 def receive_all() -> str:
-    found = json.loads(http("POST", "http://127.0.0.1:7072/v1/queues/jobs/receive?max=10&wait_ms=15000"))
+    found = json.loads(request("POST", "http://127.0.0.1:7072/v1/queues/jobs/receive?max=10&wait_ms=15000"))
     return " ".join(message["body"] for message in found["messages"])
 
 
@@ -236,7 +275,7 @@ def continued_work() -> Iterator[Case]:
     yield Case("waiting message", receive_all, "resize 17", repeatable=False)
     # A queue counts a delayed message once a receive has passed it.
     yield Case("postponed message",
-               lambda: str(json.loads(http("GET", "http://127.0.0.1:7072/v1/queues/jobs"))["postponed"]), "1")
+               lambda: str(json.loads(request("GET", "http://127.0.0.1:7072/v1/queues/jobs"))["postponed"]), "1")
     yield Case("new row", partial(sql, "INSERT INTO purchase (customer, cents) VALUES (2, 1) RETURNING id > 3"), "t",
                repeatable=False)
     yield Case("inline view goes on", partial(sql, "SELECT n FROM totals WHERE customer = 2"), "2")

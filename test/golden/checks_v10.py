@@ -134,12 +134,12 @@ class Files:
 
 
 def consul(user: str, path: str, *fields: str) -> str:
-    found = json.loads(curl(f"http://127.0.0.3:8500/v1/{path}", *login(user)))
+    found = json.loads(checks.request("GET", f"http://127.0.0.3:8500/v1/{path}", user=user))
     return "\n".join(" ".join(str(one[field]) for field in fields) for one in found)
 
 
 def policies(user: str) -> str:
-    return canonical({one["version"]: one["policy"] for one in coterie_json(user, "mesh", "history", "web")["versions"]})
+    return canonical({one["version"]: one["policy"] for one in checks.admin("mesh/policies/web", user=user)["versions"]})
 
 
 def wide_columns(user: str) -> Iterator[Case]:

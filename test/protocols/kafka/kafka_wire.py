@@ -104,17 +104,26 @@ class Codec:
 
 
 class Broker:
-    """One connection for each request."""
+    """One connection for each request. `login`: a user and a password for SASL PLAIN."""
 
-    def __init__(self, host, port=9092):
-        self.address = (host, port)
+    def __init__(self, host, port=9092, login=None):
+        self.address, self.login = (host, port), login
 
     def ask(self, api, version=None, **fields):
+        with socket.create_connection(self.address, timeout=300) as connection:
+            if self.login:
+                self.exchange(connection, "SaslHandshake", 1, {"mechanism": "PLAIN"})
+                result = self.exchange(connection, "SaslAuthenticate", 1, {"auth_bytes": "\0".join(("", *self.login))})
+                if result["error_code"] != "NONE":
+                    raise ConnectionError(f"{self.address} refused the login: {result}")
+            return self.exchange(connection, api, version, fields)
+
+    def exchange(self, connection, api, version, fields):
         version = MESSAGES[api + "Request"].served[1] if version is None else version
         request, response = Codec(api + "Request", version), Codec(api + "Response", version)
         head = struct.pack(">hhih4s", KEYS[api], version, 1, 4, b"test") + b"\0" * request.flexible
         message = head + request.write(request.fields, fields)
-        with socket.create_connection(self.address, timeout=300) as connection, connection.makefile("rb") as stream:
+        with connection.makefile("rb") as stream:
             connection.sendall(struct.pack(">i", len(message)) + message)
             if len(size := stream.read(4)) < 4:
                 raise ConnectionError(f"{self.address} closed the connection at {api} v{version}")
@@ -152,8 +161,8 @@ class Broker:
         return self.ask("Metadata", topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"][0]
 
     def node(self, number):
-        return next((Broker(one["host"], one["port"]) for one in self.ask("Metadata", topics=[])["brokers"] if one["node_id"] == number),
-                    None)
+        brokers = self.ask("Metadata", topics=[])["brokers"]
+        return next((Broker(one["host"], one["port"], self.login) for one in brokers if one["node_id"] == number), None)
 
     def leader(self, topic, partition=0):
         def serving():
