@@ -74,7 +74,7 @@ runtime::Task<void> BacklogMetrics::SampleGroups(runtime::Job* job) {
   std::vector<GroupLag> sampled;
   std::map<StreamPartition, Result<std::int64_t>> ends;
   auto groups = co_await host_.streams.Groups(Deadline());
-  if (!groups) groups.emplace();
+  if (!groups) groups = std::vector<std::string>();
   for (const std::string& group : *groups) {
     if (sampled.size() >= kBacklogSeriesMax) break;
     const auto positions = co_await host_.streams.PositionsOf(group, Deadline());

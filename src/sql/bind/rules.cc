@@ -100,11 +100,10 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
   // Whatever its name is, and along whichever search path.
   if ((stored.sequence() != 0 && !stored.identity().empty()) ||
       IsSerial(*session_.catalog, stored)) {
-    const auto nextval = std::ranges::find(SequenceFunctions(), "nextval", &SessionFunction::name);
     ExprPtr value =
         Expr::Make(Expr::Kind::kSession, type_oid::kInt8,
                    {Expr::Constant(type_oid::kRegclass, Datum(std::int64_t{stored.sequence()}))});
-    value->session = &*nextval;
+    value->session = SessionFunctionsNamed("nextval").front();  // the overload for regclass
     return CoerceColumn(std::move(value), stored);
   }
   if (stored.default_text().empty()) return DefaultOfType(stored.type());
