@@ -42,7 +42,7 @@ export function sectionsOf(session: Session): { title: string; pages: Page[] }[]
       [session.demo && admin, "faults", "Faults", Faults],
     ],
     Data: [
-      [hasKind("usual", "range"), "keys", "Keys", Keys],
+      [hasKind("usual", "range", "slot"), "keys", "Keys", Keys],
       [hasKind("range"), "sql", "SQL", Sql],
       [hasKind("token"), "cql", "CQL", Cql],
       [hasKind("stream"), "topics", "Topics and queues", Topics],
