@@ -11,8 +11,8 @@ coterie_test(pbft_random_test
   DEPS coterie_consensus_pbft_simulated)
 
 coterie_test(pbft_mutants_test
-  SOURCES mutants_test.cc scenario.cc simulated_group.cc simulated_lies.cc timed_group.cc
-  DEPS coterie_consensus_pbft)
+  SOURCES mutants_test.cc scenario.cc timed_group.cc
+  DEPS coterie_consensus_pbft_simulated)
 coterie_test(pbft_scenario_test
   SOURCES scenario_test.cc scenario.cc
   DEPS coterie_consensus_pbft)
