@@ -79,6 +79,16 @@ def includes(path: Path, root: Path) -> list[Path]:
     return [path.parent / name if (path.parent / name).is_file() else root / "src" / name for name in names]
 
 
+def inputs_of(path: Path, root: Path) -> set[Path]:
+    """A source, and the files that it includes directly or indirectly."""
+    inputs, todo = set(), [path]
+    while todo:
+        if (one := todo.pop()) not in inputs:
+            inputs.add(one)
+            todo += includes(one, root)
+    return inputs
+
+
 def without_dependents(due: Sequence[Path], changed: set[Path], root: Path, recording: bool) -> list[Path]:
     """Of the C++ sources in `due`, keeps the changed ones, and one for each changed header that none of those includes."""
     sources = [path for path in due if path.suffix == ".cc"]
@@ -109,11 +119,7 @@ def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int, 
     def is_due(path: Path) -> bool:
         if path.suffix == ".go":
             return any((nearest(path, "go.mod") or path.parent) in other.parents for other in changed)
-        inputs, todo = set(), [path]
-        while todo:
-            if (one := todo.pop()) not in inputs:
-                inputs.add(one)
-                todo += includes(one, root)
+        inputs = inputs_of(path, root)
         return bool(inputs & changed) or generators_changed and not all(one.exists() for one in inputs)
 
     due = [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
@@ -139,13 +145,28 @@ def compiler_flags(build: Path) -> dict[Path, list[str]]:
     """The flags of each source, also of those that are compiled as part of a batch."""
     flags = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
+        if "_sanitized.dir/" in entry["command"]:
+            continue  # these copies take our headers for system headers, in which clang-tidy reports nothing
         source = Path(entry["file"])
         kept = [word for word in shlex.split(entry["command"]) if word.startswith(("-D", "-I", "-std=", "-W", "-pthread"))]
         kept += [f"-isystem{folder}" for folder in re.findall(r"-isystem (\S+)", entry["command"])]
-        members = re.findall(r'#include "(.*)"', source.read_text()) if build / "batches" in source.parents else []
+        members = re.findall(r'#include "(.*\.cc)"', source.read_text()) if build / "batches" in source.parents else []
         for path in [ROOT / "src" / name for name in members] or [source]:
             flags[path] = kept
     return flags
+
+
+@functools.cache
+def content_digest(path: Path, build: Path) -> bytes:
+    """An included file that does not exist is generated, and then counts as all generated headers together."""
+    files = [path] if path.exists() else sorted([*build.glob("proto/*/*.h"), *build.glob("made/**/*.h"), *build.glob("made/**/*.inc")])
+    return hashlib.sha256(b"".join(file.read_bytes() for file in files)).digest()
+
+
+@functools.cache
+def package_versions() -> bytes:
+    """These stand for the system's headers. Asking the compiler for each source's headers would take minutes."""
+    return subprocess.run(["dpkg-query", "--show", "clang-tidy-19", "*-dev"], capture_output=True, check=True).stdout
 
 
 class CppFile:
@@ -153,15 +174,16 @@ class CppFile:
 
     def __init__(self, path: Path, headers: Sequence[Path], build: Path) -> None:
         known = compiler_flags(build)
-        neighbour = max(known, key=lambda other: (other == path, len(Path(os.path.commonpath([other, path])).parts), "_test" in other.name))
+        neighbour = path if path in known else max(
+            known, key=lambda other: (len(Path(os.path.commonpath([other, path])).parts), "_test" in other.name))
         self.path = path
         self.flags = [*known[neighbour], "-xc++", "-Wno-pragma-once-outside-header", "-Wno-unused-const-variable", "-Wno-unused-function"]
-        rule = subprocess.run(["clang++-19", *self.flags, "-M", path], capture_output=True, text=True).stdout
-        inputs = [Path(name) for name in rule.replace("\\\n", "").split()[1:]]
+        inputs = inputs_of(path, ROOT)
         self.checked = [path, *(header for header in headers if header in inputs)]
         digest = hashlib.sha256(repr([self.flags, self.checked]).replace(str(ROOT), "").encode())
-        for file in [ROOT / ".clang-tidy", path, *inputs]:
-            digest.update(file.read_bytes())
+        digest.update(package_versions())
+        for file in [ROOT / ".clang-tidy", *sorted(inputs)]:
+            digest.update(content_digest(file, build))
         self.passed = PASSED / digest.hexdigest()
 
 
