@@ -25,7 +25,7 @@ COSTS, MAIN_TESTS = ROOT / "test/costs.txt", ROOT / "test/main_tests.txt"
 SLOTS_PER_JOB = 3  # cluster tests mostly wait
 SUITES = {
     "main": "the fixed set of `make test`",
-    "rest": "after `main`, the other tests that have a recorded cost: changed areas first, then in rotation",
+    "rest": "after `main`, the other tests, but no long one without a recorded cost: changed areas first, then in rotation",
     "all": "every test; records the costs that are missing",
     "only": "every test but those of `long` and `peers`",
     "long": "soak tests, large third-party programs, slow mutants and sanitized tests",
@@ -107,7 +107,7 @@ class Run:
         return self.resumed(tests, self.journal) if self.journal else tests
 
     def in_rotation(self, tests: Sequence[Test]) -> list[Test]:
-        unknown = {test.name for test in tests if self.costs[test.name].cpu_seconds is None}
+        unknown = {test.name for test in tests if "long" in test.labels and self.costs[test.name].cpu_seconds is None}
         reason = "no passing run is recorded in test/costs.txt, so the duration is unknown; `make test-all` records it"
         self.report.results.update({name: Result(name, Status.NOT_REACHED, reason=reason) for name in unknown})
         files, turn = selection.changed_files(self.options.base), int(selection.git("rev-list", "--count", "HEAD") or 0)

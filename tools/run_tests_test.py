@@ -243,6 +243,7 @@ class WholeRuns(InDirectory):
         return output.getvalue()
 
     def test_ci_runs_the_main_set_and_then_the_tests_with_a_recorded_cost(self):
+        self.write({"costs.txt": "soak - 9\n"})  # a short test needs none
         self.assertIn("2 passed, 0 failed, 0 not reached", self.check("main", 0, "build_coterie unit listed"))
         self.assertRegex(self.check("rest --seconds 600", 0, "build_coterie other"), r"Not reached \(no passing run .*\n  soak\n")
         self.assertIn(f"Not reached ({NO_TIME}):\n  other\n", self.check("rest --seconds=-5", 0, ""))
