@@ -28,7 +28,7 @@ LAST_UNCHECKED_COMMIT = "bd0cf7d7"
 RECORD = "tools/linted-commit.txt"
 # clang-tidy takes several seconds for each source, and a common header reaches about 900.
 DEPENDENTS_MAX = 150
-# A change to one of these can alter the findings in any file.
+# A change to one of these can alter the findings in any file, like a header that all sources include.
 COMMON_INPUTS = {".clang-tidy", "tools/install-packages.sh"}
 # The inputs of the headers that the build generates.
 GENERATOR_INPUTS = re.compile(r"proto/.*\.proto|src/door/kafka/protocol/(.*\.py|apis\.inc|messages\.txt)")
@@ -104,6 +104,14 @@ def without_dependents(due: Sequence[Path], changed: set[Path], root: Path, reco
     return [path for path in due if path.suffix != ".cc" or path in kept]
 
 
+def edited_files(root: Path, commit: str) -> set[Path]:
+    """The files that differ from `commit` in more than their paths and their includes."""
+    counts = "\0".join(git(root, "diff", "-z", "--numstat", "--find-renames", "-l0", "-I^#include ", commit))
+    rows = re.findall(r"([\d-]+\t[\d-]+)\t(?:\0[^\0]+\0)?([^\0]+)\0", counts)  # a rename has its old path first
+    names = [name for lines, name in rows if lines != "0\t0"] + git(root, "ls-files", "-z", "--others", "--exclude-standard")
+    return {root / name for name in names if name}
+
+
 def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int, recording: bool) -> list[Path]:
     """The files that differ from the recorded commit, or depend on a file that does. All of them if that commit is unknown."""
     commit = (root / RECORD).read_text().strip() if (root / RECORD).exists() else ""
@@ -111,20 +119,21 @@ def with_changed_inputs(files: Sequence[Path], root: Path, dependents_max: int, 
         return list(files)
     names = {*git(root, "diff", "-z", "--name-only", "--no-renames", commit),
              *git(root, "ls-files", "-z", "--others", "--exclude-standard")}
-    if names & COMMON_INPUTS:
-        return list(files)
     changed = {root / name for name in names if name}
     generators_changed = any(GENERATOR_INPUTS.fullmatch(name) for name in names)
 
     def is_due(path: Path) -> bool:
+        if names & COMMON_INPUTS:
+            return True
         if path.suffix == ".go":
             return any((nearest(path, "go.mod") or path.parent) in other.parents for other in changed)
         inputs = inputs_of(path, root)
         return bool(inputs & changed) or generators_changed and not all(one.exists() for one in inputs)
 
     due = [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
-    dependents = sum(path.suffix == ".cc" and path not in changed for path in due)
-    return due if dependents <= dependents_max else without_dependents(due, changed, root, recording)
+    edited = edited_files(root, commit)
+    dependents = sum(path.suffix == ".cc" and path not in edited for path in due)
+    return due if dependents <= dependents_max else without_dependents(due, edited, root, recording)
 
 
 def is_python(path: Path) -> bool:
@@ -198,6 +207,8 @@ def clang_tidy(files: Sequence[CppFile]) -> str:
 
     Files with findings are checked again by themselves, so a conflict between two of them is never reported."""
     flags = dict.fromkeys(flag for file in files for flag in file.flags)
+    if len(files) > 1:
+        flags["-Wno-shadow"] = None  # one file's parameter may have the name of another file's constant
     checked = "|".join(sorted({re.escape(str(path)) for file in files for path in file.checked}))
     with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
         print(*(f'#include "{file.path}"  // NOLINT(bugprone-suspicious-include)' for file in files), sep="\n", file=unit, flush=True)
@@ -228,7 +239,10 @@ def cpp_checks(files: Sequence[Path], changed: Sequence[Path], build: Path) -> I
     lone_headers = [header for header in headers if header not in included]
     due = {path: file for path in sources + lone_headers
            if path in changed and not (file := CppFile(path, headers, build)).passed.exists()}
-    groups = [[source.path for source in batch] for batch in batches.batches_of(batches.Source(path) for path in sources if path in due)]
+    groups: list[list[Path]] = []
+    for of_tests in (False, True):  # the build never combines the two kinds, and their headers can conflict
+        kind = [batches.Source(path) for path in sources if path in due and path.stem.endswith("_test") == of_tests]
+        groups += [[source.path for source in batch] for batch in batches.batches_of(kind)]
     for group in [*groups, [header for header in lone_headers if header in due]]:
         if group:
             yield functools.partial(clang_tidy, [due[path] for path in group])

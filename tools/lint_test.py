@@ -80,6 +80,9 @@ class Lint(unittest.TestCase):
         self.write({"src/inner.h": "// Changed.\n", "go/go.mod": "module changed\n\ngo 1.21\n"})
         self.assertEqual(found(), ["src/naming_test.cc", "go/main.go"])
         self.assertEqual(found("--dependents-max=0"), ["go/main.go"])
+        self.write({"src/naming_test.cc": '#include "inner.h"\n#include "outer.h"\n\nclass lower_case {};\n', "src/inner.h": ""})
+        self.assertEqual(found(), ["src/naming_test.cc", "go/main.go"])
+        self.assertEqual(found("--dependents-max=0"), ["go/main.go"])  # a new include counts like a changed header
         self.write({"src/outer.h": '#include "inner.h"\n// Changed.\n'})
         self.assertEqual(found("--dependents-max=0"), ["src/naming_test.cc", "go/main.go"])  # it is needed to check that header
         self.write({"tools/linted-commit.txt": "0" * 40})
