@@ -27,9 +27,10 @@ def rows_by_pages(session, text, page_size):
 def rows_read(session, text):
     """Returns the result, and how many rows were scanned and how many were read through an index."""
     result = session.execute(text, trace=True)
-    steps = [event.description for event in result.get_query_trace(max_wait_sec=120).events]
+    rows = list(result)  # A page can end early, and each page has its own trace.
+    steps = [event.description for trace in result.get_all_query_traces(max_wait_sec_per=120) for event in trace.events]
     counts = [(int(found[1]), "index" in step) for step in steps if (found := re.match(r"Read (\d+) rows", step))]
-    return list(result), *(sum(count for count, indexed in counts if indexed == wanted) for wanted in (False, True))
+    return rows, *(sum(count for count, indexed in counts if indexed == wanted) for wanted in (False, True))
 
 
 def first_of_each_partition(rows, count):
