@@ -154,7 +154,7 @@ class Expected : public expected_internal::State<E> {
   }
 
  private:
-  void* Storage() noexcept { return const_cast<__remove_cv(T)*>(&stored); }
+  void* Storage() noexcept { return static_cast<void*>(const_cast<__remove_cv(T)*>(&stored)); }
 
   union {
     T stored;

@@ -233,7 +233,7 @@ Task<void> ReturnSequenceNumbers(SessionState* session) {
 
 std::span<const SessionFunction> SequenceFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> all = {
       {.name = "nextval", .since = 10, .arguments = {kRegclass}, .result = kInt8, .ask = NextValue},
       {.name = "currval",
        .since = 10,
@@ -262,7 +262,7 @@ std::span<const SessionFunction> SequenceFunctions() {
        .defaults = 1,
        .ask = SetValue},
   };
-  return kAll;
+  return all;
 }
 
 }  // namespace coterie::sql
