@@ -98,8 +98,8 @@ endforeach()
 coterie_cluster_test(e2e_regions operations/e2e_regions.py ARGS explain refused)
 coterie_cluster_test(e2e_encryption security/e2e_encryption.py ARGS markers_vanish held_version)
 coterie_cluster_test(judge_short judge/judge.py ARGS --seconds 25 --seed 1)
-# Each of these keeps two processors busy, and its requests have the servers' own timeouts, so fewer tests run beside it.
-set_tests_properties(judge_short e2e_memory_budget PROPERTIES PROCESSORS 4)
+# It keeps two processors busy, and its requests have the servers' own timeouts, so fewer tests run beside it.
+set_tests_properties(judge_short PROPERTIES PROCESSORS 4)
 
 # The tests that start programs from conda-forge. Only these need micromamba.
 set(redis8 ${CMAKE_BINARY_DIR}/redis_peer/conda/env/bin/redis-server)
@@ -186,7 +186,7 @@ coterie_cluster_test(postgres_rails_long applications/postgres_rails.py)
 foreach(name prefect synapse wagtail)
   coterie_cluster_test(postgres_${name}_long applications/postgres_${name}.py PACKAGES ${name})
 endforeach()
-set_tests_properties(memory_budget_long redis_level_off_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election
+set_tests_properties(e2e_memory_budget memory_budget_long redis_level_off_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election
 
 # The front ends that have no C++ test of their own: CQL, S3, WebHDFS, Consul, DNS, xDS, SQS and the HTTP API's transactions.
 coterie_sanitized_cluster_test(protocols/cql/e2e_cql.py every_version changed_table vectors condition bad_input an_error)
