@@ -1,5 +1,5 @@
 # For `promtool test rules`. Node n1 is unwell in each way, and n2 is healthy until it stops.
-rule_files: [../docs/alerts.yml]
+rule_files: [../../docs/alerts.yml]
 evaluation_interval: 5m
 tests:
   - interval: 5m
