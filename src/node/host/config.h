@@ -39,8 +39,9 @@ namespace coterie::node {
 ///   9  minitransactions in keyspaces whose leaders are appointed; queues that begin anew, and
 ///      Kafka's share groups
 ///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
-///  11  see base/feature.h; it is released (b8ffa85e), so a new feature needs version 12
-inline constexpr std::uint32_t kNewestVersion = 11;
+///  11  see base/feature.h; it is released (b8ffa85e)
+///  12  see base/feature.h; new features belong here
+inline constexpr std::uint32_t kNewestVersion = 12;
 static_assert(HasAllFeatures(kNewestVersion), "A feature needs a version above kNewestVersion.");
 
 inline constexpr std::uint32_t kReactorsMax = 64;
