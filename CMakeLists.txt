@@ -9,6 +9,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 set(COTERIE_SANITIZE "" CACHE STRING "address+undefined, thread, or empty")
 set(COTERIE_SIZE_FLAGS "" CACHE STRING "more flags for code that is off the request path (cmake/layers.cmake)")
+set(COTERIE_UNOPTIMIZED_LAYERS "" CACHE STRING "the layers that are being edited, which are compiled with -O0")
 option(COTERIE_TESTS "build the tests, which need more packages than the binary" ON)
 option(COTERIE_FUZZ "instrument all code for libFuzzer" OFF)
 option(COTERIE_BATCHES "compile several sources as one: quicker from nothing, slower after a small change" ON)

@@ -65,6 +65,7 @@ endfunction()
 coterie_precompile(common common.h -DFMT_SHARED)
 coterie_precompile(speed module.h -DFMT_SHARED)
 coterie_precompile(size module.h -DFMT_SHARED ${COTERIE_SIZE_FLAGS})
+coterie_precompile(unoptimized module.h -DFMT_SHARED -O0)
 
 # coterie_use_precompiled(TARGET NAME [SOURCES...]): its sources, or only those, begin with that header. The target gets the header's flags.
 function(coterie_use_precompiled target name)
