@@ -12,6 +12,7 @@ A source must mean the same in a batch as alone. So two are kept apart if one ha
 
 import collections
 import functools
+import hashlib
 import re
 import sys
 from pathlib import Path
@@ -245,10 +246,21 @@ def rule_of(target, sources, folder):
     return f"coterie_set_batches({target} PRECOMPILED {precompiled} OTHERS {others})\n"
 
 
+def digest_of_inputs(listed):
+    files = [Path(__file__), listed, *sorted([*SRC.rglob("*.h"), *SRC.rglob("*.cc"), *SRC.parent.glob("proto/*/*.proto")])]
+    return hashlib.sha256(b"\0".join(bytes(path) + b"\0" + path.read_bytes() for path in files)).hexdigest()
+
+
 if __name__ == "__main__":
     SRC, LIST, OUT = (Path(word) for word in sys.argv[1:])
+    # Every `make` runs this, and the analysis takes about twenty seconds.
+    stamp, digest = OUT / "inputs.sha256", digest_of_inputs(LIST)
+    if stamp.exists() and stamp.read_text() == digest:
+        sys.exit()
+    stamp.unlink(missing_ok=True)
     rows = (line.split("\t") for line in LIST.read_text().splitlines())
     targets = {target: [Source(Path(path)) for path in paths] for target, *paths in rows}
     for target, sources in targets.items():
         check_one_definition(target, sources)
     write(OUT / "targets.cmake", "".join(rule_of(target, sources, OUT / target) for target, sources in targets.items()))
+    write(stamp, digest)

@@ -30,6 +30,16 @@ class Batches(unittest.TestCase):
         self.assertEqual(batch(local("int One() { return 1; }"), local('// One\nint Two() { return x.One("One"); }')), "ab")
         self.assertEqual(batch("using runtime::Task;\nTask F();\n", "using runtime::Task;\nTask G();\n"), "ab")
 
+    def test_the_analysis_is_repeated_only_after_a_change(self):
+        with tempfile.TemporaryDirectory() as name:
+            source, rules, listed = Path(name, "a.cc"), Path(name, "targets.cmake"), Path(name, "list")
+            listed.write_text("")
+            for code, repeated in (("int a;", True), ("int a;", False), ("int b;", True)):
+                source.write_text(code)
+                rules.write_text("earlier")
+                subprocess.run([sys.executable, Path(__file__).with_name("batches.py"), name, listed, name], check=True)
+                self.assertEqual(rules.read_text() != "earlier", repeated)
+
     def test_the_same_local_name_keeps_apart(self):
         for code in ("constexpr Duration kPatience = 2s;", "struct Wish : Base {};", "std::map<int, Row> Read(\n    int n) {}",
                      "template <class T>\nT Read() {}", "enum { kFirst, kSecond };", "constexpr char kName[] = {};", "using Row = int;"):
