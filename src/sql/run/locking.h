@@ -9,17 +9,11 @@
 #include "sql/catalog/catalog.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/execution.h"
+#include "sql/run/lock_keys.h"
 #include "sql/state/work.h"
 #include "txn/options.h"
 
 namespace coterie::sql {
-
-/// Work::Lock for a statement: waits as long as `lock_timeout` allows, or else for `patience`, and
-/// ends when the statement is cancelled. Errors: 55P03, 57014, 40001, 54000.
-runtime::Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
-                                              txn::LockMode mode = txn::LockMode::kExclusive,
-                                              txn::IfLocked if_locked = txn::IfLocked::kWait,
-                                              Duration patience = std::chrono::minutes(5));
 
 /// The key of the only row that a scan by its primary key finds; nullopt: it finds none, or that
 /// cannot be told at once.

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "sql/run/execution.h"
+#include "sql/state/work.h"
+#include "txn/options.h"
+
+namespace coterie::sql {
+
+/// Work::Lock for a statement: waits as long as `lock_timeout` allows, or else for `patience`, and
+/// ends when the statement is cancelled. Errors: 55P03, 57014, 40001, 54000.
+runtime::Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
+                                              txn::LockMode mode = txn::LockMode::kExclusive,
+                                              txn::IfLocked if_locked = txn::IfLocked::kWait,
+                                              Duration patience = std::chrono::minutes(5));
+
+}  // namespace coterie::sql
