@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Unpacks the regression tests of Debian's source package of PostgreSQL 15, from the mirror that this machine uses.
+"""Unpacks the regression and isolation tests of Debian's source package of PostgreSQL 15, from the mirror that this machine uses.
 
 usage: fetch_source.py DIRECTORY
 
@@ -11,6 +11,8 @@ import tempfile
 from pathlib import Path
 
 from claims import reason, skip
+
+FOLDERS = ["src/test/regress", "src/test/isolation", "contrib"]
 
 
 def output_of(*command, cwd):
@@ -38,9 +40,10 @@ def fetch(directory):
             skip(f"PostgreSQL's source package: {reason(error)}")
             return
         directory.mkdir(parents=True, exist_ok=True)
-        output_of("tar", "-xf", tarball, "--strip-components=1", "--wildcards", "*/src/test/regress", "*/contrib", cwd=directory)
+        (directory / "complete").unlink(missing_ok=True)
+        output_of("tar", "-xf", tarball, "--strip-components=1", "--wildcards", *(f"*/{folder}" for folder in FOLDERS), cwd=directory)
         (directory / "complete").write_text(tarball.name)
 
 
-if __name__ == "__main__" and not Path(sys.argv[1], "complete").exists():
+if __name__ == "__main__" and not all(Path(sys.argv[1], name).exists() for name in ["complete", *FOLDERS]):
     fetch(Path(sys.argv[1]))
