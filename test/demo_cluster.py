@@ -25,6 +25,10 @@ TESTS, TEST = sorted(HERE.rglob("*.py")), Path(sys.argv[0]).resolve()
 BUILD = zlib.crc32(str(BINARY).encode())
 NUMBER = TESTS.index(TEST) if TEST in TESTS else len(TESTS)
 NETWORK = f"127.{20 + BUILD % 58 * 4 + NUMBER // 250}.{1 + NUMBER % 250}"
+# In the SQL tests and the applications, this many tables and indexes of a database get a shard each, as they would in a large one.
+IS_SQL_TEST = (TEST.parent in (HERE / "protocols/postgres", HERE / "applications") or
+               TEST.stem in ("e2e_isolation", "e2e_postgres_software", "e2e_prepared", "e2e_sql", "e2e_views", "tpcc"))
+TABLE_SHARDS = int(os.environ.get("TABLE_SHARDS", 2000 if IS_SQL_TEST else 0))
 
 
 # etcdctl would give up after 5 s, and after 2 s to log in: no claim is about speed. It refuses a flag for what stands here.
@@ -65,9 +69,9 @@ def does(demo, *words, **more):
 
 
 @functools.cache
-def _stable_leader_settings():
-    """Tests also run with earlier releases, which would refuse the setting."""
-    return {"COTERIE_LEADER_GRACE": "10s"} if "--leader-grace" in run(BINARY, "start", "--help").out else {}
+def start_flags():
+    """Tests also run with earlier releases, which would refuse a newer setting."""
+    return run(BINARY, "start", "--help").out.split()
 
 
 class Running:
@@ -87,14 +91,17 @@ class Running:
 class DemoCluster:
     """with DemoCluster(nodes=3) as demo: ...
 
-    With `stable_leaders`, a node that stalls on a busy machine causes no election. Use it unless the test injects faults."""
+    With `stable_leaders`, a node that stalls on a busy machine causes no election. Use it unless the test injects faults.
+    A SQL test that counts requests or shards passes `table_shards=0`, and says why."""
 
-    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=(), first_address=None, stable_leaders=False):
+    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=(), first_address=None, stable_leaders=False,
+                 table_shards=TABLE_SHARDS):
         self.count, self.directory, self.more_environment = nodes, directory, environment or {}
         self.launch = launch  # a command that starts it: prlimit, say
         self.options = options
         self.first_address = first_address
         self.stable_leaders = stable_leaders
+        self.table_shards = table_shards
 
     def __enter__(self):
         stop_shared_cluster()  # it has the same addresses
@@ -105,8 +112,10 @@ class DemoCluster:
         self.directory = self.directory or self.path / "demo"
         self.environment = {"XDG_RUNTIME_DIR": self.home.name, "XDG_CONFIG_HOME": self.home.name,
                              "ETCDCTL_API": "3", "COTERIE_REACTORS": os.environ.get("COTERIE_REACTORS", "2"), **self.more_environment}
-        if self.stable_leaders:
-            self.environment.update(_stable_leader_settings())
+        if self.stable_leaders and "--leader-grace" in start_flags():
+            self.environment["COTERIE_LEADER_GRACE"] = "10s"
+        if self.table_shards and "--sql-table-shards" in start_flags():
+            self.environment["COTERIE_SQL_TABLE_SHARDS"] = str(self.table_shards)
         try:
             started = run(*self.launch, BINARY, "demo", "--detach", "--nodes", self.count, "--dir", self.directory,
                           "--first-address", self.first_address or f"{NETWORK}.1", "--output", "json", *self.options,

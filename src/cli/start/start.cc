@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -21,6 +22,7 @@
 #include "node/host/join.h"
 #include "node/host/memory.h"
 #include "runtime/real/process_limits.h"
+#include "sql/state/table_shards.h"
 
 namespace coterie::cli {
 namespace {
@@ -29,6 +31,7 @@ struct StartOptions {
   std::string config_path;
   std::map<std::string, std::string> flags;  // by setting name; "" where not given
   std::string join_token;
+  int sql_table_shards = 0;
   bool show = false;
   OutputFormat format = OutputFormat::kText;
 };
@@ -56,9 +59,10 @@ Result<Configuration> Gather(const StartOptions& options) {
   sources.begun = HasBegun;
   sources.memory = node::DefaultMemory(runtime::MemoryMax());
   sources.environment = EnvironmentWith("COTERIE_");
-  // These are for commands that ask a node.
+  // These are not settings.
   std::erase_if(sources.environment, [](const auto& variable) {
     return variable.first == "COTERIE_USER" || variable.first == "COTERIE_JOIN_TOKEN" ||
+           variable.first == "COTERIE_SQL_TABLE_SHARDS" ||
            variable.first.starts_with("COTERIE_PASSWORD") ||
            variable.first.starts_with("COTERIE_TOKEN");
   });
@@ -106,6 +110,7 @@ int Start(const StartOptions& options) {
   AddProductionKeyspaces(configuration->node);
   configuration->node.keeps_history = true;
   knob_seed = configuration->node.knob_seed;
+  sql::table_shards_max = static_cast<std::uint32_t>(options.sql_table_shards);
   return RunNode(std::move(configuration->node), configuration->engine);
 }
 
@@ -151,6 +156,12 @@ void AddStart(Command& app, Run& run) {
                   "with --join: single-use token that admits this node (COTERIE_JOIN_TOKEN)")
       ->TypeName("TOKEN")
       ->FromEnvironment("COTERIE_JOIN_TOKEN");
+  command
+      ->AddOption("--sql-table-shards", options->sql_table_shards,
+                  "for tests: give the first COUNT tables and indexes of a database a shard each")
+      ->TypeName("COUNT")
+      ->InRange(0, 100'000)
+      ->FromEnvironment("COTERIE_SQL_TABLE_SHARDS");
   command->AddFlag("--show-config", options->show, "print every setting and its source, then exit");
   AddOutput(*command, options->format, ", with --show-config");
   command->OnChosen([&run, options] { run = [options] { return Start(*options); }; });

@@ -19,6 +19,7 @@
 #include "sql/state/statistics/refresher.h"
 #include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/sweeper.h"
+#include "sql/state/table_shards.h"
 #include "sql/state/tablespaces.h"
 #include "sql/state/work.h"
 
@@ -55,6 +56,16 @@ Task<Status> ListLost(RangeTransaction* transaction, std::int64_t now_ns,
     out->push_back(storage);
   }
   co_return Ok();
+}
+
+/// A failure changes no result, so the statement goes on.
+Task<void> BeginShardAt(Database* database, std::string key) {
+  runtime::World& world = database->world();
+  const Status split = co_await database->ranges().ChangeBorder(
+      database->keyspace(), std::move(key), /*merge=*/false, world.Now() + kPatience);
+  // kInvalidArgument means that a shard begins there already.
+  if (!split && split.error().code != ErrorCode::kInvalidArgument)
+    world.log().Warn("sql", "cannot give a table its own shard: {}", Describe(split.error()));
 }
 
 }  // namespace
@@ -175,10 +186,13 @@ Task<SqlResult<std::uint32_t>> Database::NewStorage(keyspace::Placement placemen
   if (storages_.empty()) {
     COT_CO_ASSIGN(const std::vector<std::uint32_t> reserved,
                   co_await ReserveStorages(this, std::move(placement), /*may_create=*/true));
+    // The catalog's version sorts after the tables, and would otherwise move at each split.
+    if (reserved.back() <= table_shards_max) co_await BeginShardAt(this, ChunksKey(0));
     storages_.insert(storages_.end(), reserved.begin(), reserved.end());
   }
   const std::uint32_t storage = storages_.back();
   storages_.pop_back();
+  if (storage <= table_shards_max) co_await BeginShardAt(this, StorageKey(storage));
   co_return storage;
 }
 

@@ -205,4 +205,5 @@ def shards_are_split_ahead(demo):
 
 if __name__ == "__main__":
     main(each_row_is_written_once, a_restore_ingests_and_splits_ahead, the_first_duplicate_is_reported, a_load_is_part_of_its_transaction,
-         writers_go_on_beside_a_load, feeds_and_views_get_each_row, shards_are_split_ahead, cluster=SqlCluster(nodes=1))
+         writers_go_on_beside_a_load, feeds_and_views_get_each_row, shards_are_split_ahead,
+         cluster=SqlCluster(nodes=1, table_shards=0))  # It counts engine writes, and the shards that a load splits off.

@@ -81,4 +81,5 @@ def entries_of_a_key_span_shards(demo):
 
 
 if __name__ == "__main__":
-    main(entries_of_a_key_span_shards, a_row_has_100000_keys, writers_go_on_during_a_rebuild, cluster=SqlCluster(stable_leaders=True))
+    main(entries_of_a_key_span_shards, a_row_has_100000_keys, writers_go_on_during_a_rebuild,
+         cluster=SqlCluster(stable_leaders=True, table_shards=0))  # The first case splits the shards by size, and counts them.

@@ -63,7 +63,7 @@ def results_do_not_depend_on_rules_or_methods():
 def results_do_not_depend_on_knobs_or_shards():
     """Its databases have negative seeds, so that they are other ones."""
     for seed in SEEDS:
-        with Servers(knob_seed=seed) as servers:
+        with Servers(knob_seed=seed, table_shards=0) as servers:  # It splits the shards by size, and counts them.
             checker = Checker(servers, MINIMIZED)
             checker.load(Database(-seed, small=True))
             servers.split("1KiB", shards=12)

@@ -66,10 +66,11 @@ def compare(connection):
 def results_are_the_same_while_shards_split():
     with SqlCluster(environment={"COTERIE_KNOB_SEED": "6"}, stable_leaders=True) as demo:
         load(demo, 600)
+        before = shards(demo)
         does(demo, "shard", "limit", "postgres", "--split-bytes", "16KiB", "--merge", "no")
         with session(demo) as one:
             compare(one)
-            wait_for("the table has several shards", lambda: shards(demo) >= 3)
+            wait_for("the table has several shards", lambda: shards(demo) >= before + 2)
             compare(one)
             expect(one, ("SELECT id FROM sale", [(n,) for n in range(1, 601)]))
 
@@ -137,8 +138,9 @@ def shards_do_the_work():
         with session(demo) as one, session(demo) as other:
             with demo.jobs_paused("postgres"):  # The metric would also count the sample of a background analysis.
                 few_rows_are_sent(demo, one)
+            before = shards(demo)
             does(demo, "shard", "limit", "postgres", "--split-bytes", "400KiB", "--merge", "no")
-            wait_for("the table has several shards", lambda: shards(demo) >= 3)
+            wait_for("the table has several shards", lambda: shards(demo) >= before + 2)
             compare(one)
             a_cursor_outlasts_other_statements(one)
             own_writes_and_large_rows_are_tested(one)

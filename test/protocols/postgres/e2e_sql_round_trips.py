@@ -90,4 +90,5 @@ def a_lone_insert_reports_its_duplicate(demo):
 
 
 if __name__ == "__main__":
-    main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips, cluster=SqlCluster(stable_leaders=True))
+    main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips,
+         cluster=SqlCluster(stable_leaders=True, table_shards=0))  # The numbers of requests depend on the shards.

@@ -116,9 +116,10 @@ def a_committed_run_is_in_every_copy():
             skip("unconverted runs, since this user cannot mount a file system")
             return
         home = Path(name)
-        with SqlCluster(directory=home / "demo", environment=environment, options=["--production-defaults"]) as demo:
+        # The cases follow the leader and the jobs of the only shard.
+        with SqlCluster(directory=home / "demo", environment=environment, options=["--production-defaults"], table_shards=0) as demo:
             save_copies(demo, disks, home)
-        with SqlCluster(nodes=1, options=["--production-defaults"]) as demo:
+        with SqlCluster(nodes=1, options=["--production-defaults"], table_shards=0) as demo:
             for copy in ("from_run", "backed_up", "from_snapshot"):
                 does(demo, "backup", "restore", home / copy, "--keyspace", "postgres", "--as", copy, "--replicas", 1)
                 check_rows(Session(demo, "n1", copy))

@@ -75,7 +75,8 @@ def a_dead_coordinator_deletes_nothing():
 
 
 def a_snapshot_carries_span_intents():
-    with DemoCluster(environment={"COTERIE_SNAPSHOT_EVERY_ENTRIES": "20", "COTERIE_WAL_SEGMENT_BYTES": "1MiB"}) as demo:
+    """The filler has to lengthen the log of the shard with the intents, so the tables share one."""
+    with DemoCluster(environment={"COTERIE_SNAPSHOT_EVERY_ENTRIES": "20", "COTERIE_WAL_SEGMENT_BYTES": "1MiB"}, table_shards=0) as demo:
         serve(demo)
         does(demo, "fault", "kill", "n3")
         answers(demo, "n1", "CREATE TABLE IF NOT EXISTS filler (words text)", [])

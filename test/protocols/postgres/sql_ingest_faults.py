@@ -102,7 +102,8 @@ def fetch(demo, node, port_and_path):
 
 
 def replicas_are_killed_and_catch_up():
-    with SqlCluster(nodes=3, environment={"COTERIE_WAL_SEGMENT_BYTES": "1MiB"}) as demo:
+    """The fillers have to lengthen the log of the shard with the blocks, so the tables share one."""
+    with SqlCluster(nodes=3, environment={"COTERIE_WAL_SEGMENT_BYTES": "1MiB"}, table_shards=0) as demo:
         client = serving(demo)
         for victim in ("n2", "n3"):
             create(connect(demo), victim)

@@ -115,7 +115,8 @@ class Load:
 
 
 def hot_rows_survive_faults():
-    with tempfile.TemporaryDirectory(prefix="coterie-short-") as home, DemoCluster() as demo:
+    # It splits and merges the tables' shards itself.
+    with tempfile.TemporaryDirectory(prefix="coterie-short-") as home, DemoCluster(table_shards=0) as demo:
         serve(demo)
         addresses = [node["address"] for node in demo.nodes.values()]
         storages = create_tables(addresses[0])

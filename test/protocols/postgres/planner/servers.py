@@ -178,8 +178,8 @@ class Postgres(Server):
 class Servers:
     """`knob_seed` other than 0 makes Coterie's batches and pages tiny."""
 
-    def __init__(self, knob_seed=0):
-        self.demo = DemoCluster(nodes=1, environment={"COTERIE_KNOB_SEED": str(knob_seed)} if knob_seed else None)
+    def __init__(self, knob_seed=0, **options):
+        self.demo = DemoCluster(nodes=1, environment={"COTERIE_KNOB_SEED": str(knob_seed)} if knob_seed else None, **options)
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
