@@ -1,7 +1,7 @@
 find_package(simdjson REQUIRED)
 coterie_library(coterie_sim
   SOURCES plan.cc plan_machines.cc plan_json.cc shrink.cc nemesis.cc operator.cc workload.cc redis_client.cc redis_workload.cc runner.cc
-  DEPS coterie_json coterie_runtime_sim coterie_check)
+  DEPS coterie_json coterie_runtime_sim coterie_check coterie_verify)
 target_link_libraries(coterie_sim PRIVATE simdjson::simdjson)
 
 coterie_library(coterie_sim_testing SOURCES toy_cluster.cc DEPS coterie_sim coterie_check_testing)

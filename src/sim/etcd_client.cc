@@ -3,8 +3,7 @@
 #include <utility>
 
 #include "etcd/rpc.pb.h"
-#include "net/http.h"
-#include "runtime/sync.h"
+#include "verify/protocols/etcd_client.h"
 
 namespace coterie::sim {
 namespace {
@@ -140,26 +139,23 @@ class EtcdClient final : public KvClient {
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(ttl_seconds);
     etcdserverpb::LeaseGrantResponse response;
-    COT_CO_TRY(co_await Call("/etcdserverpb.Lease/LeaseGrant", request.SerializeAsString(),
-                             &response, deadline));
+    COT_CO_TRY(
+        co_await Call("/etcdserverpb.Lease/LeaseGrant", std::move(request), &response, deadline));
     co_return response.id();
   }
 
   Task<Result<std::int64_t>> RenewLease(std::int64_t id, Duration timeout) override {
     const Instant deadline = world_.Now() + timeout;
     COT_CO_TRY(co_await EnsureConnected());
-    const std::shared_ptr<net::GrpcChannel> channel = channel_;
+    const std::shared_ptr<verify::EtcdClient> channel = channel_;
     const std::unique_ptr<net::GrpcClientStream> stream =
         channel->Open("/etcdserverpb.Lease/LeaseKeepAlive");
     etcdserverpb::LeaseKeepAliveRequest request;
     request.set_id(id);
     co_await stream->Send(request.SerializeAsString());
-    auto received = co_await runtime::WithDeadline(world_.executor(), stream->Receive(), deadline);
-    if (!received) co_return FailUnknown(ErrorCode::kTimedOut, "no answer to a renewal");
-    if (!*received) co_return std::unexpected(FromGrpc(received->error()));
-    etcdserverpb::LeaseKeepAliveResponse response;
-    if (!response.ParseFromString(**received))
-      co_return FailUnknown(ErrorCode::kMalformed, "renewal");
+    COT_CO_ASSIGN(
+        const auto response,
+        co_await channel->Receive<etcdserverpb::LeaseKeepAliveResponse>(stream.get(), deadline));
     co_return response.ttl();
   }
 
@@ -169,14 +165,13 @@ class EtcdClient final : public KvClient {
     etcdserverpb::CompactionRequest request;
     request.set_revision(revision);
     etcdserverpb::CompactionResponse response;
-    co_return co_await Call("/etcdserverpb.KV/Compact", request.SerializeAsString(), &response,
-                            deadline);
+    co_return co_await Call("/etcdserverpb.KV/Compact", std::move(request), &response, deadline);
   }
 
   Task<Status> Watch(std::string key, std::string range_end, std::int64_t start,
                      WatchSink* sink) override {
     COT_CO_TRY(co_await EnsureConnected());
-    const std::shared_ptr<net::GrpcChannel> channel = channel_;
+    const std::shared_ptr<verify::EtcdClient> channel = channel_;
     const std::unique_ptr<net::GrpcClientStream> stream =
         channel->Open("/etcdserverpb.Watch/Watch");
     etcdserverpb::WatchRequest request;
@@ -191,13 +186,8 @@ class EtcdClient final : public KvClient {
     for (;;) {
       // A stream to a node that went silent says nothing either: look elsewhere after a while.
       const Instant patience = world_.Now() + 5s;
-      auto received =
-          co_await runtime::WithDeadline(world_.executor(), stream->Receive(), patience);
-      if (!received) co_return Fail(ErrorCode::kTimedOut, "a silent watch");
-      if (!*received) co_return std::unexpected(FromGrpc(received->error()));
-      etcdserverpb::WatchResponse response;
-      if (!response.ParseFromString(**received))
-        co_return Fail(ErrorCode::kMalformed, "watch response");
+      COT_CO_ASSIGN(const auto response,
+                    co_await channel->Receive<etcdserverpb::WatchResponse>(stream.get(), patience));
       if (response.created() && !created) {
         created = true;
         sink->OnCreated(response.header().revision());
@@ -212,19 +202,19 @@ class EtcdClient final : public KvClient {
   Task<Status> EnsureConnected() {
     if (channel_ && channel_->alive()) co_return Ok();
     channel_.reset();
-    auto channel = co_await net::GrpcChannel::Connect(world_, endpoint_, kConnectTimeout);
-    if (!channel) co_return std::unexpected(std::move(channel.error()));
-    channel_ = std::move(*channel);
+    COT_CO_ASSIGN(auto stream,
+                  co_await security::Connect(&world_, endpoint_, kConnectTimeout, nullptr));
+    channel_ = std::make_shared<verify::EtcdClient>(
+        world_, std::move(stream), ToText(endpoint_), token_,
+        [](const net::GrpcStatus& status) { return std::unexpected(FromGrpc(status)); });
     co_return Ok();
   }
 
-  template <class Response>
-  Task<Status> Call(std::string path, std::string request, Response* response, Instant deadline) {
-    const std::shared_ptr<net::GrpcChannel> channel = channel_;  // another call may replace it
-    auto reply = co_await channel->Unary(std::move(path), std::move(request), deadline);
-    if (!reply) co_return std::unexpected(FromGrpc(reply.error()));
-    if (!response->ParseFromString(*reply))
-      co_return FailUnknown(ErrorCode::kMalformed, "response");
+  template <class Request, class Response>
+  Task<Status> Call(std::string path, Request request, Response* response, Instant deadline) {
+    const std::shared_ptr<verify::EtcdClient> channel = channel_;  // another call may replace it
+    COT_CO_ASSIGN(*response,
+                  co_await channel->Call<Response>(path, request, deadline - world_.Now()));
     co_return Ok();
   }
 
@@ -232,7 +222,7 @@ class EtcdClient final : public KvClient {
   Task<Result<Operation>> One(Operation op, std::string path, Request request, Response response,
                               Instant deadline) {
     Fill(op.success[0], request);
-    COT_CO_TRY(co_await Call(std::move(path), request.SerializeAsString(), &response, deadline));
+    COT_CO_TRY(co_await Call(std::move(path), std::move(request), &response, deadline));
     TakeAnswer(response, op.success[0]);
     op.revision = response.header().revision();
     op.succeeded = true;
@@ -264,8 +254,7 @@ class EtcdClient final : public KvClient {
     for (const Step& step : op.success) Fill(step, *request.add_success());
     for (const Step& step : op.failure) Fill(step, *request.add_failure());
     etcdserverpb::TxnResponse response;
-    COT_CO_TRY(
-        co_await Call("/etcdserverpb.KV/Txn", request.SerializeAsString(), &response, deadline));
+    COT_CO_TRY(co_await Call("/etcdserverpb.KV/Txn", std::move(request), &response, deadline));
     op.succeeded = response.succeeded();
     op.revision = response.header().revision();
     std::vector<Step>& taken = op.succeeded ? op.success : op.failure;
@@ -300,7 +289,8 @@ class EtcdClient final : public KvClient {
 
   runtime::World& world_;
   const runtime::Address endpoint_;
-  std::shared_ptr<net::GrpcChannel> channel_;
+  std::string token_;  // stays empty, because it does not log in
+  std::shared_ptr<verify::EtcdClient> channel_;
 };
 
 }  // namespace

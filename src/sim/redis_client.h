@@ -8,17 +8,11 @@
 #include "base/status.h"
 #include "runtime/network.h"
 #include "runtime/world.h"
+#include "verify/protocols/redis_client.h"
 
 namespace coterie::sim {
 
-/// One RESP2 reply.
-struct RedisReply {
-  enum class Kind : std::uint8_t { kSimple, kError, kInteger, kBulk, kNull, kArray };
-  Kind kind = Kind::kNull;
-  std::string text;  ///< of a simple string, an error or a bulk string
-  std::int64_t integer = 0;
-  std::vector<RedisReply> items;
-};
+using verify::RedisReply;
 
 /// A Redis client of one endpoint, for simulation: connects when first used, and again after a
 /// connection was lost; one command at a time.
@@ -38,8 +32,7 @@ class RedisClient {
   runtime::World& world_;
   const runtime::Address endpoint_;
   const std::uint32_t database_;
-  std::unique_ptr<runtime::Stream> stream_;
-  std::string buffer_;
+  std::unique_ptr<verify::RedisClient> connection_;
 };
 
 }  // namespace coterie::sim

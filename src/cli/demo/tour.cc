@@ -74,7 +74,7 @@ class Tour {
                                              ? verify::RedisCommand{"GET", kTourKey}
                                              : verify::RedisCommand{"SET", kTourKey, value};
     COT_ASSIGN(const verify::RedisReply reply, BlockOn(world, client->Call(command)));
-    return reply.type == verify::RedisReply::Type::kNull ? "(nil)" : reply.text;
+    return reply.kind == verify::RedisReply::Kind::kNull ? "(nil)" : reply.text;
   }
 
   /// Repeats a request while the cluster elects or replicates, and shows the last response.

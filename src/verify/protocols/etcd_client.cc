@@ -43,8 +43,11 @@ Task<Result<std::unique_ptr<EtcdClient>>> EtcdClient::Connect(const Target* targ
 }
 
 EtcdClient::EtcdClient(runtime::World& world, std::unique_ptr<runtime::Stream> stream,
-                       std::string authority, std::string& token)
-    : world_(world), token_(token), channel_(world, std::move(stream), std::move(authority)) {
+                       std::string authority, std::string& token, FailureOf failure)
+    : world_(world),
+      token_(token),
+      failure_(failure),
+      channel_(world, std::move(stream), std::move(authority)) {
   channel_.SetAnswerBytesMax(kEtcdResponseBytesMax);
 }
 
@@ -68,7 +71,7 @@ std::unique_ptr<net::GrpcClientStream> EtcdClient::Open(std::string path) {
 Result<std::string> EtcdClient::ToResult(net::GrpcReply reply) {
   if (reply) return std::move(*reply);
   if (reply.error().message.contains("invalid auth token")) token_.clear();
-  return EtcdFailure(reply.error());
+  return failure_(reply.error());
 }
 
 Task<Result<std::string>> EtcdClient::Unary(std::string_view path, std::string request,

@@ -13,17 +13,21 @@ namespace coterie::verify {
 /// The error for a status of etcd. A lease that does not exist is kLeaseNotFound.
 std::unexpected<Error> EtcdFailure(const net::GrpcStatus& status);
 
-/// A gRPC connection to one endpoint of etcd's API. A node without a leader refuses its calls at
-/// once.
+/// A gRPC connection to one endpoint of etcd's API.
 class EtcdClient {
  public:
+  using FailureOf = std::unexpected<Error> (*)(const net::GrpcStatus& status);
+
   /// Logs in if the target has a user and `*token` is empty. All connections of a workload share
   /// the token, which is cleared when the server no longer accepts it. Both arguments outlive it.
+  /// A node without a leader refuses the calls of such a connection at once.
   static Task<Result<std::unique_ptr<EtcdClient>>> Connect(const Target* target,
                                                            std::size_t endpoint,
                                                            std::string* token);
   EtcdClient(runtime::World& world, std::unique_ptr<runtime::Stream> stream, std::string authority,
-             std::string& token);
+             std::string& token, FailureOf failure = EtcdFailure);
+
+  bool alive() const { return channel_.alive(); }
 
   /// `path` is static.
   template <class Response, class Request>
@@ -55,6 +59,7 @@ class EtcdClient {
 
   runtime::World& world_;
   std::string& token_;
+  const FailureOf failure_;
   net::Http2ClientChannel channel_;
 };
 

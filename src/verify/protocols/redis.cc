@@ -52,31 +52,31 @@ RedisCommand RedisWriteCommand(RedisType type, const std::string& key, const che
 
 /// Returns false if the reply has the wrong type.
 bool StoreRedisWrite(RedisType type, const RedisReply& reply, check::Action& write) {
-  using enum RedisReply::Type;
+  using enum RedisReply::Kind;
   if (write.f == "cas") {
-    write.position = reply.type == kStatus ? 1 : 0;
-    return reply.type == kStatus || reply.type == kNull;
+    write.position = reply.kind == kSimple ? 1 : 0;
+    return reply.kind == kSimple || reply.kind == kNull;
   }
-  if (type == RedisType::kConditional) return reply.type == kString || reply.type == kNull;
+  if (type == RedisType::kConditional) return reply.kind == kBulk || reply.kind == kNull;
   const bool counts =
       type == RedisType::kSet || type == RedisType::kFieldSet || type == RedisType::kCounter;
-  return reply.type == (counts ? kInteger : kStatus);
+  return reply.kind == (counts ? kInteger : kSimple);
 }
 
 /// Returns false if the reply has the wrong type.
 bool StoreRedisRead(RedisType type, const RedisReply& reply, check::Action& read) {
   using enum RedisType;
   if (type == kRegister || type == kConditional || type == kCounter) {
-    if (reply.type == RedisReply::Type::kString) read.value = reply.number();
-    return read.value || reply.type == RedisReply::Type::kNull;
+    if (reply.kind == RedisReply::Kind::kBulk) read.value = reply.number();
+    return read.value || reply.kind == RedisReply::Kind::kNull;
   }
   // The reply to SIBLINGS is "context", the context, "values" and the values.
   const bool siblings = type == kSiblingRegister || type == kSiblingSet;
-  if (siblings && reply.elements.size() != 4) return false;
-  const RedisReply& list = siblings ? reply.elements[3] : reply;
-  if (list.type != RedisReply::Type::kArray) return false;
-  for (const RedisReply& element : list.elements)
-    read.values.push_back(element.type == RedisReply::Type::kNull ? 0 : element.number());
+  if (siblings && reply.items.size() != 4) return false;
+  const RedisReply& list = siblings ? reply.items[3] : reply;
+  if (list.kind != RedisReply::Kind::kArray) return false;
+  for (const RedisReply& element : list.items)
+    read.values.push_back(element.kind == RedisReply::Kind::kNull ? 0 : element.number());
   if (type == kPair) {
     if (read.values.size() != 2) return false;
     if (read.values[0] != 0) read.value = read.values[0];

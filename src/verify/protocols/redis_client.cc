@@ -1,6 +1,7 @@
 #include "verify/protocols/redis_client.h"
 
 #include <fmt/format.h>
+#include <charconv>
 #include <limits>
 #include "base/text.h"
 #include "runtime/sync.h"
@@ -14,6 +15,14 @@ constexpr int kRedisNestingMax = 8;
 
 std::unexpected<Error> NotRedisProtocol() {
   return FailUnknown(ErrorCode::kMalformed, "the reply is not in Redis's protocol");
+}
+
+Result<RedisReply> ParseRedisInteger(std::string digits) {
+  RedisReply reply{RedisReply::Kind::kInteger, std::move(digits)};
+  const char* const end = reply.text.data() + reply.text.size();
+  const auto parsed = std::from_chars(reply.text.data(), end, reply.integer);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return NotRedisProtocol();
+  return reply;
 }
 
 }  // namespace
@@ -59,27 +68,25 @@ Task<Result<RedisReply>> RedisClient::Call(RedisCommand command) {
   std::vector<RedisCommand> commands;
   commands.push_back(std::move(command));
   COT_CO_ASSIGN(std::vector<RedisReply> replies, co_await Pipeline(std::move(commands)));
-  if (replies[0].type == RedisReply::Type::kError) co_return RedisFailure(replies[0].text);
+  if (replies[0].kind == RedisReply::Kind::kError) co_return RedisFailure(replies[0].text);
   co_return std::move(replies[0]);
 }
 
 Task<Result<std::vector<RedisReply>>> RedisClient::Pipeline(std::vector<RedisCommand> commands) {
-  std::string request;
-  for (const RedisCommand& command : commands)
-    cli::AppendRespCommand(request, std::vector<std::string_view>(command.begin(), command.end()));
-  auto replies = co_await runtime::WithDeadline(world_.executor(),
-                                                Exchange(std::move(request), commands.size()),
+  auto replies = co_await runtime::WithDeadline(world_.executor(), Exchange(std::move(commands)),
                                                 world_.Now() + kRequestTimeout);
   if (!replies) co_return FailUnknown(ErrorCode::kTimedOut, "there was no reply in time");
   co_return std::move(*replies);
 }
 
-Task<Result<std::vector<RedisReply>>> RedisClient::Exchange(std::string request,
-                                                            std::size_t count) {
+Task<Result<std::vector<RedisReply>>> RedisClient::Exchange(std::vector<RedisCommand> commands) {
+  std::string request;
+  for (const RedisCommand& command : commands)
+    cli::AppendRespCommand(request, std::vector<std::string_view>(command.begin(), command.end()));
   connection_.input.erase(0, std::exchange(parsed_, 0));
   const Status sent = co_await connection_.stream->Write(std::move(request));
   if (!sent) co_return FailUnknown(sent.error().code, "the connection was closed");
-  std::vector<RedisReply> replies(count);
+  std::vector<RedisReply> replies(commands.size());
   for (RedisReply& reply : replies) {
     COT_CO_ASSIGN(reply, co_await ReadReply(0));
   }
@@ -95,15 +102,15 @@ Task<Status> RedisClient::Receive() {
 }
 
 Task<Result<RedisReply>> RedisClient::ReadReply(int depth) {
-  using enum RedisReply::Type;
+  using enum RedisReply::Kind;
   const std::string& input = connection_.input;
   while (input.find("\r\n", parsed_) == std::string::npos) COT_CO_TRY(co_await Receive());
   const std::string line = input.substr(parsed_, input.find("\r\n", parsed_) - parsed_);
   parsed_ += line.size() + 2;
   if (line == "$-1" || line == "*-1") co_return RedisReply{};
-  if (line.starts_with('+')) co_return RedisReply{kStatus, line.substr(1)};
+  if (line.starts_with('+')) co_return RedisReply{kSimple, line.substr(1)};
   if (line.starts_with('-')) co_return RedisReply{kError, line.substr(1)};
-  if (line.starts_with(':')) co_return RedisReply{kInteger, line.substr(1)};
+  if (line.starts_with(':')) co_return ParseRedisInteger(line.substr(1));
   if (!line.starts_with('$') && !line.starts_with('*')) co_return NotRedisProtocol();
   const std::optional<std::uint64_t> size = text::ParseUnsigned(std::string_view(line).substr(1));
   if (!size || *size > kRedisResponseBytesMax || depth > kRedisNestingMax)
@@ -112,12 +119,12 @@ Task<Result<RedisReply>> RedisClient::ReadReply(int depth) {
     while (input.size() < parsed_ + *size + 2) COT_CO_TRY(co_await Receive());
     if (input.compare(parsed_ + *size, 2, "\r\n") != 0) co_return NotRedisProtocol();
     parsed_ += *size + 2;
-    co_return RedisReply{kString, input.substr(parsed_ - *size - 2, *size)};
+    co_return RedisReply{kBulk, input.substr(parsed_ - *size - 2, *size)};
   }
   RedisReply array{kArray};
-  while (array.elements.size() < *size) {
+  while (array.items.size() < *size) {
     COT_CO_ASSIGN(RedisReply element, co_await ReadReply(depth + 1));
-    array.elements.push_back(std::move(element));
+    array.items.push_back(std::move(element));
   }
   co_return array;
 }

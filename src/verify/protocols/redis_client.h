@@ -16,10 +16,11 @@ using RedisCommand = std::vector<std::string>;
 
 /// A value of RESP2.
 struct RedisReply {
-  enum class Type : std::uint8_t { kNull, kStatus, kError, kInteger, kString, kArray };
-  Type type = Type::kNull;
+  enum class Kind : std::uint8_t { kNull, kSimple, kError, kInteger, kBulk, kArray };
+  Kind kind = Kind::kNull;
   std::string text{};  ///< of all but arrays and null
-  std::vector<RedisReply> elements{};
+  std::int64_t integer = 0;
+  std::vector<RedisReply> items{};
 
   /// The text as a number that is not negative; otherwise check::kForeignValue.
   std::int64_t number() const;
@@ -46,9 +47,10 @@ class RedisClient {
   /// Sends all commands at once, and returns one reply for each, error replies included, within
   /// kRequestTimeout. The outcome of its errors is unknown.
   Task<Result<std::vector<RedisReply>>> Pipeline(std::vector<RedisCommand> commands);
+  /// The same without a timeout.
+  Task<Result<std::vector<RedisReply>>> Exchange(std::vector<RedisCommand> commands);
 
  private:
-  Task<Result<std::vector<RedisReply>>> Exchange(std::string request, std::size_t count);
   Task<Result<RedisReply>> ReadReply(int depth);
   Task<Status> Receive();
 

@@ -22,11 +22,11 @@ bool IsListRead(const check::Action& action) { return action.f == "read"; }
 
 /// Stores the result of an LRANGE, or checks that of an RPUSH.
 Status TakeListReply(const RedisReply& reply, check::Action* action) {
-  using enum RedisReply::Type;
-  if (reply.type == kError) return RedisFailure(reply.text);
-  if (reply.type != (IsListRead(*action) ? kArray : kInteger))
+  using enum RedisReply::Kind;
+  if (reply.kind == kError) return RedisFailure(reply.text);
+  if (reply.kind != (IsListRead(*action) ? kArray : kInteger))
     return FailUnknown(ErrorCode::kMalformed, "The reply to a list command has the wrong type.");
-  for (const RedisReply& element : reply.elements) action->values.push_back(element.number());
+  for (const RedisReply& element : reply.items) action->values.push_back(element.number());
   return Ok();
 }
 
@@ -54,11 +54,11 @@ class MultiConnection final : public Connection {
     const Result<std::vector<RedisReply>> replies = co_await client_->Pipeline(std::move(commands));
     if (aborts) {
       if (!replies) co_return Fail(replies.error().code, replies.error().message);
-      call->rejected = replies->back().type == RedisReply::Type::kStatus;
+      call->rejected = replies->back().kind == RedisReply::Kind::kSimple;
       co_return Fail(ErrorCode::kCancelled, "The client discarded the transaction.");
     }
     if (!replies) co_return std::unexpected(replies.error());
-    if (watched > 0 && replies->back().type == RedisReply::Type::kNull) {
+    if (watched > 0 && replies->back().kind == RedisReply::Kind::kNull) {
       call->rejected = true;
       co_return Fail(ErrorCode::kContended, "A watched key changed.");
     }
@@ -77,7 +77,7 @@ class MultiConnection final : public Connection {
     commands.push_back({"MULTI"});
     COT_CO_ASSIGN(const auto replies, co_await client_->Pipeline(std::move(commands)));
     for (const RedisReply& reply : replies) {
-      if (reply.type == RedisReply::Type::kError) co_return RedisFailure(reply.text);
+      if (reply.kind == RedisReply::Kind::kError) co_return RedisFailure(reply.text);
     }
     for (std::size_t i = 0; i < watched.size(); ++i)
       COT_CO_TRY(TakeListReply(replies[i + 1], &watched[i]));
@@ -87,18 +87,18 @@ class MultiConnection final : public Connection {
   static Status TakeResults(const std::vector<RedisReply>& replies,
                             std::span<check::Action> actions) {
     const RedisReply& executed = replies.back();
-    if (executed.type == RedisReply::Type::kError) {
+    if (executed.kind == RedisReply::Kind::kError) {
       // After EXECABORT, the first error has the cause.
       Error error = RedisFailure(executed.text).error();
-      const auto cause = std::ranges::find(replies, RedisReply::Type::kError, &RedisReply::type);
+      const auto cause = std::ranges::find(replies, RedisReply::Kind::kError, &RedisReply::kind);
       error.code = RedisFailure(cause->text).error().code;
       error.message = cause->text;
       return std::unexpected(std::move(error));
     }
-    if (executed.elements.size() != actions.size())
+    if (executed.items.size() != actions.size())
       return FailUnknown(ErrorCode::kMalformed, "EXEC did not return a result for each command.");
     for (std::size_t i = 0; i < actions.size(); ++i) {
-      const Status taken = TakeListReply(executed.elements[i], &actions[i]);
+      const Status taken = TakeListReply(executed.items[i], &actions[i]);
       if (!taken) return FailUnknown(taken.error().code, taken.error().message);
     }
     return Ok();
