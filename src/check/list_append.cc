@@ -26,6 +26,7 @@ std::vector<std::vector<ActionRef>> ListUsesByKey(ListEvidence& evidence) {
     const Call& call = evidence.trace[n];
     for (std::uint32_t i = 0; i < call.actions.size(); ++i) {
       const Action& action = call.actions[i];
+      if (action.f == kMigrate) continue;
       if (!call.ok() && (action.f == "read" || action.f == "abort")) continue;
       if (action.f != "read" && (action.f != "append" || !action.value)) {
         evidence.findings.undecided =
@@ -107,6 +108,7 @@ std::string_view CommonNameOfCycle(std::string_view kind) {
       {"G1c", "circular information flow"},
       {"G-single", "read skew or a lost update"},
       {"G-nonadjacent", "a long fork"},
+      {"fractured", "a statement did not read one snapshot"},
       {"G2", "write skew"}};
   const auto found = names.find(kind);
   return found == names.end() ? "an order against real time" : found->second;
@@ -143,6 +145,30 @@ void ReportCycles(const std::vector<Dependencies::Cycle>& cycles, Level level,
       fmt::join(allowed, " and "));
 }
 
+/// A snapshot follows the commits that it has and precedes those that it lacks, so it is in no
+/// cycle.
+void FindFracturedSnapshots(ListEvidence& evidence, const Expired& expired) {
+  if (!evidence.commit_order) return;
+  auto cycles = evidence.commit_order->FindCycles(expired);
+  if (!cycles) {
+    evidence.findings.undecided = kListTimeIsUp;
+    return;
+  }
+  const std::size_t calls = evidence.trace.size();
+  for (Dependencies::Cycle& cycle : *cycles) {
+    if (cycle.kind == "G0") continue;  // it has no snapshot, and the other graph has it too
+    cycle.kind = "fractured";
+    for (Dependencies::Step& step : cycle.steps) {
+      for (ActionRef* const end : {&step.from, &step.to}) {
+        if (end->call >= calls) end->call = evidence.snapshots[end->call - calls].first;
+      }
+    }
+    Anomaly anomaly = CycleAnomaly(evidence, cycle);
+    std::erase_if(anomaly.edges, [](const Anomaly::Edge& edge) { return edge.from == edge.to; });
+    evidence.Add(std::move(anomaly));
+  }
+}
+
 std::optional<ListAppendRules> ParseListLevel(std::string_view level) {
   constexpr std::string_view kFresh = "+no-stale-reads";
   if (level == "strict-serializable") return ListAppendRules{.real_time = RealTime::kStrict};
@@ -176,6 +202,7 @@ Findings CheckLists(const Trace& trace, const ListAppendRules& rules, const Expi
     ListVersions::Check(uses, rules, &evidence);
   }
   FindPartlyLostTransactions(evidence);
+  FindFracturedSnapshots(evidence, expired);
   if (rules.real_time == RealTime::kStrict && rules.level == Level::kSerializable)
     AddRealTimeDependencies(evidence);
   if (const auto cycles = evidence.graph.FindCycles(expired)) {

@@ -9,8 +9,11 @@
 
 // Transactions on lists [Elle §4.1]. Each key holds a list, at first an empty one. A call is a
 // transaction with these actions:
-//   "append"  adds `value` to the end of `key`. No value is appended to a key twice.
-//   "read"    returns all of `key` in `values`.
+//   "append"  adds `value` to the end of `key`. No value is appended to a key twice. If the reply
+//             has the list's new length, `position` is that.
+//   "read"    returns all of `key` in `values`. Reads of a call that have the same `position` must
+//             see one snapshot at every level, as those of one SQL statement do.
+//   "migrate" changes the schema by the method that `key` names, and keeps all lists.
 //   "abort"   rolls the transaction back, so the call fails.
 //
 // A read shows the order of the appends before it, so the dependency graph is known and the result
@@ -21,9 +24,13 @@
 //   incompatible-order  neither of two reads is a prefix of the other
 //   internal            a read contradicts the transaction's own actions
 //   stale               a read lacks an element that was acknowledged before it began
+//   fractured           no order of the commits has a state with all that a snapshot read
+//   wrong-reply         an append returned a length that is not its place in the list
 //   G1a, G1b            a read of an aborted transaction, or of an intermediate state
 //   G0, G1c, G-single, G-nonadjacent, G2: cycles (dependencies.h)
 namespace coterie::check {
+
+inline constexpr std::string_view kMigrate = "migrate";
 
 enum class RealTime : std::uint8_t {
   kIgnored,

@@ -65,6 +65,41 @@ TEST(ListAppend, ExplainsEachEdgeOfACycle) {
   EXPECT_TRUE(weaker.allowed.contains("G2 (write skew)")) << weaker.allowed;
 }
 
+TEST(ListAppend, AStatementReadsOneSnapshot) {
+  const auto kinds = [](std::vector<std::vector<Action>> transactions,
+                        std::int64_t last_snapshot = 1) {
+    for (std::vector<Action>& actions : transactions) {
+      for (Action& action : actions) {
+        if (action.f == "read") action.position = &action == &actions.back() ? last_snapshot : 1;
+      }
+    }
+    return ListAnomalies(ListTrace(std::move(transactions)), "read-committed");
+  };
+  const ListKinds fractured{"fractured"};
+  const std::vector both{Appends("x", 1), Appends("y", 2)};
+  EXPECT_EQ(kinds({both, {Reads("x", {}), Reads("y", {})}, {Reads("x", {1}), Reads("y", {2})}}),
+            ListKinds{});
+  EXPECT_EQ(kinds({both, {Reads("x", {}), Reads("y", {2})}}), fractured);
+  EXPECT_EQ(kinds({both, {Reads("x", {}), Reads("y", {2})}}, 2), ListKinds{}) << "two statements";
+  EXPECT_EQ(kinds({both, {Appends("x", 3), Reads("x", {1, 3}), Reads("y", {2})}}), ListKinds{});
+  EXPECT_EQ(kinds({both, {Appends("x", 3), Reads("x", {1, 3}), Reads("y", {})}}), fractured);
+  EXPECT_EQ(kinds({both,
+                   {Appends("y", 3), Appends("z", 4)},
+                   {Reads("y", {2, 3})},
+                   {Reads("x", {}), Reads("z", {4})}}),
+            fractured)
+      << "a commit without the one that it overwrote";
+}
+
+TEST(ListAppend, AnAppendReturnsItsPosition) {
+  Trace trace =
+      ListTrace({{Appends("x", 5)}, {{.f = "migrate"}}, {Appends("x", 6)}, {Reads("x", {5, 6})}});
+  trace[2].actions[0].position = 2;
+  EXPECT_EQ(ListFindings(trace).answer(), Answer::kOk);
+  trace[2].actions[0].position = 1;
+  EXPECT_EQ(ListAnomalies(trace), ListKinds{"wrong-reply"});
+}
+
 TEST(ListAppend, EachLevelForbidsItsOwnAnomalies) {
   const Trace long_fork = ListTrace({{Appends("x", 1)},
                                      {Appends("y", 2)},

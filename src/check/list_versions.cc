@@ -7,6 +7,17 @@
 
 namespace coterie::check {
 
+ListEvidence::ListEvidence(const Trace& calls) : trace(calls), graph(calls.size()) {
+  for (std::uint32_t call = 0; call < calls.size(); ++call) {
+    for (const Action& action : calls[call].actions) {
+      if (action.f == "read" && action.position) snapshots.emplace_back(call, *action.position);
+    }
+  }
+  std::ranges::sort(snapshots);
+  snapshots.erase(std::ranges::unique(snapshots).begin(), snapshots.end());
+  if (!snapshots.empty()) commit_order.emplace(calls.size() + snapshots.size());
+}
+
 void ListEvidence::Add(Anomaly anomaly) {
   constexpr std::ptrdiff_t kPerKindMax = 2;
   if (std::ranges::count(findings.anomalies, anomaly.kind, &Anomaly::kind) < kPerKindMax)
@@ -104,6 +115,7 @@ void ListVersions::CheckReads() {
     return;
   }
   InferOrder(longest);
+  CheckLengths(longest);
   const bool strict = rules_.real_time == RealTime::kStrict && rules_.level == Level::kSerializable;
   if (rules_.real_time != RealTime::kIgnored && !strict) CheckRealTime();
   AddDependencies();
@@ -275,11 +287,24 @@ void ListVersions::CheckRealTime() {
   }
 }
 
+void ListVersions::CheckLengths(const Read& longest) {
+  for (std::int64_t length = 0; const std::int64_t element : longest.list) {
+    const ActionRef append = AppendOf(element).at;
+    ++length;
+    const std::int64_t replied = evidence_.At(append).position.value_or(length);
+    if (replied == length || !CallOf(append).ok()) continue;
+    evidence_.Add(
+        kWrongReply, append, "contradicts", longest.at,
+        fmt::format("#{} appended {} to {} and got the length {}, but #{} read it at position {}.",
+                    append.call, element, key_, replied, longest.at.call, length));
+    return;
+  }
+}
+
 // A call of unknown outcome whose elements were never read gets no outgoing edge, so it is in no
 // cycle, and it does not matter whether it committed.
-void ListVersions::AddDependencies() {
+ActionRef ListVersions::AddWriteOrder(Dependencies& graph) const {
   using enum Dependency;
-  Dependencies& graph = evidence_.graph;
   for (std::size_t i = 1; i < order_.size(); ++i)
     graph.Add(order_[i - 1]->at, order_[i]->at, kWrite);
   const ActionRef unread = unread_.empty() ? ActionRef{} : graph.AddJunction();
@@ -287,13 +312,32 @@ void ListVersions::AddDependencies() {
     if (!order_.empty()) graph.Add(order_.back()->at, append->at, kWrite);
     graph.Add(unread, append->at, kMiss);
   }
-  for (const Read& read : reads_) {
-    if (read.others > 0) graph.Add(order_[read.others - 1]->at, read.at, kRead);
-    if (read.others < order_.size()) {
-      graph.Add(read.at, order_[read.others]->at, kMiss);
-    } else if (!unread_.empty() && !read.own) {
-      graph.Add(read.at, unread, kMiss);
-    }
+  return unread;
+}
+
+void ListVersions::AddReadOrder(Dependencies& graph, const Read& read, ActionRef unread) const {
+  using enum Dependency;
+  if (read.others > 0) graph.Add(order_[read.others - 1]->at, read.at, kRead);
+  if (read.others < order_.size()) {
+    graph.Add(read.at, order_[read.others]->at, kMiss);
+  } else if (!unread_.empty() && !read.own) {
+    graph.Add(read.at, unread, kMiss);
+  }
+}
+
+void ListVersions::AddDependencies() {
+  ActionRef unread = AddWriteOrder(evidence_.graph);
+  for (const Read& read : reads_) AddReadOrder(evidence_.graph, read, unread);
+  if (!evidence_.commit_order) return;
+  unread = AddWriteOrder(*evidence_.commit_order);
+  for (Read read : reads_) {
+    const std::optional<std::int64_t> position = evidence_.At(read.at).position;
+    if (!position) continue;
+    const auto snapshot = std::ranges::lower_bound(evidence_.snapshots,
+                                                   ListEvidence::Snapshot(read.at.call, *position));
+    read.at.call = static_cast<std::uint32_t>(std::ssize(evidence_.trace) +
+                                              (snapshot - evidence_.snapshots.begin()));
+    AddReadOrder(*evidence_.commit_order, read, unread);
   }
 }
 

@@ -16,7 +16,10 @@ namespace coterie::check {
 
 /// What the checks of all keys share.
 struct ListEvidence {
-  explicit ListEvidence(const Trace& calls) : trace(calls), graph(calls.size()) {}
+  /// A call, and the `position` that some of its reads share.
+  using Snapshot = std::pair<std::uint32_t, std::int64_t>;
+
+  explicit ListEvidence(const Trace& calls);
 
   const Action& At(ActionRef ref) const { return trace[ref.call].actions[ref.action]; }
   /// Keeps only a few of each kind, so that one kind does not hide the others.
@@ -27,6 +30,10 @@ struct ListEvidence {
 
   const Trace& trace;
   Dependencies graph;
+  std::vector<Snapshot> snapshots{};  ///< sorted
+  /// The order of the commits, and of each snapshot among them. The nodes of the snapshots follow
+  /// those of the calls. It exists only if there are snapshots.
+  std::optional<Dependencies> commit_order{};
   Findings findings{};
   std::size_t keys_without_final_read = 0;
   /// Appends of unknown outcome, each with the final read that lacks it.
@@ -76,6 +83,10 @@ class ListVersions {
   void ReportDisagreement(const Read& one, const Read& other);
   void InferOrder(const Read& longest);
   void CheckRealTime();
+  void CheckLengths(const Read& longest);
+  /// Returns the junction that precedes the appends which no read has.
+  ActionRef AddWriteOrder(Dependencies& graph) const;
+  void AddReadOrder(Dependencies& graph, const Read& read, ActionRef unread) const;
   void AddDependencies();
 
   const std::string& key_;

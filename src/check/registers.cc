@@ -40,6 +40,9 @@ std::optional<Operation> RegisterCallAsOperation(const Call& call) {
     }
   } else if (action.f != "write") {
     return std::nullopt;
+  } else if (call.ok() && action.position) {
+    step.prev_kv = true;
+    if (*action.position != 0) step.seen = {{action.key, std::to_string(*action.position)}};
   }
   return operation;
 }
@@ -100,6 +103,28 @@ class ConvergenceChecker {
         swap.key, ValueOf(other->second), ValueOf(call));
     findings_.Add(
         {"lost", text, {other->second, call}, {{other->second, call, "ignored by", text}}});
+  }
+
+  /// A History shows a refused creation as a failure, so its checkers do not judge that reply.
+  void CheckRefusedCreations(const std::vector<std::size_t>& calls) {
+    const auto first_write = std::ranges::find_if(calls, [this](std::size_t index) {
+      const Call& call = trace_[index];
+      return WroteRegister(call) ||
+             (call.outcome == Call::Outcome::kUnknown && call.actions[0].f != "read");
+    });
+    const std::int64_t empty_until_ns =
+        first_write == calls.end() ? kNever : trace_[*first_write].invoke_ns;
+    for (const std::size_t index : calls) {
+      const Call& call = trace_[index];
+      const Action& swap = call.actions[0];
+      if (!call.ok() || swap.f != "cas" || !swap.values.empty() || call.return_ns >= empty_until_ns)
+        continue;
+      findings_.Add({kWrongReply,
+                     fmt::format("{} refused to create {}, although no client had written it.",
+                                 call.endpoint, swap.key),
+                     {index}});
+      return;
+    }
   }
 
   void CheckAtomicity() {
@@ -202,6 +227,7 @@ Findings CheckRegisterConvergence(const Trace& trace, Visibility visibility) {
     checker.CheckFinalReads(finals.Of(key, findings),
                             visibility.level == Visibility::Level::kLossy);
     if (visibility.level == Visibility::Level::kRegular) checker.CheckFreshness();
+    checker.CheckRefusedCreations(calls);
     checker.CheckAtomicity();
     checker.CountWrites(observed, acknowledged);
   }

@@ -23,6 +23,19 @@ std::vector<std::int64_t> IncrementsIn(std::int64_t sum) {
   return increments;
 }
 
+bool IsAnsweredRemoval(const Call& call) { return call.ok() && call.actions[0].f == "remove"; }
+bool RemovedNothing(const Call& call) {
+  return IsAnsweredRemoval(call) && call.actions[0].position == 0;
+}
+
+/// A weak level allows each removal to miss its element, but a run in which all do is no evidence.
+void RequireEffectiveRemovals(const Trace& trace, Findings& findings) {
+  constexpr std::ptrdiff_t kMissesMin = 10;
+  const std::ptrdiff_t misses = std::ranges::count_if(trace, RemovedNothing);
+  if (misses >= kMissesMin && misses == std::ranges::count_if(trace, IsAnsweredRemoval))
+    findings.undecided = fmt::format("None of {} removals found its element.", misses);
+}
+
 /// Checks the calls of one key.
 class SetChecker {
  public:
@@ -42,10 +55,14 @@ class SetChecker {
     if (action.f == "add") {
       const bool fits = !counter_ || (*action.value < CounterIncrement(kCounterIncrementsMax) &&
                                       IncrementsIn(*action.value).size() == 1);
+      if (counter_ && trace_[call].ok() && action.position)
+        reads_[call] = IncrementsIn(*action.position);
       return fits && elements_.try_emplace(*action.value, Element{.add = call}).second;
     }
     const auto found = elements_.find(*action.value);
-    if (counter_ || action.f != "remove" || found == elements_.end()) return false;
+    if (counter_ || found == elements_.end()) return false;
+    if (trace_[call].ok() && action.position) lookups_.push_back(call);
+    if (action.f != "remove") return action.f.starts_with("update");
     if (trace_[call].outcome == Call::Outcome::kFailed) return true;
     const Call& add = trace_[found->second.add];
     return add.ok() && add.return_ns <= trace_[call].invoke_ns &&
@@ -63,8 +80,10 @@ class SetChecker {
     std::ranges::sort(by_session);
     for (const auto& [process, read] : by_session) {
       if (expired()) return false;
-      CheckFreshness(read);
+      if (IsRead(read) || visibility_.level <= Visibility::Level::kRegular) CheckFreshness(read);
     }
+    for (const std::size_t call : lookups_) CheckLookup(call);
+    if (visibility_.level == Visibility::Level::kLinearizable) CheckOrderOfSums();
     return true;
   }
 
@@ -84,6 +103,18 @@ class SetChecker {
     bool reported = false;
   };
 
+  bool IsRead(std::size_t call) const { return trace_[call].actions[0].f == "read"; }
+
+  /// A replica that lacks the element may still record its removal, so the effect is unknown.
+  bool IsAcknowledged(std::size_t call) const {
+    return trace_[call].ok() && !RemovedNothing(trace_[call]);
+  }
+
+  std::string ReaderOf(std::size_t call) const {
+    return fmt::format("{} at {}", IsRead(call) ? "A read" : "The reply to an increment",
+                       trace_[call].endpoint);
+  }
+
   bool Has(std::size_t read, std::int64_t value) const {
     return std::ranges::binary_search(reads_.at(read), value);
   }
@@ -96,6 +127,10 @@ class SetChecker {
   /// Reports each element once, because every later read repeats its anomaly.
   void Report(Element& element, std::string kind, Anomaly::Edge edge) {
     if (std::exchange(element.reported, true)) return;
+    if (edge.from == edge.to) {
+      findings_.Add({std::move(kind), std::move(edge.reason), {edge.to}});
+      return;
+    }
     std::vector<std::size_t> calls{edge.from, edge.to};
     if (edge.from != element.add) calls.insert(calls.begin(), element.add);
     findings_.Add({std::move(kind), edge.reason, std::move(calls), {edge}});
@@ -108,7 +143,7 @@ class SetChecker {
       if (found == elements_.end()) {
         if (std::exchange(has_phantom_, true)) continue;
         findings_.Add({"phantom",
-                       fmt::format("A read at {} has {}, which no client added.", call.endpoint,
+                       fmt::format("{} has {}, which no client added.", ReaderOf(read),
                                    Name(values[i], read)),
                        {read}});
         continue;
@@ -118,7 +153,7 @@ class SetChecker {
       const auto report = [&](const char* kind, const char* label, std::string_view how) {
         Report(element, kind,
                {element.add, read, label,
-                fmt::format("A read at {} has {} {}.", call.endpoint, Name(values[i], read), how)});
+                fmt::format("{} has {} {}.", ReaderOf(read), Name(values[i], read), how)});
       };
       if (add.outcome == Call::Outcome::kFailed) {
         report("phantom", "read by", "although its addition failed");
@@ -127,6 +162,7 @@ class SetChecker {
       } else if (i > 0 && values[i - 1] == values[i]) {
         report("duplicate", "twice in", "more than once");
       }
+      if (read == element.add) continue;
       if (!element.first_read || call.return_ns < trace_[*element.first_read].return_ns)
         element.first_read = read;
     }
@@ -147,7 +183,7 @@ class SetChecker {
                             trace_[with].endpoint, Name(value, first), trace_[without].endpoint)});
       }
       const std::size_t update = element.remove.value_or(element.add);
-      if (visibility_.level == Visibility::Level::kLossy || !trace_[update].ok() ||
+      if (visibility_.level == Visibility::Level::kLossy || !IsAcknowledged(update) ||
           present != element.remove.has_value())
         continue;
       Report(element, "lost",
@@ -160,7 +196,7 @@ class SetChecker {
 
   /// Whether the level requires `read` to reflect what `earlier` did or saw.
   bool MustReflect(std::size_t read, std::optional<std::size_t> earlier) const {
-    if (!earlier || !trace_[*earlier].ok()) return false;
+    if (!earlier || !IsAcknowledged(*earlier)) return false;
     if (visibility_.level == Visibility::Level::kSession)
       return *earlier < read && trace_[*earlier].process == trace_[read].process;
     return trace_[*earlier].return_ns < trace_[read].invoke_ns - visibility_.age_ns;
@@ -169,7 +205,8 @@ class SetChecker {
   /// The call that `read` contradicts by lacking the element.
   std::optional<std::size_t> ProofOfPresence(std::size_t read, const Element& element) const {
     using enum Visibility::Level;
-    if (element.remove && trace_[*element.remove].invoke_ns <= trace_[read].return_ns)
+    if (element.remove && element.remove != read &&
+        trace_[*element.remove].invoke_ns <= trace_[read].return_ns)
       return std::nullopt;
     if (MustReflect(read, element.add)) return element.add;
     if (visibility_.level == kLinearizable && MustReflect(read, element.first_read))
@@ -191,11 +228,54 @@ class SetChecker {
       const std::string_view event = *proof == element.add ? "added" : "read";
       Report(element, "stale",
              {*proof, read, present ? "still in" : "missing from",
-              fmt::format("A read at {} {} {}, which {} had {} before.", trace_[read].endpoint,
+              fmt::format("{} {} {}, which {} had {} before.", ReaderOf(read),
                           present ? "has" : "lacks", Name(value, read),
                           trace_[*proof].process == trace_[read].process ? "the same client"
                                                                          : "another client",
                           present ? std::string_view("removed") : event)});
+    }
+  }
+
+  /// A removal or an update must find its element exactly if a read would have to.
+  void CheckLookup(std::size_t call) {
+    const Action& action = trace_[call].actions[0];
+    Element& element = elements_.at(*action.value);
+    const bool found = action.position != 0;
+    if (visibility_.versions > 0 || (found && !MustReflect(call, element.remove))) return;
+    element.last_read.reset();
+    for (auto read = reads_.begin(); !found && read != reads_.lower_bound(call); ++read) {
+      if (trace_[read->first].process == trace_[call].process && Has(read->first, *action.value))
+        element.last_read = read->first;
+    }
+    const std::optional<std::size_t> proof =
+        found ? element.remove : ProofOfPresence(call, element);
+    if (!proof) return;
+    Report(element, kWrongReply,
+           {*proof, call, found ? "still found by" : "not found by",
+            fmt::format("{} at {} {} {}, although it {}.",
+                        action.f == "remove" ? "A removal" : "An update", trace_[call].endpoint,
+                        found ? "found" : "did not find", Name(*action.value, call),
+                        found ? "had been removed" : "was present")});
+  }
+
+  /// Of two increments, the later one returns all that the earlier one did, and itself in addition.
+  void CheckOrderOfSums() {
+    std::vector<std::pair<std::size_t, std::size_t>> by_size;
+    for (const auto& [call, values] : reads_) {
+      if (!IsRead(call)) by_size.emplace_back(values.size(), call);
+    }
+    std::ranges::sort(by_size);
+    for (std::size_t i = 1; i < by_size.size(); ++i) {
+      const std::size_t earlier = by_size[i - 1].second;
+      const std::size_t later = by_size[i].second;
+      const Action& add = trace_[later].actions[0];
+      if (std::ranges::includes(reads_.at(later), reads_.at(earlier)) && !Has(earlier, *add.value))
+        continue;
+      const std::string text = fmt::format(
+          "Two increments of {} returned {} and {}, which fits neither of their orders.", add.key,
+          *trace_[earlier].actions[0].position, *add.position);
+      findings_.Add({kWrongReply, text, {earlier, later}, {{earlier, later, "contradicts", text}}});
+      return;
     }
   }
 
@@ -205,6 +285,7 @@ class SetChecker {
   Findings& findings_;
   std::map<std::int64_t, Element> elements_;
   std::map<std::size_t, std::vector<std::int64_t>> reads_;  // the sorted elements of each
+  std::vector<std::size_t> lookups_;                        // removals and updates with a result
   bool has_phantom_ = false;
 };
 
@@ -234,6 +315,7 @@ Findings CheckSetsOrCounters(const Trace& trace, bool counter, Visibility visibi
     }
     checker.CountAdditions(observed, acknowledged);
   }
+  RequireEffectiveRemovals(trace, findings);
   RequireObservedUpdates(observed, acknowledged, findings);
   return findings;
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "check/linearizable.h"
 #include "check/registers.h"
 
 namespace coterie::check {
@@ -15,7 +16,8 @@ using VisibilityLevel = Visibility::Level;
 using Lines = std::vector<std::string>;
 
 /// Calls of one key, one after the other: "1 add 5" is client 1 at endpoint 1, "2 read 5 6" and
-/// "2 final 5" are reads, "add?" has an unknown outcome, and "add!" failed.
+/// "2 final 5" are reads, "add?" has an unknown outcome, and "add!" failed. A write's second
+/// number is its reply.
 Trace OneKeyTrace(const Lines& lines, bool sets) {
   Trace trace;
   for (const std::string& line : lines) {
@@ -35,6 +37,8 @@ Trace OneKeyTrace(const Lines& lines, bool sets) {
     for (std::int64_t value = 0; words >> value;) {
       if (sets && !call.writes) {
         action.values.push_back(value);
+      } else if (call.writes && action.value) {
+        action.position = value;
       } else {
         action.value = value;
       }
@@ -59,6 +63,57 @@ std::string OfCounter(const Lines& lines) {
 
 std::string OfRegister(const Lines& lines, VisibilityLevel level = VisibilityLevel::kEventual) {
   return FirstKind(CheckRegisterConvergence(OneKeyTrace(lines, false), {level}));
+}
+
+TEST(SetChecker, JudgesWhatRemovalsAndUpdatesFound) {
+  const Lines missed{"1 add 5", "2 remove 5 0", "1 final 5", "2 final 5"};
+  EXPECT_EQ(OfSet(missed), "wrong-reply");
+  EXPECT_EQ(OfSet(missed, {VisibilityLevel::kRegular}), "wrong-reply");
+  EXPECT_EQ(OfSet(missed, {VisibilityLevel::kSession}), "valid");
+  EXPECT_EQ(OfSet(missed, {VisibilityLevel::kEventual}), "valid");
+  EXPECT_EQ(OfSet({"1 add 5", "2 read 5", "2 remove 5 0", "1 final 5", "2 final 5"},
+                  {VisibilityLevel::kSession}),
+            "wrong-reply");
+  EXPECT_EQ(
+      OfSet({"1 add 5", "1 read 5", "1 update 5 1", "1 remove 5 1", "1 update 5 0", "1 final"}),
+      "valid");
+  EXPECT_EQ(OfSet({"1 add 5", "1 update 5 0", "1 final 5"}), "wrong-reply");
+  EXPECT_EQ(OfSet({"1 add 5", "1 remove 5 1", "1 update 5 1", "1 final"}), "wrong-reply");
+  Lines all_missed;
+  for (int element = 1; element <= 10; ++element) {
+    const std::string number = std::to_string(element);
+    all_missed.insert(all_missed.end(), {"1 add " + number, "1 remove " + number + " 0"});
+  }
+  all_missed.emplace_back("1 final 1 2 3 4 5 6 7 8 9 10");
+  EXPECT_EQ(OfSet(all_missed, {VisibilityLevel::kEventual}), "undecided");
+}
+
+TEST(SetChecker, JudgesTheSumsThatIncrementsReturned) {
+  EXPECT_EQ(OfCounter({"1 add 1 1", "1 add 4 5", "1 final 5"}), "valid");
+  EXPECT_EQ(OfCounter({"1 add 1 1", "1 add 4 4", "1 final 5"}), "stale");
+  EXPECT_EQ(OfCounter({"1 add 1 1", "1 add 4 21", "1 final 5"}), "phantom");
+  const auto concurrent = [](const Lines& lines, VisibilityLevel level) {
+    Trace trace = OneKeyTrace(lines, false);
+    trace[0].return_ns = trace[1].return_ns;
+    return FirstKind(CheckCounters(trace, {level}, [] { return false; }));
+  };
+  EXPECT_EQ(concurrent({"1 add 1 5", "1 add 4 4", "1 final 5"}, VisibilityLevel::kLinearizable),
+            "valid");
+  for (const Lines& lines : {Lines{"1 add 1 1", "1 add 4 4", "1 final 5"},
+                             Lines{"1 add 1 5", "1 add 4 5", "1 final 5"}}) {
+    EXPECT_EQ(concurrent(lines, VisibilityLevel::kLinearizable), "wrong-reply");
+    EXPECT_EQ(concurrent(lines, VisibilityLevel::kRegular), "valid");
+  }
+}
+
+TEST(RegisterReplies, NeedAWriteThatExplainsThem) {
+  EXPECT_EQ(OfRegister({"1 write 1", "1 cas 2 0", "1 final 1"}), "valid");
+  EXPECT_EQ(OfRegister({"1 cas 2 0", "1 write 1", "1 final 1"}), "wrong-reply");
+  const auto answer = [](const Lines& lines) {
+    return CheckLinearizable(RegistersAsHistory(OneKeyTrace(lines, false)).value(), {}).answer;
+  };
+  EXPECT_EQ(answer({"1 write 1 0", "1 write 2 1", "1 write 3 2"}), Answer::kOk);
+  EXPECT_EQ(answer({"1 write 1 0", "1 write 2 1", "1 write 3 1"}), Answer::kViolation);
 }
 
 TEST(SetChecker, FindsEachAnomaly) {

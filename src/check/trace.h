@@ -40,6 +40,9 @@ struct Call {
   bool rejected = false;
   std::string endpoint{};
   std::string error{};
+  /// A sentence from the driver, if the reply is one that no correct server gives at any level: a
+  /// wrong checksum, for example.
+  std::string wrong_reply{};
 
   bool ok() const { return outcome == Outcome::kOk; }
   friend bool operator==(const Call&, const Call&) = default;
@@ -82,6 +85,18 @@ struct Findings {
     if (anomalies.size() < kAnomaliesMax) anomalies.push_back(std::move(anomaly));
   }
 };
+
+inline constexpr const char* kWrongReply = "wrong-reply";
+
+/// Adds the first calls that have a `wrong_reply`.
+inline void AddWrongReplies(const Trace& trace, Findings& findings) {
+  constexpr std::size_t kReportedMax = 2;
+  for (std::size_t call = 0, reported = 0; call < trace.size() && reported < kReportedMax; ++call) {
+    if (trace[call].wrong_reply.empty()) continue;
+    findings.Add({kWrongReply, trace[call].wrong_reply, {call}});
+    ++reported;
+  }
+}
 
 /// A checker calls it between steps of its work. True means that the time is up.
 using Expired = std::function<bool()>;

@@ -33,6 +33,10 @@ coterie_library(coterie_verify
     protocols/redis_multi.cc
     protocols/s3.cc
     protocols/s3_client.cc
+    protocols/sql_driver.cc
+    protocols/sql_foreign_keys.cc
+    protocols/sql_lists.cc
+    protocols/sql_migrations.cc
     protocols/sqs.cc
     report.cc
     report_anomaly.cc

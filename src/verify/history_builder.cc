@@ -66,7 +66,7 @@ Status HistoryBuilder::Add(std::size_t line, check::Call call) {
   if (!returned && call.outcome != check::Call::Outcome::kUnknown)
     return AtLine(line, "member \"return\" is missing");
   std::size_t bytes = sizeof(call) + StoredBytes(call.endpoint) + StoredBytes(call.error) +
-                      StoredBytes(call.actions);
+                      StoredBytes(call.wrong_reply) + StoredBytes(call.actions);
   for (const check::Action& action : call.actions) {
     bytes += StoredBytes(action.f) + StoredBytes(action.key) + StoredBytes(action.values) +
              StoredBytes(action.positions);

@@ -106,7 +106,10 @@ class JsonLinesReader {
 }  // namespace
 
 std::string WriteHistory(const WorkloadReport& workload) {
-  if (!workload.history.operations.empty())
+  // The format of registers cannot express these.
+  const auto wrong_replies =
+      std::ranges::count(workload.findings.anomalies, check::kWrongReply, &check::Anomaly::kind);
+  if (!workload.history.operations.empty() && wrong_replies == 0)
     return json::Object{{"operations", workload.history.operations.size()}}.text() + '\n' +
            check::ToJsonLines(workload.history);
   const json::Object header{{"workload", workload.name},

@@ -31,7 +31,8 @@ WorkloadReport WorkloadWithEveryField() {
                      .outcome = StoredOutcome::kFailed,
                      .rejected = true,
                      .endpoint = "a:1",
-                     .error = "conflict"},
+                     .error = "conflict",
+                     .wrong_reply = "It returned 2."},
                     {.actions = {{.f = "send"}}, .invoke_ns = 5}}};
 }
 

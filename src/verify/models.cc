@@ -48,15 +48,21 @@ struct CallCounts {
       // Losing a conflict is no failure of the server.
       writes += call.writes && !call.rejected ? 1 : 0;
       written += call.writes && call.ok() ? 1 : 0;
+      if (call.actions.empty() || call.actions.front().f != check::kMigrate) continue;
+      ++migrations;
+      migrated += call.ok() ? 1 : 0;
     }
   }
   bool writes_fail() const { return written * kCallsPerSuccessMax < writes; }
+  bool migrations_fail() const { return migrations > 0 && migrated == 0; }
   bool calls_fail() const { return succeeded * kCallsPerSuccessMax < calls; }
 
   std::size_t calls = 0;
   std::size_t succeeded = 0;
   std::size_t writes = 0;
   std::size_t written = 0;
+  std::size_t migrations = 0;
+  std::size_t migrated = 0;
 };
 
 }  // namespace
@@ -69,6 +75,8 @@ std::string LackOfProgress(const check::Trace& trace) {
   if (counts.calls_fail())
     return fmt::format("Too little progress: only {} of {} calls succeeded.", counts.succeeded,
                        counts.calls);
+  if (counts.migrations_fail())
+    return fmt::format("Too little progress: none of {} migrations succeeded.", counts.migrations);
   return "";
 }
 
@@ -76,7 +84,8 @@ bool NeedsMoreTime(const check::Trace& trace) {
   // On a slow server, the first calls may all be in progress still.
   const CallCounts counts(trace, /*only_ended=*/true);
   const bool fails = counts.calls >= 2 * kCallsPerSuccessMax && counts.calls_fail();
-  return counts.written < kSuccessfulWritesMin && !counts.writes_fail() && !fails;
+  const bool lacks = counts.written < kSuccessfulWritesMin || CallCounts(trace).migrations_fail();
+  return lacks && !counts.writes_fail() && !fails;
 }
 
 Result<check::Findings> CheckStoredTrace(const check::Trace& trace, const Model& model,
@@ -85,7 +94,10 @@ Result<check::Findings> CheckStoredTrace(const check::Trace& trace, const Model&
   if (checker == ModelCheckers().end())
     return Fail(ErrorCode::kInvalidArgument,
                 fmt::format("There is no checker named '{}'.", model.checker));
-  return checker->second(trace, model.level, expired);
+  COT_ASSIGN(check::Findings findings, checker->second(trace, model.level, expired));
+  // The checker of registers has added them, because they also decide its levels.
+  if (model.checker != "register") check::AddWrongReplies(trace, findings);
+  return findings;
 }
 
 Result<check::Findings> CheckTrace(const check::Trace& trace, const Model& model,

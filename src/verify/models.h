@@ -8,7 +8,8 @@
 namespace coterie::verify {
 
 /// A run is evidence only with this many successful writes, and if at least one in
-/// kCallsPerSuccessMax of its writes, and of all its calls, succeeded.
+/// kCallsPerSuccessMax of its writes, and of all its calls, succeeded. If it has migrations, one
+/// of them must have succeeded.
 inline constexpr std::size_t kSuccessfulWritesMin = 10;
 inline constexpr std::size_t kCallsPerSuccessMax = 10;
 

@@ -110,11 +110,14 @@ constexpr ActionWording kActionWordings[] = {
     {"lock", "", "{f} {key} with lease {value}", " found it {held}"},
     {"lease", "", "{f}| {key} of| lease {value}", " found it {held}"},
     {"", "cas", "cas {key} from {expected} to {value}", " {applied}"},
+    {"list-append", "read", "read {key}| in snapshot {position}", " saw {seen}"},
+    {"", "migrate", "migrate by {key}"},
     {"", "read", "read {key}", " saw {seen}"},
-    {"", "append", "append {value} to {key}"},
-    {"", "add", "add {value} to {key}"},
-    {"", "remove", "remove {value} from {key}"},
-    {"", "write", "write {value} to {key}"},
+    {"", "append", "append {value} to {key}", " got length {position}"},
+    {"", "add", "add {value} to {key}", " got {position}"},
+    {"", "remove", "remove {value} from {key}", " found {position}"},
+    {"set", "", "{f} of {value} in {key}", " found {position}"},
+    {"", "write", "write {value} to {key}", " replaced {position}"},
     {"", "", "{f}| {key}| {value}", " at {position}"},
 };
 

@@ -66,7 +66,7 @@ TEST(WorkloadSelection, EveryWorkloadHasADefaultKeyspace) {
 }
 
 TEST(WorkloadSelection, ANameOrAPrefixChooses) {
-  EXPECT_EQ(FindWorkloads({"sql", "sql-serializable"})->size(), 3U);
+  EXPECT_EQ(FindWorkloads({"sql", "sql-serializable"})->size(), 6U);
   EXPECT_EQ(FindWorkloads({"events-log"})->size(), 1U);
   for (const char* const wrong : {"", "sq", "sql-"})
     EXPECT_EQ(FindWorkloads({wrong}).error().code, ErrorCode::kInvalidArgument) << wrong;
@@ -85,6 +85,16 @@ TEST(RunProgress, NeedsEnoughSuccessfulWrites) {
   EXPECT_EQ(lack(10, 90, false), "");
   EXPECT_NE(lack(10, 91, false), "");
   EXPECT_EQ(lack(10, 500, true), "");
+}
+
+TEST(RunProgress, NeedsASuccessfulMigration) {
+  check::Trace trace(20, {.writes = true, .outcome = check::Call::Outcome::kOk});
+  trace.push_back({.actions = {{.f = "migrate"}}, .writes = true});
+  EXPECT_EQ(LackOfProgress(trace), "Too little progress: none of 1 migrations succeeded.");
+  EXPECT_TRUE(NeedsMoreTime(trace));
+  trace.back().outcome = check::Call::Outcome::kOk;
+  EXPECT_EQ(LackOfProgress(trace), "");
+  EXPECT_FALSE(NeedsMoreTime(trace));
 }
 
 TEST(VerifyProgress, OnlyAShortRunWhoseCallsSucceedNeedsMoreTime) {

@@ -85,6 +85,7 @@ bool ReadCallMember(std::string_view name, TraceElement value, check::Call* call
   if (name == "final") return ReadTraceValue(value, &call->final);
   if (name == "rejected") return ReadTraceValue(value, &call->rejected);
   if (name == "endpoint") return ReadTraceValue(value, &call->endpoint);
+  if (name == "wrong_reply") return ReadTraceValue(value, &call->wrong_reply);
   return name == "error" && ReadTraceValue(value, &call->error);
 }
 
@@ -119,6 +120,7 @@ json::Object CallJson(const check::Call& call) {
   out.Add("actions", json::ArrayOf(call.actions, ActionJson));
   if (!call.endpoint.empty()) out.Add("endpoint", call.endpoint);
   if (!call.error.empty()) out.Add("error", call.error);
+  if (!call.wrong_reply.empty()) out.Add("wrong_reply", call.wrong_reply);
   return out;
 }
 

@@ -75,6 +75,10 @@ def repeat(name, nth):
     return hook
 
 
+def misreport(name, reply):
+    return lambda request, forward: forward(request) and reply if command(request)[0] == name else forward(request)
+
+
 def forget(name, empty, nth):
     """One client's read of a key is empty, although its previous read had a value."""
     once, previous = Once(nth), {}
@@ -108,6 +112,10 @@ def one_planted_anomaly_is_found():
                 ("redis-set", drop(b"SREM", b":1\r\n", 2), ("lost",)),
                 ("redis-counter", drop(b"INCRBY", b":1\r\n", nth), ("lost",)),
                 ("redis-counter", repeat(b"INCRBY", nth), ("duplicate",)),
+                ("redis-set", drop(b"SREM", b":0\r\n", 2), ("wrong-reply",)),
+                ("redis-set", misreport(b"SADD", b":0\r\n"), ("wrong-reply",)),
+                ("redis-counter", misreport(b"INCRBY", b":1\r\n"), ("wrong-reply",), "--level", "eventual"),
+                ("redis-register", misreport(b"SET", b"+QUEUED\r\n"), ("wrong-reply",)),
             ):
                 claim_found(through(hook, "--workload", name, *words), name, *kinds)
 

@@ -130,10 +130,16 @@ def edits(selected, change):
     return plant
 
 
+def changes_an_etag(once, request, forward):
+    chosen = re.match(rb"PUT \S*/\d+ ", request) and once()
+    return re.sub(rb'"[0-9a-f]{32}"', b'"%032d"' % 0, forward(request)) if chosen else None
+
+
 ONE_KEY = rb"<Contents>.*?</Contents>"
 # The workload, the name of the plant, the plant, and the kinds of anomaly as which it may be reported.
 PLANTS = [
     ("cql-serial", "lost", drops(rb"IF unset = null", cql_response(APPLIED)), {"stale", "lost"}),
+    ("cql-serial", "refused", drops(rb"IF unset = null", cql_response(APPLIED[:-1] + b"\0")), {"wrong-reply"}),
     ("cql-serial", "stale", hides_a_partition, {"stale"}),
     ("cql-serial", "condition", ignores_a_cql_condition, {"stale"}),
     ("cql-timestamps", "lost", drops(rb"INSERT", cql_response(VOID)), {"stale", "lost"}),
@@ -157,6 +163,7 @@ PLANTS = [
     ("s3-register", "stale", hides_an_object, {"stale"}),
     ("s3-register", "condition", ignores_an_s3_condition, {"stale"}),
     ("s3-register", "damaged", edits(rb"\r\n\r\n\d+\n\d", lambda response: edited(response, rb"\n\d", b"\nx")), {"phantom"}),
+    ("s3-listing", "etag", changes_an_etag, {"wrong-reply"}),
     ("s3-listing", "lost", drops(rb"^PUT \S*/\d+ ", http_response(200)), {"lost"}),
     ("s3-listing", "undeleted", drops(rb"^DELETE \S*/\d+ ", http_response(204)), {"lost"}),
     ("s3-listing", "stale", edits(b"<IsTruncated>true", lambda response: edited(response, ONE_KEY, b"")), {"stale"}),
@@ -232,6 +239,8 @@ def planted_anomalies_are_found():
         "cql-batch half",
         "s3-register condition",
         "s3-listing stale",
+        "s3-listing etag",
+        "cql-serial refused",
     }
     with shared_cluster():
         cql(SHOP)

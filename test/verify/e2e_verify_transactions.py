@@ -17,7 +17,7 @@ import redis
 from demo_cluster import AT_END, BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
 from verify.verify_support import UNDECIDED, VALID, VIOLATED, Once, claim_found, claim_valid, lockstep, proxy, read_resp, verify, workloads
 
-SQL = ("sql-serializable", "sql-repeatable-read", "sql-read-committed")
+SQL = ("sql-serializable", "sql-repeatable-read", "sql-read-committed", "sql-snapshot", "sql-foreign-keys", "sql-migration")
 SERVER = f"{NETWORK}.11"
 POSTGRES = f"{SERVER}:5432"
 PROGRAMS = Path("/usr/lib/postgresql/15/bin")
@@ -202,6 +202,21 @@ def one_planted_anomaly_is_found_in_sql():
         claim_found(through(weaken(b"REPEATABLE READ", b"READ COMMITTED"), SQL[1], violated), SQL[1], "G-single")
 
 
+def miscount(request, forward):
+    return forward(request).replace(b"INSERT 0 1", b"INSERT 0 0")
+
+
+def faults_of_statements_keys_and_migrations_are_found():
+    """Each proxy makes PostgreSQL give up one guarantee."""
+    for name, hook, *kinds in (
+        ("sql-snapshot", weaken(b" UNION ALL ", b"; "), "fractured"),
+        ("sql-foreign-keys", weaken(b"DELETE FROM", b"SET LOCAL session_replication_role = replica; DELETE FROM"), "wrong-reply"),
+        ("sql-migration", weaken(b"list2 = list", b"list2 = list; COMMIT; BEGIN"), "lost", "garbage"),
+        ("sql-read-committed", miscount, "wrong-reply"),
+    ):
+        claim_found(through(hook, name, violated), name, *kinds)
+
+
 def a_malformed_response_is_an_error():
     garbage = [b"D\xff\xff\xff\xff", b"C\0\0\0\0", message(b"D", b"\xff\xff\x7f\0\0\0"), message(b"N", bytes(1000)) * 2000]
 
@@ -304,6 +319,7 @@ main(
     postgres_is_valid_at_each_level_and_left_as_it_was,
     postgres_has_write_skew_at_repeatable_read,
     one_planted_anomaly_is_found_in_sql,
+    faults_of_statements_keys_and_migrations_are_found,
     a_malformed_response_is_an_error,
     postgres_logins_work,
     redis_is_valid_unless_a_proxy_changes_it,

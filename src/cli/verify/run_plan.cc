@@ -61,8 +61,8 @@ Status CreateWorkloads(const std::string& level, RunPlan& plan) {
     if (level.empty() || !verify::IsKnownModel({planned.workload.model.checker, text})) continue;
     applied = true;
     if (read) RequireReadLevel(*read, planned);
-    // Each CQL workload has a fixed consistency level, whatever the keyspace's is.
-    if (read && planned.type->door != "cql") continue;
+    // Each CQL or SQL workload has a fixed consistency level, whatever the keyspace's is.
+    if (read && planned.type->door != "cql" && planned.type->door != "postgres") continue;
     if (std::exchange(planned.workload.model.level, text) != text) planned.level.reset();
   }
   if (applied) return Ok();
@@ -291,7 +291,7 @@ class ClusterPlanner {
     const ScratchKeyspace* shared = nullptr;
     for (const verify::WorkloadType* const type : selection.workloads) {
       const ScratchKeyspace* scratch = nullptr;
-      // Only the first two tables of a database are known to lie in different shards.
+      // Only the first three tables of a database are known to lie in different shards.
       const bool shares = type->door != "postgres";
       if (type->scratch_keyspace) {
         COT_ASSIGN(scratch, shares && shared != nullptr ? shared : CreateScratch(std::nullopt));

@@ -7,6 +7,7 @@
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
 #include "security/scram.h"
+#include "verify/protocols/postgres.h"
 #include "verify/selection.h"
 
 namespace coterie::cli {
@@ -27,8 +28,8 @@ Status ScratchKeyspace::CreateLike(const verify::Subject& original,
                                    std::optional<keyspace::ReadConsistency> level) {
   promise_ = original.promise;
   if (promise_.partition == keyspace::Partition::kRange) {
-    // These lie between the first two SQL tables, and between the workloads' Redis keys.
-    promise_.split_at = {std::string("\x01t\0\0\0\x02", 6), "y"};
+    promise_.split_at = verify::SqlTableBoundaries();
+    promise_.split_at.emplace_back("y");  // between the workloads' Redis keys
     promise_.shards = 0;
   }
   promise_.name = std::string(verify::kScratchKeyspacePrefix) + Hex(security::RandomBytes(6));

@@ -242,11 +242,18 @@ Observation ObserveRoundTrips(Observation seen, const CallWindow::Calls& calls) 
   return seen;
 }
 
+/// A removal or an update that did not find its element has only read.
+bool NeededWriteQuorum(const check::Call* call) {
+  return call->ok() && std::ranges::none_of(call->actions, [](const check::Action& action) {
+           return (action.f == "remove" || action.f.starts_with("update")) && action.position == 0;
+         });
+}
+
 Observation ObserveWithholding(Observation seen, const CallWindow::Calls& calls) {
   seen.duty = Duty::kWithhold;
   if (calls.empty()) return seen;
   seen.answer = check::Answer::kOk;
-  const auto acknowledged = std::ranges::find_if(calls, &check::Call::ok);
+  const auto acknowledged = std::ranges::find_if(calls, NeededWriteQuorum);
   if (acknowledged == calls.end()) return seen;
   seen.answer = check::Answer::kViolation;
   seen.violation = fmt::format(

@@ -173,8 +173,7 @@ class ConsulRegisterConnection final : public Connection {
                   co_await client_.Change("PUT", client_.PathOf(action.key), query,
                                           std::to_string(action.value.value_or(0))));
     if (action.f == "cas") action.position = written ? 1 : 0;
-    if (action.f != "cas" && !written)
-      co_return FailUnknown(ErrorCode::kMalformed, "an unconditional write returned false");
+    if (action.f != "cas" && !written) call->wrong_reply = "An unconditional write returned false.";
     co_return Ok();
   }
 
@@ -208,7 +207,7 @@ class ConsulSessionConnection final : public Connection {
     if (action->f == "release") return SetHolder(action, "release");
     if (action->f == "renew") return Renew(action);
     if (action->f == "read") return Read(action);
-    return action->f == "acquire" ? Acquire(call) : Destroy(action);
+    return action->f == "acquire" ? Acquire(call) : Destroy(call);
   }
 
  private:
@@ -266,8 +265,11 @@ class ConsulSessionConnection final : public Connection {
     co_return Ok();
   }
 
-  Task<Status> Destroy(check::Action* action) {
-    COT_CO_TRY(co_await client_.Change("PUT", "session/destroy/" + SessionOf(*action)));
+  Task<Status> Destroy(check::Call* call) {
+    const check::Action* const action = call->actions.data();
+    COT_CO_ASSIGN(const bool destroyed,
+                  co_await client_.Change("PUT", "session/destroy/" + SessionOf(*action)));
+    if (!destroyed) call->wrong_reply = "Destroying a session returned false.";
     shared_.sessions.erase(action->value.value_or(0));
     co_return Ok();
   }

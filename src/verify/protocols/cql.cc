@@ -69,7 +69,7 @@ class CqlConnection final : public Connection {
     CqlQuery query = call->writes ? CqlQuery{WriteOf(action), plan_.write} : ReadOf(*call);
     if (plan_.schema == CqlSchema::kSerialRegister) query.serial = plan_.read;
     COT_CO_ASSIGN(const CqlRows result, co_await client_->Query(std::move(query)));
-    if (!(call->writes ? StoreOutcome(result, action) : StoreRows(result, action)))
+    if (!(call->writes ? StoreOutcome(result, *call) : StoreRows(result, action)))
       co_return FailUnknown(ErrorCode::kMalformed, "the result does not fit the statement");
     co_return Ok();
   }
@@ -123,13 +123,19 @@ class CqlConnection final : public Connection {
   }
 
   /// Returns false if the result has the wrong form.
-  bool StoreOutcome(const CqlRows& result, check::Action& write) const {
+  bool StoreOutcome(const CqlRows& result, check::Call& call) const {
+    check::Action& write = call.actions[0];
     if (plan_.schema != CqlSchema::kSerialRegister) return result.rows.empty();
     if (result.rows.size() != 1) return false;
     const std::string applied = result.rows[0][0].value_or("");
     if (applied.size() != 1) return false;
-    if (write.f != "cas") return applied[0] != 0;
-    write.position = applied[0] != 0 ? 1 : 0;
+    if (write.f == "cas") write.position = applied[0] != 0 ? 1 : 0;
+    // A refusal returns the current value of the column in the condition.
+    const bool holds = write.f != "cas" || (!write.values.empty() &&
+                                            CqlNumber(result.rows[0].back()) == write.values[0]);
+    if (applied[0] == 0 && holds)
+      call.wrong_reply =
+          fmt::format("An update of {} was refused, although its condition held.", write.key);
     return true;
   }
 

@@ -84,7 +84,12 @@ class EtcdRegisterConnection final : public EtcdConnection {
     if (action.f == "read") {
       COT_CO_ASSIGN(action.value, co_await Get(KeyOf(action)));
     } else if (action.f == "write") {
-      COT_CO_TRY(co_await client().Call<etcdserverpb::PutResponse>(kEtcdPut, PutOf(action)));
+      etcdserverpb::PutRequest request = PutOf(action);
+      request.set_prev_kv(action.value.value_or(0) % 2 == 0);
+      COT_CO_ASSIGN(const auto response,
+                    co_await client().Call<etcdserverpb::PutResponse>(kEtcdPut, request));
+      if (request.prev_kv())
+        action.position = response.has_prev_kv() ? StoredNumber(response.prev_kv().value()) : 0;
     } else {
       COT_CO_ASSIGN(const auto response, co_await client().Call<etcdserverpb::TxnResponse>(
                                              "/etcdserverpb.KV/Txn", CompareAndSet(action)));
@@ -116,7 +121,7 @@ class EtcdLeaseConnection final : public EtcdConnection {
 
   Task<Status> Execute(check::Call* call) override {
     check::Action* const action = call->actions.data();
-    if (action->f == "grant") return Grant(action);
+    if (action->f == "grant") return Grant(call);
     if (action->f == "attach") return Attach(action);
     if (action->f == "renew") return Renew(action);
     if (action->f == "read") return Read(action);
@@ -130,13 +135,17 @@ class EtcdLeaseConnection final : public EtcdConnection {
   }
   static void Found(check::Action* action) { action->values = {action->value.value_or(0)}; }
 
-  Task<Status> Grant(check::Action* action) {
+  Task<Status> Grant(check::Call* call) {
+    check::Action* const action = call->actions.data();
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(kVerifyLeaseTtl / 1s);
     COT_CO_ASSIGN(const auto response, co_await client().Call<etcdserverpb::LeaseGrantResponse>(
                                            "/etcdserverpb.Lease/LeaseGrant", request));
     if (response.id() == 0 || response.ttl() <= 0 || response.ttl() > INT32_MAX)
       co_return FailUnknown(ErrorCode::kMalformed, "the lease has no valid ID and TTL");
+    if (response.ttl() < request.ttl())
+      call->wrong_reply =
+          fmt::format("A lease got a TTL of {} s instead of {} s.", response.ttl(), request.ttl());
     IdOf(*action) = response.id();
     action->position = response.ttl() * 1000;
     co_return Ok();

@@ -21,8 +21,11 @@ Task<Status> EventConnection::Execute(check::Call* call) {
   Status appended = co_await Append(call);
   const bool unknown = !appended && appended.error().outcome == Outcome::kUnknown;
   if (unknown || (appended && target_.world->random().Chance(kResendShare))) {
+    const std::vector<check::Action> first = call->actions;
     // The store recognizes the event IDs, so a conflict now would deny an acknowledged append.
     const Status again = co_await Append(call);
+    if (appended && again && call->actions != first)
+      call->wrong_reply = "An append got other revisions when it was resent.";
     if (again || (appended && conflicts(again))) appended = again;
   }
   call->rejected = conflicts(appended);

@@ -1,5 +1,6 @@
 #include "verify/protocols/kafka_producer.h"
 
+#include <fmt/format.h>
 #include <algorithm>
 #include <vector>
 #include "base/text.h"
@@ -52,7 +53,7 @@ Task<Status> KafkaProducer::Initialize(KafkaClient* client) {
 
 Task<Status> KafkaProducer::Send(KafkaClient* client, check::Call* call) {
   if (id_ < 0) COT_CO_TRY(co_await Initialize(client));
-  auto sending = name_.empty() ? SendBatch(client, call->actions) : Transact(client, call);
+  auto sending = name_.empty() ? SendBatch(client, call, call->actions) : Transact(client, call);
   Status sent = co_await std::move(sending);
   // A request may still be in flight. With a new ID or epoch it cannot affect the next call.
   if (!sent && !call->rejected) id_ = -1;
@@ -96,7 +97,7 @@ Task<Status> KafkaProducer::Transact(KafkaClient* client, check::Call* call) {
   while (written && !left.empty()) {
     std::size_t size = 1;
     while (size < left.size() && left[size].key == left.front().key) ++size;
-    written = co_await SendBatch(client, left.first(size));
+    written = co_await SendBatch(client, call, left.first(size));
     left = left.subspan(size);
   }
   // Nothing can commit without the request below.
@@ -120,7 +121,8 @@ Task<Status> KafkaProducer::Transact(KafkaClient* client, check::Call* call) {
   co_return Fail(ErrorCode::kContended, "The client aborted the transaction.");
 }
 
-Task<Status> KafkaProducer::SendBatch(KafkaClient* client, std::span<check::Action> sends) {
+Task<Status> KafkaProducer::SendBatch(KafkaClient* client, check::Call* call,
+                                      std::span<check::Action> sends) {
   runtime::World& world = *client->target().world;
   const std::int32_t partition = KafkaPartitionOf(sends.front());
   std::vector<std::string> values;
@@ -151,6 +153,9 @@ Task<Status> KafkaProducer::SendBatch(KafkaClient* client, std::span<check::Acti
   }
   if (world.random().Chance(kKafkaResendShare)) {
     const Result<std::int64_t> again = co_await Produce(client, partition, batch);
+    if (again && *again != *offset)
+      call->wrong_reply =
+          fmt::format("A batch got offset {}, and offset {} when it was resent.", *offset, *again);
     if (again) offset = again;
   }
   sequences_[partition] += static_cast<std::int32_t>(sends.size());

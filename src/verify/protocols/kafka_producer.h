@@ -30,7 +30,7 @@ class KafkaProducer {
   Task<Status> Transact(KafkaClient* client, check::Call* call);
   Task<Status> AddPartitions(KafkaClient* client, runtime::Address coordinator,
                              const check::Call* call);
-  Task<Status> SendBatch(KafkaClient* client, std::span<check::Action> sends);
+  Task<Status> SendBatch(KafkaClient* client, check::Call* call, std::span<check::Action> sends);
   /// Returns the offset of the batch.
   Task<Result<std::int64_t>> Produce(KafkaClient* client, std::int32_t partition,
                                      std::string batch);

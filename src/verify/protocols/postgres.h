@@ -1,12 +1,17 @@
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "verify/run/target.h"
 
 namespace coterie::verify {
 
-/// List-append transactions in SQL, at each isolation level.
+/// Transactions at each isolation level, snapshots, foreign keys and migrations.
 std::vector<WorkloadType> PostgresWorkloads();
+
+/// The keys at which to split a new database, so that its first three tables are in different
+/// shards.
+std::vector<std::string> SqlTableBoundaries();
 
 }  // namespace coterie::verify

@@ -7,6 +7,7 @@
 #include "keyspace/leaderless.h"
 #include "keyspace/traits.h"
 #include "verify/protocols/redis_client.h"
+#include "verify/protocols/scratch_keys.h"
 #include "verify/workloads/levels.h"
 #include "verify/workloads/registers.h"
 #include "verify/workloads/sets.h"
@@ -57,10 +58,22 @@ bool StoreRedisWrite(RedisType type, const RedisReply& reply, check::Action& wri
     write.position = reply.kind == kSimple ? 1 : 0;
     return reply.kind == kSimple || reply.kind == kNull;
   }
-  if (type == RedisType::kConditional) return reply.kind == kBulk || reply.kind == kNull;
+  if (type == RedisType::kConditional) {
+    write.position = reply.kind == kNull ? 0 : StoredNumber(reply.text);
+    return reply.kind == kBulk || reply.kind == kNull;
+  }
+  if (type == RedisType::kCounter || write.f == "remove") write.position = reply.integer;
   const bool counts =
       type == RedisType::kSet || type == RedisType::kFieldSet || type == RedisType::kCounter;
   return reply.kind == (counts ? kInteger : kSimple);
+}
+
+/// Whether any state explains the reply to a write. No element is added twice.
+bool IsPossibleRedisReply(RedisType type, const RedisReply& reply, const check::Action& write) {
+  if (reply.kind == RedisReply::Kind::kSimple) return reply.text == "OK";
+  if (reply.kind != RedisReply::Kind::kInteger) return true;
+  if (type == RedisType::kCounter) return reply.integer / write.value.value_or(1) % 4 > 0;
+  return reply.integer == 1 || (reply.integer == 0 && write.f == "remove");
 }
 
 /// Returns false if the reply has the wrong type.
@@ -104,9 +117,13 @@ class RedisTypeConnection final : public Connection {
     if (!(call->writes ? StoreRedisWrite : StoreRedisRead)(type_, reply, action))
       co_return FailUnknown(ErrorCode::kMalformed,
                             fmt::format("the reply to {} has the wrong type", command[0]));
-    // A replica that has not received the element removes nothing, and says so.
-    if (action.f == "remove" && reply.number() == 0)
-      co_return FailUnknown(ErrorCode::kConnectionClosed, "the element was not found");
+    if (call->writes && !IsPossibleRedisReply(type_, reply, action))
+      call->wrong_reply = fmt::format("{} of {} in {} returned {:.40}.", command[0],
+                                      action.value.value_or(0), action.key, reply.text);
+    // If R > W, an increment does not read first, so its sum may lack acknowledged increments.
+    if (type_ == RedisType::kCounter && target_.keyspace && target_.quorum_reads &&
+        target_.keyspace->read > target_.keyspace->write)
+      action.position.reset();
     co_return Ok();
   }
 

@@ -20,12 +20,13 @@ namespace {
 
 bool IsListRead(const check::Action& action) { return action.f == "read"; }
 
-/// Stores the result of an LRANGE, or checks that of an RPUSH.
+/// Stores the result of an LRANGE or an RPUSH.
 Status TakeListReply(const RedisReply& reply, check::Action* action) {
   using enum RedisReply::Kind;
   if (reply.kind == kError) return RedisFailure(reply.text);
   if (reply.kind != (IsListRead(*action) ? kArray : kInteger))
     return FailUnknown(ErrorCode::kMalformed, "The reply to a list command has the wrong type.");
+  if (reply.kind == kInteger) action->position = reply.integer;
   for (const RedisReply& element : reply.items) action->values.push_back(element.number());
   return Ok();
 }

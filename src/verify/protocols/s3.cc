@@ -41,6 +41,21 @@ std::string S3BodyOf(std::int64_t value) {
 
 std::string S3Prefix(const Target& target) { return target.scratch + "/"; }
 
+std::string S3HeaderOf(const net::HttpAnswer& response, std::string_view name) {
+  const auto found = std::ranges::find(response.headers, name, &net::Headers::value_type::first);
+  return found == response.headers.end() ? "" : found->second;
+}
+
+/// An ETag in the form of an MD5 digest is that of the body, unless the store encrypts the object.
+void CheckS3Etag(const net::HttpAnswer& response, std::string_view body, check::Call* call) {
+  const std::string etag = S3HeaderOf(response, "etag");
+  const std::string md5 = security::Md5(body);
+  if (etag.size() == md5.size() + 2 &&
+      text::HexDecode(etag.substr(1, etag.size() - 2)) != text::HexDecode(md5) &&
+      S3HeaderOf(response, "x-amz-server-side-encryption").empty())
+    call->wrong_reply = fmt::format("A PUT returned the ETag {} instead of {}.", etag, md5);
+}
+
 /// A register is an object.
 class S3RegisterConnection final : public Connection {
  public:
@@ -64,9 +79,8 @@ class S3RegisterConnection final : public Connection {
     const std::string_view body = response.body;
     const std::int64_t value = S3Number(body.substr(0, body.find('\n')));
     read->value = body == S3BodyOf(value) ? value : check::kForeignValue;
-    const auto etag = std::ranges::find(response.headers, "etag", &net::Headers::value_type::first);
     last_value_ = read->value;
-    last_etag_ = etag == response.headers.end() ? "" : etag->second;
+    last_etag_ = S3HeaderOf(response, "etag");
     co_return Ok();
   }
 
@@ -90,6 +104,7 @@ class S3RegisterConnection final : public Connection {
       call->rejected = response.status == 409;
       co_return client_.ErrorOf(response);
     }
+    if (written) CheckS3Etag(response, S3BodyOf(write.value.value_or(0)), call);
     if (conditional) write.position = written ? 1 : 0;
     co_return Ok();
   }
@@ -112,7 +127,8 @@ class S3ListingConnection final : public Connection {
     if (call->writes) {
       S3Request request{.method = action.f == "add" ? "PUT" : "DELETE",
                         .key = set + std::to_string(action.value.value_or(0))};
-      COT_CO_TRY(co_await client_.Require(std::move(request)));
+      COT_CO_ASSIGN(const net::HttpAnswer response, co_await client_.Require(std::move(request)));
+      if (action.f == "add") CheckS3Etag(response, "", call);
       co_return Ok();
     }
     COT_CO_ASSIGN(const auto names, co_await client_.List(set, kS3PageKeys, kRequestTimeout));

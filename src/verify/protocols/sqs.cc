@@ -82,9 +82,7 @@ class SqsDriver final : public Driver {
   class Endpoint final : public Connection {
    public:
     Endpoint(SqsDriver& driver, std::size_t endpoint) : driver_(driver), endpoint_(endpoint) {}
-    Task<Status> Execute(check::Call* call) override {
-      return driver_.Execute(endpoint_, call->actions.data());
-    }
+    Task<Status> Execute(check::Call* call) override { return driver_.Execute(endpoint_, call); }
 
    private:
     SqsDriver& driver_;
@@ -125,17 +123,20 @@ class SqsDriver final : public Driver {
     co_return json;
   }
 
-  Task<Status> Execute(std::size_t endpoint, check::Action* action) {
-    if (action->f == "send") co_return co_await Send(endpoint, action);
+  Task<Status> Execute(std::size_t endpoint, check::Call* call) {
+    check::Action* const action = call->actions.data();
+    if (action->f == "send") co_return co_await Send(endpoint, call);
     if (action->f == "receive") co_return co_await Receive(endpoint, action);
     if (action->f != "count") co_return co_await Settle(endpoint, action);
     COT_CO_ASSIGN(action->value, co_await Count(endpoint));
     co_return Ok();
   }
 
-  Task<Status> Send(std::size_t endpoint, const check::Action* action) const {
+  Task<Status> Send(std::size_t endpoint, check::Call* call) const {
+    const check::Action* const action = call->actions.data();
+    const std::string body = fmt::to_string(action->value.value_or(0));
     json::Object request = Request();
-    request.Add("MessageBody", fmt::to_string(action->value.value_or(0)));
+    request.Add("MessageBody", body);
     if (action->position) {
       request.Add({{"MessageGroupId", action->key},
                    {"MessageDeduplicationId", fmt::to_string(*action->position)}});
@@ -143,6 +144,9 @@ class SqsDriver final : public Driver {
     COT_CO_ASSIGN(const cli::Json response,
                   co_await Call(endpoint, "SendMessage", std::move(request)));
     if (response["MessageId"].Text().empty()) co_return MalformedSqsResponse();
+    if (response["MD5OfMessageBody"].Text() != security::Md5(body))
+      call->wrong_reply =
+          fmt::format("Sending {} did not return the MD5 digest of that body.", body);
     co_return Ok();
   }
 

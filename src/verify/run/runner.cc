@@ -54,6 +54,7 @@ Task<Status> Client::PerformAt(std::size_t endpoint, check::Call* call) {
   call->process = process_;
   call->endpoint = runner_.options_.endpoints[endpoint];
   call->rejected = false;
+  call->wrong_reply.clear();
   call->invoke_ns = runner_.options_.now_ns();
   call->return_ns = check::kNever;
   call->outcome = kUnknown;

@@ -175,6 +175,7 @@ Status AssessRegisterTrace(const check::Trace& trace, std::string_view level,
   report.history = std::move(*history);
   check::Findings& findings = report.findings;
   findings = check::CheckRegisterConvergence(trace, visibility);
+  check::AddWrongReplies(trace, findings);
   check::Verdict converged;
   if (!findings.undecided.empty()) converged = check::Verdict::Unknown(findings.undecided);
   for (const check::Anomaly& anomaly : findings.anomalies) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 #include "check/sets.h"
 #include "verify/run/workload.h"
 
@@ -17,6 +18,9 @@ struct SetOptions {
   bool removes = false;
   bool writes_at_first = false;  ///< the other endpoints are read-only replicas
   std::size_t additions_per_key = 40;
+  /// The driver's functions that start with "update". With any, all clients work on one key, and
+  /// update and remove its newest element at the same time.
+  std::vector<std::string> updates{};
 };
 
 Workload SetWorkload(std::unique_ptr<Driver> driver, SetOptions options);

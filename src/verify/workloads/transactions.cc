@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "check/list_append.h"
 #include "verify/run/runner.h"
 
 namespace coterie::verify {
@@ -17,22 +18,28 @@ namespace {
 class TransactionGenerator final : public Generator {
  public:
   /// The final reads are repeated for up to `catch_up` while they lack acknowledged elements.
-  TransactionGenerator(Duration catch_up, bool writes_at_first)
-      : catch_up_(catch_up), writes_at_first_(writes_at_first) {
+  TransactionGenerator(Duration catch_up, TransactionOptions options)
+      : catch_up_(catch_up), options_(std::move(options)) {
     for (std::size_t slot = 0; slot < kSlots; ++slot) Replace(slot);
   }
 
   Task<void> Step(Client* client) override {
     Random& random = client->random();
+    if (!options_.migrations.empty() && client->calls() >= kSlots &&
+        client->Now() >= next_migration_) {
+      co_await Migrate(client);
+      co_return;
+    }
+    const bool snapshot = options_.snapshots && random.Chance(0.5);
     // Transactions append in the order of the slots. Otherwise most of a run at read committed
     // would go by until the server detects deadlocks.
-    std::vector<std::size_t> slots(1 + random.Below(kActionsMax));
+    std::vector<std::size_t> slots(snapshot ? random.Below(2) : 1 + random.Below(kActionsMax));
     for (std::size_t& slot : slots) slot = random.Below(kSlots);
     std::ranges::sort(slots);
     check::Call call;
     std::vector<Appended> appended;
     for (const std::size_t slot : slots) {
-      if (random.Chance(0.5)) {
+      if (random.Chance(options_.snapshots && !snapshot ? 0 : 0.5)) {
         call.actions.push_back({.f = "read", .key = KeyToRead(random)});
         continue;
       }
@@ -42,9 +49,12 @@ class TransactionGenerator final : public Generator {
       appended.push_back({slot, active_[slot], client->NextValue()});
       call.actions.push_back({.f = "append", .key = list.key, .value = appended.back().element});
     }
+    for (std::size_t slot = 0; snapshot && slot < kSlots; ++slot)
+      call.actions.push_back({.f = "read", .key = lists_[active_[slot]].key, .position = 1});
+    if (!options_.migrations.empty()) OrderByTable(call.actions);
     call.writes = !appended.empty();
     if (call.writes && random.Chance(kAbortChance)) call.actions.push_back({.f = "abort"});
-    const std::size_t endpoint = call.writes && writes_at_first_ ? 0 : client->endpoint();
+    const std::size_t endpoint = call.writes && options_.writes_at_first ? 0 : client->endpoint();
     const Status done = co_await client->PerformAt(endpoint, &call);
     for (const auto& [slot, list, element] : appended) {
       if (done) lists_[list].acknowledged.push_back(element);
@@ -83,6 +93,7 @@ class TransactionGenerator final : public Generator {
   static constexpr std::size_t kAppendsPerList = 20;
   static constexpr std::size_t kListsPerFinalRead = 8;
   static constexpr double kAbortChance = 0.05;
+  static constexpr Duration kMigrationPauseMin = 100ms;
 
   struct List {
     std::string key{};
@@ -94,6 +105,28 @@ class TransactionGenerator final : public Generator {
     std::size_t list = 0;
     std::int64_t element = 0;
   };
+
+  /// A migration that waits for a table makes the order of the tables matter for deadlocks too.
+  static void OrderByTable(std::vector<check::Action>& actions) {
+    std::vector<check::Action> second;
+    for (check::Action& action : std::exchange(actions, {})) {
+      std::vector<check::Action>& table = action.key < kMiddleListKey ? actions : second;
+      table.push_back(std::move(action));
+    }
+    actions.insert(actions.end(), second.begin(), second.end());
+  }
+
+  Task<void> Migrate(Client* client) {
+    const Instant began = client->Now();
+    next_migration_ = Instant::max();
+    const std::string& method =
+        options_.migrations[client->random().Below(options_.migrations.size())];
+    check::Call call{.actions = {{.f = std::string(check::kMigrate), .key = method}},
+                     .writes = true};
+    std::ignore = co_await client->Perform(&call);
+    // The other clients get at least half of the time, also when the tables have grown.
+    next_migration_ = client->Now() + std::max(client->Now() - began, kMigrationPauseMin);
+  }
 
   void Replace(std::size_t slot) {
     const std::string_view letter = slot % 2 == 0 ? "x" : kMiddleListKey;
@@ -117,20 +150,20 @@ class TransactionGenerator final : public Generator {
   }
 
   const Duration catch_up_;
-  const bool writes_at_first_;
+  const TransactionOptions options_;
+  Instant next_migration_;
   std::vector<List> lists_;
   std::array<std::size_t, kSlots> active_{};
 };
 
 }  // namespace
 
-Workload TransactionWorkload(std::unique_ptr<Driver> driver, TransactionOptions options) {
+Workload TransactionWorkload(std::unique_ptr<Driver> driver, const TransactionOptions& options) {
   const bool may_lag = options.level != "strict-serializable" && options.level != "atomic" &&
                        !options.level.ends_with("+no-stale-reads");
-  return {.model = {"list-append", std::move(options.level)},
+  return {.model = {"list-append", options.level},
           .driver = std::move(driver),
-          .generator =
-              std::make_unique<TransactionGenerator>(may_lag ? 10s : 0s, options.writes_at_first)};
+          .generator = std::make_unique<TransactionGenerator>(may_lag ? 10s : 0s, options)};
 }
 
 }  // namespace coterie::verify
