@@ -86,10 +86,11 @@ drawn: test-packages ## drawn SQL and Redis requests under ASan and UBSan, in 3 
 	ASAN_OPTIONS=hard_rss_limit_mb=3072:quarantine_size_mb=64 DRAWN_SECONDS=$(or $(SECONDS),1800) DRAWN_SEED=$(or $(SEED),1) \
 	  test/run e2e_drawn build/asan-ubsan/coterie
 
-sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 runs as many, five times that of transactions over ranges, and a tenth of it with a replica that lies
+sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 runs as many, five times that of transactions over ranges and of verify's workloads, and a tenth of it with a replica that lies
 	@ninja -C $(BUILD) -j $(JOBS) coterie
 	$(BINARY) sim $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),200)) $(ARGS)
 	$(if $(SEED)$(ARGS),,$(BINARY) sim --ranges --seeds $(shell expr $(or $(SEEDS),200) \* 5))
+	$(if $(SEED)$(ARGS),,$(BINARY) sim --verify --seeds $(shell expr $(or $(SEEDS),200) \* 5))
 	$(if $(SEED)$(ARGS),,$(BINARY) sim --byzantine --seeds $(shell expr \( $(or $(SEEDS),200) + 9 \) / 10))
 
 judge: test-configure ## clients, faults and independent checkers over real sockets: SECONDS=7200 NODES=3 SEED=1

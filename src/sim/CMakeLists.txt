@@ -9,6 +9,7 @@ coterie_test(sim_test SOURCES plan_test.cc runner_test.cc DEPS coterie_sim coter
 
 coterie_library(coterie_sim_etcd
   SOURCES byzantine_scenario.cc etcd_client.cc etcd_cluster.cc http_client.cc keyspace_setup.cc ranges_scenario.cc register_client.cc
+          verify_scenario.cc
   DEPS coterie_sim coterie_server coterie_net coterie_model_proven coterie_proto_etcd)
 # With the traps: a clock, entropy or a thread behind the World's back aborts the run.
 coterie_test(sim_cluster_test
@@ -23,6 +24,8 @@ coterie_library(coterie_sim_scale_testing SOURCES scale_cluster.cc scale_scenari
 coterie_test(sim_scale_test ALONE SOURCES scale_test.cc DEPS coterie_sim_scale_testing coterie_runtime_sim_traps LONG "ScaleSimLong.*")
 # Without the traps, because its PBFT keyspace creates a signing key from real entropy.
 coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
+# Without the traps, because a SQL connection draws its cancellation key from real entropy.
+coterie_test(sim_verify_test ALONE SOURCES verify_scenario_test.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd)
 coterie_test(sim_session_mutants_test SOURCES session_mutants_test.cc session_scenario.cc DEPS coterie_sim_etcd)
@@ -36,4 +39,5 @@ coterie_test(sim_mutants_test
 # Fixed seeds of each simulation of whole clusters, with the instrumented libraries.
 coterie_sanitized_run(sim_seeds coterie sim --first 1 --seeds 5)
 coterie_sanitized_run(sim_ranges_seeds coterie sim --ranges --first 1 --seeds 5)
+coterie_sanitized_run(sim_verify_seeds coterie sim --verify --first 1 --seeds 5)
 coterie_sanitized_run(sim_byzantine_seeds coterie sim --byzantine --first 1 --seeds 1)

@@ -31,7 +31,7 @@ class Run {
         options_(options),
         state_(plan_),
         redis_(plan_),
-        simulation_(OptionsOf(plan, options)) {
+        simulation_(SimOptionsOf(plan, options)) {
     cluster_ = factory(simulation_, plan_);
     COT_ASSERT(cluster_ != nullptr);
     redis_count_ = cluster_->has_redis() ? plan_.redis_clients : 0;
@@ -79,18 +79,6 @@ class Run {
   }
 
  private:
-  static runtime::SimOptions OptionsOf(const Plan& plan, const RunOptions& options) {
-    runtime::SimOptions out;
-    out.seed = plan.seed;
-    out.chaos = plan.chaos;
-    out.streams.split = static_cast<double>(plan.stream_split_permille) / 1000;
-    out.crash_death = runtime::Death::kMachine;
-    out.log = options.log;
-    out.log_minimum = options.log_minimum;
-    out.trace = options.trace;
-    return out;
-  }
-
   void StartClients() {
     for (std::uint32_t i = 0; i < plan_.clients; ++i) {
       simulation_.Start(clients_[i], [this, i](runtime::World& world) {
@@ -255,6 +243,18 @@ class Run {
 };
 
 }  // namespace
+
+runtime::SimOptions SimOptionsOf(const Plan& plan, const RunOptions& options) {
+  runtime::SimOptions out;
+  out.seed = plan.seed;
+  out.chaos = plan.chaos;
+  out.streams.split = static_cast<double>(plan.stream_split_permille) / 1000;
+  out.crash_death = runtime::Death::kMachine;
+  out.log = options.log;
+  out.log_minimum = options.log_minimum;
+  out.trace = options.trace;
+  return out;
+}
 
 RunReport RunPlan(const Plan& plan, const ClusterFactory& factory, const RunOptions& options) {
   COT_ASSERT(Validate(plan).has_value());

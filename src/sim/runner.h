@@ -70,4 +70,6 @@ std::string Summary(const Plan& plan, const RunReport& report);
 /// The command that runs it again: "coterie sim --seed 0x2a".
 std::string ReproCommand(const Plan& plan);
 
+runtime::SimOptions SimOptionsOf(const Plan& plan, const RunOptions& options);
+
 }  // namespace coterie::sim

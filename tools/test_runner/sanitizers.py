@@ -27,7 +27,7 @@ def address_catalog(build: Path, jobs: int, seeds: int) -> Catalog:
     """The short C++ tests and the simulations."""
     declared = read_catalog(build, jobs).values()
     tests = [test for test in declared if not test.labels & {"e2e", "long", "packages", "peers", "tidy"}]
-    for name, scenario in {"sim": [], "sim_ranges": ["--ranges"], "sim_byzantine": ["--byzantine"]}.items():
+    for name, scenario in {"sim": [], "sim_ranges": ["--ranges"], "sim_verify": ["--verify"], "sim_byzantine": ["--byzantine"]}.items():
         command = [f"{build}/coterie", "sim", *scenario, "--first", "1", "--seeds", str(seeds)]
         tests.append(Test(name, command, fixtures=[BINARY_BUILD], timeout=TIMEOUT))
     return {test.name: test for test in tests}

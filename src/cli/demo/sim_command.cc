@@ -1,11 +1,13 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "base/text.h"
 #include "cli/common/command.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
@@ -17,6 +19,7 @@
 #include "sim/ranges_scenario.h"
 #include "sim/runner.h"
 #include "sim/shrink.h"
+#include "sim/verify_scenario.h"
 
 namespace coterie::cli {
 namespace {
@@ -39,7 +42,9 @@ struct SimSettings {
   bool byzantine = false;
   bool ranges = false;
   bool twins = false;
-  bool scenario() const { return byzantine || ranges || twins; }
+  bool verify = false;
+  std::vector<std::string> workloads;
+  bool scenario() const { return byzantine || ranges || twins || verify; }
   std::uint64_t seconds = 0;
   OutputFormat format = OutputFormat::kText;
 };
@@ -163,7 +168,27 @@ void PlayTwins(std::uint64_t seed, const SimSettings& settings, Counts& counts) 
   }
 }
 
+/// Requires: the names of the workloads are valid.
+void PlayVerify(std::uint64_t seed, const SimSettings& settings, Counts& counts) {
+  const verify::WorkloadTypes types = sim::FindSimulatedWorkloads(settings.workloads).value();
+  const verify::WorkloadType& type = sim::DrawWorkload(seed, types);
+  const sim::VerifyResult result = sim::RunVerifyWorkload(seed, type, OptionsOf(settings));
+  ++counts.runs;
+  counts.answered += std::ranges::count_if(result.trace, &check::Call::ok);
+  counts.simulated += result.simulated;
+  if (result.problem().empty()) return;
+  ++counts.failed;
+  const std::string line = fmt::format("seed {}: {}: {}", seed, type.name, result.problem());
+  if (settings.format == OutputFormat::kJson) counts.failures.Push(line);
+  if (settings.format == OutputFormat::kText) {
+    fmt::print("{}\n  reproduce with: coterie sim --verify --workload {} --seed {}\n", line,
+               type.name, seed);
+    std::fflush(stdout);
+  }
+}
+
 void PlayScenario(std::uint64_t seed, const SimSettings& settings, Counts& counts) {
+  if (settings.verify) return PlayVerify(seed, settings, counts);
   if (settings.twins) return PlayTwins(seed, settings, counts);
   PlayNodes(seed, settings, counts);
 }
@@ -233,8 +258,9 @@ int Finish(const SimSettings& settings, const Counts& counts, Duration cpu) {
 
 int RunSim(const SimSettings& settings) {
   Result<std::optional<sim::Plan>> single = SinglePlan(settings);
-  if (!single) {
-    (void)Complain(single.error());
+  const auto workloads = sim::FindSimulatedWorkloads(settings.workloads);
+  if (!single || !workloads) {
+    (void)Complain(single ? workloads.error() : single.error());
     return kExitUsage;
   }
   Counts counts;
@@ -313,6 +339,23 @@ void AddSim(Command& app, Run& run) {
                 "test the pbft core alone, with two instances of one replica that share a key")
       ->Excludes("--ranges")
       ->Excludes(byzantine);
+  auto* verify =
+      command->AddFlag("--verify", settings->verify,
+                       "simulate the workloads of `coterie verify` for SQL, Kafka, CQL and S3");
+  for (const char* const other :
+       {"--byzantine", "--ranges", "--twins", "--plan", "--print-plan", "--shrink", "--speed"})
+    verify->Excludes(other);
+  const auto take_workloads = [settings](const std::string& list) {
+    std::string_view names = list;
+    do {
+      settings->workloads.emplace_back(text::Cut(names, ','));
+    } while (!names.empty());
+  };
+  command
+      ->AddOptionFunction("--workload", take_workloads,
+                          "with --verify, only these workloads, by name or prefix")
+      ->TypeName("NAME,...")
+      ->Needs(verify);
   AddOutput(*command, settings->format);
   command->OnChosen([&run, settings] { run = [settings] { return RunSim(*settings); }; });
 }
