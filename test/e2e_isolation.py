@@ -3,19 +3,31 @@
 
 from pathlib import Path
 
-from demo_cluster import DemoCluster, claim, main, run, wait_for
+from demo_cluster import claim, main
+from protocols.postgres.interleaving.servers import Servers, start_postgres
+from protocols.postgres.interleaving.specs import Spec
+from protocols.postgres.interleaving.verdicts import ABORTS, PERMITTED, UNSUPPORTED, WRONG, Verdict, summary
 
 SQL = Path(__file__).resolve().parent / "sql"
+GRACE_SECONDS = 15  # An unexpected wait fails this test, so a slow machine must not look like one.
+
+
+def strict_verdict(comparison):
+    """Only the victim of a conflict and the order of serializable transactions may differ."""
+    verdict = comparison.verdict()
+    outcomes = [*comparison.seen.outcomes.values(), *comparison.expected.outcomes.values()]
+    levels = {transaction.level for step, transaction in comparison.owner.items() if not step.closing}
+    may_differ = levels == {"serializable"} or any(outcome.error in ABORTS for outcome in outcomes)
+    return Verdict(WRONG, verdict.reason) if verdict.kind == UNSUPPORTED or verdict.kind == PERMITTED and not may_differ else verdict
 
 
 def sessions_see_what_they_would_see_in_postgresql():
-    with DemoCluster(nodes=1) as demo:
-        address = demo.nodes["n1"]["address"]
-        wait_for("SQL is served", lambda: run("psql", "-X", "-h", address, "-U", "postgres", "-c", "SELECT 1", "postgres").code == 0)
-        played = run(SQL / "peer", "sh", "-c", f'"{SQL}/isolation" {address}:5432 "$PGHOST" "{SQL}/interleaved"', timeout=500)
-        claim(played.code == 0 and "same" in played.out, "nothing differs that may not", played)
-        print(played.out.splitlines()[-1], flush=True)
+    specs = map(Spec, sorted(SQL.glob("interleaved/*.spec")))
+    with Servers(nodes=1) as servers:
+        verdicts = sum(servers.map(lambda spec: spec.judge(servers, strict_verdict, grace=GRACE_SECONDS), specs), [])
+    claim(verdicts and not any(map(Verdict.fails, verdicts)), "nothing differs that may not", summary(verdicts))
 
 
 if __name__ == "__main__":
+    start_postgres()
     main(sessions_see_what_they_would_see_in_postgresql)

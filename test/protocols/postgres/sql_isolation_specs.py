@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""PostgreSQL's isolation specs give no wrong result and no hang, with a shard for each table and index.
+
+usage: sql_isolation_specs.py BINARY [SPEC[:NUMBER,...]...]
+
+SPEC is a name, a shell pattern or the absolute path of a file, and the numbers select permutations. In the environment:
+
+  PERMUTATIONS=N   plays at most N of each spec       SHOWN=N     prints the steps of N failures of each spec
+  NODES=N          spreads the sessions over N nodes  VERBOSE=1   also prints the permitted differences
+  POSTGRES_SOURCE  has PostgreSQL's source tree       HANG_SECONDS=N  ends a hang sooner"""
+
+import os
+import sys
+from pathlib import Path
+
+from demo_cluster import BINARY, claim, main, skip
+from protocols.postgres.interleaving.servers import Servers, start_postgres
+from protocols.postgres.interleaving.specs import Spec
+from protocols.postgres.interleaving.verdicts import UNSUPPORTED, Comparison, Verdict, summary
+
+SPECS = Path(os.environ.get("POSTGRES_SOURCE", BINARY.parent / "postgres_source"), "src/test/isolation/specs")
+# These are not played, because each of their permutations depends on something that Coterie does not have.
+NOT_PLAYED = {
+    "deadlock-parallel": "parallel workers, and functions in the language internal",
+    "horizons": "heap fetches in EXPLAIN",
+    "insert-conflict-specconflict": "speculative insertion, which the spec pauses at each evaluation of an index expression",
+    "intra-grant-inplace-db": "frozen transaction IDs",
+    "prepared-transactions": "PREPARE TRANSACTION at serializable",
+    "reindex-concurrently-toast": "TOAST tables",
+    "stats": "the functions of PostgreSQL's statistics collector",
+}
+
+
+def selected():
+    for word in WORDS or ["*"]:
+        pattern, _, numbers = word.partition(":")
+        paths = [Path(pattern)] if pattern.startswith("/") else sorted(SPECS.glob(f"{pattern}.spec"))
+        claim(paths, f"a spec is named {pattern}")
+        for path in paths:
+            yield Spec(path), [int(number) for number in numbers.split(",") if number]
+
+
+def judge(servers, spec, numbers):
+    if spec.name in NOT_PLAYED:
+        return [Verdict(UNSUPPORTED, f"{NOT_PLAYED[spec.name]} (not played)")] * len(spec.permutations)
+    return spec.judge(servers, Comparison.verdict, numbers)
+
+
+def no_spec_has_a_wrong_result_or_hangs():
+    specs = list(selected())
+    with Servers(nodes=1) as servers:
+        results = servers.map(lambda one: judge(servers, *one), specs)
+    print(summary(verdict for verdicts in results for verdict in verdicts), flush=True)
+    failed = [spec.name for (spec, _), verdicts in zip(specs, results, strict=True) if any(map(Verdict.fails, verdicts))]
+    claim(not failed, "no spec has a wrong result or hangs", " ".join(failed))
+
+
+if __name__ == "__main__":
+    if not SPECS.exists():
+        skip("PostgreSQL's isolation specs, since the test postgres_source_packages did not fetch them")
+        sys.exit(0)
+    start_postgres()
+    WORDS, sys.argv[2:] = sys.argv[2:], []
+    main(no_spec_has_a_wrong_result_or_hangs, seconds=7000)
