@@ -57,6 +57,7 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
   mutation.set_key(write.first);
   mutation.set_removed(write.second.removed);
   mutation.set_value(write.second.bytes);
+  if (!write.second.departures.empty()) mutation.set_departures(write.second.departures);
   mutation.set_if_absent(write.second.if_absent);
   if (options_.coordinator == 0 || COT_TXN_MUTANT(kTrustLocks)) return mutation;
   const bool of_statement =
@@ -184,7 +185,7 @@ void Transaction::PlaceSome() {
     std::size_t keys = 0, bytes = 0;
     for (; at != all.end() && (end.empty() || at->first < end); ++at) {
       if (keys++ == options_.sizes.piece_keys || bytes >= options_.sizes.piece_bytes) break;
-      bytes += at->first.size() + at->second.bytes.size();
+      bytes += at->first.size() + at->second.size();
       AddMutation(*at, write);
     }
     placed_all_ = at == all.end();

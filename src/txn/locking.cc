@@ -76,6 +76,7 @@ void Transaction::LockOn() {
          (end.empty() || locking_.keys[locking_.next] < end)) {
     lock.add_keys(locking_.keys[locking_.next++]);
   }
+  AddOrigins(lock);
   if (MayDeferConfirmation(lock)) {
     lock.set_unconfirmed(true);
     unconfirmed_.insert(unconfirmed_.end(), lock.keys().begin(), lock.keys().end());
@@ -91,12 +92,14 @@ void Transaction::OnLocked(const Reply& reply) {
     stage_ = Stage::kOpen;
     return;
   }
+  NoteDepartures(reply);
   for (int n = 0; n < reply.items_size(); ++n) {
     const Item& item = reply.items(n);
     std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
     if (!item.own() && !Note(item, std::move(grant), reply.at())) return End(Fate::kRestart);
     LockedKey& taken = locking_.taken.emplace_back();
     taken.key = item.key();
+    taken.since = item.own() ? UINT64_MAX : item.since();
     const auto own = writes_.all().find(item.key());
     if (own != writes_.all().end()) {
       if (!own->second.removed) taken.value = own->second.bytes;

@@ -53,7 +53,10 @@ struct Blocker {
 struct LockedKey {
   std::string key;
   std::optional<std::string> value;
+  std::uint64_t since = 0;  ///< no other transaction has written it later
 };
+
+struct TrackedRows;
 
 /// A part of the keys from `begin` to before `end` ("": all from `begin` on), from one side on.
 struct ScanPart {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "txn/departures.h"
 #include "txn/mutants.h"
 
 namespace coterie::txn {
@@ -76,6 +77,10 @@ void MergeVersions(const Intent* before, const Write& write, const Mutation& mut
   intent.set_value(mutation.value());
   intent.set_number(mutation.number());
   intent.set_writer(mutation.writer());
+  if (before != nullptr && !before->departures().empty())
+    intent.set_departures(before->departures());
+  if (!mutation.departures().empty())
+    AppendDepartures(mutation.departures(), *intent.mutable_departures());
   if (write.pins().empty()) return;
   if (before != nullptr && !before->undone() && !COT_TXN_MUTANT(kFlushForgetsVersions)) {
     // A flush that arrives twice finds its own versions here.
@@ -98,6 +103,7 @@ void MergeVersions(const Intent* before, const Write& write, const Mutation& mut
 
 bool UndoVersions(std::uint64_t from, Intent& intent) {
   if (intent.undone() || intent.number() < from) return true;
+  if (!intent.departures().empty()) UndoDepartures(from, *intent.mutable_departures());
   OwnVersions& older = *intent.mutable_older();
   while (!older.empty() && older.rbegin()->number() >= from) older.RemoveLast();
   OwnVersion last;

@@ -174,6 +174,7 @@ Reply Combine(const Request& whole, Reply earlier, Reply reply) {
     while (reply.keys_size() < reply.items_size()) reply.add_keys();  // older leaders name no grant
     earlier.mutable_keys()->MergeFrom(reply.keys());
     reply.mutable_keys()->Swap(earlier.mutable_keys());
+    reply.mutable_departures()->MergeFrom(earlier.departures());
   }
   earlier.mutable_items()->MergeFrom(reply.items());
   reply.mutable_items()->Swap(earlier.mutable_items());

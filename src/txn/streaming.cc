@@ -83,8 +83,7 @@ void Transaction::FlushSome() {
       AddMutation(*at, write);
       Mutation& mutation = *write.mutable_mutations()->rbegin();
       if (numbered_) SetVersions(value, write, mutation);
-      bytes += mutation.older().empty() ? at->first.size() + value.bytes.size()
-                                        : mutation.ByteSizeLong();
+      bytes += mutation.older().empty() ? at->first.size() + value.size() : mutation.ByteSizeLong();
       oldest_flushed_ =
           std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
       newest_flushed_ = std::max(newest_flushed_, mutation.number());

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/knob.h"
+#include "txn/departures.h"
 #include "txn/mutants.h"
 #include "txn/two_steps.h"
 
@@ -38,6 +39,17 @@ Status Transaction::Remove(std::string key) {
   const std::uint64_t since = SinceOf(key);
   return writes_.Set(std::move(key),
                      {.bytes = {}, .removed = true, .since = since, .writer = writer_});
+}
+
+Status Transaction::RemoveRow(std::string key, Departure::Kind kind, std::string_view destination) {
+  COT_ASSERT(stage_ == Stage::kOpen);
+  if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
+  Writes::Value removal{.bytes = {}, .removed = true, .since = SinceOf(key), .writer = writer_};
+  removal.departures = EncodeDeparture(kind, writes_.number(), destination);
+  COT_TRY(writes_.Set(std::move(key), std::move(removal)));
+  // The numbers tell whether a departure from the destination came before this arrival or after it.
+  if (kind == Departure::MOVED) writes_.AdvanceNumber();
+  return Ok();
 }
 
 Status Transaction::PutIfAbsent(std::string key, std::string value) {

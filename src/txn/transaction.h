@@ -101,6 +101,8 @@ class Transaction {
   /// Those that it has now, in key order, with what they hold; nullopt: others have some, and it
   /// was not to wait.
   std::optional<std::vector<LockedKey>> TakeLocked();
+  /// Until it is reset, locks are meant for these rows. Needs Feature::kMovedRows.
+  void TrackRows(std::shared_ptr<TrackedRows> rows) { tracked_ = std::move(rows); }
   /// While it is on, leaders may grant locks for writing without confirming that they lead. Needs
   /// Feature::kConditionalWrites.
   void DeferLockConfirmation(bool defers) { defers_confirmation_ = defers; }
@@ -110,6 +112,8 @@ class Transaction {
   /// Errors: as Writes::Set; kInvalidArgument: it reads the past.
   Status Put(std::string key, std::string value);
   Status Remove(std::string key);
+  /// As Remove, and records what has become of the key's row. Needs Feature::kMovedRows.
+  Status RemoveRow(std::string key, Departure::Kind kind, std::string_view destination);
   /// As Put, but it restarts if the key has a value when the write reaches its shard. Needs
   /// Feature::kConditionalWrites. Requires: it does not stream. Errors: as Put; kContended: it has
   /// put the key itself.
@@ -407,6 +411,10 @@ class Transaction {
   Job CheckJob();
   void OnChecked(const Reply& reply);
 
+  // departures.cc
+  void AddOrigins(txn::Lock& lock) const;
+  void NoteDepartures(const Reply& reply);
+
   // confirming.cc
   bool MayDeferConfirmation(const txn::Lock& lock) const;
 
@@ -536,6 +544,7 @@ class Transaction {
   std::vector<LockUndo> lock_undo_;      // since the first savepoint
   std::vector<std::size_t> lock_marks_;  // of each, how many there were
   std::set<ShardId> lock_shards_;
+  std::shared_ptr<TrackedRows> tracked_;
   std::vector<std::string> unconfirmed_;  // locked keys
   bool defers_confirmation_ = false;
   std::string check_from_;  // the first of them that is still to be looked at

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "txn/departures.h"
 #include "txn/mutants.h"
 #include "txn/transaction.h"
 
@@ -172,6 +173,7 @@ void Transaction::LookForAnchor(Owner owner, Job job) {
 void Transaction::OnAnchor(Job job, const Reply& reply) {
   if (reply.result() != Reply::DONE) return Send(std::move(job));
   if (!reply.items().empty()) {
+    NoteUncommitted(job.prepared->id(), job.then->request);
     return PassOrWait(std::move(job.then), job.prepared->id(), reply.at());
   }
   // It is committed if its record says so by now. Else it never will be.

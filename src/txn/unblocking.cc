@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "txn/departures.h"
 #include "txn/mutants.h"
 #include "txn/transaction.h"
 #include "txn/two_steps.h"
@@ -28,6 +29,7 @@ void Transaction::Unblock(Job job, const Reply& reply) {
   }
   job.blocker = reply.blocker();
   if (!reply.keys().empty()) job.blocked_at = reply.keys(0);
+  AdvanceOrigin(reply, !job.request.lock().unconfirmed(), job.request);
   if (reply.locked()) {
     lock_shards_.insert(job.shard);  // it has a place in line there
     auto search = std::make_unique<Search>();
@@ -76,6 +78,7 @@ void Transaction::OnPushed(Job job, const Reply& reply) {
     return ProveOn(std::move(job));
   }
   if (reply.state() == PENDING && owner.streams() && !IsInquiry(*job.then)) {
+    NoteUncommitted(owner.id(), job.then->request);
     return PassOrSearch(std::move(job.then), owner, reply.at());
   }
   if (reply.state() == PENDING && !job.over) {

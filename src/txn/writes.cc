@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "txn/departures.h"
 #include "txn/mutants.h"
 
 namespace coterie::txn {
@@ -14,11 +15,11 @@ namespace coterie::txn {
 namespace {
 
 std::size_t BytesOfOlder(const Writes::Value& version) {
-  return sizeof(Writes::Value) + version.bytes.size();
+  return sizeof(Writes::Value) + version.size();
 }
 
 std::size_t BytesOfEntry(const Writes::Map::value_type& entry) {
-  std::size_t bytes = entry.first.size() + entry.second.bytes.size();
+  std::size_t bytes = entry.first.size() + entry.second.size();
   for (const Writes::Value& version : entry.second.older) bytes += BytesOfOlder(version);
   return bytes;
 }
@@ -38,7 +39,7 @@ bool Writes::IsPinned(std::uint64_t first, std::uint64_t next) const {
 
 Status Writes::Set(std::string key, Value value) {
   if (key.empty()) return Fail(ErrorCode::kEmptyKey);
-  const std::size_t size = key.size() + value.bytes.size();
+  const std::size_t size = key.size() + value.size();
   if (size > pair_bytes_max_) {
     return Fail(ErrorCode::kTooLarge,
                 fmt::format("a key and its value have at most {} bytes", pair_bytes_max_));
@@ -75,11 +76,15 @@ void Writes::Replace(Value& stored, Value value) {
   // The new value may be computed from the old one, so that one's check must remain.
   if (stored.since != 0) value.since = stored.since;
   value.if_absent = value.if_absent || stored.if_absent;
+  if (!stored.departures.empty()) {
+    const std::string added = std::exchange(value.departures, stored.departures);
+    AppendDepartures(added, value.departures);
+  }
   value.older = std::exchange(stored.older, {});
   std::vector<Value>& older = value.older;
   for (; !older.empty() && !IsPinned(older.back().number, stored.number); older.pop_back())
     bytes_ -= BytesOfOlder(older.back());
-  bytes_ += value.bytes.size() - stored.bytes.size();
+  bytes_ += value.size() - stored.size();
   if (IsPinned(stored.number, number_)) {
     bytes_ += BytesOfOlder(stored);
     older.push_back(std::exchange(stored, {}));
@@ -125,7 +130,7 @@ bool Writes::GoBackSome(std::uint64_t savepoint, std::size_t steps) {
     while (stored.number >= from && !stored.older.empty()) {
       Value before = std::move(stored.older.back());
       stored.older.pop_back();
-      bytes_ -= sizeof(Value) + stored.bytes.size();
+      bytes_ -= sizeof(Value) + stored.size();
       before.older = std::exchange(stored.older, {});
       stored = std::move(before);
     }

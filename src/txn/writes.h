@@ -32,9 +32,11 @@ class Writes {
     std::uint64_t number = 0;
     std::uint64_t writer = 0;    ///< the owner's name for the statement that wrote it
     std::vector<Value> older{};  ///< ascending; they have none of their own
+    std::string departures{};    ///< departures.h; a later write of the key keeps them
 
     /// The last version with a number below `before`, where 0 is no bound. Null: there is none.
     const Value* Before(std::uint64_t before) const;
+    std::size_t size() const { return bytes.size() + departures.size(); }
   };
   using Map = FingerMap<Value>;
 
@@ -51,6 +53,8 @@ class Writes {
   void Unpin(std::uint64_t number);
   /// That of the next write.
   std::uint64_t number() const { return number_; }
+  /// Gives later writes a higher number.
+  void AdvanceNumber() { ++number_; }
   /// Ascending.
   const std::vector<std::uint64_t>& pins() const { return pins_; }
 

@@ -1,5 +1,5 @@
 coterie_library(coterie_model_ranges
-  SOURCES applier.cc bounds.cc changes.cc commit_cache.cc conversion.cc gate.cc gate_commits.cc ingestion.cc intent_summary.cc pending_writes.cc layout.cc load.cc locks.cc lookups.cc old_intents.cc prefetch.cc read_ahead.cc reading.cc right_side.cc run_view.cc runs.cc store.cc timestamp_cache.cc tombstones.cc deleted_changes.cc gate_bulk.cc page_locks.cc quiet_spans.cc removals.cc span_deletions.cc span_intents.cc version_cache.cc version_sweep.cc
+  SOURCES applier.cc bounds.cc changes.cc commit_cache.cc conversion.cc gate.cc gate_commits.cc gate_rows.cc ingestion.cc intent_summary.cc pending_writes.cc layout.cc load.cc locks.cc lookups.cc old_intents.cc prefetch.cc read_ahead.cc reading.cc right_side.cc run_view.cc runs.cc store.cc timestamp_cache.cc tombstones.cc deleted_changes.cc gate_bulk.cc page_locks.cc quiet_spans.cc removals.cc span_deletions.cc span_intents.cc version_cache.cc version_sweep.cc
   DEPS coterie_sql_fold coterie_txn coterie_model_kv coterie_storage coterie_proto_coterie)
 
 # Coordinators against these leaders: the room of transactions cannot know them.
@@ -15,7 +15,7 @@ coterie_test(txn_test
           ${CMAKE_SOURCE_DIR}/src/txn/two_steps_test.cc ${simulation}
   DEPS coterie_model_ranges coterie_check)
 coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${CMAKE_SOURCE_DIR}/src/txn/numbered_writes_test.cc span_deletion_test.cc
-  ${CMAKE_SOURCE_DIR}/src/txn/short_transactions_test.cc ingestion_test.cc
+  ${CMAKE_SOURCE_DIR}/src/txn/short_transactions_test.cc ${CMAKE_SOURCE_DIR}/src/txn/departures_test.cc ingestion_test.cc
   ${simulation}
   LONG SpanDeletion.MutantsDie
   DEPS coterie_txn coterie_model_ranges coterie_check)

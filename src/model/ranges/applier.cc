@@ -166,7 +166,9 @@ Result<Reply> Applier::Run(const txn::Write& write) {
   for (const txn::Mutation& mutation : write.mutations()) {
     if (write.final()) {
       COT_TRY(PutVersion(mutation.key(), HybridTime(write.at()),
-                         {.removed = mutation.removed(), .value = mutation.value()}));
+                         {.removed = mutation.removed(),
+                          .value = mutation.value(),
+                          .departures = mutation.departures()}));
       continue;
     }
     COT_ASSIGN(const auto before, IntentOf(mutation.key()));
@@ -248,7 +250,10 @@ Result<Reply> Applier::Run(const txn::Resolve& resolve) {
           streamed ? 0 : resolve.at() - std::min(resolve.at(), intent->at());
       meta_.set_moved(std::max(meta_.moved(), moved));
       COT_TRY(PutVersion(key, HybridTime(resolve.at()),
-                         {.removed = intent->removed(), .moved = moved, .value = intent->value()}));
+                         {.removed = intent->removed(),
+                          .moved = moved,
+                          .value = intent->value(),
+                          .departures = intent->departures()}));
     }
     SetIntent(key, nullptr);
     released_.push_back(key);

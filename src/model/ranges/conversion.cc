@@ -52,8 +52,7 @@ Result<std::size_t> Store::ConvertSome(std::size_t records_max) {
     if (!record) return Fail(ErrorCode::kCorruptState, "ranges: run");
     read_bytes += at->key().size() + record->value.size();
     if (!record->BecomesVersion(committed.value)) continue;
-    batch.Put(layout::VersionKey(key, committed),
-              layout::EncodeVersion({.removed = record->removed, .value = record->value}));
+    batch.Put(layout::VersionKey(key, committed), layout::EncodeVersion(record->version()));
     if (record->replaces || record->removed) garbage.Add(key);
   }
   COT_TRY(at->status());

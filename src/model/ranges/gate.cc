@@ -137,6 +137,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
     }
     case txn::Request::kLock: {
       const Lookups::Batched batched = store_.Batched(request);
+      if (!request.lock().origins().empty()) return DecideRowLock(request.lock(), now);
       return request.lock().end().empty() ? Decide(request.lock(), now)
                                           : DecideSpanLock(request.lock(), now);
     }
@@ -239,8 +240,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
     if (locks_.SpanInTheWay(mutation.key(), write.owner()) != nullptr) {
       return Refused(txn::Reply::CHANGED);
     }
-    const txn::LockMode mode =
-        mutation.removed() ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate;
+    const bool takes_row = mutation.removed() || !mutation.departures().empty();
+    const txn::LockMode mode = takes_row ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate;
     const txn::Owner* const holder = locks_.HolderBut(mutation.key(), write.owner().id(), mode);
     if (holder == nullptr) continue;
     COT_ASSIGN(const bool lost, HasLost(write));

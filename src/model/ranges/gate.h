@@ -112,6 +112,17 @@ class Gate {
   Result<bool> IsFreeForPage(const std::string& key, const txn::PageLock& lock,
                              HybridTime now) const;
 
+  // gate_rows.cc
+  /// A Lock with origins.
+  Result<Decision> DecideRowLock(const txn::Lock& lock, HybridTime now);
+  struct RowTrace {
+    std::optional<txn::Departure> departure{};
+    std::uint64_t version = 0;  ///< the row is that of the newest version, of this time; 0: unknown
+  };
+  /// Takes the versions that it reads from `budget`.
+  Result<RowTrace> TraceRow(const txn::Lock& lock, const txn::RowOrigin& origin,
+                            std::size_t& budget) const;
+
   // gate_commits.cc
   /// As Store::Newest, where an intent that is known to be committed counts as a version.
   Result<txn::Item> NewestCommitted(const std::string& key) const;

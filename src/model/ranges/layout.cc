@@ -9,7 +9,7 @@
 namespace coterie::ranges::layout {
 
 namespace {
-enum Tags : std::uint8_t { kHasValue = 1, kHasMoved = 2, kAllTags = 3 };
+enum Tags : std::uint8_t { kHasValue = 1, kHasMoved = 2, kHasDepartures = 4, kAllTags = 7 };
 }  // namespace
 
 std::string VersionsEnd(std::string_view end) {
@@ -17,9 +17,11 @@ std::string VersionsEnd(std::string_view end) {
 }
 
 void AppendVersion(std::string& out, const Version& version) {
-  const int tags = (version.removed ? 0 : kHasValue) | (version.moved > 0 ? kHasMoved : 0);
+  const int tags = (version.removed ? 0 : kHasValue) | (version.moved > 0 ? kHasMoved : 0) |
+                   (version.departures.empty() ? 0 : kHasDepartures);
   out.push_back(static_cast<char>(tags));
   if (version.moved > 0) PutVarint(out, version.moved);
+  if (!version.departures.empty()) PutLengthPrefixed(out, version.departures);
   out.append(version.value);
 }
 
@@ -33,11 +35,17 @@ std::optional<Version> ParseVersion(std::string_view bytes) {
   if (bytes.empty() || static_cast<std::uint8_t>(bytes[0]) > kAllTags) return std::nullopt;
   Version version{.removed = (bytes[0] & kHasValue) == 0};
   const bool has_moved = (bytes[0] & kHasMoved) != 0;
+  const bool has_departures = (bytes[0] & kHasDepartures) != 0;
   bytes.remove_prefix(1);
   if (has_moved) {
     const auto moved = GetVarint(bytes);
     if (!moved) return std::nullopt;
     version.moved = *moved;
+  }
+  if (has_departures) {
+    const auto departures = GetLengthPrefixed(bytes);
+    if (!departures) return std::nullopt;
+    version.departures = *departures;
   }
   version.value = bytes;
   return version;

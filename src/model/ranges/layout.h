@@ -35,6 +35,7 @@ struct Version {
   /// By how much its intent was earlier.
   std::uint64_t moved = 0;
   std::string_view value{};
+  std::string_view departures{};  ///< from version 12 on: txn/departures.h
 };
 std::string EncodeVersion(const Version& version);
 void AppendVersion(std::string& out, const Version& version);

@@ -161,6 +161,17 @@ void Locks::StandInLine(const std::string& key, const txn::Owner& who, txn::Lock
   }
 }
 
+bool Locks::LeaveLine(const std::string& key, const txn::Id& who) {
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return false;
+  Key& noted = found->second;
+  const auto place = Find(noted.line, who);
+  if (place == noted.line.end()) return false;
+  noted.line.erase(place);
+  if (noted.holders.empty() && noted.line.empty()) keys_.erase(found);
+  return true;
+}
+
 void Locks::GiveBack(const std::string& key, const txn::Id& who,
                      std::optional<txn::LockMode> mode) {
   const auto found = keys_.find(key);

@@ -47,6 +47,8 @@ class Locks {
   /// It keeps its place if it has one.
   void StandInLine(const std::string& key, const txn::Owner& who, txn::LockMode mode,
                    HybridTime now);
+  /// False: it was not in line for the key.
+  bool LeaveLine(const std::string& key, const txn::Id& who);
   /// It has the key only in an earlier mode again; nullopt: not at all.
   void GiveBack(const std::string& key, const txn::Id& who, std::optional<txn::LockMode> mode);
 

@@ -115,7 +115,7 @@ class RunSource {
     if (!record) damaged_ = failed_ = true;
     if (!record || !record->BecomesVersion(committed_at_)) return false;
     value_.clear();
-    layout::AppendVersion(value_, {.removed = record->removed, .value = record->value});
+    layout::AppendVersion(value_, record->version());
     const std::size_t size = record->value.size();
     const bool ends_with_value = size > 0 && size < 0x80 && record->value.end() == bytes.end();
     shown_head_ = bytes.substr(0, ends_with_value ? bytes.size() - size - 1 : 0);
@@ -288,8 +288,7 @@ Result<std::optional<storage::Engine::Record>> RunView::FirstVersion(
     const auto record = ParseRunRecord(*bytes);
     if (!record) return DamagedRun();
     if (!record->BecomesVersion(run.committed_at())) continue;
-    newest = Record{std::move(version),
-                    layout::EncodeVersion({.removed = record->removed, .value = record->value})};
+    newest = Record{std::move(version), layout::EncodeVersion(record->version())};
   }
   return newest;
 }

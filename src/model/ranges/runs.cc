@@ -212,6 +212,9 @@ std::optional<RunRecord> ParseRunRecord(std::string_view bytes) {
       case txn::Intent::kValueFieldNumber:
         record.value = payload;
         break;
+      case txn::Intent::kDeparturesFieldNumber:
+        record.departures = payload;
+        break;
       case txn::Intent::kUndoneFieldNumber:
         record.undone = number != 0;
         break;

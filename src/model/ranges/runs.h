@@ -11,6 +11,7 @@
 
 #include "base/status.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/layout.h"
 #include "storage/engine.h"
 
 namespace coterie::ranges {
@@ -60,9 +61,13 @@ struct RunRecord {
   bool undone = false;
   bool replaces = false;
   std::string_view value{};
+  std::string_view departures{};
 
   /// False if it was rolled back, or is a duplicate of a flush that came after the commit.
   bool BecomesVersion(std::uint64_t committed_at) const;
+  layout::Version version() const {
+    return {.removed = removed, .value = value, .departures = departures};
+  }
 };
 /// Does not copy, since a scan parses one for each row. nullopt: the bytes are damaged.
 std::optional<RunRecord> ParseRunRecord(std::string_view bytes);

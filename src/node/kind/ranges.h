@@ -166,6 +166,17 @@ class OpenTransaction : public RangeTransaction {
   /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
   virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
 
+  // Moved rows: see txn/README.md.
+
+  /// As Remove, and records what has become of the key's row. Needs Feature::kMovedRows.
+  virtual Status RemoveRow(std::string key, txn::Departure::Kind kind,
+                           std::string_view destination) = 0;
+  /// Until it is reset, Lock leaves out the keys that these rows have left, and notes why in
+  /// `rows`.
+  virtual void TrackRows(std::shared_ptr<txn::TrackedRows> rows) = 0;
+  /// The list (txn/departures.h) of its buffered write of the key, until its next write.
+  virtual std::string_view BufferedDepartures(const std::string& key) const = 0;
+
   // Conditional writes and unconfirmed locks: see txn/README.md.
 
   /// Whether PutIfAbsent may be called: from version 11 on, until the first flush.

@@ -10,6 +10,7 @@
 #include "node/ordered/forward.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
+#include "txn/departures.h"
 #include "txn/only_values.h"
 #include "txn/parts.h"
 
@@ -215,10 +216,13 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   if (NeedsBarrier(request) || (caught_up_ != term && NeedsCatchUp(request))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
   }
+  const bool unconfirmed = request.lock().unconfirmed();
   auto answer = Answer(std::move(request), term, came, deadline);
   auto reply = co_await std::move(answer);
   // This refusal is a read that no log entry confirms. A later leader may have removed the key.
-  if (reply && reply->result() == txn::Reply::EXISTS) {
+  // Nor does a commit check a key that was left unlocked.
+  if (reply &&
+      (reply->result() == txn::Reply::EXISTS || (unconfirmed && !reply->departures().empty()))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
     if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
   }
@@ -319,6 +323,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
       if (!notified) co_return Fail(ErrorCode::kTimedOut, "a write before it is not agreed on");
       continue;
     }
+    txn::AdvanceOrigin(decision.reply, /*is_confirmed=*/true, request);
     const bool locked = decision.reply.locked();
     const Instant patience =
         std::min(deadline, locked ? came + kLockPatience : unlocked + kPatience);

@@ -78,6 +78,17 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) override {
     session_->Guard(std::move(span), upto);
   }
+  Status RemoveRow(std::string key, txn::Departure::Kind kind,
+                   std::string_view destination) override {
+    return session_->RemoveRow(std::move(key), kind, destination);
+  }
+  void TrackRows(std::shared_ptr<txn::TrackedRows> rows) override {
+    session_->TrackRows(std::move(rows));
+  }
+  std::string_view BufferedDepartures(const std::string& key) const override {
+    const auto write = session_->writes().find(key);
+    return write == session_->writes().end() ? std::string_view() : write->second.departures;
+  }
   bool CanPutIfAbsent() const override { return session_->CanPutIfAbsent(); }
   Status PutIfAbsent(std::string key, std::string value) override {
     return session_->PutIfAbsent(std::move(key), std::move(value));

@@ -208,6 +208,13 @@ Status Session::PutIfAbsent(std::string key, std::string value) {
   return core_.PutIfAbsent(std::move(key), std::move(value));
 }
 
+Status Session::RemoveRow(std::string key, txn::Departure::Kind kind,
+                          std::string_view destination) {
+  COT_TRY(Usable());
+  COT_TRY(memory_.ReserveWrite(key.size() + destination.size()));
+  return core_.RemoveRow(std::move(key), kind, destination);
+}
+
 Status Session::Remove(std::string key) {
   COT_TRY(Usable());
   COT_TRY(memory_.ReserveWrite(key.size()));

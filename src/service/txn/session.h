@@ -77,6 +77,8 @@ class Session final : public RangeTransaction {
   void Guard(txn::Span span, clock::HybridTime upto) {
     if (Usable()) core_.Guard(std::move(span), upto);
   }
+  void TrackRows(std::shared_ptr<txn::TrackedRows> rows) { core_.TrackRows(std::move(rows)); }
+  Status RemoveRow(std::string key, txn::Departure::Kind kind, std::string_view destination);
   bool CanPutIfAbsent() const { return AllKnowConditions() && !core_.streams(); }
   Status PutIfAbsent(std::string key, std::string value);
   const std::string& existing_key() const { return core_.existing_key(); }

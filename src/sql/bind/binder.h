@@ -301,7 +301,7 @@ class Binder {
   /// Gives an item of FROM its column privileges and its policies.
   SqlStatus SecureItem(const TablePtr& relation, const PgQuery__RangeVar& name, FromItem* item);
   /// The same for FOR UPDATE and its like, once for each item.
-  SqlStatus SecureLocked(FromItem* item, logical::Node* lock);
+  SqlStatus SecureLocked(FromItem* item);
   /// `rows` with only those that pass, behind a barrier.
   static NodePtr WithPolicies(NodePtr rows, const Exprs& policies);
 

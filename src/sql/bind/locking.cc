@@ -44,15 +44,6 @@ txn::IfLocked PolicyOf(PgQuery__LockWaitPolicy policy) {
                                                                : txn::IfLocked::kWait;
 }
 
-/// What inner joins say of their rows.
-void AddJoined(const FromItem& item, std::vector<ExprPtr>* out) {
-  if (item.kind != FromItem::Kind::kJoin) return;
-  if (item.join == JoinKind::kInner)
-    out->insert(out->end(), item.conditions.begin(), item.conditions.end());
-  AddJoined(*item.left, out);
-  AddJoined(*item.right, out);
-}
-
 }  // namespace
 
 SqlResult<std::unique_ptr<logical::Node>> Binder::BindLocking(const PgQuery__SelectStmt& select,
@@ -87,9 +78,7 @@ SqlResult<std::unique_ptr<logical::Node>> Binder::BindLocking(const PgQuery__Sel
                     wanted.location);
     }
   }
-  Exprs all = conditions;
-  AddJoined(*from, &all);
-  std::ranges::move(Conjuncts(all), std::back_inserter(out->conditions));
+  out->conditions = Conjuncts(conditions);
   return out;
 }
 
@@ -111,6 +100,9 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
   if (!table) {
     // What WITH has is locked there, and a function has no rows of its own.
     if (names.empty() && (item.shared || item.kind != FromItem::Kind::kQuery)) return {};
+    if (item.kind == FromItem::Kind::kQuery && !item.shared &&
+        !item.rows->Has(logical::Kind::kScan))
+      return {};
     return Refuse("0A000", fmt::format("{} is supported for tables only, and \"{}\" is none", words,
                                        source.name));
   }
@@ -128,7 +120,7 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
                           .mode = txn::LockMode::kKeyShare});
     out->locks.back().tree = source.tree;
     target = std::prev(out->locks.end());
-    COT_TRY(SecureLocked(&item, out));
+    COT_TRY(SecureLocked(&item));
   }
   // The strongest counts.
   target->mode = std::max(target->mode, ModeOf(clause.strength));

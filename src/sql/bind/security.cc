@@ -215,7 +215,7 @@ SqlStatus Binder::SecureItem(const TablePtr& relation, const PgQuery__RangeVar& 
   return {};
 }
 
-SqlStatus Binder::SecureLocked(FromItem* item, logical::Node* lock) {
+SqlStatus Binder::SecureLocked(FromItem* item) {
   const Source& source = level_->sources[static_cast<std::size_t>(item->source)];
   if (source.relation == 0) return {};
   TableUse& use = uses_[source.relation];
@@ -225,8 +225,6 @@ SqlStatus Binder::SecureLocked(FromItem* item, logical::Node* lock) {
   COT_ASSIGN(PolicyConditions policies, BindPolicies(source.table, source.places.first,
                                                      privilege::kUpdate, PolicyClause::kUsing));
   for (PolicyCondition& one : policies) item->policies.push_back(std::move(one.holds));
-  // A row that has changed meanwhile must pass them again, before the query's conditions see it.
-  lock->conditions.insert(lock->conditions.begin(), item->policies.begin(), item->policies.end());
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/column_name.h"
+#include "sql/bind/recheck.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
@@ -231,6 +232,11 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   COT_TRY(Heighten(6 + 2 * level.sources.size() + 3 * level.windows.size() + level.sets.size()));
   COT_ASSIGN(std::unique_ptr<logical::Node> lock, BindLocking(select, from.get(), conditions));
   NodePtr plan = RowsOf(from.get());
+  if (lock) {
+    ColumnSet selected;
+    for (const Target& target : targets) sql::AddColumns(*target.value, &selected);
+    AddRechecks(*plan, std::move(selected), lock.get());
+  }
   Exprs volatiles = TakeVolatile(level, plan->outputs, &conditions);
   plan = MakeFilter(std::move(plan), conditions);
   plan = FilteredLazily(std::move(plan), std::move(volatiles));

@@ -214,7 +214,9 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
                                        level_.sources[0].name));
   }
   Exprs conditions;
-  if (clauses.where != nullptr && clauses.where->node_case != COT_NODE(CURRENT_OF_EXPR)) {
+  const bool is_current =
+      clauses.where != nullptr && clauses.where->node_case == COT_NODE(CURRENT_OF_EXPR);
+  if (clauses.where != nullptr && !is_current) {
     COT_ASSIGN(conditions.emplace_back(), binder_.BindBool(clauses.where, "WHERE"));
   }
   COT_TRY(BindAssignments(clauses.targets, &node_.assigned, &node_.values));
@@ -237,13 +239,14 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
   if (others != nullptr)
     rows = MakeJoin(JoinKind::kInner, std::move(rows), binder_.RowsOf(others.get()));
   rows = MakeFilter(std::move(rows), conditions);
-  node_.inputs = {table->is_table() ? Locked(std::move(rows), std::move(recheck), conditions)
-                                    : std::move(rows)};
+  node_.inputs = {table->is_table()
+                      ? Locked(std::move(rows), std::move(recheck), conditions, is_current)
+                      : std::move(rows)};
   return Close(std::move(out));
 }
 
-logical::NodePtr WriteBinder::Locked(logical::NodePtr rows, Exprs recheck,
-                                     const Exprs& conditions) const {
+logical::NodePtr WriteBinder::Locked(logical::NodePtr rows, Exprs recheck, const Exprs& conditions,
+                                     bool is_current) const {
   const logical::Scan& scan = *row_.scan;
   const bool removes = node_.modify->remove;
   const bool referenced = scan.tree != nullptr
@@ -259,7 +262,8 @@ logical::NodePtr WriteBinder::Locked(logical::NodePtr rows, Exprs recheck,
                   .key_place = scan.key,
                   .mode = removes ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate,
                   .whole = removes && referenced,
-                  .tree = scan.tree}}});
+                  .tree = scan.tree,
+                  .is_current = is_current}}});
 }
 
 SqlStatus WriteBinder::EnterReturnedRow() {

@@ -62,7 +62,8 @@ class WriteBinder {
   /// WITH CHECK of the command's policies, and those of SELECT if the statement reads the target.
   SqlStatus AddNewRowChecks(RowCheck::Kind kind, Privileges command);
   /// `rows`, locked. After a wait, `recheck` and then `conditions` are tested again.
-  logical::NodePtr Locked(logical::NodePtr rows, Exprs recheck, const Exprs& conditions) const;
+  logical::NodePtr Locked(logical::NodePtr rows, Exprs recheck, const Exprs& conditions,
+                          bool is_current) const;
   /// Returns a query whose root is still to be set.
   SqlResult<Query> BindReturning(Nodes list);
   /// Whether a function of `node_`, of the defaults or of a constraint may use the written rows.

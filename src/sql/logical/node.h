@@ -84,7 +84,9 @@ enum class Kind : std::uint8_t {
   /// Nothing is merged across it, and only leakproof conditions are moved below it. fixed: none
   /// are, and the columns that its values name are computed even if nothing looks at them.
   kBarrier,
-  kLock,  ///< locks, words; conditions: those that are tested again if a row has changed
+  /// locks, words. If a row has changed, rows and then conditions are evaluated again. Each of rows
+  /// is a condition, and then pairs of a column and a value (LockRows::Recheck).
+  kLock,
   /// insert; rows: the input's outputs; assigned, values and conditions: of ON CONFLICT, over the
   /// columns of scan and of the excluded row; checks, columns, returning.
   kInsert,

@@ -115,7 +115,8 @@ struct RowLockTarget {
   txn::LockMode mode = txn::LockMode::kExclusive;
   bool whole = false;  ///< nor may anybody refer to it
   txn::IfLocked if_locked = txn::IfLocked::kWait;
-  TableTreePtr tree{};  ///< not null: the place after the key tells the row's table
+  TableTreePtr tree{};      ///< not null: the place after the key tells the row's table
+  bool is_current = false;  ///< WHERE CURRENT OF has locked the row, whatever the snapshot sees
 };
 
 /// A WHEN clause of MERGE.

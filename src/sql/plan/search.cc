@@ -22,6 +22,13 @@ bool StreamsWideRows(const logical::Node& node) {
   return node.kind == kJoin || node.inputs.empty() || node.kind == kSetOperation;
 }
 
+bool ReadsSeveralTimes(const logical::Node& node) {
+  bool reads = node.has_subquery || node.inputs.size() > 1;
+  ForEachExpression(
+      node, [&](const ExprPtr& e) { reads = reads || (e != nullptr && HasRoutineCall(*e)); });
+  return reads || (!node.inputs.empty() && ReadsSeveralTimes(*node.input()));
+}
+
 /// What the steps above are called, for EXPLAIN: the first table of the tree.
 std::string NameOf(const logical::Node& node) {
   if (node.scan != nullptr) return node.scan->alias;
@@ -50,6 +57,8 @@ Search::Search(Rewriter& rewriter, bool reverse_scans)
       }) {}
 
 PlanPtr Search::PlanLevel(const logical::Query& query, double wanted, Layout* around) {
+  if (query.root->Has(logical::Kind::kLock) && ReadsSeveralTimes(*query.root))
+    reads_several_times_ = true;
   const Path path = PathOf(query.root, {.needed = ColumnsOf(query.outputs), .wanted = wanted});
   return rewriter_.status() ? AsLevel(path, query.outputs, around) : nullptr;
 }

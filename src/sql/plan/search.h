@@ -97,6 +97,7 @@ class Search {
   const Layout::PlanSubquery plan_subquery_;
   std::map<ColumnId, std::shared_ptr<const logical::Scan>> scans_;  // by their first columns
   MemberScans member_scans_;
+  bool reads_several_times_ = false;  // known only of a statement that locks rows
   struct SharedRows {
     double rows = 1000;
     const SharedQuery* query = nullptr;  // once its With is being built

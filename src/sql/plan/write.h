@@ -33,7 +33,15 @@ struct Insert final : PlanStep<StepKind::kInsert>, InsertTarget {
 struct LockRows final : PlanStep<StepKind::kLockRows> {
   PlanPtr inner;
   std::vector<RowLockTarget> targets{};
-  Condition condition{};
+  /// Unless the condition holds, the places get the values. Without places the row is dropped.
+  struct Recheck {
+    Condition condition;
+    std::vector<int> places{};
+    std::vector<ExprPtr> values{};
+  };
+  std::vector<Recheck> rechecks{};  ///< the FROM clause, for a row that has changed
+  Condition condition{};            ///< tested after those
+  bool is_only_read = false;        ///< the statement's snapshot serves only one scan, below this
   std::string_view words{};  ///< "FOR UPDATE"; "": UPDATE and DELETE, which lock at read committed
   COT_PLAN_STEP;
 };

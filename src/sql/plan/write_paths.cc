@@ -30,6 +30,15 @@ std::vector<Condition> CheckConditionsOf(const logical::Node& node, Layout& layo
   return out;
 }
 
+LockRows::Recheck LowerRecheck(const logical::Exprs& row, Layout& layout) {
+  LockRows::Recheck out{.condition = {layout.Lower(row[0])}};
+  for (std::size_t i = 1; i < row.size(); i += 2) {
+    out.places.push_back(layout.PlaceOf(row[i]->place.slot));
+    out.values.push_back(layout.Lower(row[i + 1]));
+  }
+  return out;
+}
+
 /// Where the step finds a row's old values, and what it does with the row.
 void LowerModify(const logical::Node& node, Layout& layout, Modify* modify) {
   const logical::Scan& scan = *node.scan;
@@ -62,7 +71,7 @@ Path Search::LockPath(const NodePtr& node, const Goal& goal) {
   Path out{
       .rows = input->rows,
       .cost = input->cost + cost::kRequest + std::min(input->rows, goal.wanted) * cost::kLookup};
-  out.build = [node, input, total = out.cost](Layout& layout) {
+  out.build = [this, node, input, total = out.cost](Layout& layout) {
     auto lock = MakeStep<LockRows>(input->rows, total);
     lock->inner = input->build(layout);
     lock->targets = node->locks;
@@ -70,6 +79,8 @@ Path Search::LockPath(const NodePtr& node, const Goal& goal) {
       target.key_place = layout.PlaceOf(target.key_place);
       target.places = PlacesBefore(target.key_place, target.places.count);
     }
+    for (const Exprs& row : node->rows) lock->rechecks.push_back(LowerRecheck(row, layout));
+    lock->is_only_read = !reads_several_times_;
     lock->condition = layout.LowerCondition(node->conditions);
     lock->words = node->words;
     return lock;

@@ -6,6 +6,7 @@
 #include "sql/run/hooks.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/row_locks.h"
 #include "sql/state/nested.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -34,15 +35,20 @@ Task<SqlResult<Datum>> ReadCurrentRow(Row arguments, Execution* x) {
                 Hooks<RunHooks>().current_row_key(x->session, arguments[0].text(), *table));
   const TablePtr holder = current ? catalog->Find(current->first) : nullptr;
   if (holder == nullptr || (holder != table && !arguments[2].boolean())) co_return Datum();
-  COT_CO_ASSIGN(std::optional<std::string> stored,
-                co_await x->work.Get(holder->prefix + current->second));
+  const RowLockTarget target{.table = holder, .mode = txn::LockMode::kNoKeyUpdate};
+  RowLock lock{.origin = current->second};
+  lock.origin.set_key(holder->prefix + current->second.key());
+  // The rows of a new table may have been committed after the cursor's read time.
+  if (x->work.IsOwn(holder->prefix)) lock.origin.clear_at();
+  COT_CO_TRY(co_await FollowAndLock(x, &target, {&lock, 1}));
+  std::optional<std::string>& stored = lock.stored;
   if (!stored) co_return Datum();
   COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(x, &*stored));
   if (!exists) co_return Datum();
   Row row(holder->types.size());
   COT_CO_TRY(ReadRow(*holder, *stored, row));
   if (holder != table) row = ColumnMap(*table, *holder).ToAncestor(std::move(row));
-  row.push_back(Datum::Text(current->second));
+  row.push_back(Datum::Text(lock.origin.key().substr(holder->prefix.size())));
   row.emplace_back(std::int64_t{holder->oid()});
   std::vector<Oid> types = table->types;
   types.insert(types.end(), {type_oid::kBytea, type_oid::kOid});

@@ -8,8 +8,9 @@ namespace coterie::sql {
 /// Takes a record of a primary key's values, and gives the row's key.
 const SessionFunction& RowKeyFunction();
 
-/// Takes a cursor's name, a table, and whether its descendants count. Gives a record of the current
-/// row's columns, its key and its table's OID, or NULL if that row is gone. Errors: 34000, 24000.
+/// Takes a cursor's name, a table, and whether its descendants count. Locks the current row, and
+/// gives a record of its latest columns, its key and its table's OID, or NULL if that row is gone.
+/// Errors: 34000, 24000.
 const SessionFunction& CurrentRowFunction();
 
 }  // namespace coterie::sql

@@ -109,10 +109,71 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
   Execution look({.world = x->world, .work = present, .session = x->session}, x->parameters,
                  x->context());
   const std::string text = "DELETE " + Referring(*child, *key, *x->session.catalog);
-  COT_CO_ASSIGN(const std::vector<std::string> rows,
-                co_await FindRowKeys(&look, text, std::move(types), std::move(values)));
-  co_return std::ranges::any_of(rows,
-                                [&](const std::string& row) { return !x->work.HasWritten(row); });
+  const auto is_unwritten = [x](const std::string& row) { return !x->work.HasWritten(row); };
+  co_return co_await FindsRow(&look, text, std::move(types), std::move(values), is_unwritten);
+}
+
+/// RunInner, for a check that locks rows only to wait for their writers. Unlike a client's shared
+/// locks, these do not keep the transaction from being prepared.
+Task<SqlResult<bool>> RunLockingCheck(Execution* x, std::string text, std::vector<Oid> types,
+                                      Row values) {
+  const bool shared = x->work.shares_rows();
+  SqlResult<bool> found =
+      co_await RunInner(x, std::move(text), std::move(types), std::move(values));
+  x->work.NoteShared(shared);
+  co_return found;
+}
+
+/// RunInner, for a statement that must miss no referencing row. A writer from before format version
+/// 12 does not say where it has moved a row, so then only a new snapshot finds it.
+Task<SqlResult<bool>> RunOnAllChildren(Execution* x, std::string text, std::vector<Oid> types,
+                                       Row values) {
+  constexpr int kRunsMax = 100;
+  for (int run = 0; run < kRunsMax; ++run) {
+    const std::size_t untraced = x->work.untraced_rows();
+    COT_CO_ASSIGN(const bool found, co_await RunInner(x, text, types, values));
+    if (found || x->work.untraced_rows() == untraced) co_return found;
+    COT_CO_TRY(x->work.BeginStatement());
+  }
+  co_return Refuse("40001", "could not serialize access due to concurrent update");
+}
+
+/// Whether a row of the latest state refers to the values. Requires: the parent's key is locked.
+Task<SqlResult<bool>> HasChildren(Execution* x, const Table* child, const catalog::ForeignKey* key,
+                                  std::vector<Oid> types, Row values) {
+  const std::string rows = Referring(*child, *key, *x->session.catalog);
+  bool found = false;
+  if (x->work.isolation() == txn::Isolation::kSnapshot && !child->is_temporary() &&
+      !x->work.streams()) {
+    // Of the snapshot only the transaction's own rows count, since the others may be gone.
+    const auto is_written = [x](const std::string& row) { return x->work.HasWritten(row); };
+    COT_CO_ASSIGN(found, co_await FindsRow(x, "DELETE " + rows, types, values, is_written));
+  } else {
+    // The lock waits for a transaction that is deleting the row.
+    const std::string text =
+        fmt::format("SELECT 1 {} LIMIT 1{}", rows, x->work.locks_writes() ? " FOR KEY SHARE" : "");
+    COT_CO_ASSIGN(found, co_await RunOnAllChildren(x, text, types, values));
+  }
+  if (found) co_return true;
+  co_return co_await HasUnseenChildren(x, child, key, std::move(types), std::move(values));
+}
+
+/// At repeatable read, fails if one of these parent rows is in the snapshot but is gone by now. Its
+/// ReferenceKey does not show that if it was deleted before the table had a foreign key.
+Task<SqlStatus> CheckParentsRemain(Execution* x, std::vector<std::string> rows) {
+  Work present(x->session.database, txn::Isolation::kReadCommitted);
+  COT_CO_TRY(present.BeginStatement());
+  COT_CO_ASSIGN(const auto latest, co_await present.GetMany(rows));
+  std::vector<std::string> missing;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (latest[i]) continue;
+    COT_CO_ASSIGN(const auto seen, co_await x->work.Get(rows[i]));
+    if (seen) missing.push_back(std::move(rows[i]));
+  }
+  // The lock fails unless the transaction has written the row itself.
+  if (!missing.empty())
+    COT_CO_TRY(co_await LockKeys(x, std::move(missing), txn::LockMode::kShared));
+  co_return SqlStatus();
 }
 
 /// Whether a value of the type `from` has the same key as an equal one of the type `to`.
@@ -259,7 +320,8 @@ SqlStatus TableWriter::NeedParents(const Row& row, const Row* before) {
 
 Task<SqlStatus> TableWriter::HoldParents() {
   const Catalog& catalog = *x_.session.catalog;
-  std::vector<std::string> keys;
+  std::vector<std::string> keys, snapshot_rows;
+  std::map<std::string, const Need*> in_partitions;
   for (auto& [id, need] : needs_) {
     const TablePtr parent = catalog.Find(need.key->table());
     const std::vector<Oid> types = TypesOf(need.key->columns(), table_);
@@ -277,10 +339,32 @@ Task<SqlStatus> TableWriter::HoldParents() {
     }
     if (found.key.empty() || x_.work.IsOwn(found.key)) continue;
     keys.push_back(found.row ? ReferenceKey(found.key) : found.key);
+    const txn::Isolation isolation = x_.work.isolation();
+    if (isolation == txn::Isolation::kReadCommitted &&
+        (parent->is_partitioned() || parent->is_partition()))
+      in_partitions[keys.back()] = &need;
+    if (isolation == txn::Isolation::kSnapshot && found.row && !x_.work.HasWritten(found.key))
+      snapshot_rows.push_back(found.key);
     if (found.exact) need.parent = std::move(found.key);
   }
   if (keys.empty() || COT_SQL_MUTANT(kOrphans)) co_return SqlStatus();
+  if (!in_partitions.empty()) {
+    COT_CO_ASSIGN(const Work::Held free,
+                  co_await LockKeys(&x_, keys, txn::LockMode::kShared, txn::IfLocked::kSkip));
+    std::erase_if(keys, [&free](const std::string& key) { return free.contains(key); });
+    // A wait for the row itself fails with 40001 if that is moving to another partition.
+    for (const auto& [key, need] : in_partitions) {
+      if (free.contains(key)) continue;
+      const std::string text =
+          fmt::format("SELECT 1 {} FOR KEY SHARE",
+                      Referred(*catalog.Find(need->key->table()), *need->key, catalog));
+      COT_CO_TRY(
+          co_await RunLockingCheck(&x_, text, TypesOf(need->key->columns(), table_), need->values));
+    }
+  }
   COT_CO_TRY(co_await LockKeys(&x_, std::move(keys), txn::LockMode::kShared));
+  if (!snapshot_rows.empty())
+    COT_CO_TRY(co_await CheckParentsRemain(&x_, std::move(snapshot_rows)));
   co_return x_.work.BeginStatement();
 }
 
@@ -354,7 +438,8 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
     std::optional<UserSwitch> owner;
     if (!table.stored.triggers().empty() || table.is_partitioned())
       owner.emplace(x_.session, table.stored.security());
-    COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(parameters)));
+    COT_CO_TRY(
+        co_await RunOnAllChildren(&x_, std::move(text), std::move(types), std::move(parameters)));
   }
   COT_CO_ASSIGN(const bool unseen,
                 co_await HasUnseenChildren(&x_, &table, &key, TypesOf(key.columns(), table),
@@ -370,16 +455,8 @@ Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row 
   std::optional<Row> theirs = AsChildKey(*child, values, x_.call);
   if (!theirs) co_return SqlStatus();
   const bool defers = may_defer && IsDeferred(*child->key, x_.session);
-  // Who is about to let go of the row is waited for.
-  const std::string text =
-      fmt::format("SELECT 1 {} LIMIT 1{}", Referring(table, *child->key, *x_.session.catalog),
-                  x_.work.locks_writes() ? " FOR KEY SHARE" : "");
-  COT_CO_ASSIGN(const bool referred, co_await RunInner(&x_, text, types, *theirs));
-  if (!referred) {
-    COT_CO_ASSIGN(const bool unseen,
-                  co_await HasUnseenChildren(&x_, &table, child->key, types, *theirs));
-    if (!unseen) co_return SqlStatus();
-  }
+  COT_CO_ASSIGN(const bool referred, co_await HasChildren(&x_, &table, child->key, types, *theirs));
+  if (!referred) co_return SqlStatus();
   SqlError error = KeyViolation(
       x_.session, table, *child->key,
       fmt::format(
@@ -486,11 +563,8 @@ Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
       fmt::format("SELECT 1 {} LIMIT 1", Referred(*parent, *key, *catalog));
   COT_CO_ASSIGN(const bool there, co_await RunInner(execution, referred, types, event));
   if (there) co_return SqlStatus();
-  const std::string child = fmt::format("SELECT 1 {} LIMIT 1", Referring(*table, *key, *catalog));
-  COT_CO_ASSIGN(const bool refers, co_await RunInner(execution, child, types, event));
+  COT_CO_ASSIGN(const bool refers, co_await HasChildren(execution, table, key, types, event));
   if (refers) co_return std::unexpected(std::move(error));
-  COT_CO_ASSIGN(const bool unseen, co_await HasUnseenChildren(execution, table, key, types, event));
-  if (unseen) co_return std::unexpected(std::move(error));
   co_return SqlStatus();
 }
 

@@ -36,7 +36,7 @@ struct RunHooks {
   std::shared_ptr<ViewMaintainer> (&maintain_views)(const std::vector<TableRules::View>& views,
                                                     Execution& x);
   /// See serve/cursors.h.
-  SqlResult<std::optional<std::pair<Oid, std::string>>> (&current_row_key)(
+  SqlResult<std::optional<std::pair<Oid, txn::RowOrigin>>> (&current_row_key)(
       const SessionState& session, std::string_view cursor, const Table& table);
 };
 

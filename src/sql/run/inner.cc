@@ -55,8 +55,8 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
   }
 }
 
-Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::string text,
-                                                      std::vector<Oid> types, Row parameters) {
+Task<SqlResult<bool>> FindsRow(Execution* around, std::string text, std::vector<Oid> types,
+                               Row parameters, std::function<bool(const std::string&)> wanted) {
   COT_CO_ASSIGN(const PlanPtr plan,
                 co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
   Level finds = dynamic_cast<const Level&>(*plan);
@@ -66,11 +66,12 @@ Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::st
               parameters, around->context());
   const Row nothing;
   const std::unique_ptr<Cursor> cursor = OpenPlan(finds, x, Frame{.row = &nothing});
-  std::vector<std::string> keys;
   for (;;) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
-    if (rows.empty()) co_return keys;
-    for (const Row& row : rows) keys.push_back(WholeKeyOf(removes, row));
+    if (rows.empty()) co_return false;
+    for (const Row& row : rows) {
+      if (wanted(WholeKeyOf(removes, row))) co_return true;
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -13,10 +14,10 @@ namespace coterie::sql {
 runtime::Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<Oid> types,
                                         Row parameters);
 
-/// The whole keys of the rows that the DELETE in `text` would remove. It
-/// changes and locks nothing.
-runtime::Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::string text,
-                                                               std::vector<Oid> types,
-                                                               Row parameters);
+/// Whether the DELETE in `text` would remove a row whose whole key is `wanted`. It changes and
+/// locks nothing.
+runtime::Task<SqlResult<bool>> FindsRow(Execution* around, std::string text, std::vector<Oid> types,
+                                        Row parameters,
+                                        std::function<bool(const std::string&)> wanted);
 
 }  // namespace coterie::sql

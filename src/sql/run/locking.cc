@@ -1,11 +1,8 @@
 #include "sql/run/locking.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <optional>
-#include <ranges>
 #include <utility>
 
 #include "sql/catalog/layout.h"
@@ -13,6 +10,7 @@
 #include "sql/plan/by_key.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/row_locks.h"
 #include "sql/run/scan/scan_counts.h"
 #include "sql/run/step_cursors.h"
 #include "sql/state/session_state.h"
@@ -40,9 +38,9 @@ class LockCursor final : public Cursor {
     if (ended_) co_return Batch();
     // Rows that were found before the transaction stopped locking still have to come.
     const bool locks = !plan_.words.empty() || at_ < found_.size() ||
-                       (x_.work.locks_writes() && x_.locking_scan != plan_.inner.get());
+                       (x_.work.locks_rows() && x_.locking_scan != plan_.inner.get());
     if (!locks || COT_SQL_MUTANT(kNoRowLocks)) co_return co_await Inner().Next(want);
-    if (!std::exchange(begun_, true)) COT_CO_TRY(co_await LockKey());
+    if (!std::exchange(begun_, true) && LocksByKey()) COT_CO_TRY(co_await LockByKey());
     if (ended_) co_return std::move(found_);
     for (;;) {
       if (at_ == found_.size()) {
@@ -54,9 +52,7 @@ class LockCursor final : public Cursor {
       Batch rows(std::make_move_iterator(found_.begin() + static_cast<std::ptrdiff_t>(at_)),
                  std::make_move_iterator(found_.begin() + static_cast<std::ptrdiff_t>(end)));
       at_ = end;
-      for (const RowLockTarget& target : plan_.targets) {
-        COT_CO_TRY(co_await Lock(&target, &rows));
-      }
+      COT_CO_TRY(co_await LockAndRecheck(&rows));
       if (!rows.empty()) co_return rows;
     }
   }
@@ -67,181 +63,95 @@ class LockCursor final : public Cursor {
     return *inner_;
   }
 
-  /// Who knows the key locks that first, and has the row with it. Is there none, the key is locked.
-  Task<SqlStatus> LockKey() {
-    // Other parts of the statement must go on seeing the row as of their snapshot.
-    const bool is_only_writer = !x_.snapshot.has_other_writers();
-    const TableScan* const scan = x_.work.locks_writes() && is_only_writer ? by_key_ : nullptr;
-    if (scan == nullptr) co_return SqlStatus();
-    const std::optional<std::string> key = KeyFoundBy(*scan, x_, frame_);
+  /// Whether the lock can stand for the read. At read committed it takes the row that is there when
+  /// it arrives, so no other part of the statement may depend on the snapshot.
+  bool LocksByKey() const {
+    if (inner_ != nullptr || !x_.work.locks_rows() || plan_.targets.front().tree != nullptr ||
+        x_.snapshot.has_other_writers() || x_.snapshot.has_later_writes()) {
+      return false;
+    }
+    return plan_.is_only_read || x_.work.isolation() != txn::Isolation::kReadCommitted;
+  }
+
+  Task<SqlStatus> LockByKey() {
+    std::optional<std::string> key = KeyFoundBy(*by_key_, x_, frame_);
     if (!key) co_return SqlStatus();
-    std::vector<std::string> keys = {*key};
-    if (plan_.targets.front().whole) keys.push_back(ReferenceKey(*key));
-    COT_CO_ASSIGN(Work::Held held,
-                  co_await LockKeys(&x_, std::move(keys), plan_.targets.front().mode));
-    const std::optional<std::string>& stored = held[*key];
-    if (!stored) NoteMissing(*scan->table);
-    co_return TakeLockedRow(*key, stored);
-  }
-
-  /// A write by key needs no scan: the lock has returned the row that it is to change.
-  SqlStatus TakeLockedRow(std::string_view key, const std::optional<std::string>& stored) {
     const RowLockTarget& target = plan_.targets.front();
-    if (!stored || IsLargeRow(*stored) || inner_ != nullptr || !plan_.words.empty() ||
-        target.tree != nullptr || x_.snapshot.has_later_writes()) {
-      return {};
+    RowLock lock{.was_read = false};
+    lock.origin.set_key(std::move(*key));
+    if (x_.work.isolation() == txn::Isolation::kSnapshot) {
+      COT_CO_TRY(co_await x_.work.FixReadTime());
+      lock.origin.set_at(x_.work.ReadTimeOf(x_.snapshot));
     }
-    Row row = *frame_.row;
-    COT_TRY(ReadRow(*target.table, *stored,
-                    std::span(row).subspan(static_cast<std::size_t>(target.places.first),
-                                           static_cast<std::size_t>(target.places.count))));
-    row[static_cast<std::size_t>(target.key_place)] =
-        Datum::Text(key.substr(target.table->prefix.size()));
-    CountScan(x_.session, *by_key_, /*scans=*/1, /*records=*/1);
-    found_.push_back(std::move(row));
+    COT_CO_TRY(co_await FollowAndLock(&x_, &target, {&lock, 1}));
     ended_ = true;
-    return {};
-  }
-
-  /// The row may have moved with its table instead of being deleted. The commit finds that out.
-  void NoteMissing(const Table& table) {
-    x_.work.NoteWriting(table.oid(), x_.session.catalog);
-    x_.work.Trust();
-  }
-
-  /// Null: the target has no descendants.
-  static const TableTree::Member* MemberOf(const RowLockTarget& target, const Row& row) {
-    if (target.tree == nullptr) return nullptr;
-    return &target.tree->MemberOf(row[static_cast<std::size_t>(target.key_place) + 1]);
-  }
-  static const Table& TableOf(const RowLockTarget& target, const Row& row) {
-    const TableTree::Member* const member = MemberOf(target, row);
-    return member == nullptr ? *target.table : *member->table;
-  }
-  static std::string KeyOf(const RowLockTarget& target, const Row& row) {
-    return TableOf(target, row).prefix +
-           std::string(row[static_cast<std::size_t>(target.key_place)].text());
-  }
-
-  Task<SqlStatus> Lock(const RowLockTarget* target, Batch* rows) {
-    std::vector<std::string> keys;
-    for (const Row& row : *rows) {
-      keys.push_back(KeyOf(*target, row));
-      if (target->whole) keys.push_back(ReferenceKey(keys.back()));
+    bool wanted = lock.stored.has_value();
+    CountScan(x_.session, *by_key_, /*scans=*/1, /*records=*/wanted ? 1 : 0);
+    if (wanted && IsLargeRow(*lock.stored)) {
+      COT_CO_ASSIGN(wanted, co_await LoadLargeRow(&x_, &*lock.stored));
     }
-    auto held = co_await LockKeys(&x_, std::move(keys), target->mode, target->if_locked);
-    if (!held && held.error().state == "55P03" && target->if_locked == txn::IfLocked::kFail) {
-      held.error().message =
-          fmt::format("could not obtain lock on row in relation \"{}\"", target->table->name());
+    if (!wanted) co_return SqlStatus();
+    Row row = *frame_.row;
+    COT_CO_TRY(ReadRow(*target.table, *lock.stored,
+                       std::span(row).subspan(static_cast<std::size_t>(target.places.first),
+                                              static_cast<std::size_t>(target.places.count))));
+    row[static_cast<std::size_t>(target.key_place)] =
+        Datum::Text(lock.origin.key().substr(target.table->prefix.size()));
+    if (lock.has_moved) {
+      COT_CO_ASSIGN(wanted, co_await RecheckRow(&x_, &plan_, frame_.outer, &row));
     }
-    if (!held) co_return std::unexpected(std::move(held.error()));
-    if (!plan_.words.empty() && target->mode <= txn::LockMode::kShared) x_.work.NoteShared();
+    if (wanted) found_.push_back(std::move(row));
+    co_return SqlStatus();
+  }
+
+  /// A join is evaluated again only when all of its locked rows are the latest ones.
+  Task<SqlStatus> LockAndRecheck(Batch* rows) {
+    std::vector<LatestRow> states(rows->size(), LatestRow::kSame);
+    for (const RowLockTarget& target : plan_.targets)
+      COT_CO_TRY(co_await Lock(&target, rows, states));
     Batch kept;
-    for (Row& row : *rows) {
-      const std::string key = KeyOf(*target, row);
-      const auto now = held->find(key);
-      if (now == held->end() || (target->whole && !held->contains(ReferenceKey(key)))) continue;
-      if (x_.snapshot.has_later_writes()) {
-        COT_CO_ASSIGN(const Work::Writer writer, co_await x_.work.WriterOf(key, &x_.snapshot));
-        // FOR UPDATE skips a row that its own transaction has changed since. A write decides
-        // itself.
-        if (writer != Work::Writer::kNone && plan_.words.empty()) kept.push_back(std::move(row));
-        if (writer != Work::Writer::kNone) continue;
+    for (std::size_t i = 0; i < rows->size(); ++i) {
+      bool wanted = states[i] == LatestRow::kSame;
+      if (states[i] == LatestRow::kChanged) {
+        COT_CO_ASSIGN(wanted, co_await RecheckRow(&x_, &plan_, frame_.outer, &(*rows)[i]));
       }
-      if (!now->second) {
-        NoteMissing(TableOf(*target, row));
-        continue;
-      }
-      COT_CO_ASSIGN(const bool holds, co_await Holds(target, &*now->second, &row));
-      if (holds) kept.push_back(std::move(row));
+      if (wanted) kept.push_back(std::move((*rows)[i]));
     }
     *rows = std::move(kept);
     co_return SqlStatus();
   }
 
-  /// Who needs no more than the row's key sees the row as it was found, while that is its key
-  /// still.
-  static SqlResult<bool> KeepsKey(const Table& table, std::span<const Datum> found,
-                                  std::string_view now) {
-    Row row(found.size());
-    COT_TRY(ReadRow(table, now, row));
-    for (const catalog::Index& index : table.stored.indexes()) {
-      if (!index.unique()) continue;
-      for (const catalog::IndexPart& part : index.parts()) {
-        if (part.column() == 0) continue;
-        const std::size_t at = part.column() - 1;
-        std::string was, is;
-        AppendKey(table.types[at], found[at], false, was);
-        AppendKey(table.types[at], row[at], false, is);
-        if (was != is) return false;
+  Task<SqlStatus> Lock(const RowLockTarget* target, Batch* rows, std::span<LatestRow> states) {
+    std::vector<Row*> wanted;
+    for (std::size_t i = 0; i < rows->size(); ++i) {
+      if (states[i] != LatestRow::kGone) wanted.push_back(&(*rows)[i]);
+    }
+    COT_CO_ASSIGN(std::vector<RowLock> locks, co_await LockFoundRows(&x_, target, wanted));
+    if (!plan_.words.empty() && target->mode <= txn::LockMode::kShared) x_.work.NoteShared();
+    for (std::size_t i = 0; i < wanted.size(); ++i) {
+      LatestRow& state = states[static_cast<std::size_t>(wanted[i] - rows->data())];
+      if (locks[i].is_held && x_.snapshot.has_later_writes()) {
+        COT_CO_ASSIGN(const Work::Writer writer,
+                      co_await x_.work.WriterOf(locks[i].origin.key(), &x_.snapshot));
+        // FOR UPDATE skips a row that its own transaction has changed since. A write decides
+        // itself.
+        if (writer != Work::Writer::kNone && !plan_.words.empty()) state = LatestRow::kGone;
+        if (writer != Work::Writer::kNone) continue;
       }
+      COT_CO_ASSIGN(const LatestRow latest,
+                    co_await TakeLatestRow(&x_, target, &locks[i], wanted[i]));
+      if (latest != LatestRow::kSame) state = latest;
     }
-    return true;
-  }
-
-  /// Whether the row is wanted as it is now.
-  Task<SqlResult<bool>> Holds(const RowLockTarget* target, const std::string* now, Row* row) {
-    const std::span<Datum> own =
-        std::span(*row).subspan(static_cast<std::size_t>(target->places.first),
-                                static_cast<std::size_t>(target->places.count));
-    const TableTree::Member* const member = MemberOf(*target, *row);
-    if (member != nullptr && !member->columns.is_identity())
-      co_return co_await HoldsInMember(target, *now, own, row);
-    if (IsLargeRow(*now)) co_return co_await HoldsLarge(target, *now, own, row);
-    if (EncodeValues(target->table->types, own) == *now || COT_SQL_MUTANT(kNoSecondLook))
-      co_return true;
-    if (target->mode == txn::LockMode::kKeyShare) {
-      COT_CO_ASSIGN(const bool same, KeepsKey(TableOf(*target, *row), own, *now));
-      if (same) co_return true;
-    }
-    COT_CO_TRY(ReadRow(TableOf(*target, *row), *now, own));
-    co_return co_await Passes(row);
-  }
-
-  Task<SqlResult<bool>> HoldsLarge(const RowLockTarget* target, std::string now,
-                                   std::span<Datum> own, Row* row) {
-    const std::span<const Oid> types = target->table->types;
-    Row newest(own.size());
-    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now, newest.size()));
-    if (!exists) co_return false;
-    COT_CO_TRY(ReadRow(TableOf(*target, *row), std::exchange(now, {}), newest));
-    const auto same = [&](std::size_t i) {
-      if (own[i].is_text() && newest[i].is_text()) return own[i].text() == newest[i].text();
-      return EncodeValues(types.subspan(i, 1), own.subspan(i, 1)) ==
-             EncodeValues(types.subspan(i, 1), {&newest[i], 1});
-    };
-    if (std::ranges::all_of(std::views::iota(std::size_t{0}, newest.size()), same)) co_return true;
-    std::ranges::move(newest, own.begin());
-    co_return co_await Passes(row);
-  }
-
-  Task<SqlResult<bool>> HoldsInMember(const RowLockTarget* target, std::string now,
-                                      std::span<Datum> own, Row* row) {
-    const TableTree::Member* const member = MemberOf(*target, *row);
-    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now));
-    if (!exists) co_return false;
-    Row stored(member->table->types.size());
-    COT_CO_TRY(ReadRow(*member->table, now, stored));
-    Row newest = member->columns.ToAncestor(std::move(stored));
-    const std::vector<Oid>& types = target->table->types;
-    if (EncodeValues(types, own) == EncodeValues(types, newest)) co_return true;
-    std::ranges::move(newest, own.begin());
-    co_return co_await Passes(row);
-  }
-
-  Task<SqlResult<bool>> Passes(const Row* row) {
-    Batch one = {*row};
-    COT_CO_TRY(co_await x_.Filter(&plan_.condition, frame_.outer, &one));
-    co_return !one.empty();
+    co_return SqlStatus();
   }
 
   const LockRows& plan_;
   Execution& x_;
   const Frame frame_;
   const TableScan* const by_key_;  // null unless FoundByKey
-  std::unique_ptr<Cursor> inner_;  // null as long as TakeLockedRow may make it needless
+  std::unique_ptr<Cursor> inner_;  // null as long as LockByKey may make it needless
   bool begun_ = false;
-  bool ended_ = false;  // by TakeLockedRow
+  bool ended_ = false;  // by LockByKey
   Batch found_;
   std::size_t at_ = 0;  // the first of them that is not locked yet
 };

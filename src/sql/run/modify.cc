@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <set>
 #include <span>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/row_locks.h"
 #include "sql/run/scan/found_row.h"
 #include "sql/run/spill/spill_file.h"
 #include "sql/run/step_cursors.h"
@@ -130,6 +132,7 @@ class ModifyCursor final : public Cursor {
         inner_(OpenPlan(*plan.inner, x, frame)),
         changer_(plan, ChecksOf(plan, frame), x),
         memory_(x),
+        joined_memory_(x),
         file_(x) {
     for (const Assignment& one : plan.assignments) sources_.push_back(one.value);
   }
@@ -153,6 +156,8 @@ class ModifyCursor final : public Cursor {
     kSome,     ///< the rest is to be changed as it is found
     kDeleted,  ///< by range
   };
+
+  using LateLocks = std::map<const Row*, RowLock>;
 
   bool is_view() const { return !plan_.rules->table->is_table(); }
 
@@ -241,6 +246,7 @@ class ModifyCursor final : public Cursor {
   /// A statement that stands alone began at serializable. It goes on at its session's level.
   void TakeSessionLevel() {
     if (!plan_.counts || x_.session.depth > 0 || !x_.work.CanWeaken()) return;
+    if (has_dropped_matches_) return;  // a recheck could need them
     const std::string& level = x_.session.settings.Get("transaction_isolation");
     const bool repeatable = level == "repeatable read";
     // At repeatable read, a large transaction cannot change rows that are referenced.
@@ -248,6 +254,8 @@ class ModifyCursor final : public Cursor {
     x_.work.BeginLargeWrite(repeatable ? txn::Isolation::kSnapshot : txn::Isolation::kReadCommitted,
                             x_.session.catalog);
     first_locked_ = locked_ = count_;
+    joined_.clear();
+    joined_memory_.GiveAll();
   }
 
   /// To be called once, when IsLarge. True: all rows are deleted, and counted.
@@ -263,10 +271,20 @@ class ModifyCursor final : public Cursor {
     co_return deleted.has_value();
   }
 
+  bool Rechecks() const {
+    return x_.work.isolation() == txn::Isolation::kReadCommitted && !is_view();
+  }
+
+  /// A row that is joined to several is changed for the first of them that passes the recheck.
+  SqlResult<bool> IsFirstMatch(const Row& row) {
+    if (!plan_.joins || is_view()) return true;
+    const auto [key, is_first] = joined_.insert(WholeKeyOf(plan_, row));
+    if (is_first) COT_TRY(joined_memory_.Take(key->size() + kSetEntryBytes));
+    has_dropped_matches_ = has_dropped_matches_ || !is_first;
+    return is_first;
+  }
+
   Task<SqlResult<Found>> Find() {
-    const bool joins = plan_.joins && !is_view();
-    Memory keys_memory(x_);
-    std::set<std::string> keys;
     for (bool is_large = false;;) {
       if (!is_large && IsLarge()) {
         is_large = true;
@@ -279,11 +297,9 @@ class ModifyCursor final : public Cursor {
       COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows.value()));
       if (rows.empty()) co_return Found::kAll;
       for (Row& row : rows) {
-        // A row that is joined to several is changed for the first of them.
-        if (joins) {
-          const auto [key, fresh] = keys.insert(WholeKeyOf(plan_, row));
-          if (!fresh) continue;
-          COT_CO_TRY(keys_memory.Take(key->size() + kSetEntryBytes));
+        if (locks || !Rechecks()) {
+          COT_CO_ASSIGN(const bool is_first, IsFirstMatch(row));
+          if (!is_first) continue;
         }
         COT_CO_TRY(memory_.Take(row));
         found_.push_back(std::move(row));
@@ -320,32 +336,31 @@ class ModifyCursor final : public Cursor {
   }
 
   Task<SqlStatus> ChangeAll(Batch* rows) {
-    const bool sees_conflicts = x_.work.isolation() != txn::Isolation::kReadCommitted || is_view();
-    Work::Held now;
+    LateLocks locks;
     for (std::size_t i = 0, looked_upto = 0; i < rows->size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
       if (streams_soon_ && x_.work.streams()) {
         streams_soon_ = false;
         x_.work.LimitBuffer(WorkMemory(x_.session));
       }
-      const std::size_t number = changing_++;
-      const bool late = !sees_conflicts && (number < first_locked_ || number >= locked_) &&
-                        !UsesPageLock((*rows)[i]);
-      if (late && i >= looked_upto) {
-        looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
-        COT_CO_ASSIGN(now, co_await LookAgain(std::span(*rows).subspan(i, looked_upto - i)));
-      }
       Row& row = (*rows)[i];
+      if (i >= looked_upto && IsLate(changing_, row)) {
+        looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
+        COT_CO_ASSIGN(locks, co_await LockLateRows(std::span(*rows).subspan(i, looked_upto - i)));
+      }
+      ++changing_;
+      const auto late = locks.find(&row);
+      // The next write takes its read time from the last page lock that was asked for.
+      if (late == locks.end() && i < looked_upto) UsesPageLock(row);
       const auto first_value = row.end() - (plan_.calls_writers ? 0 : std::ssize(sources_));
       Row values(std::make_move_iterator(first_value), std::make_move_iterator(row.end()));
       row.erase(first_value, row.end());
-      bool wanted = true;
-      if (MayBeOvertaken()) {
+      bool wanted = late == locks.end() || late->second.is_held;
+      if (wanted && MayBeOvertaken()) {
         COT_CO_ASSIGN(wanted, co_await IsUnchanged(row));
       }
-      if (wanted && late) {
-        COT_CO_ASSIGN(wanted,
-                      co_await Follow(std::move(now[WholeKeyOf(plan_, row)]), &row, &values));
+      if (wanted && late != locks.end()) {
+        COT_CO_ASSIGN(wanted, co_await Recheck(&late->second, &row, &values));
       }
       if (wanted && values.size() < sources_.size()) {
         COT_CO_TRY(co_await x_.Compute(&sources_, Frame{.row = &row, .outer = outer_}, &values));
@@ -370,43 +385,54 @@ class ModifyCursor final : public Cursor {
     return changer_.IsUnchanged(WholeKeyOf(plan_, row), plan_.remove ? "deleted" : "updated");
   }
 
-  /// What rows hold now that were found after the transaction had stopped locking. They are locked
-  /// if that is possible; otherwise their writes fail if others write them from now on.
-  Task<SqlResult<Work::Held>> LookAgain(std::span<const Row> rows) {
-    const RowLockTarget& target = lock_->targets.front();
-    // Only version 11 has trees, and then locks are always recycled.
-    const bool locks =
-        plan_.tree != nullptr || (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix));
-    std::vector<std::string> keys;
-    for (const Row& row : rows) {
-      if (UsesPageLock(row)) continue;
-      keys.push_back(WholeKeyOf(plan_, row));
-      if (locks && target.whole) keys.push_back(ReferenceKey(keys.back()));
-    }
-    Work::Held held;
-    if (locks) {
-      COT_CO_ASSIGN(held, co_await LockKeys(&x_, keys, target.mode));
-    }
-    COT_CO_TRY(x_.work.BeginStatement());
-    if (locks) co_return held;
-    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(keys));
-    for (std::size_t i = 0; i < keys.size(); ++i) held[keys[i]] = std::move(values[i]);
-    co_return held;
+  /// Whether the row with this number was found without a lock, and may have changed since.
+  bool IsLate(std::size_t number, const Row& row) {
+    return Rechecks() && (number < first_locked_ || number >= locked_) && !UsesPageLock(row);
   }
 
-  /// Brings a row up to what is stored now, and clears its values if they are out of date. False:
-  /// it is not to be changed any more.
-  Task<SqlResult<bool>> Follow(std::optional<std::string> stored, Row* row, Row* values) {
+  /// Locks the late ones of the next rows if that is possible. Otherwise it reads them again, and
+  /// their writes fail if others write them from now on.
+  Task<SqlResult<LateLocks>> LockLateRows(std::span<Row> rows) {
+    const RowLockTarget& target = lock_->targets.front();
+    std::vector<Row*> late;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      if (IsLate(changing_ + i, rows[i])) late.push_back(&rows[i]);
+    }
+    LateLocks out;
+    // Only version 11 has trees, and then locks are always recycled.
+    if (plan_.tree != nullptr ||
+        (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix))) {
+      COT_CO_ASSIGN(std::vector<RowLock> locks, co_await LockFoundRows(&x_, &target, late));
+      for (std::size_t i = 0; i < late.size(); ++i) out[late[i]] = std::move(locks[i]);
+      COT_CO_TRY(x_.work.BeginStatement());
+      co_return out;
+    }
+    std::vector<std::string> keys;
+    keys.reserve(late.size());
+    for (const Row* row : late) keys.push_back(WholeKeyOf(plan_, *row));
+    COT_CO_TRY(x_.work.BeginStatement());
+    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+    for (std::size_t i = 0; i < late.size(); ++i)
+      out[late[i]] = {.is_held = true, .stored = std::move(values[i])};
+    co_return out;
+  }
+
+  /// Brings a late row up to what is stored now, and clears its values if they are out of date.
+  /// False: it is not to be changed any more.
+  Task<SqlResult<bool>> Recheck(RowLock* lock, Row* row, Row* values) {
+    if (plan_.joins && joined_.contains(WholeKeyOf(plan_, *row))) co_return false;
     COT_CO_ASSIGN(const LatestRow latest,
-                  co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
-    if (latest != LatestRow::kChanged) co_return latest == LatestRow::kSame;
-    // A subquery would see what this statement has written by now.
-    if (ReadsMore() && !HidesFlushedWrites(x_))
-      co_return Refuse("40001", "could not serialize access due to concurrent update");
-    Batch one = {*row};
-    COT_CO_TRY(co_await x_.Filter(&lock_->condition, outer_, &one));
-    values->clear();
-    co_return !one.empty();
+                  co_await TakeLatestRow(&x_, &lock_->targets.front(), lock, row));
+    bool wanted = latest == LatestRow::kSame;
+    if (latest == LatestRow::kChanged) {
+      // A subquery would see what this statement has written by now.
+      if (ReadsMore() && !HidesFlushedWrites(x_))
+        co_return Refuse("40001", "could not serialize access due to concurrent update");
+      values->clear();
+      COT_CO_ASSIGN(wanted, co_await RecheckRow(&x_, lock_, outer_, row));
+    }
+    if (!wanted) co_return false;
+    co_return IsFirstMatch(*row);
   }
 
   /// Whether its expressions read or write other rows or keys. Requires: it is not of a view.
@@ -454,6 +480,8 @@ class ModifyCursor final : public Cursor {
   const std::unique_ptr<Cursor> inner_;
   RowChanger changer_;
   Memory memory_;
+  Memory joined_memory_;
+  std::set<std::string> joined_;  // see IsFirstMatch
   SpillFile file_;
   SpillFile::Run spilled_;        // the rows that were found first
   Batch found_;                   // the rest
@@ -466,6 +494,7 @@ class ModifyCursor final : public Cursor {
   Returned returned_;
   bool changes_rows_alone_ = false;
   bool streams_soon_ = false;  // the transaction's buffer is limited to kFirstFlushBytes
+  bool has_dropped_matches_ = false;
   bool locks_pages_ = false;
   bool done_ = false;
 };

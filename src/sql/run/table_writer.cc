@@ -320,8 +320,11 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
       !moves && std::ranges::equal(old.entries, now.entries, {}, &Entry::key, &Entry::key);
   if (!keeps_keys) COT_CO_TRY(co_await TakeChanged(&old, &now, after));
   if (MayBeLarge(before)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
-  if (moves) COT_CO_TRY(Write(old.key, std::nullopt));
-  if (moves) COT_CO_TRY(co_await Unhold(old.key));
+  if (moves) {
+    prefetched_.erase(old.key);
+    COT_CO_TRY(x_.work.RemoveRow(old.key, txn::Departure::MOVED, now.key));
+    COT_CO_TRY(co_await Unhold(old.key));
+  }
   for (const Entry& entry : old.entries) {
     if (std::ranges::find(now.entries, entry.key, &Entry::key) == now.entries.end()) {
       COT_CO_TRY(Write(entry.key, std::nullopt));
@@ -362,7 +365,8 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later) {
+Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later,
+                                    txn::Departure::Kind why) {
   COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key));
   if (locks()) {
     std::vector<Claim> claims;
@@ -370,10 +374,12 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* la
       if (entry.unique) claims.push_back({.key = entry.key});
       if (entry.values_size > 0) claims.push_back({.key = entry.key.substr(0, entry.values_size)});
     }
+    // The UPDATE has locked the row in a mode that admits FOR KEY SHARE.
+    if (why == txn::Departure::LEFT_PARTITION) claims.push_back({.key = old.key});
     if (!claims.empty()) COT_CO_TRY(co_await Take(std::move(claims)));
   }
   if (MayBeLarge(row)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
-  COT_CO_TRY(x_.work.Remove(old.key));
+  COT_CO_TRY(x_.work.RemoveRow(old.key, why));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
     if (later == nullptr || (entry.unique && locks())) {

@@ -50,7 +50,8 @@ class TableWriter {
   /// `key`: of the row, behind the table's prefix.
   runtime::Task<SqlStatus> Update(std::string key, Row before, Row* after);
   /// Index entries that it does not lock go to `later`, if that is given.
-  runtime::Task<SqlStatus> Remove(std::string key, Row row, RemovedEntries* later = nullptr);
+  runtime::Task<SqlStatus> Remove(std::string key, Row row, RemovedEntries* later = nullptr,
+                                  txn::Departure::Kind why = txn::Departure::DELETED);
   /// Whichever of the three it takes, in a table without a primary key.
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);

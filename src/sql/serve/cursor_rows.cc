@@ -40,7 +40,9 @@ CursorRows::CursorRows(SqlSession& session, StatementPtr query,
       query_(std::move(query)),
       history_(history),
       source_(std::move(source)),
-      memory_(session.state().memory) {}
+      memory_(session.state().memory) {
+  if (!query_->row_tables.empty()) origin_ = session.work()->CursorOrigin();
+}
 
 SqlStatus CursorRows::BeginStore() {
   if (store_) return {};

@@ -32,6 +32,8 @@ class CursorRows final : public Portal {
   bool is_running() const { return running_; }
   /// The hidden values (AddRowKeys) of the row that it stands on; null: it is on none.
   const Row* row_keys() const { return on_row_ ? &row_keys_ : nullptr; }
+  /// When its rows had those keys.
+  const txn::RowOrigin& origin() const { return origin_; }
 
   /// Computes the remaining rows, which spill to disk. Errors: those of the query.
   runtime::Task<SqlStatus> Hold();
@@ -74,6 +76,7 @@ class CursorRows final : public Portal {
   std::optional<RowStore> store_;
   std::int64_t at_ = 0;  // 0: before the first row
   Row row_keys_;
+  txn::RowOrigin origin_;
   bool on_row_ = false;
   bool held_ = false;
   bool running_ = false;

@@ -259,9 +259,9 @@ Task<SqlStatus> HoldPinnedCursors(SessionState* session) {
   co_return SqlStatus();
 }
 
-SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const SessionState& session,
-                                                                    std::string_view cursor,
-                                                                    const Table& table) {
+SqlResult<std::optional<std::pair<Oid, txn::RowOrigin>>> CurrentRowKey(const SessionState& session,
+                                                                       std::string_view cursor,
+                                                                       const Table& table) {
   const auto found = session.cursors.find(cursor);
   if (found == session.cursors.end()) return NoSuchCursor(cursor);
   const CursorRows& rows = RowsOfCursor(found->second);
@@ -277,7 +277,11 @@ SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const Sessio
   const auto at =
       2 * static_cast<std::size_t>(std::ranges::find(tables, table.oid()) - tables.begin());
   if ((*keys)[at].is_null()) return std::nullopt;
-  return std::pair(static_cast<Oid>((*keys)[at + 1].integer()), (*keys)[at].text());
+  txn::RowOrigin origin = rows.origin();
+  origin.set_key((*keys)[at].text());
+  // FOR UPDATE has followed the row beyond the snapshot, and no other transaction moves it now.
+  if (rows.query().locks) origin.clear_at();
+  return std::pair(static_cast<Oid>((*keys)[at + 1].integer()), std::move(origin));
 }
 
 }  // namespace coterie::sql

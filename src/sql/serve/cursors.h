@@ -47,10 +47,10 @@ runtime::Task<SqlResult<CommandAnswer>> RunWhole(SessionState* session, Portal* 
                                                  const Statement* statement);
 
 /// For WHERE CURRENT OF: the table that has the row on which the cursor stands, which is `table` or
-/// one of its partitions, and the row's key behind that table's prefix. Nullopt: an outer join
-/// found no row. Errors: 34000, 24000.
-SqlResult<std::optional<std::pair<Oid, std::string>>> CurrentRowKey(const SessionState& session,
-                                                                    std::string_view cursor,
-                                                                    const Table& table);
+/// one of its partitions, and the row's origin, whose key lacks that table's prefix. Nullopt: an
+/// outer join found no row. Errors: 34000, 24000.
+SqlResult<std::optional<std::pair<Oid, txn::RowOrigin>>> CurrentRowKey(const SessionState& session,
+                                                                       std::string_view cursor,
+                                                                       const Table& table);
 
 }  // namespace coterie::sql

@@ -10,6 +10,7 @@
 #include "resilience/backoff.h"
 #include "sql/define/materialized_views.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/row_locks.h"
 #include "sql/scoped_assign.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
@@ -383,6 +384,8 @@ Task<SqlStatus> StatementPortal::RunAlone() {
     }
     if (done || !done.error().Is("40001") || session_.has_committed() || world.Now() > until)
       co_return done;
+    // With a new snapshot the statement could miss the row without an error.
+    if (IsPartitionMove(done.error())) co_return done;
     session_.state().RetractNotices();
     Reset();
     contended_ = true;

@@ -13,6 +13,7 @@
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "txn/departures.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql {
@@ -174,16 +175,17 @@ Task<SqlResult<std::optional<std::string>>> Work::Get(std::string key, Snapshot*
   co_return std::move(values.front());
 }
 
-// Nobody else changes what it has locked, nor the table that has the row. A statement that has
-// locked a key itself wants the newest version, unless that is its own.
+// Nobody else changes what it has locked, nor the table that has the row. A key that the statement
+// has locked itself may be newer than its snapshot.
 const std::optional<std::string>* Work::KnownValue(const std::string& key,
                                                    const Snapshot* snapshot) const {
   const auto known = known_.find(key);
   if (known == known_.end()) return nullptr;
   const std::uint64_t serial = known->second.serial;
-  const bool sees =
-      snapshot == nullptr || serial < snapshot->serial_ ||
-      (serial == snapshot->serial_ && !snapshot->has_later_writes() && !snapshot->several_writers_);
+  const bool sees = snapshot == nullptr || serial < snapshot->serial_ ||
+                    (serial == snapshot->serial_ && !snapshot->has_later_writes() &&
+                     !snapshot->several_writers_ &&
+                     (ReadTimeOf(*snapshot) == 0 || known->second.since <= ReadTimeOf(*snapshot)));
   return sees || COT_SQL_MUTANT(kKnowsLaterValues) ? &known->second.value : nullptr;
 }
 
@@ -263,8 +265,11 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
                                        txn::IfLocked if_locked, Instant deadline) {
   Held out;
   std::vector<std::string> ask;
+  const std::shared_ptr<txn::TrackedRows> tracked = std::exchange(tracked_, nullptr);
   for (std::string& key : keys) {
-    if (Knows(key, mode)) {
+    if (tracked != nullptr && tracked->rows.contains(key)) {
+      ask.push_back(std::move(key));
+    } else if (Knows(key, mode)) {
       out.emplace(key, known_[key].value);
     } else if (IsOwn(key)) {
       COT_CO_ASSIGN(std::optional<std::string> value, co_await Get(key));
@@ -284,6 +289,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     transaction->SetDeadline(deadline);
     ++rounds_;
     const Awaiting awaiting(*this, WaitEvent::kShardLock);
+    transaction->TrackRows(tracked);
     auto locked = co_await transaction->Lock({begin, end}, mode, if_locked);
     if (!locked) {
       const bool old = locked.error().code == ErrorCode::kUnimplemented;
@@ -301,7 +307,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
       // ALTER TABLE may have moved the row meanwhile: the commit checks, even without a write.
       if (!one.value && !written_.empty()) Trust();
       if (one.value) CountLocked(RowStorageOf(one.key));
-      if (mode >= txn::LockMode::kNoKeyUpdate) Know(one.key, one.value, mode);
+      if (mode >= txn::LockMode::kNoKeyUpdate) Know(one.key, one.value, mode, one.since);
       out.emplace_hint(out.end(), std::move(one.key), std::move(one.value));
     }
   }
@@ -322,8 +328,8 @@ Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writ
   co_return *alone;
 }
 
-void Work::Know(const std::string& key, const std::optional<std::string>& value,
-                txn::LockMode mode) {
+void Work::Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode,
+                std::uint64_t since) {
   known_bytes_ += key.size() + (value ? value->size() : 0);
   if (known_bytes_ > kKnownBytes.value()) {
     known_.clear();
@@ -331,7 +337,7 @@ void Work::Know(const std::string& key, const std::optional<std::string>& value,
     return;
   }
   const std::uint64_t serial = newest_snapshot_ == nullptr ? snapshots_ : newest_snapshot_->serial_;
-  known_[key] = {.value = value, .mode = mode, .serial = serial};
+  known_[key] = {.value = value, .mode = mode, .serial = serial, .since = since};
 }
 
 void Work::Abandon() {
@@ -396,7 +402,8 @@ SqlStatus Work::Put(std::string key, std::string value) {
 
 SqlStatus Work::Remove(std::string key) { return Write(std::move(key), std::nullopt); }
 
-SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
+SqlStatus Work::Write(std::string key, std::optional<std::string> value,
+                      std::optional<txn::Departure::Kind> departure, std::string_view destination) {
   has_written_ = true;
   if (const auto own = own_.empty() ? own_.end() : own_.find(StorageOf(key)); own != own_.end()) {
     own->second.written = true;
@@ -416,9 +423,10 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
     if (is_new && !marked_storages_.empty()) wrote_order_.push_back(place);
   }
   if (const auto known = known_.find(key); known != known_.end())
-    Know(key, value, known->second.mode);
-  const Status done = value ? transaction->Put(std::move(key), std::move(*value))
-                            : transaction->Remove(std::move(key));
+    Know(key, value, known->second.mode, known->second.since);
+  const Status done = value       ? transaction->Put(std::move(key), std::move(*value))
+                      : departure ? transaction->RemoveRow(std::move(key), *departure, destination)
+                                  : transaction->Remove(std::move(key));
   if (!done) return std::unexpected(ErrorOf(done.error()));
   return {};
 }

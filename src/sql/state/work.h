@@ -75,6 +75,27 @@ class Work : public runtime::ListNode {
   SqlStatus Put(std::string key, std::string value);
   SqlStatus Remove(std::string key);
 
+  // work_rows.cc: see "Moved rows" in txn/README.md.
+
+  /// Whether the cluster records where rows go.
+  bool tracks_rows() const;
+  /// Remove, of a row's key. `destination`: the whole new key of a row that has MOVED.
+  SqlStatus RemoveRow(std::string key, txn::Departure::Kind kind,
+                      std::string_view destination = {});
+  /// Whether UPDATE, DELETE and MERGE lock the rows that they find.
+  bool locks_rows() const;
+  /// The next Lock is meant for these rows (OpenTransaction::TrackRows).
+  void TrackRows(std::shared_ptr<txn::TrackedRows> rows) { tracked_ = std::move(rows); }
+  /// The time at which the snapshot reads; 0: it has not read.
+  std::uint64_t ReadTimeOf(const Snapshot& snapshot) const;
+  /// The origin, without a key, of the rows that a cursor finds which has just been opened.
+  txn::RowOrigin CursorOrigin();
+  /// Whether only the key's leader can tell if the row is still there.
+  bool MustTrace(const txn::RowOrigin& origin) const;
+  /// A statement could not tell what has become of a row that it had found.
+  void NoteUntracedRow() { ++untraced_rows_; }
+  std::size_t untraced_rows() const { return untraced_rows_; }
+
   // work_short.cc: what saves a short transaction a round trip.
 
   /// Whether the key can be written by PutIfAbsent: the statement stands alone at serializable.
@@ -284,7 +305,7 @@ class Work : public runtime::ListNode {
   WaitEvent wait() const { return wait_; }
   Instant wait_began() const { return wait_began_; }
   /// Its client has locked rows only for others to leave them as they are.
-  void NoteShared() { shares_rows_ = true; }
+  void NoteShared(bool shares = true) { shares_rows_ = shares; }
   bool shares_rows() const { return shares_rows_; }
 
  private:
@@ -342,7 +363,9 @@ class Work : public runtime::ListNode {
   };
 
   void CountDeadlock();
-  SqlStatus Write(std::string key, std::optional<std::string> value);
+  SqlStatus Write(std::string key, std::optional<std::string> value,
+                  std::optional<txn::Departure::Kind> departure = {},
+                  std::string_view destination = {});
   SqlResult<node::OpenTransaction*> Open();
   /// Null: the transaction is not open, or the cluster has no large transactions.
   node::LargeTransaction* large() const { return transaction_ == nullptr ? nullptr : large_; }
@@ -353,7 +376,8 @@ class Work : public runtime::ListNode {
   /// To be awaited after a read. `may_be_swept`: it may have missed rows. Error: 40001.
   runtime::Task<SqlStatus> CheckRead(std::uint32_t storage, clock::HybridTime read_at,
                                      bool may_be_swept);
-  void Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode);
+  void Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode,
+            std::uint64_t since);
   /// Count rows of a table or an index; `storage` 0: they are neither.
   void CountRead(std::uint32_t storage, std::uint64_t read, std::uint64_t sent);
   void CountLocked(std::uint32_t storage);
@@ -437,9 +461,12 @@ class Work : public runtime::ListNode {
     std::optional<std::string> value;
     txn::LockMode mode;
     std::uint64_t serial;  ///< the newest snapshot's, when it was locked or written
+    std::uint64_t since;   ///< as of txn::LockedKey
   };
   FingerMap<Known> known_;  // of what is locked: nobody else changes it
   std::size_t known_bytes_ = 0;
+  std::size_t untraced_rows_ = 0;
+  std::shared_ptr<txn::TrackedRows> tracked_;
   std::map<Oid, CatalogPtr> written_;
   std::vector<Oid> written_order_;
   std::set<Oid> written_twice_;

@@ -9,6 +9,7 @@
 #include "node/kind/ranges.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/scan/row_scan.h"
+#include "txn/departures.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql::testing {
@@ -135,10 +136,12 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     if (std::ranges::binary_search(keys, VersionKey())) ++all_.version_requests;
     std::vector<Locked> out;
     for (std::string& key : keys) {
+      if (HasDeparted(key)) continue;
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kSkip) continue;
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kFail)
         co_return Fail(ErrorCode::kLocked);
       COT_CO_TRY(co_await WaitFor(key, mode));
+      if (HasDeparted(key)) continue;
       auto [held, first] = all_.holders_[key].try_emplace(this, mode);
       held->second = std::max(held->second, mode);
       const Versions& versions = all_.versions_[key];
@@ -151,7 +154,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
           versions.empty() ? std::nullopt : versions.rbegin()->second;
       if (const auto own = writes_.find(key); own != writes_.end())
         value = own->second.back().value;
-      out.push_back({.key = std::move(key), .value = std::move(value)});
+      out.push_back({.key = std::move(key), .value = std::move(value), .since = since});
     }
     co_return out;
   }
@@ -196,6 +199,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     for (auto& [key, versions] : writes_)
       std::erase_if(versions,
                     [&](const OwnWrite& one) { return one.number >= marks_.back().number; });
+    for (auto& [key, list] : departures_) txn::UndoDepartures(marks_.back().number, list);
     std::erase_if(writes_, [](const auto& one) { return one.second.empty(); });
     std::erase_if(since_, [this](const auto& one) { return !writes_.contains(one.first); });
     if (isolation_ != txn::Isolation::kReadCommitted) co_return Ok();
@@ -212,6 +216,17 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     return Write(std::move(key), std::move(value));
   }
   Status Remove(std::string key) override { return Write(std::move(key), std::nullopt); }
+  Status RemoveRow(std::string key, txn::Departure::Kind kind,
+                   std::string_view destination) override {
+    COT_TRY(Write(key, std::nullopt));
+    txn::AppendDepartures(txn::EncodeDeparture(kind, number_++, destination), departures_[key]);
+    return Ok();
+  }
+  void TrackRows(std::shared_ptr<txn::TrackedRows> rows) override { tracked_ = std::move(rows); }
+  std::string_view BufferedDepartures(const std::string& key) const override {
+    const auto list = departures_.find(key);
+    return list == departures_.end() ? std::string_view() : list->second;
+  }
   bool CanPutIfAbsent() const override { return true; }
   Status PutIfAbsent(std::string key, std::string value) override {
     absent_.insert(key);
@@ -261,6 +276,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
       at_ = ++all_.now_;
       for (auto& [key, own] : writes_) all_.versions_[key][at_] = own.back().value;
+      for (const auto& [key, list] : departures_) all_.departures_[{key, at_}] = list;
       if (std::exchange(all_.loses_next_commit_reply, false))
         co_return FailUnknown(ErrorCode::kTimedOut, "the reply is lost");
     }
@@ -289,6 +305,31 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       if (!i->second.empty() && i->second.rbegin()->first > after) return true;
     }
     return false;
+  }
+  /// Whether the key is that of a tracked row that has left it, or directly follows such a key.
+  bool HasDeparted(const std::string& key) {
+    if (tracked_ == nullptr) return false;
+    auto row = tracked_->rows.find(key);
+    if (row == tracked_->rows.end()) {
+      row = tracked_->rows.find(key.substr(0, key.size() - 1));
+      return row != tracked_->rows.end() && row->second.departure;
+    }
+    auto& [origin, departure] = row->second;
+    if (origin.at() == 0) origin.set_at(all_.now_);
+    const Versions& versions = all_.versions_[key];
+    auto version = versions.upper_bound(origin.at() - (origin.number() == 0 ? 0 : 1));
+    if (origin.number() == 0 && (version == versions.begin() || !std::prev(version)->second)) {
+      if (!writes_.contains(key)) departure.emplace().set_kind(txn::Departure::ABSENT);
+      return departure.has_value();
+    }
+    for (; version != versions.end() && !departure; ++version) {
+      const std::uint64_t at = version->first;
+      departure =
+          txn::FirstDeparture(all_.departures_[{key, at}], at == origin.at() ? origin.number() : 0);
+      if (!departure && !version->second) departure.emplace().set_kind(txn::Departure::REMOVED);
+      if (departure) departure->set_at(at);
+    }
+    return departure.has_value();
   }
   bool ReadsHaveChanged() const {
     return std::ranges::any_of(
@@ -350,6 +391,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   std::map<std::string, std::uint64_t> locked_;  // when they had been written last
   std::map<std::string, std::uint64_t> since_;   // nobody may have written them later
   std::map<std::string, std::vector<OwnWrite>> writes_;
+  std::map<std::string, std::string> departures_;
+  std::shared_ptr<txn::TrackedRows> tracked_;
   struct Marked {
     std::uint64_t number;
     std::map<std::string, txn::LockMode> locks;

@@ -74,6 +74,7 @@ class MemoryRanges final : public node::Ranges {
   class Open;
   using Versions = std::map<std::uint64_t, std::optional<std::string>>;
   std::map<std::string, Versions> versions_;
+  std::map<std::pair<std::string, std::uint64_t>, std::string> departures_;  // by version
   std::map<std::string, std::map<const Open*, txn::LockMode>> holders_;
   std::uint64_t now_ = 1;
 };

@@ -2,6 +2,7 @@
 // about to change. If another transaction has changed one, its action is chosen again [PG15
 // §13.2.1].
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "sql/mutants.h"
 #include "sql/run/locking.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/row_locks.h"
 #include "sql/run/scan/found_row.h"
 #include "sql/state/work.h"
 
@@ -47,6 +49,7 @@ class MergeCursor final : public Cursor {
   using Kind = MergeAction::Kind;
   /// The number of an action that does something; nullopt: the row has none.
   using Choice = std::optional<std::size_t>;
+  using Locks = std::map<const Row*, RowLock>;
 
   /// Beyond so many changed rows, the transaction tells which they are, at a request for each.
   static constexpr Knob kKnownRowsMax{"sql.merge_known_rows", 500'000, 2};
@@ -75,15 +78,16 @@ class MergeCursor final : public Cursor {
     for (const Row& row : rows) {
       COT_CO_ASSIGN(choices.emplace_back(), co_await Choose(&row, HasMatch(row)));
     }
-    COT_CO_ASSIGN(const Work::Held held, co_await LockChosen(rows, &choices));
+    COT_CO_ASSIGN(Locks locks, co_await LockChosen(rows, &choices));
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
       Choice choice = choices[i];
       if (choice && plan_.actions[*choice].matched) {
-        const std::string key = WholeKeyOf(plan_, rows[i]);
-        COT_CO_TRY(co_await RefuseSecondChange(key));
-        if (const auto now = held.find(key); now != held.end()) {
-          COT_CO_ASSIGN(choice, co_await Follow(now->second, &rows[i], choice));
+        const auto lock = locks.find(&rows[i]);
+        if (lock == locks.end() || lock->second.is_held)
+          COT_CO_TRY(co_await RefuseSecondChange(WholeKeyOf(plan_, rows[i])));
+        if (lock != locks.end()) {
+          COT_CO_ASSIGN(choice, co_await Recheck(&lock->second, &rows[i], *choice));
         }
       }
       if (choice) COT_CO_TRY(co_await Act(*choice, &rows[i]));
@@ -91,29 +95,31 @@ class MergeCursor final : public Cursor {
     co_return co_await InsertPending();
   }
 
-  /// Returns what the rows hold now; nothing if the commit notices concurrent changes instead.
-  Task<SqlResult<Work::Held>> LockChosen(std::span<const Row> rows,
-                                         const std::vector<Choice>* choices) {
-    Work::Held held;
-    if (!x_.work.locks_writes() && x_.work.isolation() != txn::Isolation::kReadCommitted)
-      co_return held;
+  RowLockTarget TargetFor(Kind kind) const {
+    return {.table = plan_.rules->table,
+            .places = plan_.places,
+            .key_place = plan_.key_place,
+            .mode = kind == Kind::kUpdate ? txn::LockMode::kNoKeyUpdate : txn::LockMode::kExclusive,
+            .tree = plan_.tree};
+  }
+
+  /// Locks nothing if the commit notices concurrent changes instead.
+  Task<SqlResult<Locks>> LockChosen(std::span<Row> rows, const std::vector<Choice>* choices) {
+    Locks all;
+    if (!x_.work.locks_rows() && x_.work.isolation() != txn::Isolation::kReadCommitted)
+      co_return all;
     for (const Kind kind : {Kind::kUpdate, Kind::kDelete}) {
-      std::vector<std::string> keys;
+      std::vector<Row*> chosen;
       for (std::size_t i = 0; i < rows.size(); ++i) {
         const Choice& choice = (*choices)[i];
-        if (choice && plan_.actions[*choice].kind == kind)
-          keys.push_back(WholeKeyOf(plan_, rows[i]));
+        if (choice && plan_.actions[*choice].kind == kind) chosen.push_back(&rows[i]);
       }
-      if (keys.empty()) continue;
-      std::ranges::sort(keys);
-      keys.erase(std::ranges::unique(keys).begin(), keys.end());
-      const txn::LockMode mode =
-          kind == Kind::kUpdate ? txn::LockMode::kNoKeyUpdate : txn::LockMode::kExclusive;
-      COT_CO_ASSIGN(Work::Held more, co_await LockKeys(&x_, std::move(keys), mode));
-      held.merge(more);
+      const RowLockTarget target = TargetFor(kind);
+      COT_CO_ASSIGN(std::vector<RowLock> locks, co_await LockFoundRows(&x_, &target, chosen));
+      for (std::size_t i = 0; i < chosen.size(); ++i) all[chosen[i]] = std::move(locks[i]);
     }
-    if (!held.empty()) COT_CO_TRY(x_.work.BeginStatement());
-    co_return held;
+    if (!all.empty()) COT_CO_TRY(x_.work.BeginStatement());
+    co_return all;
   }
 
   Task<SqlStatus> RefuseSecondChange(std::string key) {
@@ -131,20 +137,19 @@ class MergeCursor final : public Cursor {
   }
 
   /// The action for the row as it is now.
-  Task<SqlResult<Choice>> Follow(std::optional<std::string> stored, Row* row, Choice choice) {
-    COT_CO_ASSIGN(const LatestRow latest,
-                  co_await TakeLatestRow(&x_, &plan_, std::move(stored), row));
-    if (latest == LatestRow::kSame || COT_SQL_MUTANT(kMergeKeepsItsAction)) co_return choice;
-    if (x_.work.isolation() != txn::Isolation::kReadCommitted)
-      co_return Refuse("40001", "could not serialize access due to concurrent update");
-    if (latest == LatestRow::kGone) {
-      // The row may have moved with its table instead, which the commit finds out.
-      x_.work.Trust();
-      co_return co_await Choose(row, /*matched=*/false);
-    }
+  Task<SqlResult<Choice>> Recheck(RowLock* lock, Row* row, std::size_t chosen) {
+    const RowLockTarget target = TargetFor(plan_.actions[chosen].kind);
+    COT_CO_ASSIGN(const LatestRow latest, co_await TakeLatestRow(&x_, &target, lock, row));
+    if (latest == LatestRow::kSame || COT_SQL_MUTANT(kMergeKeepsItsAction))
+      co_return Choice(chosen);
+    if (latest == LatestRow::kGone) co_return co_await Choose(row, /*matched=*/false);
     Batch one = {*row};
     COT_CO_TRY(co_await x_.Filter(&plan_.matches, outer_, &one));
-    co_return co_await Choose(row, /*matched=*/!one.empty());
+    COT_CO_ASSIGN(const Choice choice, co_await Choose(row, /*matched=*/!one.empty()));
+    // A deletion needs a stronger lock than an update has taken.
+    if (choice && plan_.actions[*choice].kind == Kind::kDelete)
+      COT_CO_TRY(co_await LockKeys(&x_, {lock->origin.key()}));
+    co_return choice;
   }
 
   Task<SqlStatus> Act(std::size_t number, const Row* wide) {

@@ -214,7 +214,8 @@ Task<SqlStatus> RowChanger::Move(Member* member, Found found, Row before, Row* a
   if (!leaves) co_return SqlStatus();
   // Foreign keys take it for an update, and so wait until the new row is known.
   member->writer.set_notes_lost_keys(false);
-  COT_CO_TRY(co_await member->writer.Remove(std::move(found.key), before));
+  COT_CO_TRY(co_await member->writer.Remove(std::move(found.key), before, nullptr,
+                                            txn::Departure::LEFT_PARTITION));
   member->writer.set_notes_lost_keys(!member->queues_rows);
   if (member->queues_rows) {
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kDelete, &before, nullptr,
