@@ -16,7 +16,8 @@ from protocols.postgres.interleaving import drawn
 from protocols.postgres.interleaving.servers import WORKERS, Servers, start_postgres
 from protocols.postgres.interleaving.verdicts import EQUAL, HANG, summary
 
-RANGES = [[int(number) for number in part.split("-")] for part in os.environ.get("SEEDS", "1-120").split(",")]
+QUICK_SEEDS = "1-145,230,236,295,441,489"  # With the last five, they show each kind of fault that 500 show in release b8ffa85e.
+RANGES = [[int(number) for number in part.split("-")] for part in os.environ.get("SEEDS", QUICK_SEEDS).split(",")]
 SEEDS = [seed for bounds in RANGES for seed in range(bounds[0], bounds[-1] + 1)]
 REDUCED = int(os.environ.get("REDUCED", 1))
 SEEDS_PER_DATABASE = 100  # Scans slow down as deleted rows accumulate.
@@ -47,8 +48,9 @@ def interleavings_behave_as_in_postgresql():
         play = functools.partial(play_seeds, servers, collections.Counter())
         verdicts = dict(collections.ChainMap(*servers.map(play, [SEEDS[first::databases] for first in range(databases)])))
     print(summary(verdicts.values()), flush=True)
-    failed = [str(seed) for seed in SEEDS if verdicts[seed].fails()]
-    claim(not failed, "no interleaving has a wrong result or hangs", f"SEEDS={','.join(failed)}")
+    failed = [f"{verdict}: SEEDS={','.join(str(seed) for seed in SEEDS if verdicts[seed] == verdict)}"
+              for verdict in sorted(set(verdicts.values())) if verdict.fails()]
+    claim(not failed, "no interleaving has a wrong result or hangs", *failed)
 
 
 def each_table_and_index_has_a_shard():

@@ -23,6 +23,8 @@ class Interleaving:
         turns = [name for name, texts in sessions.items() for _ in texts]
         self.random.shuffle(turns)
         self.steps = [Step(name, sessions[name].pop(0)) for name in turns]
+        if self.random.random() < 0.5:  # All transactions overlap.
+            self.steps.sort(key=lambda step: step.text in ("COMMIT", "ROLLBACK"))
 
     def _statement(self):
         text = self.random.choice(self.workload.statements)
