@@ -78,6 +78,12 @@ enum class Mutant {
   kInsertsBlindly,          ///< a lone INSERT neither looks its keys up nor makes them conditions
   kShowsUnconfirmed,        ///< a client sees what a deposed leader has returned with a lock
 
+  kLocksExistingRows,    ///< a unique check locks the row that it finds
+  kTrustsUnlockedEntry,  ///< DO UPDATE changes a row that has lost the conflicting value
+  kFailureKeepsLocks,    ///< a failed block keeps the locks of its innermost savepoint
+  kMissesAdvisoryWaits,  ///< the wait-for graph has no edges of advisory locks
+  kAbortsQueuedWaiter,   ///< a cycle that reordering a queue would break is a deadlock
+
   kCommitsExpiredId,  ///< a transaction commits although the lease of its ID has ended
 };
 inline Mutant active_mutant = Mutant::kNone;

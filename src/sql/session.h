@@ -131,6 +131,8 @@ class Session {
 
   /// Has what runs end with 57014. From anywhere on the reactor.
   virtual void Cancel() = 0;
+  /// The same for a client that stays, so that a routine's handler may catch the error.
+  virtual void RequestCancel() { Cancel(); }
 
   /// A setting's value as SHOW tells it, in the session's own words; empty: none of that name.
   virtual std::string Setting(std::string_view name) const = 0;

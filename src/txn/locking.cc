@@ -29,6 +29,7 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
                             kLocksMax, kLocksAtOnceMax));
   }
   locking_ = {.keys = std::move(keys), .mode = mode, .if_locked = if_locked, .taken = {}};
+  if (options_.sql_locks) locking_.policy = std::exchange(next_policy_, {});
   LockOn();
   return Ok();
 }
@@ -51,6 +52,7 @@ std::optional<std::vector<LockedKey>> Transaction::TakeLocked() {
 /// Shard by shard, in the order of keys: so most of those who want the same do not get in each
 /// other's way.
 void Transaction::LockOn() {
+  for (const std::string& key : std::exchange(locking_.unlocked, {})) RememberUnlocked(key);
   if (locking_.next == locking_.keys.size()) {
     // Those of a shard that was split meanwhile came in no order.
     if (!std::ranges::is_sorted(locking_.taken, {}, &LockedKey::key)) {
@@ -72,6 +74,7 @@ void Transaction::LockOn() {
                                                              : txn::Lock::SKIP);
   lock.set_at(at_);
   lock.set_end(locking_.end);
+  ApplyPolicy(lock);
   while (locking_.next < locking_.keys.size() &&
          (end.empty() || locking_.keys[locking_.next] < end)) {
     lock.add_keys(locking_.keys[locking_.next++]);
@@ -96,10 +99,15 @@ void Transaction::OnLocked(const Reply& reply) {
   for (int n = 0; n < reply.items_size(); ++n) {
     const Item& item = reply.items(n);
     std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
-    if (!item.own() && !Note(item, std::move(grant), reply.at())) return End(Fate::kRestart);
+    if (item.unlocked()) {
+      locking_.unlocked.push_back(item.key());
+    } else if (!item.own() && !Note(item, std::move(grant), reply.at())) {
+      return End(Fate::kRestart);
+    }
     LockedKey& taken = locking_.taken.emplace_back();
     taken.key = item.key();
     taken.since = item.own() ? UINT64_MAX : item.since();
+    taken.unlocked = item.unlocked();
     const auto own = writes_.all().find(item.key());
     if (own != writes_.all().end()) {
       if (!own->second.removed) taken.value = own->second.bytes;
@@ -131,6 +139,7 @@ bool Transaction::Note(const Item& item, std::string grant, std::uint64_t at) {
   if (!lock_marks_.empty())
     lock_undo_.push_back({item.key(), fresh ? std::nullopt : std::optional(known)});
   known = found;
+  known.upgraded = !fresh;
   return true;
 }
 
@@ -154,28 +163,16 @@ void Transaction::Release(std::uint64_t savepoint) {
 
 bool Transaction::UnlockSome(std::uint64_t savepoint) {
   COT_ASSERT(stage_ == Stage::kOpen && savepoint < lock_marks_.size());
-  const std::size_t upto =
-      options_.isolation == Isolation::kReadCommitted ? lock_marks_[savepoint] : lock_undo_.size();
-  std::map<ShardId, std::map<std::string, std::uint32_t>> kept;
-  constexpr auto kNone = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
+  const std::size_t upto = lock_marks_[savepoint];
+  KeptLocks kept;
   for (std::size_t n = 0; n < kLocksAtOnceMax && lock_undo_.size() > upto; ++n) {
     auto& [key, before] = lock_undo_.back();
-    kept[routes_.ShardOf(key)][key] = before ? static_cast<std::uint32_t>(before->mode) : kNone;
+    kept[routes_.ShardOf(key)][key] = before ? std::optional(before->mode) : std::nullopt;
     before ? void(locked_[key] = *before) : locked_.erase(key);
+    RememberUnlocked(key);
     lock_undo_.pop_back();
   }
-  for (const auto& [shard, keys] : kept) {
-    Job job{.shard = shard};
-    Unlock& unlock = *job.request.mutable_unlock();
-    *unlock.mutable_id() = id_;
-    for (const auto& [key, mode] : keys) {
-      Unlock::Kept& one = *unlock.add_kept();
-      one.set_key(key);
-      one.set_mode(mode);
-    }
-    stage_ = Stage::kUnlocking;
-    Need(std::move(job));
-  }
+  SendUnlocks(kept);
   if (lock_undo_.size() > upto) return false;
   lock_marks_.resize(savepoint + 1);
   return true;
@@ -193,6 +190,8 @@ void Transaction::AskOn(Job blocked, std::unique_ptr<Search> search) {
   const Owner& who = search->found[search->next];
   Job ask{.coordinator = who.coordinator()};
   *ask.request.mutable_waits()->mutable_owner() = who;
+  if (blocked.probes && search->next == 0)
+    *ask.request.mutable_waits()->mutable_keys() = blocked.request.lock().keys();
   ask.then = std::make_unique<Job>(std::move(blocked));
   ask.search = std::move(search);
   Send(std::move(ask));
@@ -207,9 +206,11 @@ void Transaction::OnTold(Job job, const Reply& reply) {
     Job unlock{.shard = job.then->shard};
     *unlock.request.mutable_unlock()->mutable_id() = search.found.front().id();
     unlock.then = std::move(job.then);
+    unlock.then->shown.reset();
     return Send(std::move(unlock));
   }
   if (LocksNothing() && job.then->request.has_write()) return End(Fate::kRestart);
+  if (here == 0 && !OnBlockerLives(*job.then, reply)) return Send(std::move(*job.then));
   // Who holds nothing is waited for by nobody.
   if ((locked_.empty() && !placed_ && pages_.asked == 0) || COT_TXN_MUTANT(kNoCircles)) {
     return Send(std::move(*job.then));
@@ -259,8 +260,7 @@ std::vector<Blocker> Transaction::Blockers() const {
   std::vector<Blocker> blockers;
   for (const auto& [number, job] : jobs_) {
     for (const Job* one = &job; one != nullptr; one = one->then.get()) {
-      if (one->blocker)
-        blockers.push_back({.transaction = one->blocker->id().number(), .key = one->blocked_at});
+      if (one->blocker && one->shown) blockers.push_back(*one->shown);
     }
   }
   return blockers;
@@ -274,6 +274,15 @@ Reply Transaction::OnWaits(const Waits& ask) {
     return reply;
   }
   for (Owner& owner : WaitsFor()) *reply.add_waits() = std::move(owner);
+  reply.set_in_session(in_session_);
+  // A flush forgets its writes and their locks before they are intents. A Lock that still waits
+  // holds the keys before the blocked one, and has not noted them.
+  for (const std::string& key : ask.keys()) {
+    const bool holds =
+        locked_.contains(key) || (stage_ == Stage::kLocking && !reply.waits().empty() &&
+                                  std::ranges::binary_search(locking_.keys, key));
+    if (holds && !writes_.all().contains(key)) reply.add_keys(key);
+  }
   if (!ask.end() || reply.waits().empty()) return reply;
   doomed_ = true;
   deadlocked_ = true;

@@ -39,6 +39,10 @@ enum class Mutant {
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
   kPresumeDead,        ///< an inquiry takes a transaction that lives for aborted
 
+  kGrantsCancelledLock,   ///< a request that its transaction has cancelled is granted later
+  kLateUnlockReleases,    ///< a late Unlock releases a lock that was taken again
+  kForgetsUnlockedReads,  ///< a commit does not check a lock's value once it is free
+
   kSeesLaterWrites,       ///< a snapshot sees buffered writes that came after it
   kSeesLaterIntents,      ///< the same of flushed writes
   kFlushForgetsVersions,  ///< a flush replaces an intent whose value a snapshot or savepoint needs

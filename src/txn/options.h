@@ -44,16 +44,28 @@ enum class IfLocked : std::uint8_t {
   kSkip,  ///< it takes the other keys (SKIP LOCKED)
 };
 
-/// Another transaction whose lock or intent a transaction waits for.
+/// Details of one request for locks. They have no effect before Feature::kSqlLocks.
+struct LockPolicy {
+  /// Keys that have a value are read and not locked, once no other transaction is changing them.
+  bool only_absent = false;
+  Lock::Queue queue = Lock::BEHIND_ALL;
+  std::uint32_t report_ms = 0;  ///< a conflict is to be known after so long; 0: within 200 ms
+};
+
+/// The transactions whose locks or intents keep one request waiting, each by its Id::number.
 struct Blocker {
-  std::uint64_t transaction = 0;  ///< its Id::number
   std::string key{};
+  std::vector<std::uint64_t> holders{};
+  std::vector<std::uint64_t> queued{};  ///< earlier waiters
+  bool in_session = false;              ///< the first of them belongs to a SQL session
+  std::uint64_t reports = 0;            ///< how often the shard has blocked the request
 };
 
 struct LockedKey {
   std::string key;
   std::optional<std::string> value;
   std::uint64_t since = 0;  ///< no other transaction has written it later
+  bool unlocked = false;    ///< it was only read
 };
 
 struct TrackedRows;

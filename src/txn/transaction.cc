@@ -116,6 +116,7 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (ask == Request::kWaits) return OnTold(std::move(job), reply);
   if (ask == Request::kUnlock && job.then) return Send(std::move(*job.then));
   if (ask == Request::kUnlock) {
+    if (job.request.unlock().epoch() != 0) return;  // no stage waits for it
     if (stage_ == Stage::kUnlocking && IsLast()) stage_ = Stage::kOpen;
     if (stage_ != Stage::kFlushing) return;
     --needed_;
@@ -123,6 +124,7 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   }
   if (reply.result() == Reply::BLOCKED) return Unblock(std::move(job), reply);
   job.blocker.reset();
+  job.shown.reset();
   if (job.prepared) return OnAnchor(std::move(job), reply);
   if (stage_ == Stage::kDeletingSpans && (ask == Request::kDeleteSpan || ask == Request::kRefresh))
     return OnSpanDeletionReply(std::move(job), reply);
@@ -164,6 +166,7 @@ void Transaction::Lost(std::uint64_t call, Outcome outcome) {
 void Transaction::End(Fate fate) {
   const bool staged = placed_ && staged_at_ != 0 && !COT_TXN_MUTANT(kLeaveStaged);
   if (fate == Fate::kRestart && staged) return Retract();
+  if (stage_ == Stage::kLocking && options_.sql_locks) ++lock_epoch_;
   fate_ = fate;
   stage_ = Stage::kOver;
   jobs_.clear();
@@ -197,6 +200,7 @@ void Transaction::UnlockAll() {
     job.shard = shard;
     Unlock& unlock = *job.request.mutable_unlock();
     *unlock.mutable_id() = id_;
+    unlock.set_epoch(lock_epoch_);
     if (announces) unlock.set_committed_at(commit_at_);
     Send(std::move(job));
   }

@@ -46,6 +46,7 @@ struct Options {
   std::uint64_t coordinator = 0;
   /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
   bool announces_commit = false;
+  bool sql_locks = false;     ///< the cluster has Feature::kSqlLocks
   bool span_commits = false;  ///< the cluster has Feature::kSpanCommits
   /// What is written at once: in a shard for good, and as a piece of something larger.
   struct Sizes {
@@ -141,8 +142,7 @@ class Transaction {
   }
   /// Undoes what it has flushed since. Those keys stay locked until the transaction ends.
   void UndoFlushed(std::uint64_t savepoint);
-  /// Gives back some of what it has locked since, at kReadCommitted: elsewhere locks keep what was
-  /// read as it is. False: there is more.
+  /// Releases some of what it has locked since. False: there is more.
   bool UnlockSome(std::uint64_t savepoint);
   /// At any level, its commit fails if another transaction writes in `span` after `upto` and before
   /// that commit. A commit by `upto` costs no more; only that needs version 11. It has no effect on
@@ -154,6 +154,24 @@ class Transaction {
   /// that, and nobody is in its way then, or Abandon. Until then it must Beat, and do nothing else.
   /// `now`: as of Commit. Requires: it writes something.
   void Announce(clock::HybridTime now);
+
+  // lock_waits.cc: see README.md, "Ending a wait".
+
+  /// Applies to the next Lock.
+  void SetLockPolicy(LockPolicy policy) { next_policy_ = policy; }
+  /// It belongs to a SQL session, and those find the deadlocks among themselves.
+  void SetInSession(bool in_session) { in_session_ = in_session && options_.sql_locks; }
+  bool is_in_session() const { return in_session_; }
+  /// Gives up the read or the Lock that is under way, and stays open. False: it cannot.
+  bool Cancel();
+  /// Cancel; or else, if it waits for others, restarts unless it has committed. False: it goes on.
+  bool Interrupt();
+  /// The Lock that is under way no longer waits behind other waiters.
+  void PassQueue();
+  /// Releases the locks on those of the keys that have no value, and that it has not written.
+  void UnlockAbsent(const std::vector<std::string>& keys);
+  /// Whether a shard has yet to answer a release of single locks. That does not make it busy.
+  bool is_unlocking() const;
 
   // Large transactions: see README.md. They need version 10.
 
@@ -337,7 +355,9 @@ class Transaction {
     std::unique_ptr<Job> then{};
     std::vector<std::string> keys{};
     std::optional<Owner> blocker{};  ///< whom it waits for, as far as is known
-    std::string blocked_at{};        ///< the key of that wait
+    Blocker reported{};              ///< by the shard's last reply
+    std::optional<Blocker> shown{};  ///< the same, once the wait is known to last
+    bool probes = false;             ///< the key of that wait is only to be read
     std::unique_ptr<Search> search{};
     std::unique_ptr<Doubt> doubt{};
     std::size_t part = 0;  // of what is read together
@@ -353,6 +373,7 @@ class Transaction {
     LockMode mode;
     std::uint64_t at;   ///< it was so then
     std::string grant;  ///< differs if the lock was lost and granted again
+    bool upgraded = false;
     bool IsAs(const Found& other) const { return since == other.since && held == other.held; }
   };
 
@@ -414,6 +435,17 @@ class Transaction {
   // departures.cc
   void AddOrigins(txn::Lock& lock) const;
   void NoteDepartures(const Reply& reply);
+
+  // lock_waits.cc
+  /// By shard and key, the mode that is to remain; nullopt: none.
+  using KeptLocks = std::map<ShardId, std::map<std::string, std::optional<LockMode>>>;
+  void ApplyPolicy(txn::Lock& lock) const;
+  static void NoteBlocked(Job& job, const Reply& reply);
+  /// Takes the answer of the first blocker's coordinator. False: there is no need to search on.
+  bool OnBlockerLives(Job& blocked, const Reply& reply) const;
+  /// Notes a value that no lock keeps as it is.
+  void RememberUnlocked(const std::string& key);
+  void SendUnlocks(const KeptLocks& kept);
 
   // confirming.cc
   bool MayDeferConfirmation(const txn::Lock& lock) const;
@@ -532,10 +564,15 @@ class Transaction {
     LockMode mode{};
     IfLocked if_locked{};
     bool refused = false;
+    LockPolicy policy{};
+    std::vector<std::string> unlocked{};  // read by the last request
     std::vector<LockedKey> taken;
     std::string end{};  // of a span lock; its keys are where the span begins in each shard
   };
   Locking locking_;
+  LockPolicy next_policy_;
+  std::uint64_t lock_epoch_ = 0;  // see Unlock.epoch
+  bool in_session_ = false;
   FingerMap<Found> locked_;
   struct LockUndo {
     std::string key;

@@ -28,7 +28,7 @@ void Transaction::Unblock(Job job, const Reply& reply) {
     job.request.mutable_read()->set_seen(0);
   }
   job.blocker = reply.blocker();
-  if (!reply.keys().empty()) job.blocked_at = reply.keys(0);
+  NoteBlocked(job, reply);
   AdvanceOrigin(reply, !job.request.lock().unconfirmed(), job.request);
   if (reply.locked()) {
     lock_shards_.insert(job.shard);  // it has a place in line there

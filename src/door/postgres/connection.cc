@@ -94,7 +94,7 @@ Connection::~Connection() { door_.connections.erase(process_); }
 void Connection::Cancel(std::int32_t key) {
   if (key != key_ || session_ == nullptr) return;
   door_.world.metrics().counter(Metric::kSqlSignals, {"cancel"}).Add();
-  if (running_) session_->Cancel();
+  if (running_) session_->RequestCancel();
 }
 
 // A statement gets one more period, since it may be the one that changes its user's password.

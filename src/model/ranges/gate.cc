@@ -137,8 +137,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
     }
     case txn::Request::kLock: {
       const Lookups::Batched batched = store_.Batched(request);
-      if (!request.lock().origins().empty()) return DecideRowLock(request.lock(), now);
-      return request.lock().end().empty() ? Decide(request.lock(), now)
+      return request.lock().end().empty() ? DecideKeyLocks(request.lock(), now)
                                           : DecideSpanLock(request.lock(), now);
     }
     case txn::Request::kCheck:
@@ -247,6 +246,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
     COT_ASSIGN(const bool lost, HasLost(write));
     if (lost) return Refused(txn::Reply::CHANGED);
     Decision decision = WaitFor(mutation.key(), *holder);
+    locks_.ListBlockers(mutation.key(), write.owner().id(), mode, now, txn::Lock::BEHIND_NONE,
+                        decision.reply);
     locks_.StandInLine(mutation.key(), write.owner(), mode, now);
     return decision;
   }
@@ -346,7 +347,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
     if (span != nullptr && waits) return WaitFor(span->span.begin(), span->who);
     const txn::Owner* in_the_way =
-        span != nullptr ? &span->who : locks_.InTheWay(key, id, mode, now);
+        span != nullptr ? &span->who : locks_.InTheWay(key, id, mode, now, lock.queue());
     std::optional<txn::Intent> intent;
     if (in_the_way == nullptr || lock.owner().streams()) {
       COT_ASSIGN(intent, store_.IntentOn(key));
@@ -515,13 +516,15 @@ Gate::Decision Gate::Decide(const txn::Close& close) {
 
 std::vector<std::string> Gate::Unlock(const txn::Unlock& unlock) {
   if (unlock.committed_at() != 0) commits_.Add(unlock.id(), unlock.committed_at());
+  if (unlock.epoch() != 0) locks_.CancelBefore(unlock.id(), unlock.epoch());
   std::vector<std::string> released;
   if (unlock.kept().empty()) released = Unlock(unlock.id());
   released.insert(released.end(), unlock.written().begin(), unlock.written().end());
   for (const txn::Unlock::Kept& kept : unlock.kept()) {
     const bool held = kept.mode() <= static_cast<std::uint32_t>(txn::LockMode::kExclusive);
     locks_.GiveBack(kept.key(), unlock.id(),
-                    held ? std::optional(static_cast<txn::LockMode>(kept.mode())) : std::nullopt);
+                    held ? std::optional(static_cast<txn::LockMode>(kept.mode())) : std::nullopt,
+                    unlock.epoch());
     released.push_back(kept.key());
   }
   return released;

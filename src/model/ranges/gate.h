@@ -47,9 +47,9 @@ class Gate {
   /// committed before they were asked for is applied. Errors: kMalformed, and the store's.
   Result<Decision> Decide(const txn::Request& request, HybridTime now);
   /// Whether neither a holder nor an earlier waiter keeps `who` from locking the key.
-  bool IsTurnOf(std::string_view key, const txn::Id& who, txn::LockMode mode,
-                HybridTime now) const {
-    return locks_.InTheWay(key, who, mode, now) == nullptr;
+  bool IsTurnOf(std::string_view key, const txn::Id& who, txn::LockMode mode, HybridTime now,
+                txn::Lock::Queue queue = txn::Lock::BEHIND_ALL) const {
+    return locks_.InTheWay(key, who, mode, now, queue) == nullptr;
   }
   /// A proposed write is applied, or lost for ever.
   void Settle(std::uint64_t write);
@@ -99,6 +99,21 @@ class Gate {
   void MarkLocked(const std::vector<const std::string*>& keys, HybridTime at, const txn::Id& id);
   Decision Answered(txn::Reply reply, const txn::Span& span, std::uint64_t at,
                     const txn::Id& reader, bool reverse = false);
+
+  // gate_lock_policy.cc
+  /// Decides on locks of single keys, with their epoch and their txn::LockPolicy.
+  Result<Decision> DecideKeyLocks(const txn::Lock& lock, HybridTime now);
+  Result<Decision> DecideOnlyAbsent(const txn::Lock& lock, HybridTime now);
+  /// nullopt: the key has no value, or a write of it is not decided yet.
+  Result<std::optional<txn::Item>> SettledValueOf(const std::string& key) const;
+  /// The wait for a holder that may be changing a key with a value; nullopt: there is none.
+  std::optional<Decision> WaitForWriter(const txn::Lock& lock, const std::string& key,
+                                        HybridTime now) const;
+  /// Releases the locks that `decision` has taken on those of the sorted keys that have a value.
+  Status ReleasePresent(const txn::Id& id, const std::vector<std::string>& keys,
+                        Decision& decision);
+  /// Releases the key before the blocked one, if the two are a row and its reference key.
+  void ReleaseHalfOfRow(const txn::Lock& lock, HybridTime now, Decision& decision);
 
   // ingestion.cc
   Result<Decision> DecideIngest(const txn::Request& request, HybridTime now);

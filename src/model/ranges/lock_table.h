@@ -23,6 +23,7 @@ class LockTable {
   struct Claim {
     txn::Id who;
     txn::LockMode mode;
+    txn::Lock::Queue queue = txn::Lock::BEHIND_ALL;
   };
   using CanGrant = std::function<bool(const std::string& key, const Claim& claim)>;
 

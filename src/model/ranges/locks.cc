@@ -12,6 +12,8 @@ namespace {
 /// Who has not asked for so long does not stand in line any more.
 constexpr std::uint64_t kInLineMs = 2000;
 constexpr std::size_t kExportBytesMax = 1u << 20;
+constexpr std::size_t kLockEpochsMax = 4096;
+constexpr int kListedHoldersMax = 1024, kListedWaitersMax = 64;
 }  // namespace
 
 txn::LockMode ModeOf(const txn::Lock& lock) {
@@ -25,8 +27,19 @@ Locks::Places::iterator Locks::Find(Places& places, const txn::Id& who) {
       places, [&](const Place& place) { return txn::IsSame(place.who->id(), who); });
 }
 
+bool Locks::GoesFirst(const Key& key, const Place& waiter, txn::LockMode mode, HybridTime now,
+                      txn::Lock::Queue queue) {
+  const bool waits = clock::PhysicalMs(now) <= clock::PhysicalMs(waiter.asked) + kInLineMs;
+  if (!waits || !txn::Exclude(mode, waiter.mode) || queue == txn::Lock::BEHIND_NONE) return false;
+  const auto blocks = [&](const Place& holder) {
+    return txn::Exclude(waiter.mode, holder.mode) &&
+           !txn::IsSame(holder.who->id(), waiter.who->id());
+  };
+  return queue == txn::Lock::BEHIND_ALL || std::ranges::none_of(key.holders, blocks);
+}
+
 const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn::LockMode mode,
-                                  HybridTime now) const {
+                                  HybridTime now, txn::Lock::Queue queue) const {
   if (const txn::Owner* const holder = pages_.HolderBut(key, who, mode)) return holder;
   const auto found = keys_.find(key);
   if (found == keys_.end() || COT_TXN_MUTANT(kNoLocks)) return nullptr;
@@ -42,10 +55,35 @@ const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn:
   if (holds || pages_.Holds(key, who)) return nullptr;
   for (const Place& before : found->second.line) {
     if (txn::IsSame(before.who->id(), who)) break;
-    const bool waits = clock::PhysicalMs(now) <= clock::PhysicalMs(before.asked) + kInLineMs;
-    if (waits && txn::Exclude(mode, before.mode)) return before.who.get();
+    if (GoesFirst(found->second, before, mode, now, queue)) return before.who.get();
   }
   return nullptr;
+}
+
+void Locks::ListBlockers(std::string_view key, const txn::Id& who, txn::LockMode mode,
+                         HybridTime now, txn::Lock::Queue queue, txn::Reply& reply) const {
+  if (const txn::Owner* const holder = pages_.HolderBut(key, who, mode))
+    reply.add_holders(holder->id().number());
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return;
+  for (const Place& holder : found->second.holders) {
+    if (txn::IsSame(holder.who->id(), who)) {
+      queue = txn::Lock::BEHIND_NONE;
+    } else if (txn::Exclude(mode, holder.mode) && reply.holders_size() < kListedHoldersMax) {
+      reply.add_holders(holder.who->id().number());
+    }
+  }
+  if (queue != txn::Lock::BEHIND_ALL && !reply.holders().empty()) return;
+  for (const Place& before : found->second.line) {
+    if (txn::IsSame(before.who->id(), who) || reply.queued_size() == kListedWaitersMax) break;
+    if (GoesFirst(found->second, before, mode, now, queue))
+      reply.add_queued(before.who->id().number());
+  }
+}
+
+bool Locks::IsInUse(std::string_view key) const {
+  return keys_.find(key) != keys_.end() ||
+         pages_.HolderBut(key, txn::Id::default_instance(), txn::LockMode::kExclusive) != nullptr;
 }
 
 const txn::Owner* Locks::HolderBut(std::string_view key, const txn::Id& who,
@@ -158,6 +196,7 @@ void Locks::StandInLine(const std::string& key, const txn::Owner& who, txn::Lock
     noted.line.push_back({Share(who), mode, now});
   } else {
     place->asked = now;
+    place->mode = mode;
   }
 }
 
@@ -168,17 +207,42 @@ bool Locks::LeaveLine(const std::string& key, const txn::Id& who) {
   const auto place = Find(noted.line, who);
   if (place == noted.line.end()) return false;
   noted.line.erase(place);
+  if (Find(noted.holders, who) == noted.holders.end()) of_[who.number()].erase(key);
   if (noted.holders.empty() && noted.line.empty()) keys_.erase(found);
   return true;
 }
 
-void Locks::GiveBack(const std::string& key, const txn::Id& who,
-                     std::optional<txn::LockMode> mode) {
+void Locks::SetEpoch(const std::string& key, const txn::Id& who, std::uint64_t epoch) {
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return;
+  const auto held = Find(found->second.holders, who);
+  if (held != found->second.holders.end()) held->epoch = std::max(held->epoch, epoch);
+}
+
+void Locks::CancelBefore(const txn::Id& who, std::uint64_t epoch) {
+  const auto [known, is_new] = epochs_.try_emplace(who.number(), epoch);
+  known->second = std::max(known->second, epoch);
+  if (is_new) epoch_order_.push_back(who.number());
+  if (epoch_order_.size() <= kLockEpochsMax) return;
+  epochs_.erase(epoch_order_.front());
+  epoch_order_.pop_front();
+}
+
+bool Locks::IsCancelled(const txn::Lock& lock) const {
+  const auto known = epochs_.find(lock.owner().id().number());
+  return known != epochs_.end() && lock.epoch() < known->second &&
+         !COT_TXN_MUTANT(kGrantsCancelledLock);
+}
+
+void Locks::GiveBack(const std::string& key, const txn::Id& who, std::optional<txn::LockMode> mode,
+                     std::uint64_t epoch) {
+  if (epoch != 0) LeaveLine(key, who);
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
   Key& noted = found->second;
   const auto held = Find(noted.holders, who);
   if (held == noted.holders.end()) return;
+  if (epoch != 0 && held->epoch >= epoch && !COT_TXN_MUTANT(kLateUnlockReleases)) return;
   if (mode) {
     held->mode = std::min(held->mode, *mode);
     return;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,7 +31,12 @@ class Locks {
   /// Who keeps `who` from locking a key: a holder, or somebody who came before it and has asked
   /// lately. Null: nobody.
   const txn::Owner* InTheWay(std::string_view key, const txn::Id& who, txn::LockMode mode,
-                             HybridTime now) const;
+                             HybridTime now, txn::Lock::Queue queue = txn::Lock::BEHIND_ALL) const;
+  /// Adds all of those to Reply.holders and Reply.queued, up to 1,024 and 64.
+  void ListBlockers(std::string_view key, const txn::Id& who, txn::LockMode mode, HybridTime now,
+                    txn::Lock::Queue queue, txn::Reply& reply) const;
+  /// Whether any transaction holds the key or waits for it.
+  bool IsInUse(std::string_view key) const;
   /// Who keeps it from doing what needs the key in that mode. Nobody's place in line counts.
   const txn::Owner* HolderBut(std::string_view key, const txn::Id& who, txn::LockMode mode) const;
 
@@ -50,7 +56,14 @@ class Locks {
   /// False: it was not in line for the key.
   bool LeaveLine(const std::string& key, const txn::Id& who);
   /// It has the key only in an earlier mode again; nullopt: not at all.
-  void GiveBack(const std::string& key, const txn::Id& who, std::optional<txn::LockMode> mode);
+  /// With an `epoch` it leaves the line, and keeps what a request of that epoch or later has taken.
+  void GiveBack(const std::string& key, const txn::Id& who, std::optional<txn::LockMode> mode,
+                std::uint64_t epoch = 0);
+  /// Notes the epoch of the request that has just taken the key, if it has.
+  void SetEpoch(const std::string& key, const txn::Id& who, std::uint64_t epoch);
+  /// The transaction has cancelled its requests of lower epochs. The last 4,096 are remembered.
+  void CancelBefore(const txn::Id& who, std::uint64_t epoch);
+  bool IsCancelled(const txn::Lock& lock) const;
 
   /// Span locks keep out those who hold no lock within the span yet. False: another transaction has
   /// locked a span that overlaps.
@@ -79,6 +92,7 @@ class Locks {
     std::shared_ptr<const txn::Owner> who;
     txn::LockMode mode;
     HybridTime asked;  // in line: the last time; of a holder: when it was granted
+    std::uint64_t epoch = 0;
   };
   using Places = std::vector<Place>;
   struct Key {
@@ -86,6 +100,9 @@ class Locks {
     Places line;  // in the order in which they came
   };
   static Places::iterator Find(Places& places, const txn::Id& who);
+  /// Whether an earlier waiter for the key keeps a request waiting.
+  static bool GoesFirst(const Key& key, const Place& waiter, txn::LockMode mode, HybridTime now,
+                        txn::Lock::Queue queue);
   /// A copy that the locks of one request have in common.
   std::shared_ptr<const txn::Owner> Share(const txn::Owner& who);
   Key& Note(const std::string& key, const txn::Id& who);
@@ -95,6 +112,8 @@ class Locks {
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
   std::vector<SpanLock> spans_;
   PageLocks pages_;
+  std::map<std::uint64_t, std::uint64_t> epochs_;  // by the number of a transaction
+  std::deque<std::uint64_t> epoch_order_;          // its keys, the oldest first
   std::shared_ptr<const txn::Owner> last_owner_;
 };
 

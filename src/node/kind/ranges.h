@@ -106,8 +106,8 @@ class RangeTransaction {
   /// A state of its own writes; they lie upon each other.
   using Savepoint = std::uint64_t;
   virtual Savepoint Mark() = 0;
-  /// What was written after it is forgotten, and the savepoints after it; it stays itself. At
-  /// kReadCommitted keys are locked as they were then; elsewhere all locks stay.
+  /// What was written after it is forgotten, and the savepoints after it; it stays itself. Keys
+  /// are locked as they were then.
   virtual runtime::Task<Status> RollBackTo(Savepoint savepoint) = 0;
   /// Nobody goes back to it any more, or to those after it.
   virtual void Release(Savepoint savepoint) = 0;
@@ -128,6 +128,23 @@ class RangeTransaction {
                                                 clock::HybridTime /*since*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
+};
+
+/// Lets the owner of a transaction end its waits.
+class WaitWatcher {
+ public:
+  struct Verdict {
+    /// The operation is to fail with this. After a read, and from version 12 on after Lock, the
+    /// transaction stays usable. Any other operation fails only if it has Blockers, and ends it.
+    std::optional<Error> stop{};
+    bool passes_queue = false;  ///< a Lock is no longer to wait behind other waiters
+  };
+
+  virtual ~WaitWatcher() = default;
+  /// Called at least every 100 ms during the operation that `began` then.
+  virtual Verdict Poll(Instant began) = 0;
+  /// The error of an operation that another coordinator has cancelled to break a deadlock.
+  virtual Error OnDeadlock() = 0;
 };
 
 /// A transaction that its owner leads step by step, as a client does who thinks in between.
@@ -196,6 +213,14 @@ class OpenTransaction : public RangeTransaction {
   virtual bool has_unconfirmed_locks() const { return false; }
   /// To be called before a client is shown what depends on the values of such locks. One round.
   virtual runtime::Task<Status> ConfirmLocks() { co_return Ok(); }
+
+  /// `watcher` may be null. `in_session`: it also finds the deadlocks among such transactions.
+  virtual void SetWatcher(WaitWatcher* /*watcher*/, bool /*in_session*/) {}
+  /// Applies to the next Lock.
+  virtual void SetLockPolicy(txn::LockPolicy /*policy*/) {}
+  /// From version 12 on, releases in the background its locks on those of the keys that have no
+  /// value, and that it has not written.
+  virtual void UnlockAbsent(const std::vector<std::string>& /*keys*/) {}
 
   /// What other transactions' Blockers call it; 0: it has no such name.
   virtual std::uint64_t number() const { return 0; }

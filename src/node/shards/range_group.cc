@@ -64,6 +64,11 @@ std::uint64_t TransactionOf(const txn::Request& request) {
   return (request.has_lock() ? request.lock().owner() : request.write().owner()).id().number();
 }
 
+Duration LockPatienceOf(const txn::Request& request) {
+  const Duration wanted = std::chrono::milliseconds(request.lock().report_ms());
+  return wanted == Duration::zero() ? kLockPatience : std::min(wanted, kLockPatience);
+}
+
 void WakeWaiters(ranges::LockTable& locks, const std::vector<std::string>& keys) {
   for (const std::string& key : keys) locks.Release(key);
 }
@@ -79,7 +84,7 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
       gate_(store_),
       locks_(world_.executor(),
              [this](const std::string& key, const ranges::LockTable::Claim& claim) {
-               return gate_.IsTurnOf(key, claim.who, claim.mode, clock_.last());
+               return gate_.IsTurnOf(key, claim.who, claim.mode, clock_.last(), claim.queue);
              }),
       settled_(world_.executor()) {
   store_.OnReleased([this](const std::string& key) { locks_.Release(key); });
@@ -219,10 +224,11 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   const bool unconfirmed = request.lock().unconfirmed();
   auto answer = Answer(std::move(request), term, came, deadline);
   auto reply = co_await std::move(answer);
-  // This refusal is a read that no log entry confirms. A later leader may have removed the key.
-  // Nor does a commit check a key that was left unlocked.
-  if (reply &&
-      (reply->result() == txn::Reply::EXISTS || (unconfirmed && !reply->departures().empty()))) {
+  // These are reads that neither a log entry nor a commit confirms. A later leader may have changed
+  // the key.
+  if (reply && (reply->result() == txn::Reply::EXISTS ||
+                (unconfirmed && (!reply->departures().empty() ||
+                                 std::ranges::any_of(reply->items(), &txn::Item::unlocked))))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
     if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
   }
@@ -326,7 +332,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     txn::AdvanceOrigin(decision.reply, /*is_confirmed=*/true, request);
     const bool locked = decision.reply.locked();
     const Instant patience =
-        std::min(deadline, locked ? came + kLockPatience : unlocked + kPatience);
+        std::min(deadline, locked ? came + LockPatienceOf(request) : unlocked + kPatience);
     if (!locked) {
       waited_ = world_.Now();
       const txn::Owner& owner = decision.reply.blocker();
@@ -347,7 +353,8 @@ runtime::Task<void> RangeGroup::AwaitKey(const txn::Request* request, const Deci
                                          Instant until) {
   std::optional<ranges::LockTable::Claim> claim;
   if (blocked->in_line)
-    claim.emplace(request->lock().owner().id(), ranges::ModeOf(request->lock()));
+    claim.emplace(request->lock().owner().id(), ranges::ModeOf(request->lock()),
+                  request->lock().queue());
   const bool woken = co_await locks_.Wait(blocked->reply.keys(0), std::move(claim), until);
   if (woken) world_.metrics().counter(Metric::kWakeups, {"transactions"}).Add();
 }

@@ -1,4 +1,4 @@
-coterie_library(coterie_node_txn SOURCES bulk_writes.cc cleanup_batches.cc coordinators.cc deleting.cc ingesting.cc large.cc moved.cc placing.cc read_ahead.cc session.cc session_memory.cc shards.cc single_read.cc strict_order.cc transactions.cc two_steps.cc DEPS coterie_txn
+coterie_library(coterie_node_txn SOURCES bulk_writes.cc cleanup_batches.cc coordinators.cc deleting.cc ingesting.cc large.cc moved.cc placing.cc read_ahead.cc session.cc session_memory.cc shards.cc single_read.cc strict_order.cc transactions.cc two_steps.cc waiting.cc DEPS coterie_txn
                     coterie_node_route coterie_node_host coterie_node_control coterie_placement coterie_runtime
                         coterie_proto_coterie)
 # Whole nodes, which stand above this room.

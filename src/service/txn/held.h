@@ -97,6 +97,11 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void DeferLockConfirmation(bool defers) override { session_->DeferLockConfirmation(defers); }
   bool has_unconfirmed_locks() const override { return session_->has_unconfirmed_locks(); }
   runtime::Task<Status> ConfirmLocks() override { return session_->ConfirmLocks(); }
+  void SetWatcher(WaitWatcher* watcher, bool in_session) override {
+    session_->SetWatcher(watcher, in_session);
+  }
+  void SetLockPolicy(txn::LockPolicy policy) override { session_->SetLockPolicy(policy); }
+  void UnlockAbsent(const std::vector<std::string>& keys) override { session_->UnlockAbsent(keys); }
   std::uint64_t number() const override { return session_->id().number(); }
   std::vector<txn::Blocker> Blockers() const override { return session_->Blockers(); }
   bool deadlocked() const override { return session_->deadlocked(); }

@@ -12,6 +12,7 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kBeatInterval = 1s;
+constexpr Duration kWatcherInterval = 100ms;
 constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
 constexpr std::size_t kScanBytesMax = 64u << 20;
 constexpr std::size_t kScannedItemOverhead = 128;
@@ -172,6 +173,7 @@ runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, s
 }
 
 void Session::Detach() {
+  watcher_ = nullptr;
   early_pages_.clear();
   memory_.Detach();
 }
@@ -284,7 +286,10 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
     co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
   }
   // The commit will not check the locks that are released here.
-  if (core_.has_unconfirmed_locks()) COT_CO_TRY(co_await ConfirmLocks());
+  if (core_.has_unconfirmed_locks()) {
+    core_.ConfirmLocks();
+    COT_CO_TRY(co_await Drive(/*watched=*/false));
+  }
   while (!core_.GoBackSome(savepoint, kUndoneAtOnce.value())) {
     co_await runtime::Yield(owner_.host_.world.executor());
     COT_CO_TRY(Usable());
@@ -296,9 +301,11 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
     core_.UndoSpanDeletions(savepoint);
     COT_CO_TRY(co_await Drive());
   }
-  for (bool done = false; !done;) {
+  for (bool done = false, answered = true; !done;) {
     done = core_.UnlockSome(savepoint);
     COT_CO_TRY(co_await Drive());
+    if (answered && core_.is_unlocking()) answered = co_await AwaitUnlocks();
+    COT_CO_TRY(Usable());
   }
   co_return Ok();
 }
@@ -323,7 +330,8 @@ runtime::Task<Status> Session::Decided() {
   co_return done;
 }
 
-runtime::Task<Status> Session::Drive() {
+runtime::Task<Status> Session::Drive(bool watched) {
+  const Instant began = owner_.host_.world.Now();
   trace_ = runtime::TraceContextOf(co_await runtime::CurrentWaits());
   Dispatch();
   const auto fail = [this](Outcome outcome) {
@@ -338,7 +346,12 @@ runtime::Task<Status> Session::Drive() {
   };
   bool ending = false;  // and waits for what becomes of it
   for (Instant until = deadline_; core_.busy() && core_.fate() == txn::Fate::kOpen;) {
-    const bool notified = co_await changed_.WaitUntil(until);
+    const bool polls = watched && watcher_ != nullptr && !ending;
+    const Instant wake =
+        polls ? std::min(until, owner_.host_.world.Now() + kWatcherInterval) : until;
+    const bool woken = co_await changed_.WaitUntil(wake);
+    const bool notified = woken || wake < until;
+    if (polls) PollWatcher(began);
     const bool hopeless = !ending && last_error_ && IsFinal(last_error_->code) && core_.may_end();
     if (!ending) until = std::max(until, deadline_);
     if (notified && !hopeless) continue;
@@ -355,6 +368,10 @@ runtime::Task<Status> Session::Drive() {
   }
   trace_ = {};
   memory_.Settle();
+  if (std::optional<Error> why = std::exchange(interrupted_, std::nullopt);
+      why && (core_.fate() == txn::Fate::kOpen || core_.fate() == txn::Fate::kRestart)) {
+    co_return std::unexpected(std::move(*why));
+  }
   if (core_.fate() != txn::Fate::kRestart) co_return Ok();
   if (out_of_memory_) {
     failed_ = true;
@@ -487,13 +504,6 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   }
   Dispatch();
   changed_.NotifyAll();
-}
-
-txn::Reply Session::OnWaits(const txn::Waits& ask) {
-  txn::Reply reply = core_.OnWaits(ask);
-  Dispatch();
-  changed_.NotifyAll();
-  return reply;
 }
 
 runtime::Task<void> Session::SettleSoon() {

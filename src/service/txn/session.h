@@ -90,6 +90,11 @@ class Session final : public RangeTransaction {
   std::vector<txn::Blocker> Blockers() const { return core_.Blockers(); }
   bool deadlocked() const { return core_.deadlocked(); }
 
+  // waiting.cc: as OpenTransaction has them.
+  void SetWatcher(WaitWatcher* watcher, bool in_session);
+  void SetLockPolicy(txn::LockPolicy policy) { core_.SetLockPolicy(policy); }
+  void UnlockAbsent(const std::vector<std::string>& keys);
+
   // large.cc: as LargeTransaction has them.
   bool IsFull(std::size_t bytes_max) const;
   runtime::Task<Status> Flush(txn::Span span);
@@ -148,8 +153,8 @@ class Session final : public RangeTransaction {
   void Step(std::uint64_t call, const txn::Reply& reply);
   /// What LockAhead has found, if it has not written the key since; else null.
   const std::optional<std::string>* KnownOf(const std::string& key);
-  /// Until the core has done what it was asked for.
-  runtime::Task<Status> Drive();
+  /// Until the core has done what it was asked for. `watched`: the watcher may end that.
+  runtime::Task<Status> Drive(bool watched = true);
   /// The same, of a commit: whether it took place.
   runtime::Task<Status> Decided();
   void Dispatch();
@@ -158,6 +163,13 @@ class Session final : public RangeTransaction {
   runtime::Task<void> Deliver(txn::Transaction::Call call);
   /// Reads of one shard, in one request.
   runtime::Task<void> DeliverTogether(std::vector<txn::Transaction::Call> calls);
+
+  // waiting.cc
+  /// Lets the watcher end the operation that `began` then.
+  void PollWatcher(Instant began);
+  /// Until the shards have released the locks that it has given up, but no longer than a second.
+  /// False: they have not.
+  runtime::Task<bool> AwaitUnlocks();
 
   // read_ahead.cc
   /// The answer to a Read that was sent before the core asked for it.
@@ -188,6 +200,8 @@ class Session final : public RangeTransaction {
   txn::Transaction core_;
   SessionMemory memory_;
   std::optional<Error> out_of_memory_;
+  WaitWatcher* watcher_ = nullptr;
+  std::optional<Error> interrupted_;  // why the operation that is under way was ended
   Instant deadline_;
   bool failed_ = false;  // for another reason than that others were faster
   bool settling_ = false;

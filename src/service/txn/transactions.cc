@@ -42,6 +42,7 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   id.set_number(NewNumber());
   if (AllKnowLocks()) options.coordinator = host_.self.value;
   const std::uint32_t version = host_.control.map()->active_version;
+  options.sql_locks = HasFeature(version, Feature::kSqlLocks);
   options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
   options.span_commits = HasFeature(version, Feature::kSpanCommits);
   return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,

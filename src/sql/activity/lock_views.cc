@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sql/activity/survey.h"
+#include "sql/state/activity/wait_graph.h"
 #include "sql/types/type.h"
 #include "sql/types/type_methods.h"
 
@@ -26,14 +27,6 @@ constexpr std::array<std::string_view, 9> kLockModeNames = {"",
                                                             "ShareRowExclusiveLock",
                                                             "ExclusiveLock",
                                                             "AccessExclusiveLock"};
-
-/// [PG15 table 13.2]
-bool LockModesConflict(std::uint32_t a, std::uint32_t b) {
-  constexpr std::array<std::string_view, 9> kConflicts = {
-      "", "8", "78", "5678", "45678", "34678", "345678", "2345678", "12345678"};
-  return a < kConflicts.size() && b < kConflicts.size() &&
-         kConflicts[a].contains(static_cast<char>('0' + b));
-}
 
 /// Most transactions have no ID. Queries that find a blocker join two rows of pg_locks on one, so
 /// those get a number from the upper half.
@@ -151,27 +144,19 @@ Task<SqlStatus> LoadLocks(Execution* x, Rows* rows) {
   co_return SqlStatus();
 }
 
-bool HoldsConflictingLock(const activity::Session& session, const activity::Lock& wanted) {
-  return std::ranges::any_of(session.locks(), [&wanted](const activity::Lock& held) {
-    return !held.waits() && held.kind() == wanted.kind() && held.relation() == wanted.relation() &&
-           held.advisory() == wanted.advisory() && LockModesConflict(held.mode(), wanted.mode());
-  });
-}
-
 /// 0 stands for a transaction without a session, such as a prepared one.
 std::set<std::int32_t> BlockersOfSession(const activity::Report& all,
                                          const activity::Session& waiter) {
   std::set<std::int32_t> processes;
-  const auto wanted = std::ranges::find_if(waiter.locks(), &activity::Lock::waits);
-  if (wanted == waiter.locks().end()) return processes;
-  std::set<std::uint64_t> unknown(waiter.blockers().begin(), waiter.blockers().end());
-  for (const activity::Session& other : all.sessions()) {
-    if (other.database() != waiter.database()) continue;
-    bool blocks = &other != &waiter && HoldsConflictingLock(other, *wanted);
-    for (const std::uint64_t number : other.transactions()) blocks |= unknown.erase(number) > 0;
-    if (blocks) processes.insert(other.process());
-  }
-  if (!unknown.empty() && processes.empty()) processes.insert(0);
+  if (AwaitedLockOf(waiter) == nullptr) return processes;
+  int index = 0;
+  while (&all.sessions(index) != &waiter) ++index;
+  const WaitGraph::Edges edges = WaitGraph(all).EdgesOf(index);
+  for (const int other : edges.holders) processes.insert(all.sessions(other).process());
+  for (const int other : edges.queued) processes.insert(all.sessions(other).process());
+  // A session's transaction that no node reports has just ended.
+  const bool has_ended = waiter.blocked_by_session() && all.gaps().empty();
+  if (edges.has_unknown && processes.empty() && !has_ended) processes.insert(0);
   return processes;
 }
 

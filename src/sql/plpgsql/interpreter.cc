@@ -182,8 +182,9 @@ Task<SqlStatus> Interpreter::Recover(SqlError error) {
     if (guarded == nullptr) continue;
     const op::Guard& guard = *guarded->guard;
     const auto* const handler = IsCatchable(session_, error) ? HandlerOf(guard, error) : nullptr;
-    // As in PostgreSQL, statement_timeout fires once.
-    if (handler != nullptr && error.Is("57014")) session_.deadline.reset();
+    // As in PostgreSQL, a cancel request and statement_timeout each fire once.
+    if (handler != nullptr && error.Is("57014") && !std::exchange(session_.cancel_requested, false))
+      session_.deadline.reset();
     // The names are those of the catalog that is about to be rolled back.
     if (handler != nullptr)
       error.message = session_.NestedContext()->names->WithNames(std::move(error.message));

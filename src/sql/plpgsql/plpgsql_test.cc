@@ -74,7 +74,7 @@ TEST_F(Plpgsql, CommittedBlocksAreNotRetried) {
   EXPECT_EQ(db_.Line("SELECT currval('attempt')"), "1");
 }
 
-// Claim: no handler catches a cancel request.
+// Claim: no handler catches the end of its connection.
 TEST_F(Plpgsql, CancelEndsEveryHandler) {
   const auto running =
       db_.Start(db_.session(),

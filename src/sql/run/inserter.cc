@@ -10,6 +10,26 @@ namespace coterie::sql {
 
 using runtime::Task;
 
+namespace {
+
+/// As in PostgreSQL, DO UPDATE excludes FOR KEY SHARE only if it assigns to a column of a unique
+/// index that a foreign key could refer to.
+TableWriter::ConflictLock ConflictLockOf(const Insert& plan) {
+  if (plan.conflict != Insert::Conflict::kUpdate) return std::nullopt;
+  const auto is_assigned = [&plan](const catalog::IndexPart& part) {
+    return std::ranges::count(plan.assignments, static_cast<int>(part.column()) - 1,
+                              &Assignment::column) > 0;
+  };
+  for (const catalog::Index& index : plan.rules->table->stored.indexes()) {
+    const bool is_key = index.unique() && index.predicate().empty() &&
+                        std::ranges::count(index.parts(), 0U, &catalog::IndexPart::column) == 0;
+    if (is_key && std::ranges::any_of(index.parts(), is_assigned)) return txn::LockMode::kExclusive;
+  }
+  return txn::LockMode::kNoKeyUpdate;
+}
+
+}  // namespace
+
 Inserter::Inserter(const Insert& plan, Execution& execution, const Frame& frame)
     : plan_(plan),
       x_(execution),
@@ -98,9 +118,9 @@ Task<SqlStatus> Inserter::SettleAll(Batch* rows, Batch* out) {
   TableWriter& writer = changer_.root().writer;
   // Inline views move the time that an unlocked write is compared with.
   if (!ObservesRows(plan_) && plan_.rules->views.empty() && !x_.snapshot.has_other_writers()) {
-    const bool updates = plan_.conflict == Insert::Conflict::kUpdate;
     if (rows->size() == 1) writer.RememberLookups();
-    if (rows->size() > 1) COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, updates));
+    if (rows->size() > 1)
+      COT_CO_TRY(co_await writer.Prefetch(rows, &plan_.arbiters, ConflictLockOf(plan_)));
   }
   for (Row& row : *rows) COT_CO_TRY(co_await Settle(std::move(row), out));
   writer.ForgetPrefetched();
@@ -128,8 +148,10 @@ Task<SqlStatus> Inserter::Settle(Row row, Batch* out) {
     if (member == nullptr) co_return SqlStatus();
   }
   const Table& table = *member->rules->table;
-  COT_CO_ASSIGN(std::optional<std::string> key,
-                co_await member->writer.FindConflict(&row, ArbitersOf(table)));
+  COT_CO_ASSIGN(
+      std::optional<std::string> key,
+      co_await member->writer.FindConflict(&row, ArbitersOf(table), ConflictLockOf(plan_)));
+  if (key && member != &changer_.root()) member->writer.ForgetPrefetched();
   if (key && plan_.conflict == Insert::Conflict::kNothing) co_return SqlStatus();
   if (key) co_return co_await Change(member, std::move(*key), member->ToRoot(std::move(row)), out);
   COT_CO_TRY(co_await changer_.Store(member, &row));
@@ -162,7 +184,7 @@ Task<SqlStatus> Inserter::ClaimRow(std::string whole_key) {
   // A trigger's statements move the time that the write of an unlocked row is compared with.
   if (ObservesRows(plan_) && x_.work.isolation() == txn::Isolation::kReadCommitted &&
       !x_.work.locks_writes() && x_.work.recycles_locks()) {
-    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {whole_key}));
+    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {whole_key}, *ConflictLockOf(plan_)));
     if (!held[whole_key])
       co_return Refuse("40001", "could not serialize access due to concurrent delete");
     COT_CO_TRY(x_.work.BeginStatement());

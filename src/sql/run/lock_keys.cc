@@ -1,11 +1,11 @@
 #include "sql/run/lock_keys.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
-#include "runtime/scope.h"
-#include "runtime/sync.h"
+#include "sql/mutants.h"
+#include "sql/scoped_assign.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -14,20 +14,12 @@ using runtime::Task;
 
 namespace {
 
-constexpr Duration kLookEvery = 100ms;  ///< whether who waits is cancelled
-
-using Answer = std::optional<SqlResult<Work::Held>>;
-
-struct Wish {
-  std::vector<std::string> keys;
-  txn::LockMode mode;
-  txn::IfLocked if_locked;
-  Instant deadline;
-};
-
-Task<void> LockInto(Work* work, Wish wish, Answer* answer, runtime::Notification* ended) {
-  *answer = co_await work->Lock(std::move(wish.keys), wish.mode, wish.if_locked, wish.deadline);
-  ended->NotifyAll();
+/// How soon a shard must report a conflict, for the session's timeouts to be on time; 0: as usual.
+std::uint32_t ConflictReportMs(const Execution& x, Duration lock_timeout) {
+  Duration soonest = lock_timeout > Duration::zero() ? lock_timeout : Duration::max();
+  if (x.session.deadline) soonest = std::min(soonest, *x.session.deadline - x.world.Now());
+  return soonest > 1s ? 0
+                      : static_cast<std::uint32_t>(std::max<std::int64_t>(soonest / 1ms, 0) + 1);
 }
 
 }  // namespace
@@ -36,32 +28,19 @@ Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::stri
                                      txn::LockMode mode, txn::IfLocked if_locked,
                                      Duration patience) {
   Execution& x = *execution;
-  const std::int64_t limit_ms = Milliseconds(x.session.settings.Get("lock_timeout")).value_or(0);
-  const Instant deadline =
-      x.world.Now() + (limit_ms > 0 ? Duration(std::chrono::milliseconds(limit_ms)) : patience);
-  // There is nothing to wait for.
-  if (std::ranges::all_of(keys, [&](const std::string& key) { return x.work.Knows(key, mode); }))
-    co_return co_await x.work.Lock(std::move(keys), mode, if_locked, deadline);
-  Answer answer;
-  runtime::Notification ended(x.world.executor());
-  runtime::Scope scope;
-  const runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  scope.Spawn(runtime::Traced(
-      runtime::TraceContextOf(waits),
-      LockInto(&x.work, {std::move(keys), mode, if_locked, deadline}, &answer, &ended)));
-  while (!answer) {
-    (void)co_await ended.WaitUntil(x.world.Now() + kLookEvery);
-    if (answer) break;
-    SqlStatus running = x.session.CheckRunning();
-    if (running) continue;
-    scope.Cancel();
-    x.work.Abandon();
-    co_return std::unexpected(std::move(running.error()));
-  }
-  if (!*answer && x.world.Now() >= deadline) {
-    co_return Refuse("55P03", "canceling statement due to lock timeout");
-  }
-  co_return std::move(*answer);
+  const Duration timeout = TimeoutSetting(x.session, "lock_timeout");
+  const ScopedAssign watched(x.work.watcher().session, &x.session);
+  const ScopedAssign limited(x.work.watcher().patience, patience);
+  const ScopedAssign reported(x.work.lock_policy().report_ms, ConflictReportMs(x, timeout));
+  // This deadline would end the transaction, so the watcher's comes first.
+  const Instant deadline = x.world.Now() + timeout + patience + 30s;
+  co_return co_await x.work.Lock(std::move(keys), mode, if_locked, deadline);
+}
+
+Task<SqlResult<Work::Held>> LockAbsentKeys(Execution* execution, std::vector<std::string> keys) {
+  const ScopedAssign only_absent(execution->work.lock_policy().only_absent,
+                                 !COT_SQL_MUTANT(kLocksExistingRows));
+  co_return co_await LockKeys(execution, std::move(keys));
 }
 
 }  // namespace coterie::sql

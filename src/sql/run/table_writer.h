@@ -60,18 +60,19 @@ class TableWriter {
   const std::string& last_key() const { return last_key_; }
 
   using Arbiters = std::vector<const catalog::Index*>;  ///< none: all unique indexes
+  /// How ON CONFLICT locks the row that it finds; nullopt: not at all, as DO NOTHING.
+  using ConflictLock = std::optional<txn::LockMode>;
   /// The key of a row that `row` would be in the way of; empty: there is none.
   runtime::Task<SqlResult<std::optional<std::string>>> FindConflict(Row* row,
-                                                                    const Arbiters* arbiters);
+                                                                    const Arbiters* arbiters,
+                                                                    ConflictLock lock);
   /// Looks up, in a few requests, what FindConflict and Insert will need for these rows, and Read
-  /// too if `reads`. Requires: only this writer changes the table until ForgetPrefetched.
-  runtime::Task<SqlStatus> Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads);
+  /// too with a `lock`. Requires: only this writer changes the table until ForgetPrefetched.
+  runtime::Task<SqlStatus> Prefetch(const Batch* rows, const Arbiters* arbiters, ConflictLock lock);
   /// Instead of Prefetch, for a single row: no key is looked up twice until ForgetPrefetched.
   void RememberLookups() { remembers_ = !locks() && !has_deferrable_; }
-  void ForgetPrefetched() {
-    prefetched_.clear();
-    remembers_ = false;
-  }
+  /// Also releases the keys that were locked for rows which were then not inserted.
+  void ForgetPrefetched();
   /// What the row behind a key has.
   runtime::Task<SqlResult<Row>> Read(std::string key);
 
@@ -130,8 +131,8 @@ class TableWriter {
     const catalog::Index* index = nullptr;
     const Row* row = nullptr;
   };
-  /// Locks the keys, and then decides who has them. Error: 23505.
-  runtime::Task<SqlStatus> Take(std::vector<Claim> claims);
+  /// Locks the keys, and then decides who has them. `inserts`: all are of new rows. Error: 23505.
+  runtime::Task<SqlStatus> Take(std::vector<Claim> claims, bool inserts = false);
   runtime::Task<SqlStatus> TakeAll(const std::vector<Record>* records, const Batch* rows);
   /// Leaves the row's keys to the session's PostponedKeys. False: they are still to be checked.
   runtime::Task<SqlResult<bool>> Postpone(const Record* record, const Row* row);
@@ -141,6 +142,16 @@ class TableWriter {
   SqlStatus PutIfAbsent(const Row& row, const Record& record);
   /// What a key holds; where it is locked first, nobody changes that any more.
   runtime::Task<SqlResult<std::optional<std::string>>> Look(std::string key);
+  /// Look for ON CONFLICT, with the locks of LockArbiterKeys.
+  runtime::Task<SqlResult<std::optional<std::string>>> LookUpArbiter(std::string key,
+                                                                     ConflictLock lock);
+  /// Without a `lock`, only keys that have no value are locked.
+  runtime::Task<SqlResult<std::map<std::string, std::optional<std::string>>>> LockArbiterKeys(
+      std::vector<std::string> keys, ConflictLock lock);
+  /// The key of the row that has a unique index entry; nullopt: there is none.
+  runtime::Task<SqlResult<std::optional<std::string>>> FindByEntry(std::string key,
+                                                                   ConflictLock lock);
+  bool locks_arbiters() const;
   /// Whether keys are locked before they are written.
   bool locks() const;
   runtime::Task<SqlStatus> RefuseTaken(const std::vector<Record>* records, const Batch* rows);
@@ -152,7 +163,7 @@ class TableWriter {
   runtime::Task<SqlResult<std::optional<std::size_t>>> FirstTaken(std::vector<std::string> keys);
   /// Takes the unique keys that an updated row gets.
   runtime::Task<SqlStatus> TakeChanged(const Record* old, const Record* now, const Row* after);
-  runtime::Task<SqlStatus> Fetch(std::vector<std::string> keys);
+  runtime::Task<SqlStatus> Fetch(std::vector<std::string> keys, ConflictLock lock);
   /// The keys of the record that the arbiters decide by, with whether each is the row's own.
   std::vector<std::pair<std::string, bool>> ArbiterKeys(const Record& record,
                                                         const Arbiters& arbiters) const;
@@ -188,7 +199,8 @@ class TableWriter {
   bool remembers_ = false;  // Look adds to prefetched_
   std::set<std::string>* missing_parents_ = nullptr;
   std::string last_key_;
-  std::map<std::string, std::optional<std::string>> prefetched_;  // locked, if locks() was true
+  std::map<std::string, std::optional<std::string>> prefetched_;  // see LockArbiterKeys
+  std::vector<std::string> reserved_;  // keys without a value that ON CONFLICT has locked
   std::map<const catalog::Index*, std::shared_ptr<RowStore>> unchecked_;  // for CheckUniqueValues
   /// What must be there once the statement has changed all of its rows.
   struct Need {

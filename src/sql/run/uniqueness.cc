@@ -49,28 +49,62 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::Look(std::string key) {
     if (remembers_) prefetched_.emplace(std::move(key), value);
     co_return value;
   }
-  COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {key}));
+  COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, {key}, txn::LockMode::kNoKeyUpdate));
   co_return std::move(held[key]);
 }
 
-Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims) {
+bool TableWriter::locks_arbiters() const {
+  return x_.work.locks_arbiters() && !x_.work.IsOwn(table_.prefix);
+}
+
+Task<SqlResult<Work::Held>> TableWriter::LockArbiterKeys(std::vector<std::string> keys,
+                                                         ConflictLock lock) {
+  // A row that the snapshot does not have is a serialization failure, as in PostgreSQL.
+  if (!lock && x_.work.isolation() == txn::Isolation::kSerializable)
+    COT_CO_TRY(co_await x_.work.GetMany(keys));
+  auto locked = lock ? LockKeys(&x_, std::move(keys), *lock) : LockAbsentKeys(&x_, std::move(keys));
+  COT_CO_ASSIGN(Work::Held held, co_await std::move(locked));
+  for (const auto& [key, value] : held) {
+    if (!value) reserved_.push_back(key);
+  }
+  co_return held;
+}
+
+Task<SqlResult<std::optional<std::string>>> TableWriter::LookUpArbiter(std::string key,
+                                                                       ConflictLock lock) {
+  if (!locks_arbiters() || prefetched_.contains(key)) co_return co_await Look(std::move(key));
+  COT_CO_ASSIGN(Work::Held held, co_await LockArbiterKeys({key}, lock));
+  co_return std::move(held[key]);
+}
+
+void TableWriter::ForgetPrefetched() {
+  prefetched_.clear();
+  remembers_ = false;
+  if (!reserved_.empty()) x_.work.UnlockAbsent(std::exchange(reserved_, {}));
+}
+
+Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims, bool inserts) {
   std::vector<std::string> keys;
   for (const Claim& claim : claims) {
-    if (!prefetched_.contains(claim.key)) keys.push_back(claim.key);
+    if (!inserts || !prefetched_.contains(claim.key)) keys.push_back(claim.key);
   }
-  COT_CO_ASSIGN(const Work::Held held, co_await LockKeys(&x_, std::move(keys)));
+  auto locked = inserts ? LockAbsentKeys(&x_, std::move(keys)) : LockKeys(&x_, std::move(keys));
+  COT_CO_ASSIGN(const Work::Held held, co_await std::move(locked));
   std::set<std::string_view> wanted;
+  std::vector<std::string> left_over;  // entries of a row that was deleted during the wait
   for (const Claim& claim : claims) {
-    if (claim.index == nullptr) continue;
-    const Work::Held& known = prefetched_.contains(claim.key) ? prefetched_ : held;
+    const Work::Held& known = held.contains(claim.key) ? held : prefetched_;
     const auto now = known.find(claim.key);
     const bool taken = now != known.end() && now->second.has_value();
+    if (claim.index == nullptr && taken && inserts) left_over.push_back(claim.key);
+    if (claim.index == nullptr) continue;
     const std::size_t before = wanted.size();
     wanted.insert(wanted.end(), claim.key);  // keys often ascend
     const bool twin = wanted.size() == before && !COT_SQL_MUTANT(kTwins);
     if (taken || twin)
       co_return std::unexpected(DuplicateKey(x_.session, table_, *claim.index, *claim.row));
   }
+  if (!left_over.empty()) COT_CO_TRY(co_await LockKeys(&x_, std::move(left_over)));
   co_return SqlStatus();
 }
 
@@ -89,7 +123,7 @@ Task<SqlStatus> TableWriter::TakeAll(const std::vector<Record>* records, const B
       if (!entry.unique && primary != nullptr) claims.push_back({.key = entry.key});
     }
   }
-  return Take(std::move(claims));
+  return Take(std::move(claims), /*inserts=*/true);
 }
 
 Task<SqlResult<bool>> TableWriter::Postpone(const Record* record, const Row* row) {
@@ -234,7 +268,8 @@ Task<SqlStatus> TableWriter::TakeChanged(const Record* old, const Record* now, c
     co_return SqlStatus();
   }
   for (const Entry& entry : old->entries) {
-    if (has(now, entry.key)) continue;
+    // An entry holds the row's key, so it is written again if that changes.
+    if (now->key == old->key && has(now, entry.key)) continue;
     if (entry.unique) claims.push_back({.key = entry.key});
     if (entry.values_size > 0) claims.push_back({.key = entry.key.substr(0, entry.values_size)});
   }
@@ -257,17 +292,39 @@ std::vector<std::pair<std::string, bool>> TableWriter::ArbiterKeys(const Record&
   return out;
 }
 
+// Other statements lock a row before its entries, so locking the entry here could deadlock. The row
+// may therefore have lost the entry by the time that it is locked.
+Task<SqlResult<std::optional<std::string>>> TableWriter::FindByEntry(std::string key,
+                                                                     ConflictLock lock) {
+  for (std::string row_key;; prefetched_.erase(key)) {
+    COT_CO_ASSIGN(const std::optional<std::string> found,
+                  co_await LookUpArbiter(key, std::nullopt));
+    if (!found) co_return std::nullopt;
+    COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
+    const bool is_locked = row_key == other.row_key;
+    row_key = other.row_key;
+    if (!lock || is_locked || !locks_arbiters()) co_return row_key;
+    COT_CO_ASSIGN(const std::optional<std::string> stored,
+                  co_await LookUpArbiter(table_.prefix + row_key, lock));
+    if (COT_SQL_MUTANT(kTrustsUnlockedEntry)) co_return row_key;
+    if (!stored || IsLargeRow(*stored)) continue;
+    Row row(table_.types.size());
+    COT_CO_TRY(ReadRow(table_, *stored, row));
+    COT_CO_ASSIGN(const Record record, co_await RecordOf(&row, table_.prefix + row_key));
+    if (std::ranges::count(record.entries, key, &Entry::key) > 0) co_return row_key;
+  }
+}
+
 Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
-                                                                      const Arbiters* arbiters) {
+                                                                      const Arbiters* arbiters,
+                                                                      ConflictLock lock) {
   COT_CO_TRY(co_await Check(row));
   COT_CO_ASSIGN(const Record record,
                 co_await RecordOf(row, table_.primary() != nullptr ? KeyOf(*row) : table_.prefix));
   for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
-    COT_CO_ASSIGN(const std::optional<std::string> found, co_await Look(key));
-    if (!found) continue;
-    if (is_row) co_return key.substr(table_.prefix.size());
-    COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
-    co_return std::string(other.row_key);
+    auto lookup = is_row ? LookUpArbiter(key, lock) : FindByEntry(key, lock);
+    COT_CO_ASSIGN(const std::optional<std::string> found, co_await std::move(lookup));
+    if (found) co_return is_row ? key.substr(table_.prefix.size()) : *found;
   }
   for (const Entry& entry : record.entries) {
     if (!IsExclusion(*entry.index) ||
@@ -281,12 +338,12 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
   co_return std::nullopt;
 }
 
-Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys) {
+Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys, ConflictLock lock) {
   std::ranges::sort(keys);
   keys.erase(std::ranges::unique(keys).begin(), keys.end());
   std::erase_if(keys, [this](const std::string& key) { return prefetched_.contains(key); });
-  if (locks()) {
-    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x_, std::move(keys)));
+  if (locks_arbiters()) {
+    COT_CO_ASSIGN(Work::Held held, co_await LockArbiterKeys(std::move(keys), lock));
     prefetched_.merge(held);
     co_return SqlStatus();
   }
@@ -300,29 +357,32 @@ Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys) {
 }
 
 // The arbiters' keys come first, so that no more is locked than for one row after the other.
-Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiters, bool reads) {
+Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiters,
+                                      ConflictLock lock) {
   // An exclusion check moves the time that an unlocked write is compared with.
   if (std::ranges::any_of(table_.stored.indexes(), IsExclusion)) co_return SqlStatus();
   const bool has_primary = table_.primary() != nullptr;
   std::vector<Record> records;
-  std::vector<std::string> keys;
+  std::vector<std::string> keys, row_keys;
   for (Row row : *rows) {
     // A row that fails does so again in its turn.
     const SqlStatus checked = co_await Check(&row);
     if (!checked) break;
     SqlResult<Record> record = co_await RecordOf(&row, has_primary ? KeyOf(row) : table_.prefix);
     if (!record) break;
-    for (auto& [key, is_row] : ArbiterKeys(*record, *arbiters)) keys.push_back(std::move(key));
+    for (auto& [key, is_row] : ArbiterKeys(*record, *arbiters))
+      (is_row && lock ? row_keys : keys).push_back(std::move(key));
     records.push_back(std::move(*record));
   }
-  COT_CO_TRY(co_await Fetch(std::exchange(keys, {})));
+  COT_CO_TRY(co_await Fetch(std::move(row_keys), lock));
+  COT_CO_TRY(co_await Fetch(std::exchange(keys, {}), std::nullopt));
   for (Record& record : records) {
     bool conflicts = false;
     for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
       const auto found = prefetched_.find(key);
       if (found == prefetched_.end() || !found->second) continue;
       conflicts = true;
-      if (is_row || !reads) continue;
+      if (is_row || !lock) continue;
       COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found->second));
       keys.push_back(table_.prefix + std::string(other.row_key));
     }
@@ -332,7 +392,7 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
       if (entry.unique || (has_primary && locks())) keys.push_back(std::move(entry.key));
     }
   }
-  co_return co_await Fetch(std::move(keys));
+  co_return co_await Fetch(std::move(keys), lock);
 }
 
 }  // namespace coterie::sql

@@ -15,6 +15,7 @@
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/online_index.h"
+#include "sql/state/advisory_locks.h"
 #include "sql/state/rights.h"
 #include "sql/system/sequence_functions.h"
 
@@ -62,11 +63,18 @@ void Uncount(const Locks& before, Locks* now) {
     const auto found = before.find(lock);
     const SessionState::Advisory then =
         found == before.end() ? SessionState::Advisory() : found->second;
+    held.in_doubt =
+        held.in_doubt || held.session != then.session || held.transaction != then.transaction;
     for (std::size_t i = 0; i < held.session.size(); ++i) {
       held.session[i] = std::min(held.session[i], then.session[i]);
       held.transaction[i] = std::min(held.transaction[i], then.transaction[i]);
     }
   }
+}
+
+/// A rollback does not release a session's advisory locks, so a deadlock over those would recur.
+bool MayRetry(const SessionState& session, const SqlError& error) {
+  return error.Is("40001") || (error.Is("40P01") && !error.is_raised() && session.advisory.empty());
 }
 
 /// 0: it has none, as COPY of a query.
@@ -168,11 +176,8 @@ void StatementPortal::Reset() {
 void StatementPortal::StartClock() {
   SessionState& state = session_.state();
   if (std::exchange(clock_runs_, true) || nested_ || state.depth > 0) return;
-  const std::int64_t timeout_ms = state.settings.frequent().statement_timeout_ms;
-  state.deadline.reset();
   if (state.running == nullptr) session_.NoteStatement(*bound_);
-  if (timeout_ms > 0)
-    state.deadline = state.database.world().Now() + std::chrono::milliseconds(timeout_ms);
+  state.StartStatementTimeout();
 }
 
 SqlStatus StatementPortal::CheckAllowed() const {
@@ -382,7 +387,8 @@ Task<SqlStatus> StatementPortal::RunAlone() {
           co_await conditional_keys_.Explain(&session_.state(), std::move(done.error()));
       done = std::unexpected(std::move(error));
     }
-    if (done || !done.error().Is("40001") || session_.has_committed() || world.Now() > until)
+    if (done || !MayRetry(session_.state(), done.error()) || session_.has_committed() ||
+        world.Now() > until)
       co_return done;
     // With a new snapshot the statement could miss the row without an error.
     if (IsPartitionMove(done.error())) co_return done;
@@ -392,6 +398,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
     session_.state().activity.DiscardWrites();
     session_.Abandon();
     Uncount(locks, &session_.state().advisory);
+    co_await session_.state().database.locks().GiveAll(&session_.state(), /*transaction=*/true);
     co_await runtime::Sleep(world.executor(), backoff.Next(world.random()));
     COT_CO_TRY(session_.state().CheckRunning());
   }

@@ -2,10 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
+#include "sql/mutants.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/advisory_locks.h"
 
 namespace coterie::sql {
 
@@ -24,6 +27,7 @@ Task<SqlStatus> SqlSession::PushSavepoint(std::string name) {
                          .changes = state_.listening.changes.size(),
                          .notifications = state_.listening.notifications.size(),
                          .role_changes = state_.roles.changes.size(),
+                         .advisory_serial = state_.database.locks().serial(),
                          .deferred = state_.deferred,
                          .settings = saved_settings_,
                          .cursors = {},
@@ -65,7 +69,17 @@ Task<SqlStatus> SqlSession::RollBackToSavepoint(std::size_t at) {
   if (to.settings->revision() != state_.settings.revision()) state_.settings.GoBackTo(*to.settings);
   state_.catalog = to.catalog;
   state_.catalog_changed = to.catalog_changed;
+  if (!state_.advisory.empty())
+    co_await state_.database.locks().GiveAll(&state_, /*transaction=*/true, to.advisory_serial);
   co_return SqlStatus();
+}
+
+Task<void> SqlSession::ReleaseAfterError() {
+  if (COT_SQL_MUTANT(kFailureKeepsLocks)) co_return;
+  if (savepoints_.empty()) co_return co_await LetGoOfLocks();
+  // Undoing flushed writes takes long and frees no row. ROLLBACK TO reports any error.
+  if (work_ != nullptr && !work_->streams())
+    std::ignore = co_await RollBackToSavepoint(savepoints_.size() - 1);
 }
 
 Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__TransactionStmt* s) {

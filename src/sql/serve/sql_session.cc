@@ -151,6 +151,8 @@ Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> p
 Task<SqlResult<std::shared_ptr<const Prepared>>> SqlSession::Prepare(std::string text,
                                                                      std::vector<Oid> parameters) {
   state_.activity.BeginQuery(text);
+  // Planning may have to read the catalog. The portal starts the time again.
+  state_.StartStatementTimeout();
   co_return co_await PlanOrFind(std::move(text), std::move(parameters));
 }
 
@@ -251,6 +253,7 @@ void SqlSession::NoteBegin() {
 std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::HybridTime as_of) {
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
   work->ChargeTo(state_.memory);
+  work->watcher().session = &state_;
   state_.activity.works.PushBack(*work);
   return work;
 }
@@ -348,7 +351,7 @@ Task<SqlStatus> SqlSession::SeeCatalog(Work* work) {
 
 Task<SqlStatus> SqlSession::ReadCatalog() {
   if (work_ == nullptr) {
-    COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.LatestCatalog());
+    COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.LatestCatalog(&state_));
     state_.catalog = state_.WithTemporary(std::move(shared));
     co_return SqlStatus();
   }
@@ -438,7 +441,8 @@ Task<SqlStatus> SqlSession::LockTablesOf(const Statement* statement) {
 }
 
 Task<SqlStatus> SqlSession::EndImplicit() {
-  state_.cancelled = false;
+  state_.cancelled = state_.cancel_requested = false;
+  state_.deadline.reset();
   parse_memory_.Resize(0);
   alone_ = planned_ = has_committed_ = false;
   const bool failed = std::exchange(failed_, false);
@@ -454,9 +458,11 @@ Task<SqlStatus> SqlSession::EndImplicit() {
   } else if (transaction_ == Transaction::kIdle) {
     Abandon();
     co_await LetGoOfLocks();
+  } else if (transaction_ == Transaction::kFailed) {
+    co_await ReleaseAfterError();
   }
   // A request that came during the commit must not hit the next statement.
-  state_.cancelled = false;
+  state_.cancelled = state_.cancel_requested = false;
   state_.activity.EndQuery(transaction_);
   co_return done;
 }

@@ -49,6 +49,7 @@ class SqlSession final : public Session {
   bool has_ended() const override { return state_.told.end.has_value(); }
   Transaction transaction() const override { return transaction_; }
   void Cancel() override { state_.cancelled = true; }
+  void RequestCancel() override { state_.cancel_requested = true; }
   std::string Setting(std::string_view name) const override { return state_.settings.Get(name); }
   SqlStatus Set(std::string_view name, std::string value) override;
   Told TakeTold() override { return state_.TakeTold(); }
@@ -200,6 +201,8 @@ class SqlSession final : public Session {
   runtime::Task<SqlStatus> PushSavepoint(std::string name);
   SqlStatus ReleaseSavepoint(std::size_t at);
   runtime::Task<SqlStatus> RollBackToSavepoint(std::size_t at);
+  /// An error has failed the block: releases the locks that no ROLLBACK TO could keep.
+  runtime::Task<void> ReleaseAfterError();
   // transact.cc
   SqlStatus SetModes(Nodes options);
   /// What AND CHAIN keeps.
@@ -227,6 +230,7 @@ class SqlSession final : public Session {
     std::size_t changes;  // of what it listens to,
     std::size_t notifications;
     std::size_t role_changes;
+    std::uint64_t advisory_serial;
     DeferredState deferred;
     std::shared_ptr<const Settings> settings;
     std::set<std::string> cursors;

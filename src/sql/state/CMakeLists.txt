@@ -4,5 +4,6 @@ coterie_library(coterie_sql_state
           sequences.cc session_state.cc settings.cc snapshot.cc stored_settings.cc sweeper.cc tablespaces.cc trigger_data.cc
           unused_tablespaces.cc work.cc work_catalog.cc work_ingest.cc work_large.cc work_rows.cc work_short.cc work_storages.cc activity/counters.cc
           activity/monitor.cc activity/progress.cc activity/session_activity.cc activity/session_report.cc activity/statement_table.cc
-          activity/transaction_ids.cc statistics/refresher.cc statistics/statistics_cache.cc statistics/transaction_statistics.cc
+          activity/deadlock_detector.cc activity/transaction_ids.cc activity/wait_graph.cc lock_wait.cc work_watcher.cc
+          statistics/refresher.cc statistics/statistics_cache.cc statistics/transaction_statistics.cc
   DEPS coterie_sql_expr coterie_sql_stats coterie_node_access coterie_node_route coterie_resilience coterie_runtime_fiber coterie_txn xxhash)

@@ -5,9 +5,11 @@
 #include <tuple>
 #include <utility>
 
+#include "base/feature.h"
 #include "resilience/backoff.h"
 #include "runtime/waits.h"
 #include "sql/catalog/layout.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -18,6 +20,7 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 10s;
+constexpr int kRecordedWaitersMax = 64;
 constexpr std::int64_t kTenureUs =
     std::chrono::duration_cast<std::chrono::microseconds>(AdvisoryLocks::kTenure).count();
 
@@ -28,6 +31,8 @@ struct Change {
   bool holds;
   bool shared;
   std::int64_t now;  // as timestamptz
+  std::int64_t queued_at;
+  bool waits;
   bool made = false;
 };
 
@@ -44,6 +49,20 @@ Task<Result<bool>> Lives(RangeTransaction* transaction, std::uint64_t tenure, st
   co_return found&& read.until() > now;
 }
 
+Status RecordWaiter(RangeTransaction* transaction, const Change& change,
+                    catalog::AdvisoryLock lock) {
+  const auto is_own = [&](const auto& one) {
+    return one.tenure() == change.tenure && one.session() == change.session;
+  };
+  if (lock.waiters_size() >= kRecordedWaitersMax || std::ranges::any_of(lock.waiters(), is_own))
+    return Ok();
+  auto& own = *lock.add_waiters();
+  own.set_tenure(change.tenure);
+  own.set_session(change.session);
+  own.set_queued_at(change.queued_at);
+  return transaction->Put(AdvisoryKey(change.lock), lock.SerializeAsString());
+}
+
 Task<Status> Make(RangeTransaction* transaction, Change* change) {
   change->made = false;
   const std::string key = AdvisoryKey(change->lock);
@@ -58,10 +77,21 @@ Task<Status> Make(RangeTransaction* transaction, Change* change) {
       if (!lives) {
         COT_CO_ASSIGN(lives, co_await Lives(transaction, holder.tenure(), change->now));
       }
+      if (lives && change->waits && holder.shared())
+        co_return RecordWaiter(transaction, *change, before);
       if (lives) co_return Ok();
       continue;
     }
     *after.add_holders() = holder;
+  }
+  for (const auto& waiter : before.waiters()) {
+    if (waiter.tenure() == change->tenure && waiter.session() == change->session) continue;
+    if (!change->shared || waiter.queued_at() >= change->queued_at) {
+      *after.add_waiters() = waiter;
+      continue;
+    }
+    COT_CO_ASSIGN(const bool lives, co_await Lives(transaction, waiter.tenure(), change->now));
+    if (lives) co_return Ok();
   }
   if (change->holds) {
     auto& own = *after.add_holders();
@@ -70,7 +100,8 @@ Task<Status> Make(RangeTransaction* transaction, Change* change) {
     own.set_shared(change->shared);
   }
   change->made = true;
-  if (after.holders_size() > 0) co_return transaction->Put(key, after.SerializeAsString());
+  if (after.holders_size() + after.waiters_size() > 0)
+    co_return transaction->Put(key, after.SerializeAsString());
   co_return found ? transaction->Remove(key) : Ok();
 }
 
@@ -93,12 +124,12 @@ SqlError Lost() {
 /// session here gives it back, and from time to time, since one elsewhere may have.
 class AdvisoryLocks::Waiter {
  public:
-  /// `upgrades`: it holds the lock in shared mode, so those in the queue may be waiting for it.
-  Waiter(AdvisoryLocks& locks, const std::string& lock, bool upgrades)
+  /// The queue is ordered by `queued_at`, as the waiters in the lock's record are.
+  Waiter(AdvisoryLocks& locks, const std::string& lock, std::int64_t queued_at)
       : locks_(locks),
+        queued_at_(queued_at),
         queue_(locks.waiters_.try_emplace(lock).first),
-        place_(
-            queue_->second.insert(upgrades ? queue_->second.begin() : queue_->second.end(), this)),
+        place_(queue_->second.insert(FindPlace(), this)),
         wake_(locks.database_.world().executor()) {}
   Waiter(const Waiter&) = delete;
   Waiter& operator=(const Waiter&) = delete;
@@ -117,16 +148,23 @@ class AdvisoryLocks::Waiter {
     woken_ = true;
     wake_.NotifyAll();
   }
-  Task<void> WaitUntil(Instant deadline) {
+  /// False: it was not woken.
+  Task<bool> WaitUntil(Instant deadline) {
     if (!woken_) std::ignore = co_await wake_.WaitUntil(deadline);
-    if (std::exchange(woken_, false))
-      locks_.database_.world().metrics().counter(Metric::kWakeups, {"postgres"}).Add();
+    if (woken_) locks_.database_.world().metrics().counter(Metric::kWakeups, {"postgres"}).Add();
+    co_return std::exchange(woken_, false);
   }
 
   bool excludes_others = false;  ///< it has taken the lock exclusively
 
  private:
+  std::list<Waiter*>::iterator FindPlace() const {
+    const auto is_earlier = [this](const Waiter* other) { return other->queued_at_ <= queued_at_; };
+    return std::find_if(queue_->second.rbegin(), queue_->second.rend(), is_earlier).base();
+  }
+
   AdvisoryLocks& locks_;
+  const std::int64_t queued_at_;
   const decltype(waiters_)::iterator queue_;
   const std::list<Waiter*>::iterator place_;
   runtime::Notification wake_;
@@ -155,7 +193,8 @@ void AdvisoryLocks::Note(SessionState* session, const std::string& lock) {
   sessions_.insert(session);
 }
 
-Task<SqlResult<bool>> AdvisoryLocks::Write(std::uint64_t session, std::string lock, Mode mode) {
+Task<SqlResult<bool>> AdvisoryLocks::Write(std::uint64_t session, std::string lock, Mode mode,
+                                           std::int64_t queued_at, bool waits) {
   runtime::World& world = database_.world();
   if (tenure_ == 0) {
     const std::uint64_t tenure = world.random().Next() | 1;
@@ -176,7 +215,9 @@ Task<SqlResult<bool>> AdvisoryLocks::Write(std::uint64_t session, std::string lo
                 .session = session,
                 .holds = mode != Mode::kNone,
                 .shared = mode == Mode::kShared,
-                .now = TimestampNow(world)};
+                .now = TimestampNow(world),
+                .queued_at = queued_at,
+                .waits = waits && database_.host.has_feature(Feature::kSqlLocks)};
   const auto done = co_await database_.ranges().Run(
       database_.keyspace(), [&change](RangeTransaction& t) { return Make(&t, &change); },
       world.Now() + kPatience);
@@ -185,44 +226,57 @@ Task<SqlResult<bool>> AdvisoryLocks::Write(std::uint64_t session, std::string lo
   co_return change.made&& change.tenure == tenure_;
 }
 
-Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
+Task<SqlResult<bool>> AdvisoryLocks::Acquire(SessionState* session, const Wish* wish) {
   runtime::World& world = database_.world();
-  const std::int64_t patience_ms = Milliseconds(session->settings.Get("lock_timeout")).value_or(0);
-  const Instant until = world.Now() + std::chrono::milliseconds(patience_ms);
+  const Mode mode = wish->shared ? Mode::kShared : Mode::kExclusive;
+  const Instant since = world.Now();
+  // A holder goes to the front, because the others may be waiting for it.
+  const std::int64_t queued_at =
+      ModeOf(*session, wish->lock) != Mode::kNone ? 1 : TimestampNow(world);
+  COT_CO_ASSIGN(bool taken,
+                co_await Write(session->number, wish->lock, mode, queued_at, wish->waits));
+  if (taken || !wish->waits) co_return taken;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  std::optional<Waiter> waiter;
-  std::optional<WaitScope> shown;
-  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
-    const Instant began = world.Now();
-    Note(session, wish.lock);
-    const Mode wanted =
-        std::max(ModeOf(*session, wish.lock), wish.shared ? Mode::kShared : Mode::kExclusive);
-    bool taken = wanted == ModeOf(*session, wish.lock);
-    if (!taken && (!waiter || waiter->is_first())) {
-      COT_CO_ASSIGN(taken, co_await Write(session->number, wish.lock, wanted));
+  Waiter waiter(*this, wish->lock, queued_at);
+  LockWait wait(*session, {.event = WaitEvent::kAdvisoryLock,
+                           .since = since,
+                           .mode = wish->shared ? TableLockMode::kShare : TableLockMode::kExclusive,
+                           .advisory = wish->lock,
+                           .queued_at = queued_at});
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  for (Instant next = world.Now() + backoff.Next(), noted = since; !taken;) {
+    const bool woken = co_await waiter.WaitUntil(std::min(next, wait.NextCheck()));
+    runtime::NoteLongPoll(waits, world.Now() - noted);
+    noted = world.Now();
+    COT_CO_TRY(wait.Check());
+    if (!woken && world.Now() < next) continue;
+    if (waiter.is_first() || wait.may_pass_queue()) {
+      const std::int64_t place = wait.may_pass_queue() ? 1 : queued_at;
+      COT_CO_ASSIGN(taken,
+                    co_await Write(session->number, wish->lock, mode, place, /*waits=*/true));
     }
-    COT_CO_TRY(session->CheckRunning());
-    if (taken) {
-      SessionState::Advisory& held = session->advisory[wish.lock];
-      ++(wish.transaction ? held.transaction : held.session)[wish.shared ? 1 : 0];
-      if (waiter) waiter->excludes_others = wanted == Mode::kExclusive;
-      co_return true;
-    }
-    if (!wish.waits) co_return false;
-    if (patience_ms > 0 && world.Now() >= until)
-      co_return Refuse("55P03", "canceling statement due to lock timeout");
-    if (!waiter) waiter.emplace(*this, wish.lock, ModeOf(*session, wish.lock) != Mode::kNone);
-    if (!shown) {
-      shown.emplace(session->activity,
-                    Wait{.event = WaitEvent::kAdvisoryLock,
-                         .since = began,
-                         .mode = wish.shared ? TableLockMode::kShare : TableLockMode::kExclusive,
-                         .advisory = wish.lock});
-    }
-    const Instant next = world.Now() + backoff.Next();
-    co_await waiter->WaitUntil(patience_ms > 0 ? std::min(next, until) : next);
-    runtime::NoteLongPoll(waits, world.Now() - began);
+    next = world.Now() + backoff.Next();
   }
+  waiter.excludes_others = !wish->shared;
+  co_return true;
+}
+
+Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
+  Note(session, wish.lock);
+  bool taken = ModeOf(*session, wish.lock) >= (wish.shared ? Mode::kShared : Mode::kExclusive);
+  if (!taken) {
+    // After an error, the rollback that follows corrects the record.
+    session->advisory[wish.lock].in_doubt = true;
+    COT_CO_ASSIGN(taken, co_await Acquire(session, &wish));
+  }
+  COT_CO_TRY(session->CheckRunning());
+  SessionState::Advisory& held = session->advisory[wish.lock];
+  held.in_doubt = false;
+  if (!taken) co_return false;
+  const std::size_t shared = wish.shared ? 1 : 0;
+  if (wish.transaction && held.transaction[shared] == 0) held.serial[shared] = ++serial_;
+  ++(wish.transaction ? held.transaction : held.session)[shared];
+  co_return true;
 }
 
 Task<SqlResult<bool>> AdvisoryLocks::Give(SessionState* session, std::string lock, bool shared) {
@@ -244,14 +298,18 @@ Task<SqlResult<bool>> AdvisoryLocks::Give(SessionState* session, std::string loc
   co_return true;
 }
 
-Task<void> AdvisoryLocks::GiveAll(SessionState* session, bool transaction) {
+Task<void> AdvisoryLocks::GiveAll(SessionState* session, bool transaction, std::uint64_t after) {
   std::vector<std::pair<std::string, Mode>> changed;
   for (auto& [lock, held] : session->advisory) {
     const Mode before = ModeOf(*session, lock);
-    (transaction ? held.transaction : held.session) = {};
-    const Mode after = ModeOf(*session, lock);
+    if (!transaction) held.session = {};
+    for (std::size_t shared = 0; transaction && shared < held.serial.size(); ++shared) {
+      if (held.serial[shared] > after) held.transaction[shared] = 0;
+    }
+    const Mode now = ModeOf(*session, lock);
     // What was wanted and not had may have been written all the same.
-    if (after != before || after == Mode::kNone) changed.emplace_back(lock, after);
+    if (std::exchange(held.in_doubt, false) || now != before || now == Mode::kNone)
+      changed.emplace_back(lock, now);
   }
   for (const auto& [lock, mode] : changed) {
     const auto written = co_await Write(session->number, lock, mode);

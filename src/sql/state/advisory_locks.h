@@ -40,14 +40,17 @@ class AdvisoryLocks {
     bool transaction = false;  ///< until that ends, not the session
     bool waits = true;
   };
-  /// False: others have it, and it was not to wait. Nobody looks for circles of those who wait for
-  /// each other. Errors: 55P03 after `lock_timeout`, 57014, and of the keyspace.
+  /// False: others have it, and it was not to wait. Errors: those of LockWait::Check, and of the
+  /// keyspace.
   runtime::Task<SqlResult<bool>> Take(SessionState* session, Wish wish);
   /// Gives back what a session has taken once; false: it has not.
   runtime::Task<SqlResult<bool>> Give(SessionState* session, std::string lock, bool shared);
   /// The same with all that it holds, or all that it holds until its transaction ends. If that
-  /// cannot be written, the session ends.
-  runtime::Task<void> GiveAll(SessionState* session, bool transaction);
+  /// cannot be written, the session ends. `after`: a serial(); the transaction keeps its older
+  /// locks.
+  runtime::Task<void> GiveAll(SessionState* session, bool transaction, std::uint64_t after = 0);
+  /// Grows with each lock that a transaction takes.
+  std::uint64_t serial() const { return serial_; }
   /// Whether what it holds is still its own: to be asked before it commits. Error: 57P01.
   SqlStatus Check(const SessionState& session) const;
   /// The session ends: the same, in the background.
@@ -57,8 +60,13 @@ class AdvisoryLocks {
   class Waiter;
   enum class Mode : std::uint8_t { kNone, kShared, kExclusive };
   static Mode ModeOf(const SessionState& session, const std::string& lock);
-  /// Writes in which mode a session holds the lock. False: others are in the way.
-  runtime::Task<SqlResult<bool>> Write(std::uint64_t session, std::string lock, Mode mode);
+  /// Writes in which mode a session holds the lock. False: others are in the way. A shared
+  /// request yields to the waiters before `queued_at`, and an exclusive one that `waits` joins
+  /// them.
+  runtime::Task<SqlResult<bool>> Write(std::uint64_t session, std::string lock, Mode mode,
+                                       std::int64_t queued_at = 0, bool waits = false);
+  /// Until the session has the lock in the mode of `wish`, which is more than it has now.
+  runtime::Task<SqlResult<bool>> Acquire(SessionState* session, const Wish* wish);
   runtime::Task<void> Clear(std::uint64_t session, std::vector<std::string> locks);
   runtime::Task<void> Prolong(std::uint64_t tenure);
   void Note(SessionState* session, const std::string& lock);
@@ -69,6 +77,7 @@ class AdvisoryLocks {
   Database& database_;
   std::uint64_t tenure_ = 0;  // 0: nobody holds anything
   std::uint64_t last_session_ = 0;
+  std::uint64_t serial_ = 0;
   Instant prolonged_{};               // when it was last asked for, with success
   std::set<SessionState*> sessions_;  // that hold locks, or may
   std::size_t clearing_ = 0;          // that have ended, and whose locks are being given back

@@ -71,6 +71,7 @@ Task<void> BeginShardAt(Database* database, std::string key) {
 }  // namespace
 
 SqlError ErrorOf(const Error& error) {
+  if (std::optional<SqlError> why = InterruptionOf(error)) return std::move(*why);
   SqlError out{.state = "58000", .message = InfoOf(error.code).cause.data()};
   out.detail = Describe(error);
   if (error.outcome == Outcome::kUnknown) {
@@ -170,9 +171,10 @@ Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   }
 }
 
-Task<SqlResult<CatalogPtr>> Database::LatestCatalog() {
+Task<SqlResult<CatalogPtr>> Database::LatestCatalog(SessionState* session) {
   for (const Instant deadline = world_.Now() + kPatience;;) {
     Work reader(*this);
+    reader.watcher().session = session;
     SqlResult<CatalogPtr> catalog = co_await CatalogOf(&reader);
     if (catalog || catalog.error().state != "40001" || world_.Now() >= deadline) co_return catalog;
   }

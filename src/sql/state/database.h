@@ -134,7 +134,8 @@ class Database {
   runtime::Task<SqlResult<CatalogPtr>> CatalogOf(Work* work);
   /// The committed catalog, read outside any client's transaction. A concurrent schema change makes
   /// it read again instead of failing.
-  runtime::Task<SqlResult<CatalogPtr>> LatestCatalog();
+  /// The timeouts of `session` apply, if there is one.
+  runtime::Task<SqlResult<CatalogPtr>> LatestCatalog(SessionState* session = nullptr);
 
   /// The number of a storage that has never been used. Its keys are in shards with that placement.
   /// Errors: as ErrorOf; those of Tablespaces::NewStorage.

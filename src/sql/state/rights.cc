@@ -212,7 +212,7 @@ bool AreRightsStale(const SessionState& session) {
 runtime::Task<SqlStatus> RefreshRights(SessionState* session) {
   // The count rises after the catalog's change has committed, so this read sees that change.
   const std::uint64_t revocations = CurrentRoles(*session).revocations;
-  COT_CO_TRY(co_await session->database.LatestCatalog());
+  COT_CO_TRY(co_await session->database.LatestCatalog(session));
   session->database.revocations_seen = revocations;
   co_return SqlStatus();
 }

@@ -178,10 +178,17 @@ void SessionState::End(SqlError why) {
   if (on_told) on_told();
 }
 
+void SessionState::StartStatementTimeout() {
+  const std::int64_t timeout_ms = settings.frequent().statement_timeout_ms;
+  deadline.reset();
+  if (timeout_ms > 0) deadline = database.world().Now() + std::chrono::milliseconds(timeout_ms);
+}
+
 SqlStatus SessionState::CheckRunning() {
   if (activity.progress.linked()) activity.ReportProgress();
   if (told.end) return std::unexpected(*told.end);
-  if (cancelled) return Refuse("57014", "canceling statement due to user request");
+  if (cancelled || cancel_requested)
+    return Refuse("57014", "canceling statement due to user request");
   if (deadline && database.world().Now() >= *deadline) {
     return Refuse("57014", "canceling statement due to statement timeout");
   }

@@ -78,6 +78,8 @@ struct SessionState {
     // By whether they are shared.
     std::array<int, 2> session{};
     std::array<int, 2> transaction{};
+    std::array<std::uint64_t, 2> serial{};  ///< AdvisoryLocks::serial when `transaction` left 0
+    bool in_doubt = false;  ///< a request that has failed may have left more in the lock's record
   };
   std::map<std::string, Advisory> advisory;
   std::uint64_t number = 0;  ///< among the database's sessions here
@@ -158,8 +160,9 @@ struct SessionState {
   clock::HybridTime wrote_at{};
 
   bool cancelled = false;
-  std::optional<Instant> deadline;          ///< statement_timeout
-  std::int64_t transaction_time = 0;        ///< as timestamptz: now()
+  bool cancel_requested = false;      ///< as `cancelled`, but WHEN query_canceled may catch it
+  std::optional<Instant> deadline;    ///< statement_timeout
+  std::int64_t transaction_time = 0;  ///< as timestamptz: now()
   mutable std::int64_t statement_time = 0;  ///< of the client's statement, as timestamptz
   std::uint64_t row_session = 0;            ///< drawn once: rows without a key of their own have it
   std::uint64_t last_row = 0;
@@ -196,6 +199,8 @@ struct SessionState {
   std::shared_ptr<const Context> MakeContext() const;
   /// The same, shared by nested statements for as long as nothing in it changes.
   const std::shared_ptr<const Context>& NestedContext();
+  /// Sets `deadline` from now on.
+  void StartStatementTimeout();
   /// Error: 57014.
   SqlStatus CheckRunning();
   /// Counts the steps of routines, whose executions are each too short to yield. True: await Rest.

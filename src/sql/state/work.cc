@@ -76,6 +76,8 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }
   transaction_->SetDeadline(deadline);
+  const bool is_watched = watcher_.session != nullptr;
+  transaction_->SetWatcher(is_watched ? &watcher_ : nullptr, is_watched && linked());
   return transaction_.get();
 }
 
@@ -269,7 +271,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
   for (std::string& key : keys) {
     if (tracked != nullptr && tracked->rows.contains(key)) {
       ask.push_back(std::move(key));
-    } else if (Knows(key, mode)) {
+    } else if (Knows(key, lock_policy_.only_absent ? txn::LockMode::kNoKeyUpdate : mode)) {
       out.emplace(key, known_[key].value);
     } else if (IsOwn(key)) {
       COT_CO_ASSIGN(std::optional<std::string> value, co_await Get(key));
@@ -287,6 +289,9 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
         begin + static_cast<std::ptrdiff_t>(std::min(kLocksAtOnce.value(), ask.size() - from));
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
     transaction->SetDeadline(deadline);
+    txn::LockPolicy policy = lock_policy_;
+    if (StorageOf(*begin) == 0) policy.queue = txn::Lock::BEHIND_ALL;
+    transaction->SetLockPolicy(policy);
     ++rounds_;
     const Awaiting awaiting(*this, WaitEvent::kShardLock);
     transaction->TrackRows(tracked);
@@ -301,17 +306,28 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
       }
       continue;
     }
-    locks_ += locked->size();
+    locks_ +=
+        static_cast<std::size_t>(std::ranges::count(*locked, false, &txn::LockedKey::unlocked));
     if (MustReadLeasedVersion()) COT_CO_TRY(co_await ReadLeasedVersion());
     for (RangeTransaction::Locked& one : *locked) {
       // ALTER TABLE may have moved the row meanwhile: the commit checks, even without a write.
       if (!one.value && !written_.empty()) Trust();
       if (one.value) CountLocked(RowStorageOf(one.key));
-      if (mode >= txn::LockMode::kNoKeyUpdate) Know(one.key, one.value, mode, one.since);
+      if (mode >= txn::LockMode::kNoKeyUpdate && !one.unlocked)
+        Know(one.key, one.value, mode, one.since);
       out.emplace_hint(out.end(), std::move(one.key), std::move(one.value));
     }
   }
   co_return out;
+}
+
+void Work::UnlockAbsent(const std::vector<std::string>& keys) {
+  if (transaction_ == nullptr) return;
+  for (const std::string& key : keys) {
+    if (const auto known = known_.find(key); known != known_.end() && !known->second.value)
+      known_.erase(known);
+  }
+  transaction_->UnlockAbsent(keys);
 }
 
 bool Work::recycles_locks() const { return large() != nullptr && !large()->FlushLosesSavepoint(); }

@@ -22,6 +22,7 @@
 #include "sql/state/catalog_lease.h"
 #include "sql/state/database.h"
 #include "sql/state/snapshot.h"
+#include "sql/state/work_watcher.h"
 
 namespace coterie::sql {
 
@@ -166,6 +167,11 @@ class Work : public runtime::ListNode {
   /// Errors: 55P03, 40001, 54000.
   runtime::Task<SqlResult<Held>> Lock(std::vector<std::string> keys, txn::LockMode mode,
                                       txn::IfLocked if_locked, Instant deadline);
+  /// How Lock treats rows and index entries. Other keys have a strict queue.
+  txn::LockPolicy& lock_policy() { return lock_policy_; }
+  /// As OpenTransaction::UnlockAbsent.
+  void UnlockAbsent(const std::vector<std::string>& keys);
+  WorkWatcher& watcher() { return watcher_; }
   /// It can only end, and without effect.
   void Abandon();
   txn::Isolation isolation() const { return isolation_; }
@@ -176,6 +182,12 @@ class Work : public runtime::ListNode {
     if (locks_ >= kLocksMax || streams()) return false;
     return isolation_ == txn::Isolation::kReadCommitted ||
            (isolation_ == txn::Isolation::kSerializable && !alone_);
+  }
+  /// Whether ON CONFLICT is to lock its keys. At repeatable read too, its result depends on
+  /// whether a concurrent insert commits.
+  bool locks_arbiters() const {
+    return locks_writes() ||
+           (isolation_ == txn::Isolation::kSnapshot && locks_ < kLocksMax && !streams());
   }
   /// Whether the statement that begins is all there is: at serializable it is run again then if
   /// others were faster, which costs less than locks do.
@@ -424,6 +436,8 @@ class Work : public runtime::ListNode {
 
   Database& database_;
   txn::Isolation isolation_;
+  WorkWatcher watcher_{*this};
+  txn::LockPolicy lock_policy_{.queue = txn::Lock::BEHIND_READY};
   std::unique_ptr<node::OpenTransaction> transaction_;
   std::unique_ptr<node::OpenTransaction> reader_;  // of own storages: sees every portion
   Snapshot* newest_snapshot_ = nullptr;

@@ -106,13 +106,17 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
     Draw draw{.rules = sequence->stored.sequence(), .key = sequence->prefix};
     draw.count = std::max({draw.rules.cache(), std::min(ours.given, kDrawMax), std::int64_t{1}});
     const std::int64_t wanted = draw.count;
+    const Instant until =
+        std::clamp(session.deadline.value_or(Instant::max()), x->world.Now() + kRequestGrace,
+                   x->world.Now() + kSequenceTimeout);
     const auto done = co_await session.database.ranges().Run(
         session.database.keyspace(),
         [&draw, wanted](RangeTransaction& t) {
           draw.count = wanted;
           return Take(&t, &draw);
         },
-        x->world.Now() + kSequenceTimeout);
+        until);
+    if (!done) COT_CO_TRY(session.CheckRunning());
     if (!done) co_return std::unexpected(ErrorOf(done.error()));
     if (draw.exhausted) {
       const bool up = draw.rules.increment() > 0;
@@ -192,6 +196,7 @@ Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution) {
   }
   // Sequences move outside of transactions, so the statement's own must not read them.
   Work reader(execution->session.database, txn::Isolation::kReadCommitted);
+  reader.watcher().session = &execution->session;
   COT_CO_ASSIGN(const auto stored, co_await reader.GetMany(std::move(keys)));
   for (std::size_t i = 0; i < stored.size(); ++i) {
     catalog::SequenceState state;
@@ -205,6 +210,7 @@ Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution) {
 
 Task<SqlResult<Batch>> SequenceStateRow(const Table* table, Execution* execution) {
   Work reader(execution->session.database, txn::Isolation::kReadCommitted);
+  reader.watcher().session = &execution->session;
   std::vector<std::string> keys(1, table->prefix);
   COT_CO_ASSIGN(const auto stored, co_await reader.GetMany(std::move(keys)));
   catalog::SequenceState state;

@@ -1,6 +1,7 @@
 #include "sql/testing/memory_ranges.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "base/coding.h"
 #include "node/kind/ranges.h"
 #include "sql/catalog/layout.h"
+#include "sql/scoped_assign.h"
 #include "sql/types/scan/row_scan.h"
 #include "txn/departures.h"
 #include "txn/only_values.h"
@@ -135,8 +137,14 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     std::ranges::sort(keys);
     if (std::ranges::binary_search(keys, VersionKey())) ++all_.version_requests;
     std::vector<Locked> out;
+    const txn::LockPolicy policy = std::exchange(policy_, {});
     for (std::string& key : keys) {
       if (HasDeparted(key)) continue;
+      if (policy.only_absent && !writes_.contains(key)) {
+        COT_CO_ASSIGN(std::optional<std::string> value, co_await Probe(key));
+        if (value) out.push_back({.key = key, .value = value, .unlocked = true});
+        if (value) continue;
+      }
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kSkip) continue;
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kFail)
         co_return Fail(ErrorCode::kLocked);
@@ -202,7 +210,9 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     for (auto& [key, list] : departures_) txn::UndoDepartures(marks_.back().number, list);
     std::erase_if(writes_, [](const auto& one) { return one.second.empty(); });
     std::erase_if(since_, [this](const auto& one) { return !writes_.contains(one.first); });
-    if (isolation_ != txn::Isolation::kReadCommitted) co_return Ok();
+    for (const auto& [key, since] : locked_) {
+      if (isolation_ == txn::Isolation::kSerializable) reads_.emplace_back(key, key + '\0');
+    }
     Unlock();
     for (const auto& [key, mode] : marks_.back().locks) all_.holders_[key][this] = mode;
     std::erase_if(locked_,
@@ -285,6 +295,9 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   }
   clock::HybridTime at() const override { return clock::HybridTime(at_); }
   void SetDeadline(Instant) override {}
+  void SetWatcher(node::WaitWatcher* watcher, bool /*in_session*/) override { watcher_ = watcher; }
+  void SetLockPolicy(txn::LockPolicy policy) override { policy_ = policy; }
+  std::vector<txn::Blocker> Blockers() const override { return blockers_; }
 
  private:
   struct OwnWrite {
@@ -344,12 +357,38 @@ class MemoryRanges::Open final : public node::OpenTransaction {
            });
   }
   /// Who waits for a second waits for somebody who waits for it, as far as tests go.
-  Task<Status> WaitFor(std::string key, txn::LockMode mode) {
-    for (int tries = 0; IsHeld(key, mode); ++tries) {
-      if (all_.executor == nullptr || tries == 1000) co_return Fail(ErrorCode::kContended);
+  Task<Status> WaitWhile(std::string key, std::function<bool()> is_blocked) {
+    if (!is_blocked()) co_return Ok();
+    if (all_.executor == nullptr) co_return Fail(ErrorCode::kContended);
+    const ScopedAssign shown(blockers_, {{.key = std::move(key)}});
+    const Instant began = all_.executor->Now();
+    for (int tries = 0; is_blocked(); ++tries) {
+      if (tries == 1000) co_return Fail(ErrorCode::kContended);
+      if (auto stop = watcher_ == nullptr ? std::nullopt : watcher_->Poll(began).stop)
+        co_return std::unexpected(std::move(*stop));
       co_await runtime::Sleep(*all_.executor, 1ms);
     }
     co_return Ok();
+  }
+  Task<Status> WaitFor(const std::string& key, txn::LockMode mode) {
+    return WaitWhile(key, [this, key, mode] { return IsHeld(key, mode); });
+  }
+  /// The newest value, once no holder is changing or inserting it.
+  Task<Result<std::optional<std::string>>> Probe(std::string key) {
+    const Versions& versions = all_.versions_[key];
+    const auto is_absent = [&] { return versions.empty() || !versions.rbegin()->second; };
+    const auto writes = [&](const auto& holder) { return holder.first->writes_.contains(key); };
+    const auto is_blocked = [&] {
+      return IsHeld(key, txn::LockMode::kExclusive) &&
+             (is_absent() || std::ranges::any_of(all_.holders_.at(key), writes));
+    };
+    COT_CO_TRY(co_await WaitWhile(key, is_blocked));
+    if (is_absent()) co_return std::nullopt;
+    if (isolation_ == txn::Isolation::kReadCommitted) co_return versions.rbegin()->second;
+    if (at_ == 0) at_ = all_.now_;
+    if (versions.rbegin()->first > at_) co_return Fail(ErrorCode::kContended);
+    if (isolation_ == txn::Isolation::kSerializable) reads_.emplace_back(key, key + '\0');
+    co_return versions.rbegin()->second;
   }
   std::map<std::string, txn::LockMode> OwnLocks() const {
     std::map<std::string, txn::LockMode> own;
@@ -384,6 +423,9 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   std::uint64_t number_ = 1;
   std::uint64_t writer_ = 1;
   txn::ReadView view_;
+  node::WaitWatcher* watcher_ = nullptr;
+  txn::LockPolicy policy_;
+  std::vector<txn::Blocker> blockers_;
   bool defers_ = false;
   bool unconfirmed_ = false;
   std::set<std::string> absent_;  // of PutIfAbsent

@@ -14,6 +14,7 @@
 #include "sql/mutants.h"
 #include "sql/run/constraints/exclusion_layout.h"
 #include "sql/run/locking.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -60,6 +61,12 @@ class ExclusionCheck {
 
   Task<Found> Run() {
     if (probes_.empty()) co_return std::nullopt;
+    // DO NOTHING needs the cells only if it is going to insert.
+    if (shared_ && !written_ && x_.work.locks_arbiters()) {
+      COT_CO_TRY(x_.work.BeginStatement());
+      COT_CO_ASSIGN(std::optional<Violation> existing, co_await Search(&x_.work));
+      if (existing) co_return existing;
+    }
     if (shared_) COT_CO_TRY(co_await Lock());
     // A prepared transaction has given up its shared locks, so its entries are waited for.
     x_.work.PassPrepared(false);
@@ -93,6 +100,8 @@ class ExclusionCheck {
   Task<SqlStatus> Lock() {
     if (COT_SQL_MUTANT(kExclusionWithoutLocks)) co_return SqlStatus();
     const bool escalates = probes_.size() > kEntriesWithCellLocksMax.value() || !HasLocksToSpare();
+    // Narrow ranges would otherwise starve a wide one.
+    const ScopedAssign fair(x_.work.lock_policy().queue, txn::Lock::BEHIND_ALL);
     std::set<std::string> shared, exclusive;
     for (const ExclusionProbe& probe : probes_) {
       if (escalates || !probe.span || x_.work.Knows(probe.group, txn::LockMode::kExclusive)) {
@@ -206,7 +215,7 @@ class ExclusionCheck {
     while (reader == &x_.work && shared_ && HasLocksToSpare()) {
       std::vector<std::string> row(1,
                                    table_.prefix + std::string(DecodeEntry(other.value)->row_key));
-      COT_CO_TRY(co_await LockKeys(&x_, std::move(row), txn::LockMode::kShared));
+      COT_CO_TRY(co_await LockAbsentKeys(&x_, std::move(row)));
       COT_CO_TRY(x_.work.BeginStatement());
       COT_CO_ASSIGN(const bool there, co_await IsThere(reader, &other));
       if (there) break;

@@ -143,7 +143,8 @@ Task<SqlStatus> AfterEvents::HandleAll() {
     // An earlier duplicate comes before a trigger's error, which it may have caused. A statement
     // that is cancelled or is to be retried waits for no more locks.
     const bool is_interrupted =
-        !handled && (handled.error().Is("57014") || handled.error().Is("40001"));
+        !handled && (handled.error().Is("57014") || handled.error().Is("40001") ||
+                     handled.error().Is("40P01") || handled.error().Is("55P03"));
     if (keys && !is_interrupted && (!handled || keys->is_due())) {
       const SqlStatus verified = co_await keys->Verify();
       if (!verified && (handled || verified.error().Is("23505"))) co_return verified;

@@ -28,7 +28,7 @@ bool DeliverSignal(const activity::Signal& signal, SessionState& session) {
     session.End(
         {.state = "57P01", .message = "terminating connection due to administrator command"});
   } else if (session.activity.state() == SessionActivity::State::kActive) {
-    session.cancelled = true;
+    session.cancel_requested = true;
   }
   return true;
 }
@@ -75,12 +75,20 @@ void Monitor::Remove(SessionState* session) {
   const auto found =
       std::find_if(begin, end, [session](const auto& one) { return one.second == session; });
   if (found != end) sessions_.erase(found);
+  // The server that `ask_cluster` uses may be stopping.
+  if (sessions_.empty()) deadlocks_.Stop();
+}
+
+SessionState* Monitor::FindProcess(std::int32_t process) const {
+  const auto found = sessions_.find(process);
+  return found == sessions_.end() ? nullptr : found->second;
 }
 
 void Monitor::AnswerForSessions(const activity::Request& request, activity::Report* report) {
   const auto [begin, end] = request.process() == 0 ? std::pair(sessions_.begin(), sessions_.end())
                                                    : sessions_.equal_range(request.process());
   for (const auto& [process, session] : std::ranges::subrange(begin, end)) {
+    if (request.only_waiting() && !IsLockWait(CurrentWait(*session).event)) continue;
     if (request.sessions()) ReportSession(*session, request.texts(), report->add_sessions());
     if (request.has_signal() && request.process() != 0 && DeliverSignal(request.signal(), *session))
       report->set_signalled(true);

@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
+#include "sql/state/activity/deadlock_detector.h"
 #include "sql/state/activity/statement_table.h"
 
 namespace coterie::activity {
@@ -36,7 +37,10 @@ class Monitor {
   void Add(Database* database) { databases_.insert(database); }
   void Remove(Database* database) { databases_.erase(database); }
   bool HasProcess(std::int32_t process) const { return sessions_.contains(process); }
+  /// Null: it is not on this reactor.
+  SessionState* FindProcess(std::int32_t process) const;
 
+  DeadlockDetector& deadlocks() { return deadlocks_; }
   StatementTable& statements() { return statements_; }
   void CountTransaction(bool committed) { transactions_[committed ? 1 : 0]->Add(); }
   /// As timestamptz.
@@ -61,6 +65,7 @@ class Monitor {
   StatementTable statements_;
   const std::array<Counter*, 2> transactions_;  // rollbacks, commits
   const std::shared_ptr<const Metrics::Source> metrics_;
+  DeadlockDetector deadlocks_{world_, *this};
 };
 
 }  // namespace coterie::sql

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -72,6 +73,7 @@ class SessionActivity {
   bool may_retry = false;
   bool terminated = false;  ///< by pg_terminate_backend
   Wait wait;
+  std::optional<DeadlockVerdict> deadlock;
   /// See TransactionIds. 0: it has not asked for one.
   std::uint64_t transaction_id = 0;
   bool holds_catalog_turn = false;

@@ -9,6 +9,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/state/activity/progress.h"
 #include "sql/state/actor.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -99,6 +100,10 @@ void ReportWait(SessionState& session, const Wait& wait, activity::Session* out)
                                         ? activity::Lock::ADVISORY
                                         : activity::Lock::CATALOG;
   ReportLock(kind, wait.table, wait.advisory, wait.mode, /*waits=*/true, out);
+  out->mutable_locks()->rbegin()->set_queued_at(wait.queued_at);
+  out->set_wait_id(wait.since.time_since_epoch().count());
+  out->set_deadlock_timeout(TimeoutSetting(session, "deadlock_timeout") /
+                            std::chrono::microseconds(1));
 }
 
 void ReportTransactions(SessionActivity& activity, activity::Session* out) {
@@ -106,8 +111,12 @@ void ReportTransactions(SessionActivity& activity, activity::Session* out) {
     const node::OpenTransaction* const transaction = work->transaction();
     if (transaction == nullptr) continue;
     out->add_transactions(transaction->number());
-    for (const txn::Blocker& blocker : transaction->Blockers())
-      out->add_blockers(blocker.transaction);
+    for (const txn::Blocker& blocker : transaction->Blockers()) {
+      out->mutable_blockers()->Add(blocker.holders.begin(), blocker.holders.end());
+      out->mutable_queued_behind()->Add(blocker.queued.begin(), blocker.queued.end());
+      out->set_blocked_by_session(blocker.in_session);
+      out->set_blocker_reports(out->blocker_reports() + blocker.reports);
+    }
     if (work->has_written() || work->has_locked()) out->set_locks_rows(true);
   }
 }
@@ -134,8 +143,9 @@ Wait CurrentWait(SessionState& session) {
   if (activity.state() != SessionActivity::State::kActive) return {.event = WaitEvent::kClientRead};
   if (activity.wait.event != WaitEvent::kNone) return activity.wait;
   for (const Work* const work : WorksOfSession(activity)) {
-    if (work->wait() == WaitEvent::kNone || work->transaction() == nullptr) continue;
+    if (work->transaction() == nullptr) continue;
     const std::vector<txn::Blocker> blockers = work->transaction()->Blockers();
+    if (blockers.empty() && work->wait() == WaitEvent::kNone) continue;
     if (blockers.empty()) return {.event = work->wait()};
     return WaitForKey(*session.catalog, blockers.front().key, work->wait_began());
   }

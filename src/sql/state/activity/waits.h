@@ -45,6 +45,15 @@ struct Wait {
   TableLockMode mode = TableLockMode::kAccessExclusive;
   Oid table = 0;
   std::string advisory{};
+  /// Not 0: it also waits for conflicting waiters with a lower number, which is usually a time.
+  std::int64_t queued_at = 0;
+};
+
+/// What the DeadlockDetector has decided about the wait that began at `since`.
+struct DeadlockVerdict {
+  Instant since{};
+  bool passes_queue = false;  ///< false: its statement fails
+  std::string detail{};
 };
 
 }  // namespace coterie::sql
