@@ -159,6 +159,7 @@ coterie_cluster_test(sql_planner_results_long protocols/postgres/e2e_sql_planner
 coterie_cluster_test(sql_planner_rows_long protocols/postgres/e2e_sql_planner.py
                      ARGS three_times ENVIRONMENT SEED=5 DATABASES=4 STATEMENTS=300 MINIMIZED=0 TIMEOUT 7200)
 coterie_cluster_test(sql_runs_long protocols/postgres/e2e_sql_runs.py)
+coterie_cluster_test(sql_snapshots_long protocols/postgres/e2e_sql_snapshots.py ENVIRONMENT DUMPS=20 TOTALS=1000)
 coterie_cluster_test(sql_text_search_long protocols/postgres/e2e_sql_text_search.py ENVIRONMENT TEXT_SEARCH_ROUNDS=20)
 coterie_cluster_test(sql_delete_operations_long protocols/postgres/sql_delete_operations.py)
 coterie_cluster_test(sql_ingest_faults_long protocols/postgres/sql_ingest_faults.py)

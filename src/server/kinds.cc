@@ -236,6 +236,7 @@ node::Transactions::Host HostOfTransactions(node::Node* node, node::ShardClient&
           .control = node->control(),
           .transport = node->transport(),
           .shards = shards,
+          .clock = *node->group_host().clock,
           .is_strict = [node](const std::string& keyspace) {
             return node::RangeSettingsOf(*node->operators().policy(), keyspace).strict;
           }};

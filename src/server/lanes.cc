@@ -74,6 +74,7 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
                            .wal = node->wal_options(),
                            .log_memory = node->group_host().log_memory,
                            .move_rate = node->group_host().move_rate,
+                           .clock = node->group_host().clock,
                            .request_memory = node->world().memory().pool(),
                            .user_usages = user_usages_,
                            .control_data = node->groups().control_state().published(),

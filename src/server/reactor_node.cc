@@ -128,7 +128,7 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   parts.host = std::make_unique<node::GroupHost>(
       node::GroupHost{parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
                       parts.seed.log_memory, std::make_shared<kv::KeyCacheMemory>(key_cache_bytes),
-                      parts.seed.move_rate});
+                      parts.seed.move_rate, parts.seed.clock});
   parts.groups = std::make_unique<node::RaftGroups>(
       *parts.host, parts.state, parts.locator, parts.seed.engines, parts.seed.cluster_id,
       std::vector<NodeId>(), parts.wal->TakeRecovered(), node::KvGroup::Machines());
@@ -166,6 +166,7 @@ void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds) {
       .control = parts.control,
       .transport = parts.transport,
       .shards = *services->shards,
+      .clock = *parts.seed.clock,
       .is_strict = [&state = parts.state](const std::string& keyspace) {
         return node::RangeSettingsOf(*state.published()->policy, keyspace).strict;
       }});

@@ -32,6 +32,7 @@ class ReactorNode {
     storage::WalOptions wal;
     std::shared_ptr<node::LogMemory> log_memory;
     std::shared_ptr<node::MoveRate> move_rate;
+    std::shared_ptr<node::NodeClock> clock;
     std::shared_ptr<runtime::MemoryPool> request_memory;
     std::shared_ptr<node::UserUsages> user_usages;
     std::shared_ptr<const node::ControlData> control_data;

@@ -313,7 +313,7 @@ TEST(Commands, AreRefusedInsteadOfIgnored) {
   Bed db;
   db.Ask("CREATE TABLE t (a int[]); INSERT INTO t VALUES ('{}')");
   for (const std::string_view text :
-       {"BEGIN; SET TRANSACTION SNAPSHOT '1-1'", "BEGIN; DECLARE c BINARY CURSOR FOR TABLE t",
+       {"BEGIN; DECLARE c BINARY CURSOR FOR TABLE t",
         "SET LOCAL search_path = pg_temp, public; CREATE TABLE u ()"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
     db.Ask("ROLLBACK");

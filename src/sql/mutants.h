@@ -53,6 +53,7 @@ enum class Mutant {
   kOuterReadsLater,         ///< a statement takes the read time of one that is nested in it
   kKnowsLaterValues,        ///< a snapshot sees what a locked key was changed to later
   kSeesLaterPortions,       ///< a snapshot sees the rows that a new table got later
+  kSnapshotAtFirstRead,     ///< a statement sees what was committed before it first read a table
   kPortionsUnderSavepoint,  ///< rows of a new table outlast a rollback to a savepoint
   kWritersSlipPast,         ///< DDL after a write misses rows that others commit meanwhile
   kKeepsLeases,             ///< a schema change does not revoke the leases on the catalog

@@ -68,6 +68,14 @@ const std::vector<SnapshotStory>& SnapshotStories() {
         {1, "UPDATE t SET n = n + 1"},
         {0, "SELECT n FROM t", "11;21"},
         {0, "FETCH ALL c", "10;20"}}},
+      {"a statement has its snapshot before it reads",
+       Mutant::kSnapshotAtFirstRead,
+       {{0, kTable},
+        {0, "lease"},
+        {0, "BEGIN; SELECT length(pg_sleep(1)::text) + (SELECT sum(n) FROM t)", "..."},
+        {1, "UPDATE t SET n = n + 1"},
+        {0, "wait"},
+        {0, "", "30"}}},
       {"a nested statement reads later than the one around it",
        Mutant::kOuterReadsLater,
        {{0, kTable},
@@ -156,6 +164,41 @@ TEST(Snapshots, StoriesHoldAndKillTheirMutants) {
     EXPECT_NE(PlaySnapshotStory(story), "") << story.name;
     active_mutant = Mutant::kNone;
   }
+}
+
+// Claim: only a statement that may read more than one key asks the nodes for a time.
+TEST(Snapshots, OneKeyNeedsNoRound) {
+  Bed db;
+  db.Ask(
+      "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE TABLE child "
+      "(id int REFERENCES t)");
+  const std::vector<std::pair<std::string_view, std::size_t>> statements = {
+      {"SELECT 1", 0},
+      {"SELECT count(*) FROM pg_class", 0},
+      {"SELECT n + 1 FROM t WHERE id = 1", 0},
+      {"UPDATE t SET n = n + 1 WHERE id = 1", 0},
+      {"INSERT INTO child VALUES (1)", 0},
+      {"SELECT n FROM t WHERE id IN (1, 2)", 1},
+      {"SELECT a.n, b.n FROM t a, t b WHERE a.id = 1 AND b.id = 2", 1},
+      {"UPDATE t SET n = (SELECT count(*) FROM child) WHERE id = 1", 1}};
+  for (const std::string_view begin : {"SELECT 1", "BEGIN"}) {
+    db.Ask(begin);
+    for (const auto& [text, rounds] : statements) {
+      const std::size_t before = db.ranges().snapshots;
+      EXPECT_EQ(db.Ask(text).state, "") << text;
+      EXPECT_EQ(db.ranges().snapshots - before, rounds) << begin << "; " << text;
+    }
+  }
+}
+
+// Claim: no definition has pg_export_snapshot while a node may not know it.
+TEST(Snapshots, ExportsWaitForTheFormatVersion) {
+  Bed db;
+  const std::string_view view = "CREATE VIEW v AS SELECT pg_export_snapshot()";
+  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
+  EXPECT_EQ(db.Ask(view).state, "0A000");
+  db.database().host.has_feature = [](Feature) { return true; };
+  EXPECT_EQ(db.Ask(view).state, "");
 }
 
 // Claim: before format version 11, a WITH query that changes a table cannot name it again.

@@ -43,6 +43,11 @@ void Transaction::Commit(clock::HybridTime now) {
   if (streams()) return BeginFlush({}, Stage::kSealing);
   if (placed_) return Record();  // it was announced
   if (writes_.empty()) return locked_.empty() ? End(Fate::kCommitted) : Check();
+  // Snapshots that were taken while it was open must not include it.
+  if (options_.isolation != Isolation::kSerializable && std::max(at_, floor_) != 0 &&
+      !COT_TXN_MUTANT(kCommitsIntoSnapshot)) {
+    floor_ = std::max(floor_, now.value);
+  }
   owner_.set_anchor(writes_.all().begin()->first);
   owner_.set_alive(now.value);
   const ShardId first = routes_.ShardOf(owner_.anchor());
@@ -63,7 +68,8 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
   const bool of_statement =
       options_.isolation == Isolation::kReadCommitted && write.second.since != 0;
   const auto known = locked_.find(write.first);
-  if (known != locked_.end() && !of_statement) {
+  // A lock on the key's existence may be on a version that the snapshot does not show.
+  if (known != locked_.end() && !of_statement && (!KeepsSnapshot() || Keeps(write.first))) {
     mutation.set_since(known->second.since);
     mutation.set_held(known->second.held);
   } else if (of_statement) {  // it was locked later, or not at all

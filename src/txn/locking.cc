@@ -117,7 +117,14 @@ void Transaction::OnLocked(const Reply& reply) {
   }
   if (!locking_.end.empty() && !reply.next().empty()) locking_.keys.push_back(reply.next());
   floor_ = std::max(floor_, reply.at());
-  if (options_.isolation == Isolation::kReadCommitted) return LockOn();
+  // A lock on the key's existence does not conflict with a change of its value.
+  const auto is_changed = [this](const Item& item) {
+    return !item.own() && !item.unlocked() && item.since() > at_ &&
+           (item.absent() || locking_.mode != LockMode::kKeyShare);
+  };
+  if (KeepsSnapshot() && !view_.is_private && std::ranges::any_of(reply.items(), is_changed))
+    return End(Fate::kRestart);
+  if (options_.isolation == Isolation::kReadCommitted || KeepsSnapshot()) return LockOn();
   MoveTo(reply.at(), Stage::kLocking);
 }
 

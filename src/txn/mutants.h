@@ -43,6 +43,10 @@ enum class Mutant {
   kLateUnlockReleases,    ///< a late Unlock releases a lock that was taken again
   kForgetsUnlockedReads,  ///< a commit does not check a lock's value once it is free
 
+  kSnapshotByOwnClock,   ///< a snapshot ignores the clocks of other nodes
+  kSnapshotUnannounced,  ///< nodes whose clocks are behind do not learn a snapshot's time
+  kCommitsIntoSnapshot,  ///< a transaction commits at the time of its last statement
+
   kSeesLaterWrites,       ///< a snapshot sees buffered writes that came after it
   kSeesLaterIntents,      ///< the same of flushed writes
   kFlushForgetsVersions,  ///< a flush replaces an intent whose value a snapshot or savepoint needs

@@ -88,11 +88,14 @@ struct ScanPart {
   std::optional<LockMode> lock{};
 };
 
+struct FixedTime;
+
 /// When a statement of a kReadCommitted transaction reads.
 struct ReadTime {
   std::uint64_t at = 0;     ///< 0: the next read decides
   std::uint64_t first = 0;  ///< what `at` was at its first read
   std::map<ShardId, std::uint64_t> seen{};
+  std::shared_ptr<const FixedTime> fixed{};  ///< null: a read may move `at`
 };
 
 /// How a transaction reads beside its own writes.

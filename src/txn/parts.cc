@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "txn/fixed_time.h"
 #include "txn/mutants.h"
 #include "txn/range_removal.h"
 
@@ -47,7 +48,7 @@ Part FirstPartOfSpan(const Request& request, const Span& whole, const Routes& ro
   }
   first.shard = routes.ShardOf(span.begin());
   // What one leader has seen says nothing about another's clock.
-  if (request.has_read()) first.request.mutable_read()->set_seen(0);
+  if (request.read().seen() > kNoUncertainty) first.request.mutable_read()->set_seen(0);
   return first;
 }
 

@@ -1,5 +1,6 @@
 // A transaction reads, page by page and shard by shard, what was there at one time. Where that
-// cannot be told from what was there when it began, it moves to a later time.
+// cannot be told from what was there when it began, it moves to a later time, unless its time is
+// fixed.
 
 #include <algorithm>
 #include <iterator>
@@ -7,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/knob.h"
+#include "txn/fixed_time.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
 #include "txn/spans.h"
@@ -49,6 +51,7 @@ void Transaction::BeginStatement() {
   floor_ = std::max(floor_, at_);
   at_ = statement_at_ = options_.not_before.value == 0 ? 0 : floor_;
   seen_.clear();
+  fixed_.reset();
 }
 
 void Transaction::SwapReadTime(ReadTime& other) {
@@ -57,12 +60,20 @@ void Transaction::SwapReadTime(ReadTime& other) {
   std::swap(at_, other.at);
   std::swap(statement_at_, other.first);
   seen_.swap(other.seen);
+  fixed_.swap(other.fixed);
 }
 
 void Transaction::AdvanceTo(clock::HybridTime at) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.as_of.value == 0);
   asked_.clear();
   MoveTo(at.value, Stage::kReading);
+}
+
+void Transaction::FixTime(std::shared_ptr<const FixedTime> time) {
+  fixed_ = std::move(time);
+  // An imported snapshot may be older than `not_before`.
+  if (at_ == options_.not_before.value) at_ = std::min(at_, fixed_->at);
+  AdvanceTo(clock::HybridTime(fixed_->at));
 }
 
 void Transaction::Read(std::vector<ScanPart> parts, clock::HybridTime now) {
@@ -95,7 +106,7 @@ ShardId Transaction::FirstShardOf(const ScanPart& part) const {
 /// than this transaction, as far as it knows, and moving to a later time then would ask for too
 /// much: that all it has read is still the same. So it asks all of them what time it is first.
 bool Transaction::Meet() {
-  if (options_.as_of.value != 0) return false;
+  if (options_.as_of.value != 0 || fixed_) return false;
   std::map<ShardId, std::string> begins;  // of what is in each shard
   for (const auto& [part, page, open] : asked_) {
     const bool is_short =
@@ -173,6 +184,8 @@ void Transaction::AskFor(std::size_t part) {
   read.set_at(at_);
   const auto seen = seen_.find(job.shard);
   if (seen != seen_.end()) read.set_seen(seen->second);
+  if (fixed_ && fixed_->uncertain_upto != 0) read.set_seen(fixed_->uncertain_upto);
+  if (fixed_ && (!fixed_->covers || fixed_->covers(span))) read.set_seen(kNoUncertainty);
   if (options_.as_of.value != 0) {
     read.set_seen(at_);
     read.set_past(true);
@@ -184,9 +197,16 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
   if (stage_ == Stage::kMeeting) return OnMet(job, reply);
   --needed_;
   if (reply.result() == Reply::CHANGED) return End(Fate::kRestart);
-  // What is written there from now on need not have been seen.
-  std::uint64_t& seen = seen_[job.shard];
-  seen = std::max(seen, reply.seen());
+  if (job.request.read().seen() != kNoUncertainty) {
+    // What is written there from now on need not have been seen.
+    std::uint64_t& seen = seen_[job.shard];
+    seen = std::max(seen, reply.seen());
+    // The snapshot does not cover this shard, and may lack a commit that came before it.
+    if (fixed_ && reply.result() == Reply::LATER && options_.isolation != Isolation::kSerializable)
+      return End(Fate::kRestart);
+  } else if (reply.result() == Reply::LATER) {
+    return AskFor(job.part);  // a leader of version 11 forgets `seen` when it waits for an intent
+  }
   // The first ones were not told what time to read: all are to have the same.
   const bool elsewhen = at_ != 0 && reply.at() != at_;
   if (reply.result() == Reply::LATER || (elsewhen && !COT_TXN_MUTANT(kMixTimes))) {
@@ -256,6 +276,7 @@ void Transaction::Overlay(Asked& asked, Span& covered,
 /// What a lock keeps as it is need not be looked at again; nor what is not promised to stay.
 void Transaction::Remember(const Span& span) {
   if (options_.isolation == Isolation::kReadCommitted || options_.as_of.value != 0) return;
+  if (KeepsSnapshot()) return;
   if (view_.is_private || (span.begin() == span.end() && !span.end().empty())) return;
   if (IsOneKey(span) && Keeps(span.begin())) return;
   if (!read_.empty() && !span.begin().empty() && read_.back().end() == span.begin()) {

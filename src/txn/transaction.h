@@ -86,6 +86,9 @@ class Transaction {
   void SetReadView(ReadView view) { view_ = view; }
   /// Reads at `at` or later from now on. It restarts if what it has read has changed by then.
   void AdvanceTo(clock::HybridTime at);
+  /// Reads at that time from now on, and no read moves it. It restarts as for AdvanceTo.
+  void FixTime(std::shared_ptr<const FixedTime> time);
+  const FixedTime* fixed_time() const { return fixed_.get(); }
   /// A page of each part. `now`, by the coordinator's clock, is what time it reads if it has read
   /// nothing yet, and the parts are in several shards.
   void Read(std::vector<ScanPart> parts, clock::HybridTime now);
@@ -405,6 +408,7 @@ class Transaction {
   void TakeIn(Asked& asked, Span covered, const Reply& reply);
   void Overlay(Asked& asked, Span& covered, const google::protobuf::RepeatedPtrField<Item>& found);
   void Remember(const Span& span);
+  bool KeepsSnapshot() const { return fixed_ && options_.isolation == Isolation::kSnapshot; }
   void MoveTo(std::uint64_t at, Stage next);
   void LookAgain(const Span& span, std::uint64_t after, std::uint64_t upto,
                  Refresh::Purpose purpose = Refresh::COMPARE);
@@ -541,6 +545,7 @@ class Transaction {
   std::uint64_t floor_ = 0;         // it takes place later than all that its statements have seen
   std::uint64_t statement_at_ = 0;  // the statement's first time; 0: as at_
   std::map<ShardId, std::uint64_t> seen_;
+  std::shared_ptr<const FixedTime> fixed_;
   std::vector<Span> read_;
   std::size_t read_bytes_ = 0;
   Writes writes_;

@@ -22,11 +22,9 @@ void Transaction::Unblock(Job job, const Reply& reply) {
   }
   if (doomed_ || (placed_ && owner_.settled())) return End(Fate::kRestart);
   const bool streamed = reply.blocker().streams();
-  if (job.request.has_read() && !streamed) {
-    // What it becomes may be newer than what was seen, and older than this transaction.
-    seen_.erase(job.shard);
-    job.request.mutable_read()->set_seen(0);
-  }
+  // Intents that come while it waits are not to hold it up as well.
+  if (job.request.has_read() && job.request.read().seen() == 0)
+    job.request.mutable_read()->set_seen(reply.seen());
   job.blocker = reply.blocker();
   NoteBlocked(job, reply);
   AdvanceOrigin(reply, !job.request.lock().unconfirmed(), job.request);

@@ -212,6 +212,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
   timed.set_at(at);
   timed.set_seen(seen);
   COT_ASSIGN(txn::Reply reply, store_.Read(timed));
+  reply.set_seen(seen);
   if (read.has_lock() && reply.result() == txn::Reply::DONE) COT_TRY(LockPage(read, now, reply));
   return Answered(std::move(reply), read.span(), at, read.id(), read.reverse());
 }

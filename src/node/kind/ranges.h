@@ -48,6 +48,28 @@ struct TransactionOptions {
   clock::HybridTime began{};
 };
 
+/// How the time of a snapshot is found (txn/README.md, "Snapshots").
+struct SnapshotOptions {
+  /// It outlasts a statement, so other nodes must know its time before the client can go on.
+  bool lasting = false;
+  /// If this key's shard has a placement of its own, only the nodes of that placement are asked. A
+  /// read elsewhere fails with kContended if it meets a commit that may precede the snapshot.
+  std::string near{};
+};
+
+/// Whether a read or a lock first fixes the snapshot, if there is none.
+enum class SnapshotOnDemand : std::uint8_t {
+  kNo,
+  kYes,
+  kNearKey,  ///< with its first key as SnapshotOptions::near
+};
+
+struct ExportedSnapshot {
+  clock::HybridTime at{};
+  NodeId node{};  ///< the exporter's coordinator
+  std::uint64_t transaction = 0;
+};
+
 using txn::ScanPage;
 using txn::ScanPart;
 
@@ -160,6 +182,26 @@ class OpenTransaction : public RangeTransaction {
   virtual clock::HybridTime began() const = 0;
   /// What is asked of it from now on must be done by then.
   virtual void SetDeadline(Instant deadline) = 0;
+
+  // Snapshots: see txn/README.md.
+
+  /// Fixes the read time, at kReadCommitted until BeginStatement. It includes all commits that were
+  /// acknowledged before. At kSnapshot, a lock on a key that has changed since fails with
+  /// kContended. At kSerializable, locks and the commit may still move it. No effect if it is
+  /// fixed.
+  virtual runtime::Task<Status> FixSnapshot(SnapshotOptions options) = 0;
+  virtual void SetSnapshotOnDemand(SnapshotOnDemand /*when*/) {}
+  /// Fixes the snapshot, which others can then import until this transaction ends. Errors:
+  /// kUnimplemented (before version 12, or it reads the past), kTooManyOperations (over 1,000),
+  /// kTooFewReplicas (the snapshot does not cover all shards).
+  virtual runtime::Task<Result<ExportedSnapshot>> ExportSnapshot() {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// Requires: it has done nothing yet. Errors: kUnimplemented, as above; kInvalidArgument (no open
+  /// transaction of the keyspace has exported it).
+  virtual runtime::Task<Status> ImportSnapshot(ExportedSnapshot /*snapshot*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
 
   // Statements within statements: see "Numbered writes" in txn/README.md.
 

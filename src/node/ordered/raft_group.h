@@ -8,6 +8,7 @@
 #include "model/state_machine.h"
 #include "node/host/config.h"
 #include "node/host/lost_memory.h"
+#include "node/host/node_clock.h"
 #include "node/host/peer_endpoint.h"
 #include "node/ordered/raft_replica.h"
 #include "runtime/world.h"
@@ -31,6 +32,7 @@ struct GroupHost {
   std::shared_ptr<LogMemory> log_memory;
   std::shared_ptr<kv::KeyCacheMemory> key_cache;
   std::shared_ptr<MoveRate> move_rate{};  ///< shared by all reactors of the node
+  std::shared_ptr<NodeClock> clock = std::make_shared<NodeClock>();  ///< likewise
   std::shared_ptr<ReadScheduler> read_scheduler = std::make_shared<ReadScheduler>(world.executor());
 };
 

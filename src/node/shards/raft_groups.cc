@@ -56,6 +56,18 @@ std::string SpaceDir(const std::string& dir, bool streams) {
   return dir + (streams ? "/streams" + std::string(storage::kForLargeValues) : "/groups");
 }
 
+runtime::Task<Result<std::string>> ExchangeClocks(NodeClock* own, std::uint64_t map,
+                                                  std::string body) {
+  txn::ClockExchange request;
+  if (!request.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "clock exchange");
+  own->Announce(clock::HybridTime(request.clock()));
+  own->NoteSnapshot(request.keyspace(), clock::HybridTime(request.last_snapshot()));
+  txn::Reply reply;
+  reply.set_clock(own->latest().value);
+  reply.set_map(map);
+  co_return reply.SerializeAsString();
+}
+
 raft::Configuration FirstConfiguration(std::vector<NodeId> founders) {
   std::sort(founders.begin(), founders.end());
   const std::size_t voters = std::min(founders.size(), kFirstVotersMax);
@@ -144,6 +156,10 @@ void RaftGroups::Start() {
     memberships_[kControlShard]->Start();
   }
   if (map_may_be_old_) scope_.Spawn(AwaitNewestMap());
+  host_.transport.OnShardCall(
+      kNodeClocks, Method::kRange, [this](NodeId, std::string body, Instant) {
+        return ExchangeClocks(host_.clock.get(), control_state_.map()->version, std::move(body));
+      });
   borders_->Start();
   for (const auto& [shard, here] : groups_) StartGroup(shard);
 }
@@ -319,6 +335,7 @@ void RaftGroups::Deliver(NodeId from, DecodedRaft decoded) {
   }
   // Before the message counts; however far ahead it is: who sent it may have read at that time.
   (void)clock_.Observe(decoded.clock, host_.world.WallNow());
+  host_.clock->NoteLogged(decoded.clock);
   // One that is not here yet, or no more: as if lost.
   const auto found = groups_.find(decoded.shard);
   if (found == groups_.end()) return;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "model/ranges/prefetch.h"
+#include "node/host/node_clock.h"
 #include "node/kind/feeds.h"
 #include "node/ordered/forward.h"
 #include "storage/nonblocking_read.h"
@@ -69,6 +70,18 @@ Duration LockPatienceOf(const txn::Request& request) {
   return wanted == Duration::zero() ? kLockPatience : std::min(wanted, kLockPatience);
 }
 
+/// The clocks of a log's commands ascend.
+clock::HybridTime LastClockIn(const storage::WalShard& log) {
+  txn::Request command;
+  for (auto entry = log.entries.rbegin(); entry != log.entries.rend(); ++entry) {
+    if (entry->kind == std::to_underlying(raft::EntryKind::kCommand) &&
+        command.ParseFromString(entry->payload) && command.clock() != 0) {
+      return clock::HybridTime(command.clock());
+    }
+  }
+  return {};
+}
+
 void WakeWaiters(ranges::LockTable& locks, const std::vector<std::string>& keys) {
   for (const std::string& key : keys) locks.Release(key);
 }
@@ -98,10 +111,12 @@ runtime::Task<Result<std::unique_ptr<RangeGroup>>> RangeGroup::Open(
     const GroupHost* host, ShardId shard, std::unique_ptr<storage::EngineHome> home,
     storage::WalShard recovered, GroupStart start, RangeStart among) {
   start.clock = among.clock;
+  host->clock->NoteLogged(LastClockIn(recovered));
   std::unique_ptr<RangeGroup> opened(new RangeGroup(*host, shard, std::move(among)));
   COT_CO_ASSIGN(opened->group_,
                 co_await RaftGroup::Open(host, shard, &opened->store_, std::move(home),
                                          std::move(recovered), std::move(start)));
+  host->clock->NoteLogged(opened->store_.latest());
   co_return std::move(opened);
 }
 
@@ -176,7 +191,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request re
 
 clock::HybridTime RangeGroup::Tick() {
   const WallInterval wall = world_.WallNow();
-  (void)clock_.Observe(store_.latest(), wall);  // its drift has no bound
+  (void)clock_.Observe(std::max(store_.latest(), host_.clock->announced()), wall);  // any drift
   const Instant boot = world_.BootNow();
   return clock_.Next(source_.Read(boot, wall, world_.date().Now(boot, wall), clock_.last()));
 }
@@ -341,9 +356,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
       }
     }
     if (world_.Now() >= patience) co_return std::move(decision.reply);
-    // What the intent becomes may be newer than what was seen, and older than the reader.
-    const bool streamed = decision.reply.blocker().streams();
-    if (request.has_read() && !streamed) request.mutable_read()->set_seen(0);
+    // A busy key always has a next intent, so a reader waits only for those from before it came.
+    if (request.has_read()) request.mutable_read()->set_seen(decision.reply.seen());
     co_await AwaitKey(&request, &decision, patience);
     if (locked) unlocked = world_.Now();
   }
@@ -389,6 +403,7 @@ runtime::Task<void> RangeGroup::Settle(std::string command, Term term, std::uint
     ~Ending() { reply.Set(FailUnknown(ErrorCode::kStopped, "the replica has left this node")); }
     runtime::Slot<Result<txn::Reply>>& reply;
   } const ending{proposal->reply};
+  host_.clock->NoteLogged(clock_.last());
   const Instant settled = world_.Now() + kSettledAfter;
   auto answer = co_await replica().ProposeInTerm(std::move(command), term, settled);
   if (write != 0) {

@@ -55,6 +55,7 @@ runtime::Task<Result<txn::Reply>> Transactions::AskOwnCoordinator(txn::Waits ask
 txn::Reply Transactions::OnWaits(const txn::Waits& ask) {
   settle_.NotifyAll();  // somebody waits for that one, and perhaps for others
   const auto found = sessions_.find(ask.owner().id().number());
+  if (found != sessions_.end() && ask.exported_at() != 0) return found->second->ConfirmExport(ask);
   if (found != sessions_.end()) return found->second->OnWaits(ask);
   txn::Reply over;
   over.set_state(txn::ABORTED);

@@ -62,7 +62,17 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void AllowLargeValues() override { session_->AllowLargeValues(); }
 
   // OpenTransaction
-  runtime::Task<Status> Commit() override { return session_->Commit(); }
+  runtime::Task<Status> Commit() override { return session_->CommitAfterSnapshots(); }
+  runtime::Task<Status> FixSnapshot(SnapshotOptions options) override {
+    return session_->FixSnapshot(std::move(options));
+  }
+  void SetSnapshotOnDemand(SnapshotOnDemand when) override { session_->SetSnapshotOnDemand(when); }
+  runtime::Task<Result<ExportedSnapshot>> ExportSnapshot() override {
+    return session_->ExportSnapshot();
+  }
+  runtime::Task<Status> ImportSnapshot(ExportedSnapshot snapshot) override {
+    return session_->ImportSnapshot(snapshot);
+  }
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }

@@ -13,6 +13,7 @@ class RequestCounters {
         locks_(metrics.counter(Metric::kTransactionRequests, {"lock"})),
         checks_(metrics.counter(Metric::kTransactionRequests, {"check"})),
         writes_(metrics.counter(Metric::kTransactionRequests, {"write"})),
+        clocks_(metrics.counter(Metric::kTransactionRequests, {"clock"})),
         others_(metrics.counter(Metric::kTransactionRequests, {"other"})) {}
 
   /// A batch counts once, as its first request.
@@ -26,12 +27,15 @@ class RequestCounters {
                                                               : others_;
     counter.Add();
   }
+  /// It goes to a node, and not to a shard.
+  void CountClockExchange() { clocks_.Add(); }
 
  private:
   Counter& reads_;
   Counter& locks_;
   Counter& checks_;
   Counter& writes_;
+  Counter& clocks_;
   Counter& others_;
 };
 

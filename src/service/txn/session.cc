@@ -118,6 +118,7 @@ runtime::Task<Result<std::vector<ScanPage>>> Session::ScanMany(std::vector<ScanP
     co_return Fail(ErrorCode::kUnimplemented, "scans in reverse, before all nodes are upgraded");
   }
   if (parts.empty()) co_return std::vector<ScanPage>();
+  if (needs_snapshot()) COT_CO_TRY(co_await FixSnapshotBefore(parts.front().begin));
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   const runtime::Span traced(owner_.host_.world.executor(), waits, "txn read");
   core_.Read(std::move(parts), owner_.Tick());
@@ -231,6 +232,7 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   if (!owner_.AllKnowLocks()) {
     co_return Fail(ErrorCode::kUnimplemented, "locks, before all nodes are upgraded");
   }
+  if (needs_snapshot() && !keys.empty()) COT_CO_TRY(co_await FixSnapshotBefore(keys.front()));
   COT_CO_TRY(memory_.ReserveLocks(keys));
   COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
@@ -323,6 +325,7 @@ runtime::Task<Status> Session::Commit() {
 runtime::Task<Status> Session::Decided() {
   Status done = co_await Drive();
   if (core_.unsettled()) scope_.Spawn(SettleSoon());
+  if (commit_round_ != 0 && done) co_await AwaitCommitRound();
   if (strict_ && done && core_.fate() == txn::Fate::kCommitted) co_await owner_.WaitOut(core_.at());
   if (done && core_.fate() == txn::Fate::kUnknown) {
     co_return FailUnknown(ErrorCode::kTimedOut, "the shard's leader did not answer");
@@ -389,6 +392,7 @@ void Session::Dispatch() {
   for (txn::Transaction::Call& call : core_.TakeCalls()) {
     const txn::Request& request = call.request;
     const bool reads = request.has_read() || request.has_refresh() || request.has_check();
+    AnnounceCommitTime(request);
     if (call.read_ahead) {
       scope_.Spawn(runtime::Traced(trace_, DeliverEarly(std::move(call))));
     } else if (reads && owner_.AllKnowLocks()) {

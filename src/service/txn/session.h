@@ -95,6 +95,16 @@ class Session final : public RangeTransaction {
   void SetLockPolicy(txn::LockPolicy policy) { core_.SetLockPolicy(policy); }
   void UnlockAbsent(const std::vector<std::string>& keys);
 
+  // snapshots.cc: as OpenTransaction has them.
+  runtime::Task<Status> FixSnapshot(SnapshotOptions options);
+  void SetSnapshotOnDemand(SnapshotOnDemand when) { snapshot_on_demand_ = when; }
+  runtime::Task<Result<ExportedSnapshot>> ExportSnapshot();
+  runtime::Task<Status> ImportSnapshot(ExportedSnapshot snapshot);
+  /// The response to an importer.
+  txn::Reply ConfirmExport(const txn::Waits& ask) const;
+  /// Commit, at a later time than the lasting snapshots that this node knows of.
+  runtime::Task<Status> CommitAfterSnapshots();
+
   // large.cc: as LargeTransaction has them.
   bool IsFull(std::size_t bytes_max) const;
   runtime::Task<Status> Flush(txn::Span span);
@@ -171,6 +181,16 @@ class Session final : public RangeTransaction {
   /// False: they have not.
   runtime::Task<bool> AwaitUnlocks();
 
+  // snapshots.cc
+  bool has_snapshot() const { return reads_the_past_ || core_.fixed_time() != nullptr; }
+  bool needs_snapshot() const {
+    return snapshot_on_demand_ != SnapshotOnDemand::kNo && !has_snapshot();
+  }
+  runtime::Task<Status> FixSnapshotBefore(const std::string& key);
+  /// Begins `commit_round_` if the request sets the commit time of intents in other placements.
+  void AnnounceCommitTime(const txn::Request& request);
+  runtime::Task<void> AwaitCommitRound();
+
   // read_ahead.cc
   /// The answer to a Read that was sent before the core asked for it.
   struct EarlyPage {
@@ -206,6 +226,9 @@ class Session final : public RangeTransaction {
   bool failed_ = false;  // for another reason than that others were faster
   bool settling_ = false;
   bool beats_ = false;
+  SnapshotOnDemand snapshot_on_demand_ = SnapshotOnDemand::kNo;
+  std::map<std::uint64_t, std::shared_ptr<const txn::FixedTime>> exported_;  // by time
+  std::uint64_t commit_round_ = 0;
   std::vector<std::string> written_;
   std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;

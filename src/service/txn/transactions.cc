@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/feature.h"
 #include "keyspace/traits.h"
+#include "node/host/node_clock.h"
 #include "service/txn/held.h"
 #include "service/txn/session.h"
 
@@ -15,6 +16,7 @@ clock::HybridTime Transactions::Tick() {
   runtime::World& world = host_.world;
   const Instant boot = world.BootNow();
   const WallInterval wall = world.WallNow();
+  (void)clock_.Observe(host_.clock.announced(), wall);  // its drift has no bound
   return clock_.Next(source_.Read(boot, wall, world.date().Now(boot, wall), clock_.last()));
 }
 

@@ -29,7 +29,9 @@
 namespace coterie::node {
 
 class BlockSender;
+class NodeClock;
 class Session;
+class SnapshotClock;
 
 /// Coordinates transactions over keyspaces that are partitioned by range, on the node that was
 /// asked for them. If it dies, whoever meets what it left behind ends it.
@@ -42,6 +44,7 @@ class Transactions final : public Ranges, public TwoSteps {
     Control& control;
     PeerEndpoint& transport;  ///< on which it serves other coordinators
     ShardClient& shards;
+    NodeClock& clock;
     /// Whether a keyspace's transactions are ordered as in time; null: none's are.
     std::function<bool(const std::string& keyspace)> is_strict{};
   };
@@ -96,6 +99,7 @@ class Transactions final : public Ranges, public TwoSteps {
  private:
   friend class BlockSender;
   friend class Session;
+  friend class SnapshotClock;
   friend class Held;
   using RoutesPtr = std::shared_ptr<const txn::Routes>;
   std::shared_ptr<Session> NewSession(std::string keyspace, std::uint64_t began, RoutesPtr routes,
@@ -145,6 +149,8 @@ class Transactions final : public Ranges, public TwoSteps {
   /// As the newest map has them.
   Result<RoutesPtr> RoutesOf(const std::string& keyspace);
   clock::HybridTime Tick();
+  // snapshots.cc
+  std::shared_ptr<SnapshotClock> SnapshotClockOf(const std::string& keyspace);
   // strict_order.cc
   /// In a strict keyspace, a time later than all that have been answered by now, on any machine;
   /// 0: it is not strict. Error ErrorCode::kClockUnsure: nobody here can tell.
@@ -175,6 +181,7 @@ class Transactions final : public Ranges, public TwoSteps {
   runtime::Notification settle_;
   /// A shard is listed while SendBatches runs for it. A session has at most eight calls here.
   std::map<ShardId, std::deque<std::weak_ptr<CleanupCall>>> cleanup_calls_;
+  std::map<std::string, std::shared_ptr<SnapshotClock>> snapshot_clocks_;
   runtime::Scope scope_;
 };
 

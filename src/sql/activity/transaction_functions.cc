@@ -7,6 +7,7 @@
 #include "sql/run/session_functions.h"
 #include "sql/state/activity/transaction_ids.h"
 #include "sql/state/session_state.h"
+#include "sql/state/snapshot_id.h"
 #include "sql/state/work.h"
 #include "sql/types/transaction_snapshots.h"
 #include "sql/types/type.h"
@@ -62,6 +63,18 @@ Task<SqlResult<Datum>> CurrentTransactionSnapshot(Row, Execution* x) {
   co_return Datum(MakeTransactionSnapshot(xmin, visible.next, visible.in_progress));
 }
 
+Task<SqlResult<Datum>> ExportTransactionSnapshot(Row, Execution* x) {
+  if (!x->session.database.host.has_feature(Feature::kFixedSnapshots))
+    co_return Refuse("0A000", "pg_export_snapshot is not supported until all nodes are upgraded");
+  if (x->work.savepoint_depth() > 0)
+    co_return Refuse("25001", "cannot export a snapshot from a subtransaction");
+  const Settings& settings = x->session.settings;
+  SnapshotId id{.serializable = settings.Get("transaction_isolation") == "serializable",
+                .read_only = settings.IsOn("transaction_read_only")};
+  COT_CO_ASSIGN(id.snapshot, co_await x->work.ExportSnapshot(&x->snapshot));
+  co_return Datum::Text(FormatSnapshotId(id));
+}
+
 }  // namespace
 
 std::span<const SessionFunction> TransactionIdFunctions() {
@@ -79,6 +92,11 @@ std::span<const SessionFunction> TransactionIdFunctions() {
        .ask = TransactionIdIfAssigned},
       {.name = "pg_xact_status", .arguments = {kXid8}, .result = kText, .ask = TransactionStatus},
       {.name = "txid_status", .arguments = {kInt8}, .result = kText, .ask = TransactionStatus},
+      {.name = "pg_export_snapshot",
+       .since = 12,
+       .arguments = {},
+       .result = kText,
+       .ask = ExportTransactionSnapshot},
       {.name = "pg_current_snapshot",
        .arguments = {},
        .result = kPgSnapshot,

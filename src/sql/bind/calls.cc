@@ -73,7 +73,7 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
 
 SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
   if (call.function != nullptr && call.function->since > kSinceBase)
-    COT_TRY(RoutineBinder(*this).CheckStorable(call.function->name));
+    COT_TRY(RoutineBinder(*this).CheckStorable(call.function->name, call.function->since));
   COT_TRY(CheckTypeVersion(call.result));
   if (call.function != nullptr && call.function->volatility == 'v') ++volatiles_;
   for (std::size_t i = 0; i < arguments.size() && i < call.arguments.size(); ++i) {
@@ -125,7 +125,8 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
     for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
     auto found = ResolveFunction(name, types, false, context_->names.get());
     if (found && found->aggregate != nullptr) {
-      if (found->aggregate->since > kSinceBase) COT_TRY(RoutineBinder(*this).CheckStorable(name));
+      if (found->aggregate->since > kSinceBase)
+        COT_TRY(RoutineBinder(*this).CheckStorable(name, found->aggregate->since));
       for (std::size_t i = 0; i < arguments.size(); ++i) {
         COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), found->arguments[i], -1,
                                         CastContext::kImplicit));

@@ -90,9 +90,10 @@ Oid Binder::TypeOf(const Expr& expression) const {
 }
 
 SqlStatus Binder::CheckTypeVersion(Oid type) const {
-  if (SinceOfType(type) <= kSinceBase ||
-      session_.database.host.has_feature(Feature::kSqlMoreBuiltins))
-    return {};
+  const Since since = SinceOfType(type);
+  const Feature needed =
+      since > kSinceDefault ? Feature::kFixedSnapshots : Feature::kSqlMoreBuiltins;
+  if (since <= kSinceBase || session_.database.host.has_feature(needed)) return {};
   return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
                                      FormatType(type, -1)));
 }

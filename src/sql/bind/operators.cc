@@ -105,7 +105,8 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
   auto call = FindOperator(sign, left_type, TypeOf(*right), location);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
-  if (call->function->since > kSinceBase) COT_TRY(RoutineBinder(*this).CheckStorable(sign));
+  if (call->function->since > kSinceBase)
+    COT_TRY(RoutineBinder(*this).CheckStorable(sign, call->function->since));
   COT_TRY(CheckTypeVersion(call->result));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));

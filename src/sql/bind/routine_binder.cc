@@ -121,10 +121,11 @@ SqlError ResultMismatch(Oid result, std::string detail) {
           .detail = std::move(detail)};
 }
 
-SqlStatus RoutineBinder::CheckStorable(std::string_view what) const {
+SqlStatus RoutineBinder::CheckStorable(std::string_view what, Since since) const {
   const SessionState& session = binder_.session_;
   const bool records = session.scoped_names != nullptr && session.scoped_names->bound() == nullptr;
-  if (!records || session.database.host.has_feature(Feature::kSqlRoutines)) return {};
+  const Feature needed = since > kSinceDefault ? Feature::kFixedSnapshots : Feature::kSqlRoutines;
+  if (!records || session.database.host.has_feature(needed)) return {};
   return Refuse("0A000", fmt::format("{} is not supported in a definition before all nodes are "
                                      "upgraded",
                                      what));

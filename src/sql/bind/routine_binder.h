@@ -65,7 +65,7 @@ class RoutineBinder {
   void NoteUse(const std::vector<std::string>& name, const catalog::Function& function,
                int location) const;
   /// Error: 0A000, a definition is being stored with `what`, which not all nodes can bind yet.
-  SqlStatus CheckStorable(std::string_view what) const;
+  SqlStatus CheckStorable(std::string_view what, Since since = kSinceDefault) const;
 
  private:
   SqlResult<Resolved> Arrange(const Overload& overload, Exprs values, int location);

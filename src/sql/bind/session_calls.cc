@@ -60,7 +60,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
       (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins))) {
     found = &Hooks<BindHooks>().client_address_as_text();
   }
-  if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name);
+  if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name, found->since);
       !storable && found->since > kSinceBase) {
     return std::unexpected(std::move(storable.error()));
   }

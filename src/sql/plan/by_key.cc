@@ -68,6 +68,12 @@ bool BeginsByKey(const Plan& plan) {
   return modify != nullptr && !ObservesRows(*modify) && BeginsByKey(*modify->inner);
 }
 
+bool ReadsOneKey(const Plan& plan) {
+  const auto* const scan = dynamic_cast<const TableScan*>(&plan);
+  return scan != nullptr && IsByKey(*scan) && HasOneKey(scan->bounds) &&
+         (!scan->is_secondary() || scan->covered);
+}
+
 bool ChangesOneTable(const Plan& plan) {
   const auto* const level = dynamic_cast<const Level*>(&plan);
   if (level == nullptr) return false;

@@ -9,6 +9,9 @@ namespace coterie::sql {
 /// given anything.
 bool BeginsByKey(const Plan& plan);
 
+/// Whether it is a scan that reads a single key: a row, or a unique index entry that covers it.
+bool ReadsOneKey(const Plan& plan);
+
 /// Whether all that it looks at is a row of the one table that it changes, found by its key, or
 /// none: so it was right if that table is the same when its transaction is committed.
 bool ChangesOneTable(const Plan& plan);

@@ -50,6 +50,7 @@ SqlStatus PlanVariants::Fill(SessionState& session, const Row& parameters, PlanV
   out->begins_by_key = BeginsByKey(*out->plan);
   out->changes_one_table = ChangesOneTable(*out->plan);
   out->point_read = AsPointRead(*out->plan);
+  out->reads = ReadsOfPlan(query_, *out->plan);
   out->assumptions = estimator.TakeAssumptions();
   return {};
 }

@@ -7,6 +7,7 @@
 
 #include "sql/estimate/assumptions.h"
 #include "sql/logical/node.h"
+#include "sql/plan/plan_reads.h"
 #include "sql/plan/point_read.h"
 #include "sql/state/planner_options.h"
 
@@ -20,6 +21,7 @@ struct PlanVariant {
   bool begins_by_key = false;      ///< see by_key.h
   bool changes_one_table = false;  ///< see there
   std::optional<PointRead> point_read{};
+  PlanReads reads{};
   PlannerOptions options{};
   bool generic = false;  ///< it was made without the values of parameters
   Assumptions assumptions{};

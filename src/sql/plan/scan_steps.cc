@@ -137,7 +137,7 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request,
   scan->limited = std::isfinite(request.goal.wanted);
   scan->entry_condition = std::move(choice.entry_conditions);
   scan->condition = std::move(choice.conditions);
-  if (!scan->is_secondary() || scan->covered) return scan;
+  if (!scan->inverted) return scan;
   for (const ExprPtr& one : conditions) {
     if (!IsVolatile(*one) && !HasSubquery(*one) && std::ranges::count(scan->condition, one) == 0)
       scan->recheck.push_back(one);

@@ -106,8 +106,7 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   std::vector<EntryValue> entry_values{};
   std::vector<EntryValue> row_key_values{};
   Condition condition{};
-  /// What the index entry vouches for. Tested on a row that was read at a later time than its
-  /// entry, and on one that an inverted index is not certain of.
+  /// What an inverted index vouches for. Tested on the rows that it is not certain of.
   Condition recheck{};
   std::string alias{};
 

@@ -7,7 +7,9 @@
 #include "sql/plan/plan_variants.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/scan/found_row.h"
+#include "sql/run/scan/statement_snapshot.h"
 #include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 
@@ -15,8 +17,8 @@ using runtime::Task;
 
 namespace {
 
-Task<SqlResult<PlanPtr>> PlanOf(SessionState* session, std::string text, std::vector<Oid> types,
-                                const Row* parameters) {
+Task<SqlResult<PlanVariantPtr>> PlanOf(SessionState* session, std::string text,
+                                       std::vector<Oid> types, const Row* parameters) {
   if (session->inner_catalog != session->catalog) {
     session->inner_plans.clear();
     session->inner_catalog = session->catalog;
@@ -32,21 +34,22 @@ Task<SqlResult<PlanPtr>> PlanOf(SessionState* session, std::string text, std::ve
     plans = std::make_shared<PlanVariants>(query, binder.column_ids(), /*text_bytes=*/0);
     session->inner_plans[key] = plans;
   }
-  COT_CO_ASSIGN(const PlanVariantPtr variant, co_await plans->Choose(session, parameters));
-  co_return variant->plan;
+  co_return co_await plans->Choose(session, parameters);
 }
 
 }  // namespace
 
 Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<Oid> types,
                                Row parameters) {
-  COT_CO_ASSIGN(const PlanPtr plan,
+  COT_CO_ASSIGN(const PlanVariantPtr variant,
                 co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
   x.after_events = around->after_events;
+  if (x.work.isolation() == txn::Isolation::kReadCommitted)
+    COT_CO_TRY(co_await FixStatementSnapshot(&variant->reads, &x));
   const Row nothing;
-  const std::unique_ptr<Cursor> cursor = OpenPlan(*plan, x, Frame{.row = &nothing});
+  const std::unique_ptr<Cursor> cursor = OpenPlan(*variant->plan, x, Frame{.row = &nothing});
   bool any = false;
   for (;;) {
     COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
@@ -57,13 +60,15 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
 
 Task<SqlResult<bool>> FindsRow(Execution* around, std::string text, std::vector<Oid> types,
                                Row parameters, std::function<bool(const std::string&)> wanted) {
-  COT_CO_ASSIGN(const PlanPtr plan,
+  COT_CO_ASSIGN(const PlanVariantPtr variant,
                 co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
-  Level finds = dynamic_cast<const Level&>(*plan);
+  Level finds = dynamic_cast<const Level&>(*variant->plan);
   const auto& removes = dynamic_cast<const Modify&>(*finds.inner);
   finds.inner = dynamic_cast<const LockRows&>(*removes.inner).inner;
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
+  if (x.work.isolation() == txn::Isolation::kReadCommitted)
+    COT_CO_TRY(co_await FixStatementSnapshot(&variant->reads, &x));
   const Row nothing;
   const std::unique_ptr<Cursor> cursor = OpenPlan(finds, x, Frame{.row = &nothing});
   for (;;) {

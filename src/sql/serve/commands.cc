@@ -68,8 +68,6 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
       settings.ResetAll();
       return {};
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI: {
-      if (std::string_view(s.name) == "TRANSACTION SNAPSHOT")
-        return Refuse("0A000", "SET TRANSACTION SNAPSHOT is not supported");
       const bool all = std::string_view(s.name) == "SESSION CHARACTERISTICS";
       for (const Node* node : COT_NODES(&s, args)) {
         const PgQuery__DefElem& option = *node->def_elem;
@@ -83,6 +81,16 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
     default:
       return Refuse("0A000", "SET ... FROM CURRENT is not supported");
   }
+}
+
+Task<SqlStatus> RunSetOrImport(SqlSession* session, const PgQuery__VariableSetStmt* s) {
+  if (s->kind != PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI ||
+      std::string_view(s->name) != "TRANSACTION SNAPSHOT") {
+    co_return RunSet(*session, *s);
+  }
+  if (s->is_local) co_return Refuse("0A000", "SET LOCAL TRANSACTION SNAPSHOT is not implemented");
+  COT_CO_ASSIGN(std::string identifier, ValueOfSet(s->name, COT_NODES(s, args)));
+  co_return co_await session->ImportSnapshot(std::move(identifier));
 }
 
 CommandAnswer RunShow(SqlSession& session, std::string_view name) {
@@ -380,7 +388,7 @@ CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row paramete
   if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
     case COT_NODE(VARIABLE_SET_STMT):
-      COT_CO_TRY(RunSet(*session, *node->variable_set_stmt));
+      COT_CO_TRY(co_await RunSetOrImport(session, node->variable_set_stmt));
       co_return CommandAnswer{.tag = *node->variable_set_stmt->name == '\0' ||
                                              node->variable_set_stmt->kind ==
                                                  PG_QUERY__VARIABLE_SET_KIND__VAR_RESET

@@ -238,7 +238,7 @@ Task<SqlStatus> StatementPortal::Start() {
   ChooseShortcuts(*work);
   if (!defers_confirmation_ && HasLocksToConfirm()) COT_CO_TRY(co_await work->ConfirmLocks());
   OpenPlan(*work, state.MakeContext());
-  co_return SqlStatus();
+  co_return co_await FixSnapshot();
 }
 
 void StatementPortal::OpenPlan(Work& work, std::shared_ptr<const Context> context) {
@@ -269,7 +269,7 @@ SqlStatus StatementPortal::CheckReadOnly() const {
   return Refuse("0A000", fmt::format("{} is not allowed in a non-volatile function", what));
 }
 
-Task<SqlStatus> StatementPortal::StartNested() {
+Task<SqlStatus> StatementPortal::StartNested(bool as_cursor) {
   SessionState& state = session_.state();
   Work& work = *session_.work();
   COT_CO_TRY(CheckReadOnly());
@@ -287,17 +287,14 @@ Task<SqlStatus> StatementPortal::StartNested() {
   if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   generation_ = session_.generation();
   OpenPlan(work, state.depth > 0 ? state.NestedContext() : state.MakeContext());
-  co_return SqlStatus();
+  co_return co_await FixSnapshot(as_cursor);
 }
 
 Task<SqlStatus> StatementPortal::Open() {
   if (!statement_->has_plan()) co_return SqlStatus();
   started_ = true;
   running_.outer = session_.state().running;
-  COT_CO_TRY(co_await StartNested());
-  // A query without tables needs no time, and some loops begin very many.
-  if (statement_->uses.empty() && !statement_->calls_routines) co_return SqlStatus();
-  co_return co_await session_.work()->FixReadTime();
+  co_return co_await StartNested(/*as_cursor=*/true);
 }
 
 Task<SqlStatus> StatementPortal::RunCommandOnce() {

@@ -65,11 +65,13 @@ class StatementPortal final : public Portal {
   void StartClock();
   /// Finds its transaction and opens its plan. A point read may have ended when it returns.
   runtime::Task<SqlStatus> Start();
-  runtime::Task<SqlStatus> StartNested();
+  runtime::Task<SqlStatus> StartNested(bool as_cursor = false);
   /// Error: 0A000, it does more than a stable function may.
   SqlStatus CheckReadOnly() const;
   /// Creates the execution and its cursor.
   void OpenPlan(Work& work, std::shared_ptr<const Context> context);
+  /// Fixes the time of that execution's snapshot, if it needs one (snapshots.cc).
+  runtime::Task<SqlStatus> FixSnapshot(bool as_cursor = false);
   /// What the first Fetch does.
   runtime::Task<SqlStatus> RunFirst();
   runtime::Task<SqlStatus> FinishCopy();

@@ -111,6 +111,8 @@ class SqlSession final : public Session {
   bool is_untouched() const { return work_ == nullptr || untouched_; }
   /// Sets transaction_isolation or its like for the open transaction. Error: 25001, it is too late.
   SqlStatus SetMode(const std::string& name, std::string value);
+  /// SET TRANSACTION SNAPSHOT. Errors: 25001, 0A000, 22023.
+  runtime::Task<SqlStatus> ImportSnapshot(std::string identifier);
   bool has_savepoints() const { return !savepoints_.empty(); }
   /// Ends it, whoever began it. Errors: see Work::Commit.
   runtime::Task<SqlStatus> Commit();

@@ -46,6 +46,7 @@ void Snapshot::Release() {
   before_ = 0;
   time_.reset();
   several_writers_ = false;
+  needs_fixed_time_ = true;
 }
 
 bool Snapshot::has_other_writers() const {
@@ -92,20 +93,65 @@ Work::Reading::Reading(Work& work, node::OpenTransaction* from, Snapshot* snapsh
     time_ = &*snapshot->time_;
     from->SwapReadTime(*time_);
   }
-  began_at_ = from->at();
+  if (work.isolation_ == txn::Isolation::kReadCommitted && own == nullptr && snapshot != nullptr &&
+      snapshot->needs_fixed_time_) {
+    from->SetSnapshotOnDemand(node::SnapshotOnDemand::kYes);
+  }
 }
 
 clock::HybridTime Work::Reading::End() {
   if (!std::exchange(is_main_, false) || work_.transaction_ == nullptr) return {};
   node::OpenTransaction& transaction = *work_.transaction_;
   const clock::HybridTime at = transaction.at();
-  if (work_.isolation_ == txn::Isolation::kReadCommitted && began_at_ != clock::HybridTime() &&
-      at != began_at_) {
-    ++work_.time_moves_;
-  }
+  if (work_.isolation_ == txn::Isolation::kReadCommitted)
+    transaction.SetSnapshotOnDemand(node::SnapshotOnDemand::kNo);
   transaction.SetReadView({});
   if (time_ != nullptr) transaction.SwapReadTime(*time_);
   return at;
+}
+
+Task<SqlStatus> Work::FixSnapshot(Snapshot* snapshot, node::SnapshotOptions options) {
+  if (as_of_ != clock::HybridTime()) co_return SqlStatus();
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  const bool is_partial = !options.near.empty();
+  const Awaiting awaiting(*this, WaitEvent::kShardRead);
+  Reading reading(*this, transaction, snapshot, /*storage=*/0);
+  const Status fixed = co_await transaction->FixSnapshot(std::move(options));
+  reading.End();
+  if (!fixed) co_return std::unexpected(ErrorOf(fixed.error()));
+  if (!is_partial || isolation_ != txn::Isolation::kReadCommitted || snapshot->time_)
+    co_return SqlStatus();
+  // Other reads may be of other placements, so only the present snapshots keep the fixed time.
+  transaction->SwapReadTime(snapshot->time_.emplace());
+  txn::ReadTime movable = *snapshot->time_;
+  for (Snapshot* one = snapshot->older_; one != nullptr && !one->time_; one = one->older_)
+    one->time_ = movable;
+  movable.fixed.reset();
+  transaction->SwapReadTime(movable);
+  co_return SqlStatus();
+}
+
+SqlStatus Work::FixSnapshotNearFirstKey() {
+  COT_ASSIGN(node::OpenTransaction* const transaction, Open());
+  transaction->SetSnapshotOnDemand(node::SnapshotOnDemand::kNearKey);
+  return {};
+}
+
+Task<SqlResult<node::ExportedSnapshot>> Work::ExportSnapshot(Snapshot* snapshot) {
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  const Reading reading(*this, transaction, snapshot->work_ == this ? snapshot : nullptr,
+                        /*storage=*/0);
+  const Result<node::ExportedSnapshot> exported = co_await transaction->ExportSnapshot();
+  if (!exported) co_return std::unexpected(ErrorOf(exported.error()));
+  co_return *exported;
+}
+
+Task<SqlResult<bool>> Work::ImportSnapshot(node::ExportedSnapshot snapshot) {
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  const Status imported = co_await transaction->ImportSnapshot(snapshot);
+  if (imported || imported.error().code == ErrorCode::kInvalidArgument)
+    co_return imported.has_value();
+  co_return std::unexpected(ErrorOf(imported.error()));
 }
 
 Task<SqlResult<Work::Writer>> Work::WriterOf(std::string key, const Snapshot* snapshot) {

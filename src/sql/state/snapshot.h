@@ -10,8 +10,9 @@ namespace coterie::sql {
 class Work;
 
 /// What one statement reads: its transaction's writes from before it was taken, and what others had
-/// committed at its read time. At read committed, that is the time of the last Work::BeginStatement
-/// before it was taken. Any number of snapshots may be read in turns. Taking one allocates nothing.
+/// committed at its read time. At read committed, the snapshots since the last
+/// Work::BeginStatement share a time, which Work::FixSnapshot or their first read fixes. Any number
+/// of snapshots may be read in turns. Taking one allocates nothing.
 ///
 /// Writes count as those of the newest snapshot that is held. A snapshot may outlive its Work.
 class Snapshot {
@@ -31,7 +32,12 @@ class Snapshot {
   void Release();
   /// Its last reads see what others have committed by now, but still none of the later own writes.
   /// Requires: only reads follow until it is released or taken again.
-  void ForgetTime() { time_.reset(); }
+  void ForgetTime() {
+    time_.reset();
+    needs_fixed_time_ = false;
+  }
+  /// The statement reads one key, so that read may choose the time.
+  void NoteSingleRead() { needs_fixed_time_ = false; }
 
   /// Whether the transaction has written since it was taken.
   bool has_later_writes() const { return before_ != 0; }
@@ -55,6 +61,7 @@ class Snapshot {
   std::uint64_t before_ = 0;           // its pin, which the first later write takes
   std::optional<txn::ReadTime> time_;  // nullopt: the transaction's own
   bool several_writers_ = false;
+  bool needs_fixed_time_ = true;
 };
 
 }  // namespace coterie::sql

@@ -72,6 +72,8 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     transaction_ = std::move(*begun);
     if (account_) transaction_->ChargeTo(*account_);
     transaction_->AllowLargeValues();
+    if (isolation_ == txn::Isolation::kSnapshot)
+      transaction_->SetSnapshotOnDemand(node::SnapshotOnDemand::kYes);
     large_ = transaction_->large();
     if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }

@@ -124,6 +124,14 @@ class Work : public runtime::ListNode {
   /// Which statement of the transaction last wrote or removed the key after the snapshot was taken.
   /// It makes a request only if writes were flushed since then.
   runtime::Task<SqlResult<Writer>> WriterOf(std::string key, const Snapshot* snapshot);
+  /// As OpenTransaction::FixSnapshot. Below serializable, the snapshot's first read does it
+  /// otherwise.
+  runtime::Task<SqlStatus> FixSnapshot(Snapshot* snapshot, node::SnapshotOptions options);
+  /// As SnapshotOnDemand::kNearKey. Requires: it is at repeatable read.
+  SqlStatus FixSnapshotNearFirstKey();
+  /// As OpenTransaction has them. False: there is no such snapshot.
+  runtime::Task<SqlResult<node::ExportedSnapshot>> ExportSnapshot(Snapshot* snapshot);
+  runtime::Task<SqlResult<bool>> ImportSnapshot(node::ExportedSnapshot snapshot);
   /// The transaction itself, for who reads and writes keys that are not SQL's; until the statement
   /// goes on.
   runtime::Task<SqlResult<node::RangeTransaction*>> Lend();
@@ -133,7 +141,7 @@ class Work : public runtime::ListNode {
   bool is_unsettled() const { return is_filling_ || HasOldWatches(); }
   /// To be awaited before a client's or a routine's statement takes a new snapshot.
   runtime::Task<SqlStatus> Settle();
-  /// The read time is otherwise chosen by the first read. A cursor needs it when it is declared.
+  /// The read time is otherwise chosen by the first read.
   runtime::Task<SqlStatus> FixReadTime();
 
   /// The statement that begins was planned in `catalog`, which may be old: whether it is turns out
@@ -299,9 +307,6 @@ class Work : public runtime::ListNode {
   }
   /// How often it has asked the keyspace for something, and waited for the answer.
   std::size_t rounds() const { return rounds_; }
-  /// How often a read at read committed had to move its statement's time on. What the statement had
-  /// read before may have changed by then.
-  std::size_t time_moves() const { return time_moves_; }
   /// How many table rows and index entries shards have read for it, also those that they filtered
   /// out or aggregated. A row that a statement reads and then locks counts once.
   std::uint64_t rows_read() const { return rows_read_; }
@@ -357,7 +362,6 @@ class Work : public runtime::ListNode {
     Work& work_;
     bool is_main_;
     txn::ReadTime* time_ = nullptr;
-    clock::HybridTime began_at_;
   };
   /// Sets wait() while it lives.
   class Awaiting {
@@ -464,7 +468,6 @@ class Work : public runtime::ListNode {
   bool streams_ = false;
   std::size_t locks_ = 0;
   std::size_t rounds_ = 0;
-  std::size_t time_moves_ = 0;
   std::uint64_t rows_read_ = 0;
   std::uint64_t rows_sent_ = 0;
   Counter* read_metric_ = nullptr;  // both null until the first row

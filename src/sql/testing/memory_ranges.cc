@@ -12,6 +12,7 @@
 #include "sql/scoped_assign.h"
 #include "sql/types/scan/row_scan.h"
 #include "txn/departures.h"
+#include "txn/fixed_time.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql::testing {
@@ -32,8 +33,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     const bool reads_entry = begin.starts_with(EntryKey(0).substr(0, 2));
     if ((limit != 1 || reads_entry) && all_.next_scan_delay != Duration()) {
       co_await runtime::Sleep(*all_.executor, std::exchange(all_.next_scan_delay, {}));
-      if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
-      at_ = all_.now_;
+      if (fixed_ == nullptr && ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
+      if (fixed_ == nullptr) at_ = all_.now_;
     }
     std::vector<txn::Item> out;
     auto stored = all_.versions_.lower_bound(begin);
@@ -177,13 +178,26 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     co_return true;
   }
   void BeginStatement() override {
-    if (isolation_ == txn::Isolation::kReadCommitted) at_ = 0;
+    if (isolation_ != txn::Isolation::kReadCommitted) return;
+    at_ = 0;
+    fixed_.reset();
+  }
+  Task<Status> FixSnapshot(node::SnapshotOptions /*options*/) override {
+    if (fixed_ != nullptr) co_return Ok();
+    ++all_.snapshots;
+    if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
+    if (at_ == 0 || isolation_ != txn::Isolation::kSnapshot) at_ = all_.now_;
+    fixed_ = std::make_shared<txn::FixedTime>(txn::FixedTime{.at = at_});
+    co_return Ok();
   }
   // It keeps all versions of its writes, pinned or not.
   std::uint64_t Pin(std::uint64_t pinned) override { return pinned != 0 ? pinned : ++number_; }
   void Unpin(std::uint64_t /*number*/) override {}
   void SetReadView(txn::ReadView view) override { view_ = view; }
-  void SwapReadTime(txn::ReadTime& other) override { std::swap(at_, other.at); }
+  void SwapReadTime(txn::ReadTime& other) override {
+    std::swap(at_, other.at);
+    fixed_.swap(other.fixed);
+  }
   void SetWriter(std::uint64_t writer) override { writer_ = writer; }
   Task<Result<std::uint64_t>> WriterOf(std::string key, std::uint64_t from) override {
     const auto own = writes_.find(key);
@@ -420,6 +434,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   const txn::Isolation isolation_;
   const std::uint64_t began_;
   std::uint64_t at_ = 0;  // 0: the next read decides
+  std::shared_ptr<const txn::FixedTime> fixed_;
   std::uint64_t number_ = 1;
   std::uint64_t writer_ = 1;
   txn::ReadView view_;

@@ -58,6 +58,7 @@ class MemoryRanges final : public node::Ranges {
   bool runs_programs = true;           ///< as nodes from version 11 on do
   std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
+  std::size_t snapshots = 0;          ///< rounds to the nodes
   std::size_t locks = 0;              ///< requests
   std::size_t unconfirmed_locks = 0;  ///< those of them that needed no quorum
   std::size_t confirmations = 0;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/control/codec.h"
+#include "node/ordered/raft_group.h"
 #include "node/testing/node_cluster.h"
 #include "node/testing/node_routes.h"
 #include "service/txn/transactions.h"
@@ -53,7 +54,8 @@ class RangeCluster {
             .self = node.config().id,
             .control = node.control(),
             .transport = node.transport(),
-            .shards = routes.shards};
+            .shards = routes.shards,
+            .clock = *node.group_host().clock};
   }
 
   NodeCluster& nodes() { return nodes_; }

@@ -81,7 +81,6 @@ class InvertedScanCursor final : public Cursor {
       : plan_(plan),
         x_(x),
         frame_(frame),
-        time_moves_(x.work.time_moves()),
         pages_(plan.limited, /*filtered=*/true),
         fetcher_(plan, x, frame.outer, {}) {}
 
@@ -135,7 +134,7 @@ class InvertedScanCursor final : public Cursor {
   SqlStatus TakeCandidates(std::size_t count, Batch* rows) {
     const std::size_t end = std::min(candidates_.keys.size(), next_ + count);
     const bool are_certain = end <= candidates_.certain;
-    if (plan_.inverted->needs_only_keys && are_certain && x_.work.time_moves() == time_moves_) {
+    if (plan_.inverted->needs_only_keys && are_certain) {
       Count(/*scans=*/0, end - next_, /*rows=*/0);
       for (; next_ < end; ++next_)
         COT_TRY(DecodeRowKey(candidates_.keys[next_], &rows->emplace_back(*frame_.row)));
@@ -167,7 +166,6 @@ class InvertedScanCursor final : public Cursor {
   const TableScan& plan_;
   Execution& x_;
   const Frame frame_;
-  const std::size_t time_moves_;
   PageSizes pages_;
   RowFetcher fetcher_;
   std::optional<PostingReader> reader_;

@@ -32,12 +32,7 @@ SqlStatus TakeStoredInto(StoredValues& stored, std::size_t i, Oid type, int plac
 }  // namespace
 
 RowFetcher::RowFetcher(const TableScan& plan, Execution& execution, const Frame* outer, Join join)
-    : plan_(plan),
-      x_(execution),
-      outer_(outer),
-      join_(join),
-      time_moves_(execution.work.time_moves()),
-      memory_(execution) {}
+    : plan_(plan), x_(execution), outer_(outer), join_(join), memory_(execution) {}
 
 void RowFetcher::Add(std::vector<FoundRecord> records, std::string_view last_certain) {
   last_certain_ = last_certain;
@@ -68,8 +63,7 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
     BeginRow(bases, record.tag);
     COT_CO_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
     // It comes first, because it may be what keeps the other conditions from failing.
-    if (!plan_.recheck.empty() && ((plan_.inverted && record.row_key > last_certain_) ||
-                                   x_.work.time_moves() != time_moves_)) {
+    if (!plan_.recheck.empty() && record.row_key > last_certain_) {
       if (!TryTest(plan_.recheck))
         COT_CO_TRY(co_await x_.Compute(&plan_.recheck, frame(), &holds_));
       if (!passed()) continue;
@@ -140,10 +134,9 @@ Task<SqlStatus> RowFetcher::GetRows() {
     cache_bytes_ += kCachedRowOverheadBytes + (values[i] ? values[i]->size() : 0);
     *missing[i] = std::move(values[i]);
   }
-  // Since an entry was read, another transaction or this one may have removed its row. An
-  // entry of a computed document also outlasts its row if the text search configuration changes.
-  const bool may_go = plan_.inverted || x_.work.isolation() == txn::Isolation::kReadCommitted ||
-                      x_.work.has_written();
+  // Since an entry was read, this transaction may have removed its row, or locked it after another
+  // did. An entry of a computed document outlasts its row if the text search configuration changes.
+  const bool may_go = plan_.inverted || x_.work.has_written() || x_.work.has_locked();
   for (std::size_t i = 0; i < records_.size(); ++i) {
     std::optional<std::string>& value = caches ? *cached[i] : values[i];
     if (!value && !may_go) co_return Refuse("XX002", "an index entry has no row");

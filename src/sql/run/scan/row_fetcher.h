@@ -58,7 +58,6 @@ class RowFetcher {
   Execution& x_;
   const Frame* const outer_;
   const Join join_;
-  const std::size_t time_moves_;      // of the Work, before any entry was read
   BufferMemory memory_;               // of the rows that it has fetched
   std::vector<FoundRecord> entries_;  // whose rows are to be fetched
   std::size_t next_entry_ = 0;

@@ -89,30 +89,6 @@ Task<SqlResult<std::uint64_t>> CountRowsAtShards(Execution* x, const Table* tabl
   }
 }
 
-/// The rows at the statement's read time, as that is afterwards. nullopt: they cannot be deleted by
-/// range.
-Task<SqlResult<std::optional<std::uint64_t>>> CountAtOneTime(Execution* x, const TableScan* scan,
-                                                             const std::vector<KeySpan>* rows) {
-  // A time that the first read chooses may move unnoticed within that read.
-  COT_CO_TRY(co_await x->work.FixReadTime());
-  // At read committed the time moves when a shard is first reached, so a second count is clean.
-  for (int counts = 0; counts < 3; ++counts) {
-    std::vector<txn::ScanPart> first(1);
-    first[0] = {.begin = rows->front().begin, .end = rows->back().end, .limit = 100};
-    COT_CO_TRY(co_await x->work.ScanMany(std::move(first), &x->snapshot));
-    const std::size_t moves = x->work.time_moves();
-    // Chunks are not in the order of their rows.
-    if (!scan->bounds.empty()) {
-      COT_CO_ASSIGN(const bool has_chunks, co_await HasChunks(x, scan->table.get()));
-      if (has_chunks) break;
-    }
-    COT_CO_ASSIGN(const std::uint64_t count,
-                  co_await CountRowsAtShards(x, scan->table.get(), *rows));
-    if (x->work.time_moves() == moves) co_return count;
-  }
-  co_return std::nullopt;
-}
-
 }  // namespace
 
 Task<SqlResult<std::optional<std::uint64_t>>> DeleteByRange(const Modify* plan,
@@ -128,16 +104,22 @@ Task<SqlResult<std::optional<std::uint64_t>>> DeleteByRange(const Modify* plan,
     return work.HasBegun(StorageOf(one.begin()));
   };
   if (!work.CanDeleteSpans(spans) || std::ranges::any_of(spans, is_own)) co_return std::nullopt;
-  COT_CO_ASSIGN(const std::optional<std::uint64_t> count, co_await CountAtOneTime(x, scan, &rows));
+  // Chunks are not in the order of their rows.
+  if (!scan->bounds.empty()) {
+    COT_CO_ASSIGN(const bool has_chunks, co_await HasChunks(x, scan->table.get()));
+    if (has_chunks) co_return std::nullopt;
+  }
+  COT_CO_ASSIGN(const std::uint64_t count,
+                co_await CountRowsAtShards(x, scan->table.get(), std::move(rows)));
   const bool may_be_prepared =
       !work.stands_alone() && !work.streams() && work.isolation() != txn::Isolation::kSerializable;
-  if (!count || *count < (may_be_prepared ? kUnpreparableRows : rows_min)) co_return std::nullopt;
+  if (count < (may_be_prepared ? kUnpreparableRows : rows_min)) co_return std::nullopt;
   COT_CO_ASSIGN(const bool deleted, co_await work.DeleteSpans(std::move(spans), &x->snapshot));
   if (!deleted) co_return std::nullopt;
-  const auto removed = static_cast<std::int64_t>(*count);
-  CountScan(x->session, *scan, /*scans=*/0, *count);
+  const auto removed = static_cast<std::int64_t>(count);
+  CountScan(x->session, *scan, /*scans=*/0, count);
   x->session.statistics.NoteWrite(plan->rules->table, removed, -removed);
-  x->session.activity.CountWrites(plan->rules->table->oid(), {.deleted = *count});
+  x->session.activity.CountWrites(plan->rules->table->oid(), {.deleted = count});
   co_return count;
 }
 

@@ -1,0 +1,90 @@
+// When a statement fixes its snapshot, and SET TRANSACTION SNAPSHOT (README.md, "Snapshots").
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "sql/mutants.h"
+#include "sql/run/scan/statement_snapshot.h"
+#include "sql/serve/portal.h"
+#include "sql/serve/sql_session.h"
+#include "sql/state/snapshot_id.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+Task<SqlStatus> StatementPortal::FixSnapshot(bool as_cursor) {
+  static const PlanReads kUnknownReads{.anything = true};
+  static const PlanReads kNoReads;
+  if (COT_SQL_MUTANT(kSnapshotAtFirstRead)) co_return SqlStatus();
+  Execution& x = *execution_;
+  const PlanReads* reads = variant_ != nullptr      ? &variant_->reads
+                           : statement_->has_plan() ? &kUnknownReads
+                                                    : &kNoReads;
+  const txn::Isolation isolation = x.work.isolation();
+  node::SnapshotOptions options{.lasting = true};
+  if (isolation == txn::Isolation::kReadCommitted || (x.work.stands_alone() && !nested_)) {
+    // The statements of a stable function share one snapshot.
+    if (nested_ && nested_->read_only && !reads->empty()) reads = &kUnknownReads;
+    if (!as_cursor || reads->empty()) co_return co_await FixStatementSnapshot(reads, &x);
+    options = {.lasting = x.session.depth == 0, .near = PlacedKeyOf(*reads, x)};
+  } else if (isolation == txn::Isolation::kSerializable &&
+             !x.session.settings.IsOn("transaction_read_only")) {
+    // It has fewer conflicts if its time can move, and it checks all of its reads when it does.
+    if (as_cursor && !reads->empty()) co_return co_await x.work.FixReadTime();
+    co_return SqlStatus();
+  }
+  // A writer must be ready for 40001 anyway, so it need not wait for other data centers.
+  if (isolation == txn::Isolation::kSnapshot && x.work.at() == clock::HybridTime() &&
+      (statement_->writes || statement_->locks) && x.session.database.host.has_tablespaces()) {
+    if (reads->empty()) co_return x.work.FixSnapshotNearFirstKey();
+    options.near = PlacedKeyOf(*reads, x);
+  }
+  co_return co_await x.work.FixSnapshot(&x.snapshot, std::move(options));
+}
+
+Task<SqlStatus> SqlSession::ImportSnapshot(std::string identifier) {
+  if (is_alone()) {
+    state_.Notice("WARNING", {.state = "25P01",
+                              .message = "SET TRANSACTION can only be used in transaction blocks"});
+  }
+  if (!is_untouched() || has_savepoints() || state_.depth > 0)
+    co_return Refuse("25001", "SET TRANSACTION SNAPSHOT must be called before any query");
+  const txn::Isolation isolation = IsolationOf(state_.settings.Get("transaction_isolation"));
+  if (isolation == txn::Isolation::kReadCommitted) {
+    co_return Refuse("0A000",
+                     "a snapshot-importing transaction must have isolation level SERIALIZABLE or "
+                     "REPEATABLE READ");
+  }
+  if (!state_.database.host.has_feature(Feature::kFixedSnapshots))
+    co_return Refuse("0A000",
+                     "SET TRANSACTION SNAPSHOT is not supported until all nodes are upgraded");
+  const std::optional<SnapshotId> id = ParseSnapshotId(identifier);
+  if (id && isolation == txn::Isolation::kSerializable) {
+    if (!id->serializable) {
+      co_return Refuse("0A000",
+                       "a serializable transaction cannot import a snapshot from a "
+                       "non-serializable transaction");
+    }
+    if (id->read_only && !state_.settings.IsOn("transaction_read_only")) {
+      co_return Refuse("0A000",
+                       "a non-read-only serializable transaction cannot import a snapshot from a "
+                       "read-only transaction");
+    }
+  }
+  COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
+  std::unique_ptr<Work> work = NewWork(isolation, as_of);
+  bool imported = false;
+  if (id) {
+    COT_CO_ASSIGN(imported, co_await work->ImportSnapshot(id->snapshot));
+  }
+  if (!imported)
+    co_return Refuse("22023", fmt::format("invalid snapshot identifier: \"{}\"", identifier));
+  COT_CO_TRY(co_await SeeCatalog(work.get()));
+  if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
+  work_ = std::move(work);
+  untouched_ = planned_ = false;
+  co_return SqlStatus();
+}
+
+}  // namespace coterie::sql
