@@ -43,6 +43,7 @@ enum class Mutant {
   kLateUnlockReleases,    ///< a late Unlock releases a lock that was taken again
   kForgetsUnlockedReads,  ///< a commit does not check a lock's value once it is free
 
+  kSnapshotMoves,        ///< a snapshot moves on to a later commit at its first visit of a shard
   kSnapshotByOwnClock,   ///< a snapshot ignores the clocks of other nodes
   kSnapshotUnannounced,  ///< nodes whose clocks are behind do not learn a snapshot's time
   kCommitsIntoSnapshot,  ///< a transaction commits at the time of its last statement

@@ -185,7 +185,8 @@ void Transaction::AskFor(std::size_t part) {
   const auto seen = seen_.find(job.shard);
   if (seen != seen_.end()) read.set_seen(seen->second);
   if (fixed_ && fixed_->uncertain_upto != 0) read.set_seen(fixed_->uncertain_upto);
-  if (fixed_ && (!fixed_->covers || fixed_->covers(span))) read.set_seen(kNoUncertainty);
+  if (fixed_ && (!fixed_->covers || fixed_->covers(span)) && !COT_TXN_MUTANT(kSnapshotMoves))
+    read.set_seen(kNoUncertainty);
   if (options_.as_of.value != 0) {
     read.set_seen(at_);
     read.set_past(true);
@@ -202,8 +203,8 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
     std::uint64_t& seen = seen_[job.shard];
     seen = std::max(seen, reply.seen());
     // The snapshot does not cover this shard, and may lack a commit that came before it.
-    if (fixed_ && reply.result() == Reply::LATER && options_.isolation != Isolation::kSerializable)
-      return End(Fate::kRestart);
+    const bool stays = fixed_ && fixed_->covers && options_.isolation != Isolation::kSerializable;
+    if (stays && reply.result() == Reply::LATER) return End(Fate::kRestart);
   } else if (reply.result() == Reply::LATER) {
     return AskFor(job.part);  // a leader of version 11 forgets `seen` when it waits for an intent
   }

@@ -263,12 +263,14 @@ std::string ReadBetweenTwoCommits(txn::Mutant mutant) {
   EXPECT_EQ(story.Steps(story.ahead, {"begin", "elsewhere", "commit"}), "");
   EXPECT_EQ(story.Steps(story.reader, {"begin", "fix"}), "");
   EXPECT_EQ(story.Step(story.writer, "commit"), "");
+  std::string value = story.Step(story.reader, "get");
   txn::active_mutant = txn::Mutant::kNone;
-  return story.Step(story.reader, "get");
+  return value;
 }
 
 TEST(SkewedSnapshotsSim, SeparateEarlierFromLaterCommitsAndKillTheirMutants) {
   EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kNone), "earlier");
+  EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kSnapshotMoves), "later");
   EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kSnapshotByOwnClock), "none");
   EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kSnapshotUnannounced), "later");
   EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kCommitsIntoSnapshot), "later");
