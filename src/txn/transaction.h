@@ -26,41 +26,6 @@ inline constexpr std::size_t kSpansMax = 1000;        ///< of what it read; then
 inline constexpr std::size_t kLocksMax = 1u << 17;    ///< keys that a transaction locks
 inline constexpr std::size_t kLocksAtOnceMax = 1000;  ///< of them by one request
 
-/// What has become of a transaction.
-enum class Fate : std::uint8_t {
-  kOpen,
-  kCommitted,
-  kRestart,   ///< nothing of it has happened, nor will: others were faster; it may begin anew
-  kUnknown,   ///< it may have committed: who was asked did not answer
-  kPrepared,  ///< its client will say what becomes of it, to whatever coordinator (two_steps.h)
-};
-
-struct Options {
-  Isolation isolation = Isolation::kSerializable;
-  /// It only reads, as it was then; 0: as it is.
-  clock::HybridTime as_of{};
-  /// It takes place no earlier, whatever leaders' clocks say.
-  clock::HybridTime not_before{};
-  /// The node that coordinates it. 0: there are nodes that know of no locks, nor of weaker
-  /// isolation.
-  std::uint64_t coordinator = 0;
-  /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
-  bool announces_commit = false;
-  bool sql_locks = false;     ///< the cluster has Feature::kSqlLocks
-  bool span_commits = false;  ///< the cluster has Feature::kSpanCommits
-  /// What is written at once: in a shard for good, and as a piece of something larger.
-  struct Sizes {
-    std::size_t final_keys = 1000;
-    std::size_t piece_keys = 250;
-    std::size_t piece_bytes = 64u << 10;
-    std::size_t pieces = 8;  ///< on their way together
-    /// Its record is written with its intents if there are no more than so many, and so many bytes
-    /// of keys: it names them all.
-    std::size_t staged_keys = 250;
-    std::size_t staged_bytes = 16u << 10;
-  } sizes{};
-};
-
 /// The coordinator's side of one transaction over any keys of one keyspace. Pure: it says what is
 /// to be asked of which shard's leader, and is told the answers.
 ///
