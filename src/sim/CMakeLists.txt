@@ -26,6 +26,7 @@ coterie_test(sim_scale_test ALONE SOURCES scale_test.cc DEPS coterie_sim_scale_t
 coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
 # Without the traps, because a SQL connection draws its cancellation key from real entropy.
 coterie_test(sim_verify_test ALONE SOURCES verify_scenario_test.cc DEPS coterie_sim_etcd)
+coterie_test(sim_sql_locks_test ALONE SOURCES sql_locks_test.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd)
 coterie_test(sim_session_mutants_test SOURCES session_mutants_test.cc session_scenario.cc DEPS coterie_sim_etcd)

@@ -215,7 +215,8 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   }
   const bool conditional = !postponed && key.empty() && MakeConditional(records, *rows);
   if (!postponed && !conditional)
-    COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
+    COT_CO_TRY(locks_unique_keys() ? co_await TakeAll(&records, rows)
+                                   : co_await RefuseTaken(&records, rows));
   for (std::size_t i = 0; i < records.size(); ++i) {
     if (conditional) {
       COT_CO_TRY(PutIfAbsent((*rows)[i], records[i]));
@@ -368,7 +369,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
 Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later,
                                     txn::Departure::Kind why) {
   COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key));
-  if (locks()) {
+  if (locks_unique_keys()) {
     std::vector<Claim> claims;
     for (const Entry& entry : old.entries) {
       if (entry.unique) claims.push_back({.key = entry.key});
@@ -382,7 +383,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* la
   COT_CO_TRY(x_.work.RemoveRow(old.key, why));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
-    if (later == nullptr || (entry.unique && locks())) {
+    if (later == nullptr || (entry.unique && locks_unique_keys())) {
       COT_CO_TRY(x_.work.Remove(entry.key));
     } else {
       later->Add(entry.key);

@@ -151,7 +151,8 @@ class TableWriter {
   /// The key of the row that has a unique index entry; nullopt: there is none.
   runtime::Task<SqlResult<std::optional<std::string>>> FindByEntry(std::string key,
                                                                    ConflictLock lock);
-  bool locks_arbiters() const;
+  /// As locks(), and also at repeatable read.
+  bool locks_unique_keys() const;
   /// Whether keys are locked before they are written.
   bool locks() const;
   runtime::Task<SqlStatus> RefuseTaken(const std::vector<Record>* records, const Batch* rows);

@@ -53,17 +53,22 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::Look(std::string key) {
   co_return std::move(held[key]);
 }
 
-bool TableWriter::locks_arbiters() const {
-  return x_.work.locks_arbiters() && !x_.work.IsOwn(table_.prefix);
+bool TableWriter::locks_unique_keys() const {
+  return x_.work.locks_rows() && !x_.work.IsOwn(table_.prefix);
 }
 
 Task<SqlResult<Work::Held>> TableWriter::LockArbiterKeys(std::vector<std::string> keys,
                                                          ConflictLock lock) {
-  // A row that the snapshot does not have is a serialization failure, as in PostgreSQL.
-  if (!lock && x_.work.isolation() == txn::Isolation::kSerializable)
-    COT_CO_TRY(co_await x_.work.GetMany(keys));
-  auto locked = lock ? LockKeys(&x_, std::move(keys), *lock) : LockAbsentKeys(&x_, std::move(keys));
+  std::vector<std::optional<std::string>> in_snapshot;
+  if (!lock && x_.work.isolation() != txn::Isolation::kReadCommitted) {
+    COT_CO_ASSIGN(in_snapshot, co_await x_.work.GetMany(keys));
+  }
+  auto locked = lock ? LockKeys(&x_, keys, *lock) : LockAbsentKeys(&x_, keys);
   COT_CO_ASSIGN(Work::Held held, co_await std::move(locked));
+  for (std::size_t i = 0; i < in_snapshot.size(); ++i) {
+    if (held[keys[i]] != in_snapshot[i])
+      co_return Refuse("40001", "could not serialize access due to concurrent update");
+  }
   for (const auto& [key, value] : held) {
     if (!value) reserved_.push_back(key);
   }
@@ -72,7 +77,7 @@ Task<SqlResult<Work::Held>> TableWriter::LockArbiterKeys(std::vector<std::string
 
 Task<SqlResult<std::optional<std::string>>> TableWriter::LookUpArbiter(std::string key,
                                                                        ConflictLock lock) {
-  if (!locks_arbiters() || prefetched_.contains(key)) co_return co_await Look(std::move(key));
+  if (!locks_unique_keys() || prefetched_.contains(key)) co_return co_await Look(std::move(key));
   COT_CO_ASSIGN(Work::Held held, co_await LockArbiterKeys({key}, lock));
   co_return std::move(held[key]);
 }
@@ -260,7 +265,7 @@ Task<SqlStatus> TableWriter::TakeChanged(const Record* old, const Record* now, c
     if (entry.unique && !has(old, entry.key))
       claims.push_back({.key = entry.key, .index = entry.index, .row = after});
   }
-  if (!locks()) {
+  if (!locks_unique_keys()) {
     for (const Claim& claim : claims) {
       const Batch rows = {*after};
       COT_CO_TRY(co_await RefuseTaken(claim.index, {claim.key}, &rows));
@@ -303,7 +308,7 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindByEntry(std::string
     COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
     const bool is_locked = row_key == other.row_key;
     row_key = other.row_key;
-    if (!lock || is_locked || !locks_arbiters()) co_return row_key;
+    if (!lock || is_locked || !locks_unique_keys()) co_return row_key;
     COT_CO_ASSIGN(const std::optional<std::string> stored,
                   co_await LookUpArbiter(table_.prefix + row_key, lock));
     if (COT_SQL_MUTANT(kTrustsUnlockedEntry)) co_return row_key;
@@ -342,7 +347,7 @@ Task<SqlStatus> TableWriter::Fetch(std::vector<std::string> keys, ConflictLock l
   std::ranges::sort(keys);
   keys.erase(std::ranges::unique(keys).begin(), keys.end());
   std::erase_if(keys, [this](const std::string& key) { return prefetched_.contains(key); });
-  if (locks_arbiters()) {
+  if (locks_unique_keys()) {
     COT_CO_ASSIGN(Work::Held held, co_await LockArbiterKeys(std::move(keys), lock));
     prefetched_.merge(held);
     co_return SqlStatus();
@@ -389,7 +394,8 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
     if (conflicts) continue;
     if (has_primary) keys.push_back(std::move(record.key));
     for (Entry& entry : record.entries) {
-      if (entry.unique || (has_primary && locks())) keys.push_back(std::move(entry.key));
+      if (entry.unique || (has_primary && locks_unique_keys()))
+        keys.push_back(std::move(entry.key));
     }
   }
   co_return co_await Fetch(std::move(keys), lock);

@@ -83,7 +83,7 @@ class Work : public runtime::ListNode {
   /// Remove, of a row's key. `destination`: the whole new key of a row that has MOVED.
   SqlStatus RemoveRow(std::string key, txn::Departure::Kind kind,
                       std::string_view destination = {});
-  /// Whether UPDATE, DELETE and MERGE lock the rows that they find.
+  /// Whether UPDATE, DELETE and MERGE lock the rows that they find, and writes their unique keys.
   bool locks_rows() const;
   /// The next Lock is meant for these rows (OpenTransaction::TrackRows).
   void TrackRows(std::shared_ptr<txn::TrackedRows> rows) { tracked_ = std::move(rows); }
@@ -190,12 +190,6 @@ class Work : public runtime::ListNode {
     if (locks_ >= kLocksMax || streams()) return false;
     return isolation_ == txn::Isolation::kReadCommitted ||
            (isolation_ == txn::Isolation::kSerializable && !alone_);
-  }
-  /// Whether ON CONFLICT is to lock its keys. At repeatable read too, its result depends on
-  /// whether a concurrent insert commits.
-  bool locks_arbiters() const {
-    return locks_writes() ||
-           (isolation_ == txn::Isolation::kSnapshot && locks_ < kLocksMax && !streams());
   }
   /// Whether the statement that begins is all there is: at serializable it is run again then if
   /// others were faster, which costs less than locks do.

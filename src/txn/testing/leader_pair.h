@@ -41,6 +41,7 @@ class LeaderPair {
                                       Options{.isolation = isolation,
                                               .coordinator = 1,
                                               .announces_commit = true,
+                                              .sql_locks = sql_locks,
                                               .span_commits = span_commits});
   }
   std::string Lock(Transaction& transaction, const std::string& key) {
@@ -122,6 +123,7 @@ class LeaderPair {
   int entries = 0;
   int waits = 0;
   bool span_commits = false;
+  bool sql_locks = false;
   Request last_write;
 
  private:

@@ -40,6 +40,7 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
       guards_reads_(workload == Workload::kGuarded),
       deletes_(workload == Workload::kDeleting) {
   options_.span_commits = deletes_ || (streams_ && seed % 4 >= 2);
+  options_.sql_locks = workload == Workload::kCancelling;
   options_.announces_commit = seed % 5 != 0;
   calm_ = (random_.Chance(0.2) && !deletes_) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
@@ -233,6 +234,9 @@ void SimulatedRanges::DoNext(Running& running) {
   const LockMode mode =
       step.append || (all_lock_ && random_.Chance(0.5)) ? writes : LockMode::kShared;
   running.asked_mode = mode;
+  if (options_.sql_locks && random_.Chance(0.5)) {
+    transaction.SetLockPolicy({.only_absent = !step.append, .queue = Lock::BEHIND_READY});
+  }
   const std::array all = {IfLocked::kWait, IfLocked::kWait, IfLocked::kFail, IfLocked::kSkip};
   COT_ASSERT(transaction.Lock({step.key}, mode, all[random_.Below(all.size())]).has_value());
 }
@@ -277,9 +281,22 @@ void SimulatedRanges::ReadNext(Running& running) {
   running.transaction.Read(std::move(parts), Tick(running.node));
 }
 
+/// The step is then done again.
+void SimulatedRanges::CancelSoon(const RunningPtr& running) {
+  At(random_.Between(0, 10'000), [this, running] {
+    if (running->dead || running->doing == Running::Doing::kNothing ||
+        !running->transaction.Cancel())
+      return;
+    ++cancelled_;
+    running->doing = Running::Doing::kNothing;
+    Go(running);
+  });
+}
+
 void SimulatedRanges::TakeLocked(Running& running) {
   const auto locked = running.transaction.TakeLocked();
   if (locked && !locked->empty()) {
+    if (locked->front().unlocked) return TakeList(running, locked->front().value.value_or(""));
     running.locks.push_back(
         {running.transaction.id().number(), locked->front().key, running.asked_mode, now_us_});
     return TakeList(running, locked->front().value.value_or(""));
@@ -346,6 +363,7 @@ void SimulatedRanges::Go(const RunningPtr& running) {
       GoesInSteps(*running) ? PrepareFirst(running) : transaction.Commit(Tick(running->node));
     } else {
       DoNext(*running);
+      if (options_.sql_locks && random_.Chance(0.3)) CancelSoon(running);
     }
   }
   while (running->next && !running->dead &&

@@ -28,17 +28,19 @@ class SimulatedRanges {
 
   enum class Workload : std::uint8_t {
     kMixed,
-    kLocking,    ///< every step locks, and leaders and borders change, but nothing else goes wrong
-    kStreaming,  ///< as kMixed, and transactions flush their writes early and lock spans;
-                 ///< with most seeds they also roll flushed writes back
-    kDeleting,   ///< amounts move between keys, also by span deletions, and keep their sum
-    kGuarded,    ///< as kMixed at kSnapshot, where guards on all reads must make it serializable
+    kLocking,     ///< every step locks, and leaders and borders change, but nothing else goes wrong
+    kStreaming,   ///< as kMixed, and transactions flush their writes early and lock spans;
+                  ///< with most seeds they also roll flushed writes back
+    kCancelling,  ///< as kMixed, with lock policies, and reads and locks are cancelled
+    kDeleting,    ///< amounts move between keys, also by span deletions, and keep their sum
+    kGuarded,     ///< as kMixed at kSnapshot, where guards on all reads must make it serializable
   };
   explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
   /// "": nothing.
   std::string Run(std::int64_t ms);
   std::size_t committed() const { return committed_; }
+  std::size_t cancelled() const { return cancelled_; }
   std::size_t prepared() const { return prepared_; }        ///< and decided later
   std::size_t streamed() const { return streamed_; }        ///< and committed
   std::size_t rolled_back() const { return rolled_back_; }  ///< savepoints, after a flush
@@ -214,6 +216,7 @@ class SimulatedRanges {
   void SettleLater(const RunningPtr& running);
   void TakePage(Running& running);
   void TakeLocked(Running& running);
+  void CancelSoon(const RunningPtr& running);
   void TakeList(Running& running, const std::string& list);
   /// One coordinator asks another.
   void AskCoordinator(const Request& request, const Answer& answer);
@@ -247,6 +250,7 @@ class SimulatedRanges {
   std::string too_long_;  // what went wrong before the end; nothing happens any more
   std::vector<check::ListTransaction> history_;
   std::vector<HeldLock> committed_locks_;
+  std::size_t cancelled_ = 0;
   const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
   const bool all_lock_;
   const bool streams_;

@@ -62,7 +62,7 @@ class ExclusionCheck {
   Task<Found> Run() {
     if (probes_.empty()) co_return std::nullopt;
     // DO NOTHING needs the cells only if it is going to insert.
-    if (shared_ && !written_ && x_.work.locks_arbiters()) {
+    if (shared_ && !written_ && x_.work.locks_rows()) {
       COT_CO_TRY(x_.work.BeginStatement());
       COT_CO_ASSIGN(std::optional<Violation> existing, co_await Search(&x_.work));
       if (existing) co_return existing;
