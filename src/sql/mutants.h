@@ -56,6 +56,9 @@ enum class Mutant {
   kSnapshotAtFirstRead,     ///< a statement sees what was committed before it first read a table
   kPortionsUnderSavepoint,  ///< rows of a new table outlast a rollback to a savepoint
   kWritersSlipPast,         ///< DDL after a write misses rows that others commit meanwhile
+  kNoTableLocks,            ///< no statement locks a table
+  kIgnoresWeakLocks,        ///< a schema change does not wait for the users of a table
+  kKeepsOutdatedChange,     ///< a schema change stands although another one was first
   kKeepsLeases,             ///< a schema change does not revoke the leases on the catalog
   kLeaseForEver,            ///< a lease is used after it has expired
   kPresumesLeaseOver,       ///< a schema change does not wait for a holder that is silent

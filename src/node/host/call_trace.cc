@@ -26,6 +26,7 @@ constexpr std::pair<Method, std::string_view> kTracedMethods[] = {
     {Method::kCellChanges, "cell_changes"},
     {Method::kCatalogLease, "catalog_lease"},
     {Method::kSqlActivity, "sql_activity"},
+    {Method::kTableLocks, "table_locks"},
     {Method::kTables, "tables"},
     {Method::kMesh, "mesh"},
     {Method::kMapFeed, "map_feed"},

@@ -62,6 +62,7 @@ enum class Method : std::uint32_t {
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
   kTables = 64,             ///< a TableCall, to any replica; since version 10
   kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
+  kTableLocks = 68,         ///< a table_locks::Update; since version 12
   kMesh = 70,               ///< a mesh::PeerRequest; since version 10
   kMapFeed = 90,            ///< a map_feed::Request; since version 11
   kEtcdCalls = 91,          ///< a map follower's etcd calls, by Transport::OpenStream; version 11
@@ -107,6 +108,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kStatistics:
     case Method::kCatalogLease:
     case Method::kSqlActivity:
+    case Method::kTableLocks:
     case Method::kQuotaUse:
     case Method::kTables:
     case Method::kChunks:

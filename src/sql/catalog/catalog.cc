@@ -309,6 +309,26 @@ std::shared_ptr<Catalog> Catalog::With(const std::vector<TablePtr>& temporary,
   return out;
 }
 
+std::shared_ptr<Catalog> Catalog::Rebased(const Catalog& newer,
+                                          std::span<const Oid> changed) const {
+  auto out = std::make_shared<Catalog>(*this);
+  out->version_.set_number(newer.version() + 1);
+  for (const Oid oid : changed) out->Remove(oid);
+  for (const Oid oid : changed) {
+    const auto copy = [&](const auto& entries) {
+      if (const auto* const entry = entries.Get(oid)) out->Enter(*entry);
+    };
+    copy(newer.tables_);
+    copy(newer.schemas_);
+    copy(newer.enums_);
+    copy(newer.domains_);
+    copy(newer.functions_);
+    copy(newer.extensions_);
+    copy(newer.objects_);
+  }
+  return out;
+}
+
 std::string Catalog::Put(catalog::Enum type) {
   catalog::Entry entry;
   *entry.mutable_enumeration() = type;

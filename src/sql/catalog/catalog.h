@@ -182,6 +182,10 @@ class Catalog {
   std::shared_ptr<Catalog> With(const std::vector<TablePtr>& temporary,
                                 const std::vector<FunctionPtr>& functions = {}) const;
 
+  /// This catalog of an open transaction, as the next version after `newer`. `changed`: the entries
+  /// that others have changed since it began. Requires: the transaction has changed none of those.
+  std::shared_ptr<Catalog> Rebased(const Catalog& newer, std::span<const Oid> changed) const;
+
   // What changes it. Each gives the record that is to be stored, for EntryKey.
 
   std::string Put(catalog::Relation relation);
@@ -194,6 +198,7 @@ class Catalog {
   std::string Put(catalog::Object object);
   void Remove(Oid oid);
   Oid NewOid();
+  void SetNextOid(Oid next) { version_.set_next_oid(next); }
   /// From now on they are a session's own, from `next` on; null: everybody's.
   void DrawOids(Oid* next) { own_oids_ = next; }
   /// To be called once before a transaction's first change.

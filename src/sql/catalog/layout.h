@@ -16,7 +16,8 @@ namespace coterie::sql {
 
 /// Of the catalog: catalog::Version.
 std::string VersionKey();
-/// Holds nothing. Whoever is about to change the catalog locks it, and so stands in line.
+/// Holds nothing. Schema changes lock it; from version 12 on, only beside placed tables, and
+/// shared.
 std::string TurnKey();
 /// Of what the catalog says of an object: catalog::Entry. Behind kLayout "c" are all of them.
 std::string EntryKey(Oid oid);

@@ -168,6 +168,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   binder.SetVariables(session_.command_variables);
   COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
+  COT_CO_TRY(co_await LockQueryTables(&binder.uses()));
   COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &table));
   COT_CO_TRY(co_await Place(&table));

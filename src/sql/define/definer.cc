@@ -7,6 +7,7 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/extension_members.h"
+#include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/define/clauses.h"
@@ -14,6 +15,7 @@
 #include "sql/define/type_definer.h"
 #include "sql/parse/parser.h"
 #include "sql/state/catalog_reader.h"
+#include "sql/state/locks/schema_locks.h"
 #include "sql/state/prepared.h"
 #include "sql/state/rights.h"
 
@@ -150,40 +152,45 @@ SqlStatus Definer::NoteVersion() {
   // Higher OIDs stand for other classes of types (types/user_types.h).
   if (catalog_->next_oid() > kLastRowType || session_.next_temporary > kLastTemporaryRowType)
     return Refuse("54000", "all object identifiers are used up");
-  if (touched_) COT_TRY(WriteCatalogVersion(session_.database, *catalog_, work_));
+  // With table locks, other schema changes may commit first, so the commit chooses the version.
+  if (touched_ && !has_table_locks())
+    COT_TRY(WriteCatalogVersion(session_.database, *catalog_, work_));
   Show();
   return {};
 }
 
 /// What is prepared was written for tables as they are.
 Task<SqlStatus> Definer::SparePrepared() {
+  std::vector<TableChanged> changes = catalog_->TablesChangedSince(*before_);
+  std::erase_if(changes, [this](const TableChanged& change) {
+    return !IsAltered(change) || work_.HasBegun(change.was->stored.storage());
+  });
+  if (changes.empty()) co_return SqlStatus();
   COT_CO_ASSIGN(const std::vector<PreparedTransaction> all, co_await ListPrepared(&work_, nullptr));
-  if (all.empty()) co_return SqlStatus();
-  for (const TableChanged& change : catalog_->TablesChangedSince(*before_)) {
-    if (!IsAltered(change)) continue;
-    const TablePtr& table = change.was;
-    for (const PreparedTransaction& one : all) {
-      const auto& indexes = table->stored.indexes();
-      const bool uses = one.storages.contains(table->stored.storage()) ||
-                        std::ranges::any_of(indexes, [&](const catalog::Index& index) {
-                          return one.storages.contains(index.storage());
-                        });
-      if (!uses) continue;
-      SqlError error{.state = "55006"};
-      error.message = fmt::format(
-          "cannot change \"{}\" because it is being used by the prepared transaction \"{}\"",
-          table->name(), one.gid);
-      error.hint = "COMMIT PREPARED or ROLLBACK PREPARED ends it.";
-      co_return std::unexpected(std::move(error));
-    }
-  }
+  for (const TableChanged& change : changes) COT_CO_TRY(CheckNotPrepared(*change.was, all));
   co_return SqlStatus();
 }
 
-SqlStatus Definer::Touch() {
+Task<SqlStatus> Definer::LockQueryTables(const TableUses* uses) {
+  if (!has_table_locks()) co_return SqlStatus();
+  StatementLocks locks = LocksOfStatement(*catalog_, *uses);
+  for (const LockRequest& parent : locks.parents) {
+    for (const TablePtr& one : TableAndDescendants(*catalog_, catalog_->Find(parent.oid())))
+      locks.named.push_back(RelationLock(one->oid(), parent.mode));
+  }
+  co_return co_await session_.schema_locks->UseUnchanged(&work_, std::move(locks.named));
+}
+
+bool Definer::has_table_locks() const {
+  return session_.schema_locks != nullptr && session_.schema_locks->enabled();
+}
+
+SqlStatus Definer::Touch(Oid entry) {
   COT_TRY(CheckMayChange(session_));
   touched_ = true;
   if (!std::exchange(session_.catalog_changed, true)) catalog_->NextVersion();
+  catalog_->NoteChange(entry);
+  written_entries_.push_back(entry);
   return {};
 }
 
@@ -259,8 +266,7 @@ SqlStatus Definer::Forget(Oid oid) {
     session_.ChangeTemporaryFunctions(std::move(own));
     return {};
   }
-  COT_TRY(Touch());
-  catalog_->NoteChange(oid);
+  COT_TRY(Touch(oid));
   return work_.Remove(EntryKey(oid));
 }
 

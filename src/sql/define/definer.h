@@ -21,8 +21,7 @@
 namespace coterie::sql {
 
 /// Runs one statement that changes the catalog, within the session's transaction: the rest of that
-/// sees it at once, others when it is committed. Whoever meanwhile changed the catalog, or rows
-/// that a new index or constraint is about, makes all of it begin anew: 40001.
+/// sees it at once, others when it is committed. serve/schema_change.h takes its locks.
 class Definer {
  public:
   /// All outlive it.
@@ -175,9 +174,8 @@ class Definer {
   template <class Object>
   SqlStatus Store(Object object) {
     const Oid oid = object.oid();
-    COT_TRY(Touch());
+    COT_TRY(Touch(oid));
     COT_TRY(guard_.Admit(*catalog_, &object));
-    catalog_->NoteChange(oid);
     COT_TRY(work_.Put(EntryKey(oid), catalog_->Put(std::move(object))));
     return RefuseTemporaryDependencies(oid);
   }
@@ -191,8 +189,13 @@ class Definer {
   Done SparePrepared();
   /// Writes down that the catalog has changed, if it has.
   SqlStatus NoteVersion();
-  /// The catalog that everybody sees changes. Error: 42501.
-  SqlStatus Touch();
+  /// An entry of the shared catalog is about to be written. Error: 42501.
+  SqlStatus Touch(Oid entry);
+  const std::vector<Oid>& written_entries() const { return written_entries_; }
+  /// Whether the transaction takes them, as it does from format version 12 on.
+  bool has_table_locks() const;
+  /// Before a query runs. Errors: as SchemaLocks::UseUnchanged.
+  Done LockQueryTables(const TableUses* uses);
   /// Numbers are drawn outside of transactions. So a sequence that is new, or begins anew, has
   /// where it is in a storage that only this transaction knows of yet.
   Done PlaceSequences();
@@ -217,6 +220,7 @@ class Definer {
   const CatalogPtr before_;
   std::shared_ptr<Catalog> catalog_;
   DefinitionGuard guard_{session_};
+  std::vector<Oid> written_entries_;
   bool touched_ = false;
   bool online_ = false;
   Oid building_ = 0;

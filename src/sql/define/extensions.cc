@@ -265,8 +265,7 @@ SqlStatus Definer::StoreMember(Oid member, const catalog::Security& security,
   changed.set_comment(comment);
   // The guard has admitted the member, whose owner need not own the extension.
   const Oid oid = extension.oid();
-  COT_TRY(Touch());
-  catalog_->NoteChange(oid);
+  COT_TRY(Touch(oid));
   return work_.Put(EntryKey(oid), catalog_->Put(std::move(extension)));
 }
 

@@ -107,10 +107,10 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(CollateIndexes(*this, todo.rebuild, &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
-  // CREATE INDEX that stands alone is built online after a conflict. One that follows writes in its
-  // transaction has no second try.
+  // Without table locks, CREATE INDEX that stands alone is built online after a conflict. One that
+  // follows writes in its transaction has no second try.
   const bool follows_writes = work_.isolation() == txn::Isolation::kReadCommitted && reads;
-  if (old != nullptr && (tag_ == "ALTER TABLE" || follows_writes)) {
+  if (old != nullptr && (tag_ == "ALTER TABLE" || follows_writes || has_table_locks())) {
     const bool verifies = !todo.indexes.empty() || !todo.checks.empty();
     const TableChange change{old->stored, table, todo.rebuild, verifies};
     COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));

@@ -6,6 +6,7 @@
 
 #include "sql/bind/no_parameters.h"
 #include "sql/define/definer.h"
+#include "sql/define/tables/span_lock.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/open_plan.h"
@@ -64,9 +65,10 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));
   COT_CO_TRY(co_await Place(&view));
   const Oid oid = view.oid();
-  // Whoever writes to it as it was is sent back when it commits.
   Relation source = from->stored;
   source.add_inline_views(oid);
+  const TableChange change{from->stored, source, false, true};
+  if (has_table_locks()) COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
   COT_CO_TRY(Save(std::move(source)));
   COT_CO_TRY(Save(std::move(view)));
   Show();

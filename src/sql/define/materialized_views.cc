@@ -113,6 +113,7 @@ Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Binder binder = NewBinder();
   COT_CO_ASSIGN(const Query query, binder.BindView(*view));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
+  COT_CO_TRY(co_await LockQueryTables(&binder.uses()));
   COT_CO_TRY(CheckPopulated(*catalog_, binder.uses()));
   COT_CO_ASSIGN(PlanPtr rows, PlanQuery(query, binder.column_ids(), session_));
   co_return co_await InsertAll(std::move(rows), oid);

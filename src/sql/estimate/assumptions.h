@@ -1,5 +1,7 @@
 #pragma once
 
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "sql/estimate/probe.h"
@@ -26,6 +28,10 @@ struct Assumptions {
   std::vector<OfTable> tables{};
   std::vector<OfEstimate> estimates{};
   std::vector<OfCondition> conditions{};
+  /// The partitions and children that the plan may scan, each after the table that the query names.
+  /// It takes their definitions for granted, so they are locked before it runs.
+  std::set<std::pair<Oid, Oid>> descendants{};
+  bool has_more_descendants = false;  ///< too many to lock for each execution
 
   /// False: a table has been analyzed again, or has about doubled or halved.
   bool HoldForTables(const TransactionStatistics& statistics) const;

@@ -106,6 +106,7 @@ class TreeScanPlanner {
   Path Run() {
     if (order_.empty() != request_.goal.order.empty()) return {};
     PrunedTree tree = PruneTree(root_, conditions_, own_, rewriter_);
+    NoteTablesToLock(tree.leaves);
     std::size_t sorted = order_.size();
     for (const TablePtr& table : ChoosePatterns(tree.leaves)) {
       CheckColumnsOf(*table);
@@ -135,6 +136,24 @@ class TreeScanPlanner {
   /// Whether a member's scan can compute it.
   bool CanMove(const Expr& e) const {
     return !ColumnsOf(e).Contains(root_.table_oid()) && !HasSubqueryOver(e, own_);
+  }
+
+  void NoteTablesToLock(const std::vector<PrunedTree::Leaf>& leaves) {
+    constexpr std::size_t kLockedAheadMax = 32;
+    Assumptions& assumed = rewriter_.estimator.assumptions();
+    if (leaves.size() > kLockedAheadMax) {
+      assumed.has_more_descendants = true;
+      return;
+    }
+    const Oid root = root_.table->oid();
+    for (const PrunedTree::Leaf& leaf : leaves) {
+      if (!assumed.descendants.emplace(root, leaf.table->oid()).second || leaf.table == root_.table)
+        continue;
+      for (const TablePtr& above : PartitionAncestors(root_.tree->catalog(), *leaf.table)) {
+        if (above->oid() == root) break;
+        assumed.descendants.emplace(root, above->oid());
+      }
+    }
   }
 
   /// Fills in the members, and returns the table to plan for each pattern.

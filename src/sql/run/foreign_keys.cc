@@ -14,6 +14,7 @@
 #include "sql/run/constraints/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/locking.h"
+#include "sql/run/reached_tables.h"
 #include "sql/run/table_writer.h"
 #include "sql/run/write/triggers.h"
 #include "sql/state/rights.h"
@@ -406,6 +407,9 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
   const std::vector<Oid> own_types = TypesOf(key.references(), *child->parent);
   std::optional<Row> theirs = AsChildKey(*child, values, x_.call);
   if (!theirs) co_return SqlStatus();
+  if (now)
+    COT_CO_TRY(
+        co_await LockUnchangedTable(&x_, table.oid(), &table, AccessOfAction(table, key, false)));
   if (x_.work.isolation() != txn::Isolation::kSerializable && !locks()) {
     // Unhold has locked a primary key; nothing has locked the entry of another unique index.
     ParentKey entry = KeyOfParent(table_, KeyOntoPartition(key, *child->parent, table_), own_types,
@@ -515,6 +519,15 @@ Task<SqlStatus> TableWriter::CheckParents(bool rechecks) {
   // A trigger may have dropped the referenced table, and the key with it.
   std::erase_if(
       needs_, [&](const auto& need) { return catalog->Find(need.second.key->table()) == nullptr; });
+  for (const catalog::ForeignKey& key : table_.stored.foreign_keys()) {
+    const auto is_checked = [&key](const auto& need) { return need.second.key == &key; };
+    if (HasTableLock(x_, key.table(), TableLockMode::kRowShare) ||
+        std::ranges::none_of(needs_, is_checked)) {
+      continue;
+    }
+    const TablePtr parent = catalog->Find(key.table());
+    COT_CO_TRY(co_await LockUnchangedTable(&x_, key.table(), parent.get(), {.locks = true}));
+  }
   COT_CO_TRY(co_await HoldParents());
   for (const auto& [id, need] : needs_) {
     const TablePtr parent = catalog->Find(need.key->table());

@@ -119,6 +119,28 @@ Task<SqlStatus> AnalyzeAndPublish(SessionState* state, Work* work, AnalysisReque
   co_return SqlStatus();
 }
 
+/// The table as it is under its lock; null: it is gone, or SKIP_LOCKED leaves it out.
+Task<SqlResult<TablePtr>> LockAnalyzedTable(SqlSession* session, const PgQuery__VacuumStmt* s,
+                                            TablePtr table) {
+  SchemaLocks& locks = session->schema_locks();
+  if (!locks.enabled()) co_return table;
+  const bool skips = std::ranges::any_of(COT_NODES(s, options), [](const Node* node) {
+    return std::string_view(node->def_elem->defname) == "skip_locked" &&
+           IsOptionOn(*node->def_elem).value_or(false);
+  });
+  LockList wanted(1, RelationLock(table->oid(), TableLockMode::kShareUpdateExclusive));
+  COT_CO_ASSIGN(const bool taken, co_await locks.Take(std::move(wanted), !skips));
+  COT_CO_TRY(co_await session->CatchUp(/*between_statements=*/true));
+  locks.Use(session->work());
+  TablePtr now = taken ? session->state().catalog->Find(table->oid()) : nullptr;
+  if (now == nullptr && s->n_rels > 0) {
+    const std::string message = fmt::format("skipping analyze of \"{}\": it {}", table->name(),
+                                            taken ? "was dropped" : "is locked");
+    session->state().Notice("WARNING", {.state = taken ? "42P01" : "55P03", .message = message});
+  }
+  co_return now;
+}
+
 }  // namespace
 
 Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr statement) {
@@ -140,7 +162,11 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
                                    "skipping \"{}\": only its owner and its readers can analyze it",
                                    table.name())});
     } else if (analyze && table.is_table() && !table.is_system()) {
-      COT_CO_TRY(co_await AnalyzeAndPublish(&state, work, std::move(request)));
+      const std::size_t held = session->schema_locks().held().size();
+      COT_CO_ASSIGN(request.table, co_await LockAnalyzedTable(session, &s, request.table));
+      if (request.table != nullptr)
+        COT_CO_TRY(co_await AnalyzeAndPublish(&state, work, std::move(request)));
+      if (session->is_alone()) session->schema_locks().Release(held);
     }
   }
   if (state.database.host.flush_siblings) co_await state.database.host.flush_siblings();

@@ -8,6 +8,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/define/definer.h"
+#include "sql/define/definition_locks.h"
 #include "sql/define/materialized_views.h"
 #include "sql/define/routines/truncate_triggers.h"
 #include "sql/define/tables/table_statements.h"
@@ -23,6 +24,7 @@
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
 #include "sql/serve/routine_commands.h"
+#include "sql/serve/schema_change.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/rights.h"
@@ -236,18 +238,15 @@ CommandTask RunDefinition(SqlSession* session, StatementPtr statement) {
       !words.empty() && !session->is_alone())
     co_return Refuse("25001", fmt::format("{} cannot run inside a transaction block", words));
   const ScopedAssign variables(session->state().command_variables, statement->variables);
-  COT_CO_TRY(co_await LockAlteredTable(session, node));
-  const auto manner =
-      Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
-  COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
+  const ScopedAssign yields(session->schema_locks().yields, IsConcurrentDefinition(*node));
+  COT_CO_ASSIGN(Work* const work, co_await EnterSchemaChange(session, node));
   std::vector<Oid> truncated;
   if (node->node_case == COT_NODE(TRUNCATE_STMT)) {
     COT_CO_ASSIGN(truncated,
                   co_await FireBeforeTruncate(&session->state(), work, node->truncate_stmt));
   }
-  Definer definer(session->state(), *work, statement->text);
-  const CatalogPtr before = session->state().catalog;
-  COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
+  CatalogPtr before;
+  COT_CO_ASSIGN(std::string tag, co_await RunSchemaStatement(session, statement.get(), &before));
   COT_CO_TRY(CheckTablesInUse(session->state(), *before, *node));
   COT_CO_TRY(CheckPendingEvents(session->state(), *before));
   if (!truncated.empty())
@@ -332,7 +331,9 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   if (kind != COT_NODE(DECLARE_CURSOR_STMT)) return PrepareCreateTableAs(session, statement);
   Binder binder(session.state(), statement->text, statement->parameters);
   binder.SetVariables(statement->variables);
-  COT_TRY(binder.BindStatement(node->declare_cursor_stmt->query));
+  const SqlResult<Query> bound = binder.BindStatement(node->declare_cursor_stmt->query);
+  statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
+  COT_TRY(bound);
   COT_ASSIGN(statement->parameters, binder.Parameters());
   return {};
 }

@@ -23,8 +23,6 @@ using runtime::Task;
 
 namespace {
 
-constexpr Duration kVersionLockTimeout = 30s;
-
 /// Without its privileges, which each statement checks against the newest catalog.
 catalog::Relation WithoutPrivileges(catalog::Relation relation) {
   relation.clear_security();
@@ -93,6 +91,11 @@ SqlStatus SqlSession::CheckWrittenTables(const Work& work, const Catalog& now) {
 }
 
 Task<SqlStatus> SqlSession::CheckTables(Work* work, bool may_lease) {
+  if (schema_locks_.enabled() && (work->has_written() || work->trusts()) &&
+      (work->relies_on_table_locks || state_.catalog_changed ||
+       work->isolation() != txn::Isolation::kSerializable)) {
+    co_return co_await schema_locks_.PrepareCommit(work, may_lease);
+  }
   // Work::Commit checks the version that a schema change began with.
   if ((!work->has_written() && !work->trusts()) || state_.catalog_changed) co_return SqlStatus();
   if (work->isolation() == txn::Isolation::kSerializable)
@@ -100,15 +103,10 @@ Task<SqlStatus> SqlSession::CheckTables(Work* work, bool may_lease) {
   if (const CatalogPtr leased = may_lease ? work->CommitUnderLease() : nullptr)
     co_return CheckWrittenTables(*work, *leased);
   // Schema changes and transactions that only write rows wait in the same lock queue.
-  const Instant until = state_.database.world().Now() + kVersionLockTimeout;
-  COT_CO_ASSIGN(const Work::Held held, co_await work->Lock({VersionKey()}, txn::LockMode::kShared,
-                                                           txn::IfLocked::kWait, until));
-  catalog::Version version;
-  if (!version.ParseFromString(held.begin()->second.value_or(""))) {
-    co_return Refuse("XX001", "the catalog cannot be read");
-  }
+  COT_CO_ASSIGN(const std::uint64_t version,
+                co_await work->LockCatalogVersion(txn::LockMode::kShared));
   const auto is_known = [&version](const auto& table) {
-    return table.second->version() == version.number();
+    return table.second->version() == version;
   };
   if (std::ranges::all_of(work->written(), is_known)) co_return SqlStatus();
   COT_CO_TRY(work->BeginStatement());
@@ -175,6 +173,8 @@ void SqlSession::Close(bool committed) {
     state_.statistics.RollBack();
   }
   state_.catalog_changed = state_.temporary_changed = untouched_ = planned_ = false;
+  schema_locks_.EndTransaction();
+  if (defined) schema_locks_.Adopt(nullptr, state_.database.catalog());
 }
 
 // Triggers are nested statements, so the transaction is still the session's meanwhile.
@@ -208,6 +208,7 @@ Task<SqlStatus> SqlSession::Commit() {
     co_await state_.database.host.await_siblings();
   std::vector<RoleChange> roles = std::exchange(state_.roles.changes, {});
   Close(done.has_value());
+  if (schema_locks_.is_releasing()) co_await schema_locks_.AwaitRelease();
   if (!state_.advisory.empty() || ends_id_) co_await LetGoOfLocks();
   if (done && !roles.empty()) {
     done = co_await MakeRoleChanges(&state_, std::move(roles));

@@ -177,6 +177,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   } else {
     COT_ASSIGN(const TablePtr table,
                s.is_from ? binder.FindWritten(*s.relation) : binder.FindTable(*s.relation));
+    statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
     COT_ASSIGN(std::vector<int> columns, binder.ColumnsOf(COT_NODES(&s, attlist), *table));
     if (s.n_attlist == 0) {
       std::erase_if(columns, [&](int column) { return table->stored.columns(column).generated(); });
@@ -199,6 +200,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     }
   }
   statement->uses = binder.uses();
+  statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
   COT_TRY(ReadOptions(COT_NODES(&s, options), order.get()));
   statement->tag = "COPY";
   statement->writes = s.is_from || binder.writes() || binder.calls_redis();

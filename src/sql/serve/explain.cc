@@ -135,6 +135,8 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   SessionState& state = session->state();
   COT_CO_TRY(CheckPopulated(*state.catalog, query->uses));
   Work* const work = query->work;
+  COT_CO_TRY(co_await session->schema_locks().UseUnchanged(
+      work, LocksOfStatement(*state.catalog, query->uses).named));
   runtime::World& world = state.database.world();
   Execution x({.world = world, .work = *work, .session = state}, query->parameters,
               state.MakeContext());
@@ -180,10 +182,13 @@ SqlStatus PrepareExplain(SqlSession& session, Statement* statement) {
     COT_ASSIGN(const StatementPtr inner, FindPrepared(session, s.query->execute_stmt->name));
     writes = inner->writes;
     may_write = inner->may_write;
+    statement->table_locks = inner->table_locks;
   } else {
     Binder binder(session.state(), statement->text, statement->parameters);
     binder.SetVariables(statement->variables);
-    COT_TRY(binder.BindStatement(s.query));
+    const SqlResult<Query> bound = binder.BindStatement(s.query);
+    statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
+    COT_TRY(bound);
     COT_ASSIGN(statement->parameters, binder.Parameters());
     writes = binder.writes() || binder.calls_redis();
     may_write = binder.may_write();

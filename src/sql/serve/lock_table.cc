@@ -2,15 +2,21 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
+#include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "sql/bind/binder.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
+#include "sql/serve/schema_change.h"
 #include "sql/state/catalog_reader.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/object_rights.h"
+#include "sql/state/prepared.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -52,7 +58,8 @@ SqlResult<std::vector<TablePtr>> TablesToLock(SessionState& session, const State
     for (const auto& [oid, use] : binder.uses()) {
       const TablePtr table = session.catalog->Find(oid);
       if (oid != named->oid()) COT_TRY(CheckMayLockBelowView(session, *table, use, sufficient));
-      if (!table->is_table() || table->is_temporary()) continue;
+      if (table->is_temporary() || (!table->is_table() && !session.schema_locks->enabled()))
+        continue;
       if (table == named && !node->range_var->inh) {
         out.push_back(table);
       } else {
@@ -107,6 +114,65 @@ Task<SqlStatus> MarkLockable(SessionState* session, TablePtr table) {
   co_return std::unexpected(std::move(error));
 }
 
+/// A prepared transaction has no session that could hold its ROW EXCLUSIVE locks.
+Task<SqlStatus> AwaitPreparedWriters(SessionState* session, const std::vector<TablePtr>* tables,
+                                     TableLockMode mode, bool waits) {
+  runtime::World& world = session->database.world();
+  for (std::optional<LockWait> wait;;) {
+    Work reader(session->database, txn::Isolation::kReadCommitted);
+    COT_CO_ASSIGN(const auto prepared, co_await ListPrepared(&reader, nullptr));
+    const auto written = std::ranges::find_if(
+        *tables, [&](const TablePtr& table) { return !CheckNotPrepared(*table, prepared); });
+    if (written == tables->end()) co_return SqlStatus();
+    if (!waits) {
+      co_return Refuse("55P03",
+                       fmt::format("could not obtain lock on relation \"{}\"", (*written)->name()));
+    }
+    if (!wait) {
+      wait.emplace(*session, Wait{.event = WaitEvent::kTableLock,
+                                  .since = world.Now(),
+                                  .mode = mode,
+                                  .table = (*written)->oid()});
+    }
+    COT_CO_TRY(wait->Check());
+    co_await runtime::SleepUntil(world.executor(), wait->NextCheck());
+  }
+}
+
+Task<SqlStatus> LockOnReactors(SqlSession* session, const Statement* statement) {
+  const PgQuery__LockStmt& s = *statement->node()->lock_stmt;
+  const auto mode = static_cast<TableLockMode>(s.mode);
+  SessionState& state = session->state();
+  SchemaLocks& locks = session->schema_locks();
+  // The transaction's snapshot must not be taken before the lock is granted.
+  const bool is_first = session->is_untouched() && state.depth == 0;
+  if (is_first) {
+    COT_CO_TRY(co_await state.database.LatestCatalog(&state));
+    COT_CO_TRY(co_await session->CatchUp(/*between_statements=*/true));
+  } else {
+    COT_CO_TRY(co_await session->Enter());
+  }
+  std::vector<TablePtr> tables;
+  const auto list = [&]() -> SqlResult<LockList> {
+    COT_ASSIGN(tables, TablesToLock(state, *statement));
+    LockList wanted;
+    for (const TablePtr& table : tables) wanted.push_back(RelationLock(table->oid(), mode));
+    return wanted;
+  };
+  COT_CO_TRY(co_await LockByName(session, list, s.nowait == 0));
+  std::set<Oid> fenced;
+  for (const TablePtr& table : tables) {
+    fenced.insert(table->oid());
+    const bool is_covered = table->is_partition() && fenced.contains(table->stored.parents(0));
+    if (mode >= TableLockMode::kShareRowExclusive && !is_covered)
+      COT_CO_TRY(co_await session->table_locks().Fence(table->oid(), locks.held().size()));
+  }
+  if (mode >= TableLockMode::kShare)
+    COT_CO_TRY(co_await AwaitPreparedWriters(&state, &tables, mode, s.nowait == 0));
+  locks.Use(is_first ? nullptr : session->work());
+  co_return SqlStatus();
+}
+
 }  // namespace
 
 Task<SqlStatus> LockAlteredTable(SqlSession* session, const Node* statement) {
@@ -130,6 +196,8 @@ Task<SqlStatus> LockTable(SqlSession* session, StatementPtr statement) {
   const PgQuery__LockStmt& s = *statement->node()->lock_stmt;
   if (session->is_alone())
     co_return Refuse("25P01", "LOCK TABLE can only be used in transaction blocks");
+  if (session->schema_locks().enabled())
+    co_return co_await LockOnReactors(session, statement.get());
   SessionState& state = session->state();
   SqlResult<std::vector<TablePtr>> tables;
   if (session->is_untouched()) {

@@ -89,13 +89,14 @@ class SessionNestedStatements final : public NestedStatements {
       COT_CO_ASSIGN(statement->parsed, co_await state_.database.offloader->Run(std::move(parse)));
     }
     if (statement->node() != nullptr) COT_CO_TRY(CheckMayBeNested(*statement->node()));
-    COT_CO_TRY(co_await session_.PlanInTurns(statement.get(), std::move(source.parameters)));
+    COT_CO_TRY(co_await session_.PlanAndLock(statement.get(), std::move(source.parameters)));
     co_return statement;
   }
 
   bool IsCurrent(const Prepared& prepared) const override {
     const auto& statement = static_cast<const Statement&>(prepared);
-    return (statement.has_plan() || statement.call != nullptr) && session_.IsCurrent(statement);
+    return (statement.has_plan() || statement.call != nullptr) && session_.IsCurrent(statement) &&
+           session_.TryTableLocks(statement);
   }
 
   std::unique_ptr<Portal> Open(PreparedPtr statement, Row parameters,

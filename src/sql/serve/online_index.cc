@@ -15,6 +15,8 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
+#include "sql/scoped_assign.h"
+#include "sql/serve/schema_change.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -60,7 +62,7 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
   work.ChargeTo(state.memory);
   state.activity.works.PushBack(work);
   COT_CO_ASSIGN(const CatalogPtr catalog, co_await state.database.CatalogOf(&work));
-  state.catalog = state.WithTemporary(catalog);
+  session->schema_locks().Adopt(nullptr, catalog);
   const Catalog::Index found = catalog->FindIndex(build->index);
   if (found.index == nullptr) co_return Refuse("42704", "the index was dropped meanwhile");
   const Table& table = *found.table;
@@ -134,25 +136,50 @@ Task<SqlStatus> Fill(SqlSession* session, Build* build) {
   co_return SqlStatus();
 }
 
+/// Keeps the table locks that the session has until the build ends, over all its transactions.
+class BuildLocks {
+ public:
+  explicit BuildLocks(SchemaLocks& locks)
+      : pinned_(locks.pinned, locks.held().size()), yields_(locks.yields, true) {}
+
+ private:
+  const ScopedAssign<std::size_t> pinned_;
+  const ScopedAssign<bool> yields_;
+};
+
+Task<SqlStatus> CommitBuildStep(SqlSession* session, SchemaChange change) {
+  COT_CO_TRY(co_await EnterSchemaChange(session, nullptr));
+  COT_CO_TRY(co_await RunSchemaChange(session, std::move(change)));
+  co_return co_await session->Commit();
+}
+
+Task<SqlStatus> BeginIndexBuild(Definer* definer, const Node* statement, Build* build) {
+  if (build->original != 0) {
+    COT_CO_ASSIGN(build->index, co_await BeginIndexCopy(definer, build->original));
+    co_return SqlStatus();
+  }
+  definer->BuildOnline();
+  COT_CO_TRY(co_await definer->Run(statement));
+  build->index = definer->building();
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> EndIndexBuild(Definer* definer, const Build* build, bool good) {
+  definer->guard().AllowAll();
+  if (good && build->original != 0)
+    co_return AdoptIndexCopy(*definer, build->original, build->index);
+  co_return co_await definer->EndBuilding(build->index, good);
+}
+
 /// Ends what was begun: the index is there for readers, too, or not at all. Whatever stands in the
 /// way passes, so it is tried until that is so.
 Task<SqlStatus> End(SqlSession* session, const Build* build, bool good) {
   SessionState& state = session->state();
   const Instant until = state.database.world().Now() + kPatience;
   for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
-    SqlStatus done;
-    auto work = co_await session->Enter(SqlSession::Manner::kDefines);
-    if (!work) done = std::unexpected(work.error());
-    if (done) {
-      Definer definer(state, **work, "");
-      definer.guard().AllowAll();
-      if (good && build->original != 0) {
-        done = AdoptIndexCopy(definer, build->original, build->index);
-      } else {
-        done = co_await definer.EndBuilding(build->index, good);
-      }
-    }
-    if (done) done = co_await session->Commit();
+    SchemaChange change{
+        .run = [build, good](Definer* definer) { return EndIndexBuild(definer, build, good); }};
+    const SqlStatus done = co_await CommitBuildStep(session, std::move(change));
     if (done || done.error().state != "40001" || state.database.world().Now() > until)
       co_return done;
     session->Abandon();
@@ -160,10 +187,29 @@ Task<SqlStatus> End(SqlSession* session, const Build* build, bool good) {
   }
 }
 
-Task<SqlStatus> Complete(SqlSession* session, Build* build) {
-  SqlStatus done = co_await Fill(session, build);
-  build->job.reset();
-  const SqlStatus ended = co_await End(session, build, done.has_value());
+/// Even a cancelled statement waits a while for the writers of its index. After that the index
+/// stays, as an invalid one.
+Task<SqlStatus> DropFailedIndex(SqlSession* session, const Build* build) {
+  constexpr Duration kCleanUpFor = 5s;
+  SessionState& state = session->state();
+  const ScopedAssign cancelled(state.cancelled, false);
+  const ScopedAssign requested(state.cancel_requested, false);
+  const ScopedAssign deadline(state.deadline, state.database.world().Now() + kCleanUpFor);
+  co_return co_await End(session, build, /*good=*/false);
+}
+
+/// `original`: see Build.
+Task<SqlStatus> BuildIndexOnline(SqlSession* session, const Statement* statement, Oid original) {
+  Build build{.index = 0, .original = original};
+  SchemaChange change{.text = statement->text, .run = [statement, &build](Definer* definer) {
+                        return BeginIndexBuild(definer, statement->node(), &build);
+                      }};
+  COT_CO_TRY(co_await CommitBuildStep(session, std::move(change)));
+  if (build.index == 0) co_return SqlStatus();  // IF NOT EXISTS, or it was built at once
+  SqlStatus done = co_await Fill(session, &build);
+  build.job.reset();
+  auto ending = done ? End(session, &build, /*good=*/true) : DropFailedIndex(session, &build);
+  const SqlStatus ended = co_await std::move(ending);
   if (done) done = ended;
   // It is not to be run again as if nothing of it had happened.
   if (!done && done.error().state == "40001") done.error().state = "55000";
@@ -176,32 +222,22 @@ Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session, StatementP
   if (!session->is_alone()) {
     co_return Refuse("25001", "CREATE INDEX CONCURRENTLY cannot run inside a transaction block");
   }
-  COT_CO_ASSIGN(Work* const work, co_await session->Enter(SqlSession::Manner::kDefines));
-  Definer definer(session->state(), *work, statement->text);
-  definer.BuildOnline();
-  COT_CO_ASSIGN(std::string tag, co_await definer.Run(statement->node()));
-  COT_CO_TRY(co_await session->Commit());
-  Build build{.index = definer.building()};
-  if (build.index == 0) co_return CommandAnswer{.tag = std::move(tag)};  // IF NOT EXISTS
-  COT_CO_TRY(co_await Complete(session, &build));
-  co_return CommandAnswer{.tag = std::move(tag)};
+  COT_CO_TRY(co_await EnterSchemaChange(session, statement->node()));
+  const BuildLocks locks(session->schema_locks());
+  COT_CO_TRY(co_await BuildIndexOnline(session, statement.get(), /*original=*/0));
+  co_return CommandAnswer{.tag = "CREATE INDEX"};
 }
 
 Task<SqlResult<CommandAnswer>> ReindexOnline(SqlSession* session, StatementPtr statement) {
   if (!session->is_alone())
     co_return Refuse("25001", "REINDEX CONCURRENTLY cannot run inside a transaction block");
-  COT_CO_ASSIGN(Work* const first, co_await session->Enter(SqlSession::Manner::kDefines));
+  COT_CO_ASSIGN(Work* const first, co_await EnterSchemaChange(session, statement->node()));
+  const BuildLocks locks(session->schema_locks());
   Definer checker(session->state(), *first, statement->text);
   COT_CO_ASSIGN(const std::vector<Oid> indexes, IndexesToRebuild(checker, *statement->node()));
   COT_CO_TRY(co_await session->Commit());
-  for (const Oid index : indexes) {
-    COT_CO_ASSIGN(Work* const work, co_await session->Enter(SqlSession::Manner::kDefines));
-    Definer definer(session->state(), *work, statement->text);
-    COT_CO_ASSIGN(const Oid copy, co_await BeginIndexCopy(&definer, index));
-    COT_CO_TRY(co_await session->Commit());
-    Build build{.index = copy, .original = index};
-    if (copy != 0) COT_CO_TRY(co_await Complete(session, &build));
-  }
+  for (const Oid index : indexes)
+    COT_CO_TRY(co_await BuildIndexOnline(session, statement.get(), index));
   co_return CommandAnswer{.tag = "REINDEX"};
 }
 

@@ -210,6 +210,10 @@ Task<SqlStatus> StatementPortal::Start() {
     variant_ = statement_->plans->Find(state, values_);
     if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   }
+  if (!session_.TryTableLocks(*statement_, variant_.get())) {
+    COT_CO_TRY(co_await session_.AwaitTableLocks(statement_.get(), variant_.get()));
+    if (!session_.IsCurrent(*statement_)) variant_ = nullptr;
+  }
   if (at_once && BeginPointRead()) {
     co_await RunPointRead();
     if (ended_) co_return SqlStatus();
@@ -219,16 +223,8 @@ Task<SqlStatus> StatementPortal::Start() {
       co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce : SqlSession::Manner::kAsTold,
                               statement_->calls_routines ? nullptr : variant_.get()));
   generation_ = session_.generation();
-  if (!session_.IsCurrent(*statement_)) {
-    variant_ = nullptr;
-    COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
-  }
-  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
-  COT_CO_TRY(CheckAllowed());
-  if (statement_->plans != nullptr && variant_ == nullptr) {
-    variant_ = statement_->plans->Find(state, values_);
-    if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
-  }
+  COT_CO_TRY(co_await ChooseLockedVariant());
+  session_.schema_locks().BeginUse(work);
   rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
   // Enter may have found a newer catalog.
@@ -285,6 +281,12 @@ Task<SqlStatus> StatementPortal::StartNested(bool as_cursor) {
   }
   variant_ = statement_->plans->Find(state, values_);
   if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
+  if (!session_.TryTableLocks(*statement_, variant_.get())) {
+    COT_CO_ASSIGN(const bool changed,
+                  co_await session_.AwaitTableLocks(statement_.get(), variant_.get()));
+    if (changed) co_return TableHasChanged();
+  }
+  session_.schema_locks().Use(&work);
   generation_ = session_.generation();
   OpenPlan(work, state.depth > 0 ? state.NestedContext() : state.MakeContext());
   co_return co_await FixSnapshot(as_cursor);
@@ -301,11 +303,13 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
   COT_CO_TRY(CheckReadOnly());
   COT_CO_TRY(CheckMayWrite(session_.state(), *statement_));
   const bool atomic = nested_ ? nested_->atomic : !session_.is_alone();
-  // Who cannot build an index because others write does so while they write.
+  if (!session_.TryTableLocks(*statement_))
+    COT_CO_TRY(co_await session_.AwaitTableLocks(statement_.get()));
+  // Without table locks, an index that writers have kept from being built is built online.
+  const bool online = contended_ && !session_.schema_locks().enabled();
   const auto kind = statement_->node()->node_case;
-  auto answered = contended_ && kind == COT_NODE(INDEX_STMT)
-                      ? CreateIndexOnline(&session_, statement_)
-                  : contended_ && kind == COT_NODE(REINDEX_STMT)
+  auto answered = online && kind == COT_NODE(INDEX_STMT) ? CreateIndexOnline(&session_, statement_)
+                  : online && kind == COT_NODE(REINDEX_STMT)
                       ? ReindexOnline(&session_, statement_)
                       : RunCommand(&session_, statement_, values_, atomic);
   COT_CO_ASSIGN(CommandAnswer answer, co_await std::move(answered));
@@ -385,7 +389,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
       done = std::unexpected(std::move(error));
     }
     if (done || !MayRetry(session_.state(), done.error()) || session_.has_committed() ||
-        world.Now() > until)
+        (world.Now() > until && (contended_ || !statement_->has_plan())))
       co_return done;
     // With a new snapshot the statement could miss the row without an error.
     if (IsPartitionMove(done.error())) co_return done;

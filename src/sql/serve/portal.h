@@ -61,6 +61,8 @@ class StatementPortal final : public Portal {
   void EndObserving();
   /// Plans the statement for its parameters.
   runtime::Task<SqlStatus> MakeVariant();
+  /// Binds, checks and plans the statement until it has the table locks of its plan.
+  runtime::Task<SqlStatus> ChooseLockedVariant();
   /// Of statement_timeout, unless it runs.
   void StartClock();
   /// Finds its transaction and opens its plan. A point read may have ended when it returns.

@@ -20,6 +20,7 @@ Task<SqlStatus> SqlSession::PushSavepoint(std::string name) {
     saved_settings_ = std::make_shared<const Settings>(state_.settings);
   savepoints_.push_back({.name = std::move(name),
                          .mark = mark,
+                         .locks = schema_locks_.Mark(),
                          .catalog = state_.catalog,
                          .catalog_changed = state_.catalog_changed,
                          .temporary = state_.temporary,
@@ -67,6 +68,8 @@ Task<SqlStatus> SqlSession::RollBackToSavepoint(std::size_t at) {
   state_.roles.changes.resize(to.role_changes);
   state_.deferred = to.deferred;
   if (to.settings->revision() != state_.settings.revision()) state_.settings.GoBackTo(*to.settings);
+  schema_locks_.RollBackTo(to.locks);
+  table_locks_.ReleaseFences(schema_locks_.held().size());
   state_.catalog = to.catalog;
   state_.catalog_changed = to.catalog_changed;
   if (!state_.advisory.empty())

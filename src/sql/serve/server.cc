@@ -68,6 +68,9 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
   peers->OnCall(node::Method::kCatalogLease, [this](NodeId, std::string name, Instant deadline) {
     return GiveUpAllLeases(std::move(name), deadline);
   });
+  peers->OnCall(node::Method::kTableLocks, [this](NodeId, std::string body, Instant) {
+    return AnswerLockUpdate(std::move(body));
+  });
   const auto others = [this] {
     std::vector<NodeId> out;
     const placement::ClusterMapPtr map = directory_.map();
@@ -261,6 +264,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     return LatestCatalogOf(std::move(other));
   };
   ShareLeases(database.get(), name);
+  ShareTableLocks(database.get(), name, identity);
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity, seen = std::uint64_t{0}]() mutable {
     const placement::ClusterMapPtr map = directory_.map();

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,11 @@
 #include "sql/state/activity/monitor.h"
 #include "sql/state/database.h"
 #include "sql/state/offloader.h"
+
+namespace coterie::table_locks {
+class Response;
+class Update;
+}  // namespace coterie::table_locks
 
 namespace coterie::sql {
 
@@ -92,6 +98,15 @@ class Server {
                                                      Instant deadline);
   runtime::Task<Result<std::string>> GiveUpAllLeases(std::string name, Instant deadline);
   runtime::Task<Result<clock::HybridTime>> GiveUpLease(std::string name);
+  // lock_calls.cc. All but the first two and the last run on the reactor that has the peers.
+  void ShareTableLocks(Database* database, const std::string& name, ShardId identity);
+  runtime::Task<table_locks::Response> BroadcastLocks(table_locks::Update update);
+  runtime::Task<Result<table_locks::Response>> UpdateLocksOfNodes(table_locks::Update update);
+  runtime::Task<Result<table_locks::Response>> UpdateLocksOf(NodeId node, std::string body);
+  runtime::Task<void> ProbeSilentNode(NodeId node);
+  runtime::Task<Result<std::string>> AnswerLockUpdate(std::string body);
+  runtime::Task<Result<table_locks::Response>> UpdateLocksOfReactors(table_locks::Update update);
+  table_locks::Response ApplyLockUpdate(const table_locks::Update& update);
   // activity_calls.cc
   void ServeActivity();
   /// For a session that is no connection of the PostgreSQL protocol.
@@ -123,10 +138,12 @@ class Server {
   const std::shared_ptr<Monitor> monitor_ = std::make_shared<Monitor>(world_);
   std::int32_t last_process_ = 0;  // of NextProcess, on this reactor
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
+  std::set<NodeId> silent_nodes_;  // that get no updates of table locks
   // Last: they use the databases.
   std::optional<Notifier> notifier_;
   runtime::Scope watching_;
   runtime::Scope announcing_;
+  runtime::Scope probing_;
 };
 
 }  // namespace coterie::sql

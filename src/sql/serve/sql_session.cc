@@ -115,6 +115,11 @@ bool HaveSameColumns(const Prepared& a, const Prepared& b) {
   });
 }
 
+/// The version would be among its reads, so that any schema change would make it fail.
+bool MayAssumeCatalog(const Work& work) {
+  return !work.relies_on_table_locks || work.isolation() != txn::Isolation::kSerializable;
+}
+
 bool NeedsCatalog(const Node* statement) {
   switch (statement->node_case) {
     case COT_NODE(SELECT_STMT):
@@ -175,9 +180,9 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   if (node != nullptr) COT_CO_TRY(CheckFailed(node));
   // What it means is looked up in the transaction that it runs in: nobody changes that in between.
   if (node != nullptr && NeedsCatalog(node)) COT_CO_TRY(co_await EnterToPlan());
-  if (found != nullptr && IsCurrent(*found)) co_return found;
+  if (found != nullptr && IsCurrent(*found) && TryTableLocks(*found)) co_return found;
   statement->text = std::move(text);
-  COT_CO_TRY(co_await PlanInTurns(statement.get(), std::move(parameters)));
+  COT_CO_TRY(co_await PlanAndLock(statement.get(), std::move(parameters)));
   KeepPlan(std::move(key), statement);
   co_return statement;
 }
@@ -253,6 +258,10 @@ void SqlSession::NoteBegin() {
 std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::HybridTime as_of) {
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
   work->ChargeTo(state_.memory);
+  // A lone statement is serializable only to save locks, and is retried after any schema change.
+  work->relies_on_table_locks =
+      schema_locks_.enabled() &&
+      (isolation != txn::Isolation::kSerializable || IsolationFor(Manner::kAsTold) == isolation);
   work->watcher().session = &state_;
   state_.activity.works.PushBack(*work);
   return work;
@@ -299,7 +308,9 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
 Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   std::unique_ptr<Work> work = NewWork(isolation, as_of);
+  schema_locks_.NoteNewWork();
   if (!SeeLeasedCatalog(work.get())) {
+    if (!MayAssumeCatalog(*work)) plan = nullptr;
     if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
       work->Assume(state_.catalog);
     } else {
@@ -309,7 +320,9 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* p
   for (Savepoint& one : savepoints_) {
     COT_CO_ASSIGN(one.mark, co_await work->Mark());
     one.catalog = state_.catalog;
+    one.locks.base = schema_locks_.base();
   }
+  has_old_snapshot_ = false;
   if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
   if (work_ != nullptr && work_->isolation() == txn::Isolation::kReadCommitted)
     replaced_work_ = std::move(work_);
@@ -324,7 +337,11 @@ Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
   if (work_->isolation() != txn::Isolation::kReadCommitted && work_->has_catalog())
     co_return SqlStatus();
   COT_CO_TRY(work_->BeginStatement());
-  if (state_.catalog_changed || SeeLeasedCatalog(work_.get())) co_return SqlStatus();
+  schema_locks_.NoteNewReadTime();
+  if (state_.catalog_changed) co_return co_await FollowCatalog();
+  if (SeeLeasedCatalog(work_.get())) co_return SqlStatus();
+  if (!MayAssumeCatalog(*work_) || (schema_locks_.enabled() && schema_locks_.is_behind()))
+    plan = nullptr;
   if (plan != nullptr && plan->changes_one_table && work_->has_catalog()) {
     work_->Trust();
     co_return SqlStatus();
@@ -336,23 +353,32 @@ Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
   co_return co_await SeeCatalog(work_.get());
 }
 
+Task<SqlStatus> SqlSession::FollowCatalog() {
+  if (schema_locks_.enabled() && schema_locks_.is_behind() && !schema_locks_.defining &&
+      work_->isolation() == txn::Isolation::kReadCommitted) {
+    COT_CO_TRY(co_await schema_locks_.CatchUp(work_.get(), /*between_statements=*/true));
+  }
+  co_return SqlStatus();
+}
+
 bool SqlSession::SeeLeasedCatalog(Work* work) {
   CatalogPtr shared = work->TakeLeasedCatalog();
   if (shared == nullptr) return false;
-  state_.catalog = state_.WithTemporary(std::move(shared));
+  schema_locks_.Adopt(work, std::move(shared));
   return true;
 }
 
 Task<SqlStatus> SqlSession::SeeCatalog(Work* work) {
   COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.CatalogOf(work));
-  state_.catalog = state_.WithTemporary(std::move(shared));
+  schema_locks_.Adopt(work, std::move(shared));
   co_return SqlStatus();
 }
 
 Task<SqlStatus> SqlSession::ReadCatalog() {
+  schema_locks_.RetractUse();
   if (work_ == nullptr) {
     COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.LatestCatalog(&state_));
-    state_.catalog = state_.WithTemporary(std::move(shared));
+    schema_locks_.Adopt(nullptr, std::move(shared));
     co_return SqlStatus();
   }
   COT_CO_TRY(co_await SeeCatalog(work_.get()));
@@ -362,7 +388,7 @@ Task<SqlStatus> SqlSession::ReadCatalog() {
 
 Task<SqlStatus> SqlSession::EnterToPlan() {
   COT_CO_TRY(CheckFailed(nullptr));
-  if (work_ == nullptr) {
+  if (work_ == nullptr || (untouched_ && has_old_snapshot_)) {
     // Without BEGIN it most often stands alone.
     COT_CO_TRY(co_await Begin(transaction_ == Transaction::kIdle
                                   ? txn::Isolation::kSerializable
@@ -372,7 +398,14 @@ Task<SqlStatus> SqlSession::EnterToPlan() {
     COT_CO_TRY(co_await BeginStatement());
   }
   planned_ = true;
-  co_return SqlStatus();
+  co_return schema_locks_.Check();
+}
+
+txn::Isolation SqlSession::IsolationFor(Manner manner) {
+  const bool locks_tables = manner == Manner::kDefines && schema_locks_.enabled();
+  if (locks_tables && is_alone()) return txn::Isolation::kReadCommitted;
+  if (!locks_tables && manner != Manner::kAsTold) return txn::Isolation::kSerializable;
+  return IsolationOf(state_.settings.Get("transaction_isolation"));
 }
 
 Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan) {
@@ -380,21 +413,21 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan)
   if (manner == Manner::kDefines && turn_ == nullptr && !COT_SQL_MUTANT(kNoTurns))
     COT_CO_TRY(co_await AwaitTurn());
   if (state_.depth > 0) co_return co_await EnterWithin(false, manner == Manner::kDefines);
-  const txn::Isolation wanted = manner == Manner::kAsTold
-                                    ? IsolationOf(state_.settings.Get("transaction_isolation"))
-                                    : txn::Isolation::kSerializable;
+  const txn::Isolation wanted = IsolationFor(manner);
   const bool planned = std::exchange(planned_, false);
   const bool untouched = std::exchange(untouched_, false);
   const bool loose = work_ != nullptr && manner == Manner::kDefines &&
                      work_->isolation() == txn::Isolation::kReadCommitted &&
                      !work_->has_written() && !work_->has_locked();
-  if (work_ == nullptr || (work_->isolation() != wanted && (untouched || loose))) {
+  if (work_ == nullptr || (untouched && has_old_snapshot_) ||
+      (work_->isolation() != wanted && (untouched || loose))) {
     COT_CO_TRY(co_await Begin(wanted, plan));
   } else if (!planned) {
     COT_CO_TRY(co_await BeginStatement(plan));
   }
-  // From now on it goes by a catalog of its own, and its commit cannot compare the tables.
-  if (manner == Manner::kDefines && !state_.catalog_changed)
+  COT_CO_TRY(schema_locks_.Check());
+  // The commit compares only the first and the last definitions, and none after a schema change.
+  if (!schema_locks_.enabled() && !state_.catalog_changed)
     COT_CO_TRY(CheckWrittenTables(*work_, *state_.catalog));
   work_->StandAlone(manner == Manner::kAtOnce);
   work_->PassPrepared(true);
@@ -425,12 +458,15 @@ Task<SqlResult<Work*>> SqlSession::EnterWithin(bool read_only, bool defines) {
   if (work.is_unsettled()) COT_CO_TRY(co_await work.Settle());
   const bool renews = work.isolation() == txn::Isolation::kReadCommitted;
   if (renews) COT_CO_TRY(work.BeginStatement());
-  if (state_.catalog_changed) co_return &work;
+  if (renews) schema_locks_.NoteNewReadTime();
+  if (schema_locks_.is_behind()) COT_CO_TRY(co_await FollowCatalog());
+  if (state_.catalog_changed || schema_locks_.defining) co_return &work;
   // A statement that writes rows may still be running, and needs the tables that it was bound to.
   const bool refreshes =
       renews ? defines || work.written().empty() : !work.has_catalog() && (first || defines);
   if (refreshes && !SeeLeasedCatalog(&work)) COT_CO_TRY(co_await SeeCatalog(&work));
-  if (defines) COT_CO_TRY(CheckWrittenTables(work, *state_.catalog));
+  COT_CO_TRY(schema_locks_.Check());
+  if (defines && !schema_locks_.enabled()) COT_CO_TRY(CheckWrittenTables(work, *state_.catalog));
   co_return &work;
 }
 
@@ -461,6 +497,7 @@ Task<SqlStatus> SqlSession::EndImplicit() {
   } else if (transaction_ == Transaction::kFailed) {
     co_await ReleaseAfterError();
   }
+  if (schema_locks_.is_releasing()) co_await schema_locks_.AwaitRelease();
   // A request that came during the commit must not hit the next statement.
   state_.cancelled = state_.cancel_requested = false;
   state_.activity.EndQuery(transaction_);
@@ -480,6 +517,7 @@ void SqlSession::Fail() {
   turn_.reset();
   state_.activity.holds_catalog_turn = false;
   table_locks_.Release();
+  schema_locks_.Release(0);
 }
 
 SqlStatus SqlSession::Set(std::string_view name, std::string value) {

@@ -13,6 +13,7 @@
 
 #include "sql/serve/plan_cache.h"
 #include "sql/serve/table_locks.h"
+#include "sql/state/locks/schema_locks.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -73,6 +74,9 @@ class SqlSession final : public Session {
   SqlStatus Plan(Statement* statement, std::vector<Oid> parameters);
   /// Plan, which yields if the statement is large.
   runtime::Task<SqlStatus> PlanInTurns(Statement* statement, std::vector<Oid> parameters);
+  /// The same with its table locks. It binds again if their previous holder has changed the
+  /// catalog.
+  runtime::Task<SqlStatus> PlanAndLock(Statement* statement, std::vector<Oid> parameters);
   PlanCache& plans() { return plans_; }
   /// The statement as it is planned now. Error: 0A000, its rows would be of other types.
   runtime::Task<SqlResult<StatementPtr>> Renew(StatementPtr statement);
@@ -80,7 +84,7 @@ class SqlSession final : public Session {
   enum class Manner : std::uint8_t {
     kAsTold,   ///< at the transaction's level
     kAtOnce,   ///< it is all there is: serializable, which needs no locks and does for all levels
-    kDefines,  ///< it changes the catalog: in its turn; serializable, if that can still be chosen
+    kDefines,  ///< it changes the catalog; before version 12 in its turn, and best serializable
   };
   /// The transaction that a statement which begins now is part of; begins one if there is none.
   /// Outlives the call. `plan`: of a statement that IsCurrent, which may turn out to be bound in an
@@ -102,8 +106,17 @@ class SqlSession final : public Session {
   Work* work() const { return work_.get(); }
   /// Whether it would be bound so in the catalog that the session has last seen.
   bool IsCurrent(const Statement& statement) const;
+  SchemaLocks& schema_locks() { return schema_locks_; }
+  /// Takes the table locks of a statement, and of its plan if it has one yet, without a request.
+  /// False: AwaitTableLocks has to follow.
+  bool TryTableLocks(const Statement& statement, const PlanVariant* variant = nullptr);
+  /// Returns what CatchUp does. Errors: as SchemaLocks::Take and CatchUp.
+  runtime::Task<SqlResult<bool>> AwaitTableLocks(const Statement* statement,
+                                                 const PlanVariant* variant = nullptr);
+  /// As SchemaLocks::CatchUp. If no statement has run yet, the next Enter takes a new snapshot.
+  runtime::Task<SqlResult<bool>> CatchUp(bool between_statements);
   TableLocks& table_locks() { return table_locks_; }
-  /// Takes the table locks of a statement, best before Enter.
+  /// Takes the table locks of a statement before format version 12, best before Enter.
   runtime::Task<SqlStatus> LockTablesOf(const Statement* statement);
   /// The statement that is entered next goes by the catalog as it is now.
   runtime::Task<SqlStatus> ReadCatalog();
@@ -165,6 +178,9 @@ class SqlSession final : public Session {
   /// `defines`: it has the turn to change the catalog.
   runtime::Task<SqlResult<Work*>> EnterWithin(bool read_only, bool defines);
   void NoteBegin();
+  txn::Isolation IsolationFor(Manner manner);
+  /// Follows the schema changes that the reactor has heard of, at read committed.
+  runtime::Task<SqlStatus> FollowCatalog();
   /// The session's next Work, which shows in pg_locks.
   std::unique_ptr<Work> NewWork(txn::Isolation isolation, clock::HybridTime as_of = {});
   std::vector<SessionActivity::NamedStatement> ListStatements() const;
@@ -213,7 +229,8 @@ class SqlSession final : public Session {
   SqlStatus RestoreModes(const TransactionModes& modes);
   runtime::Task<SqlResult<std::string>> Chain(PgQuery__TransactionStmt statement);
   /// Waits until no other open transaction changes the catalog, but not for long: then both go on,
-  /// and who commits later gets 40001. Error: 57014.
+  /// and who commits later gets 40001. With table locks, it only excludes the release of
+  /// tablespaces. Error: 57014.
   runtime::Task<SqlStatus> AwaitTurn();
   // prepared.cc
   runtime::Task<SqlResult<std::string>> PrepareTransaction(std::string gid);
@@ -225,6 +242,7 @@ class SqlSession final : public Session {
   struct Savepoint {
     std::string name;  // "": a subtransaction's, which no client can write
     Work::Savepoint mark;
+    SchemaLocks::Savepoint locks;
     CatalogPtr catalog;
     bool catalog_changed;
     SessionState::Temporaries temporary;
@@ -250,6 +268,7 @@ class SqlSession final : public Session {
   runtime::Reservation parse_memory_{state_.memory};
   PlanCache plans_;
   std::unique_ptr<NestedStatements> nested_;
+  SchemaLocks schema_locks_{state_};
   TableLocks table_locks_{state_};
   std::unique_ptr<Work> work_;
   /// What `work_` was until DDL made the transaction serializable. Open portals read on through it.
@@ -262,9 +281,10 @@ class SqlSession final : public Session {
   std::uint64_t portals_ = 0;
   /// The portals that are gone: those above `first` up to `second`. Ascending and disjoint.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> gone_portals_;
-  bool failed_ = false;     // of a transaction without BEGIN
-  bool untouched_ = false;  // nothing but the catalog was read in it
-  bool planned_ = false;    // the next statement was planned as it is to be run
+  bool failed_ = false;            // of a transaction without BEGIN
+  bool untouched_ = false;         // nothing but the catalog was read in it
+  bool planned_ = false;           // the next statement was planned as it is to be run
+  bool has_old_snapshot_ = false;  // the untouched Work began before a table lock was granted
   bool alone_ = false;
   bool has_committed_ = false;
   bool ends_id_ = false;  // LetGoOfLocks is to wait until other nodes can see that

@@ -78,8 +78,10 @@ SqlStatus BindStatement(SqlSession& session, Statement* statement, std::vector<O
   const BindingScope scope(state, std::exchange(statement->bindings, nullptr));
   Binder binder(state, statement->text, std::move(parameters));
   binder.SetVariables(std::exchange(statement->variables, nullptr));
-  COT_TRY(statement->tag.empty() ? BindCallStatement(binder, statement)
-                                 : BindPlanned(binder, statement));
+  const SqlStatus bound = statement->tag.empty() ? BindCallStatement(binder, statement)
+                                                 : BindPlanned(binder, statement);
+  statement->table_locks = LocksOfStatement(*state.catalog, binder.uses());
+  COT_TRY(bound);
   COT_ASSIGN(statement->parameters, binder.Parameters());
   statement->locks = binder.locks();
   statement->uses = binder.uses();

@@ -13,6 +13,7 @@
 #include "sql/plan/write.h"
 #include "sql/serve/statement_tracker.h"
 #include "sql/session.h"
+#include "sql/state/locks/statement_locks.h"
 
 namespace coterie::sql {
 
@@ -28,10 +29,11 @@ struct Statement final : Prepared {
   bool may_write = false;  ///< it calls a volatile routine, which may write
   bool calls_routines = false;
   bool calls_redis = false;
-  bool locks = false;         ///< FOR UPDATE and its like
-  TableUses uses{};           ///< Binder::uses
-  std::string search_path{};  ///< along which its names were looked up
-  std::string user{};         ///< what "$user" meant in that path
+  bool locks = false;            ///< FOR UPDATE and its like
+  TableUses uses{};              ///< Binder::uses
+  StatementLocks table_locks{};  ///< also of the query within a command, and after an error
+  std::string search_path{};     ///< along which its names were looked up
+  std::string user{};            ///< what "$user" meant in that path
   /// A column that clients are given as text: regclass and its like are names to people.
   std::shared_ptr<const CopyOrder> copy{};
   std::shared_ptr<const Insert> copy_plan{};  ///< COPY FROM

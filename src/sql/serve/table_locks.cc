@@ -6,6 +6,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/locking.h"
+#include "sql/state/locks/schema_locks.h"
 
 namespace coterie::sql {
 
@@ -45,9 +46,19 @@ std::vector<std::string> KeysOfAltered(const Catalog& before, const Catalog& aft
   return keys;
 }
 
+/// Locking a key again fails if the leader has lost the first grant.
+Task<SqlStatus> ConfirmTableKey(Work* work, std::string key, txn::LockMode mode) {
+  COT_CO_ASSIGN(node::RangeTransaction* const holder, co_await work->Lend());
+  std::vector<std::string> keys(1, std::move(key));
+  const auto locked = co_await holder->Lock(std::move(keys), mode, txn::IfLocked::kFail);
+  if (!locked) co_return Refuse("40001", "could not serialize access: a table lock was lost");
+  co_return SqlStatus();
+}
+
 }  // namespace
 
 bool NeedsTableLocks(const SessionState& session, const Statement& statement) {
+  if (session.schema_locks->enabled()) return false;
   const auto is_lockable = [&](const auto& use) { return IsLockable(*session.catalog, use.first); };
   if (std::ranges::none_of(statement.uses, is_lockable)) return false;
   // Historical and stale reads need no leader.
@@ -110,6 +121,7 @@ Task<SqlStatus> TableLocks::TakeFor(const Statement* statement) {
 
 Task<SqlStatus> TableLocks::PrepareCommit(const Work* work) {
   COT_CO_TRY(co_await Confirm());
+  if (session_.schema_locks->enabled()) co_return SqlStatus();
   // Foreign key actions write to tables that no statement has named.
   for (const auto& [oid, catalog] : work->written()) {
     if (IsLockable(*catalog, oid)) COT_CO_TRY(co_await Take(oid, TableLockMode::kRowExclusive));
@@ -119,20 +131,41 @@ Task<SqlStatus> TableLocks::PrepareCommit(const Work* work) {
                               txn::LockMode::kExclusive, txn::IfLocked::kWait);
 }
 
-/// Locking a key again fails if the leader has lost the first grant.
+Task<SqlStatus> TableLocks::Fence(Oid table, std::size_t depth) {
+  if (fences_.contains(table)) co_return SqlStatus();
+  auto holder = std::make_unique<Work>(session_.database, txn::Isolation::kReadCommitted);
+  session_.activity.works.PushBack(*holder);
+  const Row none;
+  Execution x({.world = session_.database.world(), .work = *holder, .session = session_}, none,
+              session_.MakeContext());
+  std::vector<std::string> key(1, TableLockKey(table, kWritersKey));
+  COT_CO_TRY(co_await LockKeys(&x, std::move(key), txn::LockMode::kNoKeyUpdate));
+  fences_.emplace(table, FenceKey{.depth = depth, .holder = std::move(holder)});
+  co_return SqlStatus();
+}
+
+void TableLocks::ReleaseFences(std::size_t depth) {
+  std::erase_if(fences_, [depth](const auto& one) { return one.second.depth > depth; });
+}
+
 Task<SqlStatus> TableLocks::Confirm() {
+  for (const auto& [table, fence] : fences_) {
+    COT_CO_TRY(co_await ConfirmTableKey(fence.holder.get(), TableLockKey(table, kWritersKey),
+                                        txn::LockMode::kNoKeyUpdate));
+  }
   for (const auto& [key, mode] : held_) {
     if (mode < txn::LockMode::kNoKeyUpdate) continue;
-    COT_CO_ASSIGN(node::RangeTransaction* const holder, co_await holder_->Lend());
-    std::vector<std::string> keys(1, key);
-    const auto locked = co_await holder->Lock(std::move(keys), mode, txn::IfLocked::kFail);
-    if (!locked) co_return Refuse("40001", "could not serialize access: a table lock was lost");
+    // Transactions that began after the upgrade have not asked for this key.
+    if (session_.database.host.has_feature(Feature::kSqlLocks))
+      co_return Refuse("40001", "could not serialize access: a table lock was lost in the upgrade");
+    COT_CO_TRY(co_await ConfirmTableKey(holder_.get(), key, mode));
   }
   co_return SqlStatus();
 }
 
 void TableLocks::Release() {
   holder_.reset();
+  fences_.clear();
   held_.clear();
   session_.activity.table_locks.clear();
 }

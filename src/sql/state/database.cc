@@ -9,11 +9,13 @@
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/activity/monitor.h"
 #include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/catalog_reader.h"
+#include "sql/state/locks/lock_manager.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
 #include "sql/state/statistics/refresher.h"
@@ -116,6 +118,7 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
       refresher_(std::make_unique<StatisticsRefresher>(*this)),
       sweeper_(std::make_unique<Sweeper>(*this)),
       lease_(std::make_unique<CatalogLease>(*this)),
+      lock_manager_(std::make_unique<LockManager>(*this)),
       transaction_ids_(std::make_unique<TransactionIds>(*this)) {
   monitor_->Add(this);
 }
@@ -151,6 +154,7 @@ void Database::NoteCatalog(const CatalogPtr& catalog) {
 
 Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   if (!std::exchange(swept_, true)) scope_.Spawn(SweepLost());
+  const ScopedAssign reads(work->reads_catalog, true);
   for (;;) {
     COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
     const std::string record = found.value_or(std::string());

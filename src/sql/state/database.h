@@ -27,6 +27,7 @@ namespace coterie::sql {
 
 class AdvisoryLocks;
 class CatalogLease;
+class LockManager;
 class Monitor;
 class Offloader;
 class StatisticsCache;
@@ -57,6 +58,7 @@ class Database {
   Channels& channels() { return channels_; }
   AdvisoryLocks& locks() { return *locks_; }
   CatalogLease& lease() { return *lease_; }
+  LockManager& lock_manager() { return *lock_manager_; }
   StatisticsCache& statistics() { return *statistics_; }
   StatisticsRefresher& refresher() { return *refresher_; }
   Monitor& monitor() { return *monitor_; }
@@ -172,6 +174,7 @@ class Database {
   std::unique_ptr<StatisticsRefresher> refresher_;
   std::unique_ptr<Sweeper> sweeper_;
   std::unique_ptr<CatalogLease> lease_;
+  std::unique_ptr<LockManager> lock_manager_;
   std::unique_ptr<TransactionIds> transaction_ids_;
   std::shared_ptr<Tablespaces> tablespaces_;  // null until a table has a placement
   runtime::Scope scope_;

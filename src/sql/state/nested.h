@@ -102,7 +102,8 @@ class NestedStatements {
   /// nested (transaction control, COPY, VACUUM and the like).
   virtual runtime::Task<SqlResult<PreparedPtr>> Prepare(NestedSource source) = 0;
   /// Whether it would be bound so in the current catalog, search_path and user. Keep a prepared
-  /// statement for as long as this holds. It never does unless TakesParameters.
+  /// statement for as long as this holds. It never does unless TakesParameters. It also takes the
+  /// statement's table locks, and is false if Prepare has to wait for one.
   virtual bool IsCurrent(const Prepared& statement) const = 0;
 
   // Both require that the statement was just prepared, or IsCurrent. A write is done, with its

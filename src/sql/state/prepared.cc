@@ -1,5 +1,8 @@
 #include "sql/state/prepared.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -55,6 +58,22 @@ Task<SqlResult<std::vector<PreparedTransaction>>> ListPrepared(Work* work, const
     }
   }
   co_return out;
+}
+
+SqlStatus CheckNotPrepared(const Table& table, const std::vector<PreparedTransaction>& prepared) {
+  for (const PreparedTransaction& one : prepared) {
+    const auto is_written = [&one](std::uint32_t storage) {
+      return one.storages.contains(storage);
+    };
+    if (std::ranges::none_of(table.Storages(), is_written)) continue;
+    SqlError error{.state = "55006"};
+    error.message = fmt::format(
+        "cannot change \"{}\" because it is being used by the prepared transaction \"{}\"",
+        table.name(), one.gid);
+    error.hint = "COMMIT PREPARED or ROLLBACK PREPARED ends it.";
+    return std::unexpected(std::move(error));
+  }
+  return {};
 }
 
 }  // namespace coterie::sql

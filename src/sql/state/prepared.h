@@ -29,4 +29,7 @@ std::string EncodePrepared(const std::string& gid, const std::string& owner, std
 runtime::Task<SqlResult<std::vector<PreparedTransaction>>> ListPrepared(Work* work,
                                                                         const std::string* gid);
 
+/// Error: 55006, one of them has written to the table.
+SqlStatus CheckNotPrepared(const Table& table, const std::vector<PreparedTransaction>& prepared);
+
 }  // namespace coterie::sql

@@ -32,6 +32,7 @@ class Fiber;
 class NestedStatements;
 class PlanVariants;
 class PostponedKeys;
+class SchemaLocks;
 class Snapshot;
 class Variables;
 struct TriggerData;
@@ -55,7 +56,8 @@ struct SessionState {
   mutable RoleState roles{*this};
   /// That the transaction sees; outside of one: as it was last seen. With its own tables.
   CatalogPtr catalog;
-  bool catalog_changed = false;  ///< by the transaction itself
+  bool catalog_changed = false;         ///< by the transaction itself
+  SchemaLocks* schema_locks = nullptr;  ///< null: this is no client's session
   Session::Told told;
   std::function<void()> on_told;                      ///< see Session::OnTold
   std::function<runtime::Task<bool>()> send_notices;  ///< see Session::OnManyNotices

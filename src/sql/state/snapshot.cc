@@ -86,8 +86,9 @@ Work::Reading::Reading(Work& work, node::OpenTransaction* from, Snapshot* snapsh
     : work_(work), is_main_(from == work.transaction_.get()) {
   if (!is_main_) return;
   const OwnStorage* const own = work.FindOwn(storage);
+  const bool is_private = own != nullptr || (work.reads_catalog && work.relies_on_table_locks);
   from->SetReadView(
-      {.before = snapshot == nullptr ? 0 : snapshot->before_, .is_private = own != nullptr});
+      {.before = snapshot == nullptr ? 0 : snapshot->before_, .is_private = is_private});
   // The portions of a storage may have been committed after the snapshot's time.
   if (snapshot != nullptr && snapshot->time_ && (own == nullptr || own->filled_by == 0)) {
     time_ = &*snapshot->time_;

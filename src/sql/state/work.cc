@@ -120,7 +120,7 @@ Task<SqlStatus> Work::CheckRead(std::uint32_t storage, clock::HybridTime read_at
   if (read_at == clock::HybridTime()) co_return SqlStatus();
   StartWatches(read_at);
   // Database::CatalogOf reads the catalog itself.
-  if (storage != 0 && MustReadLeasedVersion()) co_return co_await ReadLeasedVersion();
+  if (storage != 0 && MustReadLeasedVersion()) COT_CO_TRY(co_await ReadLeasedVersion());
   if (!may_be_swept || newest_catalog_ == nullptr || HasBegun(storage)) co_return SqlStatus();
   co_return co_await CheckNotRetired(storage, read_at);
 }
@@ -135,9 +135,13 @@ Task<SqlResult<std::vector<txn::Item>>> Work::Scan(std::string begin, std::strin
   ++rounds_;
   const Awaiting awaiting(*this, WaitEvent::kShardRead);
   Reading reading(*this, from, nullptr, storage);
-  auto items = co_await from->Scan(std::move(begin), std::move(end), limit);
+  auto items = co_await from->Scan(begin, end, limit);
   const clock::HybridTime read_at = reading.End();
   if (!items) co_return std::unexpected(ErrorOf(items.error()));
+  if (!watched_reads_.empty()) {
+    if (limit != 0 && items->size() >= limit) end = items->back().key() + '\0';
+    WatchRead(std::move(begin), std::move(end), nullptr, read_at);
+  }
   CountRead(counted, items->size(), items->size());
   COT_CO_TRY(co_await CheckRead(storage, read_at, /*may_be_swept=*/true));
   co_return std::move(*items);
@@ -154,9 +158,13 @@ Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::Scan
   ++rounds_;
   const Awaiting awaiting(*this, WaitEvent::kShardRead);
   Reading reading(*this, from, snapshot, storage);
+  std::vector<txn::ScanPart> watched;
+  if (!watched_reads_.empty()) watched = parts;
   auto pages = co_await from->ScanMany(std::move(parts));
   const clock::HybridTime read_at = reading.End();
   if (!pages) co_return std::unexpected(ErrorOf(pages.error()));
+  for (std::size_t i = 0; i < watched.size(); ++i)
+    WatchPage(std::move(watched[i]), (*pages)[i].next, snapshot, read_at);
   for (const txn::ScanPage& page : *pages) {
     for (const txn::Item& item : page.items) {
       const txn::RowCounts counts = txn::CountRows(item);
@@ -223,10 +231,13 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
     ++rounds_;
     const Awaiting awaiting(*this, WaitEvent::kShardRead);
     Reading reading(*this, from, snapshot, storage);
+    std::vector<std::string> watched;
+    if (!watched_reads_.empty()) watched = ask;
     auto found = co_await from->GetMany(std::move(ask));
     const clock::HybridTime read_at = reading.End();
     if (!found) co_return std::unexpected(ErrorOf(found.error()));
     if (judges) COT_CO_TRY(JudgeCatalog(found->front()));
+    for (const std::string& key : watched) WatchRead(key, key + '\0', snapshot, read_at);
     const bool misses = std::ranges::any_of(*found, std::logical_not());
     if (misses || leased_ != nullptr || !watches_.empty())
       COT_CO_TRY(co_await CheckRead(storage, read_at, misses));
@@ -402,6 +413,7 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
   for (; wrote_order_.size() > savepoint.wrote; wrote_order_.pop_back())
     wrote_.erase(wrote_order_.back());
   watches_.resize(savepoint.watches);
+  for (auto& [storage, reads] : watched_reads_) reads.whole = false;
   new_version_ = savepoint.new_version;
   const Status done = co_await transaction->RollBackTo(savepoint.mark);
   if (!done) co_return std::unexpected(ErrorOf(done.error()));

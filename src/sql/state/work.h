@@ -214,6 +214,28 @@ class Work : public runtime::ListNode {
   /// Whether the key is in a storage that this transaction began, and so needs no lock.
   bool IsOwn(const std::string& key) const;
 
+  // work_locks.cc: see locks/README.md.
+
+  /// Table locks, and not the catalog's version, say whether a schema change concerns it.
+  bool relies_on_table_locks = false;
+  bool reads_catalog = false;  ///< with the request that is under way
+  /// Commit fails if another transaction writes what later snapshots have read of the storage.
+  void WatchReadsOf(std::uint32_t storage);
+  void StopWatchingReads() { watched_reads_.clear(); }
+  /// Commit fails if another transaction has written anywhere in it since then.
+  void WatchStorageSince(std::uint32_t storage, clock::HybridTime since);
+  /// They were filled after the present snapshots were taken, whose reads there fail with 40001.
+  void NoteNewStorages(const std::vector<std::uint32_t>& storages);
+  bool has_snapshots() const { return newest_snapshot_ != nullptr; }
+  /// Returns the committed version, at any level. It stays so until the transaction ends.
+  runtime::Task<SqlResult<std::uint64_t>> LockCatalogVersion(txn::LockMode mode);
+  /// Finds out whether it has_outdated_catalog.
+  runtime::Task<SqlStatus> ConfirmLeasedCatalog();
+  /// Whether a schema change has committed between its leased catalog and its read time.
+  bool has_outdated_catalog() const { return outdated_catalog_; }
+  /// The catalog of its read time. Requires: that is fixed, and it has not changed the catalog.
+  runtime::Task<SqlResult<CatalogPtr>> ReplaceOutdatedCatalog();
+
   // work_large.cc: for large UPDATEs and DELETEs.
 
   /// Whether it may go on at a weaker level: it stands alone, and has only read.
@@ -418,6 +440,14 @@ class Work : public runtime::ListNode {
   /// Before the commit: which storages stay noted.
   SqlStatus SettleStorages();
 
+  // work_locks.cc
+  void WatchRead(std::string begin, std::string end, const Snapshot* snapshot,
+                 clock::HybridTime read_at);
+  void WatchPage(txn::ScanPart part, const std::string& next, const Snapshot* snapshot,
+                 clock::HybridTime read_at);
+  SqlStatus CheckNotNewer(std::uint32_t storage, const Snapshot* snapshot) const;
+  runtime::Task<SqlResult<std::optional<std::string>>> ReadCatalogKey(std::string key);
+
   // work_catalog.cc
   /// Whether the catalog is as it was assumed: by its version, which LookUpCatalog reads.
   SqlStatus JudgeCatalog(const std::optional<std::string>& version);
@@ -489,6 +519,13 @@ class Work : public runtime::ListNode {
   std::optional<CatalogLease::Commit> lease_commit_;
   std::uint64_t new_version_ = 0;  // of the catalog, which it has written
   std::vector<Watch> watches_;
+  struct WatchedReads {
+    std::uint64_t after_snapshot = 0;  ///< a serial number
+    bool whole = false;                ///< a watch covers all of the storage
+  };
+  std::map<std::uint32_t, WatchedReads> watched_reads_;
+  std::map<std::uint32_t, std::uint64_t> new_storages_;  // with the last snapshot before each
+  bool outdated_catalog_ = false;
   // At read committed: the newest catalog seen, the read time for which it is recent enough, and
   // the storages that only the catalogs before it had.
   CatalogPtr newest_catalog_;

@@ -66,7 +66,10 @@ SqlStatus Work::JudgeCatalog(const std::optional<std::string>& found) {
 void Work::NoteCatalog(CatalogPtr catalog) {
   has_catalog_ = true;
   leased_.reset();
-  if (isolation_ != txn::Isolation::kReadCommitted) return;
+  // Otherwise its read time stays at this catalog, or it fails when that time moves past another.
+  const bool may_pass = isolation_ == txn::Isolation::kReadCommitted || outdated_catalog_ ||
+                        (isolation_ == txn::Isolation::kSerializable && relies_on_table_locks);
+  if (!may_pass) return;
   catalog_at_ = std::max(catalog_at_, at());
   if (newest_catalog_ != nullptr) {
     if (catalog->version() <= newest_catalog_->version()) return;
@@ -129,17 +132,16 @@ bool Work::MustReadLeasedVersion() {
   return false;
 }
 
-// From here on the version is among the transaction's reads, as if there had been no lease.
+// From here on it is as if there had been no lease.
 Task<SqlStatus> Work::ReadLeasedVersion() {
-  COT_CO_ASSIGN(node::OpenTransaction* const from, Open());
-  ++rounds_;
-  const auto found = co_await from->Get(VersionKey());
-  if (!found) co_return std::unexpected(ErrorOf(found.error()));
-  has_catalog_ = true;
+  COT_CO_ASSIGN(const std::optional<std::string> found, co_await ReadCatalogKey(VersionKey()));
   const CatalogPtr leased = std::exchange(leased_, nullptr);
   catalog::Version version;
-  if (version.ParseFromString(found->value_or("")) && version.number() == leased->version())
-    co_return SqlStatus();
+  outdated_catalog_ =
+      !version.ParseFromString(found.value_or("")) || version.number() != leased->version();
+  NoteCatalog(leased);
+  if (outdated_catalog_) catalog_at_ = {};
+  if (!outdated_catalog_ || relies_on_table_locks) co_return SqlStatus();
   Abandon();
   co_return TableHasChanged();
 }
@@ -161,7 +163,7 @@ Task<SqlStatus> Work::KeepCatalogUntilCommit() {
 
 Task<SqlStatus> Work::FixReadTime() {
   if (assumed_ != nullptr) co_return co_await LookUpCatalog();
-  COT_CO_ASSIGN(node::OpenTransaction* const from, Open());
+  COT_CO_TRY(Open());
   if (at() != clock::HybridTime()) co_return SqlStatus();
   // Any key will do, and that of a placed table may save a wide-area round trip.
   std::string key = VersionKey();
@@ -169,9 +171,7 @@ Task<SqlStatus> Work::FixReadTime() {
     const TablePtr table = catalog->Find(oid);
     if (table != nullptr && table->stored.storage() >= kFirstTablespaceStorage) key = table->prefix;
   }
-  ++rounds_;
-  const auto found = co_await from->Get(std::move(key));
-  if (!found) co_return std::unexpected(ErrorOf(found.error()));
+  COT_CO_TRY(co_await ReadCatalogKey(std::move(key)));
   co_return SqlStatus();
 }
 
@@ -180,10 +180,15 @@ Task<SqlStatus> Work::FixReadTime() {
 void Work::WatchStorage(std::uint32_t storage) {
   if (isolation_ == txn::Isolation::kSerializable || storage == 0 || HasBegun(storage)) return;
   if (COT_SQL_MUTANT(kWritersSlipPast)) return;
+  // There it reads after it has locked the table, and WatchReadsOf covers those reads.
+  if (relies_on_table_locks && isolation_ == txn::Isolation::kReadCommitted) return;
   // The schema change has looked for prepared transactions, whose rows would come after it.
-  if (watches_.empty()) watches_.push_back({.span = SpanOfKeyPrefix(PreparedKey("").substr(0, 2))});
+  if (watches_.empty() && !relies_on_table_locks)
+    watches_.push_back({.span = SpanOfKeyPrefix(PreparedKey("").substr(0, 2))});
   txn::Span span = SpanOfKeyPrefix(StorageKey(storage));
-  const auto is_same = [&span](const Watch& one) { return one.span.begin() == span.begin(); };
+  const auto is_same = [&span](const Watch& one) {
+    return one.span.begin() == span.begin() && one.span.end() == span.end();
+  };
   if (std::ranges::none_of(watches_, is_same)) watches_.push_back({.span = std::move(span)});
 }
 
@@ -221,9 +226,7 @@ Task<SqlStatus> Work::RenewWatches() {
 
 Task<SqlStatus> Work::PrepareSchemaChange() {
   // It stands in line with the commits of those who only write, and keeps leases from being taken.
-  std::vector<std::string> version(1, VersionKey());
-  COT_CO_TRY(co_await Lock(std::move(version), txn::LockMode::kExclusive, txn::IfLocked::kWait,
-                           database_.world().Now() + kRequestTimeout));
+  COT_CO_TRY(co_await LockCatalogVersion(txn::LockMode::kExclusive));
   COT_CO_TRY(co_await CheckTablespacesKept(&database_, begun_));
   COT_CO_ASSIGN(const std::vector<std::string> silent,
                 co_await RevokeCatalogLeases(&database_, new_version_));

@@ -75,6 +75,7 @@ Task<SqlStatus> Work::EndFilling() {
 
 Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::uint32_t storage,
                                                        const Snapshot* snapshot) {
+  if (!new_storages_.empty()) COT_CO_TRY(CheckNotNewer(storage, snapshot));
   const OwnStorage* const own = FindOwn(storage);
   if (own == nullptr) co_return Open();
   if (own->filled_by == 0 && !own->buffered) co_return nullptr;

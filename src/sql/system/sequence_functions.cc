@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/run/execution.h"
+#include "sql/run/reached_tables.h"
 #include "sql/run/session_functions.h"
 #include "sql/state/rights.h"
 #include "sql/state/sequences.h"
@@ -95,8 +96,17 @@ Task<Status> PutBack(RangeTransaction* transaction, Draw* draw) {
   co_return transaction->Put(draw->key, state.SerializeAsString());
 }
 
+/// FindSequence, after any open ALTER SEQUENCE has ended.
+Task<SqlResult<TablePtr>> LockSequence(const Datum* which, Execution* x) {
+  COT_CO_ASSIGN(TablePtr sequence, FindSequence(*which, *x));
+  const Oid oid = sequence->oid();
+  if (HasTableLock(*x, oid, TableLockMode::kRowExclusive)) co_return sequence;
+  COT_CO_TRY(co_await LockReachedTable(x, oid, oid, {.inserts = true}));
+  co_return FindSequence(*which, *x);
+}
+
 Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
-  COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
+  COT_CO_ASSIGN(const TablePtr sequence, co_await LockSequence(arguments.data(), x));
   COT_CO_TRY(
       CheckMayAdvance(x->session, *sequence, "nextval", privilege::kUsage | privilege::kUpdate));
   SessionState& session = x->session;
@@ -136,7 +146,7 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
 }
 
 Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
-  COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
+  COT_CO_ASSIGN(const TablePtr sequence, co_await LockSequence(arguments.data(), x));
   COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval", privilege::kUpdate));
   const std::int64_t value = arguments[1].integer();
   const catalog::Sequence& rules = sequence->stored.sequence();

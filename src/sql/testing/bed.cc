@@ -6,6 +6,7 @@
 
 #include "sql/serve/sql_session.h"
 #include "sql/state/catalog_lease.h"
+#include "sql/state/locks/lock_manager.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql::testing {
@@ -72,6 +73,15 @@ Task<std::optional<clock::HybridTime>> RevokeLeaseIn(Database* holder) {
   co_return co_await holder->lease().GiveUp();
 }
 
+/// `other` null: it does not respond.
+Task<table_locks::Response> ApplyLocksIn(Database* own, Database* other,
+                                         table_locks::Update update) {
+  table_locks::Response all = own->lock_manager().Apply(update);
+  if (other != nullptr) CombineLockResponses(other->lock_manager().Apply(update), &all);
+  all.set_incomplete(other == nullptr);
+  co_return all;
+}
+
 Task<void> RunInto(Session* session, std::string text,
                    std::shared_ptr<std::optional<Seen>> answer) {
   *answer = co_await RunAll(session, std::move(text));
@@ -86,7 +96,20 @@ Bed::Bed() : sim_(runtime::SimOptions{}) {
   database_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
   elsewhere_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
   database_->verifies_rewrites = elsewhere_->verifies_rewrites = true;
+  for (Database* const own : {database_.get(), elsewhere_.get()}) {
+    own->lock_manager().broadcast = [this, own](table_locks::Update update) {
+      Database* const other = own == database_.get() ? elsewhere_.get() : database_.get();
+      return ApplyLocksIn(own, shares_table_locks ? other : nullptr, std::move(update));
+    };
+  }
   session_ = Connect();
+}
+
+void Bed::SetVersion(std::uint32_t version) {
+  for (Database* const database : {database_.get(), elsewhere_.get()})
+    database->host.has_feature = [version](Feature feature) {
+      return HasFeature(version, feature);
+    };
 }
 
 std::unique_ptr<Session> Bed::Connect() {

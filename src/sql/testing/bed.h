@@ -38,7 +38,10 @@ class Bed {
   void KillElsewhere() { elsewhere_.reset(); }
   /// Both nodes take leases on the catalog from now on.
   void AllowLeases();
-  bool elsewhere_answers = true;  ///< when it is asked to give up its lease
+  bool elsewhere_answers = true;   ///< when it is asked to give up its lease
+  bool shares_table_locks = true;  ///< false: neither node hears of those of the other
+  /// Both nodes behave as in a cluster of that format version.
+  void SetVersion(std::uint32_t version);
   /// As a simple query: all statements of `text`, and what the last one gave.
   Seen Ask(Session& session, std::string_view text);
   Seen Ask(std::string_view text) { return Ask(*session_, text); }

@@ -155,7 +155,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
       held->second = std::max(held->second, mode);
       const Versions& versions = all_.versions_[key];
       const std::uint64_t since = versions.empty() ? 0 : versions.rbegin()->first;
-      const bool sees_one_moment = isolation_ != txn::Isolation::kReadCommitted;
+      const bool sees_one_moment =
+          isolation_ != txn::Isolation::kReadCommitted && !view_.is_private;
       if (sees_one_moment && at_ == 0) at_ = all_.now_;
       if (sees_one_moment && since > at_) co_return Fail(ErrorCode::kContended);
       if (mode != txn::LockMode::kKeyShare) locked_.try_emplace(key, since);

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "resilience/backoff.h"
 #include "runtime/executor.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/state/locks/catalog_change.h"
+#include "sql/state/locks/schema_locks.h"
 
 namespace coterie::sql {
 
@@ -43,10 +46,31 @@ std::set<std::uint32_t> StoragesReadBy(const TableChange& change, const Catalog&
   return storages;
 }
 
+runtime::Task<SqlStatus> LockTablesReadBy(SessionState* session, Work* work, TableChange change) {
+  const std::set<std::uint32_t> storages = StoragesReadBy(change, *session->catalog);
+  if (storages.empty()) co_return SqlStatus();
+  const TableLockMode own = change.rebuilds ? TableLockMode::kAccessExclusive
+                                            : ModeOfRelationChange(change.old, change.now);
+  // Writers already obey a constraint that is being validated.
+  const bool validates = own == TableLockMode::kShareUpdateExclusive;
+  LockList locks(
+      1, RelationLock(change.old.oid(), validates ? own : std::max(own, TableLockMode::kShare)));
+  for (const std::uint32_t storage : storages) {
+    work->WatchStorage(storage);
+    const TablePtr table = session->catalog->TableOfStorage(storage);
+    if (table == nullptr || table->oid() == change.old.oid()) continue;
+    locks.push_back(RelationLock(
+        table->oid(), validates ? TableLockMode::kRowShare : TableLockMode::kShareRowExclusive));
+  }
+  co_return co_await session->schema_locks->UseUnchanged(work, std::move(locks));
+}
+
 }  // namespace
 
 runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change) {
   if (change.old.schema() == kTemporary) co_return SqlStatus();
+  if (session->schema_locks != nullptr && session->schema_locks->enabled())
+    co_return co_await LockTablesReadBy(session, work, change);
   runtime::World& world = session->database.world();
   const Instant until = world.Now() + kWritersPatience;
   for (const std::uint32_t storage : StoragesReadBy(change, *session->catalog)) {

@@ -6,6 +6,7 @@
 
 #include "sql/run/execution.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/reached_tables.h"
 #include "sql/run/row_order.h"
 #include "sql/run/scan/append.h"
 #include "sql/run/step_cursors.h"
@@ -36,6 +37,11 @@ Task<SqlResult<std::vector<std::size_t>>> MembersToRead(const Append* plan, Exec
     }
   }
   std::ranges::sort(members);
+  for (const std::size_t member : members) {
+    const Table* const table = plan->members[member].table.get();
+    if (!HasTableLock(*x, table->oid(), TableLockMode::kAccessShare))
+      COT_CO_TRY(co_await LockUnchangedTable(x, plan->table->oid(), table, {}));
+  }
   if (plan->reverse) std::ranges::reverse(members);
   co_return members;
 }

@@ -9,6 +9,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/mutants.h"
+#include "sql/run/reached_tables.h"
 #include "sql/run/spill/row_store.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -83,16 +84,28 @@ void RowChanger::Arm(Member* member) {
   member->writer.ReportMissingParents(events_->missing_parents());
 }
 
-SqlResult<RowChanger::Member*> RowChanger::MemberOf(Oid table) {
+Task<SqlResult<RowChanger::Member*>> RowChanger::MemberOf(Oid table) {
   const TableRules& root = *command_.rules;
-  if (table == 0 || table == root.table->oid()) return &root_;
+  if (table == 0 || table == root.table->oid()) co_return &root_;
   if (const auto known = descendants_.find(table); known != descendants_.end())
-    return &known->second;
+    co_return &known->second;
   const TableTree::Member& found = root.tree->MemberOf(table);
-  COT_TRY(CheckStillFits(*found.table));
+  RowAccess access{.inserts = Causes(TriggerEvent::kInsert),
+                   .deletes = Causes(TriggerEvent::kDelete)};
+  for (const int column : command_.updated)
+    access.updated.insert(root.table->stored.columns(column).name());
+  COT_CO_TRY(co_await LockReachedTable(&x_, root.table->oid(), table, std::move(access)));
+  // The previous holder of the lock may have truncated the table, or given it an index.
+  TablePtr now = x_.session.catalog->Find(table);
+  if (now != found.table && found.table->is_partition() &&
+      std::ranges::count(PartitionPathOf(*x_.session.catalog, table), root.table->oid()) == 0) {
+    co_return TableHasChanged();
+  }
+  if (now == nullptr || now->types != found.table->types) now = found.table;
+  COT_CO_TRY(CheckStillFits(*now));
   TableRulesPtr& rules = root.descendants[table];
-  if (rules == nullptr) {
-    COT_ASSIGN(rules, Binder(x_.session, {}, {}).RulesOf(found.table));
+  if (rules == nullptr || rules->table != now) {
+    COT_CO_ASSIGN(rules, Binder(x_.session, {}, {}).RulesOf(now));
   }
   // The commit must notice if a table between the two has changed, too.
   for (const TablePtr& ancestor : PartitionAncestors(root.tree->catalog(), *found.table))
@@ -100,7 +113,7 @@ SqlResult<RowChanger::Member*> RowChanger::MemberOf(Oid table) {
   const ColumnMap* const columns = found.columns.is_identity() ? nullptr : &found.columns;
   Member* const member = &descendants_.try_emplace(table, rules, columns, x_).first->second;
   Arm(member);
-  return member;
+  co_return member;
 }
 
 Task<SqlStatus> RowChanger::Begin() {

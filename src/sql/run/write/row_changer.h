@@ -116,7 +116,8 @@ class RowChanger {
 
   // row_changer.cc: the statement as a whole.
   void Arm(Member* member);
-  SqlResult<Member*> MemberOf(Oid table);
+  /// Locks a partition or a child when the statement first reaches it.
+  runtime::Task<SqlResult<Member*>> MemberOf(Oid table);
   runtime::Task<SqlStatus> FinishObserved();
   runtime::Task<SqlStatus> FinishMember(Member* member);
   /// Error: 55006, a trigger has altered the table.

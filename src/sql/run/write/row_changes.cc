@@ -54,10 +54,13 @@ Task<SqlResult<RowChanger::Member*>> RowChanger::Admit(Row* row) {
 Task<SqlResult<RowChanger::Member*>> RowChanger::AdmitAs(Row* row, RowCheck::Kind policies) {
   Member* member = &root_;
   const bool routed = command_.rules->table->is_partitioned();
+  bool has_new_bounds = false;
   if (routed) {
     COT_CO_ASSIGN(const TableTree::Member* const found,
                   co_await RouteRow(&x_, command_.rules->tree.get(), row));
-    COT_CO_ASSIGN(member, MemberOf(found->table->oid()));
+    COT_CO_ASSIGN(member, co_await MemberOf(found->table->oid()));
+    has_new_bounds =
+        member->rules->table->stored.bound_revision() != found->table->stored.bound_revision();
     *row = member->FromRoot(std::move(*row));
   }
   const bool has_triggers = !member->before[IndexOf(TriggerEvent::kInsert)].empty();
@@ -73,7 +76,7 @@ Task<SqlResult<RowChanger::Member*>> RowChanger::AdmitAs(Row* row, RowCheck::Kin
     const Row shown = member->ToRoot(*row);
     COT_CO_TRY(co_await Test(policies, &shown, member->rules->table->oid()));
   }
-  if (member->rules->table->is_partition() && (!routed || has_triggers))
+  if (member->rules->table->is_partition() && (!routed || has_triggers || has_new_bounds))
     COT_CO_TRY(co_await CheckBounds(member, row, routed));
   co_return member;
 }
@@ -174,7 +177,7 @@ Task<SqlResult<bool>> RowChanger::MayChange(Member* member, const Found* found, 
 
 Task<SqlStatus> RowChanger::UpdateObserved(Found found, Row* after, bool may_move) {
   changed_table_ = 0;
-  COT_CO_ASSIGN(Member* const member, MemberOf(found.table));
+  COT_CO_ASSIGN(Member* const member, co_await MemberOf(found.table));
   const Table& table = *member->rules->table;
   COT_CO_ASSIGN(Row before, co_await OwnRow(member, &found));
   *after = member->FromRoot(std::move(*after), &before);
@@ -238,7 +241,7 @@ Task<SqlStatus> RowChanger::Move(Member* member, Found found, Row before, Row* a
 
 Task<SqlStatus> RowChanger::RemoveObserved(Found found) {
   changed_table_ = 0;
-  COT_CO_ASSIGN(Member* const member, MemberOf(found.table));
+  COT_CO_ASSIGN(Member* const member, co_await MemberOf(found.table));
   COT_CO_ASSIGN(const Row before, co_await OwnRow(member, &found));
   COT_CO_ASSIGN(const bool proceeds, co_await MayChange(member, &found, &before, nullptr));
   if (!proceeds) co_return SqlStatus();

@@ -10,6 +10,8 @@
 #include "sql/state/activity/progress.h"
 #include "sql/state/actor.h"
 #include "sql/state/lock_wait.h"
+#include "sql/state/locks/lock_owner.h"
+#include "sql/state/locks/schema_locks.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -54,9 +56,20 @@ void ReportLock(activity::Lock::Kind kind, Oid table, std::string_view advisory,
   lock.set_waits(waits);
 }
 
-/// A writer takes a table's lock only at its commit, and only if the table has ever been locked.
-/// The lock is listed from the first write, as in PostgreSQL.
-void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session* out) {
+/// A migration holds very many locks on names and OIDs, so those show only while they block others.
+void ReportSchemaLocks(SessionState& session, activity::Session* out) {
+  const LockManager& manager = session.database.lock_manager();
+  for (const LockRequest& lock : session.schema_locks->held()) {
+    if (lock.tag.kind > LockTag::Kind::kObject && !manager.IsAwaited(lock.tag)) continue;
+    const Wait name = DescribeLock(lock);
+    ReportLock(name.table != 0 ? activity::Lock::RELATION : activity::Lock::CATALOG, name.table,
+               name.advisory, lock.mode, /*waits=*/false, out);
+  }
+}
+
+/// Before format version 12, a writer takes a table's lock only at its commit, and only if the
+/// table has ever been locked. The lock is listed from the first write, as in PostgreSQL.
+void ReportUsedTables(SessionState& session, const Wait& wait, activity::Session* out) {
   std::set<std::pair<Oid, TableLockMode>> tables = session.activity.table_locks;
   for (const Work* const work : WorksOfSession(session.activity)) {
     if (work->transaction() == nullptr) continue;
@@ -74,6 +87,14 @@ void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session*
   for (const auto& [table, mode] : tables) {
     if (table < kFirstTemporaryOid)
       ReportLock(activity::Lock::RELATION, table, "", mode, /*waits=*/false, out);
+  }
+}
+
+void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session* out) {
+  if (session.schema_locks != nullptr && session.schema_locks->is_in_use()) {
+    ReportSchemaLocks(session, out);
+  } else {
+    ReportUsedTables(session, wait, out);
   }
   for (const auto& [key, held] : session.advisory) {
     for (const std::size_t shared : {0U, 1U}) {
