@@ -84,6 +84,7 @@ TEST_F(CatalogLeases, SnapshotsAreFixedAsWithoutOne) {
 
 // Claim: a statement whose first read comes after a schema change does not read by the old catalog.
 TEST_F(CatalogLeases, ALateFirstReadNoticesASchemaChange) {
+  db_.shares_table_locks = false;
   for (const char* level : {"READ COMMITTED", "REPEATABLE READ"}) {
     db_.Ask("INSERT INTO t VALUES (1, 10) ON CONFLICT DO NOTHING");
     VersionRequestsOf(4);

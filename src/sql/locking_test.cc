@@ -32,6 +32,11 @@ class Locking : public ::testing::Test {
     return (*pending)->state.empty() && (*pending)->rows.empty() ? (*pending)->tag
                                                                  : LineOf(**pending);
   }
+  /// Schema changes then wait for each other, and not for the users of their tables.
+  void UseVersion11() {
+    db_.SetVersion(11);
+    for (Session* one : {a_.get(), b_.get()}) db_.Ask(*one, "ROLLBACK; BEGIN");
+  }
   std::string All() { return db_.Line("SELECT * FROM t ORDER BY id"); }
 
   Bed db_;
@@ -42,6 +47,7 @@ class Locking : public ::testing::Test {
 // Claim: a row that moves to another storage while a statement waits for it, however briefly, is
 // not reported as missing by a transaction that commits.
 TEST_F(Locking, ARowThatMovesDuringAShortWaitIsNotMissed) {
+  UseVersion11();
   for (const char* statement :
        {"UPDATE t SET state = 'x' WHERE id = 2", "SELECT n FROM t WHERE id = 2 FOR UPDATE",
         "SELECT n FROM t WHERE id + 0 = 2 FOR SHARE"}) {
@@ -87,8 +93,9 @@ TEST_F(Locking, ACatalogHasTheVersionOfItsEntries) {
 }
 
 // Claim: a reader whose rows or index entries are removed with their storage fails, and does not
-// end early. PostgreSQL makes the schema change wait instead.
+// end early. From version 12 on, the schema change waits instead.
 TEST_F(Locking, AReaderOfARetiredStorageFails) {
+  UseVersion11();
   db_.Ask("CREATE TABLE big (id int PRIMARY KEY, n int); CREATE INDEX by_n ON big (n)");
   db_.Ask("INSERT INTO big SELECT g, g FROM generate_series(1, 5) g");
   const auto fetch_after = [&](const char* change) {
@@ -340,6 +347,7 @@ TEST_F(Locking, RowsStayThatAreReferredTo) {
 
 // Claim: what is written goes with the tables as they are when it is committed.
 TEST_F(Locking, TablesAreWhatTheyWere) {
+  UseVersion11();
   db_.Ask(*a_, "INSERT INTO t VALUES (4, 40, 'a')");
   db_.Ask("CREATE TABLE u (id int PRIMARY KEY)");
   EXPECT_EQ(db_.Line(*a_, "SELECT count(*) FROM u"), "0");
@@ -353,6 +361,7 @@ TEST_F(Locking, TablesAreWhatTheyWere) {
 // Claim: transactions that make tables stand in line, so none is sent back for another; who makes
 // a table of its own session, or only writes rows, waits for none of them.
 TEST_F(Locking, TablesAreMadeInTurns) {
+  UseVersion11();
   db_.Ask(*a_, "CREATE TABLE IF NOT EXISTS u (id int)");
   const Pending same = db_.Start(*b_, "CREATE TABLE IF NOT EXISTS u (id int)");
   const auto c = db_.ConnectElsewhere();
@@ -373,6 +382,7 @@ TEST_F(Locking, TablesAreMadeInTurns) {
 // Claim: who leaves such a transaction open holds up others for a while only, and one that has
 // failed not at all.
 TEST_F(Locking, NobodyKeepsItsTurnForEver) {
+  UseVersion11();
   db_.Ask(*a_, "CREATE TABLE u (id int)");
   EXPECT_EQ(db_.Ask("CREATE TABLE v (id int)").tag, "CREATE TABLE");
   EXPECT_EQ(db_.Ask(*a_, "COMMIT").state, "40001");

@@ -21,6 +21,7 @@ struct Step {
   std::string_view answer;  ///< what LineOf says at its end, "..." for one that waits
 };
 using Story = std::vector<Step>;
+constexpr std::string_view kAtVersion11 = "from here on, there are no table locks";
 
 /// "", or the first thing that was not as told.
 std::string Play(const Story& story) {
@@ -29,6 +30,10 @@ std::string Play(const Story& story) {
   std::shared_ptr<std::optional<Seen>> waits;
   std::string failure;
   for (const Step& step : story) {
+    if (step.text == kAtVersion11) {
+      db.SetVersion(11);
+      continue;
+    }
     if (!step.text.empty()) waits = db.Start(*clients[step.client], step.text);
     db.sim().RunFor(100ms);
     const std::string seen = waits->has_value() ? LineOf(**waits) : "...";
@@ -43,12 +48,14 @@ std::string Play(const Story& story) {
 }
 
 const Story kIndexed = {
+    {0, kAtVersion11, ""},
     {0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
     {0, "BEGIN", ""},
     {0, "INSERT INTO t VALUES (1, 10)", ""},
     {1, "CREATE INDEX late ON t (n)", ""},
     {0, "COMMIT", "40001 could not serialize access due to a concurrent change of a table"}};
-const Story kMigrations = {{0, "BEGIN", ""},
+const Story kMigrations = {{0, kAtVersion11, ""},
+                           {0, "BEGIN", ""},
                            {0, "CREATE TABLE a (id int)", ""},
                            {1, "CREATE TABLE b (id int)", "..."},
                            {0, "COMMIT", ""},

@@ -132,6 +132,7 @@ class ConcurrentPartitions : public ::testing::Test {
 
 // Claim: a row that went to the default partition is not committed once it belongs to a new one.
 TEST_F(ConcurrentPartitions, KeepRowsOutOfTheWrongOne) {
+  db_.shares_table_locks = false;
   ASSERT_EQ(db_.Line("BEGIN; INSERT INTO t VALUES (2, 0)"), "");
   ASSERT_EQ(db_.Line(*other_, "CREATE TABLE two PARTITION OF t FOR VALUES IN (2)"), "");
   EXPECT_EQ(db_.Ask("COMMIT").state, "40001");
@@ -141,13 +142,17 @@ TEST_F(ConcurrentPartitions, KeepRowsOutOfTheWrongOne) {
 // Claim: a new partition does not disturb the writers of the others.
 TEST_F(ConcurrentPartitions, AreAddedBesideWriters) {
   ASSERT_EQ(db_.Line("BEGIN; INSERT INTO t VALUES (1, 0)"), "");
-  ASSERT_EQ(db_.Line(*other_, "CREATE TABLE two PARTITION OF t FOR VALUES IN (2)"), "");
+  ASSERT_EQ(
+      db_.Line(*other_,
+               "CREATE TABLE two (LIKE t); ALTER TABLE t ATTACH PARTITION two FOR VALUES IN (2)"),
+      "");
   EXPECT_EQ(db_.Line("COMMIT"), "");
   EXPECT_EQ(db_.Line(*other_, "TABLE t"), "1,0");
 }
 
 // Claim: a row is not committed to a table that has been detached meanwhile.
 TEST_F(ConcurrentPartitions, AreNotWrittenAfterDetach) {
+  db_.shares_table_locks = false;
   ASSERT_EQ(db_.Line("BEGIN; INSERT INTO t VALUES (1, 0)"), "");
   ASSERT_EQ(db_.Line(*other_, "ALTER TABLE t DETACH PARTITION one"), "");
   EXPECT_EQ(db_.Ask("COMMIT").state, "40001");

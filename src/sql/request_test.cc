@@ -82,6 +82,7 @@ Datum Int(std::int64_t value) { return Datum(value); }
 
 // Claim: a prepared statement reads the table that has replaced its own. A mutant does not.
 TEST_F(Requests, NoticeAnOldCatalog) {
+  db_.shares_table_locks = false;
   const auto read = Prepare("SELECT balance FROM account WHERE id = 1");
   EXPECT_EQ(Do(read).text, "10");
   db_.Ask(*other_,
@@ -170,6 +171,7 @@ TEST_F(Requests, OneForTheRowsOfAJoin) {
 
 // Claim: a table that is changed while a transaction is under way is not written as it was before.
 TEST_F(Requests, TablesThatAreTrustedAreLookedAt) {
+  db_.shares_table_locks = false;
   const auto account = Prepare("UPDATE account SET balance = balance + $1 WHERE id = $2");
   const auto teller = Prepare("UPDATE teller SET balance = balance + $1 WHERE id = $2");
   EXPECT_EQ(Do(Prepare("BEGIN")).tag, "BEGIN");
@@ -317,6 +319,7 @@ TEST_F(LeasedRequests, PointReadsAgreeWithTheirPlans) {
 
 // Claim: a point read that a schema change overtakes reads the new table. A mutant does not.
 TEST_F(LeasedRequests, APointReadNoticesTheEndOfItsLease) {
+  db_.shares_table_locks = false;
   for (const Mutant mutant : {Mutant::kNone, Mutant::kPointReadOutlivesLease}) {
     db_.Ask(*client_, "UPDATE account SET balance = 10 WHERE id = 1");
     TakeLease();

@@ -29,8 +29,10 @@ struct SnapshotStory {
 };
 
 /// "", or the first thing that was not as told.
-std::string PlaySnapshotStory(const SnapshotStory& story) {
+std::string PlaySnapshotStory(const SnapshotStory& story, std::uint32_t version) {
   Bed db;
+  db.SetVersion(version);
+  db.shares_table_locks = false;  // which would hide the faults
   const std::array<std::unique_ptr<Session>, 2> clients = {db.Connect(), db.ConnectElsewhere()};
   std::array<std::shared_ptr<std::optional<Seen>>, 2> answers;
   for (const auto& [number, text, answer] : story.steps) {
@@ -159,10 +161,12 @@ const std::vector<SnapshotStory>& SnapshotStories() {
 // Each scenario gives its expected result, and a different one when its mutant is enabled.
 TEST(Snapshots, StoriesHoldAndKillTheirMutants) {
   for (const SnapshotStory& story : SnapshotStories()) {
-    EXPECT_EQ(PlaySnapshotStory(story), "") << story.name;
-    active_mutant = story.mutant;
-    EXPECT_NE(PlaySnapshotStory(story), "") << story.name;
-    active_mutant = Mutant::kNone;
+    for (const std::uint32_t version : {11U, 12U}) {
+      EXPECT_EQ(PlaySnapshotStory(story, version), "") << story.name << version;
+      active_mutant = story.mutant;
+      EXPECT_NE(PlaySnapshotStory(story, version), "") << story.name << version;
+      active_mutant = Mutant::kNone;
+    }
   }
 }
 
@@ -230,6 +234,7 @@ TEST(Snapshots, SubtransactionsAreLocal) {
 // Claim: a statement that has committed something is not run again after a conflict.
 TEST(Snapshots, NoRetryAfterACommit) {
   Bed db;
+  db.SetVersion(11);
   const auto other = db.Connect();
   db.Ask("CREATE TABLE t (n int); SELECT pg_advisory_lock(1)");
   const auto answer = db.Start(*other,
@@ -246,6 +251,7 @@ TEST(Snapshots, NoRetryAfterACommit) {
 // Claim: a migration that has written rows does not miss a schema change that came in between.
 TEST(Snapshots, OwnSchemaChangeDoesNotHideAnothers) {
   Bed db;
+  db.shares_table_locks = false;
   const auto other = db.ConnectElsewhere();
   db.Ask("CREATE TABLE t (n int)");
   db.Ask("BEGIN; INSERT INTO t VALUES (1)");

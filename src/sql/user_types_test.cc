@@ -108,6 +108,7 @@ TEST(UserTypes, WritersNoticeAChangedType) {
                   .state,
               "");
     const auto writer = db.ConnectElsewhere();
+    db.shares_table_locks = false;
     ASSERT_EQ(db.Ask(*writer, "BEGIN; INSERT INTO t VALUES (-1, ROW(1), 'x')").state, "");
     ASSERT_EQ(db.Ask(change).error, "") << change;
     EXPECT_EQ(db.Ask(*writer, "COMMIT").state, "40001") << change;

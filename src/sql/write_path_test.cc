@@ -160,14 +160,16 @@ TEST(Triggers, WaitForTheKeysThatTheyInsert) {
   }
 }
 
-// Claim: a transaction that wrote without a trigger cannot commit after the trigger is created.
+// Claim: a trigger is not created while a transaction that wrote without it is open.
 TEST(Triggers, AreNotMissedByAnOpenTransaction) {
   EXPECT_EQ(PlayWrites({{0, "CREATE TABLE t (id int PRIMARY KEY)"},
                         {0, "BEGIN; INSERT INTO t VALUES (1)"},
                         {1,
                          "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END'; "
-                         "CREATE TRIGGER f AFTER INSERT ON t EXECUTE FUNCTION f()"},
-                        {0, "COMMIT", "40001"}}),
+                         "CREATE TRIGGER f AFTER INSERT ON t EXECUTE FUNCTION f()",
+                         "..."},
+                        {0, "COMMIT"},
+                        {1, ""}}),
             "");
 }
 

@@ -153,6 +153,7 @@ TEST_F(Inline, RefusesWhatWouldMakeItAnother) {
 }
 
 TEST_F(Inline, MissesNobodyWhoWritesWhileItIsMade) {
+  db_.shares_table_locks = false;
   const auto writer = db_.ConnectElsewhere();
   db_.Ask(*writer, "BEGIN; INSERT INTO t (id) VALUES (50)");
   Do("CREATE MATERIALIZED VIEW late WITH (inline) AS SELECT count(*) FROM t");

@@ -1,0 +1,285 @@
+// Table locks between sessions on two nodes. Without a fault, the results are PostgreSQL's.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sql/mutants.h"
+#include "sql/scoped_assign.h"
+#include "sql/testing/bed.h"
+
+namespace coterie::sql {
+namespace {
+
+struct TableLockStep {
+  std::size_t client;  ///< 0 and 2 share a node
+  /// A statement, or: "" looks at the client's last one again; "cut" keeps the nodes from hearing
+  /// of each other's locks; "wait" lets 3 s pass; "v11" and "v12" set the format version.
+  std::string text;
+  std::string answer{};  ///< rows as LineOf has them, a SQLSTATE, or "..." while it waits
+};
+using TableLockSteps = std::vector<TableLockStep>;
+
+/// "", or the first step that had another answer.
+std::string PlayTableLocks(const TableLockSteps& steps, Mutant mutant = Mutant::kNone) {
+  const ScopedAssign planted(active_mutant, mutant);
+  testing::Bed db;
+  db.Ask(
+      "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 10); "
+      "CREATE TABLE other (n int)");
+  const std::array clients = {db.Connect(), db.ConnectElsewhere(), db.Connect()};
+  std::array<std::shared_ptr<std::optional<testing::Seen>>, 3> last;
+  std::string failure;
+  for (const auto& [client, text, expected] : steps) {
+    if (text == "cut") db.shares_table_locks = false;
+    if (text == "wait") db.sim().RunFor(3s);
+    if (text.starts_with("v1")) db.SetVersion(text == "v11" ? 11 : 12);
+    if (!text.empty() && text[0] >= 'a') continue;
+    if (!text.empty()) last[client] = db.Start(*clients[client], text);
+    db.sim().RunFor(150ms);
+    const std::optional<testing::Seen>& seen = *last[client];
+    const std::string answer = !seen ? "..." : seen->state.empty() ? LineOf(*seen) : seen->state;
+    if (answer == expected) continue;
+    failure = fmt::format("{} '{}': {}", client, text, seen ? LineOf(*seen) : answer);
+    break;
+  }
+  // A statement that still waits must end before its session does.
+  for (const auto& client : clients) client->Cancel();
+  db.sim().RunFor(6s);
+  return failure;
+}
+
+constexpr const char* kCopyTable =
+    "ALTER TABLE t RENAME TO old; CREATE TABLE t (id bigint, v int); INSERT INTO t TABLE old";
+constexpr const char* kTwoPartitions =
+    "CREATE TABLE p (k int, n int) PARTITION BY LIST (k); CREATE TABLE p1 PARTITION OF p FOR "
+    "VALUES IN (1); CREATE TABLE rest PARTITION OF p DEFAULT; INSERT INTO p VALUES (1, 0)";
+
+TEST(TableLocks, EachCommandTakesItsMode) {
+  const std::pair<const char*, const char*> modes[] = {
+      {"TABLE other; SELECT FROM t WHERE false", "AccessShare"},
+      {"CREATE VIEW w AS TABLE t", "AccessShare"},
+      {"SELECT FROM t WHERE false FOR UPDATE", "RowShare"},
+      {"UPDATE t SET v = 0", "RowExclusive"},
+      {"ANALYZE t", "ShareUpdateExclusive"},
+      {"COMMENT ON TABLE t IS 'x'", "ShareUpdateExclusive"},
+      {"ALTER TABLE t SET (fillfactor = 50)", "ShareUpdateExclusive"},
+      {"CREATE TABLE heir () INHERITS (t)", "AccessShareLock;ShareUpdateExclusive"},
+      {"CREATE INDEX ON t (v)", "Share"},
+      {"CREATE TABLE c (id int REFERENCES t)", "AccessShareLock;ShareRowExclusive"},
+      {"ALTER TABLE t DISABLE TRIGGER USER", "ShareRowExclusive"},
+      {"ALTER TABLE t ADD w int", "AccessExclusive"},
+      {"TRUNCATE t", "AccessExclusive"}};
+  for (const auto& [command, mode] : modes) {
+    EXPECT_EQ(
+        PlayTableLocks({{0, fmt::format("BEGIN; {}", command)},
+                        {2, "SELECT mode FROM pg_locks WHERE relation = 't'::regclass ORDER BY 1",
+                         fmt::format("{}Lock", mode)}}),
+        "")
+        << command;
+  }
+}
+
+TEST(TableLocks, WritersWaitAndUseTheNewTable) {
+  for (const char* const write :
+       {"INSERT INTO t VALUES (2, 20)", "EXECUTE put",
+        "BEGIN; INSERT INTO other VALUES (2); EXECUTE put; COMMIT",
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; INSERT INTO t VALUES (2, 20); COMMIT",
+        "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO t VALUES (2, 20); COMMIT",
+        "BEGIN; DO 'DECLARE k int = 2; BEGIN INSERT INTO other VALUES (k); INSERT INTO t VALUES "
+        "(k, 20); END'; COMMIT"}) {
+    const TableLockSteps steps = {
+        {1, "PREPARE put AS INSERT INTO t VALUES (2, 20)"},
+        {0, fmt::format("BEGIN; INSERT INTO other VALUES (1); DO 'BEGIN {}; END'", kCopyTable)},
+        {1, write, "..."},
+        {0, "DROP TABLE old; COMMIT"},
+        {1, ""},
+        {0, "SELECT sum(v) FROM t", "30"}};
+    EXPECT_EQ(PlayTableLocks(steps), "") << write;
+    EXPECT_NE(PlayTableLocks(steps, Mutant::kNoTableLocks), "") << write;
+  }
+}
+
+TEST(TableLocks, AStatementIsBoundAfterItsWait) {
+  EXPECT_EQ(PlayTableLocks({{0, "BEGIN; ALTER TABLE t ADD w int DEFAULT 7"},
+                            {1, "TABLE t", "..."},
+                            {2, "SELECT w FROM t", "..."},
+                            {0, "COMMIT"},
+                            {1, "", "1,10,7"},
+                            {2, "", "7"}}),
+            "");
+}
+
+TEST(TableLocks, AChangeWaitsForEarlierUsersAndLaterOnesQueue) {
+  const TableLockSteps steps = {{1, "BEGIN; SELECT v FROM t", "10"},
+                                {0, "ALTER TABLE t ALTER v SET NOT NULL", "..."},
+                                {2, "SELECT count(*) FROM t", "..."},
+                                {1, "INSERT INTO t VALUES (2, NULL); LOCK t; COMMIT"},
+                                {0, "", "23502"},
+                                {2, "", "2"}};
+  EXPECT_EQ(PlayTableLocks(steps), "");
+  EXPECT_NE(PlayTableLocks(steps, Mutant::kIgnoresWeakLocks), "");
+}
+
+TEST(TableLocks, AnIndexDoesNotAppearDuringATransaction) {
+  for (const std::string option : {"", "CONCURRENTLY"}) {
+    EXPECT_EQ(PlayTableLocks({{1, "BEGIN; DELETE FROM t"},
+                              {0, fmt::format("CREATE UNIQUE INDEX {} ON t (v)", option), "..."},
+                              {2, "INSERT INTO t VALUES (3, 30)", option.empty() ? "..." : ""},
+                              {1, "INSERT INTO t VALUES (2, 10); COMMIT"},
+                              {0, "wait"},
+                              {0, ""},
+                              {2, ""},
+                              {2, "INSERT INTO t VALUES (4, 10)", "23505"}}),
+              "")
+        << option;
+  }
+}
+
+TEST(TableLocks, ForeignKeysLockTheirOtherTable) {
+  EXPECT_EQ(PlayTableLocks({{0, "CREATE TABLE c (id int REFERENCES t ON DELETE CASCADE)"},
+                            {0, "BEGIN; TRUNCATE c; INSERT INTO c VALUES (1)"},
+                            {1, "BEGIN; UPDATE t SET v = 11"},
+                            {1, "DELETE FROM t; COMMIT", "..."},
+                            {0, "COMMIT"},
+                            {1, ""},
+                            {0, "SELECT count(*) FROM c", "0"}}),
+            "");
+}
+
+TEST(TableLocks, PartitionsAreLockedWhenTheyAreReached) {
+  EXPECT_EQ(
+      PlayTableLocks({{0, kTwoPartitions},
+                      {0, "BEGIN; TRUNCATE p1; CREATE UNIQUE INDEX ON p1 (n)"},
+                      {1, "BEGIN; INSERT INTO p VALUES (5, 0); SELECT n FROM p WHERE k = 5", "0"},
+                      {1, "INSERT INTO p VALUES (6, 0), (1, 1)", "..."},
+                      {2, "SELECT count(*) FROM p", "..."},
+                      {0, "COMMIT"},
+                      {2, "", "0"},
+                      {1, ""},
+                      {1, "COMMIT; INSERT INTO p1 VALUES (1, 1)", "23505"}}),
+      "");
+  EXPECT_EQ(PlayTableLocks({{0, kTwoPartitions},
+                            {0, "CREATE TABLE p2 (LIKE p)"},
+                            {0, "BEGIN; ALTER TABLE p ATTACH PARTITION p2 FOR VALUES IN (2)"},
+                            {1, "BEGIN; INSERT INTO p VALUES (1, 1)"},
+                            {1, "INSERT INTO p VALUES (2, 1)", "..."},
+                            {0, "COMMIT"},
+                            {1, "", "23514"}}),
+            "");
+}
+
+TEST(TableLocks, TimeoutsAndSavepointsEndWaitsAndLocks) {
+  EXPECT_EQ(PlayTableLocks({{0, "BEGIN; LOCK t IN SHARE MODE; SAVEPOINT s; DROP TABLE t"},
+                            {1, "BEGIN; SAVEPOINT s; LOCK t IN SHARE MODE NOWAIT", "55P03"},
+                            {1, "ROLLBACK TO s; SET LOCAL lock_timeout = 10; TABLE t", "55P03"},
+                            {1, "ROLLBACK TO s; LOCK t IN SHARE MODE", "..."},
+                            {0, "ROLLBACK TO s"},
+                            {1, ""},
+                            {1, "DELETE FROM t", "..."},
+                            {0, "COMMIT"},
+                            {1, ""}}),
+            "");
+}
+
+TEST(TableLocks, ChangesOfOtherTablesDisturbNoTransaction) {
+  for (const char* const level : {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"}) {
+    for (const char* const own : {"UPDATE t SET v = 11", "ALTER TABLE t ADD w serial UNIQUE"}) {
+      EXPECT_EQ(PlayTableLocks({{1, fmt::format("BEGIN ISOLATION LEVEL {}; {}", level, own)},
+                                {0, "BEGIN; CREATE TABLE a (id serial PRIMARY KEY)"},
+                                {2, "TRUNCATE other; CREATE TABLE b (id serial PRIMARY KEY)"},
+                                {0, "CREATE TABLE c (id int REFERENCES b); COMMIT"},
+                                {1, "INSERT INTO t VALUES (2, 20); COMMIT"},
+                                {2, "SELECT count(*) FROM t, a, b, c", "0"},
+                                {1, "SELECT count(*) - count(DISTINCT oid) FROM pg_class", "0"},
+                                {1, "SELECT count(*) FROM t, a, b, c", "0"}}),
+                "")
+          << level << own;
+    }
+  }
+}
+
+TEST(TableLocks, ConflictingDefinitionsRunInTurn) {
+  const std::array<const char*, 3> races[] = {
+      {"CREATE TABLE u ()", "CREATE TYPE u AS ENUM ()", "42710"},
+      {"CREATE VIEW w AS SELECT v FROM t", "ALTER TABLE t DROP v", "2BP01"},
+      {"ALTER TABLE t DROP v", "CREATE VIEW w AS SELECT v FROM t", "42703"},
+      {"DROP DOMAIN d", "CREATE TABLE u (n d)", "42704"},
+      {"CREATE TABLE u AS SELECT 0::d", "ALTER DOMAIN d ADD CHECK (VALUE > 0)", "23514"},
+      {"CREATE TABLE s.u ()", "DROP SCHEMA s", "2BP01"}};
+  std::size_t killed = 0;
+  for (const auto& [first, second, error] : races) {
+    const TableLockSteps steps = {{0, "CREATE DOMAIN d AS int; CREATE SCHEMA s"},
+                                  {0, fmt::format("BEGIN; {}", first)},
+                                  {1, fmt::format("BEGIN; {}", second), "..."},
+                                  {0, "COMMIT"},
+                                  {1, "", error}};
+    EXPECT_EQ(PlayTableLocks(steps), "") << second;
+    killed += PlayTableLocks(steps, Mutant::kKeepsOutdatedChange).empty() ? 0 : 1;
+  }
+  EXPECT_EQ(killed, 5U);
+}
+
+TEST(TableLocks, AnOldSnapshotReadsNoNewerStorage) {
+  EXPECT_EQ(PlayTableLocks({{1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
+                            {0, "ALTER TABLE t ALTER v TYPE numeric"},
+                            {1, "SELECT v FROM t", "10"},
+                            {1, "UPDATE t SET v = 0 WHERE v > 0", "40001"}}),
+            "");
+}
+
+TEST(TableLocks, AWriterThatPassesALostLockIsNotLost) {
+  for (const char* const migration :
+       {kCopyTable, "TRUNCATE t", "ALTER TABLE t ADD w int; UPDATE t SET w = v",
+        "LOCK t; INSERT INTO other SELECT count(*) FROM t"}) {
+    const TableLockSteps steps = {{0, "cut"},
+                                  {0, fmt::format("BEGIN; {}", migration)},
+                                  {1, "INSERT INTO t VALUES (2, 20)"},
+                                  {0, "COMMIT", "40001"}};
+    EXPECT_EQ(PlayTableLocks(steps), "") << migration;
+    EXPECT_NE(PlayTableLocks(steps, Mutant::kWritersSlipPast), "") << migration;
+  }
+}
+
+TEST(TableLocks, NoNullPassesAConstraintThatIsDroppedAndSetAgain) {
+  for (const char* const fault : {"cut", "v11"}) {
+    EXPECT_EQ(PlayTableLocks({{0, "ALTER TABLE t ALTER v SET NOT NULL"},
+                              {0, fault},
+                              {1, "BEGIN; INSERT INTO t VALUES (2, 20)"},
+                              {0, "ALTER TABLE t ALTER v DROP NOT NULL"},
+                              {1, "INSERT INTO t VALUES (3, NULL)", "40001"}}),
+              "")
+        << fault;
+  }
+}
+
+TEST(TableLocks, ChangesThatMissEachOtherDoNotBothCommit) {
+  EXPECT_EQ(PlayTableLocks({{0, "cut"},
+                            {0, "BEGIN; CREATE TABLE a ()"},
+                            {1, "CREATE INDEX takes_the_same_oid ON t (v)"},
+                            {0, "COMMIT", "40001"}}),
+            "");
+  EXPECT_EQ(PlayTableLocks({{0, "cut"}, {0, "BEGIN; LOCK t"}, {1, "BEGIN; LOCK t", "..."}}), "");
+}
+
+TEST(TableLocks, ATransactionFromBeforeTheUpgradeLosesNoWrite) {
+  EXPECT_EQ(PlayTableLocks({{0, "v11"},
+                            {1, "BEGIN; INSERT INTO t VALUES (2, 20)"},
+                            {2, "BEGIN; INSERT INTO t VALUES (3, 30)"},
+                            {0, "v12"},
+                            {0, fmt::format("BEGIN; {}", kCopyTable)},
+                            {1, "COMMIT"},
+                            {0, "COMMIT", "40001"},
+                            {0, kCopyTable},
+                            {2, "COMMIT", "40001"},
+                            {0, "SELECT sum(v) FROM t", "30"}}),
+            "");
+}
+
+}  // namespace
+}  // namespace coterie::sql
