@@ -80,10 +80,11 @@ Task<SqlStatus> SqlSession::ImportSnapshot(std::string identifier) {
   }
   if (!imported)
     co_return Refuse("22023", fmt::format("invalid snapshot identifier: \"{}\"", identifier));
+  schema_locks_.NoteNewWork();
   COT_CO_TRY(co_await SeeCatalog(work.get()));
   if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
   work_ = std::move(work);
-  untouched_ = planned_ = false;
+  untouched_ = planned_ = has_old_snapshot_ = false;
   co_return SqlStatus();
 }
 
