@@ -234,9 +234,11 @@ TEST(TableLocks, AnOldSnapshotReadsNoNewerStorage) {
 }
 
 TEST(TableLocks, AWriterThatPassesALostLockIsNotLost) {
-  for (const char* const migration :
-       {kCopyTable, "TRUNCATE t", "ALTER TABLE t ADD w int; UPDATE t SET w = v",
-        "LOCK t; INSERT INTO other SELECT count(*) FROM t"}) {
+  for (const char* const migration : {kCopyTable, "TRUNCATE t",
+                                      "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; TABLE "
+                                      "other; ALTER TABLE t ADD w int; UPDATE t SET w = v",
+                                      "ALTER TABLE t ADD w int; UPDATE t SET w = v",
+                                      "LOCK t; INSERT INTO other SELECT count(*) FROM t"}) {
     const TableLockSteps steps = {{0, "cut"},
                                   {0, fmt::format("BEGIN; {}", migration)},
                                   {1, "INSERT INTO t VALUES (2, 20)"},

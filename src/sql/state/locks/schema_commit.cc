@@ -78,6 +78,13 @@ Task<SqlStatus> SchemaLocks::WriteNextVersion(Work* work, CatalogPtr latest) {
 
 Task<SqlStatus> SchemaLocks::PrepareCommit(Work* work, bool may_lease) {
   COT_CO_TRY(Check());
+  // Its reads at a snapshot from before a lock cannot be guarded, since earlier writers may follow.
+  if (work->isolation() == txn::Isolation::kSnapshot && work->at() != clock::HybridTime()) {
+    for (const LockRequest& lock : std::span(held()).subspan(now_.before_snapshot)) {
+      const TablePtr table = lock.excludes_writers() ? base_->Find(lock.oid()) : nullptr;
+      if (table != nullptr && table->is_table()) NoteDiscarded(table->stored.storage(), work->at());
+    }
+  }
   if (!now_.discarded.empty()) {
     // Looking for writes takes as long as reading the tables, so it needs a reason.
     owner_->Renew();
