@@ -102,16 +102,17 @@ def foreign_keys_hold_at_every_level(demo):
 
 
 def a_statement_never_reads_a_swept_table(demo):
-    """The statement reads the catalog in one shard, and reaches the table's shard only after a rewrite."""
+    """The statement reads the catalog in one shard, and reaches the table's shard only after a rewrite has begun."""
     with contextlib.closing(connect(demo, "n1")) as reader, contextlib.closing(connect(demo, "n1")) as owner, ThreadPoolExecutor() as pool:
         ask(owner, "CREATE TABLE moved AS SELECT g AS n FROM generate_series(1, 10) g")
         split = demo.coterie("shard", "split", "shop", "\x01u")
         claim(split.code == 0, "the rows and the catalog's version are in different shards", split)
         ask(reader, "BEGIN")
-        counting = pool.submit(ask, reader, "SELECT count(*) FROM pg_sleep(2) UNION ALL SELECT count(*) FROM moved")
-        ask(owner, "SELECT pg_sleep(0.3)")
-        claim(ask(owner, "ALTER TABLE moved ALTER n TYPE text") == [], "the table is rewritten")
-        claim(counting.result() in ("40001", [(1,), (10,)]), "it counts all rows or fails", counting.result())
+        rewriting = pool.submit(ask, owner, "SELECT pg_sleep(0.3); ALTER TABLE moved ALTER n TYPE text")
+        counts = ask(reader, "SELECT count(*) FROM pg_sleep(2) UNION ALL SELECT count(*) FROM moved")
+        ask(reader, "COMMIT")
+        claim(counts == [(1,), (10,)], "it counts all rows", counts)
+        claim(rewriting.result() == [], "the table is rewritten", rewriting.result())
 
 
 def all_of_it():

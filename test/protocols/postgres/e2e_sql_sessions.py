@@ -10,13 +10,13 @@ from demo_cluster import claim, main, run, wait_for
 from e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 
-# Which modes conflict, as in PostgreSQL's manual, table 13.2. Here SHARE also conflicts with itself.
+# Which modes conflict, as in PostgreSQL's manual, table 13.2.
 CONFLICTS = {
     "ACCESS SHARE":           "       X",
     "ROW SHARE":              "      XX",
     "ROW EXCLUSIVE":          "    XXXX",
     "SHARE UPDATE EXCLUSIVE": "   XXXXX",
-    "SHARE":                  "  XXXXXX",
+    "SHARE":                  "  XX XXX",
     "SHARE ROW EXCLUSIVE":    "  XXXXXX",
     "EXCLUSIVE":              " XXXXXXX",
     "ACCESS EXCLUSIVE":       "XXXXXXXX",
@@ -65,9 +65,8 @@ def lock_modes_conflict(demo):
         for held, row in CONFLICTS.items():
             expect(one, f"BEGIN; LOCK locked IN {held} MODE")
             for wanted, mark in zip(CONFLICTS, row, strict=True):
-                # Without NOWAIT it also waits out a lock whose release is still under way.
-                lock = f"BEGIN; LOCK locked IN {wanted} MODE"
-                expect(other, (f"{lock} NOWAIT", "55P03") if mark == "X" else lock, "ROLLBACK")
+                lock = f"BEGIN; LOCK locked IN {wanted} MODE NOWAIT"
+                expect(other, (lock, "55P03") if mark == "X" else lock, "ROLLBACK")
             expect(one, "COMMIT")
 
 

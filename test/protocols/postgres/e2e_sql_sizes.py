@@ -248,7 +248,8 @@ def alter_table_finishes_beside_writers(demo):
     with repeated(write_alone, write_in_block):
         for change in ("ALTER n SET NOT NULL", "ADD CHECK (n >= 0)", "ALTER n TYPE bigint", "ADD FOREIGN KEY (p) REFERENCES parent"):
             a.expect(f"ALTER TABLE x {change}", "ALTER TABLE")
-    claim(set(alone) <= {"UPDATE 1", "40001"} and "UPDATE 1" in alone, "single statements find their rows", set(alone))
+    claim(set(alone) == {"UPDATE 1"}, "single statements find their rows", set(alone))
+    claim(set(in_blocks) == {("UPDATE 1", "COMMIT")}, "transaction blocks wait and commit", set(in_blocks))
     a.expect("SELECT sum(n) FROM x", [(alone.count("UPDATE 1") + in_blocks.count(("UPDATE 1", "COMMIT")),)])
 
 

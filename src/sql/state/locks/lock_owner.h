@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "runtime/world.h"
 #include "sql/error.h"
 #include "sql/state/locks/lock_manager.h"
 
