@@ -78,10 +78,6 @@ def serial_orders(transactions):
                 yield [*first.outcomes, *rest]
 
 
-def is_deadlock(outcome):
-    return outcome.error == "40P01" or outcome.error == "40001" and "deadlock" in outcome.message
-
-
 class Comparison:
     """`replay` plays steps on PostgreSQL from the initial state."""
 
@@ -94,7 +90,7 @@ class Comparison:
         untimed = [(step, ours, theirs) for step, ours, theirs in pairs if not step.timed and "40P01" not in (ours.error, theirs.error)]
         self.extra_waits = [step for step, ours, theirs in untimed if ours.waited and not theirs.waited]
         self.missing_waits = [step for step, ours, theirs in untimed if theirs.waited and not ours.waited]
-        self.deadlocks = any(map(is_deadlock, expected.outcomes.values()))
+        self.deadlocks = any(outcome.error == "40P01" for outcome in expected.outcomes.values())
 
     def verdict(self):
         if self.seen.hung:
