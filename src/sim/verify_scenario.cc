@@ -23,7 +23,7 @@
 namespace coterie::sim {
 namespace {
 
-constexpr std::uint32_t kVerifyNodes = 3;
+constexpr std::uint32_t kVerifyReplicas = 3;
 constexpr std::uint32_t kVerifyCallsPerSecond = 60;
 constexpr Duration kVerifyFaultsMax = 4s;
 constexpr Duration kVerifySkewMax = 500ms;
@@ -34,7 +34,7 @@ constexpr Duration kVerifyPhaseTimeout = 90s;
 std::optional<keyspace::Promise> SimulatedKeyspaceOf(const verify::WorkloadType& type) {
   if (type.door != "postgres" && type.door != "kafka" && type.door != "cql" && type.door != "s3")
     return std::nullopt;
-  const auto selections = verify::SelectDefaultKeyspaces({}, {&type}, kVerifyNodes);
+  const auto selections = verify::SelectDefaultKeyspaces({}, {&type}, kVerifyReplicas);
   if (selections.empty()) return std::nullopt;
   keyspace::Promise promise = selections.front().subject.promise;
   promise.redis_database = keyspace::kNoRedisDatabase;
@@ -48,15 +48,17 @@ std::optional<keyspace::Promise> SimulatedKeyspaceOf(const verify::WorkloadType&
 /// Only the plan's faults and settings are used. All nodes return, because the final reads use
 /// each.
 Plan DrawVerifyPlan(std::uint64_t seed) {
+  Random random(seed ^ 0x736b6577);
+  // With five nodes, some shards can lose their majority while the others serve.
+  const std::uint32_t nodes = random.Chance(0.2) ? 5 : kVerifyReplicas;
   Plan plan = DrawPlan(seed, {.safety_max = kVerifyFaultsMax,
                               .faults_max = 6,
-                              .replicas = kVerifyNodes,
+                              .replicas = nodes,
                               .redis = false,
                               .full_disks = false,
                               .machines = false});
-  Random random(seed ^ 0x736b6577);
   plan.core.clear();
-  for (std::uint32_t node = 0; node < kVerifyNodes; ++node) {
+  for (std::uint32_t node = 0; node < nodes; ++node) {
     plan.core.push_back(node);
     if (random.Chance(0.5)) continue;
     plan.faults.push_back(
@@ -107,8 +109,8 @@ class SimulatedVerifyRun {
  private:
   std::vector<runtime::Address> ListenersOf(std::string_view name) const {
     const std::uint16_t port = std::ranges::find(door::kDoors, name, &door::DoorInfo::name)->port;
-    std::vector<runtime::Address> listeners(kVerifyNodes);
-    for (std::uint32_t i = 0; i < kVerifyNodes; ++i)
+    std::vector<runtime::Address> listeners(plan_.replicas);
+    for (std::uint32_t i = 0; i < plan_.replicas; ++i)
       listeners[i] = {simulation_.host(cluster_->node(i)), port};
     return listeners;
   }
@@ -122,7 +124,7 @@ class SimulatedVerifyRun {
   runtime::Task<Result<cli::Json>> CallKeyspace(const char* method, std::string_view route,
                                                 std::string body) {
     return verify::CallAdminApi(
-        &target_, target_.admin[target_.world->random().Below(kVerifyNodes)],
+        &target_, target_.admin[target_.world->random().Below(plan_.replicas)],
         {.method = method,
          .path = fmt::format("/keyspaces/{}{}", target_.keyspace->name, route),
          .body = std::move(body)});
@@ -156,22 +158,25 @@ class SimulatedVerifyRun {
   }
 
   /// Why the load must go on after the faults. Empty if it need not.
-  static std::string LackOfRecovery(const check::Trace& trace, std::int64_t healed_ns) {
+  std::string LackOfRecovery(const check::Trace& trace, std::int64_t healed_ns) const {
     std::set<std::string_view> served;
     std::string_view error;
     for (const check::Call& call : trace) {
       if (call.writes && call.ok() && call.invoke_ns > healed_ns) served.insert(call.endpoint);
       if (!call.error.empty()) error = call.error;
     }
-    if (served.size() == kVerifyNodes) return verify::LackOfProgress(trace);
+    if (served.size() == plan_.replicas) return verify::LackOfProgress(trace);
     return fmt::format("Only {} of the nodes served a write after the faults. The last error: {}",
                        served.size(), error);
   }
 
   runtime::Task<void> RunClients(runtime::World* world) {
     target_.world = world;
+    std::vector<std::string> names(plan_.replicas);
+    for (std::uint32_t i = 0; i < plan_.replicas; ++i)
+      names[i] = simulation_.name(cluster_->node(i));
     verify::Runner runner(*world, type_.create(target_),
-                          {.endpoints = {"n1", "n2", "n3"},
+                          {.endpoints = std::move(names),
                            .rate = kVerifyCallsPerSecond,
                            .now_ns = [this] { return NowNs(); }});
     if (const Status ready = co_await SetUp(&runner); !ready) {

@@ -7,8 +7,7 @@
 #include "sim/runner.h"
 #include "verify/selection.h"
 
-// The workloads of `coterie verify`, with its clients and checkers, against three simulated
-// servers.
+// The workloads of `coterie verify`, with its clients and checkers, against simulated servers.
 namespace coterie::sim {
 
 struct VerifyResult {

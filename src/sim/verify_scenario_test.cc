@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "sql/mutants.h"
+#include "txn/mutants.h"
 
 namespace coterie::sim {
 namespace {
@@ -55,6 +56,22 @@ void ExpectWorkloadKills(const std::string& name, Mutant& selector, Mutant mutan
     return;
   }
   ADD_FAILURE() << "The mutant survived " << kSeedsMax << " seeds of " << name;
+}
+
+TEST(VerifySimMutants, SnapshotMoves) {
+  ExpectWorkloadKills("sql-snapshot", txn::active_mutant, txn::Mutant::kSnapshotMoves);
+}
+
+TEST(VerifySimMutants, SnapshotByOwnClock) {
+  ExpectWorkloadKills("sql-snapshot", txn::active_mutant, txn::Mutant::kSnapshotByOwnClock);
+}
+
+TEST(VerifySimMutants, NoTableLocks) {
+  ExpectWorkloadKills("sql-migration", sql::active_mutant, sql::Mutant::kNoTableLocks);
+}
+
+TEST(VerifySimMutants, LosesMovedRows) {
+  ExpectWorkloadKills("sql-foreign-keys", sql::active_mutant, sql::Mutant::kLosesMovedRows);
 }
 
 TEST(VerifySimMutants, ParentIsNotLocked) {

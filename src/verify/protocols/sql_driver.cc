@@ -57,7 +57,11 @@ Task<Status> SqlConnection::RunBlock() {
 
 bool SqlConnection::IsImpossible(const PostgresResponse& response) const {
   const std::string& state = response.state;
-  if (options_.changes_schema || state == options_.refusal) return false;
+  // An internal error or damaged data, unless Coterie names a failure of the cluster as its cause.
+  if (state.starts_with("XX")) return !response.message.contains("(COT-");
+  // A NULL, or a column of half a migration. Names may clash with one that is still running.
+  if (options_.changes_schema) return state == "23502" || state == "42701";
+  if (state == options_.refusal) return false;
   // Every committed schema has the workload's tables and columns.
   if (state.starts_with("23") || state == "42P01" || state == "42703") return true;
   return !options_.may_conflict && IsSqlConflict(response);

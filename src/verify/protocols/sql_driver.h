@@ -28,9 +28,8 @@ struct SqlCallOptions {
   bool alone = false;
   /// A constraint may refuse the call with this SQLSTATE. Other violations are wrong replies.
   std::string_view refusal{};
-  bool may_conflict = true;  ///< otherwise a serialization failure is a wrong reply
-  /// It gets more time. No error is a wrong reply, because an earlier change may still be running.
-  bool changes_schema = false;
+  bool may_conflict = true;     ///< otherwise a serialization failure is a wrong reply
+  bool changes_schema = false;  ///< it gets more time
 };
 
 /// Runs each call as one transaction.
