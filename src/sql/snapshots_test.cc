@@ -176,12 +176,14 @@ TEST(Snapshots, OneKeyNeedsNoRound) {
   db.Ask(
       "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE TABLE child "
       "(id int REFERENCES t)");
+  db.Ask("CREATE FUNCTION one() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'");
   const std::vector<std::pair<std::string_view, std::size_t>> statements = {
       {"SELECT 1", 0},
       {"SELECT count(*) FROM pg_class", 0},
       {"SELECT n + 1 FROM t WHERE id = 1", 0},
       {"UPDATE t SET n = n + 1 WHERE id = 1", 0},
       {"INSERT INTO child VALUES (1)", 0},
+      {"SELECT n + one() FROM t WHERE id = 1", 1},
       {"SELECT n FROM t WHERE id IN (1, 2)", 1},
       {"SELECT a.n, b.n FROM t a, t b WHERE a.id = 1 AND b.id = 2", 1},
       {"UPDATE t SET n = (SELECT count(*) FROM child) WHERE id = 1", 1}};

@@ -227,7 +227,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
     swept_by_ = request.refresh().id().number();
     swept_at_ = came;
   }
-  if (!request.has_unlock() && !request.has_batch()) {
+  if (!request.has_unlock() && !request.has_batch() &&
+      request.refresh().purpose() != txn::Refresh::ADVANCE) {
     load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
   }
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);

@@ -7,6 +7,7 @@
 #include "base/knob.h"
 #include "runtime/span.h"
 #include "storage/write_stall.h"
+#include "txn/fixed_time.h"
 
 namespace coterie::node {
 
@@ -384,6 +385,8 @@ runtime::Task<Status> Session::Drive(bool watched) {
                        owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
   if (ending || stalled) co_return fail(Outcome::kNotApplied);
   if (reads_the_past_) co_return Fail(ErrorCode::kBeforeHistory);
+  if (core_.fixed_time() != nullptr && core_.fixed_time()->covers)
+    co_return Fail(ErrorCode::kContended, "The snapshot was taken without some shards.");
   co_return Fail(ErrorCode::kContended);
 }
 

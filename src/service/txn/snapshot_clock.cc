@@ -1,10 +1,13 @@
 #include "service/txn/snapshot_clock.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 
 #include "base/feature.h"
 #include "node/host/node_clock.h"
+#include "placement/data_centers.h"
 #include "resilience/backoff.h"
 #include "txn/mutants.h"
 
@@ -18,6 +21,7 @@ constexpr Duration kClockRequestTimeout = 1s;
 constexpr Duration kClockUnreachableAfter = 1s;
 /// How long a lasting snapshot waits for a node that no quorum needs.
 constexpr Duration kClockStragglerTimeout = 500ms;
+constexpr Duration kLeadersAskedFor = 5s;
 constexpr Duration kClockInterruptPoll = 100ms;
 constexpr Duration kUncertaintyBoundTimeout = 3s;
 /// In a larger cluster, only the nodes with replicas of the keyspace are told of its snapshots.
@@ -42,19 +46,30 @@ SnapshotClock::SnapshotClock(Transactions& owner, std::string keyspace)
       responded_(host_.world.executor()) {}
 
 Result<std::shared_ptr<const ClockQuorums>> SnapshotClock::Quorums() {
-  if (host_.control.map() == map_) return quorums_;
+  placement::ClusterMapPtr map = host_.control.map();
+  const bool nodes_respond = HasFeature(map->active_version, Feature::kFixedSnapshots);
+  const bool asks_nodes = nodes_respond && host_.world.Now() >= asks_leaders_until_;
+  if (map == map_ && asks_nodes == asks_nodes_) return quorums_;
   COT_ASSIGN(auto routes, owner_.RoutesOf(keyspace_));
-  map_ = host_.control.map();
-  asks_nodes_ = HasFeature(map_->active_version, Feature::kFixedSnapshots);
+  map_ = std::move(map);
+  asks_nodes_ = asks_nodes;
   quorums_ = std::make_shared<const ClockQuorums>(std::move(routes), asks_nodes_);
-  coordinators_.clear();
-  if (asks_nodes_ && map_->nodes.size() <= kToldCoordinatorsMax) {
-    for (const auto& [id, node] : map_->nodes) coordinators_.push_back({.node = id});
-  }
-  for (auto& [id, source] : sources_) source.listed = false;
-  for (const ClockSource id : coordinators_) sources_[id].listed = true;
+  for (auto& [id, source] : sources_) source.listed = source.distant = false;
+  std::set<std::string_view> near = {placement::DataCenterOf(*map_, host_.self)};
   for (const ClockQuorums::Quorum& quorum : quorums_->all()) {
-    for (const ClockSource id : quorum.sources) sources_[id].listed = true;
+    for (const ClockSource id : quorum.sources) {
+      sources_[id].listed = true;
+      if (asks_nodes_) near.insert(placement::DataCenterOf(*map_, id.node));
+    }
+  }
+  coordinators_.clear();
+  if (nodes_respond && map_->nodes.size() <= kToldCoordinatorsMax) {
+    for (const auto& [id, node] : map_->nodes) {
+      coordinators_.push_back({.node = id});
+      Source& source = sources_[coordinators_.back()];
+      source.listed = true;
+      source.distant = !near.contains(placement::DataCenterOf(*map_, id));
+    }
   }
   std::erase_if(sources_,
                 [](const auto& one) { return !one.second.listed && !one.second.polling; });
@@ -144,6 +159,8 @@ Task<Result<bool>> SnapshotClock::AwaitQuorums(Round* round, const Interrupt* in
     round->reached.push_back(*reached);
   }
   if (std::ranges::count(round->reached, true) == 0) {
+    // A leader may have its majority all the same, as when only a joining replica is down.
+    asks_leaders_until_ = host_.world.Now() + kLeadersAskedFor;
     COT_CO_TRY((*interrupt)());
     co_await runtime::Sleep(host_.world.executor(), kClockInterruptPoll);
     co_return false;
@@ -171,7 +188,7 @@ Task<void> SnapshotClock::AwaitAll(std::uint64_t round) {
     const Source& source = next->second;
     const Instant deadline = source.sent_at + kClockStragglerTimeout;
     if (source.answered >= round || source.wanted < round || source.failing_since ||
-        host_.world.Now() >= deadline) {
+        source.distant || host_.world.Now() >= deadline) {
       ++next;
       continue;
     }
@@ -264,14 +281,16 @@ void SnapshotClock::HoldHistory(const std::shared_ptr<const txn::FixedTime>& tim
 
 // A leader that hears of an old reader has the history of the whole keyspace held.
 Task<void> SnapshotClock::ReportOldestTime() {
-  for (;;) {
+  for (std::size_t turn = 0;; ++turn) {
     const HybridTime old = owner_.Tick();
     co_await runtime::Sleep(host_.world.executor(), kOldestTimeInterval);
     std::erase_if(held_, [](const auto& time) { return time.expired(); });
     if (held_.empty()) co_return;
     std::uint64_t oldest = old.value;
     for (const auto& time : held_) oldest = std::min(oldest, time.lock()->at);
-    if (oldest == old.value || !Quorums()) continue;
+    // The oldest may have lost its history during an outage, and then leaders ignore it.
+    if (turn % 2 == 1) oldest = held_[turn / 2 % held_.size()].lock()->at;
+    if (oldest >= old.value || !Quorums()) continue;
     const ShardId shard = quorums_->routes().first_shard();
     txn::Request request = ClockAdvanceOf(quorums_->routes().SpanOf(shard), old);
     request.mutable_refresh()->set_after(oldest);

@@ -34,7 +34,7 @@ class SnapshotClock {
                                                               Interrupt interrupt);
   /// Begins a round that moves the clocks of the keyspace's nodes past `at`.
   std::uint64_t Announce(clock::HybridTime at, bool lasting);
-  /// Waits for each source of the round that is responsive.
+  /// Waits for each source of the round that is responsive and not distant.
   runtime::Task<void> AwaitAll(std::uint64_t round);
   /// The shards keep the versions of that time for as long as it is referenced.
   void HoldHistory(const std::shared_ptr<const txn::FixedTime>& time);
@@ -48,6 +48,7 @@ class SnapshotClock {
     Instant sent_at{};
     std::optional<Instant> failing_since{};
     bool unreachable = false;
+    bool distant = false;  ///< its data center has neither this node nor a voter of the keyspace
     bool polling = false;
     bool listed = true;  ///< by the newest map
   };
@@ -83,6 +84,7 @@ class SnapshotClock {
   placement::ClusterMapPtr map_;
   std::shared_ptr<const ClockQuorums> quorums_;
   bool asks_nodes_ = false;
+  Instant asks_leaders_until_ = Instant::min();
   std::vector<ClockSource> coordinators_;  // the nodes that are told of lasting snapshots
   std::map<ClockSource, Source> sources_;
   std::uint64_t rounds_ = 0;

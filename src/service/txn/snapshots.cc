@@ -31,6 +31,8 @@ std::shared_ptr<SnapshotClock> Transactions::SnapshotClockOf(const std::string& 
 Task<Status> Session::FixSnapshot(SnapshotOptions options) {
   COT_CO_TRY(Usable());
   if (has_snapshot()) co_return Ok();
+  // It has become read-only after its first reads, which may have changed since.
+  if (options.lasting && serializable() && core_.read_bytes() != 0) co_return Ok();
   runtime::World& world = owner_.host_.world;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   const runtime::Span traced(world.executor(), waits, "txn snapshot");
@@ -70,7 +72,7 @@ Task<Result<ExportedSnapshot>> Session::ExportSnapshot() {
                                                       std::to_string(kExportedSnapshotsMax) +
                                                       " snapshots.");
   }
-  COT_CO_TRY(co_await FixSnapshot({.lasting = true}));
+  COT_CO_TRY(co_await FixSnapshot({}));
   if (core_.fixed_time()->covers)
     co_return Fail(ErrorCode::kTooFewReplicas, "The snapshot was taken without some shards.");
   const clock::HybridTime at = core_.at();

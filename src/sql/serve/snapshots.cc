@@ -26,8 +26,10 @@ Task<SqlStatus> StatementPortal::FixSnapshot(bool as_cursor) {
   if (isolation == txn::Isolation::kReadCommitted || (x.work.stands_alone() && !nested_)) {
     // The statements of a stable function share one snapshot.
     if (nested_ && nested_->read_only && !reads->empty()) reads = &kUnknownReads;
-    if (!as_cursor || reads->empty()) co_return co_await FixStatementSnapshot(reads, &x);
-    options = {.lasting = x.session.depth == 0, .near = PlacedKeyOf(*reads, x)};
+    // Even an immutable function or an aggregate's may read tables after the plan's single read.
+    if (reads->empty() || (!as_cursor && !statement_->calls_routines))
+      co_return co_await FixStatementSnapshot(reads, &x);
+    options = {.lasting = as_cursor && x.session.depth == 0, .near = PlacedKeyOf(*reads, x)};
   } else if (isolation == txn::Isolation::kSerializable &&
              !x.session.settings.IsOn("transaction_read_only")) {
     // It has fewer conflicts if its time can move, and it checks all of its reads when it does.

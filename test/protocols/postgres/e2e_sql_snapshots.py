@@ -49,6 +49,10 @@ def a_snapshot_has_exactly_the_earlier_commits(demo):
             expect(reader, ("SELECT v FROM one", [(value,)]), ("SELECT v FROM two WHERE id = 1 FOR UPDATE", "40001"), "ROLLBACK")
             expect(cursor, ("SELECT v FROM two", [(value + 2,)]), ("FETCH ALL c", [(value, value)]), "COMMIT")
             value += 2
+    with session(demo) as reader, session(demo, "n2") as writer:
+        expect(reader, "BEGIN ISOLATION LEVEL SERIALIZABLE", "TABLE one")
+        expect(writer, write)
+        expect(reader, "SET TRANSACTION READ ONLY", ("SELECT v FROM one", [(value,)]), "COMMIT")
 
 
 def a_snapshot_is_imported_on_another_node(demo):

@@ -206,10 +206,11 @@ Task<void> TransactionIds::AwaitEnded() {
 }
 
 Task<SqlResult<TransactionIds::Outcome>> TransactionIds::OutcomeOf(std::uint64_t id) {
-  Work reader(database_, txn::Isolation::kSnapshot);
+  Work reader(database_, txn::Isolation::kReadCommitted);
+  Snapshot snapshot(reader);
   const std::int64_t now = TimestampNow(database_.world());
   std::vector<std::string> keys = {TransactionIdsKey(), CommitSlotKey(id)};
-  COT_CO_ASSIGN(const auto values, co_await reader.GetMany(std::move(keys)));
+  COT_CO_ASSIGN(const auto values, co_await reader.GetMany(std::move(keys), &snapshot));
   const std::optional<activity::TransactionIds> ids = ParseTransactionIds(values[0]);
   if (!ids) co_return UnreadableTransactionIds();
   if (id >= ids->next()) co_return Outcome::kUnassigned;
