@@ -66,7 +66,9 @@ Task<Status> DoTake(OpenTransaction* transaction, Taking* taking) {
     COT_CO_ASSIGN(const auto locked,
                   co_await transaction->Lock(std::move(keys), txn::LockMode::kExclusive,
                                              txn::IfLocked::kSkip));
-    for (const auto& [key, value] : locked) {
+    for (const txn::LockedKey& one : locked) {
+      const std::string& key = one.key;
+      const auto& value = one.value;
       if (!value) continue;  // somebody else has taken it since
       COT_CO_TRY(transaction->Remove(key));
       SagaCoordinator::Given given;
