@@ -45,6 +45,9 @@ std::optional<keyspace::Promise> SimulatedKeyspaceOf(const verify::WorkloadType&
   return promise;
 }
 
+/// Such a run has only clock skew, so no fault can explain a serialization failure.
+bool IsUndisturbedSeed(std::uint64_t seed) { return seed % 5 == 0; }
+
 /// Only the plan's faults and settings are used. All nodes return, because the final reads use
 /// each.
 Plan DrawVerifyPlan(std::uint64_t seed) {
@@ -57,6 +60,10 @@ Plan DrawVerifyPlan(std::uint64_t seed) {
                               .redis = false,
                               .full_disks = false,
                               .machines = false});
+  if (IsUndisturbedSeed(seed)) {
+    plan.faults.clear();
+    plan.link_loss_permille = 0;
+  }
   plan.core.clear();
   for (std::uint32_t node = 0; node < nodes; ++node) {
     plan.core.push_back(node);
@@ -79,6 +86,7 @@ class SimulatedVerifyRun {
     target_.scratch = "verifysim";
     target_.keyspace = SimulatedKeyspaceOf(type);
     target_.clocks_may_jump = true;
+    target_.undisturbed = IsUndisturbedSeed(seed);
     COT_ASSERT(target_.keyspace);
     cluster_ = EtcdClusterFactory({*target_.keyspace}, 0, /*varied=*/true)(simulation_, plan_);
     target_.endpoints = ListenersOf(type.door);
@@ -186,7 +194,7 @@ class SimulatedVerifyRun {
     loading_ = true;
     runner.Start();
     runtime::Scope changes;
-    if (!target_.keyspace->split_at.empty()) changes.Spawn(ChangeShards());
+    if (!target_.undisturbed && !target_.keyspace->split_at.empty()) changes.Spawn(ChangeShards());
     co_await runtime::Sleep(world->executor(), plan_.safety);
     const std::int64_t healed_ns = NowNs();
     const Instant deadline = world->Now() + kVerifyPhaseTimeout;

@@ -56,14 +56,19 @@ class SqlListConnection final : public SqlConnection {
   SqlCallOptions ChooseOptions(const check::Call& call) override {
     if (call.actions.front().f == check::kMigrate) return {.changes_schema = true};
     if (!call.writes && IsSnapshotRead(call.actions.back())) {
-      if (random().Chance(0.25)) return {.isolation = kSqlRepeatableRead, .may_conflict = false};
+      // A snapshot may fail in a shard that was unreachable when it was taken.
+      const bool may_conflict = !target().undisturbed && target().admin.size() > 1;
+      if (random().Chance(0.25))
+        return {.isolation = kSqlRepeatableRead, .may_conflict = may_conflict};
       return {.alone = IsSnapshotRead(call.actions.front()) && random().Chance(0.25),
-              .may_conflict = false};
+              .may_conflict = may_conflict};
     }
-    // Above read committed, two inserts of one key may conflict as a duplicate.
+    // Above read committed, two inserts of one key may conflict as a duplicate. At that level,
+    // transactions lock in one order and wait, also for a migration, unless a fault loses a lock.
     return {.isolation = isolation_,
             .alone = call.actions.size() == 1,
-            .refusal = isolation_ == kSqlReadCommitted ? "" : "23505"};
+            .refusal = isolation_ == kSqlReadCommitted ? "" : "23505",
+            .may_conflict = isolation_ != kSqlReadCommitted || !target().undisturbed};
   }
 
   Task<Status> RunStatements(check::Call* call) override {

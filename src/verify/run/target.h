@@ -38,6 +38,8 @@ struct Target {
   bool quorum_reads = false;
   std::string region = "us-east-1";       ///< for the signatures of S3 and SQS
   std::vector<runtime::Address> admin{};  ///< the nodes' admin listeners; empty for another server
+  /// No node, link or leader can fail during the run. Only a simulation can know that.
+  bool undisturbed = false;
 };
 
 /// A keyspace of Coterie, from which the workloads are chosen.
