@@ -225,6 +225,64 @@ TEST(TableLocks, ConflictingDefinitionsRunInTurn) {
   EXPECT_EQ(killed, 5U);
 }
 
+TEST(TableLocks, AWaitingStatementHoldsNoOtherTable) {
+  EXPECT_EQ(
+      PlayTableLocks({{0, "CREATE VIEW w AS SELECT v FROM t"},
+                      {0, "BEGIN; DROP VIEW w"},
+                      {1, "BEGIN; TABLE w", "..."},
+                      {0, "ALTER TABLE t ALTER v TYPE text; CREATE VIEW w AS TABLE t; COMMIT"},
+                      {1, "", "1,10"}}),
+      "");
+  EXPECT_EQ(PlayTableLocks({{1, "PREPARE put AS INSERT INTO t VALUES ('2')"},
+                            {0, fmt::format("BEGIN; {}", kCopyTable)},
+                            {1, "BEGIN; EXECUTE put", "..."},
+                            {0, "COMMIT"},
+                            {1, ""},
+                            {0, "BEGIN; DROP TABLE old"},
+                            {1, "EXECUTE put; COMMIT"}}),
+            "");
+  EXPECT_EQ(PlayTableLocks({{0,
+                             "CREATE TABLE p (k int) PARTITION BY LIST (k); CREATE TABLE p1 "
+                             "PARTITION OF p FOR VALUES IN (1)"},
+                            {1, "BEGIN; TABLE p1"},
+                            {0, "ALTER TABLE p DETACH PARTITION p1 CONCURRENTLY", "..."},
+                            {2, "TABLE p"},
+                            {1, "COMMIT"},
+                            {0, ""}}),
+            "");
+}
+
+TEST(TableLocks, TruncateLocksBeforeTheTriggersOfItsCascade) {
+  EXPECT_EQ(PlayTableLocks(
+                {{0,
+                  "CREATE TABLE c (id int REFERENCES t); CREATE FUNCTION f() RETURNS trigger "
+                  "LANGUAGE plpgsql AS 'BEGIN INSERT INTO other TABLE c; RETURN NULL; END'; CREATE "
+                  "TRIGGER f BEFORE TRUNCATE ON c EXECUTE FUNCTION f(); INSERT INTO c VALUES (1)"},
+                 {1, "BEGIN; DELETE FROM c"},
+                 {0, "TRUNCATE t CASCADE", "..."},
+                 {1, "COMMIT"},
+                 {0, ""},
+                 {0, "SELECT count(*) FROM other", "0"}}),
+            "");
+}
+
+TEST(TableLocks, ConcurrentCommandsDisturbNoOlderSnapshot) {
+  EXPECT_EQ(PlayTableLocks({{1, "SET enable_seqscan = off"},
+                            {1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
+                            {0, "CREATE INDEX CONCURRENTLY ON t (v)"},
+                            {0, "wait"},
+                            {1, "UPDATE t SET v = 11 WHERE v = 10 RETURNING id", "1"},
+                            {1, "COMMIT; SELECT id FROM t WHERE v IN (10, 11)", "1"}}),
+            "");
+  EXPECT_EQ(
+      PlayTableLocks({{0, "CREATE MATERIALIZED VIEW m AS TABLE t; CREATE UNIQUE INDEX ON m (id)"},
+                      {1, "BEGIN; DECLARE c CURSOR FOR SELECT v FROM m"},
+                      {0, "UPDATE t SET v = 11; REFRESH MATERIALIZED VIEW CONCURRENTLY m"},
+                      {1, "SELECT v FROM m", "11"},
+                      {1, "FETCH c", "10"}}),
+      "");
+}
+
 TEST(TableLocks, AnOldSnapshotReadsNoNewerStorage) {
   EXPECT_EQ(PlayTableLocks({{1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
                             {0, "ALTER TABLE t ALTER v TYPE numeric"},

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -198,8 +199,10 @@ class DefinitionLockList {
     for (const Node* node : COT_NODES(&s, cmds)) {
       const PgQuery__AlterTableCmd& command = *node->alter_table_cmd;
       AddReferenced(command.def);
-      if (command.subtype == COT_ALTER(AddInherit))
+      if (command.subtype == COT_ALTER(AddInherit)) {
         Add(Owned(command.def->range_var), kShareUpdateExclusive);
+        Add(table, kShareUpdateExclusive, kDescendants);  // or two changes could close a cycle
+      }
       if (command.subtype == COT_ALTER(AttachPartition)) {
         AddDefaultPartition(table);
         Change(Owned(command.def->partition_cmd->name), kAccessExclusive, kPartitions);
@@ -257,6 +260,21 @@ class DefinitionLockList {
     for (const Node* name : COT_NODES(&s, relations)) {
       Change(Allowed(name->range_var, privilege::kTruncate), kAccessExclusive,
              name->range_var->inh ? kDescendants : kTable);
+    }
+    if (s.behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) return;
+    // The triggers of the referencing tables must not run before their writers have ended.
+    std::set<Oid> seen;
+    for (std::size_t next = 0; next < locks_.size(); ++next) {
+      const TablePtr table = catalog_.Find(locks_[next].oid());
+      if (!seen.insert(table->oid()).second) continue;
+      std::vector<TablePtr> referenced = PartitionAncestors(catalog_, *table);
+      referenced.push_back(table);
+      for (const TablePtr& one : referenced) {
+        for (const TablePtr& other : catalog_.ReferencingTables(one->oid())) {
+          if (CheckAnyPrivilege(session_, *other, privilege::kTruncate))
+            Change(other, kAccessExclusive, kPartitions);
+        }
+      }
     }
   }
 

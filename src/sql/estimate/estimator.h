@@ -46,6 +46,7 @@ class Estimator {
   /// nullopt: not known. The plan is then used only with parameters for which it has that value.
   std::optional<Datum> Decide(const ExprPtr& condition);
 
+  const SessionState& session() const { return session_; }
   Assumptions& assumptions() { return assumptions_; }
   /// What its answers have assumed. It is not to be asked any more.
   Assumptions TakeAssumptions() { return std::move(assumptions_); }

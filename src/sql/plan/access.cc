@@ -8,6 +8,8 @@
 #include "sql/plan/costs.h"
 #include "sql/plan/scan_costs.h"
 #include "sql/plan/scan_steps.h"
+#include "sql/state/locks/schema_locks.h"
+#include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -20,10 +22,11 @@ constexpr int kUnionsMax = 4;
 constexpr std::size_t kUnionArmsMax = 100;
 
 /// Its own keys, and each index that can be read.
-std::vector<IndexShape> ShapesOfTable(const logical::Scan& scan) {
+std::vector<IndexShape> ShapesOfTable(const logical::Scan& scan, const SchemaLocks* locks) {
   std::vector<IndexShape> out;
   if (scan.table->primary() == nullptr) out.emplace_back();
   for (const catalog::Index& index : scan.table->stored.indexes()) {
+    if (locks != nullptr && locks->IsTooNew(*scan.table, index)) continue;
     if (std::optional<IndexShape> shape = ShapeOf(index, scan)) out.push_back(std::move(*shape));
   }
   return out;
@@ -205,7 +208,8 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
     indexing::SetBuilder(request, {}, &none);
     return none;
   }
-  const std::vector<indexing::IndexShape> shapes = indexing::ShapesOfTable(scan);
+  const std::vector<indexing::IndexShape> shapes =
+      indexing::ShapesOfTable(scan, estimator.session().schema_locks);
   std::optional<indexing::ScanChoice> best = indexing::CheapestScan(context, shapes, conditions);
   if (!best) return std::nullopt;
   if (auto several = indexing::CheaperUnion(context, shapes, conditions, *best)) return several;

@@ -160,6 +160,7 @@ Task<SqlStatus> LockOnReactors(SqlSession* session, const Statement* statement) 
     return wanted;
   };
   COT_CO_TRY(co_await LockByName(session, list, s.nowait == 0));
+  if (mode > TableLockMode::kRowExclusive && !tables.empty()) locks.NoteExplicit();
   std::set<Oid> fenced;
   for (const TablePtr& table : tables) {
     fenced.insert(table->oid());

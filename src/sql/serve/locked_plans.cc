@@ -1,5 +1,6 @@
 // How a query or a change of rows gets its table locks, and a plan that is right under them
 // (state/locks/README.md).
+#include <algorithm>
 #include <utility>
 
 #include "sql/catalog/inheritance.h"
@@ -36,11 +37,23 @@ LockList DescendantsToLock(const SchemaLocks& locks, const Statement& statement,
   return wanted;
 }
 
+/// Whether its names may mean other relations by now.
+bool HasRenamedTables(const Statement& statement, const Catalog& now) {
+  return statement.catalog.get() != &now &&
+         std::ranges::any_of(statement.table_locks.named, [&](const LockRequest& lock) {
+           const TablePtr was = statement.catalog->Find(lock.oid()), is = now.Find(lock.oid());
+           return was == nullptr || is == nullptr || was->name() != is->name() ||
+                  was->stored.schema() != is->stored.schema();
+         });
+}
+
 }  // namespace
 
 bool SqlSession::TryTableLocks(const Statement& statement, const PlanVariant* variant) {
   const StatementLocks& wanted = statement.table_locks;
   if (wanted.named.empty() || !schema_locks_.enabled()) return true;
+  // It gets its locks when it has been bound again.
+  if (HasRenamedTables(statement, *state_.catalog)) return true;
   if (!schema_locks_.TryTake(wanted.named)) return false;
   const bool is_last_chance = state_.depth > 0 || statement.plans == nullptr;
   return wanted.parents.empty() || schema_locks_.TryTake(DescendantsToLock(
@@ -51,10 +64,12 @@ Task<SqlResult<bool>> SqlSession::AwaitTableLocks(const Statement* statement,
                                                   const PlanVariant* variant) {
   COT_CO_TRY(CheckFailed(nullptr));
   const bool is_last_chance = state_.depth > 0 || statement->plans == nullptr;
-  COT_CO_TRY(co_await schema_locks_.Take(statement->table_locks.named));
+  COT_CO_TRY(co_await schema_locks_.TakeTogether(statement->table_locks.named));
   COT_CO_TRY(co_await schema_locks_.Take(
       DescendantsToLock(schema_locks_, *statement, variant, is_last_chance)));
-  co_return co_await CatchUp(/*between_statements=*/state_.depth == 0);
+  COT_CO_ASSIGN(const bool changed, co_await CatchUp(/*between_statements=*/state_.depth == 0));
+  if (HasRenamedTables(*statement, *state_.catalog)) schema_locks_.ReleaseUnused();
+  co_return changed;
 }
 
 Task<SqlResult<bool>> SqlSession::CatchUp(bool between_statements) {

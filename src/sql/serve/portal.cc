@@ -28,6 +28,19 @@ namespace {
 constexpr std::size_t kAllRows = std::size_t{1} << 40;
 constexpr Duration kRetryFor = 20s;  ///< how long a statement that stands alone is tried
 
+/// REFRESH ... CONCURRENTLY may have replaced the rows just before the query took its snapshot.
+bool MayHaveMissedRefresh(const Statement& statement, const Work* work, const SqlError& error) {
+  if (statement.writes || statement.locks || statement.calls_routines || work == nullptr ||
+      work->isolation() != txn::Isolation::kReadCommitted ||
+      error.message != TableHasChanged().error().message) {
+    return false;
+  }
+  return std::ranges::any_of(statement.uses, [&](const auto& use) {
+    const TablePtr table = statement.catalog->Find(use.first);
+    return table != nullptr && table->stored.materialized();
+  });
+}
+
 bool WritesOnlyTemporaryTables(const Statement& statement) {
   return statement.has_plan() && !statement.calls_redis &&
          std::ranges::all_of(statement.uses, [&](const auto& use) {
@@ -305,6 +318,7 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
   const bool atomic = nested_ ? nested_->atomic : !session_.is_alone();
   if (!session_.TryTableLocks(*statement_))
     COT_CO_TRY(co_await session_.AwaitTableLocks(statement_.get()));
+  if (!statement_->table_locks.named.empty()) session_.schema_locks().Use(nullptr);
   // Without table locks, an index that writers have kept from being built is built online.
   const bool online = contended_ && !session_.schema_locks().enabled();
   const auto kind = statement_->node()->node_case;
@@ -363,6 +377,12 @@ Task<SqlStatus> StatementPortal::RunOnce() {
     SqlStatus done = co_await Gather(1);
     if (defers_confirmation_ && EndDeferring(done))
       COT_CO_TRY(co_await session_.work()->ConfirmLocks());
+    if (!done && session_.schema_locks().enabled() && session_.schema_locks().is_behind() &&
+        MayHaveMissedRefresh(*statement_, session_.work(), done.error())) {
+      Reset();
+      COT_CO_TRY(co_await session_.CatchUp(/*between_statements=*/true));
+      if (!session_.IsCurrent(*statement_)) continue;
+    }
     if (done || !done.error().Is(Work::kOldCatalog) || session_.state().depth > 0) co_return done;
     Reset();
     session_.state().RetractNotices();

@@ -18,6 +18,7 @@ Task<SqlStatus> SqlSession::PushSavepoint(std::string name) {
   COT_CO_ASSIGN(const Work::Savepoint mark, co_await work_->Mark());
   if (saved_settings_ == nullptr || saved_settings_->revision() != state_.settings.revision())
     saved_settings_ = std::make_shared<const Settings>(state_.settings);
+  schema_locks_.Use(nullptr);  // so that those below the savepoint stay
   savepoints_.push_back({.name = std::move(name),
                          .mark = mark,
                          .locks = schema_locks_.Mark(),

@@ -3,12 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
+#include <span>
 #include <string>
 #include <utility>
 
 #include "sql/define/definer.h"
 #include "sql/define/definition_locks.h"
 #include "sql/mutants.h"
+#include "sql/parse/fields.h"
 #include "sql/scoped_assign.h"
 #include "sql/serve/lock_table.h"
 #include "sql/state/locks/catalog_change.h"
@@ -87,6 +90,16 @@ Task<SqlStatus> RunDefinerStatement(Definer* definer, const Node* statement, std
   co_return SqlStatus();
 }
 
+/// That function needs a serializable transaction.
+bool CreatesFromRedis(const Node& statement) {
+  if (statement.node_case != COT_NODE(CREATE_TABLE_AS_STMT)) return false;
+  return std::ranges::any_of(NodesBelow(statement), [](const ProtobufCMessage* one) {
+    if (one->descriptor != &pg_query__func_call__descriptor) return false;
+    const auto* const call = reinterpret_cast<const PgQuery__FuncCall*>(one);
+    return WordOf(COT_NODES(call, funcname).back()) == "redis";
+  });
+}
+
 std::unexpected<SqlError> RefuseLockedRelation(SqlSession& session, const LockList& wanted) {
   const auto missing = std::ranges::find_if(
       wanted, [&](const LockRequest& lock) { return session.schema_locks().IsNeeded(lock); });
@@ -101,8 +114,12 @@ std::unexpected<SqlError> RefuseLockedRelation(SqlSession& session, const LockLi
 Task<SqlStatus> LockByName(SqlSession* session, std::function<SqlResult<LockList>()> list,
                            bool waits) {
   SchemaLocks& locks = session->schema_locks();
+  const std::size_t held = locks.held().size();
   for (;;) {
     COT_CO_ASSIGN(const LockList wanted, list());
+    const std::set<LockRequest> listed(wanted.begin(), wanted.end());
+    const auto is_listed = [&listed](const LockRequest& lock) { return listed.contains(lock); };
+    if (!std::ranges::all_of(std::span(locks.held()).subspan(held), is_listed)) locks.Release(held);
     if (locks.TryTake(wanted)) co_return SqlStatus();
     COT_CO_ASSIGN(const bool taken, co_await locks.Take(wanted, waits));
     if (!taken) co_return RefuseLockedRelation(*session, wanted);
@@ -121,6 +138,8 @@ Task<SqlResult<Work*>> EnterSchemaChange(SqlSession* session, const Node* statem
       COT_CO_TRY(co_await LockAlteredTable(session, statement));
     co_return co_await session->Enter(manner);
   }
+  if (manner == SqlSession::Manner::kDefines && session->is_alone() && CreatesFromRedis(*statement))
+    co_return co_await session->Enter(SqlSession::Manner::kAtOnce);
   const auto list = [session, statement] {
     return LocksOfDefinition(session->state(), *statement);
   };
@@ -131,6 +150,7 @@ Task<SqlResult<Work*>> EnterSchemaChange(SqlSession* session, const Node* statem
   }
   COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
   COT_CO_TRY(co_await LockByName(session, list));
+  locks.Use(work);
   co_return work;
 }
 
@@ -177,7 +197,8 @@ Task<SqlResult<std::string>> RunSchemaStatement(SqlSession* session, const State
   std::string tag;
   SchemaChange change{
       .text = statement->text,
-      .is_costly = kind == COT_NODE(INDEX_STMT) || kind == COT_NODE(ALTER_TABLE_STMT) ||
+      .is_costly = ((kind == COT_NODE(INDEX_STMT) || kind == COT_NODE(ALTER_TABLE_STMT)) &&
+                    session->schema_locks().holds_strong()) ||
                    (kind == COT_NODE(CREATE_TABLE_AS_STMT) && !Definer::MakesTemporary(node)),
       .run = [node, before, &tag](Definer* definer) {
         *before = definer->before();

@@ -531,6 +531,7 @@ class Work : public runtime::ListNode {
   CatalogPtr newest_catalog_;
   clock::HybridTime catalog_at_;
   std::set<std::uint32_t> retired_;
+  std::map<std::uint32_t, clock::HybridTime> unretired_at_;  // when some of those were still in use
   WaitEvent wait_ = WaitEvent::kNone;
   Instant wait_began_{};
   bool has_catalog_ = false;

@@ -105,7 +105,14 @@ Task<SqlStatus> Work::CheckNotRetired(std::uint32_t storage, clock::HybridTime r
     NoteCatalog(std::move(catalog));
   }
   if (!retired_.contains(storage)) co_return SqlStatus();
-  co_return TableHasChanged();
+  if (!relies_on_table_locks) co_return TableHasChanged();
+  // A cursor may read a materialized view as it was before a concurrent refresh.
+  if (read_at <= unretired_at_[storage]) co_return SqlStatus();
+  Work past(database_, txn::Isolation::kSerializable, read_at);
+  const SqlResult<CatalogPtr> then = co_await database_.CatalogOf(&past);
+  if (!then || (*then)->TableOfStorage(storage) == nullptr) co_return TableHasChanged();
+  unretired_at_[storage] = read_at;
+  co_return SqlStatus();
 }
 
 // -- with a lease ------------------------------------------------------------------------

@@ -54,6 +54,13 @@ table_locks::Response LockManager::Apply(const table_locks::Update& update) {
   }
   holder.sequence = update.sequence();
   holder.expiry = database_.world().Now() + kTerm;
+  // Waiters need not sleep until their next poll. A claim that is given back does not wake them,
+  // or two of them would wake each other for ever.
+  if (update.wanted().empty() && update.keep() < holder.locks.size() && !queue_.empty()) {
+    for (const auto& [serial, waiter] : local_) {
+      if (waiter->request_.blocked) waiter->revised_.NotifyAll();
+    }
+  }
   Truncate(owner, holder, update.keep());
   for (const table_locks::Lock& lock : update.held()) Add(owner, holder, DecodeTableLock(lock));
   const bool was_queued = queue_.erase(owner) > 0;

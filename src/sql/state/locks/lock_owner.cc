@@ -133,6 +133,7 @@ Task<SqlStatus> LockOwner::AwaitWeak(SessionState* session, LockRequest lock) {
 
 Task<SqlResult<bool>> LockOwner::TakeStrong(SessionState* session, LockList locks,
                                             Waiting waiting) {
+  if (locks.empty()) co_return true;
   if (strong_.size() + locks.size() > kStrongLocksMax)
     co_return Refuse("53200", "the transaction holds too many locks on tables and other objects");
   if (id_ == 0) id_ = world_.random().Next() | 1;

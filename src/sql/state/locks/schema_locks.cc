@@ -1,6 +1,8 @@
 #include "sql/state/locks/schema_locks.h"
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -102,10 +104,51 @@ Task<SqlResult<bool>> SchemaLocks::Take(LockList locks, bool waits) {
     }
   }
   SqlResult<bool> taken = true;
-  const LockOwner::Waiting waiting = !waits ? kNever : yields ? kYielding : kInQueue;
-  if (!strong.empty()) taken = co_await owner_->TakeStrong(&session_, std::move(strong), waiting);
+  if (!strong.empty()) {
+    auto taking = waits && yields
+                      ? TakeYielding(std::move(strong))
+                      : owner_->TakeStrong(&session_, std::move(strong), waits ? kInQueue : kNever);
+    taken = co_await std::move(taking);
+  }
   now_.waited = now_.waited || owner_->waits() != waits_before;
   co_return taken;
+}
+
+// It must not block the users of one table for as long as it waits for those of another. So it
+// first outwaits the present users of each table alone.
+Task<SqlResult<bool>> SchemaLocks::TakeYielding(LockList strong) {
+  using enum LockOwner::Waiting;
+  LockList blocking;
+  std::ranges::copy_if(strong, std::back_inserter(blocking), &LockRequest::excludes_writers);
+  std::erase_if(strong, std::mem_fn(&LockRequest::excludes_writers));
+  COT_CO_ASSIGN(const bool taken,
+                co_await owner_->TakeStrong(&session_, std::move(strong), kInQueue));
+  if (!taken) co_return false;
+  for (std::size_t i = 1; i < blocking.size(); ++i) {
+    LockList one(1, blocking[i]);
+    COT_CO_TRY(co_await owner_->TakeStrong(&session_, std::move(one), kYielding));
+    owner_->Truncate(held().size() - 1);
+  }
+  co_return co_await owner_->TakeStrong(&session_, std::move(blocking), kYielding);
+}
+
+Task<SqlStatus> SchemaLocks::TakeTogether(LockList locks) {
+  while (!TryTake(locks)) {
+    const auto busy =
+        std::ranges::find_if(locks, [this](const LockRequest& lock) { return IsNeeded(lock); });
+    if (busy == locks.end()) break;
+    ReleaseUnused();
+    LockList one(1, *busy);
+    COT_CO_TRY(co_await Take(std::move(one)));
+  }
+  co_return SqlStatus();
+}
+
+void SchemaLocks::ReleaseUnused() {
+  if (defining) return;
+  std::size_t keep = held().size();
+  while (keep > now_.used && !held()[keep - 1].is_strong()) --keep;
+  Release(keep);
 }
 
 void SchemaLocks::Use(Work* work) {
@@ -199,7 +242,9 @@ bool SchemaLocks::HasLostLock(const Work* work, const CatalogChange& change) con
 
 void SchemaLocks::Adopt(Work* work, CatalogPtr shared) {
   const bool is_newer = shared->version() > base_->version();
-  if (defining || (!is_newer && (now_.passed_snapshot || session_.catalog_changed))) return;
+  if (defining || (!is_newer && (now_.passed_snapshot || session_.catalog_changed ||
+                                 !now_.new_storages.empty())))
+    return;
   const bool has_past = now_.used > 0 || session_.catalog_changed || now_.passed_snapshot ||
                         (work != nullptr && work->has_snapshots());
   if (is_newer && has_past && enabled()) {
@@ -209,12 +254,21 @@ void SchemaLocks::Adopt(Work* work, CatalogPtr shared) {
     if (work != nullptr &&
         (now_.passed_snapshot || work->isolation() == txn::Isolation::kReadCommitted)) {
       work->NoteNewStorages(change->new_storages);
+      if (now_.passed_snapshot || work->has_snapshots())
+        now_.new_storages.insert(change->new_storages.begin(), change->new_storages.end());
     }
     if (session_.catalog_changed)
       session_.catalog = session_.catalog->Rebased(*shared, change->entries);
   }
   if (!session_.catalog_changed) session_.catalog = session_.WithTemporary(shared);
+  // Plans that avoid an index belong to a catalog that ends with the transaction.
+  if (!now_.new_storages.empty()) session_.catalog = std::make_shared<Catalog>(*session_.catalog);
   base_ = std::move(shared);
+}
+
+bool SchemaLocks::IsTooNew(const Table& table, const catalog::Index& index) const {
+  return now_.new_storages.contains(index.storage()) &&
+         !now_.new_storages.contains(table.stored.storage());
 }
 
 Task<SqlResult<CatalogPtr>> SchemaLocks::Newest() {
@@ -283,6 +337,7 @@ void SchemaLocks::Release(std::size_t keep) {
       std::ranges::any_of(std::span(held()).subspan(keep), &LockRequest::excludes_writers);
   owner_->Truncate(keep);
   now_.used = std::min(now_.used, keep);
+  if (now_.explicit_at > keep) now_.explicit_at.reset();
   now_.before_snapshot = std::min(now_.before_snapshot, keep);
   now_.watched = unwatches ? 0 : std::min(now_.watched, keep);
   std::erase_if(now_.discarded, [keep](const Discarded& one) { return one.locks > keep; });

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -36,6 +37,9 @@ class SchemaLocks {
   bool is_in_use() const { return now_.enabled.value_or(pinned > 0); }
   const LockList& held() const;
   bool holds_strong() const;
+  /// LOCK TABLE has just taken a strong lock.
+  void NoteExplicit() { now_.explicit_at = now_.explicit_at.value_or(held().size()); }
+  bool holds_explicit() const { return now_.explicit_at.has_value(); }
 
   /// False: it has the lock, or no other session can conflict with it.
   bool IsNeeded(const LockRequest& lock) const;
@@ -44,6 +48,11 @@ class SchemaLocks {
   /// False: a lock is not free, and `waits` is false or it is on an OID. Errors: 55P03, 57014,
   /// 40P01, 53200.
   runtime::Task<SqlResult<bool>> Take(LockList locks, bool waits = true);
+  /// The same for the weak locks of a statement that has not begun. It holds none of them while it
+  /// waits, so their order causes no deadlock with a migration.
+  runtime::Task<SqlStatus> TakeTogether(LockList locks);
+  /// Releases the weak locks that no statement has used yet.
+  void ReleaseUnused();
   /// Whether some session holds or wants a strong lock, or the session's catalog is out of date.
   bool may_be_contended() const;
   /// Whether a request for the weak lock would have to wait, or to catch up.
@@ -78,6 +87,9 @@ class SchemaLocks {
   /// IsOutdatedBy that, which it returns, or at read committed if it is `between_statements`.
   /// `work` null: there is no snapshot to keep. Error: 40001.
   runtime::Task<SqlResult<bool>> CatchUp(Work* work, bool between_statements);
+  /// Whether the index was built after one of the transaction's snapshots, so that no plan may use
+  /// it.
+  bool IsTooNew(const Table& table, const catalog::Index& index) const;
   /// Error: 40001, a lock was lost.
   SqlStatus Check() const;
 
@@ -116,6 +128,7 @@ class SchemaLocks {
 
  private:
   bool IsStale() const;
+  runtime::Task<SqlResult<bool>> TakeYielding(LockList strong);
   /// Whether it may go on reading tables as they were at its snapshot.
   bool ReadsOldDefinitions(const Work* work) const;
   /// Adopts the catalog of such a snapshot, if the leased one was older. Returns IsOutdatedBy it.
@@ -149,6 +162,8 @@ class SchemaLocks {
     Oid next_oid = 0;
     Oid oids_end = 0;  ///< of those that it has given out
     std::vector<Discarded> discarded{};
+    std::set<std::uint32_t> new_storages{};    ///< than some snapshot
+    std::optional<std::size_t> explicit_at{};  ///< after the first strong LOCK TABLE
   };
   OfTransaction now_;
 };
