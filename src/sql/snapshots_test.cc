@@ -39,9 +39,10 @@ std::string PlaySnapshotStory(const SnapshotStory& story, std::uint32_t version)
     const auto client = static_cast<std::size_t>(number);
     if (text == "lease") {
       db.AllowLeases();
-      for (int n = 0; n < 20; ++n) db.Ask(*clients[client], "SELECT 1");
+      const auto busy = client == 0 ? db.Connect() : db.ConnectElsewhere();
+      for (int n = 0; n < 20; ++n) db.Ask(*busy, "SELECT 1");
       db.sim().RunFor(60ms);
-      db.Ask(*clients[client], "SELECT 1");
+      db.Ask(*busy, "SELECT 1");
     }
     if (text == "cut") db.elsewhere_answers = false;
     if (text == "slow") db.ranges().next_commit_delay = 500ms;

@@ -258,10 +258,7 @@ void SqlSession::NoteBegin() {
 std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::HybridTime as_of) {
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
   work->ChargeTo(state_.memory);
-  // A lone statement is serializable only to save locks, and is retried after any schema change.
-  work->relies_on_table_locks =
-      schema_locks_.enabled() &&
-      (isolation != txn::Isolation::kSerializable || IsolationFor(Manner::kAsTold) == isolation);
+  work->relies_on_table_locks = schema_locks_.enabled();
   work->watcher().session = &state_;
   state_.activity.works.PushBack(*work);
   return work;
@@ -305,9 +302,12 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
   return clock::PhysicalMs(least) < now_ms ? least : clock::HybridTime();
 }
 
-Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan) {
+Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan,
+                                  bool may_retry) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   std::unique_ptr<Work> work = NewWork(isolation, as_of);
+  // It saves the lock on the version, and runs again after any schema change.
+  if (may_retry) work->relies_on_table_locks = false;
   schema_locks_.NoteNewWork();
   if (!SeeLeasedCatalog(work.get())) {
     if (!MayAssumeCatalog(*work)) plan = nullptr;
@@ -392,7 +392,8 @@ Task<SqlStatus> SqlSession::EnterToPlan() {
     // Without BEGIN it most often stands alone.
     COT_CO_TRY(co_await Begin(transaction_ == Transaction::kIdle
                                   ? txn::Isolation::kSerializable
-                                  : IsolationOf(state_.settings.Get("transaction_isolation"))));
+                                  : IsolationOf(state_.settings.Get("transaction_isolation")),
+                              nullptr, /*may_retry=*/transaction_ == Transaction::kIdle));
     untouched_ = true;
   } else if (!planned_) {
     COT_CO_TRY(co_await BeginStatement());
@@ -419,9 +420,12 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan)
   const bool loose = work_ != nullptr && manner == Manner::kDefines &&
                      work_->isolation() == txn::Isolation::kReadCommitted &&
                      !work_->has_written() && !work_->has_locked();
-  if (work_ == nullptr || (untouched && has_old_snapshot_) ||
+  const bool may_retry = manner == Manner::kAtOnce;
+  const bool lacks_locks =
+      work_ != nullptr && !may_retry && schema_locks_.enabled() && !work_->relies_on_table_locks;
+  if (work_ == nullptr || (untouched && (has_old_snapshot_ || lacks_locks)) ||
       (work_->isolation() != wanted && (untouched || loose))) {
-    COT_CO_TRY(co_await Begin(wanted, plan));
+    COT_CO_TRY(co_await Begin(wanted, plan, may_retry));
   } else if (!planned) {
     COT_CO_TRY(co_await BeginStatement(plan));
   }

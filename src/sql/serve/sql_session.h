@@ -165,7 +165,8 @@ class SqlSession final : public Session {
 
  private:
   /// Begins the transaction, or begins it anew at another level: nothing was done in it.
-  runtime::Task<SqlStatus> Begin(txn::Isolation isolation, const PlanVariant* plan = nullptr);
+  runtime::Task<SqlStatus> Begin(txn::Isolation isolation, const PlanVariant* plan = nullptr,
+                                 bool may_retry = false);
   runtime::Task<SqlStatus> BeginStatement(const PlanVariant* plan = nullptr);
   /// What coterie.as_of means now, or coterie.max_staleness; 0: what is there now is read. Error:
   /// 22023.

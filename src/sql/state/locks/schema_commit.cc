@@ -93,6 +93,7 @@ Task<SqlStatus> SchemaLocks::PrepareCommit(Work* work, bool may_lease) {
       if (owner_->in_doubt()) work->WatchStorageSince(one.storage, one.since);
     }
   }
+  work->relies_on_table_locks = true;  // also if it began as a lone statement
   const bool defines = session_.catalog_changed;
   CatalogPtr latest = may_lease && !defines ? work->CommitUnderLease() : nullptr;
   if (latest == nullptr) {
