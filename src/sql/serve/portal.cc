@@ -85,11 +85,6 @@ void Uncount(const Locks& before, Locks* now) {
   }
 }
 
-/// A rollback does not release a session's advisory locks, so a deadlock over those would recur.
-bool MayRetry(const SessionState& session, const SqlError& error) {
-  return error.Is("40001") || (error.Is("40P01") && !error.is_raised() && session.advisory.empty());
-}
-
 /// 0: it has none, as COPY of a query.
 Oid TargetTableOf(const Statement& statement) {
   if (statement.copy != nullptr) {
@@ -408,7 +403,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
           co_await conditional_keys_.Explain(&session_.state(), std::move(done.error()));
       done = std::unexpected(std::move(error));
     }
-    if (done || !MayRetry(session_.state(), done.error()) || session_.has_committed() ||
+    if (done || !done.error().Is("40001") || session_.has_committed() ||
         (world.Now() > until && (contended_ || !statement_->has_plan())))
       co_return done;
     // With a new snapshot the statement could miss the row without an error.

@@ -18,7 +18,7 @@ class LockWait {
   /// The session outlives it.
   LockWait(SessionState& session, const Wait& wait);
 
-  /// Whether to wait on. Errors: 55P03 after lock_timeout, 40P01, 57014, 57P01.
+  /// Whether to wait on. Errors: 55P03 after lock_timeout, 40P01, 40001, 57014, 57P01.
   SqlStatus Check();
   /// When to call Check again at the latest.
   Instant NextCheck() const;
@@ -36,10 +36,15 @@ class LockWait {
 Duration TimeoutSetting(const SessionState& session, std::string_view name);
 /// 55P03.
 std::unexpected<SqlError> LockTimedOut();
-/// Counts a deadlock, and returns its 40P01.
+/// How the detail of a deadlock names such a wait.
+inline constexpr std::string_view kAdvisoryLockInDetail = "an advisory lock";
+/// Counts a deadlock, and returns its error. That is 40P01 only for a cycle with an advisory lock,
+/// because applications of earlier releases retry the other deadlocks on 40001.
 SqlError ReportDeadlock(SessionState& session, std::string detail);
+/// Whether it is such an error, which unlike any other 40001 leaves the transaction usable.
+bool IsDeadlock(const SqlError& error);
 /// To be called regularly while the session waits for a lock. True: it is to pass the earlier
-/// waiters. Error: 40P01.
+/// waiters. Error: that of ReportDeadlock.
 SqlResult<bool> CheckForDeadlock(SessionState& session);
 
 }  // namespace coterie::sql

@@ -27,7 +27,7 @@ Error AsInterruption(const SqlError& why) {
 
 std::optional<SqlError> InterruptionOf(const Error& error) {
   if (error.code != ErrorCode::kCancelled) return std::nullopt;
-  for (const std::string_view state : {"40P01", "53200", "55P03", "57014", "57P01"}) {
+  for (const std::string_view state : {"40001", "40P01", "53200", "55P03", "57014", "57P01"}) {
     if (!error.message.starts_with(state)) continue;
     const std::size_t end = error.message.find('\n');
     return SqlError{.state = state,
@@ -72,7 +72,7 @@ WorkWatcher::Verdict WorkWatcher::Poll(Instant began) {
 
 Error WorkWatcher::OnDeadlock() {
   if (session == nullptr) return {ErrorCode::kContended, Outcome::kNotApplied, ""};
-  return AsInterruption(ReportDeadlock(*session, ""));
+  return AsInterruption(ReportDeadlock(*session, {}));
 }
 
 }  // namespace coterie::sql

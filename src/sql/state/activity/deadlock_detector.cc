@@ -9,6 +9,7 @@
 
 #include "sql/state/activity/monitor.h"
 #include "sql/state/activity/wait_graph.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -51,7 +52,7 @@ std::string DescribeWaitCycle(const activity::Report& report, const std::vector<
   for (std::size_t i = 0; i < cycle.size(); ++i) {
     const activity::Session& waiter = report.sessions(cycle[i]);
     const activity::Lock& lock = *AwaitedLockOf(waiter);
-    std::string what = "an advisory lock";
+    std::string what(kAdvisoryLockInDetail);
     if (lock.kind() == activity::Lock::CATALOG) what = "a lock on the catalog";
     if (lock.kind() == activity::Lock::RELATION) what = fmt::format("relation {}", lock.relation());
     if (lock.kind() == activity::Lock::ROW)
