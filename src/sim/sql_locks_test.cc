@@ -102,6 +102,10 @@ a: SELECT pg_advisory_xact_lock(1) FROM t WHERE id = 1 FOR UPDATE; SAVEPOINT s
 a: SELECT pg_advisory_xact_lock(id), pg_advisory_lock(3) FROM t FOR UPDATE; SELECT 1 / 0 => 22012
 b: SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED => 2,3
 b: SELECT pg_try_advisory_xact_lock(id) FROM t ORDER BY id => f,t,f
+b: UPDATE t SET n = 1 WHERE id = 2
+a: ROLLBACK TO s; UPDATE t SET n = 2 WHERE id = 2 => 40001
+b: SELECT n FROM t WHERE id = 2 FOR UPDATE NOWAIT => 1
+a: ROLLBACK TO s; SELECT n FROM t WHERE id = 2 => 0
 a: ROLLBACK TO s; RELEASE s; SELECT 1 / 0 => 22012
 b: SELECT pg_try_advisory_xact_lock(id) FROM t ORDER BY id => t,t,f
 c: BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT s; DELETE FROM t; ROLLBACK TO s

@@ -95,6 +95,25 @@ void Transaction::OnLocked(const Reply& reply) {
     stage_ = Stage::kOpen;
     return;
   }
+  // A lock on the key's existence does not conflict with a change of its value.
+  const auto is_changed = [this](const Item& item) {
+    return !item.own() && !item.unlocked() && item.since() > at_ &&
+           (item.absent() || locking_.mode != LockMode::kKeyShare);
+  };
+  if (KeepsSnapshot() && !view_.is_private && std::ranges::any_of(reply.items(), is_changed)) {
+    // A session may go on from a savepoint. With kFail, a refusal would mean that the key is
+    // locked.
+    if (!in_session_ || locking_.if_locked == IfLocked::kFail) return End(Fate::kRestart);
+    KeptLocks kept;
+    for (const Item& item : reply.items()) {
+      const auto held = locked_.find(item.key());
+      kept[routes_.ShardOf(item.key())][item.key()] =
+          held == locked_.end() ? std::nullopt : std::optional(held->second.mode);
+    }
+    locking_.refused = true;
+    stage_ = Stage::kOpen;
+    return SendUnlocks(kept);
+  }
   NoteDepartures(reply);
   for (int n = 0; n < reply.items_size(); ++n) {
     const Item& item = reply.items(n);
@@ -117,13 +136,6 @@ void Transaction::OnLocked(const Reply& reply) {
   }
   if (!locking_.end.empty() && !reply.next().empty()) locking_.keys.push_back(reply.next());
   floor_ = std::max(floor_, reply.at());
-  // A lock on the key's existence does not conflict with a change of its value.
-  const auto is_changed = [this](const Item& item) {
-    return !item.own() && !item.unlocked() && item.since() > at_ &&
-           (item.absent() || locking_.mode != LockMode::kKeyShare);
-  };
-  if (KeepsSnapshot() && !view_.is_private && std::ranges::any_of(reply.items(), is_changed))
-    return End(Fate::kRestart);
   if (options_.isolation == Isolation::kReadCommitted || KeepsSnapshot()) return LockOn();
   MoveTo(reply.at(), Stage::kLocking);
 }

@@ -240,6 +240,8 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   const runtime::Span traced(owner_.host_.world.executor(), waits, "txn lock");
   COT_CO_TRY(co_await Drive());
   auto taken = core_.TakeLocked();
+  // Only a change since the snapshot refuses a request that waits or skips.
+  if (!taken && if_locked != txn::IfLocked::kFail) co_return Fail(ErrorCode::kContended);
   if (!taken) co_return Fail(ErrorCode::kLocked);
   co_return std::move(*taken);
 }
