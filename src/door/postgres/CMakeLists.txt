@@ -4,7 +4,7 @@ coterie_library(coterie_door_postgres
           log_in.cc new_door.cc opening_stream.cc parameters.cc postgres_door.cc query.cc recoding.cc records.cc results.cc rows.cc
           session_style.cc start_up.cc statements.cc wire.cc
   DEPS coterie_door_common coterie_node_access coterie_security coterie_sql)
-target_link_libraries(coterie_door_postgres PRIVATE simdjson::simdjson)
+target_link_libraries(coterie_door_postgres PRIVATE coterie_runtime_sim simdjson::simdjson)
 
 coterie_test_program(door_postgres_single_node SOURCES testing/single_node.cc ../../sql/testing/memory_ranges.cc
   DEPS coterie_door_postgres coterie_runtime_real)

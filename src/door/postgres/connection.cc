@@ -10,6 +10,7 @@
 #include "door/postgres/log_in.h"
 #include "door/postgres/recoding.h"
 #include "door/postgres/start_up.h"
+#include "runtime/sim/scheduler.h"
 #include "security/scram.h"
 #include "sql/state/channels.h"
 #include "sql/state/settings.h"
@@ -75,13 +76,19 @@ bool IsBarePsql(const sql::SessionStart& start) {
          });
 }
 
+/// Clients must not be able to predict it, but a simulation must repeat it.
+std::int32_t NewCancelKey(runtime::World& world) {
+  if (runtime::SimulationRunning()) return static_cast<std::int32_t>(world.random().Next());
+  return LoadBigEndian<std::int32_t>(security::RandomBytes(sizeof(std::int32_t)).data());
+}
+
 }  // namespace
 
 Connection::Connection(DoorState& door, std::int32_t process,
                        std::unique_ptr<runtime::Stream> stream)
     : door_(door),
       process_(process),
-      key_(LoadBigEndian<std::int32_t>(security::RandomBytes(sizeof key_).data())),
+      key_(NewCancelKey(door.world)),
       peer_(runtime::ToText(stream->peer())),
       encrypted_(stream->encrypted()),
       wire_(door.world, std::move(stream), door.limits),
