@@ -45,6 +45,7 @@ bool ReadPostgresError(std::string_view body, PostgresResponse* response) {
     const std::string_view value = fields.Text();
     if (code == 'C' && !value.empty()) response->state = value;
     if (code == 'M') response->message = value;
+    if (code == 'D') response->detail = value;
     if (code == 'V') fatal = value != "ERROR";
   }
   return fatal;

@@ -16,6 +16,7 @@ struct PostgresResponse {
   std::string tag{};                             ///< of the last statement: "UPDATE 1"
   std::string state{};                           ///< the SQLSTATE of an error, or empty
   std::string message{};
+  std::string detail{};
 
   /// The error as a failure that was not applied.
   std::unexpected<Error> Failure() const;

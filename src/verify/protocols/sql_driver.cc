@@ -15,8 +15,10 @@ bool IsSqlRollback(const PostgresResponse& response) {
   return response.state == "40001" || response.state == "40P01" || response.state.starts_with("23");
 }
 
-/// Coterie also reports a change of leaders as 40001, but with the code of that error.
+/// Coterie also reports a change of leaders as 40001, but with the code of that error. The detail
+/// identifies a read of a shard that was unreachable when the snapshot was taken.
 bool IsSqlConflict(const PostgresResponse& response) {
+  if (response.detail.contains("snapshot was taken without some shards")) return false;
   return IsSqlRollback(response) && (!response.message.contains("(COT-") ||
                                      response.message.contains(CodeText(ErrorCode::kContended)));
 }
@@ -74,9 +76,10 @@ Task<Result<PostgresResponse>> SqlConnection::Run(std::string sql) {
   if (response && response->state.empty()) co_return response;
   call_->rejected = response && IsSqlConflict(*response);
   Error error = response ? response->Failure().error() : response.error();
+  if (response && !response->detail.empty()) error.message += ": " + response->detail;
   if (response && IsImpossible(*response))
     call_->wrong_reply =
-        fmt::format("A transaction at {} got an error that no concurrent one may cause: {:.200}.",
+        fmt::format("A transaction at {} got an error that no concurrent one may cause: {:.300}",
                     options_.isolation, error.message);
   // Coterie reports each error whose outcome is unknown as 40003.
   const bool known =

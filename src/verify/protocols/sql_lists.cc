@@ -56,12 +56,9 @@ class SqlListConnection final : public SqlConnection {
   SqlCallOptions ChooseOptions(const check::Call& call) override {
     if (call.actions.front().f == check::kMigrate) return {.changes_schema = true};
     if (!call.writes && IsSnapshotRead(call.actions.back())) {
-      // A snapshot may fail in a shard that was unreachable when it was taken.
-      const bool may_conflict = !target().undisturbed && target().admin.size() > 1;
-      if (random().Chance(0.25))
-        return {.isolation = kSqlRepeatableRead, .may_conflict = may_conflict};
+      if (random().Chance(0.25)) return {.isolation = kSqlRepeatableRead, .may_conflict = false};
       return {.alone = IsSnapshotRead(call.actions.front()) && random().Chance(0.25),
-              .may_conflict = may_conflict};
+              .may_conflict = false};
     }
     // Above read committed, two inserts of one key may conflict as a duplicate. At that level,
     // transactions lock in one order and wait, also for a migration, unless a fault loses a lock.
