@@ -16,7 +16,7 @@ from pathlib import Path
 from demo_cluster import BINARY, claim, main, skip
 from protocols.postgres.interleaving.servers import Servers, start_postgres
 from protocols.postgres.interleaving.specs import Spec
-from protocols.postgres.interleaving.verdicts import UNSUPPORTED, Comparison, Verdict, summary
+from protocols.postgres.interleaving.verdicts import DIFFERENT, PERMITTED, UNSUPPORTED, Verdict, summary
 
 SPECS = Path(os.environ.get("POSTGRES_SOURCE", BINARY.parent / "postgres_source"), "src/test/isolation/specs")
 # These are not played, because each of their permutations depends on something that Coterie does not have.
@@ -28,6 +28,11 @@ NOT_PLAYED = {
     "prepared-transactions": "PREPARE TRANSACTION at serializable",
     "reindex-concurrently-toast": "TOAST tables",
     "stats": "the functions of PostgreSQL's statistics collector",
+}
+# Statements that Coterie refuses on purpose: the spec, the first step that differs, and its SQLSTATE.
+REFUSALS = {
+    ("fk-snapshot", "s2c", "23503"): "at repeatable read, a parent row must be in the snapshot even if its table is partitioned",
+    ("prepared-transactions-cic", "cic2", "55006"): "a schema change does not wait for a prepared transaction",
 }
 
 
@@ -43,7 +48,16 @@ def selected():
 def judge(servers, spec, numbers):
     if spec.name in NOT_PLAYED:
         return [Verdict(UNSUPPORTED, f"{NOT_PLAYED[spec.name]} (not played)")] * len(spec.permutations)
-    return spec.judge(servers, Comparison.verdict, numbers)
+
+    def verdict_of(comparison):
+        verdict = comparison.verdict()
+        if verdict == DIFFERENT and comparison.differing:
+            first = comparison.differing[0]
+            if rule := REFUSALS.get((spec.name, first.name, comparison.seen.outcomes[first].error)):
+                return Verdict(PERMITTED, rule)
+        return verdict
+
+    return spec.judge(servers, verdict_of, numbers)
 
 
 def no_spec_has_a_wrong_result_or_hangs():

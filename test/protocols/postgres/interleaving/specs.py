@@ -11,8 +11,8 @@ from protocols.postgres.interleaving.player import GRACE_SECONDS, Step
 from protocols.postgres.interleaving.verdicts import EQUAL, UNSUPPORTED, WRONG, Comparison, Verdict
 
 TOKEN = re.compile(r'#[^\n]*|(\{[^}]*\}|\([^)]*\))|"([^"]*)"|([\w-]+)')
-# Steps that show PostgreSQL's plans, lock table or heap are left out, and so are the tables that hold process IDs or OIDs.
-INTERNALS = re.compile(r"^\s*EXPLAIN\b|\b(pg_locks|relpages|vacuum_freeze_min_age)\b")
+# Steps that show PostgreSQL's plans, lock table, queues or heap are left out, and so are the tables with process IDs or OIDs.
+INTERNALS = re.compile(r"^\s*EXPLAIN\b|\b(pg_locks|pg_notification_queue_usage|relpages|vacuum_freeze_min_age)\b")
 TABLES = ("SELECT oid::regclass FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND relname !~ '_(pid|temp_schema)$' AND "
           "relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)")
 PERMUTATIONS = int(os.environ.get("PERMUTATIONS", 0))

@@ -16,6 +16,8 @@ CONFLICTS = (*ABORTS, "55P03", "57014")
 ORDERS_MAX = 40  # that one rule may propose
 LEVEL = re.compile(r"isolation(?:\s+level\s+|\s*(?:=|to)\s*')(serializable|repeatable read|read committed)", re.I)
 WRITE = re.compile(r"\b(insert|update|delete|merge|share|alter|create|drop|truncate)\b", re.I)
+NEW_KEY = re.compile(r"\b(insert|set (id|code))\b", re.I)  # id and code are the keys of the drawn tables
+FREED_KEY = re.compile(r"\b(delete|update)\b", re.I)
 DDL = re.compile(r"\b(alter|create|drop|truncate|reindex|grant|revoke)\b", re.I)
 
 
@@ -121,12 +123,19 @@ class Comparison:
         transaction = self.owner[step]
         if self.deadlocks:
             return "another deadlock victim"
+        writers = [other for other in self.transactions if other is not transaction and other.has(WRITE)
+                   and other.began <= transaction.ended and transaction.began <= other.ended]
+        if transaction.level == "read committed" or not writers:
+            return ""
         if transaction.level == "serializable":
             return "another serialization victim"
-        # Writers take no row locks at this level, so the first to commit wins. PostgreSQL must have seen the conflict too.
-        conflict = self.missing_waits or any(self.expected.outcomes[other].error for other in self.differing)
-        if transaction.level == "repeatable read" and transaction.has(WRITE) and conflict:
-            return "another victim of a write conflict at repeatable read"
+        committed = [other for other in writers if other.committed()]
+        if committed and any(one.has(DDL) for one in (transaction, *committed)):
+            return "at repeatable read, a schema change conflicts with a commit after the snapshot"
+        if NEW_KEY.search(step.text) and any(other.has(FREED_KEY) for other in committed):
+            return "at repeatable read, a key that was removed after the snapshot cannot be used"
+        if transaction.has(WRITE) and any(self.expected.outcomes[one].error for one in transaction.outcomes):
+            return "at repeatable read, a conflict is reported in another way"
         return ""
 
     def _proposals(self):
