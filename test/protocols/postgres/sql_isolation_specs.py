@@ -21,7 +21,6 @@ from protocols.postgres.interleaving.verdicts import DIFFERENT, PERMITTED, UNSUP
 SPECS = Path(os.environ.get("POSTGRES_SOURCE", BINARY.parent / "postgres_source"), "src/test/isolation/specs")
 # These are not played, because each of their permutations depends on something that Coterie does not have.
 NOT_PLAYED = {
-    "deadlock-parallel": "parallel workers, and functions in the language internal",
     "horizons": "heap fetches in EXPLAIN",
     "insert-conflict-specconflict": "speculative insertion, which the spec pauses at each evaluation of an index expression",
     "intra-grant-inplace-db": "frozen transaction IDs",
