@@ -6,12 +6,14 @@ import re
 
 from claims import claim
 from protocols.postgres.interleaving.player import Step
-from protocols.postgres.interleaving.verdicts import DIFFERENT, PERMITTED, WRONG, Comparison, Verdict, transactions_of
+from protocols.postgres.interleaving.verdicts import PERMITTED, WRONG, Comparison, Verdict, transactions_of
 from protocols.postgres.interleaving.workloads import WORKLOADS
 
 LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 # Constraints, failed transactions, savepoints, conflicts, and names that exist already.
 EXPECTED_ERRORS = ("", "23502", "23503", "23505", "23514", "25P01", "25P02", "3B001", "40001", "40P01", "42710", "42P07", "55P03")
+READ_COMMITTED_ABORT = re.compile("deadlock detected|moved to another partition")
+REWRITE = re.compile("TRUNCATE|TYPE bigint|RENAME TO old")
 
 
 class Interleaving:
@@ -67,13 +69,20 @@ def broken_invariant(workload, history):
 
 def why_not_comparable(comparison):
     """Why PostgreSQL's results are only some of the right ones, which no other order of the steps need produce."""
+    for step in comparison.unjustified_aborts():
+        if comparison.owner[step].level == "read committed" and not READ_COMMITTED_ABORT.search(comparison.seen.outcomes[step].message):
+            return ""
     first = min((comparison.seen.outcomes[step].ended for step in comparison.differing), default=len(comparison.seen.outcomes))
     for history in (comparison.seen, comparison.expected):
         if any(len(waits) > 1 and history.outcomes[step].began <= first for step, waits in history.waits.items()):
             return "two waiters race"
-    levels = {transaction.level for transaction in comparison.transactions}
-    if "serializable" in levels and len(levels) > 1:
+    if not comparison.differing:
+        return ""
+    step = comparison.differing[0]
+    if comparison.owner[step].level == "serializable" and any(one.level != "serializable" for one in comparison.transactions):
         return "serializable beside a weaker level"
+    if comparison.snapshot_predates(REWRITE) and any(tag.endswith(" 0") for tag, _ in comparison.expected.outcomes[step].results):
+        return "in PostgreSQL, a rewritten table is empty for older snapshots"
     return ""
 
 
@@ -90,7 +99,7 @@ def judge(ours, theirs, workload, steps):
         if seen.outcomes[step].error not in EXPECTED_ERRORS:
             return Verdict(WRONG, f"error {seen.outcomes[step].error}"), comparison
     verdict = comparison.verdict()
-    if verdict == DIFFERENT and (reason := why_not_comparable(comparison)):
+    if verdict.kind == WRONG and (reason := why_not_comparable(comparison)):
         verdict = Verdict(PERMITTED, f"{reason} (only the invariants are checked)")
     return verdict, comparison
 

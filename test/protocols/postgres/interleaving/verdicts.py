@@ -101,19 +101,24 @@ class Comparison:
             return Verdict(PERMITTED, f"{self._other_waits()}, with equal results") if self._other_waits() else Verdict(EQUAL)
         if self.differing and (first := self.seen.outcomes[self.differing[0]]).error == "0A000":
             return Verdict(UNSUPPORTED, first.message)
-        if unjustified := self.unjustified_abort():
-            return unjustified
+        if aborts := self.unjustified_aborts():
+            return Verdict(WRONG, f"{self.seen.outcomes[aborts[0]].error} at {self.owner[aborts[0]].level}")
         for rule, orders in self._proposals():
             if any(map(self._reproduces, itertools.islice(orders, ORDERS_MAX))):
                 return Verdict(PERMITTED, rule)
         return DIFFERENT
 
-    def unjustified_abort(self):
-        for step in self.differing:
-            outcome = self.seen.outcomes[step]
-            if outcome.error in ABORTS and not self._abort_rule(step):
-                return Verdict(WRONG, f"{outcome.error} at {self.owner[step].level}")
-        return None
+    def unjustified_aborts(self):
+        return [step for step in self.differing if self.seen.outcomes[step].error in ABORTS and not self._abort_rule(step)]
+
+    def _concurrent(self, transaction, pattern):
+        return [other for other in self.transactions if other is not transaction and other.has(pattern)
+                and other.began <= transaction.ended and transaction.began <= other.ended]
+
+    def snapshot_predates(self, pattern):
+        """Whether the first difference is in a transaction with one snapshot, beside which such a statement was committed."""
+        return any(self.owner[step].level != "read committed" and other.committed()
+                   for step in self.differing[:1] for other in self._concurrent(self.owner[step], pattern))
 
     def _other_waits(self):
         return "an additional wait" if self.extra_waits else "a wait is not needed" if self.missing_waits else ""
@@ -123,8 +128,7 @@ class Comparison:
         transaction = self.owner[step]
         if self.deadlocks:
             return "another deadlock victim"
-        writers = [other for other in self.transactions if other is not transaction and other.has(WRITE)
-                   and other.began <= transaction.ended and transaction.began <= other.ended]
+        writers = self._concurrent(transaction, WRITE)
         if transaction.level == "read committed" or not writers:
             return ""
         if transaction.level == "serializable":
@@ -143,6 +147,8 @@ class Comparison:
         rule = next(filter(None, map(self._abort_rule, aborted)), self._other_waits())
         if not rule and any(self.owner[step].level == "serializable" for step in self.differing):
             rule = "another serial order"
+        if not rule and self.snapshot_predates(DDL):
+            rule = "a snapshot is consistent across a schema change"
         waiters = [step for step, outcome in self.seen.outcomes.items() if outcome.waited]
         if not rule:
             if alone := [step for step in waiters if len(self.owner[step].outcomes) == 1]:
