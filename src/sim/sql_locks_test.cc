@@ -255,6 +255,17 @@ TEST(SqlLocksSim, AWaiterPassesTheQueueToBreakACycle) {
   EXPECT_EQ(LockStage().Play(kQueueStory), "");
 }
 
+// Claim: the cancellations of a transaction do not apply to the lock that commits it later.
+TEST(SqlLocksSim, APreparedTransactionCommitsAfterARollbackToASavepoint) {
+  LockStage stage;
+  EXPECT_EQ(stage.Play(R"(
+a: BEGIN; INSERT INTO t VALUES (4); SAVEPOINT s; DELETE FROM t; ROLLBACK TO s
+a: PREPARE TRANSACTION 'p'
+b: COMMIT PREPARED 'p'
+b: SELECT count(*) FROM t => 4)"),
+            "");
+}
+
 // Claim: without a majority, statement_timeout ends reads, and the transaction goes on afterwards.
 TEST(SqlLocksSim, StatementTimeoutHoldsWithoutAMajority) {
   LockStage stage;

@@ -23,6 +23,7 @@ Transaction::Transaction(Id id, std::shared_ptr<const Routes> routes, Options op
       at_(std::max(options.as_of, options.not_before).value) {
   *owner_.mutable_id() = id_;
   owner_.set_coordinator(options.coordinator);
+  if (options.sql_locks) lock_epoch_ = 1;
 }
 
 Status Transaction::Put(std::string key, std::string value) {
@@ -200,7 +201,7 @@ void Transaction::UnlockAll() {
     job.shard = shard;
     Unlock& unlock = *job.request.mutable_unlock();
     *unlock.mutable_id() = id_;
-    unlock.set_epoch(lock_epoch_);
+    if (lock_epoch_ > 1) unlock.set_epoch(lock_epoch_);
     if (announces) unlock.set_committed_at(commit_at_);
     Send(std::move(job));
   }

@@ -25,7 +25,7 @@ Result<Gate::Decision> Gate::DecideKeyLocks(const txn::Lock& lock, HybridTime no
     locks_.ListBlockers(reply.keys(0), id, ModeOf(lock), now, lock.queue(), reply);
     if (lock.queue() != txn::Lock::BEHIND_ALL) ReleaseHalfOfRow(lock, now, *decision);
   }
-  if (lock.epoch() == 0) return decision;
+  if (lock.epoch() <= 1) return decision;  // no Unlock precedes the first epoch
   for (const txn::Item& item : reply.items()) {
     if (!item.unlocked()) locks_.SetEpoch(item.key(), id, lock.epoch());
   }

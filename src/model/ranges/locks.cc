@@ -229,6 +229,8 @@ void Locks::CancelBefore(const txn::Id& who, std::uint64_t epoch) {
 }
 
 bool Locks::IsCancelled(const txn::Lock& lock) const {
+  // The second step of a prepared transaction has the ID of the first, and no epochs.
+  if (lock.epoch() == 0) return false;
   const auto known = epochs_.find(lock.owner().id().number());
   return known != epochs_.end() && lock.epoch() < known->second &&
          !COT_TXN_MUTANT(kGrantsCancelledLock);
