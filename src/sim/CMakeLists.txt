@@ -24,7 +24,7 @@ coterie_library(coterie_sim_scale_testing SOURCES scale_cluster.cc scale_scenari
 coterie_test(sim_scale_test ALONE SOURCES scale_test.cc DEPS coterie_sim_scale_testing coterie_runtime_sim_traps LONG "ScaleSimLong.*")
 # Without the traps, because its PBFT keyspace creates a signing key from real entropy.
 coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
-coterie_test(sim_verify_test ALONE SOURCES verify_scenario_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
+coterie_test(sim_verify_test SOURCES verify_scenario_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_sql_locks_test ALONE SOURCES sql_locks_test.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd)

@@ -28,8 +28,8 @@ bool IsSqlConflict(const PostgresResponse& response) {
 Task<Status> SqlConnection::Execute(check::Call* call) {
   call_ = call;
   options_ = ChooseOptions(*call);
-  deadline_ =
-      target_.world->Now() + (kRequestTimeout * (call->final || options_.changes_schema ? 3 : 1));
+  const Duration timeout = kRequestTimeout * (call->final ? 3 : 1);
+  deadline_ = target_.world->Now() + (options_.changes_schema ? kSqlSchemaTimeout : timeout);
   commits_ = options_.alone && target_.keyspace;
   return commits_ ? RunStatements(call) : RunBlock();
 }
