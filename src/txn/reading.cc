@@ -185,8 +185,10 @@ void Transaction::AskFor(std::size_t part) {
   const auto seen = seen_.find(job.shard);
   if (seen != seen_.end()) read.set_seen(seen->second);
   if (fixed_ && fixed_->uncertain_upto != 0) read.set_seen(fixed_->uncertain_upto);
-  if (fixed_ && (!fixed_->covers || fixed_->covers(span)) && !COT_TXN_MUTANT(kSnapshotMoves))
-    read.set_seen(kNoUncertainty);
+  if (fixed_ && (!fixed_->covers || fixed_->covers(span)) && !COT_TXN_MUTANT(kSnapshotMoves)) {
+    job.reports_late_commits = !passes_ && options_.isolation == Isolation::kReadCommitted;
+    read.set_seen(job.reports_late_commits ? at_ : kNoUncertainty);
+  }
   if (options_.as_of.value != 0) {
     read.set_seen(at_);
     read.set_past(true);
@@ -198,7 +200,13 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
   if (stage_ == Stage::kMeeting) return OnMet(job, reply);
   --needed_;
   if (reply.result() == Reply::CHANGED) return End(Fate::kRestart);
-  if (job.request.read().seen() != kNoUncertainty) {
+  if (job.reports_late_commits && reply.result() == Reply::LATER) {
+    ++late_commits_;
+    Job retry{.shard = job.shard, .request = job.request, .part = job.part};
+    retry.request.mutable_read()->set_seen(kNoUncertainty);
+    return Need(std::move(retry));
+  }
+  if (job.request.read().seen() != kNoUncertainty && !job.reports_late_commits) {
     // What is written there from now on need not have been seen.
     std::uint64_t& seen = seen_[job.shard];
     seen = std::max(seen, reply.seen());

@@ -201,6 +201,7 @@ class Transaction {
   /// Whether it reads what others have prepared as if they had not: that takes place later. Else it
   /// waits for what becomes of it.
   void PassPrepared(bool passes) { passes_ = passes; }
+  std::size_t late_commits() const { return late_commits_; }  ///< as OpenTransaction has it
 
   /// Finds out what has become of the owner of some intents, as a reader would that met them. It
   /// neither pushes nor waits for an owner that lives. Requires: it has done nothing else.
@@ -332,6 +333,7 @@ class Transaction {
     /// It looks for the anchor of this one, which is prepared, or was.
     std::optional<Owner> prepared{};
     bool over = false;  // the anchor is gone
+    bool reports_late_commits = false;
     bool read_ahead = false;
   };
   /// What was found in a key when it was locked: when that was written, and whether it is a value.
@@ -523,6 +525,7 @@ class Transaction {
 
   std::vector<Asked> asked_;
   std::uint64_t later_ = 0;  // some of that can be read then, or later
+  std::size_t late_commits_ = 0;
   std::uint64_t met_ = 0;
   bool same_ = true;             // comparing: nothing else has been found yet
   std::uint64_t refreshed_ = 0;  // refreshing: the time to move to

@@ -225,6 +225,10 @@ class OpenTransaction : public RangeTransaction {
   /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
   virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
 
+  /// How often a fixed snapshot at kReadCommitted has lacked a commit whose intents were written
+  /// before it. It counts only while the transaction waits for prepared ones (TwoSteps).
+  virtual std::size_t late_commits() const { return 0; }
+
   // Moved rows: see txn/README.md.
 
   /// As Remove, and records what has become of the key's row. Needs Feature::kMovedRows.

@@ -95,6 +95,7 @@ class Held final : public OpenTransaction, public LargeTransaction {
   void TrackRows(std::shared_ptr<txn::TrackedRows> rows) override {
     session_->TrackRows(std::move(rows));
   }
+  std::size_t late_commits() const override { return session_->late_commits(); }
   std::string_view BufferedDepartures(const std::string& key) const override {
     const auto write = session_->writes().find(key);
     return write == session_->writes().end() ? std::string_view() : write->second.departures;

@@ -136,6 +136,7 @@ class Session final : public RangeTransaction {
   runtime::Task<Status> CommitPrepared(std::string anchor);
   void DropPrepared(const std::string& anchor, const std::vector<std::string>& keys);
   void PassPrepared(bool passes) { core_.PassPrepared(passes); }
+  std::size_t late_commits() const { return core_.late_commits(); }
   bool incomplete() const { return core_.incomplete(); }
   bool serializable() const { return core_.isolation() == txn::Isolation::kSerializable; }
   const txn::Writes::Map& writes() const { return core_.writes().all(); }

@@ -92,6 +92,23 @@ std::string Referred(const Table& parent, const catalog::ForeignKey& key, const 
                      ConditionOfKey(key.references(), parent, key, catalog));
 }
 
+/// Runs a check or an action that must miss no referencing row. Only a new snapshot finds the rows
+/// of a prepared transaction that has just committed, and those that a writer from before format
+/// version 12 has moved.
+Task<SqlResult<bool>> RunOnAllChildren(Work* work,
+                                       std::function<Task<SqlResult<bool>>()> statement) {
+  constexpr int kRunsMax = 100;
+  // A prepared transaction has given up its locks on parents.
+  work->PassPrepared(false);
+  for (int run = 0; run < kRunsMax; ++run) {
+    const std::size_t missed = work->missed_rows();
+    COT_CO_ASSIGN(const bool found, co_await statement());
+    if (found || work->missed_rows() == missed) co_return found;
+    COT_CO_TRY(work->BeginStatement());
+  }
+  co_return Refuse("40001", "could not serialize access due to concurrent update");
+}
+
 /// At repeatable read, whether rows refer to the values that others have committed since the
 /// snapshot. Requires: the parent's key is locked, which keeps more of them out, and the rows that
 /// the transaction sees are dealt with. One that it has written is no concern: if another
@@ -106,12 +123,12 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
   }
   Work present(x->session.database, txn::Isolation::kReadCommitted);
   COT_CO_TRY(present.BeginStatement());
-  present.PassPrepared(false);
   Execution look({.world = x->world, .work = present, .session = x->session}, x->parameters,
                  x->context());
   const std::string text = "DELETE " + Referring(*child, *key, *x->session.catalog);
   const auto is_unwritten = [x](const std::string& row) { return !x->work.HasWritten(row); };
-  co_return co_await FindsRow(&look, text, std::move(types), std::move(values), is_unwritten);
+  co_return co_await RunOnAllChildren(
+      &present, [&] { return FindsRow(&look, text, types, values, is_unwritten); });
 }
 
 /// RunInner, for a check that locks rows only to wait for their writers. Unlike a client's shared
@@ -123,20 +140,6 @@ Task<SqlResult<bool>> RunLockingCheck(Execution* x, std::string text, std::vecto
       co_await RunInner(x, std::move(text), std::move(types), std::move(values));
   x->work.NoteShared(shared);
   co_return found;
-}
-
-/// RunInner, for a statement that must miss no referencing row. A writer from before format version
-/// 12 does not say where it has moved a row, so then only a new snapshot finds it.
-Task<SqlResult<bool>> RunOnAllChildren(Execution* x, std::string text, std::vector<Oid> types,
-                                       Row values) {
-  constexpr int kRunsMax = 100;
-  for (int run = 0; run < kRunsMax; ++run) {
-    const std::size_t untraced = x->work.untraced_rows();
-    COT_CO_ASSIGN(const bool found, co_await RunInner(x, text, types, values));
-    if (found || x->work.untraced_rows() == untraced) co_return found;
-    COT_CO_TRY(x->work.BeginStatement());
-  }
-  co_return Refuse("40001", "could not serialize access due to concurrent update");
 }
 
 /// Whether a row of the latest state refers to the values. Requires: the parent's key is locked.
@@ -153,7 +156,8 @@ Task<SqlResult<bool>> HasChildren(Execution* x, const Table* child, const catalo
     // The lock waits for a transaction that is deleting the row.
     const std::string text =
         fmt::format("SELECT 1 {} LIMIT 1{}", rows, x->work.locks_writes() ? " FOR KEY SHARE" : "");
-    COT_CO_ASSIGN(found, co_await RunOnAllChildren(x, text, types, values));
+    const auto check = [&] { return RunInner(x, text, types, values); };
+    COT_CO_ASSIGN(found, co_await RunOnAllChildren(&x->work, check));
   }
   if (found) co_return true;
   co_return co_await HasUnseenChildren(x, child, key, std::move(types), std::move(values));
@@ -417,8 +421,6 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
     if (!entry.row && !entry.key.empty() && !x_.work.IsOwn(entry.key))
       COT_CO_TRY(co_await LockKeys(&x_, {std::move(entry.key)}));
   }
-  // Rows that are prepared may refer to it, and hold no lock for that any more.
-  x_.work.PassPrepared(false);
   COT_CO_TRY(x_.work.BeginStatement());
   const std::string& action = now ? key.on_update() : key.on_delete();
   if (action == "r") co_return co_await RefuseReferred(child, std::move(values), false);
@@ -442,8 +444,8 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
     std::optional<UserSwitch> owner;
     if (!table.stored.triggers().empty() || table.is_partitioned())
       owner.emplace(x_.session, table.stored.security());
-    COT_CO_TRY(
-        co_await RunOnAllChildren(&x_, std::move(text), std::move(types), std::move(parameters)));
+    const auto act = [&] { return RunInner(&x_, text, types, parameters); };
+    COT_CO_TRY(co_await RunOnAllChildren(&x_.work, act));
   }
   COT_CO_ASSIGN(const bool unseen,
                 co_await HasUnseenChildren(&x_, &table, &key, TypesOf(key.columns(), table),

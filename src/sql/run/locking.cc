@@ -80,8 +80,8 @@ class LockCursor final : public Cursor {
     RowLock lock{.was_read = false};
     lock.origin.set_key(std::move(*key));
     if (x_.work.isolation() == txn::Isolation::kSnapshot) {
-      COT_CO_TRY(co_await x_.work.FixReadTime());
       lock.origin.set_at(x_.work.ReadTimeOf(x_.snapshot));
+      if (lock.origin.at() == 0) co_return SqlStatus();  // the scan fixes the snapshot
     }
     COT_CO_TRY(co_await FollowAndLock(&x_, &target, {&lock, 1}));
     ended_ = true;

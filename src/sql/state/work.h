@@ -95,7 +95,8 @@ class Work : public runtime::ListNode {
   bool MustTrace(const txn::RowOrigin& origin) const;
   /// A statement could not tell what has become of a row that it had found.
   void NoteUntracedRow() { ++untraced_rows_; }
-  std::size_t untraced_rows() const { return untraced_rows_; }
+  /// Grows whenever a statement may have missed such a row, or one of a prepared transaction.
+  std::size_t missed_rows() const;
 
   // work_short.cc: what saves a short transaction a round trip.
 

@@ -35,6 +35,10 @@ txn::RowOrigin Work::CursorOrigin() {
   return origin;
 }
 
+std::size_t Work::missed_rows() const {
+  return untraced_rows_ + (transaction_ == nullptr ? 0 : transaction_->late_commits());
+}
+
 bool Work::MustTrace(const txn::RowOrigin& origin) const {
   if (origin.own_after() != 0 && streams_) return true;
   if (IsOwn(origin.key())) return false;

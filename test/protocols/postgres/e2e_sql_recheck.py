@@ -57,18 +57,39 @@ def result(connection, text):
         return error.pgcode
 
 
+def result_after_wait(sessions, statement, commit):
+    holder, waiter, observer = sessions
+    waits = f"SELECT pid FROM pg_stat_activity WHERE pid = {waiter.get_backend_pid()} AND wait_event_type = 'Lock'"
+    with ThreadPoolExecutor() as pool:
+        pending = pool.submit(result, waiter, statement)
+        try:
+            wait_for(f"{statement} waits", lambda: result(observer, waits)[1])
+        finally:
+            expect(holder, commit)
+    return pending.result(), result(waiter, "COMMIT")
+
+
 def race(sessions, change, begin, statement):
     holder, waiter, observer = sessions
     expect(holder, ROWS, "BEGIN", change)
     expect(waiter, begin)
-    waits = f"SELECT 1 WHERE pg_blocking_pids({waiter.get_backend_pid()}) <> '{{}}'"
-    with ThreadPoolExecutor() as pool:
-        pending = pool.submit(result, waiter, statement)
-        try:
-            wait_for(f"{statement} waits for {change}", lambda: result(observer, waits)[1])
-        finally:
-            expect(holder, "COMMIT")
-    return pending.result(), result(waiter, "COMMIT"), result(observer, "TABLE t"), result(observer, "SELECT id, n FROM t WHERE n = 19")
+    results = result_after_wait(sessions, statement, "COMMIT")
+    return results, result(observer, "TABLE t"), result(observer, "SELECT id, n FROM t WHERE n = 19")
+
+
+def prepared_children_are_not_missed(sessions):
+    holder, waiter, observer = sessions
+    insert, delete, update = "INSERT INTO t VALUES (50, 3, 0)", "DELETE FROM p WHERE id = 3", "UPDATE p SET id = 4 WHERE id = 3"
+    for change, level, statement, wanted in ((insert, "READ COMMITTED", delete, ("DELETE 1", [])),
+                                             (EXCHANGE, "READ COMMITTED", "DELETE FROM p", ("DELETE 4", [])),
+                                             (insert, "READ COMMITTED", update, "23503"),
+                                             (insert, "REPEATABLE READ", delete, "40001"),
+                                             (insert, "REPEATABLE READ", update, "23503")):
+        expect(holder, ROWS, "INSERT INTO p VALUES (3)", "BEGIN", change, "PREPARE TRANSACTION 'child'")
+        expect(waiter, f"BEGIN ISOLATION LEVEL {level}")
+        got, _ = result_after_wait(sessions, statement, "COMMIT PREPARED 'child'")
+        claim(got == wanted, f"at {level}, {statement} gives {wanted}", got)
+        expect(observer, ("SELECT * FROM t WHERE p NOT IN (TABLE p)", []))
 
 
 def current_rows(sessions, begin):
@@ -95,6 +116,7 @@ def results_are_those_of_postgresql():
             cases.append((race, draw.choice(("{0}", "{1}; {0}; {1}")).format(draw.choice(CHANGES), STREAM), begin, statement))
         different = [(case, got, wanted) for play, *case in cases if (got := play(ours, *case)) != (wanted := play(theirs, *case))]
         claim(not different, f"all {len(cases)} cases give PostgreSQL's results", *different)
+        prepared_children_are_not_missed(ours)
 
 
 if __name__ == "__main__":
