@@ -32,7 +32,7 @@ TEST(LargeClusterMutants, OfTheMapFeed) {
 TEST(LargeClusterMutants, OfSparseConnections) {
   EXPECT_TRUE(SparseTestDetects("EveryNodeLearnsOfADeath", SparseMutant::kHideDeath));
   EXPECT_TRUE(SparseTestDetects("EveryNodeLearnsOfAnImmediate", SparseMutant::kHideRestart));
-  EXPECT_TRUE(SparseTestDetects("CallsAndStreamsConnect", SparseMutant::kCloseDuringCall));
+  EXPECT_TRUE(SparseTestDetects("APendingCallKeeps", SparseMutant::kCloseDuringCall));
   EXPECT_TRUE(SparseTestDetects("CallsAndStreamsConnect", SparseMutant::kNeverClose));
   EXPECT_TRUE(SparseTestDetects("ACallThatFindsNoConnection", SparseMutant::kAbandonFailedPeer));
 }

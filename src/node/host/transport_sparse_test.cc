@@ -97,6 +97,11 @@ class SparseTransportTest : public ::testing::Test {
     return reply.value_or(Fail(ErrorCode::kStopped));
   }
 
+  static Task<void> RunCall(Transport* transport, std::uint64_t to, Method method, std::string body,
+                            Instant deadline, std::optional<Result<std::string>>* reply) {
+    *reply = co_await transport->Call(NodeId(to), method, std::move(body), deadline);
+  }
+
   static Task<void> OpenAndRead(Transport* transport, NodeId to, std::string* text) {
     const auto stream = co_await transport->OpenStream(to, Method::kChunks);
     if (!stream) co_return;
@@ -113,11 +118,6 @@ class SparseTransportTest : public ::testing::Test {
 
  private:
   static std::string HostOf(std::uint64_t id) { return fmt::format("10.0.0.{}", id); }
-
-  static Task<void> RunCall(Transport* transport, std::uint64_t to, Method method, std::string body,
-                            Instant deadline, std::optional<Result<std::string>>* reply) {
-    *reply = co_await transport->Call(NodeId(to), method, std::move(body), deadline);
-  }
 
   static Task<Result<std::string>> EchoAfter(World* world, Duration delay, std::string body) {
     co_await runtime::Sleep(world->executor(), delay);
@@ -196,6 +196,19 @@ TEST_F(SparseTransportTest, CallsAndStreamsConnectOnDemand) {
   nodes_[1].scope->Spawn(OpenAndRead(nodes_[1].transport, NodeId(far), &text));
   sim_.RunFor(1s);
   EXPECT_EQ(text, "hello");
+}
+
+// The reply does not need this connection, but its end tells the caller that the peer has died.
+TEST_F(SparseTransportTest, APendingCallKeepsItsConnection) {
+  StartAll();
+  const std::uint64_t far = FarNode();
+  std::optional<Result<std::string>> reply;
+  nodes_[1].scope->Spawn(RunCall(nodes_[1].transport, far, kSlowCall, "",
+                                 sim_.world(nodes_[1].handle).Now() + 60s, &reply));
+  sim_.RunFor(kPastIdle);
+  EXPECT_FALSE(reply.has_value());
+  sim_.Kill(nodes_[far].handle);
+  EXPECT_TRUE(sim_.RunUntil([&] { return reply.has_value(); }, 50ms));
 }
 
 TEST_F(SparseTransportTest, NoMessageIsLostWhileAConnectionCloses) {
