@@ -222,7 +222,7 @@ TEST(TableLocks, ConflictingDefinitionsRunInTurn) {
     EXPECT_EQ(PlayTableLocks(steps), "") << second;
     killed += PlayTableLocks(steps, Mutant::kKeepsOutdatedChange).empty() ? 0 : 1;
   }
-  EXPECT_EQ(killed, 5U);
+  EXPECT_EQ(killed, 4U) << "the others wait before they run";
 }
 
 TEST(TableLocks, AWaitingStatementHoldsNoOtherTable) {
@@ -284,10 +284,42 @@ TEST(TableLocks, ConcurrentCommandsDisturbNoOlderSnapshot) {
 }
 
 TEST(TableLocks, AnOldSnapshotReadsNoNewerStorage) {
-  EXPECT_EQ(PlayTableLocks({{1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
-                            {0, "ALTER TABLE t ALTER v TYPE numeric"},
-                            {1, "SELECT v FROM t", "10"},
-                            {1, "UPDATE t SET v = 0 WHERE v > 0", "40001"}}),
+  for (const char* const write :
+       {"UPDATE t SET v = 0 WHERE v > 0", "UPDATE t SET v = 0 WHERE id = 1",
+        "DELETE FROM t WHERE id = 1", "SELECT FROM t WHERE id = 1 FOR UPDATE"}) {
+    EXPECT_EQ(PlayTableLocks({{1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
+                              {0, "ALTER TABLE t ALTER v TYPE numeric"},
+                              {1, "SELECT v FROM t", "10"},
+                              {1, write, "40001"}}),
+              "");
+  }
+}
+
+TEST(TableLocks, ASnapshotBeginsAfterTheWaitOfItsFirstStatement) {
+  EXPECT_EQ(
+      PlayTableLocks({{0, "BEGIN; UPDATE t SET v = 11"},
+                      {1, "BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE INDEX ON t (v)", "..."},
+                      {0, "COMMIT"},
+                      {1, "COMMIT; SELECT id FROM t WHERE v = 11", "1"}}),
+      "");
+}
+
+TEST(TableLocks, AForeignKeyLocksTheReferencedPartition) {
+  EXPECT_EQ(
+      PlayTableLocks({{0, kTwoPartitions},
+                      {0, "ALTER TABLE p ADD UNIQUE (k); CREATE TABLE c (k int REFERENCES p (k))"},
+                      {1, "BEGIN; INSERT INTO c VALUES (1)"},
+                      {0, "BEGIN; REINDEX TABLE p1; DELETE FROM p1", "..."},
+                      {1, "COMMIT"},
+                      {0, "", "23503"}}),
+      "");
+}
+
+TEST(TableLocks, AChangeWithinAnotherIsRefused) {
+  EXPECT_EQ(PlayTableLocks({{0,
+                             "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN CREATE "
+                             "TABLE y (); RETURN 1; END'"},
+                            {0, "CREATE TABLE x AS SELECT f()", "0A000"}}),
             "");
 }
 

@@ -10,6 +10,7 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/define/indexes/reindex.h"
+#include "sql/parse/fields.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
@@ -84,6 +85,10 @@ class DefinitionLockList {
         return AlterTable(*node.alter_table_stmt);
       case COT_NODE(CREATE_STMT):
         return CreateTable(*node.create_stmt);
+      case COT_NODE(CREATE_TABLE_AS_STMT):
+        return AddQuery(*node.create_table_as_stmt->query);
+      case COT_NODE(VIEW_STMT):
+        return AddQuery(*node.view_stmt->query);
       case COT_NODE(DROP_STMT):
         return Drop(*node.drop_stmt);
       case COT_NODE(TRUNCATE_STMT):
@@ -166,6 +171,13 @@ class DefinitionLockList {
   void Change(const TablePtr& table, TableLockMode mode, LockReach reach = kTable) {
     Add(table, mode, reach);
     if (table != nullptr) locks_.push_back(ExclusiveLock(LockTag::Kind::kEntry, table->oid()));
+  }
+
+  void AddQuery(const Node& query) {
+    for (const ProtobufCMessage* const one : NodesBelow(query)) {
+      if (one->descriptor == &pg_query__range_var__descriptor)
+        Add(TableOf(OidOf(reinterpret_cast<const PgQuery__RangeVar*>(one))), kAccessShare);
+    }
   }
 
   void AddDefaultPartition(const TablePtr& parent) {

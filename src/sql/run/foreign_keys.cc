@@ -324,7 +324,8 @@ SqlStatus TableWriter::NeedParents(const Row& row, const Row* before) {
 }
 
 Task<SqlStatus> TableWriter::HoldParents() {
-  const Catalog& catalog = *x_.session.catalog;
+  const CatalogPtr kept = x_.session.catalog;
+  const Catalog& catalog = *kept;
   std::vector<std::string> keys, snapshot_rows;
   std::map<std::string, const Need*> in_partitions;
   for (auto& [id, need] : needs_) {
@@ -529,6 +530,18 @@ Task<SqlStatus> TableWriter::CheckParents(bool rechecks) {
     }
     const TablePtr parent = catalog->Find(key.table());
     COT_CO_TRY(co_await LockUnchangedTable(&x_, key.table(), parent.get(), {.locks = true}));
+  }
+  // After a wait for a partition, a row may be in another one.
+  for (CatalogPtr locked_in; locked_in != x_.session.catalog;) {
+    locked_in = x_.session.catalog;
+    for (const auto& [id, need] : needs_) {
+      if (!catalog->Find(need.key->table())->is_partitioned()) continue;
+      const TablePtr partition = ReferencedPartition(
+          *locked_in, *need.key, TypesOf(need.key->columns(), table_), need.values, x_.call);
+      if (partition != nullptr && !HasTableLock(x_, partition->oid(), TableLockMode::kRowShare))
+        COT_CO_TRY(
+            co_await LockReachedTable(&x_, need.key->table(), partition->oid(), {.locks = true}));
+    }
   }
   COT_CO_TRY(co_await HoldParents());
   for (const auto& [id, need] : needs_) {

@@ -104,13 +104,13 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
     COT_CO_TRY(co_await writer.IndexAgain(&rows));
   }
   // The index is still what it was, and so are its table's rows.
-  const Instant until = state.database.world().Now() + kPatience;
-  COT_CO_ASSIGN(const Work::Held version, co_await work.Lock({VersionKey()}, txn::LockMode::kShared,
-                                                             txn::IfLocked::kWait, until));
-  catalog::Version now;
-  if (!now.ParseFromString(version.begin()->second.value_or("")) ||
-      now.number() != catalog->version()) {
-    co_return Refuse("40001", "the catalog has changed");
+  COT_CO_ASSIGN(const std::uint64_t version,
+                co_await work.LockCatalogVersion(txn::LockMode::kShared));
+  if (version != catalog->version()) {
+    COT_CO_ASSIGN(const CatalogPtr latest, co_await state.database.LatestCatalog());
+    const TablePtr now = latest->Find(table.oid());
+    if (now == nullptr || now->stored.SerializeAsString() != table.stored.SerializeAsString())
+      co_return TableHasChanged();
   }
   COT_CO_TRY(co_await work.Commit());
   build->step_rows = items.size();

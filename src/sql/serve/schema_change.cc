@@ -37,11 +37,17 @@ Task<SchemaAttempt> AttemptSchemaChange(SqlSession* session, const SchemaChange*
   SessionState& state = session->state();
   SchemaLocks& locks = session->schema_locks();
   SchemaAttempt attempt{.before = state.catalog, .first_oid = locks.NextOid()};
+  const bool is_nested = locks.defining;
   const ScopedAssign defining(locks.defining, true);
   Definer definer(state, *session->work(), change->text);
   definer.current().SetNextOid(attempt.first_oid);
   attempt.result = co_await change->run(&definer);
   attempt.oids = definer.current().next_oid() - attempt.first_oid;
+  // The outer change has its own copy of the catalog, which would replace this one.
+  if (attempt.result && is_nested && !definer.written_entries().empty()) {
+    attempt.result =
+        Refuse("0A000", "a function that a schema change calls can define only temporary objects");
+  }
   if (!attempt.result) co_return attempt;
   for (Oid i = 0; i < attempt.oids; ++i)
     attempt.locks.push_back(ExclusiveLock(LockTag::Kind::kOid, attempt.first_oid + i));

@@ -299,13 +299,18 @@ Task<SqlResult<bool>> SchemaLocks::CatchUp(Work* work, bool between_statements) 
   if (renews) COT_CO_TRY(work->BeginStatement());
   bool outdated = work != nullptr && IsOutdatedBy(*newest);
   if (outdated && defining) co_return TableHasChanged();  // the schema change starts over
-  if (outdated && ReadsOldDefinitions(work)) {
-    // Its snapshot has no rows in new storages, but still has those of the old ones.
+  if (work != nullptr && !renews && !defining && newest->version() > base_->version()) {
     const std::shared_ptr<const CatalogChange> change = manager_.ChangeBetween(*base_, *newest);
-    outdated = change->new_storages.empty() ||
-               std::ranges::any_of(std::span(held()).subspan(now_.used), [&](const auto& lock) {
-                 return lock.mode != TableLockMode::kAccessShare && change->ConflictsWith(lock);
-               });
+    const bool reads_old = ReadsOldDefinitions(work);
+    outdated = std::ranges::any_of(std::span(held()).subspan(now_.used), [&](LockRequest lock) {
+      // A reader keeps the definitions of its snapshot, which has no rows in newer storages.
+      if (lock.mode == TableLockMode::kAccessShare)
+        return !reads_old && change->ConflictsWith(lock);
+      // A writer also has to know of attached partitions.
+      if (lock.mode == TableLockMode::kRowExclusive && newest->HasChildren(lock.oid()))
+        lock.mode = TableLockMode::kShareUpdateExclusive;
+      return change->ConflictsWith(lock);
+    });
   }
   if (outdated && !renews && work->at() != clock::HybridTime()) now_.passed_snapshot = true;
   if (work == nullptr || outdated || (renews && between_statements)) {
