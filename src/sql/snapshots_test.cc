@@ -198,6 +198,24 @@ TEST(Snapshots, OneKeyNeedsNoRound) {
   }
 }
 
+TEST(Snapshots, AreTakenByTheFirstQuery) {
+  for (const std::string_view first :
+       {"SAVEPOINT s", "SET CONSTRAINTS ALL DEFERRED", "SET CONSTRAINTS t_pkey IMMEDIATE"}) {
+    EXPECT_EQ(PlaySnapshotStory({"",
+                                 Mutant::kNone,
+                                 {{0, "CREATE TABLE t (n int PRIMARY KEY)"},
+                                  {0, "BEGIN ISOLATION LEVEL REPEATABLE READ"},
+                                  {0, first},
+                                  {1, "INSERT INTO t VALUES (1)"},
+                                  {0, "SELECT 1", "1"},
+                                  {1, "INSERT INTO t VALUES (2)"},
+                                  {0, "TABLE t", "1"}}},
+                                12),
+              "")
+        << first;
+  }
+}
+
 // Claim: no definition has pg_export_snapshot while a node may not know it.
 TEST(Snapshots, ExportsWaitForTheFormatVersion) {
   Bed db;

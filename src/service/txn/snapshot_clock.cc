@@ -19,6 +19,8 @@ using runtime::Task;
 namespace {
 constexpr Duration kClockRequestTimeout = 1s;
 constexpr Duration kClockUnreachableAfter = 1s;
+/// Longer than an election.
+constexpr Duration kLeaderUnreachableAfter = 5s;
 /// How long a lasting snapshot waits for a node that no quorum needs.
 constexpr Duration kClockStragglerTimeout = 500ms;
 constexpr Duration kLeadersAskedFor = 5s;
@@ -243,7 +245,8 @@ Task<void> SnapshotClock::Poll(ClockSource id) {
     } else if (!source.failing_since) {
       source.failing_since = world.Now();
     }
-    source.unreachable = !reply && world.Now() >= *source.failing_since + kClockUnreachableAfter;
+    const Duration timeout = id.node == NodeId() ? kLeaderUnreachableAfter : kClockUnreachableAfter;
+    source.unreachable = !reply && world.Now() >= *source.failing_since + timeout;
     responded_.NotifyAll();
     if (!reply) co_await runtime::Sleep(world.executor(), backoff.Next());
   }

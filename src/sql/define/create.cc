@@ -191,6 +191,8 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
+  if (work_.isolation() == txn::Isolation::kReadCommitted)
+    COT_CO_TRY(co_await work_.FixSnapshot(&x.snapshot, {}));
   const Frame frame{.row = &none};
   Inserter inserter(*plan, x, frame);
   const std::unique_ptr<Cursor> cursor = OpenPlan(*rows, x, frame);

@@ -222,6 +222,16 @@ CommandTask RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSet
     state.Notice("WARNING", {.state = "25P01",
                              .message = "SET CONSTRAINTS can only be used in transaction blocks"});
   }
+  // There is nothing to check yet, and it must not take the transaction's snapshot.
+  if (session->is_untouched() && session->transaction() == Session::Transaction::kOpen) {
+    CatalogPtr latest = state.database.catalog();
+    if (s->n_constraints > 0) {
+      COT_CO_ASSIGN(latest, co_await state.database.LatestCatalog(&state));
+    }
+    const ScopedAssign<CatalogPtr> seen(state.catalog, state.WithTemporary(std::move(latest)));
+    COT_CO_TRY(SetConstraints(*s, &state));
+    co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
+  }
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   COT_CO_TRY(SetConstraints(*s, &state));
   if (!s->deferred) COT_CO_TRY(co_await CheckDeferredKeys(&state, work, /*all=*/false));

@@ -16,6 +16,7 @@
 #include "sql/plan/plan_variants.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/profile.h"
+#include "sql/run/scan/statement_snapshot.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/rights.h"
 #include "sql/state/work.h"
@@ -141,6 +142,8 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   Execution x({.world = world, .work = *work, .session = state}, query->parameters,
               state.MakeContext());
   x.profile = profile;
+  if (work->isolation() == txn::Isolation::kReadCommitted)
+    COT_CO_TRY(co_await FixStatementSnapshot(&query->variant->reads, &x));
   const SessionState::Running statement{state.running, &x.snapshot, &query->uses};
   const ScopedAssign running(state.running, &statement);
   const Row nothing;

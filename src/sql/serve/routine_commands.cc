@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -52,6 +53,10 @@ Task<SqlResult<Row>> ArgumentsOfCall(SqlSession* session, const ProcedureCall* c
   const Row nothing;
   const Frame frame{.row = &nothing};
   Row arguments;
+  const auto may_read = [](const ExprPtr& one) { return one != nullptr && HasRoutineCall(*one); };
+  if (x.work.isolation() == txn::Isolation::kReadCommitted &&
+      std::ranges::any_of(call->arguments, may_read))
+    COT_CO_TRY(co_await x.work.FixSnapshot(&x.snapshot, {}));
   if (!x.TryInTurn(call->arguments, frame, &arguments))
     COT_CO_TRY(co_await x.Compute(&call->arguments, frame, &arguments));
   co_return arguments;

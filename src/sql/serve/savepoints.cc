@@ -100,6 +100,8 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
     if (work_ == nullptr) {
       COT_CO_TRY(co_await Begin(IsolationOf(state_.settings.Get("transaction_isolation"))));
       untouched_ = true;
+      // The first query takes the snapshot.
+      has_old_snapshot_ = work_->isolation() != txn::Isolation::kReadCommitted;
     }
     COT_CO_TRY(co_await PushSavepoint(name));
     co_return "SAVEPOINT";
