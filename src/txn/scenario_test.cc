@@ -252,7 +252,7 @@ TEST_F(OfStatements, UnlocksWhatItGoesBackFrom) {
   EXPECT_FALSE(transaction_.busy());
   ASSERT_TRUE(transaction_.Put("c", "is").has_value());
   transaction_.Commit(clock::HybridTime(30));
-  EXPECT_EQ(Calls(), "1: write c at 20");
+  EXPECT_EQ(Calls(), "1: write c at 30");
 }
 
 // The lock on "a" may be lost with its leader: whoever was faster may have written "z" as well, and
