@@ -28,6 +28,8 @@ NOT_PLAYED = {
     "reindex-concurrently-toast": "TOAST tables",
     "stats": "the functions of PostgreSQL's statistics collector",
 }
+# Missing features that give no 0A000, by the text of the first step that differs.
+MISSING = {"ctid = '(": "heap positions as ctid", "ctid BETWEEN '(": "heap positions as ctid", "UPDATE pg_class": "writes to the catalogs"}
 # Statements that Coterie refuses on purpose: the spec, the first step that differs, and its SQLSTATE.
 REFUSALS = {
     ("fk-snapshot", "s2c", "23503"): "at repeatable read, a parent row must be in the snapshot even if its table is partitioned",
@@ -54,6 +56,9 @@ def judge(servers, spec, numbers):
             first = comparison.differing[0]
             if rule := REFUSALS.get((spec.name, first.name, comparison.seen.outcomes[first].error)):
                 return Verdict(PERMITTED, rule)
+            for text, feature in MISSING.items():
+                if text in first.text:
+                    return Verdict(UNSUPPORTED, feature)
         return verdict
 
     return spec.judge(servers, verdict_of, numbers)

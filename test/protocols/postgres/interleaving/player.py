@@ -85,7 +85,8 @@ class Connection:
             if kind == b"D":
                 self.rows.append(tuple("NULL" if value is None else value.decode() for value in split_values(body)[0]))
             elif kind == b"C":
-                self.outcome.results.append((body[:-1].decode(), sorted(self.rows)))
+                tag = body[:-1].decode()
+                self.outcome.results.append((tag, [] if tag == "EXPLAIN" else sorted(self.rows)))  # Each server has its own plans.
                 self.rows = []
             elif kind == b"E":
                 fields = {part[:1]: part[1:].decode(errors="replace") for part in body.split(b"\0")}

@@ -11,8 +11,8 @@ from protocols.postgres.interleaving.player import GRACE_SECONDS, Step
 from protocols.postgres.interleaving.verdicts import EQUAL, UNSUPPORTED, WRONG, Comparison, Verdict
 
 TOKEN = re.compile(r'#[^\n]*|(\{[^}]*\}|\([^)]*\))|"([^"]*)"|([\w-]+)')
-# Steps that show PostgreSQL's plans, lock table, queues or heap are left out, and so are the tables with process IDs or OIDs.
-INTERNALS = re.compile(r"^\s*EXPLAIN\b|\b(pg_locks|pg_notification_queue_usage|relpages|vacuum_freeze_min_age)\b")
+# Steps that show PostgreSQL's lock table, queues or heap are left out, and so are the tables with process IDs or OIDs.
+INTERNALS = re.compile(r"\b(pg_locks|pg_notification_queue_usage|relpages|vacuum_freeze_min_age)\b")
 TABLES = ("SELECT oid::regclass FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND relname !~ '_(pid|temp_schema)$' AND "
           "relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)")
 PERMUTATIONS = int(os.environ.get("PERMUTATIONS", 0))
@@ -38,6 +38,7 @@ class Spec:
         self.blocks = collections.defaultdict(list)  # by session, or None, and "setup" or "teardown"
         # One spec loads a million rows, only to make PostgreSQL use an index.
         source = path.read_text().replace("generate_series(1, 1000000)", "generate_series(100, 1000000, 100)")
+        source = source.replace(", ctid,", ",")  # Its value is a position in PostgreSQL's heap.
         tokens, session = (match[match.lastindex] for match in TOKEN.finditer(source) if match.lastindex), None
         for token in tokens:
             if token in ("setup", "teardown"):
