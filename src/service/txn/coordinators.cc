@@ -4,6 +4,7 @@
 
 #include "base/feature.h"
 #include "service/txn/session.h"
+#include "service/txn/snapshot_clock.h"
 #include "service/txn/transactions.h"
 
 namespace coterie::node {
@@ -43,16 +44,32 @@ std::uint64_t Transactions::NewNumber() {
 runtime::Task<Result<txn::Reply>> Transactions::AskOwnCoordinator(txn::Waits ask,
                                                                   Instant deadline) {
   const ShardLocator* const locator = host_.shards.directory().locator();
+  const auto ask_there = [ask](const Reactor& there) {
+    return runtime::Ready<txn::Reply>(there.transactions->OnWaits(ask));
+  };
+  // Without an owner it asks for any open snapshot of `exported_at` or later, on any reactor.
+  if (!ask.has_owner() && locator != nullptr) {
+    txn::Reply reply = OnWaits(ask);
+    for (std::size_t i = 0; i < locator->count() && reply.at() == 0; ++i) {
+      if (i == locator->index() || locator->reactor(i).transactions == nullptr) continue;
+      COT_CO_ASSIGN(reply, co_await locator->Ask<txn::Reply>(i, deadline, ask_there));
+    }
+    co_return reply;
+  }
   const std::size_t reactor = (ask.owner().id().number() >> 1) % kReactorIndexes;
   if (locator == nullptr || reactor == locator->index() || reactor >= locator->count()) {
     co_return OnWaits(ask);
   }
-  co_return co_await locator->Ask<txn::Reply>(reactor, deadline, [ask](const Reactor& there) {
-    return runtime::Ready<txn::Reply>(there.transactions->OnWaits(ask));
-  });
+  co_return co_await locator->Ask<txn::Reply>(reactor, deadline, ask_there);
 }
 
 txn::Reply Transactions::OnWaits(const txn::Waits& ask) {
+  if (!ask.has_owner()) {
+    txn::Reply reply;
+    if (SnapshotClockOf(ask.keyspace())->HasOpenSnapshot(clock::HybridTime(ask.exported_at())))
+      reply.set_at(ask.exported_at());
+    return reply;
+  }
   settle_.NotifyAll();  // somebody waits for that one, and perhaps for others
   const auto found = sessions_.find(ask.owner().id().number());
   if (found != sessions_.end() && ask.exported_at() != 0) return found->second->ConfirmExport(ask);

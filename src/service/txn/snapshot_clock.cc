@@ -9,6 +9,7 @@
 #include "node/host/node_clock.h"
 #include "placement/data_centers.h"
 #include "resilience/backoff.h"
+#include "runtime/at_once.h"
 #include "txn/mutants.h"
 
 namespace coterie::node {
@@ -280,6 +281,38 @@ void SnapshotClock::HoldHistory(const std::shared_ptr<const txn::FixedTime>& tim
   while (!held_.empty() && held_.back().expired()) held_.pop_back();
   held_.push_back(time);
   if (is_first) scope_.Spawn(ReportOldestTime());
+}
+
+bool SnapshotClock::HasOpenSnapshot(HybridTime at) const {
+  return std::ranges::any_of(
+      held_, [at](const auto& time) { return !time.expired() && time.lock()->at >= at.value; });
+}
+
+Task<bool> SnapshotClock::MayHaveOpenSnapshot(HybridTime at) {
+  if (HasOpenSnapshot(at) || !Quorums() || coordinators_.empty()) co_return true;
+  const std::vector<ClockSource> nodes = coordinators_;
+  bool may_have = std::ranges::any_of(nodes, [this](ClockSource id) {
+    return sources_[id].failing_since ||
+           placement::DataCenterOf(*map_, id.node) != placement::DataCenterOf(*map_, host_.self);
+  });
+  if (may_have) co_return true;
+  const auto ask = [&](std::size_t n) { return AskForOpenSnapshot(nodes[n].node, at, &may_have); };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(), nodes.size(), &ask);
+  co_return may_have;
+}
+
+Task<void> SnapshotClock::AskForOpenSnapshot(NodeId node, HybridTime at, bool* may_have) {
+  txn::Request request;
+  request.mutable_waits()->set_keyspace(keyspace_);
+  request.mutable_waits()->set_exported_at(at.value);
+  const auto reply = co_await owner_.AskCoordinator(node, std::move(request),
+                                                    host_.world.Now() + kClockRequestTimeout);
+  const bool responded = reply && reply->state() != txn::ABORTED;
+  if (!responded || reply->at() != 0) *may_have = true;
+  if (responded) co_return;
+  // A poll marks it as failing until it is back, so that later commits do not wait for it.
+  ++rounds_;
+  Want({.node = node});
 }
 
 // A leader that hears of an old reader has the history of the whole keyspace held.

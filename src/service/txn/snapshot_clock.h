@@ -38,6 +38,10 @@ class SnapshotClock {
   runtime::Task<void> AwaitAll(std::uint64_t round);
   /// The shards keep the versions of that time for as long as it is referenced.
   void HoldHistory(const std::shared_ptr<const txn::FixedTime>& time);
+  /// Whether it holds the history for a snapshot of `at` or later.
+  bool HasOpenSnapshot(clock::HybridTime at) const;
+  /// The same of all nodes. True if one does not respond, or would take a wide-area round trip.
+  runtime::Task<bool> MayHaveOpenSnapshot(clock::HybridTime at);
   /// By the newest map. Error: kNoKeyspace.
   Result<std::shared_ptr<const ClockQuorums>> Quorums();
 
@@ -76,6 +80,7 @@ class SnapshotClock {
   void Want(ClockSource id);
   runtime::Task<void> Poll(ClockSource id);
   runtime::Task<Result<txn::Reply>> Ask(ClockSource id);
+  runtime::Task<void> AskForOpenSnapshot(NodeId node, clock::HybridTime at, bool* may_have);
   runtime::Task<void> ReportOldestTime();
 
   Transactions& owner_;

@@ -125,7 +125,11 @@ Task<Status> Session::ImportSnapshot(ExportedSnapshot snapshot) {
 Task<Status> Session::CommitAfterSnapshots() {
   if (serializable() && at() != clock::HybridTime() && !writes().empty() && !core_.streams()) {
     const clock::HybridTime snapshot = owner_.host_.clock.LastSnapshotOf(keyspace_);
-    if (snapshot >= at()) COT_CO_TRY(co_await AdvanceTo(snapshot + 1));
+    if (snapshot >= at()) {
+      const std::shared_ptr<SnapshotClock> clock = owner_.SnapshotClockOf(keyspace_);
+      const bool is_open = co_await clock->MayHaveOpenSnapshot(at());
+      if (is_open) COT_CO_TRY(co_await AdvanceTo(snapshot + 1));
+    }
   }
   co_return co_await Commit();
 }

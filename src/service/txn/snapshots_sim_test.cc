@@ -233,6 +233,9 @@ class SkewedSnapshots {
     if (step == "begin") {
       COT_CO_ASSIGN(open, transactions.Begin("solo", {.isolation = txn::Isolation::kSnapshot}, {}));
     }
+    if (step == "serializable") {
+      COT_CO_ASSIGN(open, transactions.Begin("solo", {}, {}));
+    }
     open->SetDeadline(node->world().Now() + 10s);
     std::vector<std::string> keys(1, "key");
     if (step == "fix") COT_CO_TRY(co_await open->FixSnapshot({.lasting = true}));
@@ -285,6 +288,16 @@ TEST(SkewedSnapshotsSim, AreNotMovedByALockInEitherVersion) {
     EXPECT_EQ(story.Steps(story.ahead, {"begin", "put later", "commit"}), "");
     EXPECT_EQ(story.Step(story.reader, "get"), "earlier") << version;
     EXPECT_EQ(story.Step(story.writer, "lock"), "conflict") << version;
+  }
+}
+
+TEST(SkewedSnapshotsSim, KeepASerializableWriterOutOnlyWhileTheyAreOpen) {
+  for (const bool is_open : {true, false}) {
+    SkewedSnapshots story;
+    EXPECT_EQ(story.Steps(story.writer, {"serializable", "get", "elsewhere"}), "none");
+    EXPECT_EQ(story.Steps(story.ahead, {"begin", "put changed", "commit"}), "");
+    EXPECT_EQ(story.Steps(story.reader, {"begin", "fix", is_open ? "fix" : "begin"}), "");
+    EXPECT_EQ(story.Step(story.writer, "commit"), is_open ? "conflict" : "");
   }
 }
 
