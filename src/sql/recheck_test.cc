@@ -135,6 +135,13 @@ TEST(Recheck, ForeignKeysReadTheLatestState) {
   EXPECT_EQ(db.Ask(*old, "INSERT INTO t VALUES (3, 2, 0)").state, "40001");
 }
 
+TEST(Recheck, ForeignKeysReadAnUncommittedIndex) {
+  testing::Bed db;
+  db.Ask(kRecheckTables);
+  ASSERT_EQ(db.Ask("BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE INDEX ON t (p)").error, "");
+  EXPECT_EQ(db.Ask("UPDATE p SET id = 7 WHERE id = 1").state, "23503");
+}
+
 TEST(Recheck, CurrentOfFollowsItsRow) {
   testing::Bed db;
   db.Ask(kRecheckTables);

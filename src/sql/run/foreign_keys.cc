@@ -147,8 +147,9 @@ Task<SqlResult<bool>> HasChildren(Execution* x, const Table* child, const catalo
                                   std::vector<Oid> types, Row values) {
   const std::string rows = Referring(*child, *key, *x->session.catalog);
   bool found = false;
+  // HasUnseenChildren cannot read an index or a table that this transaction has built.
   if (x->work.isolation() == txn::Isolation::kSnapshot && !child->is_temporary() &&
-      !x->work.streams()) {
+      !x->session.catalog_changed && !x->work.streams()) {
     // Of the snapshot only the transaction's own rows count, since the others may be gone.
     const auto is_written = [x](const std::string& row) { return x->work.HasWritten(row); };
     COT_CO_ASSIGN(found, co_await FindsRow(x, "DELETE " + rows, types, values, is_written));
@@ -156,7 +157,7 @@ Task<SqlResult<bool>> HasChildren(Execution* x, const Table* child, const catalo
     // The lock waits for a transaction that is deleting the row.
     const std::string text =
         fmt::format("SELECT 1 {} LIMIT 1{}", rows, x->work.locks_writes() ? " FOR KEY SHARE" : "");
-    const auto check = [&] { return RunInner(x, text, types, values); };
+    const auto check = [&] { return RunLockingCheck(x, text, types, values); };
     COT_CO_ASSIGN(found, co_await RunOnAllChildren(&x->work, check));
   }
   if (found) co_return true;

@@ -92,6 +92,11 @@ def prepared_children_are_not_missed(sessions):
         expect(observer, ("SELECT * FROM t WHERE p NOT IN (TABLE p)", []))
 
 
+def a_deferred_check_allows_prepare(connection):
+    expect(connection, ROWS, "CREATE TABLE late (p int REFERENCES p INITIALLY DEFERRED)", "INSERT INTO late VALUES (1)", "BEGIN",
+           "DELETE FROM p", "DELETE FROM late", "PREPARE TRANSACTION 'late'", "COMMIT PREPARED 'late'", ("TABLE p", []))
+
+
 def current_rows(sessions, begin):
     one, other, _ = sessions
     expect(one, ROWS, begin, "DECLARE c CURSOR FOR SELECT * FROM t WHERE n = 19", "FETCH c")
@@ -117,6 +122,7 @@ def results_are_those_of_postgresql():
         different = [(case, got, wanted) for play, *case in cases if (got := play(ours, *case)) != (wanted := play(theirs, *case))]
         claim(not different, f"all {len(cases)} cases give PostgreSQL's results", *different)
         prepared_children_are_not_missed(ours)
+        a_deferred_check_allows_prepare(ours[0])
 
 
 if __name__ == "__main__":
