@@ -48,6 +48,14 @@ a: COMMIT
 b: => 23505
 d: => 40001)";
 
+constexpr std::string_view kWaitingInsertStory = R"(
+a: BEGIN; INSERT INTO t VALUES (9, 'nine')
+b: BEGIN; INSERT INTO t VALUES (7, 'nine') ON CONFLICT DO NOTHING => waits for a
+c: BEGIN; INSERT INTO t VALUES (9), (8), (6) ON CONFLICT DO NOTHING RETURNING id => waits for a
+a: INSERT INTO t VALUES (8), (7); COMMIT
+b:
+c: => 6)";
+
 constexpr std::string_view kExclusionStory = R"(
 a: CREATE TABLE booked (r int4range, EXCLUDE USING gist (r WITH &&))
 a: INSERT INTO booked VALUES ('[1,5)')
@@ -235,6 +243,9 @@ class LockStage {
 
 TEST(SqlLocksSim, UniqueChecksLockNoExistingRow) {
   EXPECT_EQ(LockStage().Play(kDoNothingStory), "");
+}
+TEST(SqlLocksSim, DoNothingWaitsWithoutItsOtherKeys) {
+  EXPECT_EQ(LockStage().Play(kWaitingInsertStory), "");
 }
 TEST(SqlLocksSim, ExclusionChecksLockNoExistingRow) {
   EXPECT_EQ(LockStage().Play(kExclusionStory), "");

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "base/feature.h"
 #include "base/knob.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
@@ -15,12 +16,42 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
+
+namespace {
+
+/// LockAbsentKeys that holds none of the keys while it waits for one. PostgreSQL has not inserted
+/// them by then, so the other transaction may still do so. `of_one_row`: any key with a value
+/// settles the matter, and others may then be missing from the result.
+Task<SqlResult<Work::Held>> LockAbsentKeysTogether(Execution* x, std::vector<std::string> keys,
+                                                   bool of_one_row) {
+  // Waiting in key order is sure to make progress.
+  constexpr int kAttemptsMax = 4;
+  const bool can_release =
+      keys.size() > 1 && x->session.database.host.has_feature(Feature::kSqlLocks);
+  for (int attempt = 0; can_release && attempt < kAttemptsMax; ++attempt) {
+    const ScopedAssign only_absent(x->work.lock_policy().only_absent,
+                                   !COT_SQL_MUTANT(kLocksExistingRows));
+    COT_CO_ASSIGN(Work::Held held,
+                  co_await LockKeys(x, keys, txn::LockMode::kExclusive, txn::IfLocked::kSkip));
+    const auto busy =
+        std::ranges::find_if(keys, [&](const auto& key) { return !held.contains(key); });
+    const auto has_value = [](const auto& one) { return one.second.has_value(); };
+    if (busy == keys.end() || (of_one_row && std::ranges::any_of(held, has_value))) co_return held;
+    x->work.UnlockAbsent(keys);
+    COT_CO_TRY(co_await LockAbsentKeys(x, {*busy}));
+  }
+  if (can_release) x->work.UnlockAbsent(keys);
+  co_return co_await LockAbsentKeys(x, std::move(keys));
+}
+
+}  // namespace
 
 SqlError DuplicateKey(const SessionState& session, const Table& table, const catalog::Index& index,
                       const Row& row) {
@@ -63,7 +94,8 @@ Task<SqlResult<Work::Held>> TableWriter::LockArbiterKeys(std::vector<std::string
   if (!lock && x_.work.isolation() != txn::Isolation::kReadCommitted) {
     COT_CO_ASSIGN(in_snapshot, co_await x_.work.GetMany(keys));
   }
-  auto locked = lock ? LockKeys(&x_, keys, *lock) : LockAbsentKeys(&x_, keys);
+  auto locked =
+      lock ? LockKeys(&x_, keys, *lock) : LockAbsentKeysTogether(&x_, keys, /*of_one_row=*/false);
   COT_CO_ASSIGN(Work::Held held, co_await std::move(locked));
   for (std::size_t i = 0; i < in_snapshot.size(); ++i) {
     if (held[keys[i]] != in_snapshot[i])
@@ -326,7 +358,15 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
   COT_CO_TRY(co_await Check(row));
   COT_CO_ASSIGN(const Record record,
                 co_await RecordOf(row, table_.primary() != nullptr ? KeyOf(*row) : table_.prefix));
-  for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
+  const auto arbiter_keys = ArbiterKeys(record, *arbiters);
+  if (!lock && arbiter_keys.size() > 1 && prefetched_.empty() && locks_unique_keys()) {
+    std::vector<std::string> keys;
+    keys.reserve(arbiter_keys.size());
+    for (const auto& [key, is_row] : arbiter_keys) keys.push_back(key);
+    reserved_.insert(reserved_.end(), keys.begin(), keys.end());
+    COT_CO_TRY(co_await LockAbsentKeysTogether(&x_, std::move(keys), /*of_one_row=*/true));
+  }
+  for (const auto& [key, is_row] : arbiter_keys) {
     auto lookup = is_row ? LookUpArbiter(key, lock) : FindByEntry(key, lock);
     COT_CO_ASSIGN(const std::optional<std::string> found, co_await std::move(lookup));
     if (found) co_return is_row ? key.substr(table_.prefix.size()) : *found;
