@@ -207,7 +207,7 @@ TEST_F(SparseTransportTest, APendingCallKeepsItsConnection) {
                                  sim_.world(nodes_[1].handle).Now() + 60s, &reply));
   sim_.RunFor(kPastIdle);
   EXPECT_FALSE(reply.has_value());
-  sim_.Kill(nodes_[far].handle);
+  sim_.Kill(nodes_[far].handle, runtime::Death::kProcess);
   EXPECT_TRUE(sim_.RunUntil([&] { return reply.has_value(); }, 50ms));
 }
 
