@@ -76,6 +76,14 @@ a: UPDATE t SET name = 'other' WHERE id = 2; COMMIT
 b:
 b: COMMIT; SELECT id FROM t WHERE name = 'two' OR n = 5 => 8)";
 
+constexpr std::string_view kSortedUpsertStory = R"(
+a: BEGIN; UPDATE t SET n = 1 WHERE name = 'one'
+c: CREATE VIEW batch AS VALUES (7, 'one'), (8, 'six'), (9, 'two')
+b: BEGIN; INSERT INTO t TABLE batch ON CONFLICT (name) DO UPDATE SET n = t.n + 10 => waits for a
+a: INSERT INTO t VALUES (6, 'six', 2), (5, 'two', 0) ON CONFLICT (name) DO UPDATE SET n = 3; COMMIT
+b:
+b: SELECT n FROM t ORDER BY id => 11,13,0,12)";
+
 constexpr std::string_view kReferenceStory = R"(
 a: BEGIN; INSERT INTO child VALUES (1)
 b: BEGIN; SELECT n FROM t WHERE id = 1 FOR UPDATE => waits for a
@@ -251,6 +259,9 @@ TEST(SqlLocksSim, ExclusionChecksLockNoExistingRow) {
   EXPECT_EQ(LockStage().Play(kExclusionStory), "");
 }
 TEST(SqlLocksSim, DoUpdateLocksOnlyItsRow) { EXPECT_EQ(LockStage().Play(kDoUpdateStory), ""); }
+TEST(SqlLocksSim, SortedUpsertsDoNotDeadlock) {
+  EXPECT_EQ(LockStage().Play(kSortedUpsertStory), "");
+}
 TEST(SqlLocksSim, AWaiterHoldsNoPartOfItsRow) { EXPECT_EQ(LockStage().Play(kReferenceStory), ""); }
 TEST(SqlLocksSim, TimeoutsEndOnlyTheStatement) { EXPECT_EQ(LockStage().Play(kTimeoutStory), ""); }
 TEST(SqlLocksSim, ErrorsAndRollbacksReleaseLocks) {

@@ -51,6 +51,21 @@ Task<SqlResult<Work::Held>> LockAbsentKeysTogether(Execution* x, std::vector<std
   co_return co_await LockAbsentKeys(x, std::move(keys));
 }
 
+/// Locks all of the keys without waiting, or none: then the result is empty.
+Task<SqlResult<Work::Held>> TryLockAllKeys(Execution* x, std::vector<std::string> keys,
+                                           txn::LockMode mode) {
+  COT_CO_ASSIGN(const Work::Savepoint before, co_await x->work.Mark());
+  SqlResult<Work::Held> held = co_await LockKeys(x, keys, mode, txn::IfLocked::kSkip);
+  SqlStatus undone;
+  if (held && !std::ranges::all_of(keys, [&](const auto& key) { return held->contains(key); })) {
+    held->clear();
+    undone = co_await x->work.RollBackTo(before);
+  }
+  x->work.Release(before);
+  COT_CO_TRY(std::move(undone));
+  co_return held;
+}
+
 }  // namespace
 
 SqlError DuplicateKey(const SessionState& session, const Table& table, const catalog::Index& index,
@@ -333,17 +348,24 @@ std::vector<std::pair<std::string, bool>> TableWriter::ArbiterKeys(const Record&
 // may therefore have lost the entry by the time that it is locked.
 Task<SqlResult<std::optional<std::string>>> TableWriter::FindByEntry(std::string key,
                                                                      ConflictLock lock) {
+  bool was_released = false;
   for (std::string row_key;; prefetched_.erase(key)) {
     COT_CO_ASSIGN(const std::optional<std::string> found,
                   co_await LookUpArbiter(key, std::nullopt));
     if (!found) co_return std::nullopt;
     COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found));
-    const bool is_locked = row_key == other.row_key;
+    const bool is_same_row = row_key == other.row_key;
     row_key = other.row_key;
-    if (!lock || is_locked || !locks_unique_keys()) co_return row_key;
+    if (!lock || (is_same_row && !was_released) || !locks_unique_keys()) co_return row_key;
     COT_CO_ASSIGN(const std::optional<std::string> stored,
                   co_await LookUpArbiter(table_.prefix + row_key, lock));
     if (COT_SQL_MUTANT(kTrustsUnlockedEntry)) co_return row_key;
+    // The row's next holder may move it back to this key. A second time, the index may be damaged.
+    was_released = !stored && !is_same_row;
+    if (was_released) {
+      prefetched_.erase(table_.prefix + row_key);
+      x_.work.UnlockAbsent({table_.prefix + row_key});
+    }
     if (!stored || IsLargeRow(*stored)) continue;
     Row row(table_.types.size());
     COT_CO_TRY(ReadRow(table_, *stored, row));
@@ -421,6 +443,7 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
   }
   COT_CO_TRY(co_await Fetch(std::move(row_keys), lock));
   COT_CO_TRY(co_await Fetch(std::exchange(keys, {}), std::nullopt));
+  bool finds_rows = false;
   for (Record& record : records) {
     bool conflicts = false;
     for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
@@ -430,6 +453,7 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
       if (is_row || !lock) continue;
       COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found->second));
       keys.push_back(table_.prefix + std::string(other.row_key));
+      finds_rows = true;
     }
     if (conflicts) continue;
     if (has_primary) keys.push_back(std::move(record.key));
@@ -438,7 +462,16 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
         keys.push_back(std::move(entry.key));
     }
   }
-  co_return co_await Fetch(std::move(keys), lock);
+  if (!finds_rows || !locks_unique_keys() ||
+      !x_.session.database.host.has_feature(Feature::kSqlLocks))
+    co_return co_await Fetch(std::move(keys), lock);
+  // Clients avoid deadlocks by sorting on the arbiter, which is not the order of these keys. So
+  // after a conflict, the rows take their locks one after the other.
+  COT_CO_ASSIGN(Work::Held held, co_await TryLockAllKeys(&x_, keys, *lock));
+  reserved_.insert(reserved_.end(), keys.begin(), keys.end());
+  if (held.empty()) ForgetPrefetched();
+  prefetched_.merge(held);
+  co_return SqlStatus();
 }
 
 }  // namespace coterie::sql
