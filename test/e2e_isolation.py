@@ -9,7 +9,6 @@ from protocols.postgres.interleaving.specs import Spec
 from protocols.postgres.interleaving.verdicts import ABORTS, PERMITTED, UNSUPPORTED, WRONG, Verdict, summary
 
 SQL = Path(__file__).resolve().parent / "sql"
-GRACE_SECONDS = 15  # An unexpected wait fails this test, so a slow machine must not look like one.
 
 
 def strict_verdict(comparison):
@@ -24,7 +23,7 @@ def strict_verdict(comparison):
 def sessions_see_what_they_would_see_in_postgresql():
     specs = map(Spec, sorted(SQL.glob("interleaved/*.spec")))
     with Servers(nodes=1) as servers:
-        verdicts = sum(servers.map(lambda spec: spec.judge(servers, strict_verdict, grace=GRACE_SECONDS), specs), [])
+        verdicts = sum(servers.map(lambda spec: spec.judge(servers, strict_verdict), specs), [])
     claim(verdicts and not any(map(Verdict.fails, verdicts)), "nothing differs that may not", summary(verdicts))
 
 

@@ -51,6 +51,8 @@ def interleavings_behave_as_in_postgresql():
     failed = [f"{verdict}: SEEDS={','.join(str(seed) for seed in SEEDS if verdicts[seed] == verdict)}"
               for verdict in sorted(set(verdicts.values())) if verdict.fails()]
     claim(not failed, "no interleaving has a wrong result or hangs", *failed)
+    equal = sum(verdict.kind == EQUAL for verdict in verdicts.values())
+    claim(len(SEEDS) < 100 or equal >= 0.8 * len(SEEDS), "the rules permit differences in at most a fifth of the interleavings")
 
 
 def each_table_and_index_has_a_shard():

@@ -9,14 +9,16 @@ SPEC is a name, a shell pattern or the absolute path of a file, and the numbers 
   NODES=N          spreads the sessions over N nodes  VERBOSE=1   also prints the permitted differences
   POSTGRES_SOURCE  has PostgreSQL's source tree       HANG_SECONDS=N  ends a hang sooner"""
 
+import fnmatch
 import os
 import sys
 from pathlib import Path
 
 from demo_cluster import BINARY, claim, main, skip
+from protocols.postgres.interleaving.player import GRACE_SECONDS, STRICT_GRACE_SECONDS
 from protocols.postgres.interleaving.servers import Servers, start_postgres
 from protocols.postgres.interleaving.specs import Spec
-from protocols.postgres.interleaving.verdicts import DIFFERENT, PERMITTED, UNSUPPORTED, Verdict, summary
+from protocols.postgres.interleaving.verdicts import DIFFERENT, PERMITTED, UNSUPPORTED, WRONG, Verdict, summary
 
 SPECS = Path(os.environ.get("POSTGRES_SOURCE", BINARY.parent / "postgres_source"), "src/test/isolation/specs")
 # These are not played, because each of their permutations depends on something that Coterie does not have.
@@ -28,6 +30,16 @@ NOT_PLAYED = {
     "reindex-concurrently-toast": "TOAST tables",
     "stats": "the functions of PostgreSQL's statistics collector",
 }
+# Other specs must have PostgreSQL's results and waits, except in permutations with a serializable transaction.
+MAY_BE_UNSUPPORTED = ["predicate-gist", "temp-schema-cleanup"]
+MAY_DIFFER = [
+    "alter-table-4",  # A statement sees the inheritance tree as it is after its wait.
+    "detach-partition-concurrently-*",  # It is one transaction.
+    "deadlock-*", "fk-deadlock*",  # A timer chooses the victim.
+    "intra-grant-inplace",  # Rows of the catalogs have no locks.
+    "multiple-cic", "reindex-*", "vacuum-*",  # These commands need fewer waits.
+    "partition-key-update-3",  # At repeatable read, it inserts a key that was removed after the snapshot.
+]
 # Missing features that give no 0A000, by the text of the first step that differs.
 MISSING = {"ctid = '(": "heap positions as ctid", "ctid BETWEEN '(": "heap positions as ctid", "UPDATE pg_class": "writes to the catalogs"}
 # Statements that Coterie refuses on purpose: the spec, the first step that differs, and its SQLSTATE.
@@ -49,6 +61,7 @@ def selected():
 def judge(servers, spec, numbers):
     if spec.name in NOT_PLAYED:
         return [Verdict(UNSUPPORTED, f"{NOT_PLAYED[spec.name]} (not played)")] * len(spec.permutations)
+    may_differ = any(fnmatch.fnmatch(spec.name, pattern) for pattern in MAY_DIFFER)
 
     def verdict_of(comparison):
         verdict = comparison.verdict()
@@ -59,9 +72,15 @@ def judge(servers, spec, numbers):
             for text, feature in MISSING.items():
                 if text in first.text:
                     return Verdict(UNSUPPORTED, feature)
+        serializable = any(transaction.level == "serializable" for transaction in comparison.transactions)
+        if verdict.kind == PERMITTED and not may_differ and not serializable:
+            return Verdict(WRONG, verdict.reason)
         return verdict
 
-    return spec.judge(servers, verdict_of, numbers)
+    verdicts = spec.judge(servers, verdict_of, numbers, GRACE_SECONDS if may_differ else STRICT_GRACE_SECONDS)
+    if spec.name in MAY_BE_UNSUPPORTED:
+        return verdicts
+    return [Verdict(WRONG, one.reason) if one.kind == UNSUPPORTED and one.reason not in MISSING.values() else one for one in verdicts]
 
 
 def no_spec_has_a_wrong_result_or_hangs():

@@ -5,7 +5,7 @@ import random
 import re
 
 from claims import claim
-from protocols.postgres.interleaving.player import Step
+from protocols.postgres.interleaving.player import GRACE_SECONDS, STRICT_GRACE_SECONDS, Step
 from protocols.postgres.interleaving.verdicts import PERMITTED, WRONG, Comparison, Verdict, transactions_of
 from protocols.postgres.interleaving.workloads import WORKLOADS
 
@@ -86,11 +86,24 @@ def why_not_comparable(comparison):
     return ""
 
 
+def judge_waits(comparison, verdict):
+    """At read committed, a missing or an additional lock is a fault even if the results are right."""
+    if comparison.deadlocks or any(len(waits) > 1 for waits in comparison.expected.waits.values()):
+        return verdict
+    step = min(comparison.extra_waits + comparison.missing_waits, key=lambda step: comparison.seen.outcomes[step].began)
+    outcome = comparison.seen.outcomes[step]
+    if not outcome.waited and " item " in step.text and ("item_code_key" in outcome.message or outcome.results == [("INSERT 0 0", [])]):
+        return Verdict(PERMITTED, "a duplicate in a unique index is found without waiting for a writer of other columns")
+    return Verdict(WRONG, "an additional wait" if step in comparison.extra_waits else "a missing wait")
+
+
 def judge(ours, theirs, workload, steps):
     """Returns the verdict and the comparison."""
     expected = play(theirs, workload, steps)
     claim(not expected.hung, "PostgreSQL completes the steps", *steps)
     claim(not (broken := broken_invariant(workload, expected)), f"in PostgreSQL, {broken}", *steps)
+    exact = all(transaction.level == "read committed" for transaction in transactions_of(expected))
+    ours.grace = STRICT_GRACE_SECONDS if exact else GRACE_SECONDS
     seen = play(ours, workload, list(expected.outcomes), expected)
     comparison = Comparison(seen, expected, lambda order: play(theirs, workload, order))
     if not seen.hung and (broken := broken_invariant(workload, seen)):
@@ -99,6 +112,8 @@ def judge(ours, theirs, workload, steps):
         if seen.outcomes[step].error not in EXPECTED_ERRORS:
             return Verdict(WRONG, f"error {seen.outcomes[step].error}"), comparison
     verdict = comparison.verdict()
+    if verdict.kind == PERMITTED and exact and (comparison.extra_waits or comparison.missing_waits):
+        return judge_waits(comparison, verdict), comparison
     if verdict.kind == WRONG and (reason := why_not_comparable(comparison)):
         verdict = Verdict(PERMITTED, f"{reason} (only the invariants are checked)")
     return verdict, comparison

@@ -14,6 +14,7 @@ from protocols.postgres.planner.wire import frame, open_socket, split_values
 HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 120))
 # Coterie can still report a wait that has just ended, so a wait that PostgreSQL did not have must last this long to count.
 GRACE_SECONDS = 1
+STRICT_GRACE_SECONDS = 10  # where such a wait fails the test
 TERMINATED = "57P01"
 
 

@@ -7,7 +7,7 @@ import random
 import re
 
 from claims import claim
-from protocols.postgres.interleaving.player import GRACE_SECONDS, Step
+from protocols.postgres.interleaving.player import STRICT_GRACE_SECONDS, Step
 from protocols.postgres.interleaving.verdicts import EQUAL, UNSUPPORTED, WRONG, Comparison, Verdict
 
 TOKEN = re.compile(r'#[^\n]*|(\{[^}]*\}|\([^)]*\))|"([^"]*)"|([\w-]+)')
@@ -82,7 +82,7 @@ class Spec:
             player.control.run("ROLLBACK; DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         return history
 
-    def judge(self, servers, verdict_of, numbers=(), grace=GRACE_SECONDS):
+    def judge(self, servers, verdict_of, numbers=(), grace=STRICT_GRACE_SECONDS):
         """Prints and returns the verdicts on the permutations with those numbers, or on all. `verdict_of` gets each Comparison."""
         numbers, verdicts, reports = numbers or range(1, len(self.permutations) + 1), [], []
         if 0 < PERMUTATIONS < len(numbers):

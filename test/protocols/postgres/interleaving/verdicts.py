@@ -19,6 +19,7 @@ WRITE = re.compile(r"\b(insert|update|delete|merge|share|alter|create|drop|trunc
 NEW_KEY = re.compile(r"\b(insert|set (id|code))\b", re.I)  # id and code are the keys of the drawn tables
 FREED_KEY = re.compile(r"\b(delete|update)\b", re.I)
 DDL = re.compile(r"\b(alter|create|drop|truncate|reindex|grant|revoke)\b", re.I)
+TABLE_LOCK = re.compile(rf"{DDL.pattern}|\block\b", re.I)
 
 
 @dataclass(frozen=True, order=True)
@@ -80,6 +81,10 @@ def serial_orders(transactions):
                 yield [*first.outcomes, *rest]
 
 
+def deadlocks_in(history):
+    return sum(outcome.error == "40P01" for outcome in history.outcomes.values())
+
+
 class Comparison:
     """`replay` plays steps on PostgreSQL from the initial state."""
 
@@ -92,7 +97,7 @@ class Comparison:
         untimed = [(step, ours, theirs) for step, ours, theirs in pairs if not step.timed and "40P01" not in (ours.error, theirs.error)]
         self.extra_waits = [step for step, ours, theirs in untimed if ours.waited and not theirs.waited]
         self.missing_waits = [step for step, ours, theirs in untimed if theirs.waited and not ours.waited]
-        self.deadlocks = any(outcome.error == "40P01" for outcome in expected.outcomes.values())
+        self.deadlocks = deadlocks_in(expected)
 
     def verdict(self):
         if self.seen.hung:
@@ -115,6 +120,9 @@ class Comparison:
         return [other for other in self.transactions if other is not transaction and other.has(pattern)
                 and other.began <= transaction.ended and transaction.began <= other.ended]
 
+    def _tables(self, transaction):
+        return {word for step in transaction.outcomes for word in re.findall(r"\w+", step.text)} & self.seen.tables.keys()
+
     def snapshot_predates(self, pattern):
         """Whether the first difference is in a transaction with one snapshot, beside which such a statement was committed."""
         return any(self.owner[step].level != "read committed" and other.committed()
@@ -126,7 +134,8 @@ class Comparison:
     def _abort_rule(self, step):
         """Why only one of the servers may abort the step's transaction."""
         transaction = self.owner[step]
-        if self.deadlocks:
+        error = self.seen.outcomes[step].error
+        if self.deadlocks >= max(1, deadlocks_in(self.seen)) and (error != "40001" or transaction.level != "read committed"):
             return "another deadlock victim"
         writers = self._concurrent(transaction, WRITE)
         if transaction.level == "read committed" or not writers:
@@ -134,7 +143,8 @@ class Comparison:
         if transaction.level == "serializable":
             return "another serialization victim"
         committed = [other for other in writers if other.committed()]
-        if committed and any(one.has(DDL) for one in (transaction, *committed)):
+        if transaction.has(WRITE) and any((transaction.has(DDL) or other.has(DDL)) and self._tables(transaction) & self._tables(other)
+                                          for other in committed):
             return "at repeatable read, a schema change conflicts with a commit after the snapshot"
         if NEW_KEY.search(step.text) and any(other.has(FREED_KEY) for other in committed):
             return "at repeatable read, a key that was removed after the snapshot cannot be used"
@@ -151,6 +161,9 @@ class Comparison:
             rule = "a snapshot is consistent across a schema change"
         waiters = [step for step, outcome in self.seen.outcomes.items() if outcome.waited]
         if not rule:
+            if late := [step for step in waiters if self.owner[step].level != "read committed"
+                        and (TABLE_LOCK.search(step.text) or self._concurrent(self.owner[step], TABLE_LOCK))]:
+                yield "a snapshot is taken after the wait for a table lock", self._delayed(self.seen.outcomes, late)
             if alone := [step for step in waiters if len(self.owner[step].outcomes) == 1]:
                 yield "a statement outside a block starts again after its wait", self._delayed(self.seen.outcomes, alone)
             return
