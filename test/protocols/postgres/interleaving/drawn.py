@@ -94,6 +94,9 @@ def judge_waits(comparison, verdict):
     outcome = comparison.seen.outcomes[step]
     if not outcome.waited and " item " in step.text and ("item_code_key" in outcome.message or outcome.results == [("INSERT 0 0", [])]):
         return Verdict(PERMITTED, "a duplicate in a unique index is found without waiting for a writer of other columns")
+    key_share = "SET code" in step.text and any("KEY SHARE" in other.text for other in comparison.owner)
+    if not outcome.waited and len(comparison.owner[step].outcomes) == 1 and (outcome.error or key_share):
+        return Verdict(PERMITTED, "a statement outside a block first runs without locks")
     return Verdict(WRONG, "an additional wait" if step in comparison.extra_waits else "a missing wait")
 
 
