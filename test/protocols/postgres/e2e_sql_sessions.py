@@ -12,14 +12,14 @@ from protocols.postgres.e2e_sql_integrity import ask
 
 # Which modes conflict, as in PostgreSQL's manual, table 13.2.
 CONFLICTS = {
-    "ACCESS SHARE":           "       X",
-    "ROW SHARE":              "      XX",
-    "ROW EXCLUSIVE":          "    XXXX",
-    "SHARE UPDATE EXCLUSIVE": "   XXXXX",
-    "SHARE":                  "  XX XXX",
-    "SHARE ROW EXCLUSIVE":    "  XXXXXX",
-    "EXCLUSIVE":              " XXXXXXX",
-    "ACCESS EXCLUSIVE":       "XXXXXXXX",
+    "ACCESS SHARE":           "       x",
+    "ROW SHARE":              "      xx",
+    "ROW EXCLUSIVE":          "    xxxx",
+    "SHARE UPDATE EXCLUSIVE": "   xxxxx",
+    "SHARE":                  "  xx xxx",
+    "SHARE ROW EXCLUSIVE":    "  xxxxxx",
+    "EXCLUSIVE":              " xxxxxxx",
+    "ACCESS EXCLUSIVE":       "xxxxxxxx",
 }
 PASSWORD = "pass\u00adword\u00a0\u2168"  # SASLprep makes "password IX" of it
 
@@ -66,7 +66,7 @@ def lock_modes_conflict(demo):
             expect(one, f"BEGIN; LOCK locked IN {held} MODE")
             for wanted, mark in zip(CONFLICTS, row, strict=True):
                 lock = f"BEGIN; LOCK locked IN {wanted} MODE NOWAIT"
-                expect(other, (lock, "55P03") if mark == "X" else lock, "ROLLBACK")
+                expect(other, (lock, "55P03") if mark == "x" else lock, "ROLLBACK")
             expect(one, "COMMIT")
 
 
