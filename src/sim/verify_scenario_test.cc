@@ -37,6 +37,11 @@ TEST(VerifySim, TheSeedDeterminesTheRun) {
   }
 }
 
+// A leader moves to another reactor while its node has no memory left for applied log entries.
+TEST(VerifySim, LocksAreHandedOverWhenLogMemoryIsFull) {
+  EXPECT_EQ(RunVerifyWorkload(305, SimulatedWorkload("sql-migration")).problem(), "");
+}
+
 TEST(VerifySim, RefusesWorkloadsThatItCannotRun) {
   for (const char* const name : {"consul", "cql-each-quorum", "nothing"})
     EXPECT_EQ(FindSimulatedWorkloads({"sql", name}).error().code, ErrorCode::kInvalidArgument);

@@ -78,6 +78,9 @@ void RaftReplica::ForgetEntries() {
     const bool needless =
         core_.compacted_index() < lacked_after && log_bytes_ > options_.log_bytes_kept;
     if (!needless && all.bytes <= all.bytes_max) break;
+    // A new leader inherits locks only if it can see which entry its first one follows.
+    const bool begins_term = core_.compacted_term() < core_.term();
+    if (leading() && begins_term && core_.compacted_index() + 1 == core_.last_index()) break;
     snapshots_->replay().Compact(core_.compacted_index() + 1, archive_after);
     count();
   }
