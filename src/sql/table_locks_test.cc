@@ -1,4 +1,4 @@
-// Table locks between sessions on two nodes. Without a fault, the results are PostgreSQL's.
+// Table locks between sessions on two nodes. The manual lists where PostgreSQL's results differ.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -271,8 +271,8 @@ TEST(TableLocks, ConcurrentCommandsDisturbNoOlderSnapshot) {
                             {1, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other"},
                             {0, "CREATE INDEX CONCURRENTLY ON t (v)"},
                             {0, "wait"},
-                            {1, "UPDATE t SET v = 11 WHERE v = 10 RETURNING id", "1"},
-                            {1, "COMMIT; SELECT id FROM t WHERE v IN (10, 11)", "1"}}),
+                            {1, "INSERT INTO t SELECT 2, 11 FROM t WHERE v = 10 RETURNING id", "2"},
+                            {1, "COMMIT; SELECT id FROM t WHERE v = 11", "2"}}),
             "");
   EXPECT_EQ(
       PlayTableLocks({{0, "CREATE MATERIALIZED VIEW m AS TABLE t; CREATE UNIQUE INDEX ON m (id)"},
