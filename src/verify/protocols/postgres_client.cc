@@ -21,6 +21,9 @@ using door::postgres::FieldReader;
 /// The workloads' responses have a few KiB.
 constexpr std::size_t kPostgresResponseBytesMax = std::size_t{1} << 20;
 constexpr std::string_view kPostgresMechanism = "SCRAM-SHA-256";
+/// All clients of a run hash the password at once, on one thread. If their logins timed out, they
+/// would all start again, and none would ever finish.
+constexpr Duration kPostgresLoginTimeout = 30s;
 
 /// The first field of an Authentication message [PG15 §55.7].
 enum PostgresAuthentication : std::int32_t {
@@ -82,8 +85,9 @@ Task<Result<std::unique_ptr<PostgresClient>>> PostgresClient::Connect(const Targ
   COT_CO_ASSIGN(auto stream,
                 co_await world.network().Connect(target->endpoints[endpoint], kRequestTimeout));
   auto client = std::make_unique<PostgresClient>(*target, std::move(stream));
-  const std::optional<Status> started = co_await runtime::WithDeadline(
-      world.executor(), client->Start(), world.Now() + kRequestTimeout);
+  const Duration timeout = target->login.second.empty() ? kRequestTimeout : kPostgresLoginTimeout;
+  const std::optional<Status> started =
+      co_await runtime::WithDeadline(world.executor(), client->Start(), world.Now() + timeout);
   COT_CO_TRY(started.value_or(Fail(ErrorCode::kTimedOut, "The login did not finish in time.")));
   co_return client;
 }
