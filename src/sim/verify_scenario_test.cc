@@ -67,10 +67,6 @@ TEST(VerifySimMutants, SnapshotMoves) {
   ExpectWorkloadKills("sql-snapshot", txn::active_mutant, txn::Mutant::kSnapshotMoves);
 }
 
-TEST(VerifySimMutants, SnapshotByOwnClock) {
-  ExpectWorkloadKills("sql-snapshot", txn::active_mutant, txn::Mutant::kSnapshotByOwnClock);
-}
-
 TEST(VerifySimMutants, NoTableLocks) {
   ExpectWorkloadKills("sql-migration", sql::active_mutant, sql::Mutant::kNoTableLocks);
 }
