@@ -3,6 +3,7 @@
 
 import base64
 import http.client
+import json
 
 from demo_cluster import claim, does, main, run, wait_for
 from e2e_sql import SqlCluster
@@ -53,8 +54,13 @@ def other_protocols_show_nothing_hidden(demo):
                ("SELECT count(*) FROM pg_stats WHERE tablename = 'note'", [(0,)]))
     status, text = http_as(demo, "north", "POST", "/keyspaces/postgres/sql", "SELECT body FROM note")
     claim(status == 200 and "hello" in text and SECRETS[0] not in text, "SQL over HTTP has the user's policies", text)
-    status, text = http_as(demo, "root", "GET", "/keyspaces/postgres/feed?from=start")
-    claim(status == 200 and SECRETS[0] in text, "a feed has all rows", text)
+    page, changes = {"next": "start", "resolved_ms": 0}, []
+    while not page["resolved_ms"]:  # the first scan returns a page for each shard
+        status, text = http_as(demo, "root", "GET", f"/keyspaces/postgres/feed?from={page['next']}")
+        claim(status == 200, "root reads the feed", text)
+        page = json.loads(text)
+        changes += page["changes"]
+    claim(SECRETS[0] in str(changes), "a feed has all rows", changes)
     for method, path in (("GET", "/keyspaces/postgres/feed?from=start"), ("GET", "/keyspaces/postgres/follow?from=start"),
                          ("GET", "/keyspaces/postgres/keys"), ("GET", "/keyspaces/postgres/heat"), ("POST", "/keyspaces/postgres/txn"),
                          ("POST", "/keyspaces/postgres/backup"), ("POST", "/views"), ("GET", "/views/bodies/rows/2"),
