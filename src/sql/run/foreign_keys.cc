@@ -110,9 +110,7 @@ Task<SqlResult<bool>> RunOnAllChildren(Work* work,
 }
 
 /// At repeatable read, whether rows refer to the values that others have committed since the
-/// snapshot. Requires: the parent's key is locked, which keeps more of them out, and the rows that
-/// the transaction sees are dealt with. One that it has written is no concern: if another
-/// transaction has too, the commit fails.
+/// snapshot. Requires: the parent's key is locked, and the transaction's own rows are dealt with.
 Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
                                         const catalog::ForeignKey* key, std::vector<Oid> types,
                                         Row values) {
@@ -122,6 +120,8 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
                      "a large repeatable read transaction cannot change keys that are referenced");
   }
   Work present(x->session.database, txn::Isolation::kReadCommitted);
+  present.watcher().session = &x->session;
+  x->session.activity.works.PushBack(present);
   COT_CO_TRY(present.BeginStatement());
   Execution look({.world = x->world, .work = present, .session = x->session}, x->parameters,
                  x->context());
@@ -177,8 +177,7 @@ Task<SqlStatus> CheckParentsRemain(Execution* x, std::vector<std::string> rows) 
     if (seen) missing.push_back(std::move(rows[i]));
   }
   // The lock fails unless the transaction has written the row itself.
-  if (!missing.empty())
-    COT_CO_TRY(co_await LockKeys(x, std::move(missing), txn::LockMode::kShared));
+  COT_CO_TRY(co_await LockKeys(x, std::move(missing), txn::LockMode::kShared));
   co_return SqlStatus();
 }
 

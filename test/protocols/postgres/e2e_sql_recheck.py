@@ -63,7 +63,8 @@ def result_after_wait(sessions, statement, commit):
     with ThreadPoolExecutor() as pool:
         pending = pool.submit(result, waiter, statement)
         try:
-            wait_for(f"{statement} waits", lambda: result(observer, waits)[1])
+            wait_for(f"{statement} waits", lambda: pending.done() or result(observer, waits)[1])
+            claim(not pending.done(), f"{statement} waits", pending.done() and pending.result())
         finally:
             expect(holder, commit)
     return pending.result(), result(waiter, "COMMIT")

@@ -77,6 +77,8 @@ class ExclusionCheck {
       co_return found;
     }
     Work present(x_.session.database, txn::Isolation::kReadCommitted);
+    present.watcher().session = &x_.session;
+    x_.session.activity.works.PushBack(present);
     COT_CO_TRY(present.BeginStatement());
     present.PassPrepared(false);
     COT_CO_ASSIGN(found, co_await Search(&present));
