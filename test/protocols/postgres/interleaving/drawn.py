@@ -94,6 +94,10 @@ def judge_waits(comparison, verdict):
     outcome = comparison.seen.outcomes[step]
     if not outcome.waited and " item " in step.text and ("item_code_key" in outcome.message or outcome.results == [("INSERT 0 0", [])]):
         return Verdict(PERMITTED, "a duplicate in a unique index is found without waiting for a writer of other columns")
+    builders = {one for other, one in comparison.owner.items() if "CREATE" in other.text and " INDEX " in other.text}
+    if outcome.waited and "CREATE" in step.text and " INDEX " in step.text and any(
+            one is not comparison.owner[step] and one.began < outcome.began < one.ended for one in builders):
+        return Verdict(PERMITTED, "two transactions that create indexes on one table take turns")
     key_share = "SET code" in step.text and any("KEY SHARE" in other.text for other in comparison.owner)
     if not outcome.waited and len(comparison.owner[step].outcomes) == 1 and (outcome.error or key_share):
         return Verdict(PERMITTED, "a statement outside a block first runs without locks")
