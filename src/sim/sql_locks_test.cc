@@ -277,6 +277,18 @@ TEST(SqlLocksSim, AWaiterPassesTheQueueToBreakACycle) {
   EXPECT_EQ(LockStage().Play(kQueueStory), "");
 }
 
+TEST(SqlLocksSim, DoNothingOutsideABlockWaitsForADelete) {
+  LockStage stage;
+  ASSERT_EQ(stage.Play(R"(
+a: BEGIN; SELECT FROM t FOR UPDATE; DELETE FROM t WHERE id < 3
+b: INSERT INTO t VALUES (3) ON CONFLICT DO NOTHING
+b: INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING RETURNING id => waits for a
+c: INSERT INTO t VALUES (3, 'x'), (4, 'two') ON CONFLICT DO NOTHING RETURNING id => waits for a)"),
+            "");
+  stage.sim().RunFor(30s);
+  EXPECT_EQ(stage.Play("a: COMMIT\nb: => 1\nc: => 4"), "");
+}
+
 // Claim: the cancellations of a transaction do not apply to the lock that commits it later.
 TEST(SqlLocksSim, APreparedTransactionCommitsAfterARollbackToASavepoint) {
   LockStage stage;

@@ -66,6 +66,19 @@ Task<SqlResult<Work::Held>> TryLockAllKeys(Execution* x, std::vector<std::string
   co_return held;
 }
 
+/// A statement outside a block reads its keys without locks, and DO NOTHING writes nothing that
+/// would meet an open DELETE of the rows that it has found. Error: 40001, one has changed.
+Task<SqlStatus> AwaitWritersOfFoundKeys(Execution* x, std::vector<std::string> keys) {
+  // Keys that the statement has inserted itself get locked.
+  constexpr std::size_t kOwnKeysMax = 10'000;
+  const Work& work = x->work;
+  if (work.stands_alone() && !work.locks_rows() && !work.streams() &&
+      work.lock_count() < kOwnKeysMax && x->session.database.host.has_feature(Feature::kSqlLocks)) {
+    COT_CO_TRY(co_await LockAbsentKeys(x, std::move(keys)));
+  }
+  co_return SqlStatus();
+}
+
 }  // namespace
 
 SqlError DuplicateKey(const SessionState& session, const Table& table, const catalog::Index& index,
@@ -389,8 +402,10 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
     COT_CO_TRY(co_await LockAbsentKeysTogether(&x_, std::move(keys), /*of_one_row=*/true));
   }
   for (const auto& [key, is_row] : arbiter_keys) {
+    const bool was_fetched = prefetched_.contains(key);
     auto lookup = is_row ? LookUpArbiter(key, lock) : FindByEntry(key, lock);
     COT_CO_ASSIGN(const std::optional<std::string> found, co_await std::move(lookup));
+    if (found && !lock && !was_fetched) COT_CO_TRY(co_await AwaitWritersOfFoundKeys(&x_, {key}));
     if (found) co_return is_row ? key.substr(table_.prefix.size()) : *found;
   }
   for (const Entry& entry : record.entries) {
@@ -444,12 +459,14 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
   COT_CO_TRY(co_await Fetch(std::move(row_keys), lock));
   COT_CO_TRY(co_await Fetch(std::exchange(keys, {}), std::nullopt));
   bool finds_rows = false;
+  std::vector<std::string> found_keys;
   for (Record& record : records) {
     bool conflicts = false;
     for (const auto& [key, is_row] : ArbiterKeys(record, *arbiters)) {
       const auto found = prefetched_.find(key);
       if (found == prefetched_.end() || !found->second) continue;
       conflicts = true;
+      if (!lock && !x_.work.IsOwn(key)) found_keys.push_back(key);
       if (is_row || !lock) continue;
       COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(*found->second));
       keys.push_back(table_.prefix + std::string(other.row_key));
@@ -462,6 +479,7 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
         keys.push_back(std::move(entry.key));
     }
   }
+  COT_CO_TRY(co_await AwaitWritersOfFoundKeys(&x_, std::move(found_keys)));
   if (!finds_rows || !locks_unique_keys() ||
       !x_.session.database.host.has_feature(Feature::kSqlLocks))
     co_return co_await Fetch(std::move(keys), lock);
