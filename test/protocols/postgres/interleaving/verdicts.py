@@ -155,7 +155,9 @@ class Comparison:
     def _proposals(self):
         aborted = [step for step in self.differing if {self.seen.outcomes[step].error, self.expected.outcomes[step].error} & {*ABORTS}]
         rule = next(filter(None, map(self._abort_rule, aborted)), self._other_waits())
-        if not rule and any(self.owner[step].level == "serializable" for step in self.differing):
+        # A DO block shows no rows, so another order may appear only in the tables.
+        concerned = self.differing or [step for step in self.owner if step.text.startswith("DO ")]
+        if not rule and any(self.owner[step].level == "serializable" for step in concerned):
             rule = "another serial order"
         if not rule and self.snapshot_predates(DDL):
             rule = "a snapshot is consistent across a schema change"
