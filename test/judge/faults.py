@@ -69,9 +69,11 @@ class Faults(threading.Thread):
     def stop(self):
         self.stopping.set()
         self.join()
-        self.heal()
-        if self.broken:
-            raise self.broken
+        try:
+            self.heal()
+        finally:
+            if self.broken:
+                raise self.broken
 
     def say(self, text):
         self.done.append((time.monotonic(), text))
