@@ -66,6 +66,7 @@ TEST(TableLocks, EachCommandTakesItsMode) {
       {"CREATE VIEW w AS TABLE t", "AccessShare"},
       {"SELECT FROM t WHERE false FOR UPDATE", "RowShare"},
       {"UPDATE t SET v = 0", "RowExclusive"},
+      {"PREPARE put AS INSERT INTO t VALUES (2)", "RowExclusive"},
       {"ANALYZE t", "ShareUpdateExclusive"},
       {"COMMENT ON TABLE t IS 'x'", "ShareUpdateExclusive"},
       {"ALTER TABLE t SET (fillfactor = 50)", "ShareUpdateExclusive"},

@@ -129,7 +129,8 @@ CommandTask RunPrepare(SqlSession* session, StatementPtr statement) {
     COT_CO_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*node->type_name));
     types.push_back(type.type == type_oid::kUnknown ? 0 : type.type);
   }
-  COT_CO_TRY(session->Plan(inner.get(), std::move(types)));
+  COT_CO_TRY(co_await session->PlanAndLock(inner.get(), std::move(types)));
+  session->schema_locks().Use(nullptr);
   COT_CO_TRY(ChargePrepared(session->state().database.world(), *inner, session->prepared.size()));
   const SessionActivity& activity = session->state().activity;
   const bool by_client = session->state().depth == 0 && activity.has_whole_query();

@@ -49,7 +49,7 @@ std::vector<std::string> KeysOfAltered(const Catalog& before, const Catalog& aft
 /// Locking a key again fails if the leader has lost the first grant.
 Task<SqlStatus> ConfirmTableKey(Work* work, std::string key, txn::LockMode mode) {
   COT_CO_ASSIGN(node::RangeTransaction* const holder, co_await work->Lend());
-  std::vector<std::string> keys(1, std::move(key));
+  std::vector<std::string> keys(1, key);
   const auto locked = co_await holder->Lock(std::move(keys), mode, txn::IfLocked::kFail);
   if (!locked) co_return Refuse("40001", "could not serialize access: a table lock was lost");
   co_return SqlStatus();
