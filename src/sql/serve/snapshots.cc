@@ -14,18 +14,18 @@ namespace coterie::sql {
 using runtime::Task;
 
 Task<SqlStatus> StatementPortal::FixSnapshot(bool as_cursor) {
-  static const PlanReads kUnknownReads{.anything = true};
-  static const PlanReads kNoReads;
+  static const PlanReads unknown_reads{.anything = true};
+  static const PlanReads no_reads;
   if (COT_SQL_MUTANT(kSnapshotAtFirstRead)) co_return SqlStatus();
   Execution& x = *execution_;
   const PlanReads* reads = variant_ != nullptr      ? &variant_->reads
-                           : statement_->has_plan() ? &kUnknownReads
-                                                    : &kNoReads;
+                           : statement_->has_plan() ? &unknown_reads
+                                                    : &no_reads;
   const txn::Isolation isolation = x.work.isolation();
   node::SnapshotOptions options{.lasting = true};
   if (isolation == txn::Isolation::kReadCommitted || (x.work.stands_alone() && !nested_)) {
     // The statements of a stable function share one snapshot.
-    if (nested_ && nested_->read_only && !reads->empty()) reads = &kUnknownReads;
+    if (nested_ && nested_->read_only && !reads->empty()) reads = &unknown_reads;
     // Even an immutable function or an aggregate's may read tables after the plan's single read.
     if (reads->empty() || (!as_cursor && !statement_->calls_routines))
       co_return co_await FixStatementSnapshot(reads, &x);
