@@ -158,8 +158,7 @@ void AddStart(Command& app, Run& run) {
       ->FromEnvironment("COTERIE_JOIN_TOKEN");
   command
       ->AddOption("--sql-table-shards", options->sql_table_shards,
-                  "for tests: give the first COUNT tables and indexes of a database a shard each")
-      ->TypeName("COUNT")
+                  "for tests: how many tables and indexes of a database get a shard each")
       ->InRange(0, 100'000)
       ->FromEnvironment("COTERIE_SQL_TABLE_SHARDS");
   command->AddFlag("--show-config", options->show, "print every setting and its source, then exit");
