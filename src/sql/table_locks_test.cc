@@ -92,8 +92,8 @@ TEST(TableLocks, WritersWaitAndUseTheNewTable) {
         "BEGIN; INSERT INTO other VALUES (2); EXECUTE put; COMMIT",
         "BEGIN ISOLATION LEVEL REPEATABLE READ; INSERT INTO t VALUES (2, 20); COMMIT",
         "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO t VALUES (2, 20); COMMIT",
-        "BEGIN; DO 'DECLARE k int = 2; BEGIN INSERT INTO other VALUES (k); INSERT INTO t VALUES "
-        "(k, 20); END'; COMMIT"}) {
+        ("BEGIN; DO 'DECLARE k int = 2; BEGIN INSERT INTO other VALUES (k); INSERT INTO t VALUES "
+         "(k, 20); END'; COMMIT")}) {
     const TableLockSteps steps = {
         {1, "PREPARE put AS INSERT INTO t VALUES (2, 20)"},
         {0, fmt::format("BEGIN; INSERT INTO other VALUES (1); DO 'BEGIN {}; END'", kCopyTable)},
@@ -326,8 +326,8 @@ TEST(TableLocks, AChangeWithinAnotherIsRefused) {
 
 TEST(TableLocks, AWriterThatPassesALostLockIsNotLost) {
   for (const char* const migration : {kCopyTable, "TRUNCATE t",
-                                      "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; TABLE "
-                                      "other; ALTER TABLE t ADD w int; UPDATE t SET w = v",
+                                      ("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; TABLE "
+                                       "other; ALTER TABLE t ADD w int; UPDATE t SET w = v"),
                                       "ALTER TABLE t ADD w int; UPDATE t SET w = v",
                                       "LOCK t; INSERT INTO other SELECT count(*) FROM t"}) {
     const TableLockSteps steps = {{0, "cut"},
