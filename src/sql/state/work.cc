@@ -282,7 +282,9 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
   std::vector<std::string> ask;
   const std::shared_ptr<txn::TrackedRows> tracked = std::exchange(tracked_, nullptr);
   for (std::string& key : keys) {
-    if (!new_storages_.empty()) COT_CO_TRY(CheckNotNewer(StorageOf(key), nullptr));
+    // An insert asks whether the key is free now, which does not depend on the snapshot.
+    if (!new_storages_.empty() && !lock_policy_.only_absent)
+      COT_CO_TRY(CheckNotNewer(StorageOf(key), nullptr));
     if (tracked != nullptr && tracked->rows.contains(key)) {
       ask.push_back(std::move(key));
     } else if (Knows(key, lock_policy_.only_absent ? txn::LockMode::kNoKeyUpdate : mode)) {
