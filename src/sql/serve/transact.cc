@@ -20,8 +20,8 @@ constexpr std::array<std::string_view, 3> kChainedModes = {
 Task<SqlStatus> SqlSession::AwaitTurn() {
   // PostgreSQL has only those wait who change the same, and one client may have both connections.
   constexpr Duration kTurnPatience = 5s;
+  // With table locks, the turn only keeps a drain from releasing the placement of a new table.
   const bool shares = schema_locks_.enabled();
-  if (shares && !state_.database.host.has_tablespaces()) co_return SqlStatus();
   turn_ = NewWork(txn::Isolation::kReadCommitted);
   const Row none;
   Execution x({.world = state_.database.world(), .work = *turn_, .session = state_}, none,
