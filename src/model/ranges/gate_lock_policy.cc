@@ -74,7 +74,7 @@ std::optional<Gate::Decision> Gate::WaitForWriter(const txn::Lock& lock, const s
   return decision;
 }
 
-// Keys that nobody uses are locked first and released if they have a value, so that the usual
+// Uncontended keys are locked first and released if they have a value, so that the usual
 // insert looks each of them up once.
 Result<Gate::Decision> Gate::DecideOnlyAbsent(const txn::Lock& lock, HybridTime now) {
   const txn::Id& id = lock.owner().id();

@@ -27,7 +27,7 @@ constexpr Duration kClockStragglerTimeout = 500ms;
 constexpr Duration kLeadersAskedFor = 5s;
 constexpr Duration kClockInterruptPoll = 100ms;
 constexpr Duration kUncertaintyBoundTimeout = 3s;
-/// In a larger cluster, only the nodes with replicas of the keyspace are told of its snapshots.
+/// In a larger cluster, snapshots are announced only to the nodes with replicas of the keyspace.
 constexpr std::size_t kToldCoordinatorsMax = 32;
 /// A leader reports an old reader for 5 s.
 constexpr Duration kOldestTimeInterval = 2s;

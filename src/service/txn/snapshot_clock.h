@@ -90,7 +90,7 @@ class SnapshotClock {
   std::shared_ptr<const ClockQuorums> quorums_;
   bool asks_nodes_ = false;
   Instant asks_leaders_until_ = Instant::min();
-  std::vector<ClockSource> coordinators_;  // the nodes that are told of lasting snapshots
+  std::vector<ClockSource> coordinators_;  // lasting snapshots are announced to these
   std::map<ClockSource, Source> sources_;
   std::uint64_t rounds_ = 0;
   clock::HybridTime announced_;
