@@ -13,7 +13,7 @@
 
 namespace coterie::runtime {
 
-class Connection;
+class Connection;  // NOLINT(bugprone-forward-declaration-namespace): connection.h defines it
 class SimListener;
 class SimDatagramSocket;
 
