@@ -18,6 +18,9 @@ struct FixedTime {
   std::function<bool(const Span&)> covers{};
   /// In other spans, none of those commits is later than this; 0: only their shards can tell.
   std::uint64_t uncertain_upto = 0;
+  /// Some shard was asked and did not respond. Its records may have given a later time to commits
+  /// whose intents are in the covered spans.
+  bool has_unreachable_shard = false;
 };
 
 }  // namespace coterie::txn

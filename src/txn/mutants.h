@@ -46,6 +46,7 @@ enum class Mutant {
   kSnapshotMoves,        ///< a snapshot moves on to a later commit at its first visit of a shard
   kSnapshotByOwnClock,   ///< a snapshot ignores the clocks of other nodes
   kSnapshotUnannounced,  ///< nodes whose clocks are behind do not learn a snapshot's time
+  kIgnoresLostRecords,   ///< a snapshot skips a commit whose record was in an unreachable shard
   kCommitsIntoSnapshot,  ///< a transaction commits at the time of its last statement
 
   kSeesLaterWrites,       ///< a snapshot sees buffered writes that came after it

@@ -186,8 +186,12 @@ void Transaction::AskFor(std::size_t part) {
   if (seen != seen_.end()) read.set_seen(seen->second);
   if (fixed_ && fixed_->uncertain_upto != 0) read.set_seen(fixed_->uncertain_upto);
   if (fixed_ && (!fixed_->covers || fixed_->covers(span)) && !COT_TXN_MUTANT(kSnapshotMoves)) {
-    job.reports_late_commits = !passes_ && options_.isolation == Isolation::kReadCommitted;
-    read.set_seen(job.reports_late_commits ? at_ : kNoUncertainty);
+    if (fixed_->has_unreachable_shard && !COT_TXN_MUTANT(kIgnoresLostRecords)) {
+      read.set_seen(fixed_->at);
+    } else {
+      job.reports_late_commits = !passes_ && options_.isolation == Isolation::kReadCommitted;
+      read.set_seen(job.reports_late_commits ? at_ : kNoUncertainty);
+    }
   }
   if (options_.as_of.value != 0) {
     read.set_seen(at_);
@@ -210,7 +214,7 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
     // What is written there from now on need not have been seen.
     std::uint64_t& seen = seen_[job.shard];
     seen = std::max(seen, reply.seen());
-    // The snapshot does not cover this shard, and may lack a commit that came before it.
+    // The snapshot may lack an earlier commit, since it does not cover this shard or the record's.
     const bool stays = fixed_ && fixed_->covers && options_.isolation != Isolation::kSerializable;
     if (stays && reply.result() == Reply::LATER) return End(Fate::kRestart);
   } else if (reply.result() == Reply::LATER) {

@@ -17,6 +17,6 @@ coterie_test(txn_test
 coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${CMAKE_SOURCE_DIR}/src/txn/numbered_writes_test.cc span_deletion_test.cc
   ${CMAKE_SOURCE_DIR}/src/txn/short_transactions_test.cc ${CMAKE_SOURCE_DIR}/src/txn/departures_test.cc ingestion_test.cc
   ${simulation}
-  ${CMAKE_SOURCE_DIR}/src/txn/lock_waits_test.cc
+  ${CMAKE_SOURCE_DIR}/src/txn/lock_waits_test.cc ${CMAKE_SOURCE_DIR}/src/txn/partial_snapshot_test.cc
   LONG SpanDeletion.MutantsDie
   DEPS coterie_txn coterie_model_ranges coterie_check)

@@ -188,7 +188,7 @@ class Session final : public RangeTransaction {
     return snapshot_on_demand_ != SnapshotOnDemand::kNo && !has_snapshot();
   }
   runtime::Task<Status> FixSnapshotBefore(const std::string& key);
-  /// Begins `commit_round_` if the request sets the commit time of intents in other placements.
+  /// Begins `commit_round_` if the request sets a commit time that a partial snapshot could miss.
   void AnnounceCommitTime(const txn::Request& request);
   runtime::Task<void> AwaitCommitRound();
 

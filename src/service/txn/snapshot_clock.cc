@@ -103,6 +103,10 @@ Task<Result<std::shared_ptr<txn::FixedTime>>> SnapshotClock::Take(SnapshotOption
   auto time = std::make_shared<txn::FixedTime>(txn::FixedTime{.at = at.value});
   if (std::ranges::count(round.reached, false) == 0) co_return time;
   if (options.lasting && round.placement != 0) scope_.Spawn(BoundUncertainty(time));
+  for (std::size_t n = 0; n < round.reached.size(); ++n) {
+    if (!round.reached[n] && round.Asks(round.quorums->all()[n]))
+      time->has_unreachable_shard = true;
+  }
   time->covers = [partial = std::move(round)](const txn::Span& span) {
     return partial.quorums->Covers(partial.reached, span);
   };
@@ -198,6 +202,16 @@ Task<void> SnapshotClock::AwaitAll(std::uint64_t round) {
     (void)co_await responded_.WaitUntil(deadline);
     next = sources_.lower_bound(id);
   }
+}
+
+bool SnapshotClock::HasReachedMajorities(std::uint64_t round) const {
+  const auto is_silent = [this, round](ClockSource id) {
+    const auto found = sources_.find(id);
+    return found == sources_.end() || found->second.answered < round;
+  };
+  return std::ranges::all_of(quorums_->all(), [&](const ClockQuorums::Quorum& quorum) {
+    return std::cmp_less(std::ranges::count_if(quorum.sources, is_silent), quorum.needed);
+  });
 }
 
 Task<void> SnapshotClock::BoundUncertainty(std::shared_ptr<txn::FixedTime> time) {

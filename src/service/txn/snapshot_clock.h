@@ -36,6 +36,8 @@ class SnapshotClock {
   std::uint64_t Announce(clock::HybridTime at, bool lasting);
   /// Waits for each source of the round that is responsive and not distant.
   runtime::Task<void> AwaitAll(std::uint64_t round);
+  /// Whether each later snapshot, of any shard, asks a source that has responded to the round.
+  bool HasReachedMajorities(std::uint64_t round) const;
   /// The shards keep the versions of that time for as long as it is referenced.
   void HoldHistory(const std::shared_ptr<const txn::FixedTime>& time);
   /// Whether it holds the history for a snapshot of `at` or later.

@@ -18,6 +18,8 @@ using runtime::Task;
 namespace {
 constexpr std::size_t kExportedSnapshotsMax = 1000;
 constexpr Duration kExporterTimeout = 1s;
+/// Longer than the skew of healthy clocks, so that all have then passed the time of a commit.
+constexpr Duration kUnannouncedCommitWait = 1s;
 }  // namespace
 
 std::shared_ptr<SnapshotClock> Transactions::SnapshotClockOf(const std::string& keyspace) {
@@ -134,7 +136,9 @@ Task<Status> Session::CommitAfterSnapshots() {
   co_return co_await Commit();
 }
 
-// A snapshot of one placement asks only its nodes, and they may not have the record.
+// A snapshot of one placement asks only its nodes, and they may not have the record. The same
+// holds during an outage, when the versions of a streamed commit do not show that it may be
+// earlier.
 void Session::AnnounceCommitTime(const txn::Request& request) {
   const txn::Owner& owner =
       request.has_commit() ? request.commit().owner() : request.write().owner();
@@ -143,7 +147,12 @@ void Session::AnnounceCommitTime(const txn::Request& request) {
   if (!decides || core_.fate() != txn::Fate::kOpen || !txn::IsSame(owner.id(), id_)) return;
   const std::shared_ptr<SnapshotClock> clock = owner_.SnapshotClockOf(keyspace_);
   const auto quorums = clock->Quorums();
-  if (!quorums || !(*quorums)->has_placements()) return;
+  if (!quorums) return;
+  // Before version 12, snapshots ask the leaders, whose clocks a streamed commit advances anyway.
+  const bool may_be_missed =
+      core_.streams() && (*quorums)->all().size() > 1 &&
+      HasFeature(owner_.host_.control.map()->active_version, Feature::kFixedSnapshots);
+  if (!may_be_missed && !(*quorums)->has_placements()) return;
   const std::size_t of_record = (*quorums)->PlacementOf(owner.anchor());
   bool elsewhere = core_.streams();
   for (auto write = writes().begin(); !elsewhere && write != writes().end();) {
@@ -158,6 +167,8 @@ void Session::AnnounceCommitTime(const txn::Request& request) {
 Task<void> Session::AwaitCommitRound() {
   const std::shared_ptr<SnapshotClock> clock = owner_.SnapshotClockOf(keyspace_);
   co_await clock->AwaitAll(commit_round_);
+  if (core_.fate() == txn::Fate::kCommitted && !clock->HasReachedMajorities(commit_round_))
+    co_await runtime::Sleep(owner_.host_.world.executor(), kUnannouncedCommitWait);
 }
 
 }  // namespace coterie::node

@@ -354,6 +354,54 @@ TEST_F(SnapshotRoundsSim, AreSharedAndPassASilentNode) {
   }));
 }
 
+NodeId NodeWithout(const placement::Shard& shard) {
+  NodeId id(1);
+  while (std::ranges::count(shard.replicas, id, &placement::ShardReplica::node) != 0) ++id.value;
+  return id;
+}
+
+Task<Status> ReadThroughOutage(Node* node, Transactions* transactions,
+                               std::function<void(bool)> set_outage) {
+  COT_CO_ASSIGN(auto writer, BeginInBank(node, transactions, txn::Isolation::kReadCommitted));
+  COT_CO_TRY(writer->Put("q1", "earlier"));
+  COT_CO_TRY(co_await writer->Commit());
+  COT_CO_ASSIGN(writer, BeginInBank(node, transactions, txn::Isolation::kReadCommitted));
+  COT_CO_TRY(writer->Put("q2", "in doubt"));
+  COT_CO_TRY(co_await transactions->Prepare(writer.get(), "!/", "", node->world().Now() + 5s));
+  writer.reset();
+
+  set_outage(true);
+  COT_CO_ASSIGN(const auto reader, BeginInBank(node, transactions, txn::Isolation::kSnapshot));
+  reader->SetDeadline(node->world().Now() + 30s);
+  COT_CO_TRY(co_await reader->FixSnapshot({.lasting = true}));
+  COT_CO_ASSIGN(const auto earlier, co_await reader->Get("q1"));
+  EXPECT_EQ(earlier, "earlier");
+  set_outage(false);
+  co_await runtime::Sleep(node->world().executor(), 5s);
+
+  // The reader cannot tell this from a commit that was acknowledged before its snapshot.
+  COT_CO_TRY(co_await CommitPreparedNamed(node, transactions, "!"));
+  const auto doubtful = co_await reader->Get("q2");
+  EXPECT_TRUE(!doubtful && doubtful.error().code == ErrorCode::kContended);
+  co_return Ok();
+}
+
+TEST_F(SnapshotRoundsSim, LeaveOutAShardWithoutAMajorityAndDoNotGuessItsRecords) {
+  testing::NodeCluster& nodes = cluster_.nodes();
+  const placement::ShardList shards = nodes.node(NodeId(1))->control().map()->Find("bank")->shards;
+  const NodeId reader = NodeWithout(shards[0]);
+  const NodeId outsider = NodeWithout(shards[2]);
+  ASSERT_NE(reader, outsider);
+  const auto set_outage = [&](bool on) {
+    if (!on) return cluster_.sim().HealAll();
+    cluster_.Cut(outsider);
+    cluster_.Cut(nodes.Other(reader, outsider));
+  };
+  EXPECT_TRUE(Do(reader, [&](Node& node, Transactions& transactions) {
+    return ReadThroughOutage(&node, &transactions, set_outage);
+  }));
+}
+
 TEST(ClockQuorums, FollowTheReplicaSetsAndNotTheShards) {
   placement::ShardList shards;
   for (std::uint64_t n = 0; n < 1000; ++n) {
