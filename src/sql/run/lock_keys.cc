@@ -26,14 +26,14 @@ std::uint32_t ConflictReportMs(const Execution& x, Duration lock_timeout) {
 
 Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
                                      txn::LockMode mode, txn::IfLocked if_locked,
-                                     Duration patience) {
+                                     Duration wait_max) {
   Execution& x = *execution;
   const Duration timeout = TimeoutSetting(x.session, "lock_timeout");
   const ScopedAssign watched(x.work.watcher().session, &x.session);
-  const ScopedAssign limited(x.work.watcher().patience, patience);
+  const ScopedAssign limited(x.work.watcher().wait_max, wait_max);
   const ScopedAssign reported(x.work.lock_policy().report_ms, ConflictReportMs(x, timeout));
   // This deadline would end the transaction, so the watcher's comes first.
-  const Instant deadline = x.world.Now() + timeout + patience + 30s;
+  const Instant deadline = x.world.Now() + timeout + wait_max + 30s;
   co_return co_await x.work.Lock(std::move(keys), mode, if_locked, deadline);
 }
 

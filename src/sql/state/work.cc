@@ -187,8 +187,8 @@ Task<SqlResult<std::optional<std::string>>> Work::Get(std::string key, Snapshot*
   co_return std::move(values.front());
 }
 
-// Nobody else changes what it has locked, nor the table that has the row. A key that the statement
-// has locked itself may be newer than its snapshot.
+// No other transaction changes what it has locked, nor the table that has the row. A key that the
+// statement has locked itself may be newer than its snapshot.
 const std::optional<std::string>* Work::KnownValue(const std::string& key,
                                                    const Snapshot* snapshot) const {
   const auto known = known_.find(key);

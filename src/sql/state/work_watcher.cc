@@ -52,7 +52,7 @@ SqlResult<bool> WorkWatcher::Check(Instant began) {
   }
   const Duration timeout = TimeoutSetting(*session, "lock_timeout");
   const Instant until = timeout > Duration::zero()    ? key_since_ + timeout
-                        : patience > Duration::zero() ? began + patience
+                        : wait_max > Duration::zero() ? began + wait_max
                                                       : Instant::max();
   if (blockers.empty()) {
     if (work_.wait() == WaitEvent::kShardLock && now - kSilentShardAllowance >= until)

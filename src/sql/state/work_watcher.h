@@ -25,7 +25,7 @@ class WorkWatcher final : public node::WaitWatcher {
   Error OnDeadlock() override;
 
   SessionState* session = nullptr;  ///< null: nothing ends them
-  Duration patience{};              ///< stands for a lock_timeout of 0; zero: there is no limit
+  Duration wait_max{};              ///< stands for a lock_timeout of 0; zero: there is no limit
 
  private:
   /// As CheckForDeadlock, with the errors of LockWait::Check.
