@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <cmath>
+#include <deque>
 #include <limits>
 #include <utility>
 
@@ -77,6 +78,33 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(Chore* chore, 
   }
 }
 
+runtime::Task<Result<std::int64_t>> StreamKeyspaces::MeasureSizeRetention(
+    Chore* chore, ShardId shard, std::string name, PartitionRecord partition, std::uint64_t limit) {
+  const auto known = size_retentions_.find(name);
+  if (known != size_retentions_.end() && known->second.limit == limit &&
+      partition.written() - known->second.written <= limit / 8) {
+    co_return known->second.start;
+  }
+  constexpr std::uint64_t kCandidatesMax = 64;
+  std::deque<std::pair<std::int64_t, std::uint64_t>> candidates;  // an offset, and the bytes before
+  std::uint64_t stored = 0;
+  std::int64_t start = partition.start();
+  const OnBatch count = [&](std::string_view batch, const streams::BatchHead& head,
+                            bool) -> runtime::Task<Result<bool>> {
+    if (candidates.empty() || stored - candidates.back().second > limit / kCandidatesMax)
+      candidates.emplace_back(head.base, stored);
+    stored += batch.size();
+    while (!candidates.empty() && stored - candidates.front().second >= limit) {
+      start = candidates.front().first;
+      candidates.pop_front();
+    }
+    co_return true;
+  };
+  COT_CO_TRY(co_await ForEachBatch(chore, shard, name, 0, partition.end(), count));
+  size_retentions_[name] = {limit, partition.written(), start};
+  co_return start;
+}
+
 runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std::string name,
                                                std::uint64_t now_ms) {
   StreamReplica* const here = host_.replica(shard);
@@ -126,13 +154,18 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
     co_return !more;
   };
   COT_CO_ASSIGN(const std::int64_t end,
-                co_await ForEachBatch(chore, shard, name, before.next, old, note));
+                co_await ForEachBatch(chore, shard, name, before.resume, old, note));
+  std::int64_t resume = end;
   const OnBatch clean = [&](std::string_view batch, const streams::BatchHead& head,
                             bool aborted) -> runtime::Task<Result<bool>> {
-    // Who reads up to the end must meet a batch that ends there, or waits for ever.
-    if (head.next() == last) co_return true;
     std::optional<std::string> rest = cleaner.Clean(batch, aborted, removals_end);
     if (!rest) co_return true;
+    // A reader needs a batch that reaches the end. The next pass must note its keys again, or it
+    // would remove a tombstone there and keep the value before it.
+    if (head.next() == last) {
+      resume = head.base;
+      co_return true;
+    }
     const auto kept = streams::ReadHead(*rest);
     const auto removed = static_cast<std::uint64_t>(head.records - (kept ? kept->records : 0));
     COT_CO_TRY(co_await AskHere(shard, Replacement(name, head, std::move(*rest)),
@@ -144,7 +177,8 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
   // What was too young counts toward the next pass.
   const std::uint64_t done =
       std::min(fresh - 1, static_cast<std::uint64_t>(fresh_bytes_before(end)));
-  compacted_[name] = {end >= last || fresh == 0 ? written : before.written + done, end, more};
+  compacted_[name] = {end >= last || fresh == 0 ? written : before.written + done, end, more,
+                      resume};
   co_return Ok();
 }
 

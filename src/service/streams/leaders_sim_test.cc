@@ -253,6 +253,50 @@ TEST(StreamLeaders, ATombstoneAgesFromItsAppend) {
   EXPECT_EQ(RunOnOneNode(DeleteWithOldTimestamps), "1 2 | 1 2 3 | 2 3 4 | ");
 }
 
+Task<Result<std::string>> WriteAndDeleteInTheLastBatch(Node* node) {
+  Served served(*node);
+  StreamInfo wanted{.name = "s"};
+  wanted.settings = {{"cleanup.policy", "compact"}, {"delete.retention.ms", "0"}};
+  COT_CO_TRY(co_await served.streams.Create(std::move(wanted), "", served.Deadline()));
+  const std::vector<streams::NewRecord> both = {{.key = "k", .value = "v"}, {.key = "k"}};
+  COT_CO_TRY(co_await served.streams.Append({"s", 0}, streams::MakeBatch(both), served.Deadline()));
+  co_await runtime::Sleep(served.world.executor(), 90s);
+  const std::string large(1000, 'v');
+  COT_CO_TRY(co_await served.Append({.key = "other", .value = large}));
+  co_await runtime::Sleep(served.world.executor(), 90s);
+  co_return co_await StoredOffsets(&served);
+}
+
+TEST(StreamLeaders, AValueDoesNotOutliveItsTombstone) {
+  EXPECT_EQ(RunOnOneNode(WriteAndDeleteInTheLastBatch), "2 ");
+}
+
+Task<Result<std::string>> CompactUnderASizeLimit(Node* node) {
+  Served served(*node);
+  StreamInfo wanted{.name = "s"};
+  wanted.settings = {{"cleanup.policy", "compact,delete"},
+                     {"retention.bytes", "4000"},
+                     {"segment.ms", "1000"},
+                     {"min.cleanable.dirty.ratio", "0.01"}};
+  COT_CO_TRY(co_await served.streams.Create(std::move(wanted), "", served.Deadline()));
+  const std::string value(1000, 'v');
+  std::string seen;
+  for (const std::string_view keys : {"abxxxxxx", "cd", "e"}) {
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      COT_CO_TRY(co_await served.Append({.key = keys.substr(i, 1), .value = value}));
+      co_await runtime::Sleep(served.world.executor(), 25s);
+    }
+    COT_CO_ASSIGN(const std::string offsets, co_await StoredOffsets(&served));
+    seen += offsets + "| ";
+  }
+  co_return seen;
+}
+
+// Four batches fill the limit.
+TEST(StreamLeaders, SizeRetentionCountsOnlyStoredBytes) {
+  EXPECT_EQ(RunOnOneNode(CompactUnderASizeLimit), "0 1 7 | 1 7 8 9 | 7 8 9 10 | ");
+}
+
 Task<Result<std::string>> AbortThenCommit(Node* node) {
   constexpr std::uint16_t kTransactional = 0x10;
   Served served(*node);

@@ -220,6 +220,12 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<Result<std::int64_t>> ForEachBatch(Chore* chore, ShardId shard, std::string name,
                                                    std::int64_t from, std::int64_t end,
                                                    OnBatch take);
+  /// Where a compacted partition may begin and still hold `limit` bytes. Its marks also count what
+  /// compaction has removed, so this reads the batches, once for each eighth of `limit` written.
+  runtime::Task<Result<std::int64_t>> MeasureSizeRetention(Chore* chore, ShardId shard,
+                                                           std::string name,
+                                                           streams::PartitionRecord partition,
+                                                           std::uint64_t limit);
   /// Leaves the newest record of each key, and somewhat more.
   runtime::Task<Status> Compact(Chore* chore, ShardId shard, std::string name,
                                 std::uint64_t now_ms);
@@ -268,8 +274,16 @@ class StreamKeyspaces final : public Streams,
     std::uint64_t written = 0;  // of all bytes ever written, about those that were compacted
     std::int64_t next = 0;      // keys of what is before have no older records
     bool more = false;          // there were too many keys for one time
+    std::int64_t resume = 0;    // `next`, or the start of a batch before it that was left dirty
   };
   std::map<std::string, Compacted> compacted_;
+  /// The last result of MeasureSizeRetention for a partition.
+  struct SizeRetention {
+    std::uint64_t limit = 0;
+    std::uint64_t written = 0;
+    std::int64_t start = 0;
+  };
+  std::map<std::string, SizeRetention> size_retentions_;
   /// The mean size of the messages last received, by a hash of the stream's name.
   std::array<std::size_t, 256> message_bytes_{};
   WaitingConsumers waiting_;

@@ -203,9 +203,20 @@ runtime::Task<Status> StreamKeyspaces::LetGo(Chore* chore, ShardId shard, std::s
   const std::uint64_t since_ms =
       Before(Before(now_ms, keep_ms), streams::QueueLimitsOf(stream->info.settings).delay_ms);
   const std::int64_t first = found->second.start();
-  COT_CO_ASSIGN(const std::int64_t by_size, here->store().OffsetToKeep(found->second, 0, bytes));
-  COT_CO_ASSIGN(std::int64_t start, here->store().OffsetToKeep(found->second, since_ms, bytes));
-  if (start > by_size && HasQueue(here->store().state(), found->second)) {
+  const bool consumed = HasQueue(here->store().state(), found->second);
+  COT_CO_ASSIGN(std::int64_t start,
+                here->store().OffsetToKeep(found->second, since_ms,
+                                           std::numeric_limits<std::uint64_t>::max()));
+  // This is an upper bound, since a trim forgets what compaction has removed behind it.
+  const bool too_large = found->second.written() - found->second.dropped() > bytes;
+  std::int64_t by_size = first;
+  if (too_large && limits.compacts) {
+    COT_CO_ASSIGN(by_size, co_await MeasureSizeRetention(chore, shard, name, found->second, bytes));
+  } else if (too_large) {
+    COT_CO_ASSIGN(by_size, here->store().OffsetToKeep(found->second, 0, bytes));
+  }
+  start = std::max(start, by_size);
+  if (start > by_size && consumed) {
     const OnBatch expired = [&](std::string_view batch, const streams::BatchHead&,
                                 bool aborted) -> runtime::Task<Result<bool>> {
       co_return aborted || !HasRecordDueAfter(batch, Before(now_ms, keep_ms));
@@ -262,6 +273,7 @@ runtime::Task<Status> StreamKeyspaces::DropUnknown(ShardId shard, std::vector<st
     if (catalog_.FindId(which.stream()) == nullptr) {
       *request.mutable_drop()->add_partitions() = which;
       compacted_.erase(names[i]);
+      size_retentions_.erase(names[i]);
     }
     const int some = request.drop().partitions_size();
     if (some < kDroppedAtOnce && (some == 0 || i + 1 < names.size())) continue;
