@@ -29,6 +29,25 @@ JsonItems ItemsOf(JsonItem value) {
   return items;
 }
 
+/// Adds the values at `path` below `subject`; nullopt is `subject` itself. Arrays of any depth
+/// stand for their items, and a dot either separates two names or is part of one.
+void CollectFilterValues(JsonItem subject, std::optional<std::string_view> path,
+                         JsonItems& values) {
+  if (simdjson::dom::array list; subject.get(list) == simdjson::SUCCESS) {
+    for (const JsonItem item : list) CollectFilterValues(item, path, values);
+  } else if (!path) {
+    values.push_back(subject);
+  } else if (simdjson::dom::object members; subject.get(members) == simdjson::SUCCESS) {
+    for (const auto [name, value] : members) {
+      if (*path == name) {
+        CollectFilterValues(value, std::nullopt, values);
+      } else if (path->starts_with(name) && (*path)[name.size()] == '.') {
+        CollectFilterValues(value, path->substr(name.size() + 1), values);
+      }
+    }
+  }
+}
+
 bool SameScalar(JsonItem a, JsonItem b) {
   if (a.is_number() && b.is_number())
     return a.get_double().value_unsafe() == b.get_double().value_unsafe();
@@ -75,28 +94,28 @@ ValueTest StringTest(std::string_view op, JsonItem operand) {
 /// Visits the whole policy whatever the result, so that any message validates it.
 class FilterRun {
  public:
+  explicit FilterRun(std::optional<JsonItem> message) : message_(message) {}
   bool valid() const { return valid_ && values_ <= kFilterValuesMax; }
 
-  /// `subjects` are the values at this level of the message.
-  bool Passes(JsonItem policy, const JsonItems& subjects) {
+  /// `prefix` is the path to this level of the policy, with a dot after each name.
+  bool Passes(JsonItem policy, const std::string& prefix) {
     simdjson::dom::object rules;
     if (policy.get(rules) != simdjson::SUCCESS) return valid_ = false;
     bool all = true;
     for (const auto [name, rule] : rules) {
+      if (!valid()) return false;
+      const std::string path = prefix + std::string(name);
       JsonItems values;
-      for (const JsonItem subject : subjects) {
-        if (JsonItem value; subject[name].get(value) == simdjson::SUCCESS)
-          std::ranges::copy(ItemsOf(value), std::back_inserter(values));
-      }
+      if (message_ && rule.is_array()) CollectFilterValues(*message_, path, values);
       const JsonItems conditions = ItemsOf(rule);
       if (conditions.empty() || (!rule.is_array() && !rule.is_object())) valid_ = false;
       bool any = false;
       for (const JsonItem condition : conditions) {
         ++values_;
         if (name == "$or") {
-          any |= Passes(condition, subjects);
+          any |= Passes(condition, prefix);
         } else {
-          any |= rule.is_object() ? Passes(rule, values) : Meets(condition, values);
+          any |= rule.is_object() ? Passes(rule, path + '.') : Meets(condition, values);
         }
       }
       all &= any;
@@ -131,6 +150,7 @@ class FilterRun {
     };
   }
 
+  std::optional<JsonItem> message_;
   bool valid_ = true;
   int values_ = 0;
 };
@@ -148,8 +168,8 @@ std::optional<bool> PassesFilter(std::string_view policy, std::string_view messa
   JsonItem subject;
   const bool is_json =
       message_parser.parse(message.data(), message.size()).get(subject) == simdjson::SUCCESS;
-  FilterRun run;
-  const bool passes = run.Passes(rules, is_json ? JsonItems{subject} : JsonItems());
+  FilterRun run(is_json && subject.is_object() ? std::optional(subject) : std::nullopt);
+  const bool passes = run.Passes(rules, "");
   return run.valid() ? std::optional(passes && is_json) : std::nullopt;
 }
 

@@ -29,6 +29,7 @@ struct Publication {
   std::string id;
   std::string envelope;  ///< the body without raw delivery
   std::string filter_subject;
+  std::string deduplication_id;  ///< for standard queues, which several topics may share
 };
 
 SnsResult<SqsAttributes> ReadMessageAttributes(const SnsCall& call, const std::string& prefix) {
@@ -103,6 +104,7 @@ SnsResult<Publication> ReadPublication(const SnsCall& call, const SnsTopic& topi
     return InvalidSnsParameter(
         "A FIFO topic needs a group ID and a deduplication ID. Other topics take no deduplication "
         "ID.");
+  if (fifo) message.deduplication_id = fmt::format("{}\n{}\n{}", call.topic, raw.group, raw.once);
   Random& random = call.call.world.random();
   message.id = UuidOf(fmt::format("{} {}", random.Next(), random.Next()));
   message.envelope = EnvelopeOf(call, message, subject);
@@ -134,6 +136,7 @@ Task<void> SendToSubscriber(Call* call, const Publication* message, const SnsTex
     send.in.one.attributes.clear();
   }
   if (!IsFifo(send.in.queue)) send.in.one.once.clear();
+  send.deduplication_id = message->deduplication_id;
   const SqsAnswer sent = co_await SendMessage(&send);
   if (sent) co_return;
   *failure = sent.error();

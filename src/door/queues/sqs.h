@@ -27,6 +27,8 @@ struct SqsCall {
   SqsRequest in;
   /// As it was when the request came. Only CreateQueue and ListQueues are served without one.
   node::StreamInfo queue{};
+  /// Set by a FIFO topic, so that a standard queue also stores its message once.
+  std::string deduplication_id{};
   std::string UrlOf(std::string_view name) const;
 };
 

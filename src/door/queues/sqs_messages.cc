@@ -371,7 +371,8 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   if (fifo) {
     ids = co_await SendInOrder(call, &messages, stream.partitions > 1, &refusal);
   } else if (!messages.empty()) {
-    auto sent = co_await call->call.messages.Send(call->in.queue, messages, call->call.Deadline());
+    auto sent = co_await call->call.messages.Send(call->in.queue, messages, call->call.Deadline(),
+                                                  call->deduplication_id);
     if (!sent) co_return std::unexpected(RefusalOf(sent.error()));
     ids = std::move(*sent);
   }

@@ -78,10 +78,15 @@ def filters_select_messages(demo):
         ("Attributes", {"$or": [{"kind": ["Toy"]}, {"kind": [{"suffix": "ok"}]}]}, True),
         ("Body", {"items": {"id": [2]}}, True),
         ("Body", {"kind": ["Book"]}, False),
+        ("Body", {"items.id": [2]}, True),
+        ("Body", {"items.id": [3]}, False),
+        ("Body", {"items_id": [2]}, False),
+        ("Body", {"a": {"b": {"c": [5]}}}, True),
+        ("Body", {"a.b.c": [{"anything-but": [5]}]}, False),
     ]:
         change("FilterPolicyScope", f"Message{scope}")
         change("FilterPolicy", json.dumps(policy))
-        client.publish(TopicArn=topic, Message='{"items": [{"id": 1}, {"id": 2}]}', MessageAttributes=attributes)
+        client.publish(TopicArn=topic, Message='{"items": [{"id": 1}, {"id": 2}], "a.b": [[{"c": [[5]]}]]}', MessageAttributes=attributes)
         count += passes
         claim(queue.counts()[0] == count, f"the message passes: {passes}", policy)
     for policy in ("[", '{"a": "b"}', '{"a": [{"near": 1}]}', '{"a": [{"numeric": ["<"]}]}', '{"a":' * 500 + "[1]" + "}" * 500):
@@ -92,11 +97,14 @@ def fifo_topics_keep_order_and_drop_duplicates(demo):
     client = sns(demo)
     topic = client.create_topic(Name="steps.fifo", Attributes={"FifoTopic": "true", "ContentBasedDeduplication": "true"})["TopicArn"]
     queue = subscribed(demo, topic, "steps.fifo")
+    standard = subscribed(demo, topic, "steps")
     entries = [{"Id": str(number), "Message": text, "MessageGroupId": "g"} for number, text in enumerate("abac")]
     result = client.publish_batch(TopicArn=topic, PublishBatchRequestEntries=[{"Id": "no-group", "Message": "x"}, *entries])
     claim(len(result["Successful"]) == 4 and result["Failed"][0]["Id"] == "no-group", "an invalid entry fails alone", result)
     found = [json.loads(message["Body"])["Message"] for message in queue.take(MaxNumberOfMessages=10)]
     claim(found == ["a", "b", "c"], "each arrives once, in order", found)
+    claim(standard.counts()[0] == 3, "a standard queue gets no duplicate either", standard.counts())
+    client.unsubscribe(SubscriptionArn=standard.subscription)
 
 
 def topics_are_listed_in_pages_and_restored(demo):
