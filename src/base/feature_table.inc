@@ -126,5 +126,8 @@ COT_FEATURE(kCqlIndexOptions, 11)  // the classes and options of CQL indexes
 COT_FEATURE(kCqlViews, 11)  // the materialized views of CQL tables
 COT_FEATURE(kConsulQueries, 11)  // Consul's prepared queries and user events
 COT_FEATURE(kFixedSnapshots, 12)  // a reader settles its time before its first read
+COT_FEATURE(kKeyedMessageIds, 12)  // the deduplication ID of an HTTP message includes its key
+COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are numbered
+COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it

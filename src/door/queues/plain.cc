@@ -5,6 +5,7 @@
 #include <array>
 #include <chrono>
 
+#include "base/feature.h"
 #include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -66,6 +67,21 @@ Task<net::HttpResponse> ReplyWithMessages(runtime::World* world, std::vector<Mes
   co_return JsonReply({{"messages", list}});
 }
 
+/// Each partition deduplicates by itself. Without the key, an ID would suppress the messages of
+/// just those other keys that share its partition. SQS forms the IDs of message groups in the same
+/// way.
+std::string DeduplicationIdOf(const Call& call, std::string_view queue,
+                              const std::optional<std::string>& key) {
+  std::string id = Parameter(call.request.query, "id").value_or("");
+  if (id.empty() || !key) return id;
+  const node::StreamInfo* const stream = call.options.streams->Find(queue);
+  if (stream != nullptr && stream->partitions > 1 &&
+      HasFeature(call.options.control->map()->active_version, Feature::kKeyedMessageIds)) {
+    id.append(1, '\n').append(*key);
+  }
+  return id;
+}
+
 /// The body, or each of its lines.
 Task<net::HttpResponse> Send(Call* call, std::string queue) {
   const auto delay = TimeOf(*call, "delay_ms", kDelayMaxMs);
@@ -74,7 +90,7 @@ Task<net::HttpResponse> Send(Call* call, std::string queue) {
   const auto priority = Number(Parameter(call->request.query, "priority").value_or("0"));
   if (!priority || *priority > kPriorityMax)
     co_return Refuse(ErrorCode::kInvalidArgument, "'priority' is from 0 to 9.");
-  const std::string once = Parameter(call->request.query, "id").value_or("");
+  const std::string once = DeduplicationIdOf(*call, queue, key);
   NewMessage message{.body = call->request.body,
                      .key = key,
                      .delay = delay->value_or(Duration::zero()),

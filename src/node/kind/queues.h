@@ -102,9 +102,10 @@ class Queues {
   /// Has dead letters given once more, as if they never had been: all that there is room for.
   /// Answers how many.
   virtual runtime::Task<Result<std::uint64_t>> Redrive(Queue queue, Instant deadline) = 0;
+  static constexpr std::int64_t kEnd = INT64_MAX;
   /// Has it begin anew at an offset of a partition, or the nearest that is there, as if nobody had
   /// been given anything: dead letters go, too. -1: it is forgotten. Errors besides: kUnimplemented
-  /// (it keeps the order of keys; or some node does not know how, yet).
+  /// (it keeps the order of keys, and `to` is not kEnd; or some node does not know how, yet).
   virtual runtime::Task<Status> Move(Queue queue, std::uint32_t partition, std::int64_t to,
                                      Instant deadline) = 0;
 };

@@ -393,7 +393,8 @@ runtime::Task<Result<std::uint64_t>> StreamKeyspaces::Redrive(Queue queue, Insta
 
 runtime::Task<Status> StreamKeyspaces::Move(Queue queue, std::uint32_t partition, std::int64_t to,
                                             Instant deadline) {
-  if (streams::IsInOrder(queue.name))
+  // The leader's lines of keys survive a move. They drop records that are gone, but cannot go back.
+  if (streams::IsInOrder(queue.name) && to != kEnd)
     co_return Fail(ErrorCode::kUnimplemented, "a queue that keeps the order of keys stays");
   if (!HasFeature(host_.control.map()->active_version, Feature::kQueueMoves))
     co_return Fail(ErrorCode::kUnimplemented, "not before all nodes run this version");

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Details of the SQS API, with the values that Amazon's API reference gives."""
 
+import http.client
 import json
 import uuid
 
-from demo_cluster import DemoCluster, claim, main, wait_for
+from demo_cluster import DemoCluster, claim, does, main, wait_for
 from protocols.queues.sqs_client import ClientError, sqs
 
 MIB = 1 << 20
@@ -102,6 +103,32 @@ def counts_need_no_consumer(demo):
     queue.send_message(MessageBody="m", DelaySeconds=2)
     taken = len(queue.poll())  # none, unless the machine is slow
     wait_for("a message that became due counts as available", lambda: queue.counts() == (1 - taken, taken, 0), evidence=queue.counts)
+
+
+def a_purge_spares_other_consumers(demo):
+    does(demo, "stream", "create", "topic")
+    for name in ("topic", "shared", "shared.fifo", "alone"):
+        queue = Queue(demo, name)
+        for number in range(3):
+            queue.send_message(MessageBody=f"old{number}", MessageGroupId="g")
+        queue.take()
+        if name.startswith("shared"):
+            does(demo, "queue", "receive", name, "audit")
+        queue.purge_queue()
+        claim(queue.counts() == (0, 0, 0), f"{name} is empty", queue.counts())
+        queue.send_message(MessageBody="new", MessageGroupId="g")
+        claim([one["Body"] for one in queue.take(MaxNumberOfMessages=10)] == ["new"], f"{name} delivers only later messages")
+        records = does(demo, "stream", "consume", name)
+        claim(records.count("old") == (0 if name == "alone" else 3), "only a topic that others use keeps its records", name, records)
+
+
+def an_http_message_id_counts_for_one_key(demo):
+    queue = Queue(demo, "keyed")
+    connection = http.client.HTTPConnection(demo.nodes["n1"]["address"], 7072, timeout=60)
+    for key in "abcdefgh" * 2:
+        connection.request("POST", f"/v1/queues/keyed/messages?id=1&key={key}", "m")
+        claim(b"ids" in connection.getresponse().read(), "the message is accepted")
+    claim(queue.counts() == (8, 0, 0), "each key's message is stored once", queue.counts())
 
 
 def a_long_backlog_is_estimated(demo):
@@ -211,5 +238,6 @@ def queue_attributes_are_shown_back(demo):
 
 if __name__ == "__main__":
     main(message_ids_are_unique_uuids, a_dead_letter_keeps_its_id, a_message_delay_replaces_the_queue_delay, counts_need_no_consumer,
+         a_purge_spares_other_consumers, an_http_message_id_counts_for_one_key,
          a_long_backlog_is_estimated, a_bad_entry_fails_alone, errors_have_their_legacy_codes, a_receive_can_be_repeated, tags_are_kept,
          the_size_limit_counts_bytes_and_attributes, queue_attributes_are_shown_back, cluster=DemoCluster(nodes=1))
