@@ -50,16 +50,35 @@ TEST(HyperLogLog, EdgesOfTheRanks) {
   }
 }
 
+TEST(ScanCursors, OnlyUnfinishedScansEvictAPosition) {
+  Random random(1);
+  ScanCursors cursors(random);
+  const std::uint64_t first = cursors.Make({.after = "a"}), second = cursors.Make({.after = "b"});
+  for (std::size_t i = 0; i < 2 * ScanCursors::kPositionsMax; ++i)
+    cursors.Find(cursors.Make({.after = "step"}));
+  EXPECT_EQ(cursors.Find(first).after, "a");
+  for (std::size_t i = 0; i < ScanCursors::kPositionsMax; ++i) cursors.Make({.after = "abandoned"});
+  EXPECT_EQ(cursors.Find(second).after, "");
+}
+
+TEST(ScanCursors, ACursorOfAnotherNodeSkipsNothing) {
+  Random random(1);
+  ScanCursors here(random), there(random);
+  here.Make({.after = "z"});
+  EXPECT_EQ(here.Find(there.Make({.after = "a"})).after, "");
+}
+
 // The newest positions are kept; a forgotten one begins its part again, never a later one.
 TEST(ScanCursors, ForgottenPositionsBeginTheirPartAgain) {
-  ScanCursors cursors;
+  Random random(1);
+  ScanCursors cursors(random);
   const std::uint64_t first = cursors.Make({.part = 3, .after = "key"});
   EXPECT_NE(first, 0u);
   EXPECT_LT(first, std::uint64_t{1} << 63);
   EXPECT_EQ(cursors.Find(first).after, "key");
   EXPECT_EQ(cursors.Find(first).part, 3u);
   for (std::size_t i = 0; i < ScanCursors::kPositionsMax; ++i)
-    cursors.Make({.part = 1, .after = "other"});
+    cursors.Find(cursors.Make({.part = 1, .after = "other"}));
   EXPECT_EQ(cursors.Find(first).after, "");
   EXPECT_EQ(cursors.Find(first).part, 3u);
   EXPECT_EQ(cursors.Find(0).part, 0u);

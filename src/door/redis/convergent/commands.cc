@@ -125,7 +125,7 @@ std::string Join(const Context& context, std::size_t keys,
 }  // namespace
 
 CellCommands::CellCommands(runtime::World& world, node::Cells& leaderless, Forwarder& forwarder)
-    : world_(world), leaderless_(leaderless), forwarder_(forwarder) {}
+    : world_(world), leaderless_(leaderless), forwarder_(forwarder), cursors_(world.random()) {}
 
 bool CellCommands::Refreshes(const Context& context, Words words) {
   const keyspace::Promise& promise = context.keyspace->promise;

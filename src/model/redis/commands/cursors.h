@@ -1,12 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/random.h"
+#include "model/redis/types/cursor_table.h"
 
 namespace coterie::redis::ordered {
 
@@ -21,7 +21,7 @@ class Cursors {
   explicit Cursors(Random& random) : next_(1 + (random.Next() >> 20)) {}
   /// `scan`: which one, so that a cursor is not used for another. Never 0.
   std::uint64_t Keep(std::string_view scan, std::string position);
-  std::optional<std::string> Find(std::string_view scan, std::uint64_t cursor) const;
+  std::optional<std::string> Find(std::string_view scan, std::uint64_t cursor);
 
  private:
   struct Kept {
@@ -29,7 +29,7 @@ class Cursors {
     std::string position;
   };
   std::uint64_t next_;
-  std::map<std::uint64_t, Kept> kept_;
+  CursorTable<Kept> kept_{kMax};
 };
 
 }  // namespace coterie::redis::ordered

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
+
+#include "base/random.h"
+#include "model/redis/types/cursor_table.h"
 
 namespace coterie::redis {
 
@@ -16,6 +18,10 @@ class ScanCursors {
   static constexpr std::size_t kPositionsMax = 16384;
   static constexpr std::uint64_t kPartBits = 24;
 
+  /// `random` outlives it. Numbers begin at random, because a scan would skip keys if a cursor of
+  /// another node, reactor or process named a position here.
+  explicit ScanCursors(Random& random) : random_(random) {}
+
   struct Position {
     std::uint64_t part = 0;
     std::string after;  ///< "": from the part's beginning
@@ -26,8 +32,9 @@ class ScanCursors {
   Position Find(std::uint64_t cursor);
 
  private:
-  std::uint64_t next_ = 1;
-  std::map<std::uint64_t, std::string> after_;  // oldest first: numbers only grow
+  Random& random_;
+  std::uint64_t next_ = 0;  // 0 before the first scan
+  CursorTable<std::string> after_{kPositionsMax};
 };
 
 }  // namespace coterie::redis
