@@ -115,12 +115,23 @@ Task<std::string> Remove(const Run* run, Context context, std::string key, const
 }
 
 /// The key was changed after it was copied: takes the copy back, unless somebody has changed that.
-Task<bool> TakeBack(const Run* run, Context target, std::string key, const std::string* payload) {
+Task<bool> TakeBack(const Run* run, Context target, std::string key, const Taken* original) {
   Taken copy;
   const std::string taken = co_await Take(run, target, key, &copy);
-  if (!taken.empty() || copy.payload != *payload) co_return false;
+  if (taken == kNo) co_return original->expires_at_ms != "0";  // it may have expired
+  if (!taken.empty() || copy.payload != original->payload ||
+      copy.expires_at_ms != original->expires_at_ms) {
+    co_return false;
+  }
   const std::string removed = co_await Remove(run, std::move(target), std::move(key), &copy);
   co_return removed == kYes;
+}
+
+std::string IncompleteMoveReply() {
+  std::string out;
+  Reply(out).Error(Error{ErrorCode::kContended, Outcome::kUnknown,
+                         "MOVE copied the key but could not finish. Check it in both databases."});
+  return out;
 }
 
 Task<std::string> CopyOrMove(const Run* run, Context context, Context target, OwnedWords words) {
@@ -140,9 +151,10 @@ Task<std::string> CopyOrMove(const Run* run, Context context, Context target, Ow
     if (reply.starts_with('-')) co_return reply;
     if (!moves) co_return std::string(kYes);
     reply = co_await Remove(run, context, key, &taken);
-    if (!reply.empty()) co_return reply;
-    const bool back = co_await TakeBack(run, target, key, &taken.payload);
-    if (!back) co_return std::string(kNo);
+    if (reply == kYes || reply.contains("(outcome unknown)")) co_return reply;
+    if (!reply.empty()) co_return IncompleteMoveReply();
+    const bool back = co_await TakeBack(run, target, key, &taken);
+    if (!back) co_return IncompleteMoveReply();
   }
   std::string out;
   Reply(out).Error(Error{ErrorCode::kContended, Outcome::kNotApplied, "MOVE"});
@@ -168,6 +180,7 @@ bool NamesOtherDatabase(const Context& context, const OwnedWords& words) {
 Task<std::string> RunOnOtherDatabase(Run run, Context context, OwnedWords words) {
   const auto database = ParseInteger(words[DatabaseAt(*context.command, words)]);
   std::string error;
+  context.protocol = 2;  // the steps compare replies with RESP2's nulls
   Context target = context;
   target.keyspace = Find(context, *database, error);
   if (target.keyspace == nullptr) co_return error;

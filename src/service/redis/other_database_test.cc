@@ -85,5 +85,31 @@ TEST_F(OtherDatabase, WhatChangesMeanwhileIsMovedAgain) {
   EXPECT_EQ(Here("EXISTS k"), "0");
 }
 
+TEST_F(OtherDatabase, Resp3ClientsGetTheSameReplies) {
+  here_->context.protocol = 3;
+  EXPECT_EQ(Here("MOVE none 2"), "0");
+  Here("SET k old");
+  second.hold_proposals = true;
+  Here("MOVE k 2");
+  PutAsEtcd("k", "new");
+  second.Release();
+  world.executor().Settle();
+  EXPECT_EQ(here_->reply.value_or(""), ":1\r\n");
+  EXPECT_EQ(There("GET k"), "\"new\"");
+}
+
+TEST_F(OtherDatabase, WritesInBothDatabasesStayAndFailTheMove) {
+  Here("SET k old");
+  node.hold_proposals = true;
+  Here("MOVE k 2");
+  EXPECT_EQ(There("PEXPIREAT k 4000000000000"), "1");
+  PutAsEtcd("k", "new");
+  node.Release();
+  world.executor().Settle();
+  EXPECT_TRUE(here_->reply.value_or("").contains("outcome unknown")) << here_->reply.value_or("");
+  EXPECT_EQ(Here("GET k"), "\"new\"");
+  EXPECT_EQ(There("PEXPIRETIME k"), "4000000000000");
+}
+
 }  // namespace
 }  // namespace coterie::redis
