@@ -12,6 +12,7 @@
 #include "door/redis/cluster_commands.h"
 #include "door/redis/wire/namespace.h"
 #include "door/redis/wire/request_parser.h"
+#include "door/redis/write_epochs.h"
 #include "net/stream_server.h"
 #include "node/route/client_session.h"
 #include "runtime/memory_budget.h"
@@ -266,6 +267,7 @@ class Connection final : public net::StreamServer::Connection {
   std::unique_ptr<Traveller> traveller_;              // null: it has, or this is the first
   std::size_t beside_input_ = 0, beside_output_ = 0;  // of buffers on another lane
   BlockedClient blocked_;
+  WriteEpochs write_epochs_;
   const Command* begun_ = nullptr;  // the last that came; null: it is none
   std::vector<Local> locals_;
   std::size_t locals_bytes_ = 0;

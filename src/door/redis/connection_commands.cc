@@ -161,7 +161,8 @@ Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
   if (WaitingCommands::CountsCopies(row)) {
     RefreshKeyspace();
     const placement::Keyspace* const keyspace = context_.keyspace;
-    return keyspace != nullptr && KindOf(keyspace->promise) == kKv ? &door_.waiting : nullptr;
+    if (keyspace == nullptr || KindOf(keyspace->promise) != kKv) return nullptr;
+    return write_epochs_.NoteWait(keyspace->shards.front()) ? &door_.waiting : nullptr;
   }
   if (!WaitingCommands::IsOne(row, words)) return nullptr;
   // Other keyspaces tell of no changes.
@@ -419,6 +420,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   }
   if (kind == kKv) {
     InvalidateIfFlushing(row);
+    if (MayChange(row)) write_epochs_.NoteWrite(context_.keyspace->shards.front());
     door_.tracking.NoteWriteOrder(context_.keyspace->promise.name, row, words);
   }
   const std::size_t begin = out_.size();

@@ -206,7 +206,8 @@ Task<void> Connection::LiveElsewhere() {
                       .map_version = context_.map->version,
                       .recalls = recalls,
                       .seen = seen,
-                      .cluster = cluster};
+                      .cluster = cluster,
+                      .write_epochs = write_epochs_};
   if (KindOf(context_.keyspace->promise) == kKv)
     traveller.log = context_.keyspace->shards.front().id;
   Result<Traveller> back =
@@ -226,6 +227,7 @@ Task<void> Connection::LiveElsewhere() {
     co_return;
   }
   if (closing_) co_return;
+  write_epochs_ = std::move(back->write_epochs);
   Put(input_, back->input);
   CountInput();
   for (const auto& [log, revision] : back->revisions) {
@@ -280,6 +282,7 @@ void Connection::Arrive(Traveller traveller) {
   database = traveller.database;
   keyspace_name = traveller.keyspace_name;
   cluster = traveller.cluster;
+  write_epochs_ = std::move(traveller.write_epochs);
   context_.protocol = traveller.protocol;
   context_.fresh_ms = traveller.fresh_ms;
   door_.world.slow().SetThreshold(traveller.slow);
@@ -305,6 +308,7 @@ void Connection::TellSighting() {
 Traveller Connection::GoBack() {
   Traveller back;
   if (!leaving_ || closing_) return back;
+  back.write_epochs = std::move(write_epochs_);
   if (traveller_->log != ShardId()) {
     // Without its replica, or after another node has responded, the revision is not known.
     const placement::ClusterMapPtr map = door_.directory.map();

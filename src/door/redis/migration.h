@@ -12,6 +12,7 @@
 #include "door/redis/cluster_commands.h"
 #include "door/redis/command_records.h"
 #include "door/redis/lanes.h"
+#include "door/redis/write_epochs.h"
 #include "node/route/client_session.h"
 #include "runtime/moving_stream.h"
 #include "service/redis/executor.h"
@@ -50,6 +51,7 @@ struct Traveller {
   std::shared_ptr<Sighting> seen;
   ShardId log{};  ///< of its keyspace, if that is a key-value one
   ClusterClient cluster{};
+  WriteEpochs write_epochs{};  ///< also on the way back
 };
 
 /// Where the connections of a node live. Each comes in on the first lane, and that knows it for as

@@ -143,6 +143,22 @@ TEST_F(WaitTest, DoesNotCountTheCopiesOfALaterPrimary) {
   EXPECT_EQ(client.Take(), ":0");
 }
 
+TEST_F(WaitTest, DoesNotVouchForAWriteBeforeAFailover) {
+  node.view.match = {{NodeId(2), LogIndex(99)}, {NodeId(3), LogIndex(99)}};
+  Client client(world, NodeId(1));
+  EXPECT_EQ(client.Ask("SELECT 3"), "+OK");
+  EXPECT_EQ(client.Ask("SET before 1"), "+OK");
+  auto map = std::make_shared<placement::ClusterMap>(*control.map());
+  ++map->version;
+  map->keyspaces["stock"].shards[0].leadership.epoch = Term(2);
+  machines[0]->control.Set(std::move(map));
+  EXPECT_EQ(client.Ask("SET after 1"), "+OK");
+  EXPECT_EQ(client.Ask("WAIT 1 0"), ":0");
+  EXPECT_EQ(client.Ask("WAIT 1 0"), ":0");
+  EXPECT_EQ(client.Ask("SET before 1"), "+OK");
+  EXPECT_EQ(client.Ask("WAIT 1 0"), ":2");
+}
+
 TEST_F(ToolsTest, PausesHoldClients) {
   const auto one = Connect(), other = Connect();
   EXPECT_EQ(one->Ask("CLIENT PAUSE 10000 WRITE"), "+OK");
