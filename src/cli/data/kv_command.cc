@@ -92,6 +92,9 @@ void PrintAnswer(const Json& answer) {
   for (const Json& item : answer["items"].items()) {
     fmt::print("{} {}\n", item["key"].Text(), item["value"].Text());
   }
+  if (!answer["limit_reached"].IsNull()) {
+    fmt::print(stderr, "The scan stopped at its limit. Continue after the last key.\n");
+  }
   const Json& value = answer["value"];
   if (!value.IsNull()) fmt::print("{}\n", value.Text());
 }

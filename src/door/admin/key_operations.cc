@@ -58,7 +58,7 @@ Task<Result<net::HttpResponse>> ScanStore(const node::KvClient* keyspace, RangeO
                    fmt::format("The scan's result exceeds {} bytes. Use a limit below {}.",
                                kScanBytesMax, count));
   }
-  co_return Committed(json::Array().Add({{"items", items}}));
+  co_return Committed(json::Array().Add(node::ScanResultOf(scan, items, count)));
 }
 
 std::vector<std::string> KeysReadBy(const std::vector<RangeOperation>& operations) {

@@ -42,7 +42,8 @@ runtime::Task<net::HttpResponse> Scan(node::ProvenRegisters* registers, RangeOpe
     more = listing->more;
     if (more) scan.key = listing->items.back().first + '\0';
   }
-  co_return JsonReply({{"committed", true}, {"results", json::Array().Add({{"items", items}})}});
+  co_return JsonReply({{"committed", true},
+                       {"results", json::Array().Add(node::ScanResultOf(scan, items, count))}});
 }
 
 }  // namespace

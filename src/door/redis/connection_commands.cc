@@ -10,6 +10,7 @@
 #include "base/knob.h"
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
+#include "door/redis/flush_all.h"
 #include "door/redis/info_command.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
@@ -96,6 +97,19 @@ bool IsAboutKeyspace(const Command& row, Words words, const placement::Keyspace*
     default:
       return false;
   }
+}
+
+/// Checks a command that the keyspace supports. False, with the error written: it is refused.
+bool MayRunNow(const DoorState& door, const Context& context, const Command& row, Reply& reply) {
+  if ((row.flags & kSince8) != 0 && !HasFeature(context.map->active_version, Feature::kRedis8)) {
+    reply.Error(NeedsRedis8(ToUpper(row.name)));
+    return false;
+  }
+  if (context.transaction->queueing() && !OtherFlushedDatabases(door, context).empty()) {
+    reply.Error("ERR FLUSHALL of several databases is not allowed inside MULTI");
+    return false;
+  }
+  return true;
 }
 
 /// Whether PUBSUB is asked about the subscribers of the whole cluster.
@@ -403,8 +417,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     Refused(row);
     return false;
   }
-  if ((row.flags & kSince8) != 0 && !HasFeature(context_.map->active_version, Feature::kRedis8)) {
-    reply.Error(NeedsRedis8(ToUpper(row.name)));
+  if (!MayRunNow(door_, context_, row, reply)) {
     Refused(row);
     return false;
   }
@@ -451,6 +464,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   suspended_in_ =
       traveller_ == nullptr || executor == &door_.ordered ? executor : door_.first_lane.get();
   if (DatabaseToCreate(*context_.map, row, words)) suspended_in_ = &door_.waiting;
+  if (!OtherFlushedDatabases(door_, context_).empty()) suspended_in_ = &door_.waiting;
   suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
   suspended_at_.push_back(out_.size());
   return true;

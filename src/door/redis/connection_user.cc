@@ -227,6 +227,13 @@ bool ConnectionUser::MayWriteSome(std::string_view keyspace) {
   return rights->root() || rights->AllowsSome(access::kWrite, keyspace);
 }
 
+bool ConnectionUser::MayWriteAll(std::string_view keyspace) {
+  if (!IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  if (rights == nullptr || !door_.options.access->Current()) return false;
+  return rights->root() || rights->AllowsAll(access::kWrite, keyspace);
+}
+
 std::string ConnectionUser::Recheck(const Command& command, Words words) {
   if (!IsAsked()) return "";
   const access::Rights* const rights = CurrentRights();

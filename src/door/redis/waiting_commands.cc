@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "door/redis/door_state.h"
+#include "door/redis/flush_all.h"
 #include "door/redis/info_command.h"
 #include "door/redis/new_databases.h"
 #include "keyspace/redis_database.h"
@@ -83,6 +84,8 @@ Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
     reply = co_await RunOnNewDatabase(&door_, std::move(context), std::move(words));
   } else if (CountsCopies(*context.command)) {
     reply = co_await CountCopies(std::move(context), std::move(words));
+  } else if (id == CommandId::kFlushall) {
+    reply = co_await FlushDatabases(&door_, std::move(context), std::move(words));
   } else if (id == CommandId::kInfo) {
     reply = co_await RunInfoAfterCounting(&door_, std::move(context), std::move(words));
   } else if (id == CommandId::kDebug) {

@@ -164,7 +164,7 @@ runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
     } while (items.size() < limit);
     json::Array list;
     for (const txn::Item& item : items) list.Add({{"key", item.key()}, {"value", item.value()}});
-    co_return json::Object{{"items", list}};
+    co_return ScanResultOf(*operation, list, items.size());
   }
   std::optional<std::string>& value = (*known)[key];
   if (operation->kind == OperationKind::kExpect && value != operation->value) {
@@ -180,6 +180,12 @@ runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
 }
 
 }  // namespace
+
+json::Object ScanResultOf(const RangeOperation& scan, const json::Array& items, std::size_t count) {
+  json::Object result{{"items", items}};
+  if (scan.limit == 0 && count >= kScanItemsMax) result.Add("limit_reached", true);
+  return result;
+}
 
 Result<std::string> SumOf(const std::optional<std::string>& before, std::int64_t amount) {
   std::int64_t number = 0;

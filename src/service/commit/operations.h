@@ -46,6 +46,9 @@ Result<std::uint64_t> ParseAtMs(std::string_view body);
 /// kNotAnInteger, kOverflow.
 Result<std::string> SumOf(const std::optional<std::string>& before, std::int64_t amount);
 
+/// The result of a scan that found `count` items. It says so if the default limit has ended it.
+json::Object ScanResultOf(const RangeOperation& scan, const json::Array& items, std::size_t count);
+
 /// What a transaction of such steps has come to.
 struct RangeResults {
   json::Array list;        ///< one result for each operation

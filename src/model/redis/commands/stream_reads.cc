@@ -15,8 +15,10 @@
 namespace coterie::redis::ordered {
 namespace {
 
-/// New entries that a group is given by one command.
+/// The deliveries that fit a transaction that cannot become a large one.
 constexpr std::size_t kDeliveredMax = 2'000;
+/// A consumer that names no COUNT must advance even if the backlog exceeds the limit of a reply.
+constexpr std::size_t kDeliveredBytesMax = 16u << 20;
 
 struct Request {
   std::size_t count = 0;  ///< 0: all
@@ -205,6 +207,25 @@ void ReplyDelivered(const Call& call, const Request& request, const Stream::Entr
   call.reply.Integer(static_cast<std::int64_t>(times));
 }
 
+/// Up to `count` entries after `last`, within the limits above.
+std::vector<Stream::Entry> UndeliveredEntries(const Call& call, const Stream& stream, StreamId last,
+                                              std::size_t count) {
+  constexpr std::size_t kEntryOverheadBytes = 64;
+  const bool may_be_large = call.objects().kv().may_grow || call.objects().kv().large();
+  std::vector<Stream::Entry> entries;
+  std::size_t bytes = call.reply.out().size();
+  for (auto from = Next(last); from && entries.size() < count; from = Next(entries.back().id)) {
+    auto page =
+        stream.Between(*from, kLastStreamId, std::min(count - entries.size(), kDeliveredMax));
+    for (Stream::Entry& entry : page) {
+      bytes += kEntryOverheadBytes + entry.words.size();
+      entries.push_back(std::move(entry));
+    }
+    if (page.size() < kDeliveredMax || !may_be_large || bytes >= kDeliveredBytesMax) break;
+  }
+  return entries;
+}
+
 /// Whether there was something for the client.
 bool ReplyToGroup(const Call& call, const Request& request, const Source& source) {
   StreamGroup group(call.objects(), source.key, request.group);
@@ -216,8 +237,8 @@ bool ReplyToGroup(const Call& call, const Request& request, const Source& source
     return true;
   }
   const Stream stream(call.objects(), source.key);
-  const std::size_t max =
-      request.count == 0 ? kDeliveredMax : std::min(request.count, kDeliveredMax);
+  std::size_t max = request.count == 0 ? SIZE_MAX : request.count;
+  if (request.claim_ms) max = std::min(max, kDeliveredMax);
   StreamGroup::Pending idle;
   if (request.claim_ms) {
     idle = group.Idle(now_ms - *request.claim_ms, max,
@@ -225,10 +246,7 @@ bool ReplyToGroup(const Call& call, const Request& request, const Source& source
   }
   // An EXEC may have read for the same group before.
   StreamGroup::State state = group.state().value_or(*source.group);
-  std::vector<Stream::Entry> entries;
-  if (const auto from = Next(state.last); from && idle.size() < max) {
-    entries = stream.Between(*from, kLastStreamId, max - idle.size());
-  }
+  const auto entries = UndeliveredEntries(call, stream, state.last, max - idle.size());
   if (idle.empty() && entries.empty()) return false;
   if (!idle.empty() || !request.acknowledged) group.See(request.consumer, now_ms, true);
   ReplyKey(call, source.key);

@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""Commands cover all the data that they name, or say that they did not."""
+
+import json
+
+from demo_cluster import DemoCluster, claim, does, main, wait_for
+from protocols.redis.e2e_redis_limits import Client
+
+
+def connect(demo, database=0):
+    return Client(demo.nodes["n1"]["address"], database)
+
+
+def a_cursor_outlasts_another_scan(demo):
+    client = connect(demo)
+    client("SADD", "set", *range(5000))
+    paused, _ = client("SSCAN", "set", 0, "COUNT", 1)
+    cursor = 0
+    while cursor != b"0":
+        cursor, _ = client("SSCAN", "set", cursor, "COUNT", 1)
+    reply = client("SSCAN", "set", paused, "COUNT", 1)
+    claim(reply[1] == [b"1"], "the first scan continues", reply)
+
+
+def a_group_reads_as_many_entries_as_it_asks_for(demo):
+    client = connect(demo)
+    client("EVAL", "for i = 1, 15000 do redis.call('XADD', KEYS[1], i, 'f', 'v') end", 1, "log")
+    client("XGROUP", "CREATE", "log", "g", 0)
+    for options, first, last in ((("COUNT", 2500), 1, 2500), (("BLOCK", 0), 2501, 15000)):
+        entries = client("XREADGROUP", "GROUP", "g", "c", *options, "STREAMS", "log", ">")[0][1]
+        claim([entry[0] for entry in entries] == [b"%d-0" % i for i in range(first, last + 1)], "all entries arrive", len(entries))
+    claim(client("XPENDING", "log", "g")[0] == 15000, "all are pending")
+
+
+def a_scan_reports_its_default_limit(demo):
+    for database, name, options in ((20, "plain", ()), (21, "ranges", ("--partition", "range"))):
+        does(demo, "keyspace", "create", name, "--replication", "raft", "--replicas", 1, "--redis-database", database, *options)
+        client = connect(demo, database)
+        for part in "abcdef":
+            claim(client("MSET", *(word for i in range(1700) for word in (f"{part}{i}", 1))) == "OK", "the keys are written")
+        for end, expected in (("b", (1700, None)), ("z", (10000, True))):
+            result = json.loads(does(demo, "kv", "txn", name, f"scan a {end}", "--output", "json"))["results"][0]
+            claim((len(result["items"]), result.get("limit_reached")) == expected, "only an incomplete scan is marked", name, end)
+
+
+def flushall_empties_the_databases_that_allow_it(demo):
+    clients = [connect(demo, database) for database in (1, 2, 3)]
+
+    def flush(client):
+        for each in clients:
+            each("SET", "k", 1)
+        return client("FLUSHALL").split()[0], [each("EXISTS", "k") for each in clients]
+
+    claim(flush(clients[0]) == ("OK", [0, 1, 1]), "by default, other databases stay")
+    claim(demo.coterie("set", "redis_flushall", "yes", "--keyspace", "main").code != 0, "etcd's keyspace cannot be included")
+    does(demo, "set", "redis_flushall", "yes", "--keyspace", "redis2")
+    wait_for("the setting includes one database", lambda: flush(clients[0]) == ("OK", [0, 0, 1]))
+    replies = [clients[0](command).split()[0] for command in ("MULTI", "FLUSHALL", "EXEC")]
+    claim(replies == ["OK", "ERR", "EXECABORT"], "a transaction cannot span databases", replies)
+    does(demo, "user", "add", "bob", "--new-password-file", "-", stdin="secret\n")
+    does(demo, "user", "grant", "bob", "read,write", "redis1")
+    bob = connect(demo, 1)
+    wait_for("bob may flush one database", lambda: bob("AUTH", "bob", "secret") == "OK" and bob("FLUSHDB") == "OK")
+    claim(flush(bob) == ("NOPERM", [1, 1, 1]), "without permission on all, none is emptied")
+
+
+if __name__ == "__main__":
+    main(
+        a_cursor_outlasts_another_scan,
+        a_group_reads_as_many_entries_as_it_asks_for,
+        a_scan_reports_its_default_limit,
+        flushall_empties_the_databases_that_allow_it,
+        cluster=DemoCluster(nodes=1, stable_leaders=True, options=["--production-defaults"]),
+    )
