@@ -25,19 +25,69 @@ void CopyBrackets(std::string_view& in, std::string& out) {
   in.remove_prefix(brackets.size());
 }
 
-/// An extended POSIX expression in RE2's syntax; nullopt if it has a backreference.
-std::optional<std::string> ToRe2Syntax(std::string_view in) {
+/// Removes what matches `token` from the front of `in`, and returns it.
+std::string_view TakeRegexToken(std::string_view& in, const RE2& token) {
+  re2::StringPiece rest(in.data(), in.size());
+  if (!RE2::Consume(&rest, token)) return {};
+  const std::string_view taken = in.substr(0, in.size() - rest.size());
+  in.remove_prefix(taken.size());
+  return taken;
+}
+
+/// RE2 cannot tell the start of a word from its end, but it can tell on which side a newline is. So
+/// for `\<` and `\>`, each byte is put between two letters if it belongs to a word, or else between
+/// two newlines.
+std::string FrameBytes(std::string_view value) {
+  std::string framed;
+  framed.reserve(3 * value.size());
+  for (const char c : value) {
+    const bool word =
+        (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+    const char frame = word ? 'w' : '\n';
+    framed += {frame, c, frame};
+  }
+  return framed;
+}
+
+/// `atom` matches one byte.
+std::string TranslateAtom(std::string atom, bool framed, bool ignore_case) {
+  // RE2 would also fold Latin-1 letters, which are parts of UTF-8 characters. The value is in lower
+  // case already.
+  const bool ascii = std::ranges::all_of(atom, [](unsigned char c) { return c < 0x80; });
+  if (ignore_case && !ascii && atom == ToLower(atom) && !atom.contains("[:upper:]")) {
+    atom = "(?-i:" + atom + ")";
+  }
+  return framed ? "(?:\\C" + atom + "\\C)" : atom;
+}
+
+/// An extended POSIX expression in RE2's syntax; nullopt if it has a backreference. `framed`: for
+/// values from FrameBytes.
+std::optional<std::string> ToRe2Syntax(std::string_view in, bool framed, bool ignore_case) {
+  static const RE2 kOperator(
+      R"(\(\?P<\w+>|\(\?[a-zA-Z-]*[:)]|\{(\d+,?|,)\d*\}|\\[bBAz]|[()|*+?^$])", RE2::Latin1);
+  static const RE2 kAtom(R"(\\[xpP]\{[\w^]*\}|\\x\w\w|\\[pP]\w|\\0[0-7]{0,2}|\\?\C)", RE2::Latin1);
   std::string out;
   while (!in.empty()) {
-    if (in.front() == '[') {
-      CopyBrackets(in, out);
-      continue;
+    const char escaped = in.size() > 1 && in.front() == '\\' ? in[1] : '\0';
+    if (escaped >= '1' && escaped <= '9') return std::nullopt;
+    if (escaped == '<' || escaped == '>') {
+      const std::string_view boundary = escaped == '<' ? R"((?m:\b^))" : R"((?m:\b$))";
+      out += framed ? boundary : "\\b";
+      in.remove_prefix(2);
+    } else if (escaped == 'Q') {
+      const std::string_view quoted = in.substr(2, in.substr(2).find("\\E"));
+      for (const char c : quoted)
+        out += TranslateAtom(RE2::QuoteMeta({&c, 1}), framed, ignore_case);
+      in.remove_prefix(std::min(in.size(), quoted.size() + 4));
+    } else if (in.front() == '[') {
+      std::string brackets;
+      CopyBrackets(in, brackets);
+      out += TranslateAtom(std::move(brackets), framed, ignore_case);
+    } else if (const std::string_view op = TakeRegexToken(in, kOperator); !op.empty()) {
+      out += op.starts_with("{,") ? "{0" + std::string(op.substr(1)) : std::string(op);
+    } else {
+      out += TranslateAtom(std::string(TakeRegexToken(in, kAtom)), framed, ignore_case);
     }
-    const std::string_view token = in.substr(0, in.front() == '\\' ? 2 : 1);
-    if (token.size() == 2 && token[1] >= '1' && token[1] <= '9') return std::nullopt;
-    out += token == "\\<" || token == "\\>" ? "\\b" : token;
-    if (in.starts_with("{,")) out += '0';
-    in.remove_prefix(token.size());
   }
   return out;
 }
@@ -74,7 +124,7 @@ std::string ValueMatcher::Add(Kind kind, std::string_view pattern) {
     return "";
   }
   if (pattern.empty()) return "ERR regular expression is empty";
-  const auto translated = ToRe2Syntax(pattern);
+  const auto translated = ToRe2Syntax(pattern, /*framed=*/false, ignore_case_);
   if (!translated) return "ERR regular expression backreferences are not supported";
   RE2::Options options(RE2::Latin1);  // values are bytes
   options.set_case_sensitive(!ignore_case_);
@@ -82,8 +132,13 @@ std::string ValueMatcher::Add(Kind kind, std::string_view pattern) {
   options.set_log_errors(false);
   options.set_max_mem(kRegexBytesMax);
   auto regex = std::make_shared<const RE2>(*translated, options);
+  const bool framed = pattern.contains("\\<") || pattern.contains("\\>");
+  if (framed && regex->ok()) {
+    regex = std::make_shared<const RE2>(
+        R"(^(?:\C\C\C)*?(?:)" + *ToRe2Syntax(pattern, framed, ignore_case_) + ")", options);
+  }
   if (!regex->ok()) return "ERR invalid regular expression: " + std::string(RegexErrorText(*regex));
-  predicates_.push_back({kind, "", std::move(regex)});
+  predicates_.push_back({kind, "", std::move(regex), framed});
   return "";
 }
 
@@ -100,6 +155,7 @@ bool ValueMatcher::Matches(std::string_view value) const {
       case Kind::kGlob:
         return GlobMatch(one.pattern, value);
       case Kind::kRegex:
+        if (one.framed) return RE2::PartialMatch(FrameBytes(value), *one.regex);
         return RE2::PartialMatch({value.data(), value.size()}, *one.regex);
     }
     return false;

@@ -32,6 +32,7 @@ class ValueMatcher {
     Kind kind;
     std::string pattern;
     std::shared_ptr<const re2::RE2> regex;
+    bool framed = false;  // the expression is for values from FrameBytes
   };
 
   const bool all_, ignore_case_;

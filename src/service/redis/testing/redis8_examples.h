@@ -186,6 +186,14 @@ inline constexpr const char* kRedis8Examples[] = {
     AROP a 0 9999 MATCH x -> 1
     ARGREP a - + MATCH ELL NOCASE GLOB ?.? -> [4 5000]
     ARGREP a + - RE ^-?\d+ AND MATCH 7 WITHVALUES -> [[3 "-7"]]
+    ARSET words 0 ab,cd ab- -ab é 㩀 x_y -> 6
+    ARGREP words - + RE b\< RE \>a RE \<y RE ^\> RE \<$ -> []
+    ARGREP words - + RE \>$ -> [0 2 5]
+    ARGREP words - + RE \<(cd|-) -> [0]
+    ARGREP words - + RE \<[A-C]{,2}\> NOCASE -> [0 1 2]
+    ARGREP words - + RE \<\Qab-\E -> [1]
+    ARGREP words - + RE é NOCASE -> [3]
+    DEL words -> 1
     ARGREP a - + RE (a)\1 -> -ERR regular expression backreferences are not supported
     ARGREP a - + RE ( -> -ERR invalid regular expression: Missing ')'
     ARINSERT a i j -> 1
