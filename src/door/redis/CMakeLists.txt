@@ -3,7 +3,7 @@ coterie_library(coterie_door_redis
           conditional_commands.cc config_command.cc connection.cc connection_commands.cc connection_output.cc connection_user.cc
           connection_input.cc coterie_commands.cc
           help_command.cc in_transaction.cc info_command.cc lanes.cc migration.cc permissions.cc publish.cc redis_door.cc sentinel.cc
-          flush_all.cc new_databases.cc server_commands.cc
+          flush_all.cc new_databases.cc publish_sequence.cc server_commands.cc
           session_commands.cc tool_commands.cc
           cluster_commands.cc cluster_topology.cc slot_masters.cc
           tracking.cc wait_command.cc waiting_commands.cc

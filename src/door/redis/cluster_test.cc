@@ -312,6 +312,31 @@ TEST_F(TwoNodes, SubscribersOfTheClusterAreTold) {
   EXPECT_EQ(asking.Ask("PUBSUB NUMPAT"), ":2");
 }
 
+TEST_F(TwoNodes, ASubscriberThatMissedAMessageIsDisconnected) {
+  auto map = std::make_shared<placement::ClusterMap>(*control.map());
+  ++map->version;
+  map->active_version = 12;
+  machine(1).control.Set(std::move(map));
+  Client near(world, NodeId(1)), far(world, NodeId(2)), publisher(world, NodeId(1));
+  near.Ask("SUBSCRIBE c");
+  far.Ask("PSUBSCRIBE *");
+  EXPECT_EQ(publisher.Ask("SPUBLISH c other"), ":0");
+  EXPECT_EQ(publisher.Ask("PUBLISH c delivered"), ":2");
+  far.Run(40s);
+  EXPECT_TRUE(far.Take().contains("delivered"));
+  EXPECT_EQ(far.Take(), "(none)");
+  machine(1).transport.SetFault(NodeId(2), {.cut = true});
+  publisher.Ask("PUBLISH c lost");
+  far.Run(3s);
+  Client later(world, NodeId(2));
+  later.Ask("SUBSCRIBE c");
+  machine(1).transport.Heal();
+  far.Run(10s);
+  EXPECT_EQ(far.Take(), "(closed)");
+  EXPECT_FALSE(near.closed());
+  EXPECT_EQ(later.Take(), "(none)");
+}
+
 // A node that does not answer is waited for once, for a bounded time, and not counted.
 TEST_F(TwoNodes, SilentNodesAreNotCounted) {
   Client near(world, NodeId(1)), far(world, NodeId(2)), publisher(world, NodeId(1));

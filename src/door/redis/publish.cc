@@ -22,6 +22,8 @@ void Remove(auto& from, Connection& connection, std::string_view name) {
 /// In front of a shard channel's name between nodes, where such a name is followed by a mark as
 /// well: a node that knows no shard channels gives the message to nobody.
 constexpr std::string_view kShardPrefix("\0shard/", 7);
+/// The byte after the channel and the message. A stamp may follow it.
+constexpr char kPlainMessageMark = 0, kShardMessageMark = 1, kStampOnlyMark = 2;
 
 std::set<std::string, std::less<>>& NamesOf(Connection& connection, Topic topic) {
   switch (topic) {
@@ -48,24 +50,53 @@ std::string Encoded(int protocol, std::initializer_list<std::string_view> parts)
 
 }  // namespace
 
-Publisher::Publisher(NodeId self, node::Transport* transport,
-                     std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory)
+Publisher::Publisher(runtime::World& world, NodeId self, node::Transport* transport,
+                     std::function<std::vector<NodeId>()> other_nodes,
+                     std::function<bool()> numbered, runtime::MemoryCharge memory)
     : self_(self),
       transport_(transport),
       other_nodes_(std::move(other_nodes)),
-      memory_(std::move(memory)) {
+      memory_(std::move(memory)),
+      numbered_(std::move(numbered)),
+      sequence_(world, [this](std::string_view stamp) {
+        Broadcast(
+            std::string{'\0', '\0', kStampOnlyMark}.append(stamp));  // two empty strings first
+      }) {
   if (transport_ == nullptr) return;
-  transport_->OnMessage(node::FrameType::kPublish, [this](NodeId, std::string_view body) {
-    const auto channel = GetLengthPrefixed(body);
-    if (!channel) return;  // of a version that we do not know: at most once allows for it
-    const auto message = GetLengthPrefixed(body);
-    if (!message) return;
-    if (!body.empty() && channel->starts_with(kShardPrefix)) {
-      DeliverToShard(channel->substr(kShardPrefix.size()), *message);
-    } else {
-      Deliver(*channel, *message);
-    }
-  });
+  transport_->OnMessage(node::FrameType::kPublish, std::bind_front(&Publisher::OnFrame, this));
+}
+
+void Publisher::Broadcast(std::string_view body) {
+  for (const NodeId node : other_nodes_())
+    if (node != self_) transport_->Send(node, node::FrameType::kPublish, body);
+}
+
+void Publisher::OnFrame(NodeId from, std::string_view body) {
+  const auto channel = GetLengthPrefixed(body);
+  if (!channel) return;  // of a version that we do not know: at most once allows for it
+  const auto message = GetLengthPrefixed(body);
+  if (!message) return;
+  const char mark = body.empty() ? kPlainMessageMark : body.front();
+  if (body.size() > 1) {
+    const auto lost_at = sequence_.Receive(from, body.substr(1), mark != kStampOnlyMark);
+    if (lost_at) DisconnectOlderSubscribers(*lost_at);
+  }
+  if (mark == kShardMessageMark && channel->starts_with(kShardPrefix)) {
+    DeliverToShard(channel->substr(kShardPrefix.size()), *message);
+  } else if (mark == kPlainMessageMark) {
+    Deliver(*channel, *message);
+  }
+}
+
+void Publisher::DisconnectOlderSubscribers(Instant lost_at) {
+  std::map<std::uint64_t, Connection*> all;
+  for (const Topic topic : {Topic::kChannel, Topic::kPattern, Topic::kShard}) {
+    for (const auto& [name, subscribed] : Of(topic))
+      all.insert(subscribed.begin(), subscribed.end());
+  }
+  for (const auto& [id, connection] : all) {
+    if (connection->since <= lost_at) connection->Close();
+  }
 }
 
 Publisher::Subscribed& Publisher::Of(Topic topic) {
@@ -150,9 +181,11 @@ std::size_t Publisher::Publish(std::string_view channel, std::string_view messag
     std::string body;
     PutLengthPrefixed(body, shard ? std::string(kShardPrefix).append(channel) : channel);
     PutLengthPrefixed(body, message);
-    if (shard) body += '\1';
-    for (const NodeId node : other_nodes_())
-      if (node != self_) transport_->Send(node, node::FrameType::kPublish, body);
+    // No client waits for Sentinel's announcements, and a node also sends them while it is cut off.
+    const bool stamped = channel != Sentinel::kHelloChannel && numbered_();
+    if (shard || stamped) body += shard ? kShardMessageMark : kPlainMessageMark;
+    if (stamped) body += sequence_.Next();
+    Broadcast(body);
   }
   return shard ? DeliverToShard(channel, message) : Deliver(channel, message);
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "door/redis/publish_sequence.h"
 #include "node/host/transport.h"
 #include "runtime/memory_pool.h"
 
@@ -18,12 +19,15 @@ class Connection;
 enum class Topic : std::uint8_t { kChannel, kPattern, kShard };
 
 /// Channels and their subscribers on this node, and the way of a message to those of the others:
-/// at most once, as in Redis. Order per publisher and channel is kept.
+/// at most once, as in Redis. Order per publisher and channel is kept. Subscribers that may have
+/// missed a message are disconnected, which is how Redis clients learn of a loss.
 class Publisher {
  public:
   /// `transport` may be null: a node alone. Registers for FrameType::kPublish.
-  Publisher(NodeId self, node::Transport* transport,
-            std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory);
+  /// `numbered` says whether all nodes read the stamps of PublishSequence.
+  Publisher(runtime::World& world, NodeId self, node::Transport* transport,
+            std::function<std::vector<NodeId>()> other_nodes, std::function<bool()> numbered,
+            runtime::MemoryCharge memory);
 
   void Subscribe(Connection& connection, Topic topic, std::string_view name);
   void Unsubscribe(Connection& connection, Topic topic, std::string_view name);
@@ -56,6 +60,9 @@ class Publisher {
  private:
   using Subscribed = std::map<std::string, std::map<std::uint64_t, Connection*>, std::less<>>;
   Subscribed& Of(Topic topic);
+  void Broadcast(std::string_view body);
+  void OnFrame(NodeId from, std::string_view body);
+  void DisconnectOlderSubscribers(Instant lost_at);
   void ReportCount(Topic topic, std::string_view name);
   std::size_t DeliverToShard(std::string_view channel, std::string_view message);
 
@@ -68,6 +75,8 @@ class Publisher {
   std::map<std::string, std::size_t, std::less<>> mirrored_channels_, mirrored_patterns_;
   std::uint64_t messages_ = 0;
   bool sentinel_hello_seen_ = false;
+  std::function<bool()> numbered_;
+  PublishSequence sequence_;
 };
 
 }  // namespace coterie::door::redis

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/feature.h"
 #include "door/common/host.h"
 #include "door/redis/door_state.h"
 #include "door/redis/migration.h"
@@ -138,7 +139,10 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       config(InitialConfig(options)),
       pause(world.executor()),
       publisher(
-          directory.self(), options.transport, [this] { return NodesOf(directory); },
+          world, directory.self(), options.transport, [this] { return NodesOf(directory); },
+          [this] {
+            return HasFeature(directory.map()->active_version, Feature::kPublishSequences);
+          },
           world.memory().Charge(runtime::MemoryConsumer::kRedis)),
       subscribers(world, directory.self(), options.transport, publisher,
                   [this] { return NodesOf(directory); }),
