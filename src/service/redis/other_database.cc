@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -118,7 +119,6 @@ Task<std::string> Remove(const Run* run, Context context, std::string key, const
 Task<bool> TakeBack(const Run* run, Context target, std::string key, const Taken* original) {
   Taken copy;
   const std::string taken = co_await Take(run, target, key, &copy);
-  if (taken == kNo) co_return original->expires_at_ms != "0";  // it may have expired
   if (!taken.empty() || copy.payload != original->payload ||
       copy.expires_at_ms != original->expires_at_ms) {
     co_return false;
@@ -154,7 +154,12 @@ Task<std::string> CopyOrMove(const Run* run, Context context, Context target, Ow
     if (reply == kYes || reply.contains("(outcome unknown)")) co_return reply;
     if (!reply.empty()) co_return IncompleteMoveReply();
     const bool back = co_await TakeBack(run, target, key, &taken);
-    if (!back) co_return IncompleteMoveReply();
+    if (back) continue;
+    for (const Context* const database : std::array{&context, &target}) {
+      reply = co_await Take(run, *database, key, &taken);
+      if (reply != kNo) co_return IncompleteMoveReply();
+    }
+    co_return std::string(kNo);  // it has expired, or was deleted in both
   }
   std::string out;
   Reply(out).Error(Error{ErrorCode::kContended, Outcome::kNotApplied, "MOVE"});
