@@ -7,6 +7,7 @@
 #include "model/files/redundancy.h"
 #include "service/files/bucket_placement.h"
 #include "service/files/buckets.h"
+#include "service/files/permissions.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -30,9 +31,23 @@ FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
   return {};
 }
 
+FileStatus ApplyPermissionsOption(const Request& request, bool is_tree, Bucket& bucket) {
+  const auto text = request.http.Header("x-amz-coterie-permissions");
+  if (!text) return {};
+  if (!is_tree || (*text != "enforced" && *text != "stored"))
+    return Refuse(kInvalidArgument, "Permissions need a tree bucket, and are enforced or stored.");
+  bucket.set_enforces_permissions(*text == "enforced");
+  if (!bucket.enforces_permissions()) return {};
+  return request.service->Require(Feature::kFilePermissions, "Enforcing permissions");
+}
+
+constexpr char kRulesWithoutEffect[] =
+    "Policies and permissions have no effect until authentication is enabled.";
+
 FileStatus AlterOptions(const Request& request, Bucket& bucket) {
   const std::string confined_to = ConfinedToText(bucket);
   COT_TRY(ApplyOptions(request, bucket));
+  COT_TRY(ApplyPermissionsOption(request, !bucket.root().empty(), bucket));
   if (ConfinedToText(bucket) != confined_to) {
     return Refuse(kInvalidArgument,
                   "A bucket's confinement cannot be changed. Copy the objects to a new bucket.");
@@ -116,6 +131,11 @@ AsyncReply OnCreateBucket(Request* request) {
   const std::string layout = request->Header("x-amz-coterie-layout");
   if (!layout.empty() && layout != "flat" && layout != "tree")
     co_return Refuse(kInvalidArgument, "The layout must be flat or tree.");
+  COT_CO_TRY(ApplyPermissionsOption(*request, layout == "tree", bucket));
+  if (bucket.enforces_permissions()) {
+    bucket.mutable_root_attributes()->set_owner(bucket.owner());
+    bucket.mutable_root_attributes()->set_permission(kNewDirectoryPermission);
+  }
   if (user_text::Lowercase(request->Header("x-amz-bucket-object-lock-enabled")) == "true") {
     if (layout != "tree") bucket.set_versioning(Bucket::ENABLED);
     COT_CO_TRY(EnableLock(*request, bucket));
@@ -156,13 +176,18 @@ AsyncReply OnGetBucketOptions(Request* request) {
         Element("ConfinedTo", ConfinedToText(bucket)) + Flag("ChunksSurviveDataCenter", survives);
   }
   if (!bucket.leaders_in().empty()) placement += Element("LeadersIn", bucket.leaders_in());
+  std::string rules;
+  if (!bucket.root().empty())
+    rules = Element("Permissions", bucket.enforces_permissions() ? "enforced" : "stored");
+  if (!request->caller.access.on() && (bucket.enforces_permissions() || !bucket.policy().empty()))
+    rules += Element("Warning", kRulesWithoutEffect);
   co_return Reply{Document(
       "BucketOptions", Element("Layout", bucket.root().empty() ? "flat" : "tree") +
                            Element("Redundancy", ToText(bucket.redundancy())) +
                            Element("DataFragments", bucket.redundancy().data()) +
                            Element("ParityFragments", bucket.redundancy().parity()) +
                            Element("MetadataReplicas", CountMetadataReplicas(*request->service)) +
-                           Element("Quota", bucket.bytes_max()) + placement)};
+                           Element("Quota", bucket.bytes_max()) + placement + rules)};
 }
 
 AsyncReply OnPutBucketOptions(Request* request) {
@@ -226,6 +251,8 @@ AsyncReply OnPutConfiguration(Request* request) {
     if (std::ranges::none_of(bucket.policy(), &PolicyStatement::conditions_size)) return {};
     return request->service->Require(Feature::kBucketRules, "Condition in a policy");
   };
+  if (configuration.subresource == "policy" && !request->caller.access.on())
+    request->http.Add("x-amz-coterie-warning", kRulesWithoutEffect);
   co_return co_await Reconfigure(request, configuration.status_of_put, edit);
 }
 

@@ -23,9 +23,9 @@ FileResult<std::uint32_t> ParsePermission(std::string_view octal) {
   return Refuse(kInvalidArgument, "The permission must be an octal number from 0 to 1777.");
 }
 
-AsyncReply ChangeAttributes(Request* request, const FileAttributes* changes) {
+AsyncReply ChangeAttributes(Request* request, const FileAttributes* changes, PathAccess needs) {
   if (request->bucket.empty()) co_return Refuse(kInvalidRequest, "The root has no attributes.");
-  const Path path = PathOf(*request, kPutObject);
+  const Path path = PathOf(*request, kPutObject, needs);
   COT_CO_TRY(co_await Transact(request->service, SetAttributes, &path, changes));
   co_return Reply();
 }
@@ -88,7 +88,12 @@ AsyncReply SetOwner(Request* request) {
   const std::size_t longest = std::max(changes.owner().size(), changes.group().size());
   if (longest == 0 || longest > kOwnerBytesMax)
     co_return Refuse(kInvalidArgument, "The request needs an owner or a group of up to 256 bytes.");
-  co_return co_await ChangeAttributes(request, &changes);
+  const Caller& caller = request->caller;
+  const PathAccess needs{
+      .owner_only = true,
+      .superuser_only = (!changes.owner().empty() && changes.owner() != caller.user()) ||
+                        (!changes.group().empty() && !caller.IsInGroup(changes.group()))};
+  co_return co_await ChangeAttributes(request, &changes, needs);
 }
 
 AsyncReply SetPermission(Request* request) {
@@ -96,7 +101,7 @@ AsyncReply SetPermission(Request* request) {
   COT_CO_ASSIGN(const std::uint32_t bits, ParsePermission(octal.empty() ? "755" : octal));
   FileAttributes changes;
   changes.set_permission(bits);
-  co_return co_await ChangeAttributes(request, &changes);
+  co_return co_await ChangeAttributes(request, &changes, {.owner_only = true});
 }
 
 AsyncReply SetTimes(Request* request) {
@@ -110,7 +115,8 @@ AsyncReply SetTimes(Request* request) {
       co_return Refuse(kInvalidArgument, "A time must be -1, or milliseconds since 1970.");
     (changes.*set)(*ms);
   }
-  co_return co_await ChangeAttributes(request, &changes);
+  co_return co_await ChangeAttributes(
+      request, &changes, {.file = PathAccess::kWrite, .directory = PathAccess::kWrite});
 }
 
 AsyncReply ConcatFiles(Request* request) {
@@ -123,8 +129,9 @@ AsyncReply ConcatFiles(Request* request) {
     if (!absolute || !keys.insert(key).second)
       co_return Refuse(kInvalidArgument, "The sources must be distinct absolute paths.");
     sources.push_back(request->caller.MovedFrom(bucket, key));
+    sources.back().needs.file = PathAccess::kRead;
   } while (!rest.empty());
-  const Path path = PathOf(*request, kPutObject);
+  const Path path = PathOf(*request, kPutObject, {.file = PathAccess::kWrite});
   COT_CO_TRY(co_await Transact(request->service, Concatenate, &path, &sources));
   co_return Reply();
 }
@@ -132,7 +139,7 @@ AsyncReply ConcatFiles(Request* request) {
 AsyncReply TruncateFile(Request* request) {
   const auto size = text::ParseUnsigned(request->query["newlength"]);
   if (!size) co_return Refuse(kInvalidArgument, "The new length must be a number of bytes.");
-  const Path path = PathOf(*request, kPutObject);
+  const Path path = PathOf(*request, kPutObject, {.file = PathAccess::kWrite});
   COT_CO_TRY(co_await Truncate(request->service, &path, *size, request->http.memory()));
   co_return Field("boolean", true);
 }

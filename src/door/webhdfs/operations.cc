@@ -9,6 +9,7 @@
 #include "service/files/buckets.h"
 #include "service/files/listing.h"
 #include "service/files/objects.h"
+#include "service/files/permissions.h"
 
 namespace coterie::door::webhdfs {
 namespace {
@@ -39,12 +40,14 @@ bool IsMissing(const FileError& error) {
 std::string Below(const std::string& key) { return key.empty() ? key : key + '/'; }
 
 /// Takes the permission to read the file or to list the directory of that name.
-Path PathToInspect(const Request& request) {
-  return {request.bucket, request.key, [&request](const Bucket& bucket, const Object* object) {
+Path PathToInspect(const Request& request, const PathAccess& needs) {
+  return {request.bucket, request.key,
+          [&request](const Bucket& bucket, const Object* object) {
             const bool is_file = object != nullptr && object->directory().empty();
             return request.caller.Check(is_file ? kGetObject : kListBucket, bucket,
                                         is_file ? request.key : Below(request.key), object);
-          }};
+          },
+          &request.caller, needs};
 }
 
 Object DirectoryAt(std::uint64_t ms) {
@@ -56,20 +59,17 @@ Object DirectoryAt(std::uint64_t ms) {
 
 json::Object StatusOf(std::string_view name, const Object& object, const Bucket& bucket) {
   const bool file = object.directory().empty();
-  const FileAttributes& set = object.attributes();
-  const std::string& owner = set.owner().empty() ? object.owner() : set.owner();
-  const std::uint32_t open_to_all = file ? 0666 : 0777;
-  return {
-      {"pathSuffix", text::Cut(name, '/')},
-      {"type", file ? "FILE" : "DIRECTORY"},
-      {"length", object.size()},
-      {"modificationTime", set.has_modified_ms() ? set.modified_ms() : object.modified_ms()},
-      {"accessTime", set.accessed_ms()},
-      {"blockSize", file ? kBlockBytes : 0},
-      {"replication", file ? bucket.redundancy().parity() + 1 : 0},
-      {"owner", owner.empty() ? "anonymous" : owner},
-      {"group", set.group().empty() ? "coterie" : set.group()},
-      {"permission", fmt::format("{:o}", set.has_permission() ? set.permission() : open_to_all)}};
+  const FileAttributes set = EffectiveAttributes(object);
+  return {{"pathSuffix", text::Cut(name, '/')},
+          {"type", file ? "FILE" : "DIRECTORY"},
+          {"length", object.size()},
+          {"modificationTime", set.has_modified_ms() ? set.modified_ms() : object.modified_ms()},
+          {"accessTime", set.accessed_ms()},
+          {"blockSize", file ? kBlockBytes : 0},
+          {"replication", file ? bucket.redundancy().parity() + 1 : 0},
+          {"owner", set.owner().empty() ? "anonymous" : set.owner()},
+          {"group", set.group()},
+          {"permission", fmt::format("{:o}", set.permission())}};
 }
 
 /// A top-level directory is created with the first path in it.
@@ -92,14 +92,17 @@ Task<FileStatus> EnsureBucket(Request* request) {
 
 AsyncReply GetFileStatus(Request* request) {
   if (request->bucket.empty()) co_return Field("FileStatus", StatusOf("", DirectoryAt(0), {}));
-  const Path path = PathToInspect(*request);
+  const Path path = PathToInspect(*request, {});
   COT_CO_ASSIGN(const Entry entry, co_await Transact<kReadOnly>(request->service, Stat, &path));
   co_return Field("FileStatus", StatusOf("", *entry.object, entry.bucket));
 }
 
 Task<FileResult<Listing>> ListPage(Request* request, std::string after,
                                    runtime::Reservation* memory) {
-  const ListRequest list{.path = PathToInspect(*request), .after_key = after, .memory = memory};
+  const ListRequest list{
+      .path = PathToInspect(*request, {.directory = PathAccess::kRead | PathAccess::kExecute}),
+      .after_key = after,
+      .memory = memory};
   if (!request->bucket.empty())
     co_return co_await Transact<kReadOnly>(request->service, ListDirectory, &list);
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(request->service));
@@ -218,11 +221,12 @@ AsyncReply Upload(Request* request) {
   if (request->key.empty())
     co_return Refuse(kIsDirectory, "A file must be inside a top-level directory.");
   if (!kAppend) COT_CO_TRY(co_await EnsureBucket(request));
-  Write write{.path = PathOf(*request, kPutObject), .append = kAppend};
+  Write write{.path = PathOf(*request, kPutObject, {.creates = !kAppend}), .append = kAppend};
   write.attributes.set_owner(request->caller.user());
   COT_CO_TRY(SetInitialPermission(*request, write.attributes));
   const bool overwrite = IsSet(*request, "overwrite") ||
                          user_text::Lowercase(request->query["createflag"]).contains("overwrite");
+  if (kAppend || overwrite) write.path.needs.file = PathAccess::kWrite;
   write.condition = [overwrite](const Object* current) -> FileStatus {
     if (kAppend && current == nullptr) return NoSuchKey();
     if (!kAppend && current != nullptr && !overwrite)
@@ -249,6 +253,10 @@ AsyncReply MakeDirectories(Request* request) {
   Write write{request->caller.PathFor(kPutObject, request->bucket, Below(request->key))};
   write.attributes.set_owner(request->caller.user());
   COT_CO_TRY(SetInitialPermission(*request, write.attributes));
+  const FileAttributes& given = write.attributes.attributes();
+  write.path.needs = {
+      .creates = true,
+      .parent_permission = given.has_permission() ? given.permission() : kNewDirectoryPermission};
   write.condition = [](const Object* current) {
     return current ? Refuse(kPreconditionFailed, "") : FileStatus();
   };
@@ -261,7 +269,9 @@ AsyncReply MakeDirectories(Request* request) {
 /// Without options, a path that is renamed to an existing directory moves into it.
 Task<FileStatus> Move(Metadata* metadata, Request* request, std::string options) {
   const auto [bucket, key] = SplitPath(request->query["destination"]);
-  const Path from = request->caller.MovedFrom(request->bucket, request->key);
+  Path from = request->caller.MovedFrom(request->bucket, request->key);
+  // In another bucket the caller might be able to read what it cannot read here.
+  from.needs.superuser_only = bucket != request->bucket;
   Path to = request->caller.MovedTo(bucket, key);
   if (options.empty()) {
     const auto there = co_await Stat(metadata, &to);
@@ -269,6 +279,7 @@ Task<FileStatus> Move(Metadata* metadata, Request* request, std::string options)
     if (there && !there->object->directory().empty())
       to = request->caller.MovedTo(bucket, Below(key) + from.key.substr(from.key.rfind('/') + 1));
   }
+  to.needs = {.creates = true, .unlinks = options.contains("overwrite")};
   co_return co_await Rename(metadata, &from, &to, {.replace = options.contains("overwrite")});
 }
 
@@ -289,7 +300,7 @@ AsyncReply RenamePath(Request* request) {
 
 /// A bucket is emptied entry by entry, and then deleted.
 Task<FileStatus> DeleteTopLevel(Request* request, bool recursive) {
-  const Path bucket = PathOf(*request, {"DeleteBucket", access::kAdmin});
+  const Path bucket = PathOf(*request, {"DeleteBucket", access::kAdmin}, {.superuser_only = true});
   const ListRequest list{bucket};
   for (;;) {
     COT_CO_ASSIGN(const Listing page,
@@ -304,8 +315,8 @@ Task<FileStatus> DeleteTopLevel(Request* request, bool recursive) {
 }
 
 AsyncReply DeletePath(Request* request) {
-  const Path path = PathOf(*request, kDeleteTree);
   const bool recursive = IsSet(*request, "recursive");
+  const Path path = PathOf(*request, kDeleteTree, {.unlinks = true, .recursive = recursive});
   Task<FileStatus> deleting = path.key.empty()
                                   ? DeleteTopLevel(request, recursive)
                                   : Transact(request->service, Unlink, &path, recursive);
@@ -349,8 +360,10 @@ bool IsSet(Request& request, const char* name) {
 Reply Field(std::string_view name, const json::Value& value) {
   return {json::Object{{name, value}}.text()};
 }
-Path PathOf(const Request& request, Action action) {
-  return request.caller.PathFor(action, request.bucket, request.key);
+Path PathOf(const Request& request, Action action, const PathAccess& needs) {
+  Path path = request.caller.PathFor(action, request.bucket, request.key);
+  path.needs = needs;
+  return path;
 }
 
 Reply Redirect(Request& request) {
@@ -362,7 +375,7 @@ Reply Redirect(Request& request) {
 }
 
 Task<FileResult<Entry>> FindFile(Request* request) {
-  const Path path = PathOf(*request, kGetObject);
+  const Path path = PathOf(*request, kGetObject, {.file = PathAccess::kRead});
   COT_CO_ASSIGN(Entry entry, co_await Transact<kReadOnly>(request->service, Stat, &path));
   if (!entry.object->directory().empty()) co_return Refuse(kNoSuchKey, "The path is not a file.");
   co_return entry;

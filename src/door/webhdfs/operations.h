@@ -40,7 +40,7 @@ std::span<const Operation> Operations();
 bool IsSet(Request& request, const char* name);
 /// A JSON object with one member.
 Reply Field(std::string_view name, const json::Value& value);
-Path PathOf(const Request& request, Action action);
+Path PathOf(const Request& request, Action action, const PathAccess& needs);
 /// Clients send or expect data only after a redirect, which here leads to the same node.
 Reply Redirect(Request& request);
 /// The file that the request reads. Error NoSuchKey, also for a directory.

@@ -81,6 +81,7 @@ Task<std::string_view> Serve(Service* service, node::AccessControl* access,
                              const Error* refusal) {
   Request request{service, *http, {*access, kProtocol, http->stream().peer().host}};
   request.caller.context.encrypted = http->stream().encrypted();
+  request.caller.states_path_access = true;
   std::string_view name = "other";
   FileResult<Reply> reply = co_await Dispatch(&request, logins.get(), refusal, &name);
   if (http->status() != 0) co_return name;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "access/membership.h"
 #include "base/prefix_end.h"
 #include "keyspace/files.h"
 #include "model/files/rules.h"
@@ -29,12 +30,30 @@ FileStatus Caller::Admit() const {
   return {};
 }
 
+bool Caller::IsSuperuser(const Bucket& bucket) const {
+  if (!access.on()) return true;
+  const access::Rights* const rights = identity ? access.RightsOf(*identity) : nullptr;
+  const std::string root = bucket.name() + '/';
+  return rights != nullptr &&
+         rights->AllowsRange(access::kAdmin, keyspace::kFilesKeyspace, root, PrefixEnd(root));
+}
+
+bool Caller::IsInGroup(std::string_view group) const {
+  const access::Users& users = access.users();
+  const auto member = access::FindPrincipal(users, user());
+  const auto role = users.roles.find(group);
+  return member && role != users.roles.end() &&
+         access::RolesOf(users, *member, access::Follow::kInherited)
+             .contains(access::Principal{.name = group, .role = &role->second}.id());
+}
+
 bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                  const Object* object) const {
   if (!access.on()) return true;
   const access::Rights* const rights =
       identity && access.RedisRulesOf(*identity).empty() ? access.RightsOf(*identity) : nullptr;
   if (identity && rights == nullptr) return false;
+  if (bucket.enforces_permissions() && !states_path_access && !IsSuperuser(bucket)) return false;
   const std::string root = bucket.name() + '/';
   const auto granted_below = [&](const std::string& prefix) {
     return rights != nullptr && rights->AllowsRange(action.access, keyspace::kFilesKeyspace,
@@ -76,18 +95,23 @@ FileStatus Caller::Check(Action action, const Bucket& bucket, const std::string&
 }
 
 Path Caller::PathFor(Action action, std::string bucket, const std::string& key) const {
-  return {std::move(bucket), key, [this, action, key](const Bucket& found, const Object* object) {
+  return {std::move(bucket), key,
+          [this, action, key](const Bucket& found, const Object* object) {
             return Check(action, found, key, object);
-          }};
+          },
+          this};
 }
 
 Path Caller::MovedFrom(std::string bucket, const std::string& key) const {
   // Otherwise a user could read a file by moving it.
-  return {std::move(bucket), key,
+  return {std::move(bucket),
+          key,
           [this, key](const Bucket& found, const Object* object) -> FileStatus {
             COT_TRY(Check({kGetObject.name, access::kRead, true}, found, key, object));
             return Check(kDeleteTree, found, key, object);
-          }};
+          },
+          this,
+          {.unlinks = true}};
 }
 
 Path Caller::MovedTo(std::string bucket, const std::string& key) const {

@@ -31,8 +31,16 @@ struct Caller {
   std::string client;
   std::optional<node::Identity> identity{};  ///< nullopt: it is anonymous
   RequestContext context{};
+  /// Whether its front end sets Path::needs. If not, only a superuser may use a bucket that
+  /// enforces permissions.
+  bool states_path_access = false;
 
   std::string user() const { return identity ? identity->user : ""; }
+  /// Whether the permissions of the bucket's files do not bind it: it administers the bucket, or
+  /// authentication is off.
+  bool IsSuperuser(const Bucket& bucket) const;
+  /// Its groups are its roles.
+  bool IsInGroup(std::string_view group) const;
   /// Counts the request against its user's rate. Error SlowDown.
   FileStatus Admit() const;
   /// By grants, the bucket's policy and ACLs. For ListBucket `key` is the prefix.

@@ -11,6 +11,7 @@
 #include "service/files/notifications.h"
 
 #include "base/coding.h"
+#include "service/files/permissions.h"
 
 namespace coterie::files {
 namespace {
@@ -113,6 +114,7 @@ Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::st
           "In a tree bucket a key that ends with '/' is a directory, and has no content.");
     object.set_directory(entry->object ? entry->object->directory() : metadata->service.NewId());
   }
+  SetNewAttributes(*entry, object);
   const std::string prefix = KeyPrefix(Table::kVersions, entry->bucket.name(), key);
   COT_CO_ASSIGN(const std::uint64_t last, co_await RetireCurrent(metadata, entry, prefix));
   // The random digits keep a version from getting the ID of one that was deleted a moment ago.

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "service/files/file_edits.h"
+#include "service/files/permissions.h"
 #include "storage/chunks/mutants.h"
 
 namespace coterie::files {
@@ -13,18 +14,18 @@ std::string NamesakeOf(const std::string& row) {
   return row.ends_with('/') ? row.substr(0, row.size() - 1) : row + '/';
 }
 
-Task<FileStatus> WalkTree(Metadata* metadata, std::string_view key, bool create_parents,
-                          Entry* entry) {
+Task<FileStatus> WalkTree(Metadata* metadata, const Path* path, bool create_parents, Entry* entry) {
+  std::string_view key = path->key;
   entry->row.clear();
   entry->object.reset();
   if (const FileStatus valid = CheckPath(key); !valid)
     co_return create_parents ? valid : FileStatus();
   entry->object.emplace().set_directory(entry->bucket.root());
   entry->object->set_modified_ms(entry->bucket.created_ms());
-  if (key.empty()) *entry->object->mutable_attributes() = entry->bucket.root_attributes();
+  *entry->object->mutable_attributes() = entry->bucket.root_attributes();
   while (!key.empty()) {
     if (!entry->object && !create_parents) {
-      *entry = {.bucket = std::move(entry->bucket)};
+      *entry = {.bucket = std::move(entry->bucket), .ancestors = std::move(entry->ancestors)};
       break;
     }
     if (entry->namesake) co_return Refuse(kNotDirectory, "A parent of this path is a file.");
@@ -33,7 +34,10 @@ Task<FileStatus> WalkTree(Metadata* metadata, std::string_view key, bool create_
       parent.set_directory(metadata->service.NewId());
       parent.set_implicit(true);
       parent.set_modified_ms(metadata->now_ms);
+      SetParentAttributes(*path, *entry, parent);
       COT_CO_TRY(metadata->Put(entry->row, parent));
+    } else if (entry->bucket.enforces_permissions()) {
+      entry->ancestors.push_back(EffectiveAttributes(*entry->object));
     }
     const char* const suffix = key.contains('/') ? "/" : "";
     entry->row = DirectoryPrefix(entry->bucket.name(), entry->object->directory())
@@ -79,8 +83,10 @@ Task<FileResult<Entry>> Locate(Metadata* metadata, const Path* path, bool create
   COT_CO_ASSIGN(entry.bucket, ParseRow<Bucket>(*rows[0]));
   COT_CO_ASSIGN(entry.object, ParseRow<Object>(rows[1]));
   FileStatus walked;
-  if (entry.is_tree()) walked = co_await WalkTree(metadata, path->key, create_parents, &entry);
+  if (entry.is_tree()) walked = co_await WalkTree(metadata, path, create_parents, &entry);
   if (path->guard) COT_CO_TRY(path->guard(entry.bucket, walked ? entry.visible() : nullptr));
+  if (entry.bucket.enforces_permissions() && (walked || !walked.error().cause))
+    COT_CO_TRY(co_await CheckPermissions(metadata, path, &entry));
   COT_CO_TRY(walked);
   co_return entry;
 }
@@ -129,7 +135,7 @@ Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
   const auto spelled = [is_directory](const std::string& key) {
     return key.ends_with('/') == is_directory ? key : NamesakeOf(key);
   };
-  const Path target{to->bucket, spelled(to->key), to->guard};
+  const Path target{to->bucket, spelled(to->key), to->guard, to->caller, to->needs};
   const bool within = from->bucket == to->bucket;
   const bool same = within && target.key == spelled(from->key);
   if (from->key.empty() || to->key.empty() || target.key.empty() ||

@@ -1,12 +1,34 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "service/files/metadata.h"
 
 namespace coterie::files {
+
+struct Caller;
+
+/// What an operation needs in a bucket that enforces permissions, besides the execute permission on
+/// each directory above its path.
+struct PathAccess {
+  static constexpr std::uint32_t kRead = 4;
+  static constexpr std::uint32_t kWrite = 2;
+  static constexpr std::uint32_t kExecute = 1;
+
+  std::uint32_t file = 0;       ///< the bits that it needs if the path is a file
+  std::uint32_t directory = 0;  ///< the same for a directory
+  bool creates = false;
+  bool unlinks = false;
+  bool recursive = false;  ///< it also unlinks everything below the path
+  bool owner_only = false;
+  bool superuser_only = false;
+  /// For the parents that it creates; nullopt: that of the last existing directory.
+  std::optional<std::uint32_t> parent_permission{};
+};
 
 /// A bucket, or a key in it, as a client has named it.
 struct Path {
@@ -15,6 +37,8 @@ struct Path {
   /// Is shown the bucket, and the object if there is one, before anything else happens. Front ends
   /// authorize here, so that it costs no transaction of its own. It may be called several times.
   std::function<FileStatus(const Bucket&, const Object*)> guard{};
+  const Caller* caller = nullptr;  ///< null: no permissions are checked
+  PathAccess needs{};
 };
 
 /// What is stored at a path.
@@ -24,6 +48,8 @@ struct Entry {
   std::optional<Object> object;
   /// In a tree: the directory with the name of this file, or the file with that of this directory.
   std::optional<Object> namesake;
+  /// If the bucket enforces permissions: those of the existing directories above it, root first.
+  std::vector<FileAttributes> ancestors{};
 
   bool is_tree() const { return !bucket.root().empty(); }
   /// Null: S3's clients see none.
