@@ -55,16 +55,21 @@ CqlStatus Call::Authorize(access::Access access, std::string_view stored_keyspac
   const access::Rights* const rights = identity ? control->RightsOf(*identity) : nullptr;
   if (rights == nullptr)
     return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
-  if (table.empty() ? !rights->AllowsAll(access, stored_keyspace)
-                    : !rights->AllowsKey(access, stored_keyspace, table)) {
+  const auto allows = [&](std::string_view scope) {
+    return table.empty() ? rights->AllowsAll(access, scope)
+                         : rights->AllowsKey(access, scope, table);
+  };
+  const bool of_cluster = stored_keyspace == access::kEveryKeyspace;
+  if (!allows(stored_keyspace) && (of_cluster || !allows(kEveryCqlKeyspace))) {
     Audit(access::AccessText(access), fmt::format("{} {}", stored_keyspace, table), true);
-    return Refuse(
-        Code::kUnauthorized, "User {} has no {} permission on {}{}{}", identity->user,
-        access == access::kRead    ? "SELECT"
-        : access == access::kWrite ? "MODIFY"
-                                   : "ALL",
-        stored_keyspace == access::kEveryKeyspace ? "all keyspaces" : KeyspaceName(stored_keyspace),
-        table.empty() ? "" : ".", table);
+    return Refuse(Code::kUnauthorized, "User {} has no {} permission on {}{}{}", identity->user,
+                  access == access::kRead    ? "SELECT"
+                  : access == access::kWrite ? "MODIFY"
+                                             : "ALL",
+                  of_cluster                             ? "the cluster"
+                  : stored_keyspace == kEveryCqlKeyspace ? "all keyspaces"
+                                                         : KeyspaceName(stored_keyspace),
+                  table.empty() ? "" : ".", table);
   }
   if (const Status current = access == access::kRead ? Ok() : control->Current(); !current) {
     return Refuse(Code::kOverloaded, "{}", Describe(current.error()));

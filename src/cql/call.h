@@ -12,6 +12,13 @@
 
 namespace coterie::cql {
 
+/// The keyspace of a grant on ALL KEYSPACES. No real one has this name, so other protocols ignore
+/// it.
+inline constexpr std::string_view kEveryCqlKeyspace = "cql:*";
+inline bool CoversAllKeyspaces(std::string_view granted) {
+  return granted == kEveryCqlKeyspace || granted == access::kEveryKeyspace;
+}
+
 inline bool IsSerial(Consistency level) {
   return level == Consistency::kSerial || level == Consistency::kLocalSerial;
 }

@@ -74,8 +74,13 @@ Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edi
     COT_CO_TRY(DecodeSchema({.promise = {.name = keyspace.stored_name},
                              .shards = {{}},
                              .schema = placement::SharedTableSchema(schema)}));
+    std::string dropped_table;
+    if (change.change == "DROPPED" && change.target == "TABLE" &&
+        HasFeature(engine->control().map()->active_version, Feature::kCqlGrantScopes))
+      dropped_table = change.name;
     Status changed = co_await engine->control().ChangeSchema(
-        keyspace.stored_name, keyspace.first_shard, std::move(schema), deadline);
+        keyspace.stored_name, keyspace.first_shard, std::move(schema), std::move(dropped_table),
+        deadline);
     if (changed) co_return change;
     const ErrorCode code = changed.error().code;
     if (code == ErrorCode::kStaleEpoch || code == ErrorCode::kNoKeyspace)

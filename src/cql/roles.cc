@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "access/change.h"
+#include "base/feature.h"
 #include "security/scram.h"
 
 namespace coterie::cql {
@@ -18,7 +19,10 @@ using Action = Access::Action;
 std::string Flag(bool value) { return std::string(1, value ? '\1' : '\0'); }
 
 CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement) {
-  access::Grant grant{.keyspace = std::string(access::kEveryKeyspace), .keys = access::AllKeys()};
+  const bool scoped =
+      HasFeature(call.engine.control().map()->active_version, Feature::kCqlGrantScopes);
+  access::Grant grant{.keyspace = std::string(scoped ? kEveryCqlKeyspace : access::kEveryKeyspace),
+                      .keys = access::AllKeys()};
   for (const std::string& permission : statement.permissions) {
     if (permission != "all" && permission != "select" && permission != "modify") {
       return Invalid(
@@ -48,7 +52,7 @@ CqlStatus CheckResource(const Call& call, const Access& statement) {
 }
 
 std::string ResourceText(const access::Grant& grant) {
-  if (grant.keyspace == access::kEveryKeyspace) return "<all keyspaces>";
+  if (CoversAllKeyspaces(grant.keyspace)) return "<all keyspaces>";
   const std::string keyspace = KeyspaceName(grant.keyspace);
   return grant.keys == access::AllKeys() ? fmt::format("<keyspace {}>", keyspace)
                                          : fmt::format("<table {}.{}>", keyspace, grant.keys.begin);
@@ -104,8 +108,35 @@ Refusal EditRole(Users& users, const Access& statement,
   return statement.superuser ? SetSuperuser(users, name, *statement.superuser) : Refusal::kNone;
 }
 
+/// A REVOKE on ALL KEYSPACES also covers a grant on every keyspace of the cluster, which is how
+/// version 11 stored it. Sets `*beyond_cql` if it changes such a grant.
+Refusal RevokeCqlGrant(Users& users, const access::Holder& holder, access::Grant grant,
+                       bool* beyond_cql) {
+  const Refusal refusal = access::RemoveGrant(users, holder, grant);
+  if (grant.keyspace != kEveryCqlKeyspace) return refusal;
+  grant.keyspace = access::kEveryKeyspace;
+  if (access::RemoveGrant(users, holder, grant) != Refusal::kNone) return refusal;
+  *beyond_cql = true;
+  return Refusal::kNone;
+}
+
+/// Roles belong to all protocols, so ALL on ALL KEYSPACES can list them but not change them.
+CqlStatus AuthorizeAccessStatement(const Call& call, const Access& statement) {
+  const bool lists = statement.action >= Action::kListRoles;
+  const bool is_own =
+      call.identity && statement.role == call.identity->user && !call.identity->passing;
+  const bool sets_password =
+      statement.action == Action::kAlterRole && !statement.login && !statement.superuser;
+  if (is_own && (lists || sets_password)) return {};
+  const bool within_cql =
+      lists || statement.action == Action::kGrant || statement.action == Action::kRevoke;
+  return call.Authorize(access::kAdmin, within_cql ? kEveryCqlKeyspace : access::kEveryKeyspace,
+                        "");
+}
+
 Refusal EditUsers(Users& users, const Access& statement,
-                  const std::optional<access::Password>& password, const access::Grant& grant) {
+                  const std::optional<access::Password>& password, const access::Grant& grant,
+                  bool* beyond_cql) {
   const access::Holder holder{.role = users.Find(statement.role) == nullptr,
                               .name = statement.role};
   switch (statement.action) {
@@ -116,7 +147,7 @@ Refusal EditUsers(Users& users, const Access& statement,
     case Action::kGrant:
       return access::AddGrant(users, holder, grant);
     case Action::kRevoke:
-      return access::RemoveGrant(users, holder, grant);
+      return RevokeCqlGrant(users, holder, grant, beyond_cql);
     default:
       return EditRole(users, statement, password);
   }
@@ -162,7 +193,7 @@ Response ListPermissions(const Catalog& catalog, const Users& users, const Acces
   const auto add = [&](const std::string& name, const std::vector<access::Grant>& grants) {
     if (!IsListed(users, statement, name)) return;
     for (const access::Grant& grant : grants) {
-      const bool everywhere = grant.keyspace == access::kEveryKeyspace;
+      const bool everywhere = CoversAllKeyspaces(grant.keyspace);
       const bool whole = grant.keys == access::AllKeys();
       const std::string keyspace = KeyspaceName(grant.keyspace);
       const bool covers =
@@ -196,14 +227,9 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   node::AccessControl* const control = call->engine.host().access;
   if (control == nullptr) co_return Invalid("This node has no users");
   const bool lists = statement->action >= Action::kListRoles;
-  const bool is_own =
-      call->identity && statement->role == call->identity->user && !call->identity->passing;
-  const bool sets_password =
-      statement->action == Action::kAlterRole && !statement->login && !statement->superuser;
-  if (!is_own || !(lists || sets_password))
-    COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
+  COT_CO_TRY(AuthorizeAccessStatement(*call, *statement));
   COT_CO_ASSIGN(const access::Grant grant, GrantOf(*call, *statement));
-  // A grant outlives its table, and must stay revocable.
+  // A grant can name a table that does not exist, and must stay revocable.
   if (statement->action != Action::kRevoke) COT_CO_TRY(CheckResource(*call, *statement));
   if (lists) {
     const Users& users = control->users();
@@ -216,10 +242,18 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   }
   const std::optional<access::Password> password =
       statement->password.transform(security::MakePassword);
+  CqlStatus authorized;
   const node::AccessControl::Edit edit = [&](Users& users) {
-    return EditUsers(users, *statement, password, grant);
+    bool beyond_cql =
+        statement->resource
+            ? call->engine.catalog()->Find(call->KeyspaceOf(*statement->resource)) == nullptr
+            : grant.keyspace == access::kEveryKeyspace && grant.access != 0;
+    const Refusal refusal = EditUsers(users, *statement, password, grant, &beyond_cql);
+    if (beyond_cql) authorized = call->Authorize(access::kAdmin, access::kEveryKeyspace, "");
+    return authorized ? refusal : Refusal::kBadGrant;  // any refusal discards the edit
   };
   const Result<Refusal> changed = co_await control->Change(edit, call->engine.Deadline());
+  COT_CO_TRY(authorized);
   if (!changed)
     co_return Refuse(
         changed.error().outcome == Outcome::kUnknown ? Code::kServerError : Code::kOverloaded, "{}",
@@ -236,7 +270,13 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   constexpr std::string_view kActions[] = {"create role", "alter role", "drop role", "grant role",
                                            "revoke role", "grant",      "revoke"};
   call->Audit(kActions[static_cast<int>(statement->action)], statement->role);
-  co_return Response();
+  Response response;
+  if (statement->action == Action::kGrant && grant.keyspace == access::kEveryKeyspace) {
+    response.warnings.emplace_back(
+        "This grant includes the keyspaces of other protocols. Revoke it and grant it again when "
+        "cluster version 12 is active.");
+  }
+  co_return response;
 }
 
 }  // namespace coterie::cql

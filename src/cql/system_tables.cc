@@ -222,25 +222,26 @@ void AddRoles(const access::Users& users, bool members, RowCollector& rows) {
 }
 
 void AddPermissions(const Catalog& catalog, const access::Users& users, RowCollector& rows) {
-  std::map<std::pair<std::string, std::string>, Values> granted;
+  std::map<std::pair<std::string, std::string>, unsigned> granted;
   const auto add = [&](const std::string& role, const std::vector<access::Grant>& grants) {
     for (const access::Grant& grant : grants) {
       std::string resource = "data";
-      if (grant.keyspace != access::kEveryKeyspace) {
+      if (!CoversAllKeyspaces(grant.keyspace)) {
         if (catalog.Find(KeyspaceName(grant.keyspace)) == nullptr) continue;
         resource += "/" + KeyspaceName(grant.keyspace);
         if (grant.keys != access::AllKeys()) resource += "/" + grant.keys.begin;
       }
-      std::ranges::copy(PermissionNames(grant.access),
-                        std::back_inserter(granted[{role, resource}]));
+      granted[{role, resource}] |= grant.access;
     }
   };
   for (const auto& [name, role] : users.roles) add(name, role.grants);
   for (const auto& [name, user] : users.users) add(name, user.grants);
-  for (auto& [key, names] : granted)
+  for (const auto& [key, bits] : granted) {
+    const std::vector<std::string> names = PermissionNames(bits);
     rows.Add({{"role", key.first},
               {"resource", key.second},
-              {"permissions", Texts(TypeId::kSet, std::move(names))}});
+              {"permissions", Texts(TypeId::kSet, Values(names.begin(), names.end()))}});
+  }
 }
 
 /// Tokens are uniform, so the part of the ring that the first rows cover gives the size of all.
@@ -295,7 +296,7 @@ Task<CqlResult<std::vector<tables::Partition>>> SystemRows(const Call* call, con
     co_return rows.Finish();
   }
   if (table->keyspace == "system_auth") {
-    COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
+    COT_CO_TRY(call->Authorize(access::kAdmin, kEveryCqlKeyspace, ""));
     if (engine.host().access == nullptr) co_return rows.Finish();
     const access::Users& users = engine.host().access->users();
     name == "role_permissions" ? AddPermissions(*engine.catalog(), users, rows)
@@ -304,7 +305,7 @@ Task<CqlResult<std::vector<tables::Partition>>> SystemRows(const Call* call, con
   }
   if (name == "prepared_statements") {
     // The texts may hold other users' data. Drivers need only the IDs.
-    const bool shows_text = call->Authorize(access::kRead, access::kEveryKeyspace, "").has_value();
+    const bool shows_text = call->Authorize(access::kRead, kEveryCqlKeyspace, "").has_value();
     for (const PreparedPtr& prepared : engine.prepared()) {
       const bool shown = shows_text && !std::holds_alternative<ast::Access>(prepared->plan);
       rows.Add({{"prepared_id", prepared->id},

@@ -173,11 +173,12 @@ runtime::Task<Status> ControlKeyspace::DropKeyspace(std::string name, Instant de
 
 runtime::Task<Status> ControlKeyspace::ChangeSchema(std::string keyspace, ShardId first_shard,
                                                     placement::TableSchema schema,
-                                                    Instant deadline) {
+                                                    std::string dropped_table, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kTables), kOlderNodes, deadline));
   control::Command command;
   command.mutable_change_schema()->set_keyspace(std::move(keyspace));
   command.mutable_change_schema()->set_first_shard(first_shard.value);
+  command.mutable_change_schema()->set_dropped_table(std::move(dropped_table));
   ToProto(schema, command.mutable_change_schema()->mutable_schema());
   auto done = co_await Propose(command.SerializeAsString(), deadline);
   co_return Only(std::move(done));

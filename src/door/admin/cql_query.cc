@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/utf8.h"
+#include "cql/call.h"
 #include "cql/session.h"
 #include "cql/types/json.h"
 #include "cql/types/text.h"
@@ -100,13 +101,14 @@ AsyncResponse ListCqlTables(Call* call) {
   COT_CO_ASSIGN(wide::Engine* const engine, CqlEngineOf(*call));
   const std::shared_ptr<const wide::Catalog> catalog = engine->catalog();
   const access::Rights* const rights = call->rights();
-  const bool admin = rights == nullptr || rights->administers();
+  const bool sees_all = rights == nullptr || rights->administers() ||
+                        rights->AllowsAll(access::kRead, wide::kEveryCqlKeyspace);
   json::Array keyspaces;
   for (const auto& [name, keyspace] : catalog->keyspaces()) {
-    if (keyspace->is_system || !(admin || rights->AllowsSome(keyspace->stored_name))) continue;
+    if (keyspace->is_system || !(sees_all || rights->AllowsSome(keyspace->stored_name))) continue;
     json::Array tables;
     for (const auto& [table_name, table] : keyspace->tables) {
-      if (admin || rights->AllowsKey(access::kRead, keyspace->stored_name, table_name))
+      if (sees_all || rights->AllowsKey(access::kRead, keyspace->stored_name, table_name))
         tables.Add(CqlTableJson(table));
     }
     keyspaces.Add({{"name", name},
@@ -119,7 +121,8 @@ AsyncResponse ListCqlTables(Call* call) {
 
 AsyncResponse RunCql(Call* call) {
   const access::Rights* const rights = call->rights();
-  if (rights != nullptr && !rights->AllowsSome(call->name()))
+  if (rights != nullptr && !rights->AllowsSome(call->name()) &&
+      !rights->AllowsSome(wide::kEveryCqlKeyspace))
     COT_CO_TRY(call->PermitReading(access::AllKeys()));
   COT_CO_ASSIGN(wide::Engine* const engine, CqlEngineOf(*call));
   if (call->request.body.size() > kCqlTextBytesMax)

@@ -1,10 +1,29 @@
 #include "node/control/apply_schema.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "keyspace/tables.h"
 
 namespace coterie::node {
+namespace {
+
+/// Grants go by name, so a later table of that name would inherit them.
+void RevokeTableGrants(ControlData& data, const std::string& keyspace, const std::string& table) {
+  const auto names_it = [&keyspace, keys = access::OneKey(table)](const access::Grant& grant) {
+    return grant.keyspace == keyspace && grant.keys == keys;
+  };
+  access::Users next = *data.users;
+  std::size_t removed = 0;
+  for (auto& [name, user] : next.users) removed += std::erase_if(user.grants, names_it);
+  for (auto& [name, role] : next.roles) removed += std::erase_if(role.grants, names_it);
+  if (removed == 0) return;
+  ++next.revision;
+  data.users = std::make_shared<const access::Users>(std::move(next));
+}
+
+}  // namespace
 
 void ToProto(const placement::TableSchema& schema, control::TableSchema* out) {
   out->set_revision(schema.revision);
@@ -45,6 +64,8 @@ ControlOutcome Apply(ControlData& data, const control::ChangeSchema& command) {
     return {.status = Fail(ErrorCode::kTooLarge, "The schema of a keyspace exceeds 1 MiB.")};
   }
   keyspace.schema = placement::SharedTableSchema(FromProto(command.schema()));
+  if (!command.dropped_table().empty())
+    RevokeTableGrants(data, command.keyspace(), command.dropped_table());
   return {.changed = true};
 }
 

@@ -70,9 +70,10 @@ class Control {
   }
   /// Replaces the schema of the wide-column keyspace that begins with `first_shard`. kNoKeyspace,
   /// kTooLarge; kStaleEpoch: its revision is not the one before that of `schema`.
+  /// It also revokes the grants on `dropped_table`, unless that is "".
   virtual runtime::Task<Status> ChangeSchema(std::string /*keyspace*/, ShardId /*first_shard*/,
                                              placement::TableSchema /*schema*/,
-                                             Instant /*deadline*/) {
+                                             std::string /*dropped_table*/, Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
 };

@@ -121,11 +121,14 @@ Task<Status> LaneControl::DropKeyspace(std::string name, Instant deadline) {
 }
 
 Task<Status> LaneControl::ChangeSchema(std::string keyspace, ShardId first_shard,
-                                       placement::TableSchema schema, Instant deadline) {
+                                       placement::TableSchema schema, std::string dropped_table,
+                                       Instant deadline) {
   return runtime::Ask<void>(
       &lane_, &home_, deadline,
       [&there = at_home_, keyspace = std::move(keyspace), first_shard, schema = std::move(schema),
-       deadline] { return there.ChangeSchema(keyspace, first_shard, schema, deadline); });
+       dropped_table = std::move(dropped_table), deadline] {
+        return there.ChangeSchema(keyspace, first_shard, schema, dropped_table, deadline);
+      });
 }
 
 Task<Result<NodeId>> LaneControl::AddNode(placement::NodeInfo info, Instant deadline) {

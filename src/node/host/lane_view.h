@@ -44,7 +44,8 @@ class LaneControl final : public Control, public UserStore {
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;
   runtime::Task<Status> ChangeSchema(std::string keyspace, ShardId first_shard,
-                                     placement::TableSchema schema, Instant deadline) override;
+                                     placement::TableSchema schema, std::string dropped_table,
+                                     Instant deadline) override;
   runtime::Task<Result<NodeId>> AddNode(placement::NodeInfo info, Instant deadline) override;
   runtime::Task<Status> DrainNode(NodeId node, Instant deadline) override;
   runtime::Task<Status> RemoveNode(NodeId node, Instant deadline) override;

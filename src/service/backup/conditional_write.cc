@@ -62,8 +62,9 @@ Task<Result<bool>> WriteSchemaIf(Control* control, View view, const ConditionalW
     const auto known = now.tables.find(id);
     table.revision = known == now.tables.end() ? next->revision : known->second.revision;
   }
-  Status changed = co_await control->ChangeSchema(
-      view.keyspace->promise.name, view.keyspace->shards.front().id, std::move(*next), deadline);
+  Status changed =
+      co_await control->ChangeSchema(view.keyspace->promise.name, view.keyspace->shards.front().id,
+                                     std::move(*next), "", deadline);
   if (changed || changed.error().code == ErrorCode::kStaleEpoch) co_return changed.has_value();
   co_return std::unexpected(std::move(changed.error()));
 }

@@ -222,8 +222,9 @@ Task<Status> RestoreSchema(Control* control, View view, std::string_view record,
   }
   std::optional<placement::TableSchema> schema = DecodeSchemaRecord(record);
   if (!schema) co_return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
-  co_return co_await control->ChangeSchema(
-      view.keyspace->promise.name, view.keyspace->shards.front().id, std::move(*schema), deadline);
+  co_return co_await control->ChangeSchema(view.keyspace->promise.name,
+                                           view.keyspace->shards.front().id, std::move(*schema), "",
+                                           deadline);
 }
 
 }  // namespace
