@@ -62,6 +62,7 @@ class RecordChanges {
       const std::optional<CellView> cell = tables::DecodeCell(field.value);
       if (!cell) return Fail(ErrorCode::kMalformed, "a changed cell");
       const auto id = field.id > tables::kLiveField ? tables::ColumnOf(field.id) : record_.column;
+      if (id >= tables::kFirstAnnotation) continue;
       if (id >= table_.next_column) return Fail(ErrorCode::kStaleEpoch, "a new column");
       if (id && RangeContains(table_.dropped_columns, *id)) continue;
       const bool deleted = cell->state == CellView::State::kDeleted;

@@ -223,7 +223,8 @@ Task<CqlResult<tables::Partition>> ReadPartition(const Call* call, const Mutatio
       .rows_max = static_cast<std::uint32_t>(std::min<std::size_t>(read->rows_max, UINT32_MAX)),
       .now_s = mutation->context.now_s};
   const auto is_unwanted = [read](const tables::Cell& cell) {
-    return read->columns != nullptr && !read->columns->contains(cell.column);
+    return read->columns != nullptr && cell.column < tables::kFirstAnnotation &&
+           !read->columns->contains(cell.column);
   };
   tables::Partition all{.id = read->partition};
   do {

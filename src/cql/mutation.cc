@@ -1,12 +1,14 @@
 #include "cql/mutation.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <map>
 #include <tuple>
 #include <utility>
 
 #include "base/contains.h"
+#include "base/feature.h"
 #include "cql/index.h"
 #include "cql/schema/define_view.h"
 #include "cql/schema/options.h"
@@ -34,6 +36,19 @@ CqlResult<std::optional<Value>> Attribute(const std::optional<Expression>& attri
   return std::optional<Value>(std::move(value));
 }
 
+/// The annotation must last as long as any cell of its row, and a write reads nothing. So each TTL
+/// is rounded up to a power of two with a column of its own, where no shorter TTL replaces it.
+void AnnotateClustering(const Mutation& mutation, const std::string& key, tables::WriteTime time,
+                        tables::RowWriter& writer) {
+  const auto exact = mutation.exact_rows.find(key);
+  if (exact == mutation.exact_rows.end() ||
+      exact->second == NormalizedClustering(*mutation.plan->table, key))
+    return;
+  const auto bits = static_cast<unsigned>(std::bit_width(static_cast<std::uint64_t>(mutation.ttl)));
+  if (bits > 0) time.expires_s = time.now_s + (std::uint64_t{1} << bits);
+  writer.Set(tables::kFirstAnnotation + bits, exact->second, time);
+}
+
 }  // namespace
 
 bool Mutation::reads() const { return std::ranges::any_of(plan->operations, &Operation::reads); }
@@ -54,7 +69,10 @@ CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statem
   if (plan.deletes_ranges()) {
     COT_ASSIGN(mutation.ranges, plan.where.Slices(context));
   } else if (!plan.is_static_only()) {
-    COT_ASSIGN(mutation.rows, plan.where.Prefixes(context));
+    const bool exact =
+        plan.kind != Modify::Kind::kDelete && HasDecimalClustering(*plan.table) &&
+        HasFeature(call.engine.control().map()->active_version, Feature::kCqlExactClustering);
+    COT_ASSIGN(mutation.rows, plan.where.Prefixes(context, exact ? &mutation.exact_rows : nullptr));
   }
   if (mutation.partitions.size() * (mutation.rows.size() + mutation.ranges.size()) > kRowsMax) {
     return Invalid("A statement may name at most {} rows", kRowsMax);
@@ -307,6 +325,7 @@ CqlStatus MutationWriter::AddRecords(const Mutation& mutation, const std::string
   const auto write_row = [&](const std::string* clustering) -> CqlStatus {
     Row row(request, table, partition, clustering, mutation.reads() ? &current : nullptr, time);
     if (clustering != nullptr && plan.kind == Modify::Kind::kInsert) row.SetMarker();
+    if (clustering != nullptr) AnnotateClustering(mutation, *clustering, time, row.writer());
     if (clustering != nullptr && plan.kind == Modify::Kind::kDelete && plan.operations.empty())
       row.writer().DeleteRow(table.clustering_columns == 0 ? deleted : time);
     for (const Operation& operation : plan.operations) {

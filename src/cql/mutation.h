@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,6 +21,8 @@ struct Mutation {
   std::vector<tables::Slice> ranges;  ///< that it deletes
   std::optional<tables::Timestamp> timestamp;
   std::int64_t ttl = 0;
+  /// The clustering values as they were given, by key. It is empty unless they include decimals.
+  std::map<std::string, std::string> exact_rows{};
 
   bool reads() const;
 };

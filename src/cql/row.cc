@@ -49,9 +49,13 @@ Value RowView::Get(const Column& column) const {
       key_ = SplitPartitionKey(tables::PartitionKeyOf(partition_), table_.partition_columns);
     }
     if (column.position >= key_.size() && row_ != nullptr) {
-      std::string_view rest = row_->clustering;
-      for (const Column& next : table_.clustering())
-        key_.push_back(TakeKey(rest, next.type, next.descending));
+      const bool exact =
+          !row_->cells.empty() && row_->cells.back().column >= tables::kFirstAnnotation;
+      std::string_view rest = exact ? row_->cells.back().value : row_->clustering;
+      for (const Column& next : table_.clustering()) {
+        key_.push_back(exact ? std::string(GetLengthPrefixed(rest).value_or(""))
+                             : TakeKey(rest, next.type, next.descending));
+      }
     }
     return column.position < key_.size() ? Value(key_[column.position]) : std::nullopt;
   }
@@ -67,8 +71,22 @@ Value RowView::Get(const Column& column) const {
 
 bool IsLive(const Table& table, const tables::Row& row) {
   return row.marker || std::ranges::any_of(row.cells, [&](const tables::Cell& cell) {
-           return !RangeContains(table.dropped_columns, cell.column);
+           return cell.column < tables::kFirstAnnotation &&
+                  !RangeContains(table.dropped_columns, cell.column);
          });
+}
+
+std::string NormalizedClustering(const Table& table, std::string_view key) {
+  std::string values;
+  for (const Column& column : table.clustering())
+    PutLengthPrefixed(values, TakeKey(key, column.type, column.descending));
+  return values;
+}
+
+bool HasDecimalClustering(const Table& table) {
+  return std::ranges::any_of(table.clustering(), [](const Column& column) {
+    return column.type.Contains(TypeId::kDecimal);
+  });
 }
 
 Element ElementOf(const Type& collection, std::string_view key, std::string_view value) {

@@ -39,6 +39,11 @@ class RowView {
 /// Whether anything of `row` is left without the table's dropped columns.
 bool IsLive(const Table& table, const tables::Row& row);
 
+/// The clustering values that `key` decodes to, each with its length. Equal decimals have one key,
+/// so a row whose values were written otherwise has those, in this format, in an annotation.
+std::string NormalizedClustering(const Table& table, std::string_view key);
+bool HasDecimalClustering(const Table& table);
+
 /// One element of a set or map, or one field, as it is stored.
 struct Element {
   std::string path;

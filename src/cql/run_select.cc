@@ -90,6 +90,9 @@ class Scan {
     if (plan_.indexed_range) range_.emplace(Lookup({}), filters_);
     if (request_.single) {
       COT_ASSIGN(partitions_, where.Partitions(context_));
+      if (plan_.of.view != nullptr) {
+        for (std::string& id : partitions_) id = NormalizeViewPartition(plan_.of, id);
+      }
     } else {
       COT_ASSIGN(std::optional<PartitionRange> range, where.Range(context_));
       if (range) partitions_.push_back(std::move(range->from));

@@ -19,10 +19,14 @@ constexpr std::uint32_t kViewEntriesSwept = 100;
 std::optional<std::string> ViewEntryKeyOf(const Table& base, const Table& view,
                                           std::string_view partition, const tables::Row& row) {
   const RowView values(base, partition, row, &row);
+  // An entry's key must not depend on the scale with which a clustering value was last written.
+  const tables::Row bare{.clustering = row.clustering};
+  const RowView keys(base, partition, bare, &bare);
   std::vector<std::string> parts;
   std::string clustering;
   for (const Column& column : std::span(view.columns).first(view.key_columns())) {
-    Value value = values.Get(base.ColumnById(column.id));
+    const Column& source = base.ColumnById(column.id);
+    Value value = (source.is_key() ? keys : values).Get(source);
     if (!value || value->size() > UINT16_MAX) return std::nullopt;
     if (column.kind == Column::Kind::kClustering) {
       AppendKey(clustering, column.type, *value, column.descending);

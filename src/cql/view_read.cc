@@ -23,6 +23,21 @@ constexpr Knob kViewReplyBytesMax("cql_view_reply_bytes", 1U << 20, 64);
 constexpr std::size_t kViewEntriesMin = 16;
 constexpr std::size_t kViewReadsAtOnce = 16;
 
+/// Gives a row of the table the clustering key and values that it has in the view.
+void ConvertToViewRow(ViewRef of, const tables::ViewEntryKey& key, tables::Row& row) {
+  std::string exact;
+  if (HasDecimalClustering(of.view->table)) {
+    const RowView values(*of.base, key.base_partition, row, &row);
+    for (const Column& column : of.view->table.clustering())
+      PutLengthPrefixed(exact, values.Get(of.base->ColumnById(column.id)).value_or(""));
+  }
+  std::erase_if(row.cells,
+                [](const tables::Cell& cell) { return cell.column >= tables::kFirstAnnotation; });
+  if (!exact.empty())
+    row.cells.push_back({.column = tables::kFirstAnnotation, .value = std::move(exact)});
+  row.clustering = key.clustering;
+}
+
 /// One step of reading a view.
 class ViewReader {
  public:
@@ -184,7 +199,7 @@ class ViewReader {
           continue;
         }
         const tables::ViewEntryKey key = *tables::ParseViewEntry(entry.clustering);
-        row->clustering = key.clustering;
+        ConvertToViewRow(access_.of, key, *row);
         bytes += row->Bytes();
         --left;
         PartitionFor(key).rows.push_back(std::move(*row));
@@ -215,6 +230,19 @@ CqlResult<std::vector<Restriction>> BindViewFilter(const Keyspace& keyspace, Vie
   for (auto* const group : {&where.partition, &where.prefix, &where.bounds})
     std::ranges::move(*group, std::back_inserter(where.filters));
   return std::move(where.filters);
+}
+
+std::string NormalizeViewPartition(ViewRef of, std::string_view partition) {
+  const Table& view = of.view->table;
+  auto values = SplitPartitionKey(tables::PartitionKeyOf(partition), view.partition_columns);
+  for (const Column& column : view.partition_key()) {
+    if (of.base->ColumnById(column.id).kind != Column::Kind::kClustering) continue;
+    const std::string encoded = KeyOf(column.type, values[column.position]);
+    std::string_view rest = encoded;
+    values[column.position] = TakeKey(rest, column.type);
+  }
+  const std::string key = JoinPartitionKey(values);
+  return tables::PartitionId(tables::TokenOf(key), key);
 }
 
 Task<Result<tables::ReadReply>> ReadView(const ViewAccess* access,

@@ -406,7 +406,8 @@ CqlResult<std::optional<PartitionRange>> Where::Range(const Context& context) co
   return range;
 }
 
-CqlResult<std::vector<std::string>> Where::Prefixes(const Context& context) const {
+CqlResult<std::vector<std::string>> Where::Prefixes(
+    const Context& context, std::map<std::string, std::string>* exact) const {
   std::vector<std::string> prefixes(1);
   std::size_t bytes = 0;
   for (const Restriction& restriction : prefix) {
@@ -418,6 +419,12 @@ CqlResult<std::vector<std::string>> Where::Prefixes(const Context& context) cons
         for (std::size_t i = 0; i < values.size(); ++i) {
           AppendKey(key, restriction.columns[i]->type, values[i],
                     restriction.columns[i]->descending);
+        }
+        if (exact != nullptr) {
+          std::string given = (*exact)[known];
+          for (const std::string& value : values) PutLengthPrefixed(given, value);
+          COT_TRY(context.Reserve(key.size() + given.size()));
+          exact->try_emplace(key, std::move(given));
         }
         COT_TRY(CheckCombinations(longer.size(), bytes += key.size()));
       }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -76,8 +77,10 @@ struct Where {
   CqlResult<std::vector<std::string>> Partitions(const Context& context) const;
   /// nullopt: the token restrictions leave nothing.
   CqlResult<std::optional<PartitionRange>> Range(const Context& context) const;
-  /// The clustering keys, or their prefixes, that `prefix` names; ascending.
-  CqlResult<std::vector<std::string>> Prefixes(const Context& context) const;
+  /// The clustering keys, or their prefixes, that `prefix` names; ascending. `exact` gets the
+  /// values of each, in the format of NormalizedClustering.
+  CqlResult<std::vector<std::string>> Prefixes(
+      const Context& context, std::map<std::string, std::string>* exact = nullptr) const;
   /// Ascending and disjoint.
   CqlResult<std::vector<tables::Slice>> Slices(const Context& context) const;
 };

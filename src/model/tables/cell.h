@@ -24,6 +24,9 @@ inline constexpr std::uint32_t kLiveField = 1;      ///< a row's marker, or an e
 constexpr std::uint32_t FieldOf(ColumnId column) { return column + 2; }
 constexpr ColumnId ColumnOf(std::uint32_t field) { return field - 2; }
 
+/// Columns from this ID on annotate a row. They are read with it, but do not keep it alive.
+inline constexpr ColumnId kFirstAnnotation = 1U << 27;
+
 struct CellView {
   enum class State : std::uint8_t { kLive = 0, kExpiring = 1, kDeleted = 2 };
   Timestamp timestamp = 0;

@@ -74,6 +74,8 @@ class RowAssembler {
       std::ranges::sort(row_.cells, {},
                         [](const Cell& cell) { return std::tie(cell.column, cell.path); });
     }
+    if (!row_.empty())
+      row_.cells.insert(row_.cells.end(), annotations_.begin(), annotations_.end());
     return std::move(row_);
   }
 
@@ -101,10 +103,11 @@ class RowAssembler {
     } else {
       cell.column = ColumnOf(field);
     }
-    row_.cells.push_back(std::move(cell));
+    (cell.column < kFirstAnnotation ? row_.cells : annotations_).push_back(std::move(cell));
   }
 
   Row row_;
+  std::vector<Cell> annotations_;
   Timestamp deleted_;
   const std::span<const ColumnId> dropped_;
   const std::uint64_t now_s_;
