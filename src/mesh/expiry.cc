@@ -1,14 +1,18 @@
 #include "mesh/expiry.h"
 
+#include <algorithm>
 #include <set>
 #include "base/contains.h"
+#include "base/feature.h"
 #include "mesh/draft.h"
+#include "mesh/registration.h"
 
 namespace coterie::mesh {
 namespace {
 
 // Lets a node restart without its clients losing their locks.
 constexpr std::uint64_t kDeadAgentGraceMs = 10'000;
+constexpr std::string_view kFailedAgentCheck = "_agent_failure:";
 // Proxies renew the record every hour.
 constexpr std::uint64_t kKnownCallerKeptMs = 86'400'000;
 
@@ -56,8 +60,38 @@ void Expiry::AddDueChecks(const Record& owner, std::vector<Command>& due) {
   }
 }
 
+// Other nodes take over the checks of a failed agent. An instance without any would stay healthy
+// for good, so it has a critical check while its agent is down.
+void Expiry::AddAgentChecks(const Registry& registry, const Record& agent, bool live,
+                            std::vector<Command>& due) {
+  if (!live && !Elapsed(kAgents + agent.key(), agent.create_index(), kDeadAgentGraceMs)) return;
+  const auto is_monitored = [](const Check& check) {
+    return check.probe().type() == Probe::TTL || IsActive(check.probe());
+  };
+  for (const RecordPtr& record : registry.Scan(agent.key())) {
+    if (!record->has_instance()) continue;
+    const bool fails = !live && std::ranges::none_of(record->checks(), is_monitored);
+    const auto added = std::ranges::find_if(record->checks(), [](const Check& check) {
+      return check.id().starts_with(kFailedAgentCheck);
+    });
+    if (fails == (added != record->checks().end())) continue;
+    Command& command = due.emplace_back();
+    command.mutable_host()->set_name(agent.host().name());
+    if (!fails) {
+      command.mutable_deregistration()->set_check(added->id());
+      continue;
+    }
+    Check& check = *command.mutable_registration()->add_checks();
+    check.set_id(std::string(kFailedAgentCheck) + record->instance().id());
+    check.set_instance(record->instance().id());
+    check.set_name("Agent health");
+    check.set_status(CRITICAL);
+    check.set_output("The agent is down, and the instance has no check of its own.");
+  }
+}
+
 std::vector<Command> Expiry::Due(const Registry& registry, Instant now,
-                                 const std::set<std::string>& live_agents) {
+                                 const std::set<std::string>& live_agents, std::uint32_t format) {
   now_ = now;
   std::vector<Command> due;
   for (const RecordPtr& record : registry.Scan(kSessions)) {
@@ -80,6 +114,11 @@ std::vector<Command> Expiry::Due(const Registry& registry, Instant now,
       due.emplace_back().set_forget_caller(record->key());
   }
   for (const RecordPtr& owner : registry.Scan(kCatalog)) AddDueChecks(*owner, due);
+  // An older writer would never remove these checks.
+  if (HasFeature(format, Feature::kFailedAgentChecks)) {
+    for (const RecordPtr& agent : registry.Scan(kAgents))
+      AddAgentChecks(registry, *agent, live_agents.contains(agent->host().name()), due);
+  }
   std::erase_if(timers_, [now](const auto& timer) { return timer.second.seen != now; });
   return due;
 }

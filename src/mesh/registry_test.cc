@@ -57,6 +57,30 @@ TEST(MeshExpiry, AMissedHeartbeatFreesALock) {
   }
 }
 
+// The agent is down briefly at first, and then from second 10 to 24.
+TEST(MeshExpiry, UncheckedInstancesFailWithTheirAgent) {
+  for (const std::uint32_t format : {11U, 12U}) {
+    Registry registry;
+    ASSERT_TRUE(Commit(registry, Registering(R"({"Name":"bare"})")));
+    ASSERT_TRUE(Commit(
+        registry, Registering(R"({"Name":"checked","Check":{"TTL":"1h","Status":"passing"}})")));
+    Expiry expiry;
+    int commands = 0;
+    for (int second = 0; second < 30; ++second) {
+      std::set<std::string> live;
+      if (second == 9 || second >= 25) live.insert("n1");
+      for (const Command& due : expiry.Due(registry, Instant(1s * second), live, format)) {
+        ASSERT_TRUE(Commit(registry, due));
+        ++commands;
+      }
+      EXPECT_EQ(registry.Available({"bare"}).empty(), format == 12 && second >= 20 && second < 25)
+          << second;
+      EXPECT_EQ(registry.Available({"checked"}).size(), 1U);
+    }
+    EXPECT_EQ(commands, format == 12 ? 2 : 0);
+  }
+}
+
 TEST(MeshSplits, MultiplyThroughOtherServices) {
   Registry registry;
   ASSERT_TRUE(Commit(

@@ -66,6 +66,7 @@ def timers_expire(_demo):
 
 
 def queries_block_and_a_cut_off_node_is_stale(demo):
+    register("unchecked", 3, node=3)
     wait_for("all nodes serve", lambda: all(passing("db", node) for node in (1, 2, 3)))
     index = consul("health/service/db", node=3).header("x-consul-index")
     with ThreadPoolExecutor() as pool:
@@ -94,7 +95,9 @@ def queries_block_and_a_cut_off_node_is_stale(demo):
     stale = consul("health/service/db?stale", node=3)
     claim(len(stale.body) == 2 and int(stale.header("x-consul-lastcontact")) > 5000, "and serves stale reads with their age", stale)
     claim("Stale Answer" in dig("db.service.consul", node=3) and hosts("db.service.consul", node=3) == [12], "also in DNS")
+    wait_for("an instance without checks fails with its agent", lambda: passing("unchecked") == set())
     does(demo, "fault", "heal")
+    wait_for("and returns with it", lambda: passing("unchecked"))
 
 
 def a_saga_calls_a_service_by_name(demo):
