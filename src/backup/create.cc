@@ -199,6 +199,12 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   }
   COT_ASSIGN(const auto backup, BeginIn(spec, places, session.world().random(), cluster));
   BackupManifest& manifest = backup->manifest;
+  if (spec.keyspaces.empty()) {
+    manifest.skipped.clear();
+    for (const Json& keyspace : map["keyspaces"].items()) {
+      if (!WhyLeftOut(keyspace).empty()) manifest.skipped.push_back(keyspace["name"].Text());
+    }
+  }
   const BackupCopy copy{.session = session,
                         .cluster = spec.cluster,
                         .bytes_per_second = spec.bytes_per_second,

@@ -138,6 +138,7 @@ Json ToJson(const BackupManifest& manifest) {
       .Set("settings", manifest.settings)
       .Set("keyspaces", std::move(keyspaces));
   if (!manifest.unreadable.empty()) document.Set("unreadable", UnreadableJson(manifest));
+  if (!manifest.skipped.empty()) document.Set("skipped", SkippedJson(manifest));
   return document;
 }
 
@@ -154,6 +155,7 @@ BackupManifest ManifestOf(const Json& document) {
     manifest.since.push_back(
         {Number(item["id"].Text()), item["dir"].Text(), item["begun_s"].Int()});
   }
+  for (const Json& name : document["skipped"].items()) manifest.skipped.push_back(name.Text());
   for (const Json& item : document["unreadable"].items())
     manifest.unreadable.push_back({item["name"].Text(), item["reason"].Text()});
   for (const Json& item : document["keyspaces"].items()) {
@@ -244,6 +246,22 @@ Json UnreadableJson(const BackupManifest& manifest) {
     list.Push(std::move(item));
   }
   return list;
+}
+
+Json SkippedJson(const BackupManifest& manifest) {
+  Json list = Json::Array();
+  for (const std::string& name : manifest.skipped) list.Push(name);
+  return list;
+}
+
+std::string SkippedText(const BackupManifest& manifest, std::string_view indent) {
+  std::string text;
+  for (const std::string& name : manifest.skipped) {
+    text += fmt::format(
+        "{}The pbft keyspace '{}' is not in the backup. Use `coterie bft save` and `load`.\n",
+        indent, name);
+  }
+  return text;
 }
 
 std::vector<std::string> OmissionsOf(const BackupManifest& manifest) {

@@ -103,11 +103,16 @@ struct BackupManifest {
   Json settings{};
   /// Of a backup that ran to its end. With any, it is not `complete`.
   std::vector<Unreadable> unreadable{};
+  /// The pbft keyspaces that a backup of the whole cluster has left out. It is still `complete`.
+  std::vector<std::string> skipped{};
 
   const BackedUpKeyspace* Find(std::string_view keyspace) const;
 };
 
 Json UnreadableJson(const BackupManifest& manifest);
+Json SkippedJson(const BackupManifest& manifest);
+/// A line for each skipped keyspace.
+std::string SkippedText(const BackupManifest& manifest, std::string_view indent = "");
 /// Why it is not complete, as sentences; empty: it is.
 std::vector<std::string> OmissionsOf(const BackupManifest& manifest);
 

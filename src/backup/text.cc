@@ -48,6 +48,7 @@ Json ToJson(const BackupManifest& manifest, const std::string& dir) {
       .Set("begun_s", manifest.begun_s)
       .Set("complete", manifest.complete)
       .Set("unreadable", UnreadableJson(manifest))
+      .Set("skipped", SkippedJson(manifest))
       .Set("sealed", !manifest.salt.empty())
       .Set("needs", std::move(needs))
       .Set("users", manifest.users["users"])
@@ -78,7 +79,7 @@ std::string ToText(const BackupManifest& manifest, const std::string& dir) {
     text += fmt::format("  {:<16} UNREADABLE, not saved: {}\n", keyspace.name, keyspace.reason);
   const std::string cluster = ClusterText(manifest);
   if (!cluster.empty()) text += fmt::format("  and {}\n", cluster);
-  return text;
+  return text + SkippedText(manifest, "  ");
 }
 
 }  // namespace coterie::cli

@@ -44,7 +44,9 @@ def back_up(table, home):
     saved = pbft.bft(cluster, "save", home / "pbft")
     claim(saved.code == 0, "the pbft keyspace is saved by its own command", saved)
     histories = table.since(start)
-    does(cluster, "backup", "verify", home / "tuesday", *key)
+    for command in ("verify", "list"):
+        shown = cluster.coterie("backup", command, home / "tuesday", *key)
+        claim(shown.code == 0 and f"'{pbft.keyspace}' is not in the backup" in shown.out + shown.err, f"{command} names it too", shown)
     table.wait_for_writes()
     table.fill("backup")
     return histories

@@ -182,6 +182,7 @@ int Verify(const BackupOptions& options) {
   const Result<std::vector<std::string>> found = DamageOf(**backup);
   if (!found) return Complain(found.error());
   const std::vector<std::string>& damage = *found;
+  fmt::print(stderr, "{}", SkippedText((*backup)->manifest));
   if (options.format == OutputFormat::kJson) {
     Json list = Json::Array();
     for (const std::string& one : damage) list.Push(one);
@@ -425,6 +426,7 @@ int Restore(const BackupOptions& given) {
   if (incomplete) {
     for (const std::string& omission : OmissionsOf(manifest)) fmt::print(stderr, "{}\n", omission);
   }
+  if (RestoresAllKeyspaces(options)) fmt::print(stderr, "{}", SkippedText(manifest));
   const Status cluster = RestoreCluster(options, manifest);
   if (!cluster) return Complain(cluster.error());
   if (options.format == OutputFormat::kJson) {
