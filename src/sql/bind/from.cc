@@ -7,6 +7,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/row_markers.h"
 #include "sql/bind/system_columns.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/system_tables.h"
@@ -109,9 +110,12 @@ logical::NodePtr Binder::RowsOf(const FromItem* item) const {
   if (item->kind == FromItem::Kind::kJoin)
     return MakeJoin(item->join, RowsOf(item->left.get()), RowsOf(item->right.get()),
                     item->conditions);
-  if (item->kind != FromItem::Kind::kTable) return item->rows;
-  return WithPolicies(logical::Make({.kind = logical::Kind::kScan, .scan = ScanOf(*item)}),
-                      item->policies);
+  NodePtr rows = item->rows;
+  if (item->kind == FromItem::Kind::kTable) {
+    rows = WithPolicies(logical::Make({.kind = logical::Kind::kScan, .scan = ScanOf(*item)}),
+                        item->policies);
+  }
+  return WithRowMarker(std::move(rows), level_->sources[static_cast<std::size_t>(item->source)]);
 }
 
 SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
@@ -373,6 +377,7 @@ SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kQuery;
   item->source = static_cast<int>(level_->sources.size());
+  source.marker = FindRowMarker(*query.root);
   item->rows = MakeCompute(std::move(query.root), std::move(columns), std::move(query.outputs));
   COT_TRY(Enter(std::move(source)));
   return item;
@@ -427,8 +432,9 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   if (join.join_using_alias != nullptr) {
     COT_TRY(RoutineBinder(*this).CheckStorable("JOIN ... USING (...) AS"));
     const auto columns = std::span(level_->visible).subspan(begin, merged);
-    COT_TRY(Enter(
-        {.name = join.join_using_alias->aliasname, .columns = {columns.begin(), columns.end()}}));
+    COT_TRY(Enter({.name = join.join_using_alias->aliasname,
+                   .columns = {columns.begin(), columns.end()},
+                   .is_join = true}));
     level_->visible.resize(level_->visible.size() - merged);  // they are visible already
   }
   if (join.quals != nullptr) {
@@ -440,7 +446,7 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   }
   if (right_join) std::swap(item->left, item->right);
   if (join.alias == nullptr) return item;
-  Source source;
+  Source source{.name = {}, .is_join = true};
   source.columns.assign(level_->visible.begin() + static_cast<std::ptrdiff_t>(begin),
                         level_->visible.end());
   level_->visible.resize(begin);

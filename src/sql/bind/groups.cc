@@ -5,6 +5,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
+#include "sql/bind/row_markers.h"
 #include "sql/catalog/collations.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
@@ -243,8 +244,10 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
   }
   if (e->arguments.empty()) return {};
   COT_TRY(CheckStack());
-  auto own = std::make_shared<Expr>(*e);  // others may share it
-  for (ExprPtr& argument : own->arguments) COT_TRY(Regroup(argument, groups));
+  auto own = std::make_shared<Expr>(*e);                       // others may share it
+  const std::size_t first = WithoutRowMarker(e) == e ? 0 : 1;  // the query did not name the marker
+  for (ExprPtr& argument : std::span(own->arguments).subspan(first))
+    COT_TRY(Regroup(argument, groups));
   e = std::move(own);
   return {};
 }
@@ -285,6 +288,7 @@ SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, Expr
     });
     for (int i = 0; whole && i < source.places.count; ++i)
       groups.free.insert(source.places.first + i);
+    if (whole && source.marker != nullptr) groups.free.insert(source.marker->place.slot);
   }
   for (Target& target : *targets) COT_TRY(Regroup(target.value, groups));
   if (having != nullptr) COT_TRY(Regroup(having, groups));

@@ -6,6 +6,7 @@
 
 #include "base/feature.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/row_markers.h"
 #include "sql/bind/type_binders.h"
 #include "sql/guard.h"
 #include "sql/types/names.h"
@@ -47,7 +48,7 @@ RowShapePtr Binder::FieldsOf(Oid type, std::int32_t modifier) const {
 
 SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, int location) {
   const Oid type = TypeOf(*record);
-  const ExprPtr base = DomainBinder(*this).ToBase(record);
+  const ExprPtr base = WithoutRowMarker(DomainBinder(*this).ToBase(record));
   if (const TablePtr relation =
           IsRowType(base->type) ? session_.catalog->FindRowType(base->type) : nullptr) {
     for (const CatalogNames::VisibleField& field : context_->names->FieldsOf(*relation)) {
@@ -85,7 +86,7 @@ SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, in
 }
 
 SqlResult<std::vector<Binder::Target>> Binder::ExpandFields(ExprPtr record) {
-  record = DomainBinder(*this).ToBase(std::move(record));
+  record = WithoutRowMarker(DomainBinder(*this).ToBase(std::move(record)));
   const Oid type = TypeOf(*record);
   std::vector<Target> out;
   if (const TablePtr relation = IsRowType(type) ? session_.catalog->FindRowType(type) : nullptr) {
@@ -147,6 +148,10 @@ SqlResult<std::vector<ExprPtr>> RowBinder::BindList(Nodes items) {
 }
 
 void RowBinder::NoteFields(Expr& value) {
+  if (value.kind == Expr::Kind::kCase && value.joined) {
+    NoteFields(*value.arguments[1]);
+    value.modifier = value.arguments[1]->modifier;
+  }
   if (value.kind != Expr::Kind::kRecord || value.type != type_oid::kRecord ||
       value.modifier != -1 || !HasStack()) {
     return;
@@ -165,7 +170,6 @@ void RowBinder::NoteFields(Expr& value) {
 
 ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) {
   ExprPtr out = Expr::Make(Expr::Kind::kRecord, type_oid::kRecord, std::move(columns));
-  out->joined = source.nullable;
   const Oid declared = source.row_type != 0 || source.table == nullptr
                            ? source.row_type
                            : source.table->stored.row_type();
@@ -179,6 +183,7 @@ ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) 
   if (shape != nullptr && std::ranges::equal(out->arguments, shape->fields(), has_type)) {
     out->type = shape->row_type();
     out->names = shape->names();
+    out = NullIfNotFound(source, std::move(out));
     if (!IsDomain(declared)) return out;
     ExprPtr domain = Expr::Make(Expr::Kind::kCast, declared, {out});
     domain->compared = out->type;
@@ -191,7 +196,22 @@ ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) 
   for (std::size_t i = names.size(); i < out->arguments.size(); ++i)
     names.push_back(out->arguments[i]->name);
   out->names = std::make_shared<const std::vector<std::string>>(std::move(names));
-  return out;
+  return NullIfNotFound(source, std::move(out));
+}
+
+ExprPtr RowBinder::NullIfNotFound(const Source& source, ExprPtr row) {
+  // In PostgreSQL 15, the row of a join is a row constructor, which is never NULL.
+  if (!source.nullable || source.is_join) return row;
+  int depth = 0;
+  for (QueryLevel* level = binder_.level_; level != nullptr; level = level->outer, ++depth) {
+    for (Source& one : level->sources) {
+      if (&one != &source) continue;
+      AddRowMarker(&one, *binder_.ids_);
+      binder_.Capture(depth, *one.marker);
+      return MakeOptionalRow(Deepened(one.marker, depth), std::move(row));
+    }
+  }
+  return row;
 }
 
 bool RowBinder::IsDescendant(Oid row_type, Oid ancestor) const {
@@ -218,6 +238,8 @@ bool RowBinder::MayCoerce(const ExprPtr& value, Oid type, CastContext context) {
 }
 
 SqlResult<ExprPtr> RowBinder::CoerceRow(ExprPtr value, TypeRef to, CastContext context) {
+  // As in PostgreSQL, a subquery's row is converted field by field, even if no row was found.
+  if (value->type == type_oid::kRecord && to.type != value->type) value = WithoutRowMarker(value);
   const bool written = value->kind == Expr::Kind::kRecord && value->type == type_oid::kRecord;
   if (const RowShapePtr shape = written ? binder_.FieldsOf(to.type, to.modifier) : nullptr)
     return CoerceFields(*value, *shape, to, context);
@@ -266,7 +288,6 @@ SqlResult<ExprPtr> RowBinder::ToAncestor(ExprPtr row, Oid ancestor) {
   if (!whole) row = let.Share(std::move(row));
   ExprPtr out = Expr::Make(Expr::Kind::kRecord, ancestor);
   out->names = to->names();
-  out->joined = whole && row->joined;
   for (const Field& field : to->fields()) {
     const int position = from->Find(field.name);
     if (position < 0) return std::unexpected(CannotCastRow(row->type, ancestor));

@@ -43,11 +43,13 @@ struct Source {
   bool is_computed = false;    ///< a view that is written through: its columns are expressions
   bool hidden = false;         ///< a JOIN around it has a name of its own
   bool nullable = false;       ///< an outer join may find no row of it
-  bool scalar = false;         ///< a function whose only column is also its whole row
-  bool recursive = false;      ///< the working table of a recursive query
-  bool gives_keys = false;     ///< a table whose scan can give its rows' keys, for ctid
-  bool reads_keys = false;     ///< the statement needs them
-  ExprPtr xmax{};              ///< only in the RETURNING of an INSERT
+  bool is_join = false;        ///< the alias of a JOIN or of its USING clause
+  ExprPtr marker{};  ///< a column that is NULL only if an outer join found no row; null: none yet
+  bool scalar = false;      ///< a function whose only column is also its whole row
+  bool recursive = false;   ///< the working table of a recursive query
+  bool gives_keys = false;  ///< a table whose scan can give its rows' keys, for ctid
+  bool reads_keys = false;  ///< the statement needs them
+  ExprPtr xmax{};           ///< only in the RETURNING of an INSERT
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.

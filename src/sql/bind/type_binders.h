@@ -56,6 +56,8 @@ class RowBinder {
   SqlResult<ExprPtr> CoerceRow(ExprPtr value, TypeRef to, CastContext context);
 
  private:
+  /// The whole row of a source as it is above the outer joins around that.
+  ExprPtr NullIfNotFound(const Source& source, ExprPtr row);
   bool IsDescendant(Oid row_type, Oid ancestor) const;
   SqlResult<ExprPtr> CoerceFields(const Expr& row, const RowShape& shape, TypeRef to,
                                   CastContext context);

@@ -116,12 +116,14 @@ struct Expr {
     kIsNotFalse,
     kIsDistinct,     ///< two of the type `compared`
     kIsNotDistinct,  ///< the same
-    kCase,           ///< condition, value, condition, value, ..., what else
+    /// condition, value, condition, value, ..., what else. `joined`: the only value is a whole row,
+    /// and the condition tells whether an outer join found it.
+    kCase,
     kCoalesce,
     kGreatest,
     kLeast,
     kArray,      ///< of its arguments; `joined`: they are arrays of one dimension less
-    kRecord,     ///< of its arguments; `joined`: there is none if all of them are NULL
+    kRecord,     ///< of its arguments
     kSubscript,  ///< of the array that comes first
     kField,      ///< place.slot, from 0, of a record
     kAny,        ///< the first argument and each element of the second, by call or comparison

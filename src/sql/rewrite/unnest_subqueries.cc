@@ -110,7 +110,7 @@ class Unnester {
       out->push_back(MakeComparison(Comparison::kEqual, in.compared, left, outputs[0]));
       return true;
     }
-    if (left->kind != Expr::Kind::kRecord || left->joined) return false;
+    if (left->kind != Expr::Kind::kRecord) return false;
     for (std::size_t i = 0; i < outputs.size(); ++i) {
       const Oid type = subquery.call.arguments[i];
       if (type == type_oid::kRecord) return false;

@@ -207,7 +207,7 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
   for (const ExprPtr& argument : e.arguments) {
     Datum value = Evaluate(*argument, frame, x);
     if (x.stopped()) return {};
-    if (!e.joined || e.kind == Kind::kRecord) {
+    if (!e.joined) {
       out.elements.push_back(std::move(value));
       continue;
     }
@@ -225,7 +225,6 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
     std::ranges::copy(part.elements, std::back_inserter(out.elements));
   }
   if (e.kind == Kind::kRecord) {
-    if (e.joined && std::ranges::all_of(out.elements, &Datum::is_null)) return {};
     for (const ExprPtr& argument : e.arguments) out.fields.push_back(argument->type);
     out.names = e.names;
     if (IsRowType(e.type)) out.row_type = e.type;

@@ -97,7 +97,9 @@ std::optional<Row> Joining::Pair(Row first, const std::optional<Row>& second) co
   if (!second && !join_.outer) return std::nullopt;
   const auto place = static_cast<std::size_t>(join_.first_place);
   first.resize(place + second_types_.size());
-  if (second) std::ranges::copy(*second, first.begin() + join_.first_place);
+  if (!second) return first;
+  std::ranges::copy(*second, first.begin() + join_.first_place);
+  first.push_back(Datum::Text(""));  // in the place of its key, which is the row's marker
   return first;
 }
 
