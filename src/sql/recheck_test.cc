@@ -53,6 +53,33 @@ std::string PlayRace(const RecheckRace& race) {
                      db.Line("SELECT * FROM t ORDER BY id"));
 }
 
+TEST(Recheck, EvaluatesAViewAgain) {
+  const std::string tables = fmt::format(
+      "{}; CREATE VIEW v AS SELECT t.id, n * 2 AS twice FROM t JOIN p ON p.id = t.p WHERE n < 25",
+      kRecheckTables);
+  for (const std::string_view query :
+       {"SELECT * FROM v ORDER BY id FOR UPDATE",
+        "SELECT * FROM (SELECT * FROM v ORDER BY id) s FOR SHARE OF s"}) {
+    EXPECT_EQ(PlayRace({"UPDATE t SET n = n + 5", query, tables}), "1,30 / 1,1,15;2,2,25");
+  }
+  EXPECT_EQ(
+      PlayRace({"UPDATE t SET n = 30 - n", "SELECT id FROM v WHERE twice = 20 FOR UPDATE", tables}),
+      "SELECT 0 / 1,1,20;2,2,10");
+}
+
+TEST(Recheck, AQueryOfAViewLocksOnlyItsResult) {
+  testing::Bed db;
+  const auto other = db.ConnectElsewhere();
+  ASSERT_EQ(db.Ask(kRecheckTables).error, "");
+  ASSERT_EQ(db.Ask("CREATE VIEW v AS SELECT id, -n AS rank FROM t").error, "");
+  constexpr std::string_view kNext =
+      "SELECT id FROM v ORDER BY rank LIMIT 1 FOR UPDATE SKIP LOCKED";
+  db.Ask("BEGIN");
+  EXPECT_EQ(db.Line(kNext), "2");
+  EXPECT_EQ(db.Line(*other, kNext), "1");
+  EXPECT_EQ(db.Ask(*other, "SELECT FROM t WHERE id = 2 FOR KEY SHARE NOWAIT").state, "55P03");
+}
+
 TEST(Recheck, FollowsARowToItsNewKey) {
   RecheckRace race{"UPDATE t SET id = id + 2; UPDATE t SET id = id + 2",
                    "UPDATE t SET n = n + 1 WHERE p = 1"};

@@ -81,8 +81,8 @@ class Binder {
   }
   SqlResult<TablePtr> FindTable(const PgQuery__RangeVar& name,
                                 Privileges needed = privilege::kSelect);
-  /// The stored query of a view or a materialized view.
-  SqlResult<Query> BindView(const Table& view);
+  /// The stored query of a view or a materialized view. `locking`: the clauses that cover it.
+  SqlResult<Query> BindView(const Table& view, const LockingClauses& locking = {});
   /// What COPY FROM puts into columns of a table.
   SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns);
   /// All rows of a table, by some of its columns.
@@ -390,8 +390,13 @@ class Binder {
   /// A kLock without its input; null: it locks nothing. `from`, `conditions`: as they were bound.
   SqlResult<std::unique_ptr<logical::Node>> BindLocking(const PgQuery__SelectStmt& select,
                                                         FromItem* from, const Exprs& conditions);
-  SqlStatus AddLocked(const PgQuery__LockingClause& clause, FromItem& item, bool nullable,
-                      std::set<std::string_view>* found, logical::Node* out);
+  /// Adds the item's tables to `out`, and the names that the clauses cover to `found`.
+  SqlStatus AddLocked(FromItem& item, bool nullable, std::set<std::string_view>* found,
+                      logical::Node* out);
+  /// Puts `lock` above `plan`, or moves its tables to `outer` for the query around this one.
+  NodePtr PlanLocking(const PgQuery__SelectStmt& select, NodePtr plan, logical::Node* lock,
+                      std::vector<Target>* targets, Ordering* order,
+                      std::vector<RowLockTarget>* outer);
 
   // order.cc
   struct Ordering {
@@ -519,6 +524,12 @@ class Binder {
   ColumnIds* ids_ = &own_ids_;  // that of the statement, if this binds a view or a function of it
   QueryLevel* level_ = nullptr;
   const SharedScope* shared_ = nullptr;
+  /// The view or subquery in FROM that is being bound, and the locking clauses that cover it.
+  struct LockedQuery {
+    const PgQuery__SelectStmt* select = nullptr;
+    LockingClauses clauses{};
+  };
+  LockedQuery locked_query_;
   std::map<Oid, int> reads_;  // how often the statement names each table
   TableUses uses_;
   Authority authority_;

@@ -15,6 +15,7 @@
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/sequences.h"
 #include "sql/state/trigger_data.h"
@@ -249,7 +250,8 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
       table->oid() < kFirstUserOid && !is_transition && view_schema_ != kInformationSchema &&
       (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins));
   if (table->kind() == 'v') {
-    COT_ASSIGN(Query view, BindView(*table));
+    const char* const called = name.alias != nullptr ? name.alias->aliasname : name.relname;
+    COT_ASSIGN(Query view, BindView(*table, level_->LockingOf(called)));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
     level_->sources.back().row_type = table->stored.row_type();
     if (as_version_10) UseColumnsOfVersion10(*table, level_);
@@ -312,7 +314,7 @@ const SharedName* Binder::FindShared(std::string_view name) const {
   return nullptr;
 }
 
-SqlResult<Query> Binder::BindView(const Table& view) {
+SqlResult<Query> Binder::BindView(const Table& view, const LockingClauses& locking) {
   constexpr int kViewsMax = 32;
   if (depth_ >= kViewsMax) return Refuse("54001", "views are nested too deep");
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
@@ -324,6 +326,7 @@ SqlResult<Query> Binder::BindView(const Table& view) {
     inner.EnterView(view, *this);
     inner.inlining_ = inlining_;
     inner.inlined_ = inlined_;
+    inner.locked_query_ = {.select = parsed.statement->select_stmt, .clauses = locking};
     inner.SetCommonTypes(!as_version_10);
     SqlResult<Query> out = inner.BindStatement(parsed.statement);
     if (out) AddNeeds(inner);
@@ -377,6 +380,7 @@ SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kQuery;
   item->source = static_cast<int>(level_->sources.size());
+  item->locks = std::move(query.locks);
   source.marker = FindRowMarker(*query.root);
   item->rows = MakeCompute(std::move(query.root), std::move(columns), std::move(query.outputs));
   COT_TRY(Enter(std::move(source)));
@@ -389,6 +393,9 @@ SqlResult<FromItemPtr> Binder::BindRangeQuery(const PgQuery__RangeSubselect& ran
     error.hint = "For example, FROM (SELECT ...) [AS] foo.";
     return std::unexpected(std::move(error));
   }
+  const ScopedAssign locked(locked_query_,
+                            LockedQuery{.select = range.subquery->select_stmt,
+                                        .clauses = level_->LockingOf(range.alias->aliasname)});
   const bool hidden = std::exchange(level_->hidden, !range.lateral);
   auto query = BindSelect(*range.subquery->select_stmt, level_);
   level_->hidden = hidden;

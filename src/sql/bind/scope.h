@@ -59,7 +59,8 @@ struct FromItem {
   logical::NodePtr rows{};  ///< of a query or of functions
   bool shared = false;      ///< it is a query of WITH
   int key_place = -1;       ///< of a table: the column of its rows' keys, if they are wanted
-  std::vector<ExprPtr> policies{};  ///< of a table: what its rows must satisfy to be seen
+  std::vector<ExprPtr> policies{};     ///< of a table: what its rows must satisfy to be seen
+  std::vector<RowLockTarget> locks{};  ///< of a query: see Query::locks
   // Of a join.
   JoinKind join = JoinKind::kInner;
   std::unique_ptr<FromItem> left{};
@@ -71,6 +72,8 @@ using FromItemPtr = std::unique_ptr<FromItem>;
 bool RefersTo(const FromItem& item, Places places);
 
 struct SharedScope;
+
+using LockingClauses = std::vector<const PgQuery__LockingClause*>;
 
 /// One query while it is bound. Its places are the ids of columns.
 struct QueryLevel {
@@ -116,16 +119,21 @@ struct QueryLevel {
   std::size_t first_source = 0;
   std::size_t first_visible = 0;
   const SharedScope* shared = nullptr;  ///< the WITH queries that it sees
+  Nodes locking{};                      ///< its own FOR UPDATE and similar clauses
+  LockingClauses outer_locking{};       ///< those that cover it as an item of another query's FROM
   bool arguments = false;               ///< no query: its row has a function's arguments
 
   /// Whether an expression of this query has a call of that kind in it.
   bool Has(const Expr& expression, Computed what) const;
+  /// The clauses that cover the item of FROM with that name.
+  LockingClauses LockingOf(std::string_view name) const;
 };
 
 /// A bound query.
 struct Query : logical::Query {
   std::vector<Column> columns{};
   std::set<Place> captures{};
+  std::vector<RowLockTarget> locks{};  ///< its tables whose rows the query around it has to lock
 };
 
 /// A query of WITH, and those around that can be seen, too.

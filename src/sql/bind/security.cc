@@ -220,7 +220,7 @@ SqlStatus Binder::SecureLocked(FromItem* item) {
   if (source.relation == 0) return {};
   TableUse& use = uses_[source.relation];
   use.Of(source.role).privileges |= privilege::kUpdate;
-  if (use.policy_error != nullptr) return {};
+  if (use.policy_error != nullptr || source.table == nullptr) return {};
   const ScopedAssign role(authority_.role, source.role);
   COT_ASSIGN(PolicyConditions policies, BindPolicies(source.table, source.places.first,
                                                      privilege::kUpdate, PolicyClause::kUsing));

@@ -194,7 +194,12 @@ SqlResult<Query> Binder::BindBody(const PgQuery__SelectStmt& select, QueryLevel*
       (select.op != PG_QUERY__SET_OPERATION__SETOP_NONE || select.n_values_lists > 0)) {
     return Refuse("0A000", "rows are locked by a query of tables only, not by UNION or VALUES");
   }
-  if (select.op != PG_QUERY__SET_OPERATION__SETOP_NONE) return BindSetOperation(select, outer);
+  if (select.op != PG_QUERY__SET_OPERATION__SETOP_NONE) {
+    SqlResult<Query> out = BindSetOperation(select, outer);
+    const bool is_locked = locked_query_.select == &select && !locked_query_.clauses.empty();
+    if (!out || !is_locked || !out->root->Has(logical::Kind::kScan)) return out;
+    return Refuse("0A000", "the rows of UNION, INTERSECT and EXCEPT cannot be locked");
+  }
   if (select.n_values_lists > 0) return BindValues(select, outer, wanted);
   return BindSimple(select, outer, wanted);
 }
@@ -202,7 +207,9 @@ SqlResult<Query> Binder::BindBody(const PgQuery__SelectStmt& select, QueryLevel*
 SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                     std::span<const Oid> wanted) {
   const bool keeps_unknown = std::exchange(keeps_unknown_, false);
-  QueryLevel level{.outer = outer, .shared = shared_};
+  QueryLevel level{
+      .outer = outer, .shared = shared_, .locking = COT_NODES(&select, locking_clause)};
+  if (locked_query_.select == &select) level.outer_locking = locked_query_.clauses;
   const ScopedAssign current(level_, &level);
   COT_ASSIGN(FromItemPtr from, BindFrom(COT_NODES(&select, from_clause)));
   Exprs conditions;
@@ -240,16 +247,13 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   Exprs volatiles = TakeVolatile(level, plan->outputs, &conditions);
   plan = MakeFilter(std::move(plan), conditions);
   plan = FilteredLazily(std::move(plan), std::move(volatiles));
-  if (lock) {
-    // Rows are locked in the order in which they are wanted, and locking may drop some.
-    lock->inputs = {SortWide(std::move(plan), &targets, &order)};
-    plan = Make(std::move(*lock));
-  }
+  std::vector<RowLockTarget> locks;
+  if (lock) plan = PlanLocking(select, std::move(plan), lock.get(), &targets, &order, &locks);
   COT_ASSIGN(plan, PlanComputed(std::move(plan), std::move(groups), std::move(having), &targets));
   COT_TRY(BindLimit(select, &order));
   COT_ASSIGN(logical::Query out,
              PlanOutput(std::move(plan), std::move(targets), shown, std::move(order)));
-  return Query{std::move(out), std::move(columns), std::move(level.captures)};
+  return Query{std::move(out), std::move(columns), std::move(level.captures), std::move(locks)};
 }
 
 SqlResult<logical::NodePtr> Binder::PlanComputed(NodePtr plan, Groups groups, ExprPtr having,
