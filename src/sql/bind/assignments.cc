@@ -8,6 +8,7 @@
 
 #include "sql/bind/type_binders.h"
 #include "sql/bind/write_binder.h"
+#include "sql/bind/write_order.h"
 
 namespace coterie::sql {
 
@@ -128,6 +129,7 @@ SqlStatus WriteBinder::BindAssignments(Nodes targets, std::vector<int>* columns,
         static_cast<std::size_t>(std::ranges::find(*columns, column) - columns->begin());
     COT_ASSIGN((*values)[at], binder_.AssignParts(std::move(whole), to.name(), list));
   }
+  SortDependentValues(columns, values);
   return {};
 }
 

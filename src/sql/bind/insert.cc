@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/write_binder.h"
+#include "sql/bind/write_order.h"
 
 namespace coterie::sql {
 
@@ -17,6 +18,14 @@ ExprPtr XmaxOfInsert(ColumnId excluded) {
   if (excluded < 0) return zero;
   return Expr::Make(Expr::Kind::kCoalesce, type_oid::kXid,
                     {Expr::Slot(excluded, type_oid::kXid, -1, "xmax"), std::move(zero)});
+}
+
+bool InsertsPlainValues(const PgQuery__InsertStmt& insert) {
+  if (insert.select_stmt == nullptr) return false;
+  const PgQuery__SelectStmt& select = *insert.select_stmt->select_stmt;
+  return select.n_values_lists > 0 && select.with_clause == nullptr && select.n_sort_clause == 0 &&
+         select.limit_count == nullptr && select.limit_offset == nullptr &&
+         select.n_locking_clause == 0;
 }
 
 }  // namespace
@@ -62,6 +71,17 @@ SqlResult<Query> WriteBinder::BindInsert(const PgQuery__InsertStmt& insert) {
   COT_ASSIGN(logical::Query source, BindSource(insert, plan.get()));
   plan->gather = binder_.reads_.contains(target_.base()->oid());
   COT_ASSIGN(plan->defaults, target_.Defaults(plan->columns));
+  if (InsertsPlainValues(insert) && source.root->kind == logical::Kind::kValues &&
+      source.root->rows.size() == 1) {
+    std::vector<int> columns = plan->columns;
+    Exprs values = source.root->rows[0];
+    AppendDefaults(plan->defaults, &columns, &values);
+    if (SortDependentValues(&columns, &values)) {
+      plan->columns = std::move(columns);
+      std::ranges::fill(plan->defaults, nullptr);
+      source = binder_.ValuesOf({std::move(values)});
+    }
+  }
   node_.inputs = {std::move(source.root)};
   node_.rows = {std::move(source.outputs)};
   COT_TRY(EnterTarget());
@@ -167,10 +187,7 @@ SqlResult<logical::Query> WriteBinder::BindSource(const PgQuery__InsertStmt& ins
   COT_ASSIGN(std::vector<InsertColumn> columns, InsertColumns(COT_NODES(&insert, cols)));
   if (insert.select_stmt == nullptr) return binder_.ValuesOf({Exprs()});  // DEFAULT VALUES
   const PgQuery__SelectStmt& select = *insert.select_stmt->select_stmt;
-  const bool plain = select.n_values_lists > 0 && select.with_clause == nullptr &&
-                     select.n_sort_clause == 0 && select.limit_count == nullptr &&
-                     select.limit_offset == nullptr && select.n_locking_clause == 0;
-  if (plain) return BindRows(insert, std::move(columns), plan);
+  if (InsertsPlainValues(insert)) return BindRows(insert, std::move(columns), plan);
   std::vector<Oid> types;
   types.reserve(columns.size());
   for (const InsertColumn& column : columns) {
@@ -243,7 +260,7 @@ SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
   if (!has_domains) plan->inputs.clear();
   plan->columns = std::move(columns);
   COT_ASSIGN(plan->defaults, target_.Defaults(plan->columns));
-  plan->calls_writers = CallsTableUsers(plan->defaults);
+  plan->calls_writers = NeedsSingleRows(plan->defaults);
   return plan;
 }
 

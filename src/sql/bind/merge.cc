@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sql/bind/write_binder.h"
+#include "sql/bind/write_order.h"
 #include "sql/logical/expressions.h"
 #include "sql/types/type.h"
 
@@ -117,12 +118,9 @@ SqlStatus WriteBinder::BindMergeInsert(const PgQuery__MergeWhenClause& clause, M
     COT_ASSIGN(action->columns, FitColumns(&columns, clause.n_target_list > 0, values->size()));
     COT_ASSIGN(*values, InsertedRow(columns, std::move(*values), clause.override));
   }
-  COT_ASSIGN(Exprs defaults, target_.Defaults(action->columns));
-  for (std::size_t column = 0; column < defaults.size(); ++column) {
-    if (defaults[column] == nullptr) continue;
-    action->columns.push_back(static_cast<int>(column));
-    values->push_back(std::move(defaults[column]));
-  }
+  COT_ASSIGN(const Exprs defaults, target_.Defaults(action->columns));
+  AppendDefaults(defaults, &action->columns, values);
+  SortDependentValues(&action->columns, values);
   return {};
 }
 

@@ -6,6 +6,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/logical/session_effects.h"
 #include "sql/scoped_assign.h"
 #include "sql/types/type.h"
 
@@ -268,7 +269,9 @@ SqlResult<logical::Query> Binder::PlanOutput(NodePtr plan, std::vector<Target> t
     if (is_key[i]) {
       sets_first = sets_first || level_->Has(value, QueryLevel::Computed::kSet);
     } else {
-      postpone = postpone || IsVolatile(value) || (order.count != nullptr && HasSubquery(value));
+      postpone = postpone || IsVolatile(value) || (order.count != nullptr && HasSubquery(value)) ||
+                 (!order.keys.empty() &&
+                  SessionEffects(std::span(&targets[i].value, 1)).reads_sequences());
     }
   }
   if (sets_first) {

@@ -6,6 +6,7 @@
 
 #include "sql/bind/hooks.h"
 #include "sql/bind/write_binder.h"
+#include "sql/bind/write_order.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/routines.h"
 #include "sql/logical/expressions.h"
@@ -42,7 +43,8 @@ bool CallsTableUser(SessionState& session, const logical::Node& node) {
 
 }  // namespace
 
-bool WriteBinder::CallsTableUsers(std::span<const ExprPtr> defaults) const {
+bool WriteBinder::NeedsSingleRows(std::span<const ExprPtr> defaults) const {
+  if (StagesShareSessionState(node_, defaults, *command_->rules)) return true;
   if (!binder_.may_write_) return false;
   SessionState& session = binder_.session_;
   const auto calls = [&](const ExprPtr& e) { return CallsTableUser(session, e); };
@@ -131,7 +133,7 @@ Query WriteBinder::Close(Query query) {
   target_.Close();
   const std::span<const ExprPtr> defaults =
       node_.insert != nullptr ? std::span(node_.insert->defaults) : std::span<const ExprPtr>();
-  command_->calls_writers = std::exchange(binder_.writes_, true) || CallsTableUsers(defaults);
+  command_->calls_writers = std::exchange(binder_.writes_, true) || NeedsSingleRows(defaults);
   query.root = logical::Make(std::move(node_));
   return query;
 }

@@ -66,8 +66,9 @@ class WriteBinder {
                           bool is_current) const;
   /// Returns a query whose root is still to be set.
   SqlResult<Query> BindReturning(Nodes list);
-  /// Whether a function of `node_`, of the defaults or of a constraint may use the written rows.
-  bool CallsTableUsers(std::span<const ExprPtr> defaults) const;
+  /// Whether a function of `node_`, of the defaults or of a constraint may use the written rows,
+  /// or session state that changes with each of them.
+  bool NeedsSingleRows(std::span<const ExprPtr> defaults) const;
   /// Makes `node_` the root.
   Query Close(Query query);
 

@@ -86,7 +86,7 @@ struct WriteCommand {
   std::vector<int> updated{};      ///< the columns that SET names
   std::vector<RowCheck> checks{};  ///< their conditions are in the node, and in its step
   bool counts = false;             ///< its rows are what the statement's tag tells
-  bool calls_writers = false;      ///< a function of its expressions may read or change its rows
+  bool calls_writers = false;  ///< its functions need each row written before the next is computed
 };
 
 /// Whether anything can tell in which order, and in which batches, the statement writes its rows.

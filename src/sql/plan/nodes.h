@@ -118,7 +118,8 @@ struct Extend final : PlanStep<StepKind::kExtend> {
   PlanPtr inner;
   std::vector<ExprPtr> values{};
   int first_place = 0;
-  bool lazy = false;  ///< computes no more rows than are wanted
+  bool lazy = false;         ///< computes no more rows than are wanted
+  bool single_rows = false;  ///< asks its input for one row at a time: see SessionEffects
   COT_PLAN_STEP;
 };
 
@@ -135,7 +136,8 @@ struct Level final : PlanStep<StepKind::kLevel> {
 struct Project final : PlanStep<StepKind::kProject> {
   PlanPtr inner;
   std::vector<ExprPtr> targets{};
-  bool lazy = false;  ///< computes no more rows than are wanted
+  bool lazy = false;         ///< computes no more rows than are wanted
+  bool single_rows = false;  ///< asks its input for one row at a time: see SessionEffects
   COT_PLAN_STEP;
 };
 

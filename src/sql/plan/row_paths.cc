@@ -5,6 +5,7 @@
 
 #include "sql/logical/expressions.h"
 #include "sql/logical/properties.h"
+#include "sql/logical/session_effects.h"
 #include "sql/plan/costs.h"
 #include "sql/plan/search.h"
 
@@ -135,27 +136,31 @@ Path Search::ComputePath(const NodePtr& node, const Goal& goal) {
   const auto input = std::make_shared<Path>(PathOf(node->input(), below));
   for (std::size_t i = 0; i < node->values.size(); ++i)
     estimator_.AddColumn(node->columns[i], node->values[i]);
+  const SessionEffects effects(node->values);
+  const bool single_rows = effects.reads() && effects.DependsOn(SessionEffects(*node->input()));
   const bool lazy =
-      goal.wanted != Goal::kAll ||
+      goal.wanted != Goal::kAll || effects.reads() ||
       std::ranges::any_of(node->values, [](const ExprPtr& e) { return IsVolatile(*e); });
   Path out{.rows = input->rows,
            .cost = input->cost + std::min(input->rows, goal.wanted) * CostOf(node->values),
            .sorted = input->sorted};
-  out.build = [node, input, lazy, total = out.cost](Layout& layout) {
+  out.build = [node, input, lazy, single_rows, total = out.cost](Layout& layout) {
     auto extend = MakeStep<Extend>(input->rows, total);
     extend->inner = input->build(layout);
     extend->values = layout.Lower(node->values);
     extend->first_place = layout.Add(node->columns).first;
     extend->lazy = lazy;
+    extend->single_rows = single_rows;
     return extend;
   };
-  out.build_narrow = [node, input, lazy, total = out.cost, extended = out.build](
+  out.build_narrow = [node, input, lazy, single_rows, total = out.cost, extended = out.build](
                          Layout& layout, const Exprs& outputs) {
     const std::optional<Exprs> targets = Inlined(*node, outputs);
     auto project = MakeStep<Project>(input->rows, total);
     project->inner = targets ? input->build(layout) : extended(layout);
     project->targets = layout.Lower(targets ? *targets : outputs);
     project->lazy = lazy;
+    project->single_rows = single_rows;
     return project;
   };
   return out;

@@ -107,8 +107,12 @@ Datum EvaluateVolatileCall(const Expr& e, const Frame& frame, Execution& x) {
 }
 
 Datum EvaluateSessionCall(const Expr& e, const Frame& frame, Execution& x) {
-  if (e.session->call != nullptr)
-    return IsVolatileCall(e) ? EvaluateVolatileCall(e, frame, x) : EvaluateCall(e, frame, x);
+  if (e.session->call != nullptr) {
+    // An evaluation that has waited for a later nextval starts over.
+    const bool varies =
+        IsVolatileCall(e) || e.session->name == "currval" || e.session->name == "lastval";
+    return varies ? EvaluateVolatileCall(e, frame, x) : EvaluateCall(e, frame, x);
+  }
   const Datum* const answer = x.Answer(e, frame);
   return answer != nullptr ? *answer : EvaluateCall(e, frame, x);
 }

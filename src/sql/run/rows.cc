@@ -147,7 +147,7 @@ class ProjectCursor final : public Cursor {
     if (at_ == rows_.size()) {
       at_ = 0;
       rows_.clear();
-      COT_CO_ASSIGN(rows_, co_await inner_->Next(want));
+      COT_CO_ASSIGN(rows_, co_await inner_->Next(plan_.single_rows ? 1 : want));
       if (x_.Count(rows_.size())) COT_CO_TRY(co_await x_.Rest());
     }
     const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
@@ -189,7 +189,7 @@ class ExtendCursor final : public Cursor {
     if (at_ == rows_.size()) {
       at_ = 0;
       rows_.clear();
-      COT_CO_ASSIGN(rows_, co_await inner_->Next(want));
+      COT_CO_ASSIGN(rows_, co_await inner_->Next(plan_.single_rows ? 1 : want));
     }
     const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
     Batch out;
@@ -217,17 +217,24 @@ class ExtendCursor final : public Cursor {
   Row values_;
 };
 
+/// Whether it matters when the value is computed.
+bool MayUseSession(const ExprPtr& e) {
+  return e->kind == Expr::Kind::kSession || e->is_volatile ||
+         std::ranges::any_of(e->arguments, MayUseSession);
+}
+
 class ValuesCursor final : public Cursor {
  public:
   ValuesCursor(const Values& plan, Execution& x, const Frame& frame)
       : plan_(plan), x_(x), frame_(frame) {}
 
-  Task<SqlResult<Batch>> Next(std::size_t) override {
+  Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
     std::size_t bytes = 0;
     for (; at_ < plan_.rows.size() && out.size() < kBatchRows.value() && !x_.EndsBatch(bytes);
          ++at_) {
       const std::vector<ExprPtr>& row = plan_.rows[at_];
+      if (!out.empty() && out.size() >= want && std::ranges::any_of(row, MayUseSession)) break;
       if (!x_.TryInTurn(row, frame_, &out.emplace_back())) {
         COT_CO_TRY(co_await x_.Compute(&row, frame_, &out.back()));
       }
