@@ -1,5 +1,6 @@
 #include "sql/run/execution.h"
 
+#include <cstdlib>
 #include <utility>
 
 #include "sql/guard.h"
@@ -8,6 +9,7 @@
 #include "sql/run/open_plan.h"
 #include "sql/run/routine.h"
 #include "sql/run/spill/value_set.h"
+#include "sql/state/search_settings.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/arrays.h"
@@ -64,6 +66,20 @@ void Execution::EvaluateFrom(const std::vector<ExprPtr>& expressions, const Fram
     }
   });
   if (!sound) error_ = std::move(sound.error());
+}
+
+void Execution::FollowSettings() {
+  const Settings& settings = session.settings;
+  if (std::exchange(settings_revision_, settings.revision()) == settings.revision()) return;
+  const auto follow = [this](std::string_view& text, const std::string& now) {
+    if (text != now) text = *setting_texts_.insert(now).first;
+  };
+  follow(call.style.time_zone, settings.frequent().time_zone);
+  follow(call.style.date_style, settings.Get("DateStyle"));
+  follow(call.style.interval_style, settings.Get("IntervalStyle"));
+  call.style.extra_float_digits = std::atoi(settings.Get("extra_float_digits").c_str());
+  call.style.bytea_escape = settings.Get("bytea_output") == "escape";
+  call.search = ReadSearchSettings(settings);
 }
 
 void Execution::Forget() {
@@ -125,6 +141,7 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
             ? ResolveRoutine(*question.expression->routine, std::move(question.arguments))
             : Resolve(question.expression, question.frame, std::move(question.arguments));
     COT_CO_ASSIGN(Datum answer, co_await std::move(answered));
+    if (question.expression->routine != nullptr) FollowSettings();
     const Expr::Kind kind = question.expression->kind;
     if (kind == Expr::Kind::kCall || kind == Expr::Kind::kCast) {
       // As after a pause, the value takes the place of its operands.

@@ -69,9 +69,13 @@ class Execution {
 
  private:
   const std::shared_ptr<const Context> context_;
+  std::uint64_t settings_revision_ = context_->settings_revision;
+  std::set<std::string> setting_texts_;  // that `call` has pointed to since FollowSettings
 
  public:
-  const CallContext& call;
+  CallContext call;
+  /// Brings `call` up to date after something that may have changed the session's settings.
+  void FollowSettings();
   /// For an execution within this one.
   const std::shared_ptr<const Context>& context() const { return context_; }
 

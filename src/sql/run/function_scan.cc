@@ -98,6 +98,7 @@ class Elements {
     rows_ = std::make_shared<RowStore>(x_);
     invocation.rows = rows_.get();
     COT_CO_TRY(co_await CallRoutine(std::move(invocation)));
+    x_.FollowSettings();
     COT_CO_TRY(co_await rows_->Write());
     if (once) x_.function_rows[&call_] = rows_;
     co_return SqlStatus();

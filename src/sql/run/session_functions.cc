@@ -85,6 +85,7 @@ SqlResult<Datum> SetConfig(Arguments arguments, Execution& x) {
   const std::string before = settings.Get(name);
   COT_TRY(settings.Set(arguments[0].text(), arguments[1].text(), arguments[2].boolean()));
   x.subqueries.Invalidate();
+  x.FollowSettings();
   // This call is part of a query, so the transaction can only become read-only.
   const bool is_mode = name.starts_with("transaction_") && !name.contains('.');
   if (is_mode && settings.Get(name) != before &&

@@ -169,6 +169,8 @@ Task<SqlResult<Datum>> RewriteByQuery(Row arguments, Execution* x) {
 SqlResult<Datum> SetSimilarityLimit(std::span<const Datum> arguments, Execution& x) {
   COT_TRY(x.session.settings.Set("pg_trgm.similarity_threshold",
                                  RealToText(arguments[0].real(), /*single=*/true, 1)));
+  x.subqueries.Invalidate();
+  x.FollowSettings();
   return arguments[0];
 }
 

@@ -335,6 +335,7 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
   while (!ended_ && ready_.size() - ready_at_ < count) {
     if (count != kAllRows && execution_->EndsBatch(bytes)) break;
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
+    execution_->FollowSettings();  // a SET may have come between two fetches
     SqlResult<Batch> next = co_await cursor_->Next(want);
     if (!next) {
       next.error().message =

@@ -15,6 +15,7 @@ struct Context {
   std::string date_style{};
   std::string interval_style{};
   std::shared_ptr<const CatalogNames> names{};
+  std::uint64_t settings_revision = 0;  ///< of the session's settings, when they were read
 };
 
 }  // namespace coterie::sql

@@ -86,6 +86,7 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   out->call.statement_time = statement_time;
   out->call.clock = [&world] { return TimestampNow(world); };
   out->call.search = ReadSearchSettings(settings);
+  out->settings_revision = settings.revision();
   out->call.random = [&world] { return world.random().Next(); };
   return out;
 }

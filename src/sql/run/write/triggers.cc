@@ -114,6 +114,7 @@ Task<SqlResult<bool>> FireTriggers(Execution* execution, const TriggerList* trig
     }
     data.trigger = trigger->stored;
     COT_CO_ASSIGN(const Datum result, co_await FireTrigger(execution, trigger->function, &data));
+    execution->FollowSettings();
     if (!IsForRows(*trigger->stored)) continue;
     if (result.is_null()) co_return false;
     if (new_row != nullptr) {
