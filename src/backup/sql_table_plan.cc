@@ -136,6 +136,7 @@ class SqlTablePlanner {
                                SourceName(parent->stored.schema(), parent->name()));
     table->clear_parents();
     table->clear_partition_bound();
+    table->clear_inverted_actions();
     for (catalog::Column& column : *table->mutable_columns()) column.clear_only_inherited();
     for (catalog::Check& check : *table->mutable_checks()) check.clear_only_inherited();
   }

@@ -133,5 +133,6 @@ COT_FEATURE(kFixedSnapshots, 12)  // a reader settles its time before its first 
 COT_FEATURE(kKeyedMessageIds, 12)  // the deduplication ID of an HTTP message includes its key
 COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are numbered
 COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
+COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for each partition
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it

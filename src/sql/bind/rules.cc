@@ -40,8 +40,13 @@ void AddReferencingKeys(const Catalog& catalog, const TablePtr& parent, TableRul
   for (const TablePtr& other : catalog.ReferencingTables(parent->oid())) {
     for (const catalog::ForeignKey& key : other->stored.foreign_keys()) {
       // The key of a partitioned table covers its partitions.
-      if (key.table() == parent->oid() && key.parent() == 0)
-        rules->children.push_back({.table = other, .key = &key, .parent = parent});
+      if (key.table() != parent->oid() || key.parent() != 0) continue;
+      const bool inverted =
+          std::ranges::count(rules->table->stored.inverted_actions(), key.oid()) > 0;
+      rules->children.push_back({.table = other,
+                                 .key = &key,
+                                 .parent = parent,
+                                 .acts = key.action_enabled().empty() != inverted});
     }
   }
   std::ranges::sort(rules->children, {},

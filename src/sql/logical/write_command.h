@@ -38,7 +38,8 @@ struct TableRules {
   struct Child {
     TablePtr table;
     const catalog::ForeignKey* key;
-    TablePtr parent;  ///< that the key names: this table, or a partitioned table above it
+    TablePtr parent;   ///< that the key names: this table, or a partitioned table above it
+    bool acts = true;  ///< false: DISABLE TRIGGER ALL has turned its action off for this table
   };
   std::vector<Child> children{};
   /// An inline view that is made from it.

@@ -385,7 +385,7 @@ Task<SqlStatus> TableWriter::Unhold(std::string row_key) {
 
 void TableWriter::NoteLostKeys(const Row& before, const Row* after, bool moved) {
   for (const TableRules::Child& child : rules_.children) {
-    if (!IsEnabled(child.key->action_enabled(), replica_)) continue;
+    if (!child.acts || replica_) continue;
     const bool inherited = child.parent != rules_.table;
     Columns own_columns;
     for (int i = 0; inherited && i < child.key->references_size(); ++i)

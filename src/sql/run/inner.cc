@@ -8,6 +8,8 @@
 #include "sql/run/open_plan.h"
 #include "sql/run/scan/found_row.h"
 #include "sql/run/scan/statement_snapshot.h"
+#include "sql/run/write/after_events.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -46,6 +48,10 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
   x.after_events = around->after_events;
+  // PostgreSQL runs all steps of a cascade in triggers of the statement that began it.
+  const bool begins_cascade = x.after_events != nullptr && &x.after_events->execution() == around;
+  int& depth = x.session.trigger_depth;
+  const ScopedAssign deeper(depth, depth + (begins_cascade ? 1 : 0));
   if (x.work.isolation() == txn::Isolation::kReadCommitted)
     COT_CO_TRY(co_await FixStatementSnapshot(&variant->reads, &x));
   const Row nothing;

@@ -127,16 +127,39 @@ SqlStatus CommentOnTrigger(Definer& definer, const Node& statement) {
   return definer.Save(std::move(relation));
 }
 
+/// The actions, for one partition's rows, of the foreign keys onto the tables above it.
+SqlStatus SetPartitionActions(TableDrafts& drafts, Oid partition, const std::string& state) {
+  const Catalog& all = drafts.definer().current();
+  std::vector<Oid> inverted;
+  for (const TablePtr& above : PartitionAncestors(all, *all.Find(partition))) {
+    for (const TablePtr& other : all.ReferencingTables(above->oid())) {
+      COT_TRY(CheckMayDefine(drafts.definer().session()));
+      for (const catalog::ForeignKey& key : drafts.Peek(other->oid()).foreign_keys()) {
+        if (key.table() == above->oid() && key.action_enabled() != state)
+          inverted.push_back(key.oid());
+      }
+    }
+  }
+  drafts.Open(partition).table.mutable_inverted_actions()->Assign(inverted.begin(), inverted.end());
+  return {};
+}
+
 /// The checks of the table's own foreign keys, and the actions of those that reference it.
-SqlStatus SetForeignKeyState(TableDrafts& drafts, Oid table, const std::string& state) {
+SqlStatus SetForeignKeyState(TableDrafts& drafts, Oid table, const std::string& state,
+                             bool recurses) {
+  const SessionState& session = drafts.definer().session();
+  const bool by_partition = session.database.host.has_feature(Feature::kSqlPartitionActions);
+  if (by_partition) COT_TRY(SetPartitionActions(drafts, table, state));
   const std::vector<TablePtr> referencing = drafts.definer().current().ReferencingTables(table);
   if (drafts.Peek(table).foreign_keys().empty() && referencing.empty()) return {};
-  const SessionState& session = drafts.definer().session();
   COT_TRY(CheckMayDefine(session));
   if (!state.empty() && !session.database.host.has_feature(Feature::kSqlTriggers))
     return Refuse("0A000", "DISABLE TRIGGER ALL needs format version 11");
   for (catalog::ForeignKey& key : *drafts.Open(table).table.mutable_foreign_keys())
     key.set_check_enabled(state);
+  // The partitions record the state, so later ones start enabled. Only version 11 disabled the key.
+  if (by_partition && drafts.Peek(table).has_partition_key() && !(recurses && state.empty()))
+    return {};
   for (const TablePtr& other : referencing) {
     for (catalog::ForeignKey& key : *drafts.Open(other->oid()).table.mutable_foreign_keys()) {
       if (key.table() == table) key.set_action_enabled(state);
@@ -246,7 +269,7 @@ SqlStatus SetTriggerState(TableDrafts& drafts, Oid table, const PgQuery__AlterTa
       trigger.set_enabled(state);
       changed.insert(trigger.oid());
     }
-    if (all) COT_TRY(SetForeignKeyState(drafts, oid, disables ? "D" : ""));
+    if (all) COT_TRY(SetForeignKeyState(drafts, oid, disables ? "D" : "", recurses));
   }
   if (!name.empty() && changed.empty()) return NoSuchTrigger(name, drafts.Peek(table));
   return {};

@@ -205,6 +205,7 @@ SqlStatus AlterDetachPartition(const AlterCommand& c) {
     catalog::Relation& table = c.drafts.Open(oid).table;
     DisinheritTriggers(table.parents().empty() ? nullptr : &c.drafts.Peek(table.parents(0)),
                        &table);
+    table.clear_inverted_actions();
   }
   NoteNewBounds(c.drafts, partition->oid(), /*checks_rows=*/false);
   for (const TablePtr& above : PartitionAncestors(catalog, *partition)) {
