@@ -9,6 +9,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/constraints/deferred_keys.h"
+#include "sql/serve/cursors.h"
 #include "sql/serve/roles.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/activity/transaction_ids.h"
@@ -126,7 +127,7 @@ void SqlSession::NoteDefinitions(const Catalog& before) {
 
 void SqlSession::CloseCursors() {
   std::erase_if(state_.cursors,
-                [](const auto& cursor) { return !cursor.second.held && !cursor.second.pinned; });
+                [](const auto& cursor) { return !OutlivesTransaction(cursor.second); });
 }
 
 void SqlSession::Close(bool committed) {
@@ -179,11 +180,16 @@ void SqlSession::Close(bool committed) {
 
 // Triggers are nested statements, so the transaction is still the session's meanwhile.
 Task<SqlStatus> SqlSession::RunBeforeCommit() {
-  if (work_->is_unsettled()) COT_CO_TRY(co_await work_->Settle());
-  // Deferred checks may report what they find in locked rows.
-  if (state_.deferred.log != nullptr && work_->has_unconfirmed_locks())
-    COT_CO_TRY(co_await work_->ConfirmLocks());
-  COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
+  // A deferred trigger may declare a cursor, and a cursor's function may defer a check.
+  for (bool more = true; more;) {
+    if (work_->is_unsettled()) COT_CO_TRY(co_await work_->Settle());
+    // Deferred checks may report what they find in locked rows.
+    if (state_.deferred.log != nullptr && work_->has_unconfirmed_locks())
+      COT_CO_TRY(co_await work_->ConfirmLocks());
+    COT_CO_TRY(co_await CheckDeferredKeys(&state_, work_.get(), /*all=*/true));
+    if (state_.cursors.empty()) break;
+    COT_CO_ASSIGN(more, co_await HoldDeclaredCursors(&state_));
+  }
   if (state_.temporary.empty()) co_return SqlStatus();
   co_return co_await SettleTemporary(work_.get());
 }

@@ -30,6 +30,8 @@ class CursorRows final : public Portal {
   /// Whether it still needs its transaction and its tables.
   bool is_reading() const { return !held_; }
   bool is_running() const { return running_; }
+  /// Error: 55000, it has failed or is running.
+  SqlStatus CheckUsable() const;
   /// The hidden values (AddRowKeys) of the row that it stands on; null: it is on none.
   const Row* row_keys() const { return on_row_ ? &row_keys_ : nullptr; }
   /// When its rows had those keys.
@@ -48,7 +50,6 @@ class CursorRows final : public Portal {
   runtime::Task<SqlStatus> Take(std::vector<Row> rows) override;
 
  private:
-  SqlStatus CheckUsable() const;
   /// Takes up to `count` rows from the source.
   runtime::Task<SqlStatus> Read(std::int64_t count);
   /// Reads until it has row `number` or the last one, and at most up to `until`.

@@ -64,7 +64,8 @@ Task<SqlStatus> AddCursor(SqlSession* session, std::string name, SessionState::C
   const StatementPtr query = source->statement();
   auto rows = std::make_shared<CursorRows>(*session, query, std::move(source), history);
   // A write must not happen in the middle of a later statement.
-  if (cursor.held || query->writes || !query->has_plan()) COT_CO_TRY(co_await rows->Hold());
+  const bool ends_now = cursor.held && !query->for_cursor;
+  if (ends_now || query->writes || !query->has_plan()) COT_CO_TRY(co_await rows->Hold());
   COT_CO_TRY(CheckCursorName(state, name));
   cursor.portal = std::move(rows);
   cursor.statement = query->text;
@@ -160,7 +161,8 @@ CommandTask RunDeclare(SqlSession* session, StatementPtr statement, Row paramete
   inner->text = statement->text;
   inner->parsed = {.tree = statement->parsed.tree, .statement = s.query};
   inner->variables = statement->variables;
-  inner->for_cursor = !held;
+  // A DECLARE that is its whole transaction computes its rows at once, so that it can be retried.
+  inner->for_cursor = !held || !session->is_alone() || state.depth > 0;
   COT_CO_TRY(co_await session->PlanInTurns(inner.get(), statement->parameters));
   COT_CO_TRY(CheckCursorOptions(s.options, *inner));
   const bool goes_back = scrolls || ((held || inner->writes) && (s.options & kCursorNoScroll) == 0);
@@ -240,6 +242,20 @@ Task<SqlStatus> ReadCursorsAhead(SessionState* session) {
     open.push_back(std::static_pointer_cast<CursorRows>(cursor.portal));
   for (const std::shared_ptr<CursorRows>& rows : open) COT_CO_TRY(co_await rows->ReadAhead());
   co_return SqlStatus();
+}
+
+bool OutlivesTransaction(const SessionState::Cursor& cursor) {
+  return cursor.pinned || (cursor.held && !RowsOfCursor(cursor).is_reading());
+}
+
+Task<SqlResult<bool>> HoldDeclaredCursors(SessionState* session) {
+  std::vector<std::shared_ptr<CursorRows>> open;
+  for (const auto& [name, cursor] : session->cursors) {
+    if (cursor.held && !OutlivesTransaction(cursor) && RowsOfCursor(cursor).CheckUsable())
+      open.push_back(std::static_pointer_cast<CursorRows>(cursor.portal));
+  }
+  for (const std::shared_ptr<CursorRows>& rows : open) COT_CO_TRY(co_await rows->Hold());
+  co_return !open.empty();
 }
 
 Task<SqlStatus> HoldPinnedCursors(SessionState* session) {

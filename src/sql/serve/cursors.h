@@ -32,6 +32,11 @@ SqlStatus CloseCursor(SessionState& session, std::string_view name, bool unpins)
 /// queries.
 runtime::Task<SqlStatus> HoldPinnedCursors(SessionState* session);
 
+/// Before a commit: computes the remaining rows of the WITH HOLD cursors that have not failed.
+/// False: there were none. Errors: those of the queries.
+runtime::Task<SqlResult<bool>> HoldDeclaredCursors(SessionState* session);
+bool OutlivesTransaction(const SessionState::Cursor& cursor);
+
 /// To be called before a statement writes. Before format version 11, a snapshot cannot leave out
 /// writes that were flushed, so open cursors read their remaining rows, up to 64 MiB each.
 runtime::Task<SqlStatus> ReadCursorsAhead(SessionState* session);

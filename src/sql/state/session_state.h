@@ -108,7 +108,7 @@ struct SessionState {
   };
   std::map<Oid, Drawn> drawn;
 
-  /// What DECLARE made; one that is held has all its rows, and outlives its transaction.
+  /// What DECLARE made; one that is held gets all its rows at the commit, and outlives that.
   struct Cursor {
     std::shared_ptr<Portal> portal;  ///< a FETCH shares it, since its query may close the cursor
     std::string statement;
