@@ -506,6 +506,8 @@ class Binder {
   /// Rows of values. Requires: there is one, and all have the same types.
   logical::Query ValuesOf(std::vector<Exprs> rows);
 
+  /// Whether it binds a stored definition, which must work as when a release accepted it.
+  bool IsStoredText() const { return view_schema_ != 0 || context_->names->bound() != nullptr; }
   /// Counts a step of work, so that a large statement is bound in turns (state/fiber.h).
   SqlStatus Step();
   /// Reads a literal; a long one off the reactor.

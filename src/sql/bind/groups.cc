@@ -37,6 +37,54 @@ bool HasInSets(const QueryLevel& level, const Expr& e, QueryLevel::Computed what
   return level.Has(e, what);
 }
 
+bool AreAlikeTrees(const logical::Node& a, const logical::Node& b);
+
+/// Whether both may come from the same text. Each binding of a subquery takes new column ids, so
+/// columns are compared by name.
+bool AreAlikeValues(const ExprPtr& a, const ExprPtr& b) {
+  if (a == nullptr || b == nullptr) return a == b;
+  if (a->kind != b->kind || a->type != b->type) return false;
+  if (a->kind == Kind::kSlot) return a->name == b->name;
+  if (a->kind == Kind::kConstant) return IsSame(*a, *b);
+  if (a->kind == Kind::kSubquery)
+    return AreAlikeTrees(*a->query->root, *b->query->root) &&
+           std::ranges::equal(a->query->outputs, b->query->outputs, AreAlikeValues);
+  return a->call.function == b->call.function && a->comparison == b->comparison &&
+         (a->kind != Kind::kSession || a->session->name == b->session->name) &&
+         std::ranges::equal(a->arguments, b->arguments, AreAlikeValues);
+}
+
+bool AreAlikeTrees(const logical::Node& a, const logical::Node& b) {
+  if (a.kind != b.kind || a.join != b.join) return false;
+  if (a.scan != nullptr && a.scan->table->oid() != b.scan->table->oid()) return false;
+  const auto values_of = [](const logical::Node& node) {
+    logical::Exprs all;
+    ForEachExpression(node, [&all](const ExprPtr& one) { all.push_back(one); });
+    return all;
+  };
+  return std::ranges::equal(values_of(a), values_of(b), AreAlikeValues) &&
+         std::ranges::equal(a.inputs, b.inputs,
+                            [](const auto& x, const auto& y) { return AreAlikeTrees(*x, *y); });
+}
+
+/// Whether `e` repeats a key that has a subquery.
+bool RepeatsSubqueryKey(const ExprPtr& e, std::span<const ExprPtr> keys) {
+  return std::ranges::any_of(keys, [&e](const ExprPtr& key) {
+    return HasSubquery(*key) && AreAlikeValues(e, WithoutSortKey(key)) &&
+           ColumnsOf(*key).ContainsAll(ColumnsOf(*e));
+  });
+}
+
+/// Whether the key is the column itself, or a whole row or a system column that is made of it.
+bool KeyDeterminesColumn(const ExprPtr& key, ColumnId column) {
+  const ExprPtr value = WithoutSortKey(key);
+  const bool is_row = WithoutRowMarker(value)->names != nullptr;
+  const bool is_system = value->type == type_oid::kTid ||
+                         (value->kind == Kind::kCase && value->type == type_oid::kOid);
+  return ColumnOf(*value) == column ||
+         ((is_row || is_system) && ColumnsOf(*value).Contains(column));
+}
+
 std::unexpected<SqlError> TooManySets() {
   return Refuse("54001", fmt::format("too many grouping sets present (maximum {})", kSetsMax));
 }
@@ -227,9 +275,16 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
                               name),
                   e->location);
   }
+  if (groups.sets.size() == 1 && RepeatsSubqueryKey(e, groups.keys)) return {};
   for (const Place place : e->captures) {
     if (place.depth != 0 || groups.free.contains(place.slot)) continue;
-    if (!groups.in_keys.contains(place.slot))
+    const auto determines = [&](const ExprPtr& key) {
+      return KeyDeterminesColumn(key, place.slot);
+    };
+    // Earlier releases accepted any column that a key looks at.
+    const bool is_lenient = IsStoredText() || RepeatsSubqueryKey(e, groups.keys);
+    if (is_lenient ? !groups.in_keys.contains(place.slot)
+                   : std::ranges::none_of(groups.keys, determines))
       return Refuse("42803", "subquery uses an ungrouped column from the outer query", e->location);
     // It sees the group's first row, where a set clears only the keys that are plain columns.
     const auto is_it = [&](const ExprPtr& key) {

@@ -54,12 +54,17 @@ SqlStatus AddAfterItsInputs(std::string_view name, QueriesByName* left,
   return {};
 }
 
-/// The recursive term must fit the types that the first term has given the columns.
+/// The recursive term must fit the types that the first term has given the columns. `lenient`: any
+/// implicit cast will do, as in earlier releases, even one that rounds to a domain's precision.
 SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& types,
-                              const std::vector<Column>& step) {
+                              const std::vector<Column>& step, const CatalogNames& names,
+                              bool lenient) {
   for (std::size_t i = 0; i < types.size(); ++i) {
-    if (CanCast(step[i].type, types[i], CastContext::kImplicit)) continue;
-    COT_ASSIGN(const Oid overall, CommonType(std::vector<Oid>{types[i], step[i].type}, "UNION"));
+    const bool casts = CanCast(step[i].type, types[i], CastContext::kImplicit);
+    if (casts && (lenient || IsComposite(types[i]) || types[i] == type_oid::kRecordArray)) continue;
+    COT_ASSIGN(const Oid overall,
+               CommonType(std::vector<Oid>{types[i], step[i].type}, "UNION", &names));
+    if (overall == types[i]) continue;
     SqlError error{.state = "42804"};
     error.message = fmt::format(
         "recursive query \"{}\" column {} has type {} in non-recursive term but type {} overall",
@@ -91,6 +96,19 @@ SqlStatus CheckRecursiveCollations(const CollationBinder& collations, const Shar
       return Refuse("0A000", "nondeterministic collations are not supported for a recursive UNION");
   }
   return {};
+}
+
+/// Drops the lengths and precisions that the recursive term does not keep. False: there are none.
+bool DropLostModifiers(const std::vector<Column>& step, std::vector<Column>* columns) {
+  bool dropped = false;
+  for (std::size_t i = 0; i < std::min(step.size(), columns->size()); ++i) {
+    Column& column = (*columns)[i];
+    const bool is_kept = column.type == step[i].type && column.modifier == step[i].modifier;
+    if (is_kept || column.modifier == -1 || CategoryOf(column.type) == 'P') continue;
+    column.modifier = -1;
+    dropped = true;
+  }
+  return dropped;
 }
 
 /// The WITH before the UNION of a query that refers to itself; null: there is none.
@@ -313,6 +331,11 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                    : BindSelect(*select.rarg, outer, types);
   };
   COT_ASSIGN(Query next, bind_step());
+  // A cast to the length that a column seems to have does nothing, so the term is bound again.
+  while (step.names[0].references > 0 && DropLostModifiers(next.columns, &step.names[0].columns)) {
+    step.names[0].references = 0;
+    COT_ASSIGN(next, bind_step());
+  }
   const bool has_clauses = select.n_sort_clause > 0 || select.limit_count != nullptr ||
                            select.limit_offset != nullptr || select.n_locking_clause > 0;
   if (step.names[0].references == 0 && !(has_clauses && NamesReadBy(*body).contains(out.name)))
@@ -328,7 +351,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   for (const Oid type : types) {
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
-  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns));
+  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns, *context_->names, IsStoredText()));
   COT_TRY(CheckRecursiveCollations(CollationBinder(*this), out, next, select.all == 0));
   COT_ASSIGN(next, CoerceQuery(std::move(next), types, CastContext::kImplicit));
   if (extends) COT_TRY(clauses.ExtendStep(&next));

@@ -354,6 +354,27 @@ Row Interpreter::Outputs() const {
   return out;
 }
 
+SqlStatus Interpreter::FitResultFields(Row* fields) const {
+  const std::vector<Column>& columns = invocation_->call->columns;
+  for (std::size_t i = 0; i < std::min(fields->size(), columns.size()); ++i) {
+    const Column& column = columns[i];
+    Datum& value = (*fields)[i];
+    if (column.modifier < 0 || value.is_null() || CategoryOf(column.type) == 'P') continue;
+    SqlResult<Datum> fitted =
+        Cast(value, column.type, column.type, column.modifier, CastContext::kAssignment, x_->call);
+    if (!fitted || Compare(column.type, *fitted, value) != 0) {
+      return std::unexpected(SqlError{
+          .state = "42804",
+          .message = "returned record type does not match expected record type",
+          .detail =
+              fmt::format("Returned value does not fit expected type {} in column {}.",
+                          x_->context()->names->TypeName(column.type, column.modifier), i + 1)});
+    }
+    value = std::move(*fitted);
+  }
+  return {};
+}
+
 SqlResult<Row> Interpreter::ResultFields(const Value& value) const {
   const std::vector<Column>& columns = invocation_->call->columns;
   std::vector<Value> fields = FieldValues(value);
@@ -369,6 +390,7 @@ SqlResult<Row> Interpreter::ResultFields(const Value& value) const {
     }
     out.push_back(std::move(fields[i].datum));
   }
+  COT_TRY(FitResultFields(&out));
   if (fields.size() == columns.size()) return out;
   error.detail =
       fmt::format("Number of returned columns ({}) does not match expected column count ({}).",

@@ -115,6 +115,9 @@ class Interpreter {
   Row Outputs() const;
   /// The fields of a composite value, which must be those of the result. Error: 42804.
   SqlResult<Row> ResultFields(const Value& value) const;
+  /// Gives the fields of a result the lengths and precisions of its columns, on which callers rely.
+  /// Error: 42804, that would change a value.
+  SqlStatus FitResultFields(Row* fields) const;
   runtime::Task<SqlResult<Datum>> ConvertResult(Value value);
 
   bool Try(const op::Jump& jump);

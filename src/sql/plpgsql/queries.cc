@@ -311,10 +311,15 @@ Task<SqlStatus> Interpreter::Perform(const op::ReturnQuery* query) {
                                                       {.read_only = program_.signature.read_only});
   RowStore& rows = *invocation_->rows;
   const std::size_t before = rows.size();
+  const bool fits = std::ranges::equal(statement.columns, invocation_->call->columns, {},
+                                       &Column::modifier, &Column::modifier);
   for (bool done = false; !done;) {
     SqlResult<Portal::Rows> some = co_await portal->Fetch(0);
     if (!some) co_return std::unexpected(InStatement(std::move(some.error()), statement.text));
-    for (Row& row : some->rows) COT_CO_TRY(rows.Add(std::move(row)));
+    for (Row& row : some->rows) {
+      if (!fits) COT_CO_TRY(FitResultFields(&row));
+      COT_CO_TRY(rows.Add(std::move(row)));
+    }
     COT_CO_TRY(co_await rows.Write());
     done = some->done;
   }
