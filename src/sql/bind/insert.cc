@@ -93,6 +93,9 @@ SqlResult<Query> WriteBinder::BindInsert(const PgQuery__InsertStmt& insert) {
   COT_TRY(AddNewRowChecks(RowCheck::Kind::kInsertPolicy, privilege::kInsert));
   if (plan->conflict == Insert::Conflict::kUpdate) COT_TRY(AddConflictChecks());
   target_.AddViewChecks(row_, command_, &node_);
+  for (const Exprs* const list :
+       {&node_.values, &node_.conditions, &node_.checks, &node_.returning})
+    COT_TRY(RefuseKeysOfNewRows(*list));
   return Close(std::move(out));
 }
 

@@ -129,6 +129,16 @@ void WriteBinder::NoteReads(const Source& source) {
   target_.Read(std::vector<int>(source.used.begin(), source.used.end()));
 }
 
+SqlStatus WriteBinder::RefuseKeysOfNewRows(std::span<const ExprPtr> expressions) const {
+  if (!target_.is_view()) return {};
+  const ColumnSet used = ColumnsOf(expressions);
+  for (const ColumnId first : {node_.scan->first, node_.excluded}) {
+    if (first >= 0 && used.Contains(first + node_.scan->width()))
+      return Refuse("0A000", "system column \"ctid\" is not supported here");
+  }
+  return {};
+}
+
 Query WriteBinder::Close(Query query) {
   target_.Close();
   const std::span<const ExprPtr> defaults =
@@ -234,6 +244,8 @@ SqlResult<Query> WriteBinder::BindModify(const ModifyClauses& clauses) {
   if (!plan->remove) {
     COT_TRY(AddNewRowChecks(RowCheck::Kind::kUpdatePolicy, privilege::kUpdate));
     target_.AddViewChecks(row_, command_, &node_);
+    COT_TRY(RefuseKeysOfNewRows(node_.checks));
+    if (row_.scan->tree != nullptr) COT_TRY(RefuseKeysOfNewRows(node_.returning));
   }
   row_ = std::move(found);
   Exprs recheck;

@@ -69,6 +69,8 @@ class WriteBinder {
   /// Whether a function of `node_`, of the defaults or of a constraint may use the written rows,
   /// or session state that changes with each of them.
   bool NeedsSingleRows(std::span<const ExprPtr> defaults) const;
+  /// Error: 0A000, an expression uses a view's ctid column for a row whose key is not known.
+  SqlStatus RefuseKeysOfNewRows(std::span<const ExprPtr> expressions) const;
   /// Makes `node_` the root.
   Query Close(Query query);
 

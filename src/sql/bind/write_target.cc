@@ -127,6 +127,7 @@ SqlResult<WriteTarget::Instance> WriteTarget::Instantiate() {
     source.row_type = base()->stored.row_type();
   }
   out.conditions.resize(lower_.size());
+  source.gives_keys = !lower_.empty() && base()->is_table();  // a view may show ctid
   for (std::size_t at = lower_.size(); at-- > 0;) {
     COT_ASSIGN(source, Project(at, std::move(source), &out.conditions[at]));
   }
