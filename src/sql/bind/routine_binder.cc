@@ -95,6 +95,21 @@ SqlResult<ExprPtr> CoerceResultColumn(Binder& binder, ExprPtr value, Oid type,
   return binder.CoerceAssigned(std::move(value), type, modifier);
 }
 
+/// See SessionState::temporary_results.
+void UseTemporaryResult(const SessionState& session, RoutineCall* call) {
+  const auto found = session.temporary_results.find(call->function->oid());
+  if (found == session.temporary_results.end() || found->second.body != call->function->body() ||
+      call->result != type_oid::kRecord ||
+      session.catalog->FindRowType(found->second.row_type) == nullptr) {
+    return;
+  }
+  const auto declared = std::make_shared<catalog::Function>(*call->function);
+  declared->clear_columns();
+  declared->set_result(found->second.row_type);
+  call->function = declared;
+  call->result = declared->result();
+}
+
 /// Whether the result is a record of the output parameters.
 bool ReturnsOutputs(const catalog::Function& function) {
   return function.result() == type_oid::kRecord && !function.columns().empty() &&
@@ -324,6 +339,7 @@ SqlResult<RoutineBinder::Resolved> RoutineBinder::Arrange(const Overload& overlo
   if (!result) return std::unexpected(binder_.At(std::move(result.error()), location));
 
   Resolved out{.call = {.function = overload.user, .result = *result}, .location = location};
+  UseTemporaryResult(binder_.session_, &out.call);
   SetColumns(std::span(declared).subspan(values.size()), &out.call);
   std::vector<Exprs> by_parameter(overload.parameters.size());
   for (std::size_t i = 0; i < values.size(); ++i) {

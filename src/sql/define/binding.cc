@@ -78,6 +78,12 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
     COT_TRY(std::invoke(bind, binder));
   }
   const auto is_temporary = [](const auto& one) { return one.oid() >= kFirstTemporaryOid; };
+  if (owner.schema() != kTemporary) {
+    // Fields alone come from a permanent function, which has its own copy of them.
+    const auto is_field = [&](const auto& one) { return one.kind() == "a" && is_temporary(one); };
+    auto& all = *out.mutable_names();
+    all.erase(std::remove_if(all.begin(), all.end(), is_field), all.end());
+  }
   if (owner.schema() != kTemporary && (std::ranges::any_of(out.names(), is_temporary) ||
                                        std::ranges::any_of(out.literals(), is_temporary))) {
     return Refuse("0A000", owner.kind() == "v"

@@ -122,6 +122,21 @@ void CopyTemporaryResult(Definer& definer, catalog::Function* out) {
   out->set_result(out->columns_size() == 1 ? out->columns(0).type() : Oid{type_oid::kRecord});
 }
 
+/// Lets this session use the row type that CopyTemporaryResult has replaced.
+SqlStatus NoteTemporaryResult(Definer& definer, const PgQuery__CreateFunctionStmt& s,
+                              const catalog::Function& function) {
+  SessionState& session = definer.session();
+  session.temporary_results.erase(function.oid());
+  if (s.return_type == nullptr || function.columns_size() < 2 || session.temporary.empty() ||
+      !session.database.host.has_feature(Feature::kSqlRoutines)) {
+    return {};
+  }
+  COT_ASSIGN(const Oid declared, FindResultType(definer, *s.return_type));
+  if (declared != function.result())
+    session.temporary_results[function.oid()] = {.body = function.body(), .row_type = declared};
+  return {};
+}
+
 SqlStatus CheckRoutineTypes(const catalog::Function& function) {
   COT_TRY(CheckDetermined(function.result(), function, "result"));
   for (const catalog::Argument& output : function.columns())
@@ -331,6 +346,7 @@ Task<SqlStatus> CreateRoutine(Definer* definer, const Node* statement) {
     co_return Refuse("0A000", "functions are not supported before all nodes are upgraded");
   COT_CO_ASSIGN(catalog::Function routine, ReadRoutine(*definer, s));
   COT_CO_TRY(StoreRoutine(*definer, s.replace != 0, &routine));
+  COT_CO_TRY(NoteTemporaryResult(*definer, s, routine));
   definer->Show();
   const FunctionPtr stored = definer->current().FindFunction(routine.oid());
   if (!session.database.host.has_feature(Feature::kSqlRoutines))

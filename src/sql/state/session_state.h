@@ -94,6 +94,13 @@ struct SessionState {
   using Temporaries = std::map<Oid, Temporary>;
   Temporaries temporary;
   std::map<Oid, FunctionPtr> temporary_functions;
+  /// The permanent functions that it has declared to return a temporary table's rows. The catalog
+  /// has a copy of the table's columns instead, since other sessions do not know the row type.
+  struct TemporaryResult {
+    std::string body;  ///< tells whether the function is still the same
+    Oid row_type = 0;
+  };
+  std::map<Oid, TemporaryResult> temporary_results;
   Oid next_temporary = kFirstTemporaryOid;
   bool temporary_changed = false;  ///< by the transaction
 
