@@ -37,7 +37,7 @@ void SessionEffects::Add(std::span<const ExprPtr> expressions) {
       Add(*e->routine->function);
     } else if (e->session != nullptr) {
       AddBuiltInCall(*e);
-    } else if (e->query != nullptr && !e->constant) {
+    } else if (e->query != nullptr) {
       Add(*e->query->root);
     }
     Add(e->arguments);

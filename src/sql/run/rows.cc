@@ -219,7 +219,7 @@ class ExtendCursor final : public Cursor {
 
 /// Whether it matters when the value is computed.
 bool MayUseSession(const ExprPtr& e) {
-  return e->kind == Expr::Kind::kSession || e->is_volatile ||
+  return e->kind == Expr::Kind::kSession || e->kind == Expr::Kind::kSubquery ||
          std::ranges::any_of(e->arguments, MayUseSession);
 }
 

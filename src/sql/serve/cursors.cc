@@ -162,7 +162,7 @@ CommandTask RunDeclare(SqlSession* session, StatementPtr statement, Row paramete
   inner->parsed = {.tree = statement->parsed.tree, .statement = s.query};
   inner->variables = statement->variables;
   // A DECLARE that is its whole transaction computes its rows at once, so that it can be retried.
-  inner->for_cursor = !held || !session->is_alone() || state.depth > 0;
+  inner->for_cursor = !held || !session->is_alone();
   COT_CO_TRY(co_await session->PlanInTurns(inner.get(), statement->parameters));
   COT_CO_TRY(CheckCursorOptions(s.options, *inner));
   const bool goes_back = scrolls || ((held || inner->writes) && (s.options & kCursorNoScroll) == 0);

@@ -96,10 +96,10 @@ Task<Status> Joining::Prepare(std::span<const RowChange> next, Instant deadline)
 std::optional<Row> Joining::Pair(Row first, const std::optional<Row>& second) const {
   if (!second && !join_.outer) return std::nullopt;
   const auto place = static_cast<std::size_t>(join_.first_place);
-  first.resize(place + second_types_.size());
+  first.resize(place + second_types_.size() + 1);
   if (!second) return first;
   std::ranges::copy(*second, first.begin() + join_.first_place);
-  first.push_back(Datum::Text(""));  // in the place of its key, which is the row's marker
+  first.back() = Datum::Text("");  // in the place of its key, which is the row's marker
   return first;
 }
 

@@ -1,0 +1,56 @@
+// Results that test/sql cannot compare with PostgreSQL: those of statements that only earlier
+// releases accept, and those in a cluster of version 11.
+#include <gtest/gtest.h>
+
+#include "sql/testing/bed.h"
+
+namespace coterie::sql {
+namespace {
+
+TEST(Results, ARecursiveTermDoesNotTrustALostLength) {
+  testing::Bed db;
+  EXPECT_EQ(db.Line("WITH RECURSIVE r (n, s, cut) AS (SELECT 1, 'ab'::varchar(2), '' UNION ALL "
+                    "SELECT n + 1, s || 'c', s::varchar(2)::text FROM r WHERE n < 3) "
+                    "SELECT s, cut FROM r WHERE n = 3"),
+            "abcc,ab");
+}
+
+TEST(Results, AReturnedValueThatFitsGetsItsColumnsScale) {
+  testing::Bed db;
+  EXPECT_EQ(db.Line("CREATE TYPE price AS (unit varchar(3), n numeric(4, 2));"
+                    "CREATE FUNCTION f() RETURNS SETOF price LANGUAGE plpgsql AS "
+                    "$$ BEGIN RETURN QUERY SELECT 'kg'::varchar, 1.5; END $$; SELECT * FROM f()"),
+            "kg,1.50");
+}
+
+TEST(Results, SubstringWarnsOfUntypedPositions) {
+  testing::Bed db;
+  EXPECT_EQ(db.Line("SELECT substring('abcde', '2', 3)"), "bcd");
+  EXPECT_EQ(db.session().TakeTold().notices.size(), 0U);
+  EXPECT_EQ(db.Line("SELECT substring('abcde', '2', '3')"), "bcd");
+  EXPECT_FALSE(db.session().TakeTold().notices.empty());
+}
+
+TEST(Results, Version11GetsNoDefinitionThatItWouldMisread) {
+  testing::Bed db;
+  db.SetVersion(11);
+  ASSERT_EQ(
+      db.Ask("CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);"
+             "CREATE TABLE a PARTITION OF p FOR VALUES IN (1, 2); CREATE TABLE b PARTITION OF p "
+             "DEFAULT;"
+             "CREATE TABLE c (id int REFERENCES p ON DELETE CASCADE); CREATE VIEW v AS TABLE c;"
+             "INSERT INTO p VALUES (1), (2), (3); INSERT INTO c TABLE p")
+          .error,
+      "");
+  EXPECT_EQ(db.Ask("CREATE VIEW locked AS SELECT * FROM v FOR UPDATE").state, "0A000");
+  EXPECT_EQ(db.Line("ALTER TABLE a DISABLE TRIGGER ALL; DELETE FROM a WHERE id = 1; SELECT id FROM "
+                    "v ORDER BY 1 FOR UPDATE"),
+            "2;3");
+  EXPECT_EQ(db.Ask("ALTER TABLE p DISABLE TRIGGER ALL").error, "");
+  db.SetVersion(12);
+  EXPECT_EQ(db.Line("ALTER TABLE a ENABLE TRIGGER ALL; DELETE FROM p; TABLE c"), "3");
+  EXPECT_EQ(db.Ask("CREATE VIEW locked AS SELECT * FROM v FOR UPDATE").error, "");
+}
+
+}  // namespace
+}  // namespace coterie::sql
