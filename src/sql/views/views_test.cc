@@ -286,7 +286,7 @@ constexpr Case kCases[] = {
      "GROUP BY land",
      ByLand},
     {"SELECT paid, land FROM shop s LEFT JOIN cities c ON s.city = c.name "
-     "WHERE land IS DISTINCT FROM 'l0'",
+     "WHERE land IS DISTINCT FROM 'l0' AND (c::text IS NULL) = (c.name IS NULL)",
      WithLand}};
 
 /// One node that works on one view and dies now and then, and somebody who changes what it is made
