@@ -353,7 +353,7 @@ class SqlTablePlanner {
 
   Status MapBindings(catalog::Bindings* bindings, bool same_bodies = true) {
     for (catalog::Bindings::Name& name : *bindings->mutable_names()) {
-      const bool is_relation = name.kind() == "r" || name.kind() == "a";
+      const bool is_relation = name.kind() == "r" || name.kind() == "a" || name.kind() == "q";
       const bool is_object = name.kind().starts_with('o') || sql::IsExtensionMember(name.oid());
       COT_ASSIGN(const sql::Oid oid, is_object            ? MapObject(name.oid())
                                      : is_relation        ? MapNamedRelation(name)

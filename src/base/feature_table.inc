@@ -134,5 +134,6 @@ COT_FEATURE(kKeyedMessageIds, 12)  // the deduplication ID of an HTTP message in
 COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are numbered
 COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
 COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for each partition
+COT_FEATURE(kSqlNames, 12)  // new schemas check USAGE, and definitions have `exact_names`
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it

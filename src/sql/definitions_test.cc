@@ -312,12 +312,8 @@ TEST(OldDefinitions, HaveWholeCharacterDefaults) {
 TEST(Commands, AreRefusedInsteadOfIgnored) {
   Bed db;
   db.Ask("CREATE TABLE t (a int[]); INSERT INTO t VALUES ('{}')");
-  for (const std::string_view text :
-       {"BEGIN; DECLARE c BINARY CURSOR FOR TABLE t",
-        "SET LOCAL search_path = pg_temp, public; CREATE TABLE u ()"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-    db.Ask("ROLLBACK");
-  }
+  EXPECT_EQ(db.Ask("BEGIN; DECLARE c BINARY CURSOR FOR TABLE t").state, "0A000");
+  db.Ask("ROLLBACK");
   EXPECT_EQ(db.Ask("ALTER VIEW information_schema.tables RENAME TO v").state, "42501");
 }
 

@@ -57,12 +57,14 @@ TEST(Extensions, WaitForTheUpgrade) {
 // were when it had only gen_random_uuid.
 TEST(Extensions, YieldToUsersFunctions) {
   testing::Bed db;
+  db.SetVersion(11);
   const auto create = [&db](std::string_view signature) {
     return db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).state;
   };
   ASSERT_EQ(create("digest(text, text)"), "");
   ASSERT_EQ(db.Ask("CREATE EXTENSION pgcrypto; DROP FUNCTION IF EXISTS crypt, hmac").state, "");
   ASSERT_EQ(create("crypt(varchar, varchar)"), "");
+  db.SetVersion(12);
   ASSERT_EQ(create("gen_salt(text)"), "");
   ASSERT_EQ(create("similarity(text, text)"), "");
   EXPECT_EQ(db.Line("SELECT digest('a', 'md5'), crypt('a', 'b'::text), gen_salt('bf'),"
@@ -74,7 +76,7 @@ TEST(Extensions, YieldToUsersFunctions) {
 }
 
 // Claim: a user's substitute for a function or a system view that format version 10 lacks keeps its
-// name, and the built-in one is reached through pg_catalog.
+// name if it is older than version 12, and the built-in one is reached through pg_catalog.
 TEST(NewBuiltIns, YieldToUsersSubstitutes) {
   testing::Bed db;
   const std::pair<std::string_view, std::string_view> substitutes[] = {
@@ -82,13 +84,17 @@ TEST(NewBuiltIns, YieldToUsersSubstitutes) {
       {"txid_current()", "txid_current()"},
       {"daterange(date, date)", "daterange('2020-01-01', '2020-01-02')"}};
   for (const auto& [signature, call] : substitutes) {
+    db.SetVersion(11);
     ASSERT_EQ(db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).error,
               "");
+    db.SetVersion(12);
     EXPECT_EQ(db.Line(fmt::format("SELECT {}", call)), "own") << call;
     EXPECT_EQ(db.Line(fmt::format("SELECT * FROM {}", call)), "own") << call;
   }
   EXPECT_EQ(db.Line("SELECT pg_typeof(pg_catalog.hashtext('a'))"), "integer");
+  db.SetVersion(11);
   ASSERT_EQ(db.Ask("CREATE VIEW pg_available_extensions AS SELECT 'own'::text AS name").error, "");
+  db.SetVersion(12);
   EXPECT_EQ(db.Line("TABLE pg_available_extensions"), "own");
   EXPECT_EQ(db.Line("SELECT name FROM pg_catalog.pg_available_extensions WHERE name = 'ltree'"),
             "ltree");

@@ -50,7 +50,7 @@ TEST(NewBuiltIns, DoNotCaptureUsersNames) {
              "CREATE VIEW v AS SELECT 'card'::money AS m")
           .error,
       "");
-  for (const std::uint32_t version : {10U, 11U}) {
+  for (const std::uint32_t version : {10U, 11U, 12U}) {
     SetActiveFormatVersion(db, version);
     EXPECT_EQ(db.Line("INSERT INTO inet DEFAULT VALUES RETURNING paid, pg_typeof(paid)"),
               "cash,money");

@@ -165,7 +165,7 @@ TEST(Rights, AreTheClustersGrants) {
   EXPECT_EQ(db.Ask(reader, "EXECUTE p((SELECT count(*) FROM other))").state, "42501");
   db.Ask("CREATE VIEW v AS SELECT * FROM t");
   db.Ask("GRANT SELECT ON v TO staff");
-  db.Ask("CREATE SCHEMA hidden");
+  db.Ask("CREATE SCHEMA hidden; GRANT USAGE ON SCHEMA hidden TO PUBLIC");
   db.Ask("CREATE TABLE hidden.t (id int, n int)");
   EXPECT_EQ(db.Line(reader, "SELECT count(*) FROM v"), "0");
   db.Ask(reader, "SET search_path = hidden, public");

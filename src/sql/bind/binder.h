@@ -133,7 +133,7 @@ class Binder {
 
   // security.cc
   /// Checks no privileges and applies no policies: for the queries of constraints.
-  void BypassSecurity() { authority_.role = kBootstrapRole; }
+  void BypassSecurity();
   /// An expression of a policy over a row of `table` whose column ids begin at `first`.
   SqlResult<ExprPtr> BindPolicy(const TablePtr& table, const catalog::PolicyExpression& expression,
                                 ColumnId first);
@@ -156,6 +156,7 @@ class Binder {
   friend class SubscriptBinder;
   friend class SystemColumnBinder;
   friend class TriggerBinder;
+  friend class UserOperatorBinder;
   friend class WriteBinder;
   friend class WriteTarget;
 
@@ -203,18 +204,23 @@ class Binder {
   SqlResult<ExprPtr> BindOperator(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindIn(const PgQuery__AExpr& expression);
   /// Moves the items of IN that are compared as one array to `*together`, and returns their type.
-  Oid SplitInList(const ExprPtr& left, Exprs* list, Exprs* together);
+  Oid SplitInList(const PgQuery__AExpr& expression, const ExprPtr& left, Exprs* list,
+                  Exprs* together);
   SqlResult<ExprPtr> CompareWithArray(const PgQuery__AExpr& expression, ExprPtr left, Exprs list,
                                       Oid type);
   /// IN as a chain of comparisons, for rows and for the other items. `together`: see SplitInList.
   SqlResult<ExprPtr> CompareWithEach(const PgQuery__AExpr& expression, ExprPtr left, Exprs list,
                                      Exprs together, Oid type);
+  SqlResult<ExprPtr> BindNullIf(ExprPtr left, ExprPtr right, int location);
   SqlResult<ExprPtr> BindDistinct(ExprPtr left, ExprPtr right, bool distinct, int location);
   SqlResult<ExprPtr> BindBetween(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array, bool any,
                                     int location);
   SqlResult<ExprPtr> CompareRows(std::string_view sign, Exprs left, Exprs right, int location);
   SqlResult<ExprPtr> Operate(std::string_view sign, ExprPtr left, ExprPtr right, int location);
+  /// The same for an operator that belongs to the operands' type, whatever users have defined.
+  SqlResult<ExprPtr> OperateByType(std::string_view sign, ExprPtr left, ExprPtr right,
+                                   int location);
 
   // calls.cc
   SqlResult<ExprPtr> BindCall(const PgQuery__FuncCall& call);
@@ -294,6 +300,8 @@ class Binder {
   // security.cc
   /// Sets this up to bind the query of a view that `outer` names.
   void EnterView(const Table& view, const Binder& outer);
+  /// Resolves names by these from now on.
+  void UseNames(CatalogNames names);
   /// Whose privileges count for a relation that the text names so.
   RoleId RoleFor(const Table& relation, const PgQuery__RangeVar& name) const;
   SqlStatus UseRelation(const Table& relation, const PgQuery__RangeVar& name, Privileges needed);
@@ -331,12 +339,16 @@ class Binder {
 
   // names.cc
   SqlResult<ExprPtr> BindColumn(const PgQuery__ColumnRef& reference);
+  /// Errors: 42P09, two sources have the name; 42P01, schema.table is not in FROM; 42601, 0A000.
+  SqlResult<SourceName> QualifierOf(const PgQuery__ColumnRef& reference);
+  /// The same for a reference that has a schema.
+  SqlResult<SourceName> QualifierWithSchema(Nodes words, int location);
   /// The innermost column of that name that can be seen; null: there is none.
-  SqlResult<ExprPtr> FindVisible(std::string_view table, std::string_view name, int location);
-  SqlResult<ExprPtr> FindColumn(QueryLevel& level, std::string_view table, std::string_view name);
+  SqlResult<ExprPtr> FindVisible(SourceName table, std::string_view name, int location);
+  SqlResult<ExprPtr> FindColumn(QueryLevel& level, SourceName table, std::string_view name);
   /// A whole row of what FROM has under a name, as a record; null: there is nothing of that name.
   /// `as_value`: that of a scalar function is its value.
-  ExprPtr FindRow(std::string_view table, int location, bool as_value = false);
+  ExprPtr FindRow(SourceName table, int location, bool as_value = false);
   void Use(QueryLevel& level, const Expr& column);
   void Capture(int depth, const Expr& column);
   SqlStatus ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Target>* out);
@@ -355,7 +367,9 @@ class Binder {
   /// What FROM gives; null `item`: one row.
   NodePtr RowsOf(const FromItem* item) const;
   std::shared_ptr<const logical::Scan> ScanOf(const FromItem& table) const;
-  SqlResult<FromItemPtr> AddQuery(Query query, const PgQuery__Alias* alias, std::string name);
+  /// `view`: the relation whose query it is; 0: none.
+  SqlResult<FromItemPtr> AddQuery(Query query, const PgQuery__Alias* alias, std::string name,
+                                  Oid view = 0);
   FromItemPtr AddTable(const TablePtr& table, std::string name);
   /// Has a scan of the source's table read its partitions or children too, if `wanted`.
   void IncludeDescendants(Source* source, bool wanted);
@@ -519,7 +533,7 @@ class Binder {
   }
 
   SessionState& session_;
-  const std::shared_ptr<const Context> context_;
+  std::shared_ptr<const Context> context_;
   const std::string_view text_;
   std::vector<Oid> parameters_;
   ColumnIds own_ids_;
@@ -552,7 +566,8 @@ class Binder {
   bool writes_ = false;
   bool may_write_ = false;
   bool calls_routines_ = false;
-  std::string_view operator_schema_;  // while OPERATOR(schema.sign) is resolved
+  Nodes operator_name_;  // of the operator that is being resolved; empty: a construct implies it
+  bool operates_by_type_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;
   bool counts_ = true;          // the rows that are changed are what the tag tells

@@ -125,10 +125,8 @@ SqlResult<ExprPtr> Binder::BindFieldOrCast(const PgQuery__FuncCall& call, const 
   const bool is_field = call.n_funcname == 1 && shape != nullptr && shape->Find(name) >= 0;
   Oid type = 0;
   if (!is_field) {
-    std::vector<std::string> words;
-    for (const Node* node : COT_NODES(&call, funcname)) words.emplace_back(WordOf(node));
-    type = context_->names->FindType(words);
-    if (type == 0 || IsRowType(type)) return ExprPtr();
+    COT_ASSIGN(type, ResolveType(*context_->names, DottedNameOf(COT_NODES(&call, funcname))));
+    if (type == 0 || IsRowType(type) || (!IsOfCatalog(type) && IsComposite(from))) return ExprPtr();
     const Pathway::Kind way =
         FindPathway(from, type, CastContext::kExplicit, context_->names.get()).kind;
     if (from != type_oid::kUnknown && way != Pathway::Kind::kSame && way != Pathway::Kind::kText)

@@ -6,7 +6,7 @@
 #include "base/feature.h"
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/type_binders.h"
-#include "sql/catalog/built_in_types.h"
+#include "sql/catalog/resolver.h"
 #include "sql/parse/parser.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
@@ -31,8 +31,9 @@ constexpr Function kOutputFunction = InternalFunction("output", 's', true, CallO
 SqlResult<TypeRef> FindColumnType(Nodes names, const SessionState& session) {
   if (names.size() < 2) return Refuse("42601", "improper %TYPE reference (too few dotted names)");
   const std::string_view relation = WordOf(names[names.size() - 2]);
-  const TablePtr table =
-      session.FindTable(names.size() > 2 ? WordOf(names[names.size() - 3]) : "", relation);
+  const DottedName written = DottedNameOf(names.first(names.size() - 1));
+  COT_TRY(CheckQualifier(session.names(), written));
+  const TablePtr table = LookUpTable(session.names(), written);
   if (table == nullptr)
     return Refuse("42P01", fmt::format("relation \"{}\" does not exist", relation));
   const int column = table->ColumnOf(LastWord(names));
@@ -147,7 +148,8 @@ SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier
   ExprPtr out = Expr::Make(Kind::kCast, type, {value});
   out->modifier = modifier;
   out->compared = value->type;
-  out->context = context;
+  // Without a catalog, as in the planner, only the explicit cast from text is known.
+  out->context = type == type_oid::kRegclass ? CastContext::kExplicit : context;
   out->location = value->location;
   return CheckInput(std::move(out));
 }
@@ -256,17 +258,11 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     return found;
   }
   const std::string_view word = LastWord(names);
-  const Type* const known = names.size() == 1 ? FindUnqualifiedBuiltInType(word, *context_->names)
-                            : WordOf(names[0]) == "pg_catalog" ? FindType(word)
-                                                               : nullptr;
-  Oid type = known == nullptr ? 0 : known->oid;
-  if (known == nullptr) {
-    std::vector<std::string> words;
-    for (const Node* node : names) words.emplace_back(WordOf(node));
-    type = context_->names->FindType(words);
-    if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlDomains))
-      return Refuse("0A000", "row types are not supported before all nodes are upgraded");
-  }
+  SqlResult<Oid> found = ResolveType(*context_->names, DottedNameOf(names));
+  if (!found) return std::unexpected(At(std::move(found.error()), name.location));
+  const Oid type = *found;
+  if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlDomains))
+    return Refuse("0A000", "row types are not supported before all nodes are upgraded");
   if (type == 0) {
     return Refuse("42704", fmt::format("type \"{}\" does not exist", word), name.location);
   }

@@ -97,7 +97,7 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
   for (const Node* node : COT_NODES(&infer, index_elems)) {
     const PgQuery__IndexElem& element = *node->index_elem;
     COT_ASSIGN(ExprPtr value, element.expr != nullptr ? binder_.Bind(element.expr)
-                                                      : binder_.FindVisible("", element.name, -1));
+                                                      : binder_.FindVisible({}, element.name, -1));
     if (value == nullptr)
       return Refuse("42703", fmt::format("column \"{}\" does not exist", element.name));
     COT_ASSIGN(value, binder_.Settle(WithTableNames(value, scan)));

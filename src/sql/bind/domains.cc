@@ -92,7 +92,7 @@ SqlResult<TypeChecksPtr> DomainBinder::BindDomainChecks(Oid type) {
   auto out = base == nullptr ? std::make_shared<TypeChecks>() : std::make_shared<TypeChecks>(*base);
   out->schema = session.catalog->SchemaName(domain->schema());
   out->name = domain->name();
-  out->shown_name = CatalogNames(session.catalog, session.SearchPath()).TypeName(type);
+  out->shown_name = session.names().TypeName(type);
   out->not_null = out->not_null || domain->not_null();
   const auto inherited = std::ssize(out->constraints);
   for (const catalog::Check& check : domain->checks()) {

@@ -32,7 +32,7 @@ bool RoutineBinder::IsCastToExtensionType(const CallSignature& call) const {
   const auto is_exact = [from](const FunctionPtr& one) {
     return one->arguments_size() == 1 && one->arguments(0).type() == from;
   };
-  if (std::ranges::any_of(VisibleFunctions(call.name, names.objects(), names), is_exact))
+  if (std::ranges::any_of(FunctionsInScope(names, RoutineKind::kFunction, call.name), is_exact))
     return false;
   const Oid type = names.FindType(call.name);
   if (!IsExtensionMember(type) || IsComposite(from)) return false;

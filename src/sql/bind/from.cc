@@ -158,18 +158,10 @@ SqlResult<FromItemPtr> Binder::BindItem(const Node* node) {
 }
 
 SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges needed) {
-  if (*name.catalogname != '\0' && name.catalogname != session_.start.database) {
-    return Refuse("0A000",
-                  fmt::format("cross-database references are not implemented: \"{}.{}.{}\"",
-                              name.catalogname, name.schemaname, name.relname),
-                  name.location);
-  }
-  // A view was made of what everybody sees.
-  const bool in_view = view_schema_ != 0;
   const CatalogNames& names = *context_->names;
-  const bool bound = names.bound() != nullptr;
-  if (TablePtr table = bound ? names.BoundTable(name.schemaname, name.relname)
-                             : session_.FindTable(name.schemaname, name.relname, !in_view)) {
+  SqlResult<TablePtr> found = ResolveTable(names, DottedNameOf(name));
+  if (!found) return std::unexpected(At(std::move(found.error()), name.location));
+  if (TablePtr table = std::move(*found)) {
     if (table->oid() < kFirstUserOid && SinceOfRelation(*table) > kSinceBase)
       COT_TRY(RoutineBinder(*this).CheckStorable(table->name()));
     names.NoteTable(name.schemaname, *table, name.location);
@@ -186,7 +178,7 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges 
 SqlStatus Binder::Rename(Source* source, const PgQuery__Alias* alias) {
   if (alias == nullptr) return {};
   source->name = alias->aliasname;
-  source->schema = {};
+  source->named = 0;
   const Nodes names = COT_NODES(alias, colnames);
   if (names.size() > source->columns.size()) {
     return Refuse("42P10",
@@ -201,10 +193,13 @@ SqlStatus Binder::Enter(Source source) {
   if (level_->sources.size() >= kSourcesMax)
     return Refuse("54001", fmt::format("a FROM clause can have at most {} items", kSourcesMax));
   for (const Source& other : level_->sources) {
-    if (other.name == source.name && !other.hidden && !source.name.empty()) {
+    if (other.name != source.name || other.hidden || source.name.empty()) continue;
+    if (other.named == 0 || source.named == 0 || other.named == source.named ||
+        context_->names->rules.is_unbound_definition) {
       return Refuse("42712",
                     fmt::format("table name \"{}\" specified more than once", source.name));
     }
+    COT_TRY(RoutineBinder(*this).CheckStorable("a FROM with two tables of one name", 12));
   }
   const int number = static_cast<int>(level_->sources.size());
   for (VisibleColumn& column : source.columns) {
@@ -216,7 +211,7 @@ SqlStatus Binder::Enter(Source source) {
 }
 
 FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
-  Source source{.name = std::move(name), .table = table};
+  Source source{.name = std::move(name), .table = table, .named = table->oid()};
   source.places.count = static_cast<int>(table->types.size());
   source.places.first = ids_->Take(source.places.count + 2);  // and a row's key and tableoid
   for (int i = 0; i < source.places.count; ++i) {
@@ -252,7 +247,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   if (table->kind() == 'v') {
     const char* const called = name.alias != nullptr ? name.alias->aliasname : name.relname;
     COT_ASSIGN(Query view, BindView(*table, level_->LockingOf(called)));
-    COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname));
+    COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname, table->oid()));
     level_->sources.back().row_type = table->stored.row_type();
     if (as_version_10) UseColumnsOfVersion10(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
@@ -261,6 +256,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   FromItemPtr item = AddTable(table->kind() == 'S' ? SequenceAsTable(*table) : table, name.relname);
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
+  source.named = is_transition ? 0 : table->oid();
   source.gives_keys = !is_transition && table->is_table() && !table->is_system();
   AddForms(&source);
   IncludeDescendants(&source, name.inh && !is_transition);
@@ -361,9 +357,9 @@ SqlResult<Query> Binder::BindView(const Table& view, const LockingClauses& locki
   return query;
 }
 
-SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias,
-                                        std::string name) {
-  Source source{.name = std::move(name)};
+SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias, std::string name,
+                                        Oid view) {
+  Source source{.name = std::move(name), .named = view};
   source.places.count = static_cast<int>(query.columns.size());
   source.places.first = ids_->Take(source.places.count);
   std::vector<ColumnId> columns;

@@ -34,7 +34,8 @@ class CallsInFrom {
       const Node* const call = pair[0];
       const bool defines = pair.size() > 1 && pair[1]->node_case == COT_NODE(LIST);
       const bool several = call->node_case == COT_NODE(FUNC_CALL) && call->func_call->n_args > 1 &&
-                           !defines && LastWord(COT_NODES(call->func_call, funcname)) == "unnest";
+                           !defines && LastWord(COT_NODES(call->func_call, funcname)) == "unnest" &&
+                           MayNameBuiltIn(DottedNameOf(COT_NODES(call->func_call, funcname)));
       if (!several) all_.push_back({call, defines ? COT_NODES(pair[1]->list, items) : Nodes()});
       for (std::size_t i = 0; several && i < call->func_call->n_args; ++i) {
         PgQuery__FuncCall& one = calls_.emplace_back(*call->func_call);

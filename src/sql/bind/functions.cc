@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/user_operators.h"
 #include "sql/catalog/routines.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
@@ -15,72 +16,6 @@
 namespace coterie::sql {
 
 namespace {
-
-/// The catalog's operators or casts of a name.
-std::vector<FunctionPtr> VisibleOfKind(RoutineKind kind, const std::vector<std::string>& name,
-                                       const CatalogNames& names) {
-  std::vector<FunctionPtr> all = VisibleFunctions(name, names.objects(), names);
-  std::erase_if(all, [kind](const FunctionPtr& one) { return KindOf(*one) != kind; });
-  return all;
-}
-
-/// [PG15 §10.2]. Null: a built-in operator is meant, or none. `users`: in the order of the path.
-SqlResult<FunctionPtr> ChooseUserOperator(std::string_view sign, const std::vector<Oid>& given,
-                                          std::span<const Operator> built_in,
-                                          const std::vector<FunctionPtr>& users,
-                                          const CatalogNames& names) {
-  std::vector<std::vector<Oid>> declared;
-  for (const Operator& one : built_in) {
-    if ((one.left == 0) != (given.size() == 1)) continue;
-    declared.push_back(one.left == 0 ? std::vector{one.right} : std::vector{one.left, one.right});
-  }
-  std::vector<FunctionPtr> owners(declared.size());
-  for (const FunctionPtr& one : users) {
-    std::vector<Oid> types;
-    for (const catalog::Argument& operand : one->arguments()) types.push_back(operand.type());
-    if (types.size() != given.size() || std::ranges::count(declared, types) > 0) continue;
-    declared.push_back(std::move(types));
-    owners.push_back(one);
-  }
-  // First as if a literal had the other operand's type.
-  std::vector<Oid> assumed = given;
-  if (assumed.front() == type_oid::kUnknown) assumed.front() = assumed.back();
-  if (assumed.back() == type_oid::kUnknown) assumed.back() = assumed.front();
-  auto exact = std::ranges::find(declared, assumed);
-  if (exact == declared.end() && assumed != given) {
-    for (Oid& type : assumed) type = BaseType(type, &names);
-    exact = std::ranges::find(declared, assumed);
-  }
-  if (exact != declared.end()) return owners[static_cast<std::size_t>(exact - declared.begin())];
-  const std::vector<std::size_t> best = BestCandidates(declared, given, &names);
-  if (best.size() == 1) return owners[best[0]];
-  if (std::ranges::all_of(best, [&](std::size_t at) { return owners[at] == nullptr; }))
-    return FunctionPtr();
-  return Refuse("42725", fmt::format("operator is not unique: {}{} {}",
-                                     given.size() == 1 ? "" : FormatType(given[0], -1) + " ", sign,
-                                     FormatType(given.back(), -1)));
-}
-
-std::vector<std::string> OperatorName(std::string_view schema, std::string_view sign) {
-  if (schema.empty()) return {std::string(sign)};
-  return {std::string(schema), std::string(sign)};
-}
-
-/// Null: the name means no operator of the catalog for these operands. `left` 0: it is a prefix.
-/// Built-in operators are then tried whatever the name's schema, as earlier releases did.
-SqlResult<FunctionPtr> ChooseCatalogOperator(const std::vector<std::string>& name, Oid left,
-                                             Oid right, const SessionState& session,
-                                             const CatalogNames& names) {
-  std::vector<FunctionPtr> visible = VisibleOfKind(RoutineKind::kOperator, name, names);
-  if (visible.empty()) return FunctionPtr();
-  std::ranges::sort(visible, {}, [&](const FunctionPtr& one) {
-    return std::pair(PathPositionOf(one->schema(), session, names), one->oid());
-  });
-  const bool has_built_in = name.size() == 1 || name[0] == "pg_catalog";
-  return ChooseUserOperator(
-      name.back(), left == 0 ? std::vector{right} : std::vector{left, right},
-      has_built_in ? OperatorsNamed(name.back()) : std::span<const Operator>(), visible, names);
-}
 
 ExprPtr ExplicitCastTo(ExprPtr value, Oid type) {
   const Oid from = value->type;
@@ -149,7 +84,7 @@ SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int
       .signature = {.name = {std::string(name)}, .types = {TypeOf(*row)}},
       .values = {std::move(row)},
       .location = location};
-  const auto chosen = ChooseOverload(written.signature, session_, *context_->names);
+  const auto chosen = ChooseOverload(written.signature, *context_->names);
   if (!chosen || !*chosen) return ExprPtr();
   const FunctionPtr user = (*chosen)->user;
   if (user != nullptr ? KindOf(*user) != RoutineKind::kFunction : (*chosen)->built_in == nullptr)
@@ -164,21 +99,23 @@ SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int
 
 SqlResult<ExprPtr> Binder::BindUserOperator(std::string_view sign, ExprPtr* left, ExprPtr* right,
                                             int location) {
-  if (!session_.catalog->HasFunctionNamed(sign)) return ExprPtr();
-  const std::vector<std::string> name = OperatorName(operator_schema_, sign);
-  const SqlResult<FunctionPtr> chosen = ChooseCatalogOperator(
-      name, *left == nullptr ? 0 : TypeOf(**left), TypeOf(**right), session_, *context_->names);
-  if (!chosen) return std::unexpected(At(chosen.error(), location));
-  if (*chosen == nullptr) return ExprPtr();
-  const bool is_member = (*chosen)->extension() != 0;
-  if (is_member && !IsPolymorphic((*chosen)->result())) return ExprPtr();  // see FindOperator
-  RoutineBinder routines(*this);
-  routines.NoteUse(name, **chosen, location);
-  calls_routines_ = calls_routines_ || !is_member;
+  if (operator_name_.size() < 2 && !session_.catalog->HasFunctionNamed(sign)) return ExprPtr();
+  const UserOperatorBinder operators(*this, sign, location);
+  COT_ASSIGN(const FunctionPtr chosen,
+             operators.Choose(*left == nullptr ? 0 : TypeOf(**left), TypeOf(**right)));
+  if (chosen == nullptr) return ExprPtr();
+  // See FindOperator.
+  if (chosen->extension() != 0 && !IsPolymorphic(chosen->result())) return ExprPtr();
+  operators.NoteUse(*chosen);
   Exprs operands = {*right};
   if (*left != nullptr) operands.insert(operands.begin(), *left);
-  COT_ASSIGN(ExprPtr out,
-             routines.CallFunction((*chosen)->implementation(), std::move(operands), location));
+  COT_ASSIGN(ExprPtr out, RoutineBinder(*this).CallFunction(chosen->implementation(),
+                                                            std::move(operands), location));
+  if (operator_name_.empty() && !operates_by_type_ &&
+      BaseType(out->type, context_->names.get()) != type_oid::kBool) {
+    return Refuse("42804", fmt::format("operator {} must return type boolean here", sign),
+                  location);
+  }
   if (ReturnsSet(*out)) return AddSetCall(std::move(out));
   return out;
 }
@@ -186,12 +123,13 @@ SqlResult<ExprPtr> Binder::BindUserOperator(std::string_view sign, ExprPtr* left
 SqlResult<FunctionCall> Binder::FindOperator(std::string_view sign, Oid left, Oid right,
                                              int location) {
   const CatalogNames& names = *context_->names;
-  if (!session_.catalog->HasFunctionNamed(sign)) return ResolveOperator(sign, left, right, &names);
-  const std::vector<std::string> name = OperatorName(operator_schema_, sign);
-  COT_ASSIGN(const FunctionPtr chosen, ChooseCatalogOperator(name, left, right, session_, names));
+  if (operator_name_.size() < 2 && !session_.catalog->HasFunctionNamed(sign))
+    return ResolveOperator(sign, left, right, &names);
+  const UserOperatorBinder operators(*this, sign, location);
+  COT_ASSIGN(const FunctionPtr chosen, operators.Choose(left, right));
   if (chosen == nullptr || chosen->extension() == 0 || IsPolymorphic(chosen->result()))
     return ResolveOperator(sign, left, right, &names);
-  RoutineBinder(*this).NoteUse(name, *chosen, location);
+  operators.NoteUse(*chosen);
   const Function* const function = FindFunction(chosen->implementation());
   return FunctionCall{.function = function,
                       .arguments = {function->arguments.begin(), function->arguments.end()},
@@ -202,7 +140,7 @@ SqlResult<ExprPtr> Binder::BindUserCast(const ExprPtr& value, Oid type, CastCont
   const Oid from = TypeOf(*value);
   if (!session_.catalog->HasFunctionNamed(kCastName)) return ExprPtr();
   for (const FunctionPtr& cast :
-       VisibleOfKind(RoutineKind::kCast, {std::string(kCastName)}, *context_->names)) {
+       FunctionsInScope(*context_->names, RoutineKind::kCast, {std::string(kCastName)})) {
     const CastContext least = cast->cast_context() == "i"   ? CastContext::kImplicit
                               : cast->cast_context() == "a" ? CastContext::kAssignment
                                                             : CastContext::kExplicit;

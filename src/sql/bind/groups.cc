@@ -107,7 +107,7 @@ SqlResult<std::size_t> Binder::BindGroupKey(const Node* node, std::vector<Target
     return Refuse("42601", "non-integer constant in GROUP BY", node->a_const->location);
   } else if (node->node_case == COT_NODE(COLUMN_REF) && node->column_ref->n_fields == 1) {
     const std::string_view name = WordOf(node->column_ref->fields[0]);
-    COT_ASSIGN(const ExprPtr column, FindColumn(*level_, "", name));
+    COT_ASSIGN(const ExprPtr column, FindColumn(*level_, {}, name));
     const auto target = std::ranges::find(targets, name, &Target::name);
     if (column == nullptr && target != targets.end()) key = target->value;
     for (auto other = target; key != nullptr && other != targets.end(); ++other) {

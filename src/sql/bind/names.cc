@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/routine_binder.h"
 #include "sql/bind/system_columns.h"
 #include "sql/bind/type_binders.h"
+#include "sql/catalog/resolver.h"
 #include "sql/expr/collations.h"
 #include "sql/types/type.h"
 
@@ -14,11 +16,10 @@ namespace {
 
 /// The table whose system column `table.tableoid`, or `tableoid` alone, names; null: there is no
 /// such table in the query. Error: 42702.
-SqlResult<const Source*> FindTableSource(const QueryLevel& level, std::string_view table) {
+SqlResult<const Source*> FindTableSource(const QueryLevel& level, SourceName table) {
   const Source* found = nullptr;
   for (const Source& source : std::span(level.sources).subspan(level.first_source)) {
-    if (source.table == nullptr || source.table->oid() == 0 || source.hidden) continue;
-    if (!table.empty() && source.name != table) continue;
+    if (source.table == nullptr || source.table->oid() == 0 || !table.Matches(source)) continue;
     if (std::exchange(found, &source) != nullptr)
       return Refuse("42702", "column reference \"tableoid\" is ambiguous");
   }
@@ -52,14 +53,27 @@ struct FoundSource {
 };
 
 /// The innermost item of FROM that has the name.
-FoundSource FindSourceNamed(QueryLevel* level, std::string_view name) {
+FoundSource FindSourceNamed(QueryLevel* level, SourceName name) {
+  const auto matches = [name](const Source& source) { return name.Matches(source); };
   for (int depth = 0; level != nullptr && !name.empty(); level = level->outer, ++depth) {
     if (level->hidden) continue;
-    for (const Source& source : std::span(level->sources).subspan(level->first_source)) {
-      if (source.name == name && !source.hidden) return {level, &source, depth};
-    }
+    const auto sources = std::span(level->sources).subspan(level->first_source);
+    const auto found = std::ranges::find_if(sources, matches);
+    if (found != sources.end()) return {level, &*found, depth};
   }
   return {};
+}
+
+/// Whether the name means tables of two schemas in one FROM.
+bool IsAmbiguousSource(QueryLevel* innermost, SourceName name) {
+  const QueryLevel* const level = FindSourceNamed(innermost, name).level;
+  return level != nullptr &&
+         std::ranges::count_if(std::span(level->sources).subspan(level->first_source),
+                               [name](const Source& source) { return name.Matches(source); }) > 1;
+}
+
+SqlError AmbiguousSource(std::string_view name) {
+  return {.state = "42P09", .message = fmt::format("table reference \"{}\" is ambiguous", name)};
 }
 
 /// The fields of a source's whole row. Those of a table include the columns that were added after
@@ -91,8 +105,52 @@ bool QueryLevel::Has(const Expr& expression, Computed what) const {
   return has;
 }
 
-SqlResult<ExprPtr> Binder::FindVisible(std::string_view table, std::string_view name,
-                                       int location) {
+SqlResult<SourceName> Binder::QualifierOf(const PgQuery__ColumnRef& reference) {
+  const Nodes words = COT_NODES(&reference, fields).first(reference.n_fields - 1);
+  SourceName out{.table = LastWord(words)};
+  if (words.size() > 1) {
+    COT_ASSIGN(out, QualifierWithSchema(words, reference.location));
+  }
+  if (!IsAmbiguousSource(level_, out)) return out;
+  return std::unexpected(At(AmbiguousSource(out.table), reference.location));
+}
+
+SqlResult<SourceName> Binder::QualifierWithSchema(Nodes words, int location) {
+  const CatalogNames& names = *context_->names;
+  const SourceName bare{.table = LastWord(words)};
+  // Earlier releases ignored the schema, and their definitions keep that meaning.
+  if (names.bound() != nullptr ? names.of_version_11() : names.rules.is_unbound_definition)
+    return bare;
+  const DottedName name = DottedNameOf(words);
+  if (names.bound() != nullptr) {
+    if (const Oid recorded = names.BoundTo("q", name)) return SourceName{bare.table, recorded};
+  }
+  const TablePtr relation = LookUpTable(names, name);
+  const SourceName exact{.table = bare.table,
+                         .relation = relation == nullptr ? 0 : relation->oid()};
+  if (names.bound() != nullptr) return exact;
+  // FROM has checked USAGE. In a routine, the words may also be the fields of a variable.
+  if (const SqlStatus valid = CheckQualifier(names, name);
+      !valid && (valid.error().Is("42601") || valid.error().Is("0A000"))) {
+    return Refuse(variables_ == nullptr ? valid.error().state : "42P01", valid.error().message,
+                  location);
+  }
+  const Source* const nearest = FindSourceNamed(level_, bare).source;
+  const Source* const meant = relation == nullptr ? nullptr : FindSourceNamed(level_, exact).source;
+  if (meant == nullptr) {
+    return Refuse("42P01",
+                  fmt::format("{} FROM-clause entry for table \"{}\"",
+                              nearest == nullptr ? "missing" : "invalid reference to", bare.table),
+                  location);
+  }
+  if (meant != nearest || IsAmbiguousSource(level_, bare)) {
+    COT_TRY(RoutineBinder(*this).CheckStorable("telling two tables apart by their schemas", 12));
+    names.Record("q", name, exact.relation);
+  }
+  return exact;
+}
+
+SqlResult<ExprPtr> Binder::FindVisible(SourceName table, std::string_view name, int location) {
   int depth = 0;
   bool shadowed = false;  // the innermost table of that name lacks the column
   for (QueryLevel* level = level_; level != nullptr; level = level->outer, ++depth) {
@@ -101,9 +159,8 @@ SqlResult<ExprPtr> Binder::FindVisible(std::string_view table, std::string_view 
     if (!found) return std::unexpected(At(std::move(found.error()), location));
     if (*found == nullptr) {
       shadowed = !table.empty() &&
-                 std::ranges::any_of(
-                     std::span(level->sources).subspan(level->first_source),
-                     [&](const Source& source) { return source.name == table && !source.hidden; });
+                 std::ranges::any_of(std::span(level->sources).subspan(level->first_source),
+                                     [&](const Source& source) { return table.Matches(source); });
       continue;
     }
     Use(*level, **found);
@@ -117,14 +174,13 @@ SqlResult<ExprPtr> Binder::FindVisible(std::string_view table, std::string_view 
 
 SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   const Nodes fields = COT_NODES(&reference, fields);
+  COT_ASSIGN(const SourceName table, QualifierOf(reference));
   if (fields.back()->node_case == COT_NODE(A_STAR)) {
-    const std::string_view whose = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
-    if (ExprPtr row = FindRow(whose, reference.location)) return row;
-    return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", whose),
+    if (ExprPtr row = FindRow(table, reference.location)) return row;
+    return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table.table),
                   reference.location);
   }
   const std::string_view name = LastWord(fields);
-  const std::string_view table = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
   COT_ASSIGN(ExprPtr found, FindVisible(table, name, reference.location));
   if (found != nullptr) return found;
   int depth = 0;
@@ -139,7 +195,9 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
     return Deepened(oid, depth);
   }
   if (table.empty()) {
-    if (ExprPtr row = FindRow(name, reference.location, true)) return row;
+    if (IsAmbiguousSource(level_, {.table = name}))
+      return std::unexpected(At(AmbiguousSource(name), reference.location));
+    if (ExprPtr row = FindRow({.table = name}, reference.location, true)) return row;
     COT_ASSIGN(found, SystemColumnBinder(*this).BindColumn(reference));
     if (found != nullptr) return found;
     return Refuse("42703", fmt::format("column \"{}\" does not exist", name), reference.location);
@@ -149,14 +207,14 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   if (ExprPtr row = FindRow(table, reference.location, true)) {
     COT_ASSIGN(ExprPtr call, BindFieldCall(std::move(row), name, reference.location));
     if (call != nullptr) return call;
-    return Refuse("42703", fmt::format("column {}.{} does not exist", table, name),
+    return Refuse("42703", fmt::format("column {}.{} does not exist", table.table, name),
                   reference.location);
   }
-  return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table),
+  return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table.table),
                 reference.location);
 }
 
-ExprPtr Binder::FindRow(std::string_view table, int location, bool as_value) {
+ExprPtr Binder::FindRow(SourceName table, int location, bool as_value) {
   const auto [level, source, depth] = FindSourceNamed(level_, table);
   if (source == nullptr) return nullptr;
   Exprs columns = WholeRowColumns(*source);
@@ -172,8 +230,7 @@ ExprPtr Binder::FindRow(std::string_view table, int location, bool as_value) {
 }
 
 /// Null: there is none.
-SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, std::string_view table,
-                                      std::string_view name) {
+SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, SourceName table, std::string_view name) {
   ExprPtr found;
   const auto take = [&](const VisibleColumn& column) {
     if (column.name != name) return true;
@@ -187,7 +244,7 @@ SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, std::string_view table,
       single = take(column) && single;
   } else {
     for (const Source& source : std::span(level.sources).subspan(level.first_source)) {
-      if (source.name != table || source.hidden) continue;
+      if (!table.Matches(source)) continue;
       for (const VisibleColumn& column : source.columns) single = take(column) && single;
     }
   }
@@ -240,7 +297,7 @@ SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Ta
     for (const VisibleColumn& column : level_->visible) add(column);
     return {};
   }
-  const std::string_view table = WordOf(fields[fields.size() - 2]);
+  COT_ASSIGN(const SourceName table, QualifierOf(reference));
   if (const auto [level, source, depth] = FindSourceNamed(level_, table); source != nullptr) {
     for (const VisibleColumn& column : source->columns) {
       if (column.skipped_by_star) continue;
@@ -250,7 +307,7 @@ SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Ta
     }
     return {};
   }
-  return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table),
+  return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table.table),
                 reference.location);
 }
 

@@ -7,6 +7,7 @@
 
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/user_operators.h"
 #include "sql/guard.h"
 #include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
@@ -92,6 +93,15 @@ std::vector<ExprPtr> FieldsOfRow(const ExprPtr& row, std::span<const Oid> types)
   return fields;
 }
 
+/// Empty: the construct only implies its operator, so no schema can be written for that.
+Nodes WrittenOperatorOf(const PgQuery__AExpr& e) {
+  const bool is_implied = e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_DISTINCT ||
+                          e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_NOT_DISTINCT ||
+                          e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF ||
+                          e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_SIMILAR;
+  return is_implied ? Nodes() : COT_NODES(&e, name);
+}
+
 Nodes ItemsOf(const Node* node) {
   return node->node_case == COT_NODE(LIST) ? COT_NODES(node->list, items) : Nodes();
 }
@@ -122,6 +132,12 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   return CollationBinder(*this).Apply(std::move(out), sign);
 }
 
+SqlResult<ExprPtr> Binder::OperateByType(std::string_view sign, ExprPtr left, ExprPtr right,
+                                         int location) {
+  const ScopedAssign by_type(operates_by_type_, true);
+  return Operate(sign, std::move(left), std::move(right), location);
+}
+
 SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
   const std::string_view sign = LastWord(COT_NODES(&e, name));
   switch (e.kind) {
@@ -148,11 +164,13 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     for (std::size_t i = 0; i < fields.size(); ++i)
       fields[i]->collation = Derivation::Implicit(DerivationOf(*row->query->outputs[i]).stored());
     for (ExprPtr& one : left->arguments) one = let.Share(std::move(one));
+    const ScopedAssign written(operator_name_, WrittenOperatorOf(e));
+    if (context_->names->of_version_11()) operator_name_ = {};
     COT_ASSIGN(ExprPtr test, CompareRows(sign, left->arguments, std::move(fields), e.location));
     return std::move(let).In(std::move(test));
   }
   COT_ASSIGN(ExprPtr right, Bind(e.rexpr));
-  const ScopedAssign schema(operator_schema_, SchemaOfOperator(COT_NODES(&e, name)));
+  const ScopedAssign written(operator_name_, WrittenOperatorOf(e));
   switch (e.kind) {
     case PG_QUERY__A__EXPR__KIND__AEXPR_OP_ANY:
     case PG_QUERY__A__EXPR__KIND__AEXPR_OP_ALL:
@@ -162,30 +180,34 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     case PG_QUERY__A__EXPR__KIND__AEXPR_NOT_DISTINCT:
       return BindDistinct(std::move(left), std::move(right),
                           e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_DISTINCT, e.location);
-    case PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF: {
-      Let let;
-      COT_ASSIGN(ExprPtr equal,
-                 Operate("=", let.Share(std::move(left)), std::move(right), e.location));
-      if (equal->arguments.size() != 2 || equal->type != type_oid::kBool)
-        return Refuse("0A000", "NULLIF is not supported with this = operator", e.location);
-      // As the operator takes it: NULLIF(1, 2.5) is numeric.
-      left = WithoutSortKey(equal->arguments[0]);
-      if (left->type == type_oid::kVarchar && IsSortKey(*equal->arguments[0])) {
-        COT_ASSIGN(left, Coerce(std::move(left), type_oid::kText, -1, CastContext::kImplicit));
-      }
-      if (equal->collation.is_set) left = WithCollation(std::move(left), equal->collation);
-      const Oid type = left->type;
-      ExprPtr out = std::move(let).In(
-          Expr::Make(Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), left}));
-      out->modifier = left->modifier;
-      return out;
-    }
+    case PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF:
+      return BindNullIf(std::move(left), std::move(right), e.location);
     default:
       break;
   }
   const bool rows = left != nullptr && AreRowConstructors(*left, *right);
   if (rows) return CompareRows(sign, left->arguments, right->arguments, e.location);
   return Operate(sign, std::move(left), std::move(right), e.location);
+}
+
+SqlResult<ExprPtr> Binder::BindNullIf(ExprPtr left, ExprPtr right, int location) {
+  COT_ASSIGN(ExprPtr own, UserOperatorBinder(*this, "=", location).BindNullIf(left, right));
+  if (own != nullptr) return own;
+  Let let;
+  COT_ASSIGN(ExprPtr equal, Operate("=", let.Share(std::move(left)), std::move(right), location));
+  if (equal->arguments.size() != 2 || equal->type != type_oid::kBool)
+    return Refuse("0A000", "NULLIF is not supported with this = operator", location);
+  // As the operator takes it: NULLIF(1, 2.5) is numeric.
+  left = WithoutSortKey(equal->arguments[0]);
+  if (left->type == type_oid::kVarchar && IsSortKey(*equal->arguments[0])) {
+    COT_ASSIGN(left, Coerce(std::move(left), type_oid::kText, -1, CastContext::kImplicit));
+  }
+  if (equal->collation.is_set) left = WithCollation(std::move(left), equal->collation);
+  const Oid type = left->type;
+  ExprPtr out = std::move(let).In(
+      Expr::Make(Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), left}));
+  out->modifier = left->modifier;
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distinct, int location) {
@@ -208,6 +230,9 @@ SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distin
     }
     return Expr::Make(distinct ? Kind::kOr : Kind::kAnd, type_oid::kBool, std::move(each));
   }
+  COT_ASSIGN(ExprPtr own,
+             UserOperatorBinder(*this, "=", location).BindDistinct(left, right, distinct));
+  if (own != nullptr) return own;
   Let let;
   COT_ASSIGN(ExprPtr equal, Operate("=", std::move(left), std::move(right), location));
   if (equal->kind == Kind::kCompare) {
@@ -229,6 +254,9 @@ SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distin
 
 SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array,
                                           bool any, int location) {
+  COT_ASSIGN(ExprPtr own,
+             UserOperatorBinder(*this, sign, location).BindQuantified(left, array, any));
+  if (own != nullptr) return own;
   const CatalogNames* const names = context_->names.get();
   Oid type = BaseType(TypeOf(*array), names);
   if (type == type_oid::kUnknown) {
@@ -271,7 +299,7 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
   COT_ASSIGN(ExprPtr left, Bind(e.lexpr));
   COT_ASSIGN(Exprs list, BindAll(ItemsOf(e.rexpr)));
   Exprs together;
-  const Oid type = TypeOf(*left) == type_oid::kRecord ? 0 : SplitInList(left, &list, &together);
+  const Oid type = TypeOf(*left) == type_oid::kRecord ? 0 : SplitInList(e, left, &list, &together);
   if (list.empty()) return CompareWithArray(e, std::move(left), std::move(together), type);
   return CompareWithEach(e, std::move(left), std::move(list), std::move(together), type);
 }
@@ -279,7 +307,8 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
 // PostgreSQL casts the items that use no column to a common type, if there are several, and finds
 // an operator for each other item. Those join the array where that changes nothing, so that an
 // index can serve the whole list.
-Oid Binder::SplitInList(const ExprPtr& left, Exprs* list, Exprs* together) {
+Oid Binder::SplitInList(const PgQuery__AExpr& e, const ExprPtr& left, Exprs* list,
+                        Exprs* together) {
   Exprs typed;
   std::ranges::copy_if(*list, std::back_inserter(typed),
                        [](const ExprPtr& one) { return !UsesOwnRow(*one); });
@@ -290,10 +319,14 @@ Oid Binder::SplitInList(const ExprPtr& left, Exprs* list, Exprs* together) {
   if (type == 0 || type == type_oid::kRecord || ArrayTypeOf(type) == 0) return 0;
   const bool takes_type = TypeOf(*left) == type ||
                           (left->kind == Kind::kParameter && TypeOf(*left) == type_oid::kUnknown);
+  const UserOperatorBinder users(*this, LastWord(COT_NODES(&e, name)), e.location);
+  const auto is_alike = [&](Oid item) {
+    const Oid own = TypeOf(*left);
+    return ((item == type_oid::kUnknown && takes_type) || ComparesAlike(own, item, type)) &&
+           !users.Applies(own, item) && !users.Applies(own, type);
+  };
   for (ExprPtr& one : std::exchange(*list, {})) {
-    const bool joins = !common_types_ || (several && !UsesOwnRow(*one)) ||
-                       (TypeOf(*one) == type_oid::kUnknown && takes_type) ||
-                       ComparesAlike(TypeOf(*left), TypeOf(*one), type);
+    const bool joins = !common_types_ || (several && !UsesOwnRow(*one)) || is_alike(TypeOf(*one));
     (joins ? together : list)->push_back(std::move(one));
   }
   return type;
@@ -355,17 +388,27 @@ SqlResult<ExprPtr> Binder::BindBetween(const PgQuery__AExpr& e) {
   for (ExprPtr& end : ends) {
     if (symmetric) end = let.Share(std::move(end));
   }
+  // NOT BETWEEN means < and >, which users may have defined unlike >= and <=.
+  const auto is_users = [&](std::string_view sign) {
+    const UserOperatorBinder users(*this, sign, e.location);
+    return std::ranges::any_of(
+        ends, [&](const ExprPtr& end) { return users.Applies(TypeOf(*value), TypeOf(*end)); });
+  };
+  const bool outside = !inside && std::ranges::any_of(std::span(kComparisons).subspan(2), is_users);
   const auto between = [&](const ExprPtr& low, const ExprPtr& high) -> SqlResult<ExprPtr> {
-    COT_ASSIGN(ExprPtr first, Operate(">=", value, low, e.location));
-    COT_ASSIGN(ExprPtr second, Operate("<=", value, high, e.location));
-    return Expr::Make(Kind::kAnd, type_oid::kBool, {std::move(first), std::move(second)});
+    COT_ASSIGN(ExprPtr first, Operate(outside ? "<" : ">=", value, low, e.location));
+    COT_ASSIGN(ExprPtr second, Operate(outside ? ">" : "<=", value, high, e.location));
+    return Expr::Make(outside ? Kind::kOr : Kind::kAnd, type_oid::kBool,
+                      {std::move(first), std::move(second)});
   };
   COT_ASSIGN(ExprPtr out, between(ends[0], ends[1]));
   if (symmetric) {
     COT_ASSIGN(ExprPtr turned, between(ends[1], ends[0]));
-    out = Expr::Make(Kind::kOr, type_oid::kBool, {std::move(out), std::move(turned)});
+    out = Expr::Make(outside ? Kind::kAnd : Kind::kOr, type_oid::kBool,
+                     {std::move(out), std::move(turned)});
   }
-  return std::move(let).In(inside ? out : Expr::Make(Kind::kNot, type_oid::kBool, {out}));
+  return std::move(let).In(inside || outside ? out
+                                             : Expr::Make(Kind::kNot, type_oid::kBool, {out}));
 }
 
 /// [PG15 §9.24.5]: the first pair of fields that is not equal decides (a, b) < (c, d).
@@ -377,10 +420,15 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
   if ((std::ranges::find(kComparisons, sign) == kComparisons.end() && !by_bytes) || left.empty()) {
     return Refuse("0A000", fmt::format("operator {} is not supported for rows", sign), location);
   }
+  const auto compare = [&](const ExprPtr& a, const ExprPtr& b) -> SqlResult<ExprPtr> {
+    COT_ASSIGN(ExprPtr test, Operate(sign, a, b, location));
+    if (test->type == type_oid::kBool) return test;
+    return Refuse("42804", "row comparison operator must yield type boolean", location);
+  };
   if (sign == "=" || sign == "<>") {
     Exprs each;
     for (std::size_t i = 0; i < left.size(); ++i) {
-      COT_ASSIGN(ExprPtr one, Operate(sign, left[i], right[i], location));
+      COT_ASSIGN(ExprPtr one, compare(left[i], right[i]));
       each.push_back(std::move(one));
     }
     return Expr::Make(sign == "=" ? Kind::kAnd : Kind::kOr, type_oid::kBool, std::move(each));
@@ -391,11 +439,11 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
   for (std::size_t i = 0; i + 1 < left.size(); ++i) {
     const ExprPtr a = let.Share(left[i]);
     const ExprPtr b = let.Share(right[i]);
-    COT_ASSIGN(ExprPtr equal, Operate("=", a, b, location));
+    COT_ASSIGN(ExprPtr equal, OperateByType("=", a, b, location));
     cases.push_back(Expr::Make(Kind::kIsNotTrue, type_oid::kBool, {std::move(equal)}));
-    COT_ASSIGN(cases.emplace_back(), Operate(sign, a, b, location));
+    COT_ASSIGN(cases.emplace_back(), compare(a, b));
   }
-  COT_ASSIGN(cases.emplace_back(), Operate(sign, left.back(), right.back(), location));
+  COT_ASSIGN(cases.emplace_back(), compare(left.back(), right.back()));
   return std::move(let).In(Expr::Make(Kind::kCase, type_oid::kBool, std::move(cases)));
 }
 

@@ -6,6 +6,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/user_operators.h"
 #include "sql/logical/session_effects.h"
 #include "sql/scoped_assign.h"
 #include "sql/types/type.h"
@@ -45,6 +46,15 @@ SqlResult<SortKey> Binder::KeyOf(const PgQuery__SortBy& sort, int column, Oid ty
   if (!sign.empty() && sign != "<" && sign != ">") {
     return Refuse("0A000", fmt::format("ORDER BY ... USING {} is not supported", sign),
                   sort.location);
+  }
+  if (!sign.empty() && context_->names->bound() == nullptr) {
+    const ScopedAssign written(operator_name_, COT_NODES(&sort, use_op));
+    COT_ASSIGN(const FunctionPtr own,
+               UserOperatorBinder(*this, sign, sort.location).Choose(type, type));
+    if (own != nullptr && own->extension() == 0) {
+      return Refuse("42809", fmt::format("operator {} is not a valid ordering operator", sign),
+                    sort.location);
+    }
   }
   SortKey key{.column = column, .type = type};
   key.descending = sort.sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC || sign == ">";

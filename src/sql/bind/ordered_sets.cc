@@ -43,15 +43,17 @@ std::unexpected<SqlError> OrderedSetBinder::NoSuchAggregate() const {
 }
 
 SqlStatus OrderedSetBinder::BindArguments() {
-  const Nodes name = COT_NODES(&call_, funcname);
+  const DottedName name = DottedNameOf(COT_NODES(&call_, funcname));
+  const CatalogNames& names = *binder_.context_->names;
+  COT_TRY(CheckQualifier(names, name));
   COT_ASSIGN(direct_, binder_.BindAll(COT_NODES(&call_, args)));
   for (const Node* node : COT_NODES(&call_, agg_order)) {
     COT_ASSIGN(values_.emplace_back(), binder_.Bind(node->sort_by->node));
   }
-  const bool built_in = name.size() == 1 || WordOf(name[name.size() - 2]) == "pg_catalog";
+  const bool built_in = MayNameBuiltIn(name);
   if (built_in && (NeedsWithinGroup(name_) || HypotheticalNamed(name_) != nullptr)) return {};
   if (AggregatesNamed(name_).empty() && FunctionsNamed(name_).empty() &&
-      !binder_.session_.catalog->HasFunctionNamed(name_)) {
+      FunctionsInScope(names, RoutineKind::kFunction, name).empty()) {
     return NoSuchAggregate();
   }
   return binder_.Refuse(

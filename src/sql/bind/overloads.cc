@@ -149,14 +149,12 @@ bool HasNewNamesake(const CallSignature& call, const std::vector<FunctionPtr>& v
 
 SqlResult<std::optional<Overload>> ChooseAmong(const CallSignature& call,
                                                const std::vector<FunctionPtr>& visible,
-                                               bool of_version_10, const SessionState& session,
-                                               const CatalogNames& names) {
+                                               bool of_version_10, const CatalogNames& names) {
   OverloadSet set(call, of_version_10);
-  if (call.name.size() == 1 || call.name[call.name.size() - 2] == "pg_catalog")
-    set.AddBuiltIn(PathPositionOf(kPgCatalog, session, names));
+  if (MayNameBuiltIn(call.name)) set.AddBuiltIn(PathPositionOf(names, kPgCatalog));
   for (const FunctionPtr& one : visible) {
     if (of_version_10 && YieldsToUsers(*one)) continue;
-    set.AddUser(one, PathPositionOf(one->schema(), session, names));
+    set.AddUser(one, PathPositionOf(names, one->schema()));
   }
   std::vector<std::vector<Oid>> declared;
   for (const RankedOverload& one : set.all()) declared.push_back(one.overload.types);
@@ -177,31 +175,6 @@ SqlResult<std::optional<Overload>> ChooseAmong(const CallSignature& call,
 
 }  // namespace
 
-std::vector<FunctionPtr> VisibleFunctions(const std::vector<std::string>& name,
-                                          const Catalog& catalog, const CatalogNames& names) {
-  std::vector<FunctionPtr> out;
-  if (names.bound() == nullptr) {
-    out = catalog.FunctionsNamed(name.back());
-    std::erase_if(out, [&](const FunctionPtr& one) {
-      const bool has_schema = IsRoutine(*one) || one->extension() != 0 || name.size() > 1;
-      return has_schema && !names.MayMean(name, *one);
-    });
-    return out;
-  }
-  // They may have been renamed since.
-  for (const catalog::Bindings::Name& one : names.bound()->names()) {
-    if (one.kind() != "f" || !std::ranges::equal(one.words(), name)) continue;
-    if (FunctionPtr function = catalog.FindFunction(one.oid())) out.push_back(std::move(function));
-  }
-  return out;
-}
-
-int PathPositionOf(Oid schema, const SessionState& session, const CatalogNames& names) {
-  if (names.bound() != nullptr) return schema == kPgCatalog ? 1 : 0;
-  const std::vector<Oid>& path = session.SearchPath();
-  return static_cast<int>(std::ranges::find(path, schema) - path.begin());
-}
-
 Overload PositionalOverload(FunctionPtr function) {
   Overload out;
   for (const catalog::Argument& input : function->arguments()) {
@@ -217,18 +190,70 @@ Overload PositionalOverload(FunctionPtr function) {
 }
 
 SqlResult<std::optional<Overload>> ChooseOverload(const CallSignature& call,
-                                                  const SessionState& session,
                                                   const CatalogNames& names) {
-  std::vector<FunctionPtr> visible = VisibleFunctions(call.name, *session.catalog, names);
-  std::erase_if(visible, [](const FunctionPtr& one) { return !IsRoutine(*one); });
+  COT_TRY(CheckQualifier(names, call.name));
+  const std::vector<FunctionPtr> visible =
+      FunctionsInScope(names, RoutineKind::kFunction, call.name);
   // A call that meant a user's function in an earlier release keeps that meaning.
-  const auto is_users = [](const FunctionPtr& one) { return one->extension() == 0; };
-  if (std::ranges::any_of(visible, is_users) && HasNewNamesake(call, visible) &&
+  const auto is_older = [&names](const FunctionPtr& one) {
+    return one->extension() == 0 && (names.of_version_11() || HidesNewerBuiltIns(one->security()));
+  };
+  if (std::ranges::any_of(visible, is_older) && HasNewNamesake(call, visible) &&
       std::ranges::none_of(call.types, [](Oid type) { return SinceOfType(type) > kSinceBase; })) {
-    auto chosen = ChooseAmong(call, visible, /*of_version_10=*/true, session, names);
-    if (chosen && *chosen && (*chosen)->user != nullptr) return chosen;
+    auto chosen = ChooseAmong(call, visible, /*of_version_10=*/true, names);
+    if (chosen && *chosen && (*chosen)->user != nullptr && is_older((*chosen)->user)) return chosen;
   }
-  return ChooseAmong(call, visible, /*of_version_10=*/false, session, names);
+  return ChooseAmong(call, visible, /*of_version_10=*/false, names);
+}
+
+SqlResult<FunctionPtr> ChooseOperatorAmong(const std::vector<FunctionPtr>& candidates,
+                                           const DottedName& name, Oid left, Oid right,
+                                           const CatalogNames& names) {
+  if (candidates.empty()) return FunctionPtr();
+  const std::string& sign = name.back();
+  const std::vector<Oid> given = left == 0 ? std::vector{right} : std::vector{left, right};
+  std::vector<std::vector<Oid>> declared;
+  for (const Operator& one : OperatorsNamed(sign)) {
+    if ((one.left == 0) != (left == 0) || !MayNameBuiltIn(name)) continue;
+    declared.push_back(one.left == 0 ? std::vector{one.right} : std::vector{one.left, one.right});
+  }
+  std::vector<FunctionPtr> owners(declared.size());
+  for (const FunctionPtr& one : candidates) {
+    std::vector<Oid> types = InputTypesOf(*one);
+    if (types.size() != given.size()) continue;
+    const auto same =
+        static_cast<std::size_t>(std::ranges::find(declared, types) - declared.begin());
+    if (same == declared.size()) {
+      declared.push_back(std::move(types));
+      owners.push_back(one);
+    } else if (owners[same] == nullptr && !names.of_version_11() &&
+               PathPositionOf(names, one->schema()) < PathPositionOf(names, kPgCatalog)) {
+      owners[same] = one;
+    }
+  }
+  // First as if a literal had the other operand's type.
+  std::vector<Oid> assumed = given;
+  if (assumed.front() == type_oid::kUnknown) assumed.front() = assumed.back();
+  if (assumed.back() == type_oid::kUnknown) assumed.back() = assumed.front();
+  auto exact = std::ranges::find(declared, assumed);
+  if (exact == declared.end() && assumed != given) {
+    for (Oid& type : assumed) type = BaseType(type, &names);
+    exact = std::ranges::find(declared, assumed);
+  }
+  if (exact != declared.end()) return owners[static_cast<std::size_t>(exact - declared.begin())];
+  const std::vector<std::size_t> best = BestCandidates(declared, given, &names);
+  if (best.size() == 1) return owners[best[0]];
+  if (std::ranges::all_of(best, [&](std::size_t at) { return owners[at] == nullptr; }))
+    return FunctionPtr();
+  return Refuse("42725", fmt::format("operator is not unique: {}{} {}",
+                                     given.size() == 1 ? "" : FormatType(given[0], -1) + " ", sign,
+                                     FormatType(given.back(), -1)));
+}
+
+SqlResult<FunctionPtr> ChooseCatalogOperator(const DottedName& name, Oid left, Oid right,
+                                             const CatalogNames& names) {
+  return ChooseOperatorAmong(FunctionsInScope(names, RoutineKind::kOperator, name), name, left,
+                             right, names);
 }
 
 std::string DescribeCall(const CallSignature& call) {

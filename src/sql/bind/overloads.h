@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/catalog/resolver.h"
 #include "sql/parse/tree.h"
 #include "sql/state/session_state.h"
 #include "sql/types/function.h"
@@ -36,20 +37,17 @@ struct Overload {
   bool gathers = false;  ///< the last parameter is an array of the remaining arguments
 };
 
-/// The users' functions, operators or casts that a name can mean.
-std::vector<FunctionPtr> VisibleFunctions(const std::vector<std::string>& name,
-                                          const Catalog& catalog, const CatalogNames& names);
-/// The schema in OPERATOR(schema.sign); "": none is written.
-inline std::string_view SchemaOfOperator(Nodes name) {
-  return name.size() > 1 ? WordOf(name[name.size() - 2]) : std::string_view();
-}
-/// Where a function that `name` can mean is in the search path. The lowest hides the others.
-int PathPositionOf(Oid schema, const SessionState& session, const CatalogNames& names);
-
-/// Nullopt: no function takes these arguments. Error: 42725.
+/// Nullopt: no function takes these arguments. Errors: 42725, and those of CheckQualifier.
 SqlResult<std::optional<Overload>> ChooseOverload(const CallSignature& call,
-                                                  const SessionState& session,
                                                   const CatalogNames& names);
+/// The operator of a user or an extension that the name means for these operands [PG15 §10.2].
+/// Null: a built-in one, or none. `left` 0: it is a prefix. Error: 42725.
+SqlResult<FunctionPtr> ChooseCatalogOperator(const DottedName& name, Oid left, Oid right,
+                                             const CatalogNames& names);
+/// The same among `candidates`, which are in the order of the path.
+SqlResult<FunctionPtr> ChooseOperatorAmong(const std::vector<FunctionPtr>& candidates,
+                                           const DottedName& name, Oid left, Oid right,
+                                           const CatalogNames& names);
 /// A user's function with one argument for each input parameter.
 Overload PositionalOverload(FunctionPtr function);
 

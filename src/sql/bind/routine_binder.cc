@@ -25,12 +25,6 @@ namespace coterie::sql {
 
 namespace {
 
-std::vector<std::string> WordsOfFunctionName(const PgQuery__FuncCall& call) {
-  std::vector<std::string> words;
-  for (const Node* node : COT_NODES(&call, funcname)) words.emplace_back(WordOf(node));
-  return words;
-}
-
 /// (function's oid, arguments, array): calls a function that takes VARIADIC "any" with the array's
 /// elements as its last arguments.
 SqlResult<Datum> CallWithElements(std::span<const Datum> arguments, std::span<const Oid> types,
@@ -157,14 +151,16 @@ bool RoutineBinder::IsPlain(const PgQuery__FuncCall& call) const {
       LastWord(name).starts_with("_pg_") ? "information_schema" : "pg_catalog";
   if (name.size() > 1 && WordOf(name[name.size() - 2]) != schema) return false;
   const CatalogNames& names = *binder_.context_->names;
+  if (name.size() > 2 && !CheckQualifier(names, DottedNameOf(name))) return false;
   const Catalog& all = *binder_.session_.catalog;
   if (names.bound() == nullptr && !all.HasFunctionNamed(LastWord(name))) return true;
   if (names.bound() == nullptr && name.size() == 1) return false;
-  return VisibleFunctions(WordsOfFunctionName(call), all, names).empty();
+  return FunctionsInScope(names, RoutineKind::kFunction, DottedNameOf(name)).empty();
 }
 
 SqlResult<RoutineBinder::Written> RoutineBinder::BindArguments(const PgQuery__FuncCall& call) {
-  Written out{.signature = {.name = WordsOfFunctionName(call), .variadic = call.func_variadic != 0},
+  Written out{.signature = {.name = DottedNameOf(COT_NODES(&call, funcname)),
+                            .variadic = call.func_variadic != 0},
               .location = call.location};
   if (call.n_args > kRoutineParametersMax) {
     return binder_.Refuse(
@@ -201,7 +197,7 @@ SqlResult<std::optional<RoutineBinder::Resolved>> RoutineBinder::Resolve(Written
     return std::unexpected(binder_.At(std::move(error), written->location));
   };
   if (IsCastToExtensionType(call)) return refuse(NoSuchFunction(call));
-  SqlResult<std::optional<Overload>> chosen = ChooseOverload(call, binder_.session_, names);
+  SqlResult<std::optional<Overload>> chosen = ChooseOverload(call, names);
   if (!chosen) return refuse(std::move(chosen.error()));
   if (!*chosen) {
     // It may still be a cast, a field, or a function that only the catalogs have.
@@ -419,11 +415,12 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
   return out;
 }
 
-SqlResult<ExprPtr> RoutineBinder::CallFunction(Oid function, Exprs arguments, int location) {
+SqlResult<ExprPtr> RoutineBinder::CallFunction(Oid function, Exprs arguments, int location,
+                                               bool inlines) {
   if (FunctionPtr user = binder_.session_.catalog->FindFunction(function)) {
     COT_ASSIGN(Resolved resolved,
                Arrange(PositionalOverload(std::move(user)), std::move(arguments), location));
-    return Call(std::move(resolved));
+    return Call(std::move(resolved), inlines);
   }
   FunctionCall call{.function = FindFunction(function)};
   if (call.function == nullptr)

@@ -42,7 +42,8 @@ class RoutineBinder {
   /// The aggregate with its own arguments.
   SqlResult<AggregateCall> Aggregate(Resolved resolved);
   /// A call of a user's or a built-in function, with one argument for each input parameter.
-  SqlResult<ExprPtr> CallFunction(Oid function, Exprs arguments, int location = -1);
+  SqlResult<ExprPtr> CallFunction(Oid function, Exprs arguments, int location = -1,
+                                  bool inlines = true);
   /// A built-in function's call with VARIADIC before its last argument.
   SqlResult<ExprPtr> CallWithArray(Written written);
 

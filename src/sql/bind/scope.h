@@ -28,10 +28,10 @@ struct VisibleColumn {
 struct Source {
   std::string name;
   std::vector<VisibleColumn> columns{};
-  TablePtr table{};           ///< null: it is no table
-  std::string_view schema{};  ///< of a table that was given no other name
-  Places places{};            ///< the ids of its columns
-  std::set<int> used{};       ///< columns that the statement names, from 0
+  TablePtr table{};      ///< null: it is no table
+  Oid named = 0;         ///< the relation, if it has no alias, so that schema.table can mean it
+  Places places{};       ///< the ids of its columns
+  std::set<int> used{};  ///< columns that the statement names, from 0
   std::map<Oid, logical::IndexForm>
       forms{};  ///< of a table, by index; none of those that are plain
   /// The type of its whole row, if it is a view or a function of a row type or of a domain over
@@ -50,6 +50,18 @@ struct Source {
   bool gives_keys = false;  ///< a table whose scan can give its rows' keys, for ctid
   bool reads_keys = false;  ///< the statement needs them
   ExprPtr xmax{};           ///< only in the RETURNING of an INSERT
+};
+
+/// What a column reference has before the column's name.
+struct SourceName {
+  std::string_view table{};  ///< "": nothing
+  Oid relation = 0;          ///< what schema.table means; 0: any source of that name
+
+  bool empty() const { return table.empty(); }
+  bool Matches(const Source& source) const {
+    return !source.hidden && (empty() || source.name == table) &&
+           (relation == 0 || source.named == relation);
+  }
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.

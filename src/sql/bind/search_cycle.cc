@@ -201,8 +201,8 @@ SqlStatus SearchCycleBinder::ExtendStep(Query* step) {
   Exprs added;
   if (query_.search_clause != nullptr && query_.search_clause->search_breadth_first != 0) {
     ExprPtr depth = Expr::Make(Expr::Kind::kField, type_oid::kInt8, {copy(*before++)});
-    COT_ASSIGN(depth, binder_.Operate("+", depth,
-                                      Expr::Constant(type_oid::kInt8, Datum(std::int64_t{1})), -1));
+    COT_ASSIGN(depth, binder_.OperateByType(
+                          "+", depth, Expr::Constant(type_oid::kInt8, Datum(std::int64_t{1})), -1));
     added.push_back(RecordOfOutputs(*step, search_columns_, std::move(depth)));
   } else if (query_.search_clause != nullptr) {
     COT_ASSIGN(added.emplace_back(), append(*before++, search_columns_));
@@ -214,7 +214,8 @@ SqlStatus SearchCycleBinder::ExtendStep(Query* step) {
     added.push_back(Expr::Make(Expr::Kind::kCase, cycle_mark_->type,
                                {std::move(seen), copy(cycle_mark_), copy(default_mark_)}));
     COT_ASSIGN(added.emplace_back(), append(path, cycle_columns_));
-    COT_ASSIGN(ExprPtr goes_on, binder_.Operate("<>", copy(before[0]), copy(cycle_mark_), -1));
+    COT_ASSIGN(ExprPtr goes_on,
+               binder_.OperateByType("<>", copy(before[0]), copy(cycle_mark_), -1));
     step->root = logical::MakeFilter(step->root, {std::move(goes_on)});
   }
   Replace(step, std::move(added));

@@ -75,6 +75,20 @@ SqlStatus CheckPolicyRecursion(const Authority& authority, const Table& table,
 
 }  // namespace
 
+void Binder::UseNames(CatalogNames names) {
+  names.roles = &session_.roles;
+  const ScopedAssign scope(session_.scoped_names,
+                           std::make_shared<const CatalogNames>(std::move(names)));
+  context_ = session_.MakeContext();
+}
+
+void Binder::BypassSecurity() {
+  authority_.role = kBootstrapRole;
+  CatalogNames unchecked = *context_->names;
+  unchecked.rules.may_use = nullptr;
+  UseNames(std::move(unchecked));
+}
+
 void Binder::EnterView(const Table& view, const Binder& outer) {
   ids_ = outer.ids_;
   depth_ = outer.depth_ + 1;
@@ -83,6 +97,16 @@ void Binder::EnterView(const Table& view, const Binder& outer) {
   view_schema_ = invoker ? 0 : view.stored.schema();
   authority_ = {.role = invoker ? kCurrentRole : ActingOwnerOf(session_, view.stored.security()),
                 .expanding = outer.authority_.expanding};
+  if (invoker || context_->names->bound() != nullptr) return;
+  if (view.oid() < kFirstUserOid) {
+    UseNames({session_.catalog, {kPgCatalog, kInformationSchema}, {.of_version_11 = true}});
+    return;
+  }
+  // A view without bindings was created from what all sessions see.
+  std::vector<Oid> path = session_.SearchPath();
+  std::erase(path, kTemporary);
+  UseNames(
+      {session_.catalog, std::move(path), {.of_version_11 = true, .is_unbound_definition = true}});
 }
 
 RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) const {
@@ -95,11 +119,7 @@ RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) con
 SqlStatus Binder::UseRelation(const Table& relation, const PgQuery__RangeVar& name,
                               Privileges needed) {
   if (relation.oid() < kFirstUserOid) return {};
-  const RoleId role = RoleFor(relation, name);
-  // The search path has only schemas that may be used, and a stored definition looks nothing up.
-  if (*name.schemaname != '\0' && role == kCurrentRole && context_->names->bound() == nullptr)
-    COT_TRY(CheckSchemaUsage(session_, relation.stored.schema()));
-  uses_[relation.oid()].Of(role).privileges |= needed;
+  uses_[relation.oid()].Of(RoleFor(relation, name)).privileges |= needed;
   return {};
 }
 
@@ -111,9 +131,7 @@ void Binder::UseColumns(const Table& relation, Privileges privilege, std::span<c
 }
 
 SqlStatus Binder::UseRoutine(const catalog::Function& function) {
-  // Without USAGE on its schema, a function must not lend its owner's privileges.
-  if (context_->names->bound() == nullptr)
-    COT_TRY(CheckSchemaUsage(session_, function.schema(), /*strict=*/function.security_definer()));
+  if (context_->names->bound() == nullptr) COT_TRY(CheckOpenSchemaCall(session_, function));
   return CheckMayExecute(session_, function);
 }
 
@@ -140,7 +158,7 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
   inner.level_ = &level;
   // It reads the table's columns without any privilege on them. Those that were added later have no
   // name here, so that they hide nothing.
-  Source source{.name = expression.table_name(), .table = table};
+  Source source{.name = expression.table_name(), .table = table, .named = table->oid()};
   source.places = {.first = first, .count = table->stored.columns_size()};
   for (int i = 0; i < table->stored.columns_size(); ++i) {
     const catalog::Column& column = table->stored.columns(i);

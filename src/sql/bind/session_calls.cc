@@ -7,6 +7,7 @@
 #include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/session_function.h"
+#include "sql/types/coercion.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -21,7 +22,7 @@ bool SessionFunctionTakes(const SessionFunction& function, std::span<const Oid> 
   for (std::size_t i = 0; i < types.size(); ++i) {
     const Oid wanted = function.arguments[i];
     if (wanted != 0 && types[i] != wanted && types[i] != type_oid::kUnknown &&
-        !CanCast(types[i], wanted, CastContext::kImplicit, names)) {
+        !ConvertsImplicitly(types[i], wanted, names)) {
       return false;
     }
   }

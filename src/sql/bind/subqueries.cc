@@ -6,6 +6,7 @@
 
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/user_operators.h"
 #include "sql/scoped_assign.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -52,6 +53,8 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     COT_ASSIGN(query, CoerceQuery(std::move(query), out->call.arguments, CastContext::kImplicit));
     out->query = AsSubquery(query);
   }
+  const ScopedAssign written_name(
+      operator_name_, context_->names->of_version_11() ? Nodes() : COT_NODES(&link, oper_name));
   // There are no arrays of arrays, so an array is compared as a row of one field.
   if (left != nullptr && left->kind != Kind::kRecord && query.columns.size() == 1 &&
       CategoryOf(query.columns[0].type) == 'A') {
@@ -65,7 +68,8 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     return Refuse("42601", "subquery must return only one column", link.location);
   const std::string_view written = LastWord(COT_NODES(&link, oper_name));
   const std::string_view sign = written.empty() ? "=" : written;
-  if (left != nullptr) {
+  if (left != nullptr && !UserOperatorBinder(*this, sign, link.location)
+                              .Applies(TypeOf(*left), query.columns[0].type)) {
     COT_ASSIGN(const bool by_keys,
                CollationBinder(*this).ApplyToSubquery(sign, {&left, 1}, &query, link.location));
     if (by_keys) out->query = AsSubquery(query);
@@ -98,9 +102,10 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
 SqlResult<ExprPtr> Binder::CompareWithValues(const PgQuery__SubLink& link, std::string_view sign,
                                              ExprPtr left, ExprPtr out, Query query) {
   const bool any = link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__ANY_SUBLINK;
-  const ScopedAssign schema(operator_schema_, SchemaOfOperator(COT_NODES(&link, oper_name)));
+  const ScopedAssign written(operator_name_, COT_NODES(&link, oper_name));
   COT_ASSIGN(ExprPtr test, BindQuantified(sign, std::move(left), out, any, link.location));
-  const bool looks_up = test->call.function == nullptr && test->compared != type_oid::kRecord &&
+  const bool looks_up = test->routine == nullptr && test->call.function == nullptr &&
+                        test->compared != type_oid::kRecord &&
                         test->comparison == (any ? Comparison::kEqual : Comparison::kNotEqual);
   if (!looks_up || !out->constant) return test;
   if (ExprPtr& list = test->arguments[1]; list != out) {
@@ -134,6 +139,12 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
   }
   if (comparison > &kSigns[1])
     COT_TRY(RoutineBinder(*this).CheckStorable("ordering a row against a subquery"));
+  const UserOperatorBinder users(*this, *comparison, link.location);
+  for (std::size_t i = 0; i < query.columns.size(); ++i) {
+    if (!users.Applies(TypeOf(*row->arguments[i]), query.columns[i].type)) continue;
+    return Refuse("0A000", "a user's operator is not supported for rows of a subquery",
+                  link.location);
+  }
   COT_TRY(
       CollationBinder(*this).ApplyToSubquery(*comparison, row->arguments, &query, link.location));
   std::vector<Oid> types;
@@ -141,7 +152,7 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
     ExprPtr& field = row->arguments[i];
     // The operator decides in which types a pair is compared: int4 = float4 in float8.
     COT_ASSIGN(const ExprPtr equal,
-               Operate("=", field, Expr::Slot(0, query.columns[i].type), link.location));
+               OperateByType("=", field, Expr::Slot(0, query.columns[i].type), link.location));
     if (equal->kind != Kind::kCompare && equal->kind != Kind::kCall)
       return Refuse("0A000", "a user's = is not supported for rows of a subquery", link.location);
     COT_ASSIGN(Oid type, Common(equal->arguments, "IN"));

@@ -91,13 +91,13 @@ SqlResult<ExprPtr> SystemColumnBinder::BindColumn(const PgQuery__ColumnRef& refe
     COT_ASSIGN(const ExprPtr variable, binder_.FindVariable(reference));
     if (variable != nullptr) return ExprPtr();
   }
-  const std::string_view table = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
+  COT_ASSIGN(const SourceName table, binder_.QualifierOf(reference));
   int depth = 0;
   for (QueryLevel* level = binder_.level_; level != nullptr; level = level->outer, ++depth) {
     if (level->hidden) continue;
     Source* found = nullptr;
     for (Source& source : std::span(level->sources).subspan(level->first_source)) {
-      if (source.hidden || (!table.empty() && source.name != table)) continue;
+      if (!table.Matches(source)) continue;
       if (source.table == nullptr || source.table->oid() == 0) {
         if (!table.empty()) return ExprPtr();  // it hides the outer tables of its name
       } else if (std::exchange(found, &source) != nullptr) {

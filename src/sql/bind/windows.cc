@@ -61,6 +61,19 @@ Oid WidenedForRange(Oid key, Oid offset) {
   return key == kInt2 || key == kInt4 ? Oid{kInt8} : key;
 }
 
+/// Whether a user's aggregate fits a call of a built-in window function's name better.
+bool IsWindowFunctionHidden(const CallSignature& call, const CatalogNames& names) {
+  if (names.of_version_11()) return false;
+  const FunctionPtr own = names.objects().FindFunction(
+      LookUpSignature(names, RoutineKind::kFunction, call.name, call.types));
+  if (own == nullptr || KindOf(*own) != RoutineKind::kAggregate) return false;
+  // Only these have no polymorphic argument, and so can fit as well.
+  const bool is_same =
+      call.types ==
+      (call.name.back() == "ntile" ? std::vector<Oid>{type_oid::kInt4} : std::vector<Oid>());
+  return !is_same || PathPositionOf(names, own->schema()) < PathPositionOf(names, kPgCatalog);
+}
+
 }  // namespace
 
 SqlStatus Binder::NameWindows(Nodes definitions) {
@@ -200,10 +213,17 @@ SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
   }
   WindowCall out;
   Oid type = 0;
-  const bool built_in = call.n_funcname == 1 || WordOf(call.funcname[0]) == "pg_catalog";
-  if (built_in && (IsOneOf(name, kCounting) || IsOneOf(name, kShares) || IsOneOf(name, kTaking))) {
+  const DottedName words = DottedNameOf(COT_NODES(&call, funcname));
+  COT_TRY(CheckQualifier(*context_->names, words));
+  bool built_in = MayNameBuiltIn(words) &&
+                  (IsOneOf(name, kCounting) || IsOneOf(name, kShares) || IsOneOf(name, kTaking));
+  RoutineBinder::Written written;
+  if (built_in) {
+    COT_ASSIGN(written, RoutineBinder(*this).BindArguments(call));
+    built_in = !IsWindowFunctionHidden(written.signature, *context_->names);
+  }
+  if (built_in) {
     out.name = name;
-    COT_ASSIGN(RoutineBinder::Written written, RoutineBinder(*this).BindArguments(call));
     if (!written.signature.names.empty() || call.func_variadic)
       return std::unexpected(At(NoSuchFunction(written.signature), call.location));
     out.arguments = std::move(written.values);
@@ -311,16 +331,16 @@ SqlResult<ExprPtr> Binder::BindRangeLimit(const Node* offset, const ExprPtr& key
   const auto literal = [](std::string_view text) {
     return Expr::Constant(type_oid::kUnknown, Datum::Text(text));
   };
-  COT_ASSIGN(ExprPtr limit, Operate(subtract ? "-" : "+", from, by, location));
+  COT_ASSIGN(ExprPtr limit, OperateByType(subtract ? "-" : "+", from, by, location));
   const Oid result = limit->type;
   Exprs valid;
-  COT_ASSIGN(valid.emplace_back(), Operate(">=", by, literal("0"), location));
+  COT_ASSIGN(valid.emplace_back(), OperateByType(">=", by, literal("0"), location));
   if (type == type_oid::kFloat8 || type == type_oid::kNumeric) {
-    COT_ASSIGN(valid.emplace_back(), Operate("<>", by, literal("NaN"), location));
+    COT_ASSIGN(valid.emplace_back(), OperateByType("<>", by, literal("NaN"), location));
     // Infinity minus infinity is NaN, but as a limit it admits every number.
     Exprs cancel(2);
-    COT_ASSIGN(cancel[0], Operate("=", by, literal("inf"), location));
-    COT_ASSIGN(cancel[1], Operate("=", from, literal(subtract ? "inf" : "-inf"), location));
+    COT_ASSIGN(cancel[0], OperateByType("=", by, literal("inf"), location));
+    COT_ASSIGN(cancel[1], OperateByType("=", from, literal(subtract ? "inf" : "-inf"), location));
     COT_ASSIGN(ExprPtr open,
                Coerce(literal(lowest ? "-inf" : "inf"), result, -1, CastContext::kImplicit));
     limit = Expr::Make(Kind::kCase, result,

@@ -165,6 +165,7 @@ SqlResult<Source> WriteTarget::Project(std::size_t at, Source below, ExprPtr* co
   }
   Source out{.name = own.name->relname};
   out.row_type = view.stored.row_type();
+  out.named = view.oid();
   out.is_computed = true;
   own.below.assign(static_cast<std::size_t>(view.stored.columns_size()), -1);
   own.reads.assign(level.sources[0].used.begin(), level.sources[0].used.end());

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/status.h"
-#include "sql/catalog/object_names.h"
+#include "sql/catalog/resolver.h"
 #include "sql/types/collation/collatable.h"
 #include "sql/types/collation/collated.h"
 #include "sql/types/collation/icu.h"
@@ -69,26 +69,33 @@ SqlError UnsupportedLibcLocale(std::string_view locale) {
 
 SqlResult<Oid> LookUpCollation(const CatalogNames& names, const std::vector<std::string>& name) {
   const BuiltInCollation* const known = FindBuiltInCollation(name.back());
-  if (known != nullptr && (name.size() == 1 || name[name.size() - 2] == "pg_catalog"))
+  COT_ASSIGN(const Oid found,
+             ResolveObject(names, ObjectKind::kCollation, name, known == nullptr ? 0 : known->oid));
+  if (found != 0) return found;
+  // Earlier releases accept these in any schema, and their dumps may have that.
+  if (known != nullptr && IsLegacyCollation(known->oid) &&
+      (names.of_version_11() || names.bound() != nullptr || names.rules.restores_dump)) {
     return known->oid;
-  if (const ObjectPtr own = LookUpObject(names, ObjectKind::kCollation, name)) return own->oid();
-  // Earlier releases accept these in any schema.
-  if (known != nullptr && IsLegacyCollation(known->oid)) return known->oid;
+  }
   if (IsLibcLocaleName(name.back())) return std::unexpected(UnsupportedLibcLocale(name.back()));
   return Refuse("42704", fmt::format("collation \"{}\" for encoding \"UTF8\" does not exist",
                                      fmt::join(name, ".")));
 }
 
+bool IsCollationVisible(const CatalogNames& names, std::string_view name, Oid collation) {
+  const BuiltInCollation* const known = FindBuiltInCollation(name);
+  return LookUpObjectOid(names, ObjectKind::kCollation, {std::string(name)},
+                         known == nullptr ? 0 : known->oid) == collation;
+}
+
 std::string CollationName(const CatalogNames& names, Oid collation) {
-  if (const BuiltInCollation* const known =
-          FindBuiltInCollation(collation == 0 ? kDefaultCollation : collation)) {
-    return Quoted(known->name);
-  }
+  if (collation == 0) collation = kDefaultCollation;
+  const BuiltInCollation* const known = FindBuiltInCollation(collation);
   const ObjectPtr own = names.objects().FindObject(collation);
-  if (own == nullptr || !own->has_collation()) return "";
-  return FindBuiltInCollation(own->name()) == nullptr
-             ? ShownObjectName(names, *own)
-             : QualifiedCollationName(names.objects(), collation);
+  if (known == nullptr && (own == nullptr || !own->has_collation())) return "";
+  const std::string_view name = known != nullptr ? std::string_view(known->name) : own->name();
+  if (IsCollationVisible(names, name, collation)) return Quoted(name);
+  return QualifiedCollationName(names.objects(), collation);
 }
 
 std::string QualifiedCollationName(const Catalog& catalog, Oid collation) {

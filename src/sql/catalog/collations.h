@@ -28,6 +28,8 @@ SqlResult<Oid> LookUpCollation(const CatalogNames& names, const std::vector<std:
 SqlError UnsupportedLibcLocale(std::string_view locale);
 /// Quoted, and with its schema where that is needed; "": there is none.
 std::string CollationName(const CatalogNames& names, Oid collation);
+/// Whether its name means it without a schema.
+bool IsCollationVisible(const CatalogNames& names, std::string_view name, Oid collation);
 /// The same, always with its schema.
 std::string QualifiedCollationName(const Catalog& catalog, Oid collation);
 

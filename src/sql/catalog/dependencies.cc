@@ -33,6 +33,7 @@ class DependencyList {
 
   DependencyList& Add(const catalog::Bindings& bound) {
     for (const catalog::Bindings::Name& name : bound.names()) {
+      if (name.kind() == "q") continue;  // the relation is in FROM too, or owns the definition
       if (name.used().empty()) Add(name.oid());
       for (const std::uint32_t column : name.used()) Add(name.oid(), column);
     }

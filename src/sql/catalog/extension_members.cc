@@ -178,7 +178,7 @@ const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid membe
 
 std::string EqualityOperatorOf(const Catalog& catalog, Oid type) {
   const ObjectPtr member = catalog.FindObject(RepresentationOf(type));
-  if (member == nullptr || !IsExtensionMember(member->oid())) return "=";
+  if (member == nullptr || !IsExtensionMember(member->oid())) return "OPERATOR(pg_catalog.=)";
   return fmt::format("OPERATOR({}.=)", Quoted(catalog.SchemaName(member->schema())));
 }
 

@@ -30,7 +30,7 @@ Oid EntryOfMember(Oid object);
 const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid member);
 
 /// The operator that compares a type's values for equality, as SQL that means it along any search
-/// path: "=" or "OPERATOR(public.=)".
+/// path, such as "OPERATOR(public.=)".
 std::string EqualityOperatorOf(const Catalog& catalog, Oid type);
 
 /// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside

@@ -1,6 +1,7 @@
 #include "sql/catalog/index_classes.h"
 
 #include "sql/catalog/object_names.h"
+#include "sql/catalog/resolver.h"
 
 namespace coterie::sql {
 
@@ -30,8 +31,8 @@ const OperatorClass* LookUpOperatorClass(const CatalogNames& names, Oid method,
   for (const OperatorClass& one : AllOperatorClasses()) {
     if (one.method != method || one.name != name.back()) continue;
     if (name.size() == 1) return IsOperatorClassVisible(names, one) ? &one : nullptr;
-    const Oid schema = SchemaOfOperatorClass(names.objects(), one);
-    const bool is_there = schema != 0 && schema == names.objects().SchemaOf(name[name.size() - 2]);
+    const bool is_there = SchemasToSearch(names, name, TemporarySchemaUse::kSkipped) ==
+                          std::vector{SchemaOfOperatorClass(names.objects(), one)};
     return is_there ? &one : nullptr;
   }
   return nullptr;
@@ -40,11 +41,7 @@ const OperatorClass* LookUpOperatorClass(const CatalogNames& names, Oid method,
 bool IsOperatorClassVisible(const CatalogNames& names, const OperatorClass& operator_class) {
   if (!IsExtensionMember(operator_class.oid)) return true;
   const ObjectPtr member = names.objects().FindObject(operator_class.oid);
-  // citext has two classes of one name, so the name need not mean this very member.
-  const ObjectPtr named = member == nullptr
-                              ? nullptr
-                              : LookUpObject(names, ObjectKind::kOperatorClass, {member->name()});
-  return named != nullptr && named->schema() == member->schema();
+  return member != nullptr && IsObjectVisible(names, *member);
 }
 
 }  // namespace coterie::sql

@@ -95,8 +95,7 @@ COT_INFORMATION_VIEW(sequences, 10,
   "AS maximum_value, seqincrement::varchar AS increment, CASE WHEN seqcycle THEN 'YES' ELSE 'NO' "
   "END::varchar AS cycle_option FROM pg_catalog.pg_sequence JOIN pg_catalog.pg_class c ON c.oid = "
   "seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid NOT IN "
-  "(SELECT to_regclass(pg_get_serial_sequence(attrelid::regclass::text, attname::text))::oid "
-  "FROM pg_catalog.pg_attribute WHERE attidentity IN ('a', 'd'))")
+  "(SELECT objid FROM pg_catalog.pg_depend WHERE classid = 1259 AND deptype = 'i')")
 COT_INFORMATION_VIEW(constraint_column_usage, 10,
   "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
   "table_name, a.attname AS column_name, current_database() AS constraint_catalog, o.nspname "

@@ -8,13 +8,12 @@
 #include <utility>
 
 #include "base/status.h"
-#include "sql/catalog/built_in_types.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/listed_functions.h"
+#include "sql/catalog/resolver.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/search_objects.h"
-#include "sql/catalog/system_tables.h"
 #include "sql/catalog/triggers.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/types/arrays.h"
@@ -79,21 +78,7 @@ CatalogNames::Name CatalogNames::Of(Oid relation) const {
 
 bool CatalogNames::IsVisible(Oid relation) const {
   const Name name = Of(relation);
-  if (name.schema == 0) return false;
-  for (const Oid schema : path_) {
-    if (schema == name.schema) return true;
-    if (catalog_->IsTaken(schema, name.name)) return false;
-  }
-  return false;
-}
-
-Oid CatalogNames::TypeIn(Oid schema, std::string_view name) const {
-  if (const EnumPtr type = catalog_->FindEnum(schema, name)) return type->oid();
-  if (const DomainPtr type = catalog_->FindDomain(schema, name)) return type->oid();
-  if (const ObjectPtr type = catalog_->FindObject(ObjectKind::kType, schema, name))
-    return type->oid();
-  const TablePtr table = catalog_->Find(schema, name);
-  return table == nullptr ? 0 : table->stored.row_type();
+  return name.schema != 0 && FindRelation({name.name}) == relation;
 }
 
 CatalogNames::Name CatalogNames::OfType(Oid type) const {
@@ -105,26 +90,16 @@ CatalogNames::Name CatalogNames::OfType(Oid type) const {
   return table == nullptr ? Name{} : Name{table->stored.schema(), table->name()};
 }
 
-Oid CatalogNames::LookUpType(const std::vector<std::string>& name) const {
-  std::vector<Oid> schemas = path_;
-  if (name.size() > 1) schemas = {catalog_->SchemaOf(name[name.size() - 2])};
-  std::string_view word = name.back();
-  const bool array = word.ends_with("[]");
-  while (word.ends_with("[]")) word.remove_suffix(2);
-  for (const Oid schema : schemas) {
-    if (schema == 0) continue;
-    if (const Oid type = TypeIn(schema, word)) return array ? ArrayTypeOf(type) : type;
-    // pg_type calls an array so.
-    if (const Oid element = word.starts_with('_') ? TypeIn(schema, word.substr(1)) : 0)
-      return ArrayTypeOf(element);
-  }
-  return 0;
+bool CatalogNames::HidesBuiltInType(Oid type) const {
+  const Type* known = IsExtensionMember(type) ? nullptr : sql::FindType(type);
+  if (known != nullptr && known->name.starts_with('_')) known = sql::FindType(known->element);
+  return known != nullptr && LookUpBuiltInType(*this, {std::string(known->name)}) == nullptr;
 }
 
 bool CatalogNames::IsTypeVisible(Oid type) const {
   const Name name = OfType(NamedTypeOf(type));
-  if (name.schema == 0) return true;
-  return FindUnqualifiedBuiltInType(name.name, *this) == nullptr &&
+  if (name.schema == 0) return !HidesBuiltInType(type);
+  return LookUpBuiltInType(*this, {name.name}) == nullptr &&
          LookUpType({name.name}) == NamedTypeOf(type);
 }
 
@@ -159,7 +134,8 @@ std::string CatalogNames::TypeName(Oid type, std::int32_t modifier) const {
   // Without quotes it would mean bit(1).
   if (modifier < 0 && type == type_oid::kBit) return "\"bit\"";
   if (modifier < 0 && type == ArrayTypeOf(type_oid::kBit)) return "\"bit\"[]";
-  if (!IsOfCatalog(type) && !IsExtensionMember(type)) return FormatType(type, modifier);
+  if (!IsOfCatalog(type) && !IsExtensionMember(type))
+    return FormatBuiltInType(type, modifier, this);
   const std::string name = NameOf(type_oid::kRegtype, type);
   return name.empty() ? "???" : name;
 }
@@ -182,7 +158,11 @@ namespace {
 std::string FunctionName(Oid reg_type, const catalog::Function& function, const Catalog& catalog,
                          const CatalogNames& names) {
   std::string out = Quoted(function.name());
-  if (!names.MayMean({function.name()}, function))
+  const bool is_overloaded =
+      reg_type == type_oid::kRegproc &&
+      (!FunctionsNamed(function.name()).empty() ||
+       ResolveFunctions(names, RoutineKind::kFunction, {function.name()})->size() > 1);
+  if (is_overloaded || !IsFunctionVisible(names, function))
     out = Quoted(catalog.SchemaName(function.schema())) + "." + out;
   if (reg_type == type_oid::kRegproc) return out;
   std::vector<std::string> types;
@@ -191,15 +171,13 @@ std::string FunctionName(Oid reg_type, const catalog::Function& function, const 
   return fmt::format("{}({})", out, fmt::join(types, ","));
 }
 
-SqlResult<Oid> FindUserFunction(const std::vector<std::string>& name, const Catalog& catalog,
-                                const CatalogNames& names) {
-  Oid found = 0;
-  for (const FunctionPtr& function : catalog.FunctionsNamed(name.back())) {
-    if (!IsRoutine(*function) || !names.MayMean(name, *function)) continue;
-    if (std::exchange(found, function->oid()) != 0)
-      return Refuse("42725", fmt::format("more than one function named \"{}\"", Joined(name)));
-  }
-  if (found == 0 && (name.size() == 1 || name[name.size() - 2] == "pg_catalog")) {
+SqlResult<Oid> FindUserFunction(const DottedName& name, const CatalogNames& names) {
+  COT_ASSIGN(const std::vector<FunctionPtr> all,
+             ResolveFunctions(names, RoutineKind::kFunction, name));
+  if (all.size() > 1)
+    return Refuse("42725", fmt::format("more than one function named \"{}\"", Joined(name)));
+  Oid found = all.empty() ? 0 : all[0]->oid();
+  if (found == 0 && MayNameBuiltIn(name)) {
     COT_ASSIGN(found, FindListedFunction(name.back()));
   }
   if (found != 0) return found;
@@ -268,22 +246,6 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
   return Quoted(catalog_->SchemaName(name.schema)) + "." + Quoted(name.name);
 }
 
-Oid CatalogNames::FindRelation(const std::vector<std::string>& name) const {
-  std::vector<Oid> schemas = path_;
-  if (name.size() > 1) schemas = {catalog_->SchemaOf(name[name.size() - 2])};
-  Oid newer = 0;  // a system table that must not hide an older relation of a user
-  for (const Oid schema : schemas) {
-    if (const TablePtr table = catalog_->Find(schema, name.back())) {
-      if (SinceOfRelation(*table) <= kSinceBase) return table->oid();
-      newer = table->oid();
-    }
-    if (const auto found = catalog_->FindIndex(schema, name.back()); found.index != nullptr) {
-      return found.index->oid();
-    }
-  }
-  return newer;
-}
-
 SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
   const std::size_t open = text.find('(');
   if (open == std::string_view::npos) return Refuse("22P02", "expected a left parenthesis");
@@ -291,27 +253,8 @@ SqlResult<Oid> CatalogNames::LookUpProcedure(std::string_view text) const {
   COT_ASSIGN(const std::vector<std::string> name, SplitName(text.substr(0, open)));
   COT_ASSIGN(const std::vector<Oid> types,
              ReadTypeList(text.substr(open + 1, text.size() - open - 2), *this));
-  if (name.size() == 1 || name[name.size() - 2] == "pg_catalog") {
-    for (const Function& function : FunctionsNamed(name.back())) {
-      if (std::ranges::equal(function.arguments, types)) return function.oid;
-    }
-    for (const Aggregate& aggregate : AggregatesNamed(name.back())) {
-      if (std::ranges::equal(aggregate.arguments, types)) return aggregate.oid;
-    }
-    if (const Oid listed = FindListedFunction(name.back(), types)) return listed;
-  }
-  FunctionPtr first;
-  const auto rank = [this](const FunctionPtr& one) {
-    return std::ranges::find(path_, one->schema());
-  };
-  for (const FunctionPtr& function : catalog_->FunctionsNamed(name.back())) {
-    if (IsRoutine(*function) && MayMean(name, *function) &&
-        std::ranges::equal(function->arguments(), types, {}, &catalog::Argument::type) &&
-        (first == nullptr || rank(function) < rank(first))) {
-      first = function;
-    }
-  }
-  if (first != nullptr) return first->oid();
+  COT_TRY(CheckQualifier(*this, name));
+  if (const Oid found = LookUpSignature(*this, RoutineKind::kFunction, name, types)) return found;
   return Refuse("42883", fmt::format("function \"{}\" does not exist", text));
 }
 
@@ -328,6 +271,9 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   COT_ASSIGN(const std::vector<std::string> name, SplitName(text));
   if (IsSearchRegType(reg_type)) return FindSearchObject(*this, SearchKindOf(reg_type), name);
   if (reg_type == type_oid::kRegcollation) return LookUpCollation(*this, name);
+  if ((reg_type == kRegnamespace || reg_type == kRegrole) && name.size() > 1)
+    return Refuse("42602", "invalid name syntax");
+  COT_TRY(CheckQualifier(*this, name));
   if (reg_type == kRegnamespace) {
     if (const Oid schema = catalog_->SchemaOf(name.back())) return schema;
     return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name.back()));
@@ -338,14 +284,15 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
     return Refuse("42704", fmt::format("role \"{}\" does not exist", name.back()));
   }
   if (reg_type == type_oid::kRegtype) {
-    const Type* const type = name.size() == 1 ? FindUnqualifiedBuiltInType(name.back(), *this)
-                             : name[name.size() - 2] == "pg_catalog" ? sql::FindType(name.back())
-                                                                     : nullptr;
-    if (type != nullptr) return type->oid;
+    DottedName element = name;
+    while (element.back().ends_with("[]")) element.back().resize(element.back().size() - 2);
+    const Type* const type = LookUpBuiltInType(*this, element);
+    if (type != nullptr && element == name) return type->oid;
+    if (type != nullptr && type->array != 0) return type->array;
     if (const Oid own = LookUpType(name)) return own;
     return Refuse("42704", fmt::format("type \"{}\" does not exist", text));
   }
-  if (reg_type == type_oid::kRegproc) return FindUserFunction(name, *catalog_, *this);
+  if (reg_type == type_oid::kRegproc) return FindUserFunction(name, *this);
   if (reg_type != type_oid::kRegclass) {
     return Refuse("42883", fmt::format("\"{}\" does not exist", text));
   }

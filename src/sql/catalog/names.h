@@ -16,14 +16,29 @@ SqlResult<std::vector<std::string>> SplitName(std::string_view text);
 /// With quotes where it would not be read back without.
 std::string Quoted(std::string_view name);
 
+/// What the resolver (resolver.h) needs beside a catalog and a path. It refers to no session, since
+/// long literals are read on another thread.
+struct NameRules {
+  std::string database{};
+  /// Whether the user has USAGE. Empty: the text is stored or generated, so nothing is checked.
+  std::function<bool(const catalog::Schema&)> may_use{};
+  /// As nodes of that format version resolve names: the path hides no built-in type, collation or
+  /// operator; IN and ANY ignore users' operators; and HasImplicitCast is false.
+  bool of_version_11 = false;
+  /// The text is stored without bindings. It can use no operator of a user.
+  bool is_unbound_definition = false;
+  /// The session has the settings with which pg_dump's scripts begin.
+  bool restores_dump = false;
+};
+
 /// What regclass and its like say and read, in one catalog and along one search path. An enum's
 /// number in the place of a reg type means its values: each has a number from 1, in their order, a
 /// label to be found by, and is told as Datums hold it ("": there are no more).
 class CatalogNames final : public ObjectNames {
  public:
   /// `path`: schemas, in the order in which they are looked into.
-  CatalogNames(CatalogPtr catalog, std::vector<Oid> path)
-      : catalog_(std::move(catalog)), path_(std::move(path)) {}
+  CatalogNames(CatalogPtr catalog, std::vector<Oid> path, NameRules its_rules = {})
+      : rules(std::move(its_rules)), catalog_(std::move(catalog)), path_(std::move(path)) {}
 
   /// The same, which also adds to `out` what each name that is looked up means. It outlives this.
   static std::shared_ptr<CatalogNames> Recording(CatalogPtr catalog, std::vector<Oid> path,
@@ -33,6 +48,11 @@ class CatalogNames final : public ObjectNames {
                                                  const catalog::Bindings& bound);
   /// For regrole. It outlives this; null: only `postgres` is known.
   const RoleNames* roles = nullptr;
+  NameRules rules;
+  /// See NameRules. A stored definition keeps the rules of its time.
+  bool of_version_11() const {
+    return bound_ != nullptr ? !bound_->exact_names() : rules.of_version_11;
+  }
   const Catalog& objects() const { return *catalog_; }
   const std::vector<Oid>& path() const { return path_; }
   /// Null: it does not replay.
@@ -43,6 +63,8 @@ class CatalogNames final : public ObjectNames {
   TypeRef BaseOfDomain(Oid domain) const override;
   RowShapePtr ShapeOf(Oid type) const override;
   Oid SubtypeOfRange(Oid type) const override;
+  bool HasImplicitCast(Oid from, Oid to) const override;
+  bool HidesBuiltInType(Oid type) const override;
   std::shared_ptr<const SearchConfiguration> SearchConfigurationOf(Oid oid) const override;
   std::shared_ptr<const SearchDictionary> SearchDictionaryOf(Oid oid) const override;
   /// Whether its values can be sorted and compared. Unlike sql::IsOrdered, it looks into row types.
@@ -101,9 +123,7 @@ class CatalogNames final : public ObjectNames {
   /// Find and FindType along the path, whatever is recorded or replayed.
   SqlResult<Oid> LookUp(Oid reg_type, std::string_view text) const;
   Oid LookUpType(const std::vector<std::string>& name) const;
-  /// A type that is not an array; 0: the schema has none of that name.
-  Oid TypeIn(Oid schema, std::string_view name) const;
-  /// Of such a type; its schema is 0 if there is none.
+  /// Of a type that is not an array; its schema is 0 if there is none.
   Name OfType(Oid type) const;
   SqlResult<Oid> LookUpProcedure(std::string_view text) const;
 

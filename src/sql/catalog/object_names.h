@@ -1,7 +1,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "sql/catalog/names.h"
 
@@ -9,10 +8,6 @@
 
 namespace coterie::sql {
 
-/// What `name`, with or without a schema, means; null: the catalog has no such object. Built-in
-/// objects are the caller's to find. A definition that is being stored records the result.
-ObjectPtr LookUpObject(const CatalogNames& names, ObjectKind kind,
-                       const std::vector<std::string>& name);
 /// Whether its name alone means it.
 bool IsObjectVisible(const CatalogNames& names, const catalog::Object& object);
 /// Quoted, and with its schema unless it is visible.

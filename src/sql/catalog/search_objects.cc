@@ -6,28 +6,15 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/catalog/object_names.h"
+#include "sql/catalog/resolver.h"
 
 namespace coterie::sql {
 
 namespace {
 
-/// Whether the search path reaches pg_catalog before the schema of `own`, which may be null.
-bool IsCatalogSearchedBefore(const CatalogNames& names, const catalog::Object* own) {
-  const std::vector<Oid>& path = names.path();
-  return own == nullptr ||
-         std::ranges::find(path, kPgCatalog) < std::ranges::find(path, own->schema());
-}
-
 /// What a name without a schema means, without recording it.
 Oid VisibleSearchObject(const CatalogNames& names, ObjectKind kind, std::string_view name) {
-  ObjectPtr own;
-  for (const Oid schema : names.path()) {
-    if (own == nullptr) own = names.objects().FindObject(kind, schema, name);
-  }
-  const Oid built_in = FindBuiltInSearchObject(kind, name);
-  if (built_in != 0 && IsCatalogSearchedBefore(names, own.get())) return built_in;
-  return own != nullptr ? own->oid() : 0;
+  return LookUpObjectOid(names, kind, {std::string(name)}, FindBuiltInSearchObject(kind, name));
 }
 
 /// Its schema and name; the schema is 0 if there is no such object of that kind.
@@ -57,15 +44,9 @@ Oid FindBuiltInSearchObject(ObjectKind kind, std::string_view name) {
 
 SqlResult<Oid> FindSearchObject(const CatalogNames& names, ObjectKind kind,
                                 const std::vector<std::string>& name) {
-  const bool is_qualified = name.size() > 1;
-  const Oid built_in = FindBuiltInSearchObject(kind, name.back());
-  if (built_in != 0 && (is_qualified ? name[name.size() - 2] == "pg_catalog"
-                                     : VisibleSearchObject(names, kind, name.back()) == built_in)) {
-    return built_in;
-  }
-  if (const ObjectPtr own = LookUpObject(names, kind, name)) return own->oid();
-  if (is_qualified && names.objects().SchemaOf(name[name.size() - 2]) == 0)
-    return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name[name.size() - 2]));
+  COT_ASSIGN(const Oid found,
+             ResolveObject(names, kind, name, FindBuiltInSearchObject(kind, name.back())));
+  if (found != 0) return found;
   return Refuse("42704", fmt::format("{} \"{}\" does not exist", WordOfObjectKind(kind),
                                      fmt::join(name, ".")));
 }

@@ -19,12 +19,6 @@ namespace coterie::sql {
 
 namespace {
 
-std::vector<std::string> WordsOfCollationName(Nodes name) {
-  std::vector<std::string> words;
-  for (const Node* node : name) words.emplace_back(WordOf(node));
-  return words;
-}
-
 /// The options of CREATE COLLATION.
 class CollationOptions {
  public:
@@ -54,9 +48,9 @@ class CollationOptions {
     if (value == nullptr) return {"true"};
     switch (value->node_case) {
       case COT_NODE(LIST):
-        return WordsOfCollationName(COT_NODES(value->list, items));
+        return DottedNameOf(COT_NODES(value->list, items));
       case COT_NODE(TYPE_NAME):
-        return WordsOfCollationName(COT_NODES(value->type_name, names));
+        return DottedNameOf(COT_NODES(value->type_name, names));
       case COT_NODE(INTEGER):
         return {std::to_string(value->integer->ival)};
       case COT_NODE(FLOAT):
@@ -137,10 +131,9 @@ SqlStatus CreateCollation(Definer& definer, const Node& statement) {
   COT_TRY(definer.CheckUpgraded(Feature::kSqlCollations, "CREATE COLLATION"));
   COT_TRY(CheckFields(s.base, "kind defnames definition if_not_exists"));
   SessionState& session = definer.session();
-  const std::vector<std::string> name = WordsOfCollationName(COT_NODES(&s, defnames));
+  const std::vector<std::string> name = DottedNameOf(COT_NODES(&s, defnames));
   COT_TRY(CheckObjectName(name, session.start.database));
-  COT_ASSIGN(const Oid schema,
-             session.CreationSchema(name.size() > 1 ? name[name.size() - 2] : ""));
+  COT_ASSIGN(const Oid schema, session.CreationSchema(WrittenSchema(name)));
   CollationOptions options;
   COT_TRY(options.Read(COT_NODES(&s, definition)));
   catalog::Object object;
@@ -168,7 +161,7 @@ SqlStatus RefreshCollationVersion(Definer& definer, const Node& statement) {
   definer.SetTag("ALTER COLLATION");
   COT_TRY(definer.CheckUpgraded(Feature::kSqlCollations, "ALTER COLLATION"));
   const Nodes name = COT_NODES(statement.alter_collation_stmt, collname);
-  COT_ASSIGN(const Oid oid, LookUpCollation(definer.names(), WordsOfCollationName(name)));
+  COT_ASSIGN(const Oid oid, LookUpCollation(definer.names(), DottedNameOf(name)));
   const ObjectPtr stored = definer.current().FindObject(oid);
   if (stored == nullptr) {
     definer.Notice("version has not changed");

@@ -92,8 +92,8 @@ SqlStatus Definer::Comment(const PgQuery__CommentStmt& s) {
 
 SqlStatus Definer::CommentOnIndex(const std::vector<std::string>& name, const char* comment) {
   COT_TRY(CheckUpgraded("COMMENT ON INDEX"));
-  COT_TRY(CheckObjectName(name, session_.start.database));
-  const Oid oid = CatalogNames(catalog_, session_.SearchPath()).FindRelation(name);
+  COT_TRY(CheckQualifier(names(), name));
+  const Oid oid = names().FindRelation(name);
   if (oid == 0) return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
   const Catalog::Index found = catalog_->FindIndex(oid);
   if (found.index == nullptr)
@@ -112,9 +112,8 @@ SqlStatus Definer::CommentOnRelation(const PgQuery__CommentStmt& s) {
   const std::string part = name.back();
   if (column || constraint) name.pop_back();
   if (name.empty()) return Refuse("42601", "column name must be qualified");
-  COT_TRY(CheckObjectName(name, session_.start.database));
-  const TablePtr table =
-      session_.FindTable(name.size() > 1 ? name[name.size() - 2] : "", name.back());
+  COT_TRY(CheckQualifier(names(), name));
+  const TablePtr table = LookUpTable(names(), name);
   if (table == nullptr || table->oid() < kFirstUserOid)
     return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
   // Earlier releases took comments on an inline view as a table or a view.

@@ -85,8 +85,7 @@ SqlStatus TypeDefiner::CreateComposite(const PgQuery__CompositeTypeStmt& s) {
 }
 
 SqlResult<TablePtr> TypeDefiner::FindComposite(const PgQuery__RangeVar& name, bool cascade) const {
-  COT_TRY(CheckDatabaseName(name.catalogname, session_.start.database));
-  TablePtr type = session_.FindTable(name.schemaname, name.relname);
+  COT_ASSIGN(TablePtr type, ResolveTable(session_.names(), DottedNameOf(name)));
   if (type == nullptr)
     return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.relname));
   if (type->kind() != 'c')

@@ -418,9 +418,12 @@ SqlResult<std::vector<std::uint32_t>> Definer::FindReferences(const PgQuery__Con
 SqlResult<catalog::Relation> Definer::FindParent(const PgQuery__RangeVar& name,
                                                  const Relation& table) {
   if (name.relname == table.name()) {
-    std::vector<Oid> path = session_.SearchPath();
-    if (table.schema() == kTemporary) path.insert(path.begin(), kTemporary);
-    if (*name.schemaname != '\0') path = {catalog_->SchemaOf(name.schemaname)};
+    std::vector<Oid> path =
+        SchemasToSearch(names(), DottedNameOf(name), TemporarySchemaUse::kSearched);
+    // The path has pg_temp only once that has an object.
+    if (table.schema() == kTemporary && *name.schemaname == '\0' &&
+        std::ranges::count(path, kTemporary) == 0)
+      path.insert(path.begin(), kTemporary);
     const auto first = std::ranges::find_if(path, [&](Oid schema) {
       return schema == table.schema() || catalog_->IsTaken(schema, name.relname);
     });

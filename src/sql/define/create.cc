@@ -17,6 +17,7 @@
 #include "sql/plan/planner.h"
 #include "sql/run/inserter.h"
 #include "sql/run/open_plan.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
 
@@ -44,7 +45,7 @@ void Definer::BeTemporary() {
 
 SqlStatus Definer::SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name) {
   using AtCommit = SessionState::Temporary::AtCommit;
-  if (action > PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_NOOP && !IsTemporary(name))
+  if (action > PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_NOOP && !BecomesTemporary(name))
     return Refuse("42P16", "ON COMMIT can only be used on temporary tables");
   at_commit_ = action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP          ? AtCommit::kDrop
                : action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DELETE_ROWS ? AtCommit::kEmpty
@@ -54,6 +55,10 @@ SqlStatus Definer::SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__Ra
 
 bool Definer::IsTemporary(const PgQuery__RangeVar& name) {
   return name.relpersistence[0] == 't' || std::string_view(name.schemaname) == "pg_temp";
+}
+
+bool Definer::BecomesTemporary(const PgQuery__RangeVar& name) const {
+  return IsTemporary(name) || (*name.schemaname == '\0' && session_.CreatesInTemporary());
 }
 
 bool Definer::MakesTemporary(const Node* statement) {
@@ -77,11 +82,7 @@ bool Definer::MakesTemporary(const Node* statement) {
 
 SqlResult<Oid> Definer::SchemaFor(const PgQuery__RangeVar& name) {
   COT_TRY(CheckDatabaseName(name.catalogname, session_.start.database));
-  if (!IsTemporary(name) && *name.schemaname == '\0' &&
-      session_.settings.Get("search_path").starts_with("pg_temp")) {
-    return Refuse("0A000", "creating in pg_temp by search_path is not supported: use TEMP");
-  }
-  if (!IsTemporary(name)) return session_.CreationSchema(name.schemaname);
+  if (!BecomesTemporary(name)) return session_.CreationSchema(name.schemaname);
   if (*name.schemaname != '\0' && std::string_view(name.schemaname) != "pg_temp")
     return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
   if (name.relpersistence[0] == 'u')
@@ -322,6 +323,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
   schema.set_name(name);
   schema.set_owner(kPostgresRole);
+  schema.set_checks_usage(session_.database.host.has_feature(Feature::kSqlNames));
   COT_CO_TRY(Store(std::move(schema)));
   if (s->n_schema_elts == 0) co_return SqlStatus();
   const std::string path = session_.settings.Get("search_path");
@@ -342,6 +344,8 @@ Task<SqlStatus> Definer::CreateSchemaElements(std::string schema, Nodes elements
       if (element->node_case != kind) continue;
       COT_CO_TRY(CheckSchemaElement(*element, schema));
       Show();
+      // Otherwise the element would be created in the next schema of the path.
+      COT_CO_TRY(CheckSchemaUsage(session_, catalog_->SchemaOf(schema)));
       COT_CO_TRY(co_await Run(element));
     }
   }

@@ -303,10 +303,9 @@ SqlResult<TablePtr> Definer::Find(const PgQuery__RangeVar& name, std::string_vie
 }
 
 Catalog::Index Definer::FindIndex(const PgQuery__RangeVar& name) const {
-  if (!CheckDatabaseName(name.catalogname, session_.start.database)) return {};
-  std::vector<std::string> words = {name.relname};
-  if (*name.schemaname != '\0') words.insert(words.begin(), name.schemaname);
-  return catalog_->FindIndex(CatalogNames(catalog_, session_.SearchPath()).FindRelation(words));
+  const DottedName words = DottedNameOf(name);
+  if (!CheckQualifier(names(), words)) return {};
+  return catalog_->FindIndex(names().FindRelation(words));
 }
 
 bool Definer::SkipsMissing(const SqlResult<TablePtr>& found) {

@@ -30,6 +30,8 @@ class Definer {
   /// Whether it is such a statement.
   static bool Takes(const Node* statement);
   static bool IsTemporary(const PgQuery__RangeVar& name);
+  /// The same, or search_path makes it so.
+  bool BecomesTemporary(const PgQuery__RangeVar& name) const;
   /// Whether it is CREATE TEMP TABLE, which leaves everybody's catalog as it is.
   static bool MakesTemporary(const Node* statement);
   /// Answers its tag. Errors: 42P07, 42P01, 2BP01, 0A000 ...
@@ -55,7 +57,7 @@ class Definer {
   /// As it was before the statement.
   const CatalogPtr& before() const { return before_; }
   /// Over `current`, along the session's search path.
-  CatalogNames names() const { return {catalog_, session_.SearchPath()}; }
+  CatalogNames names() const { return {catalog_, session_.SearchPath(), session_.names().rules}; }
   DefinitionGuard& guard() { return guard_; }
   void SetTag(std::string tag) { tag_ = std::move(tag); }
 
@@ -209,7 +211,7 @@ class Definer {
   Catalog::Index FindIndex(const PgQuery__RangeVar& name) const;
   std::string NameOf(const Relation& table) const;
   std::string NameOf(Oid type, std::int32_t modifier = -1) const {
-    return CatalogNames(catalog_, session_.SearchPath()).TypeName(type, modifier);
+    return names().TypeName(type, modifier);
   }
   Binder NewBinder() { return Binder(session_, text_, {}); }
 

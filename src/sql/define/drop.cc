@@ -58,7 +58,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
   const bool cascade = s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   if (s->concurrent && (cascade || s->n_objects > 1))
     co_return Refuse("0A000", "DROP INDEX CONCURRENTLY takes one index, and no CASCADE");
-  const CatalogNames old_names(before_, session_.SearchPath());
+  const CatalogNames old_names(before_, session_.SearchPath(), session_.names().rules);
   for (const Node* node : COT_NODES(s, objects)) {
     std::vector<std::string> name;
     if (node->node_case == COT_NODE(STRING)) name.emplace_back(WordOf(node));
@@ -66,7 +66,8 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       for (const Node* part : COT_NODES(node->list, items)) name.emplace_back(WordOf(part));
     }
     const bool schema = word == "schema";
-    COT_CO_TRY(CheckObjectName(name, session_.start.database));
+    SqlStatus allowed = CheckQualifier(old_names, name);
+    if (!allowed && !(s->missing_ok && allowed.error().Is("3F000"))) co_return allowed;
     // All names mean what they did before: one that comes twice must not find a second table.
     const Oid oid = schema ? before_->SchemaOf(name.back()) : old_names.FindRelation(name);
     if (oid == 0) {

@@ -70,9 +70,8 @@ SqlResult<Oid> FindResultType(Definer& definer, const PgQuery__TypeName& written
   const SqlResult<TypeRef> type = definer.NewBinder().FindTypeOf(name);
   if (type) return type->type;
   // Before format version 11 a table's row type can be named here, and nowhere else.
-  const Nodes words = COT_NODES(&name, names);
-  const TablePtr table = definer.session().FindTable(
-      words.size() > 1 ? WordOf(words[words.size() - 2]) : "", LastWord(words));
+  COT_ASSIGN(const TablePtr table,
+             ResolveTable(definer.names(), DottedNameOf(COT_NODES(&name, names))));
   if (table == nullptr || table->stored.row_type() < kFirstUserOid || name.n_array_bounds > 0 ||
       name.pct_type || type.error().state != "0A000") {
     return std::unexpected(type.error());

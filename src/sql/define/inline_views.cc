@@ -41,11 +41,17 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   if (!session_.database.host.knows_inline_views()) {
     co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
   }
+  if (BecomesTemporary(*s->into->rel))
+    co_return Refuse("0A000", "materialized views cannot be temporary");
   auto fresh = NewRelation(*s->into->rel, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();
   COT_CO_ASSIGN(Relation view, std::move(fresh));
   Binder binder = NewBinder();
   COT_CO_TRY(binder.BindStatement(s->query));
+  if (binder.calls_routines()) {
+    co_return Refuse(
+        "0A000", "an incrementally maintained view cannot use user-defined functions or operators");
+  }
   COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_ASSIGN(*view.mutable_query(), TextOfStatement(s->query));

@@ -66,7 +66,7 @@ Task<SqlStatus> Definer::CreateMaterializedView(const PgQuery__CreateTableAsStmt
       CheckFields(s->into->base, "rel col_names access_method options table_space_name skip_data"));
   COT_CO_TRY(CheckPlacement(s->into->table_space_name, s->into->access_method));
   COT_CO_TRY(CheckStorageOptions(options, 'r'));
-  if (IsTemporary(*s->into->rel) || s->into->rel->relpersistence[0] == 'u')
+  if (BecomesTemporary(*s->into->rel) || s->into->rel->relpersistence[0] == 'u')
     co_return Refuse("0A000", "materialized views cannot be temporary or unlogged");
   auto fresh = NewRelation(*s->into->rel, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();

@@ -27,7 +27,7 @@ constexpr std::pair<PgQuery__ObjectType, ObjectKind> kObjectTypes[] = {
 };
 
 bool IsBuiltInObject(ObjectKind kind, const std::vector<std::string>& name) {
-  if (name.size() > 1 && name[name.size() - 2] != "pg_catalog") return false;
+  if (!MayNameBuiltIn(name)) return false;
   const std::string_view word = name.back();
   return kind == ObjectKind::kCollation ? FindBuiltInCollation(word) != nullptr
                                         : FindBuiltInSearchObject(kind, word) != 0;
@@ -122,15 +122,12 @@ std::optional<ObjectKind> ObjectKindOf(PgQuery__ObjectType type) {
 }
 
 SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind, const Node& name) {
-  std::vector<std::string> words;
-  for (const Node* word : COT_NODES(name.list, items)) words.emplace_back(WordOf(word));
-  COT_TRY(CheckObjectName(words, definer.session().start.database));
+  const DottedName words = DottedNameOf(COT_NODES(name.list, items));
+  COT_ASSIGN(const Oid own, ResolveObject(definer.names(), kind, words, /*built_in=*/0));
+  if (own != 0) return definer.current().FindObject(own);
   const std::string shown = fmt::format("{} \"{}\"", WordOfObjectKind(kind), fmt::join(words, "."));
-  if (ObjectPtr found = LookUpObject(definer.names(), kind, words)) return found;
   if (IsBuiltInObject(kind, words))
     return Refuse("0A000", fmt::format("changing the built-in {} is not supported", shown));
-  if (words.size() > 1 && definer.current().SchemaOf(words[words.size() - 2]) == 0)
-    return Refuse("3F000", fmt::format("schema \"{}\" does not exist", words[words.size() - 2]));
   const bool has_encoding = kind == ObjectKind::kCollation;
   return Refuse("42704", fmt::format("{}{} does not exist", shown,
                                      has_encoding ? " for encoding \"UTF8\"" : ""));

@@ -118,8 +118,8 @@ SqlStatus Definer::SetOwner(Nodes name, Relation* sequence) {
     return Refuse("42601", "invalid OWNED BY option");
   if (name.size() > 1) {
     const std::string_view relation = WordOf(name[name.size() - 2]);
-    const TablePtr owner =
-        session_.FindTable(name.size() > 2 ? WordOf(name[name.size() - 3]) : "", relation);
+    COT_ASSIGN(const TablePtr owner,
+               ResolveTable(session_.names(), DottedNameOf(name.first(name.size() - 1))));
     if (owner == nullptr)
       return Refuse("42P01", fmt::format("relation \"{}\" does not exist", relation));
     if (owner->kind() != 'r' || owner->is_system())

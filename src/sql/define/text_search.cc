@@ -41,8 +41,7 @@ SqlResult<catalog::Object> NewSearchObject(Definer& definer, ObjectKind kind, No
   definer.SetTag(tag);
   COT_TRY(definer.CheckUpgraded(Feature::kSqlTextSearch, tag));
   COT_ASSIGN(const std::vector<std::string> words, SearchObjectWords(definer, name));
-  COT_ASSIGN(const Oid schema,
-             definer.session().CreationSchema(words.size() > 1 ? words[words.size() - 2] : ""));
+  COT_ASSIGN(const Oid schema, definer.session().CreationSchema(WrittenSchema(words)));
   if (definer.current().FindObject(kind, schema, words.back()) != nullptr) {
     // PostgreSQL leaves this to the catalog's unique index, and migrations catch that error.
     const bool is_dictionary = kind == ObjectKind::kDictionary;
@@ -162,8 +161,7 @@ SqlStatus CreateSearchConfiguration(Definer& definer, const Node& statement) {
       COT_ASSIGN(source, FindNamedSearchObject(definer, ObjectKind::kConfiguration, name));
       continue;
     }
-    has_parser = LastWord(name) == "default" &&
-                 (name.size() == 1 || WordOf(name[name.size() - 2]) == "pg_catalog");
+    has_parser = LastWord(name) == "default" && MayNameBuiltIn(DottedNameOf(name));
     if (!has_parser)
       return Refuse("42704",
                     fmt::format("text search parser \"{}\" does not exist", LastWord(name)));

@@ -21,12 +21,6 @@ constexpr std::size_t kLabelBytesMax = 63;
 constexpr PgQuery__ObjectType kTypeObject = PG_QUERY__OBJECT_TYPE__OBJECT_TYPE,
                               kDomainObject = PG_QUERY__OBJECT_TYPE__OBJECT_DOMAIN;
 
-std::vector<std::string> WordsOfTypeName(Nodes name) {
-  std::vector<std::string> out;
-  for (const Node* node : name) out.emplace_back(WordOf(node));
-  return out;
-}
-
 SqlStatus CheckLabel(std::string_view label) {
   if (label.size() <= kLabelBytesMax) return {};
   SqlError error{.state = "42602", .message = fmt::format("invalid enum label \"{}\"", label)};
@@ -117,13 +111,11 @@ SqlStatus TypeDefiner::CheckUpgraded(std::string_view what) const {
 }
 
 SqlResult<Oid> TypeDefiner::Find(Nodes name) const {
-  const std::vector<std::string> words = WordsOfTypeName(name);
-  COT_TRY(CheckObjectName(words, session_.start.database));
-  if (const Oid type = definer_.names().FindType(words)) return type;
-  const std::string schema = words.size() > 1 ? words[words.size() - 2] : "pg_catalog";
-  if (definer_.current().SchemaOf(schema) == 0)
-    return Refuse("3F000", fmt::format("schema \"{}\" does not exist", schema));
-  if (schema == "pg_catalog" && FindType(words.back()) != nullptr)
+  const std::vector<std::string> words = DottedNameOf(name);
+  const CatalogNames names = definer_.names();
+  COT_TRY(CheckQualifier(names, words));
+  if (const Oid type = names.FindType(words)) return type;
+  if (MayNameBuiltIn(words) && FindType(words.back()) != nullptr)
     return Refuse("42501", fmt::format("must be owner of type {}", words.back()));
   return Refuse("42704", fmt::format("type \"{}\" does not exist", fmt::join(words, ".")));
 }
@@ -142,10 +134,9 @@ SqlResult<Oid> TypeDefiner::FindAltered(Nodes name, PgQuery__ObjectType as) cons
 }
 
 SqlResult<Oid> TypeDefiner::SchemaOfNew(Nodes name) const {
-  const std::vector<std::string> words = WordsOfTypeName(name);
+  const std::vector<std::string> words = DottedNameOf(name);
   COT_TRY(CheckObjectName(words, session_.start.database));
-  COT_ASSIGN(const Oid schema,
-             session_.CreationSchema(words.size() > 1 ? words[words.size() - 2] : ""));
+  COT_ASSIGN(const Oid schema, session_.CreationSchema(WrittenSchema(words)));
   COT_TRY(definer_.RefuseTakenType(schema, words.back()));
   return schema;
 }

@@ -123,7 +123,7 @@ ExprPtr MakeRoutineCall(RoutineCall call, std::vector<ExprPtr> arguments) {
   call.session = {.name = call.function->name(),
                   .arguments = {},
                   .result = call.result,
-                  .strict = call.function->strict()};
+                  .strict = call.function->strict() && !call.quantified};
   ExprPtr out = Expr::Make(Kind::kSession, call.result, std::move(arguments));
   out->routine = std::make_shared<const RoutineCall>(std::move(call));
   out->session = &out->routine->session;

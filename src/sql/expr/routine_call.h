@@ -22,6 +22,9 @@ struct RoutineCall {
   /// with OUT parameters has them here, even if there is only one.
   std::vector<Column> columns{};
   Oid collation = 0;  ///< of the arguments, which the parameters take; 0: the default
+  /// An operator with ANY or ALL. The arguments are then the left operand, an array of right
+  /// operands, and true for ANY.
+  bool quantified = false;
   /// What Expr::session points to.
   SessionFunction session{};
   /// For the language, which need not look up its compiled function again. It is weak because a

@@ -138,7 +138,11 @@ SqlResult<std::shared_ptr<const PgQuery__ParseResult>> UnpackTree(const PgQueryP
 SqlError GrammarError(const PgQueryError& error) {
   const std::string_view message = error.message;
   if (message.starts_with("memory exhausted")) return TooDeep();
-  return {.state = "42601", .message = error.message, .position = error.cursorpos};
+  // The parser's library does not report the state.
+  const bool is_unsupported = message.ends_with("cannot include schema elements");
+  return {.state = is_unsupported ? "0A000" : "42601",
+          .message = error.message,
+          .position = error.cursorpos};
 }
 
 SqlResult<std::shared_ptr<const PgQuery__ParseResult>> ParseTree(const std::string& text) {

@@ -259,8 +259,7 @@ std::optional<Oid> Compiler::PeekCopiedCollation() {
   const Program::Match match = out_.Find(scope_, words);
   if (match.words == words.size()) return out_.variable(match.variable).collation;
   if (words.size() < 2) return std::nullopt;
-  const TablePtr table =
-      session_.FindTable(words.size() > 2 ? words[words.size() - 3] : "", words[words.size() - 2]);
+  const TablePtr table = LookUpTable(session_.names(), DottedName(words.begin(), words.end() - 1));
   const int column = table == nullptr ? -1 : table->ColumnOf(words.back());
   if (column < 0 || table->stored.columns(column).collation() == 0) return std::nullopt;
   return table->stored.columns(column).collation();
@@ -290,8 +289,9 @@ SqlResult<TypeRef> Compiler::ReadCopiedType(const std::vector<std::string_view>&
     return LookUpType(fmt::format("CREATE FUNCTION f() RETURNS {}", TextOf(range)), Peek());
   }
   out_.uses_catalog = true;
-  const TablePtr table =
-      session_.FindTable(words.size() > 1 ? words[words.size() - 2] : "", words.back());
+  const DottedName name(words.begin(), words.end());
+  COT_TRY(CheckQualifier(session_.names(), name));
+  const TablePtr table = LookUpTable(session_.names(), name);
   if (table == nullptr) {
     return ErrorAt(Peek(), "42P01",
                    fmt::format("relation \"{}\" does not exist", fmt::join(words, ".")));

@@ -296,6 +296,7 @@ void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
 Task<SqlResult<Datum>> Execution::ResolveRoutine(const RoutineCall& routine, Row arguments) {
   Spend(8 * kStepWork);
   if (routine.function->volatility() == "v") subqueries.Invalidate();
+  if (routine.quantified) return CallForElements(&routine, std::move(arguments), this);
   return CallRoutine(
       {.call = &routine, .arguments = std::move(arguments), .session = &session, .caller = this});
 }

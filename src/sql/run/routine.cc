@@ -47,6 +47,21 @@ Task<SqlResult<Datum>> CallRoutine(Invocation invocation) {
   return RunAsRoutine(session, &function, std::move(body));
 }
 
+Task<SqlResult<Datum>> CallForElements(const RoutineCall* call, Row arguments, Execution* caller) {
+  if (arguments[1].is_null()) co_return Datum();
+  const bool decides = arguments[2].boolean();
+  bool unknown = false;
+  for (const Datum& element : arguments[1].array().elements) {
+    if (caller->Count(1)) COT_CO_TRY(co_await caller->Rest());
+    Invocation invocation{.call = call, .session = &caller->session, .caller = caller};
+    invocation.arguments = {arguments[0], element};
+    COT_CO_ASSIGN(const Datum holds, co_await CallRoutine(std::move(invocation)));
+    if (!holds.is_null() && holds.boolean() == decides) co_return Datum(decides);
+    unknown = unknown || holds.is_null();
+  }
+  co_return unknown ? Datum() : Datum(!decides);
+}
+
 Datum RecordOfResult(const RoutineCall& call, Row fields) {
   if (call.shape == nullptr) {
     std::vector<Field> all;

@@ -24,6 +24,9 @@ struct Invocation {
 /// A strict one is not run for a NULL. Returns a value of call->result: a record with the fields
 /// call->columns if there are any. A set-returning function returns NULL.
 runtime::Task<SqlResult<Datum>> CallRoutine(Invocation invocation);
+/// The same for a call that is `quantified`.
+runtime::Task<SqlResult<Datum>> CallForElements(const RoutineCall* call, Row arguments,
+                                                Execution* caller);
 
 /// Awaits `body`, which has not begun, with the function's SET clauses and user. Both are restored
 /// however it ends. For calls that do not go through CallRoutine, such as those of triggers.

@@ -43,30 +43,21 @@ SqlResult<Datum> BackendPid(Arguments, Execution& x) {
 }
 SqlResult<Datum> No(Arguments, Execution&) { return Datum(false); }
 
-/// Whether the schema is searched although search_path does not name it.
-bool IsSearchedImplicitly(Oid schema, const SessionState& session) {
-  if (schema != kPgCatalog) return schema == kTemporary;
-  const std::string& path = session.settings.Get("search_path");
-  return std::ranges::none_of(std::views::split(path, ','), [](const auto& part) {
-    const auto name = SplitName(std::string_view(part));
-    return name && name->back() == "pg_catalog";
-  });
+/// The catalog has pg_temp only while that has an object.
+Datum NameOfPathSchema(Oid schema, const SessionState& session) {
+  return Datum::Text(schema == kTemporary ? "pg_temp" : session.catalog->SchemaName(schema));
 }
 
 SqlResult<Datum> CurrentSchema(Arguments, Execution& x) {
-  for (const Oid schema : x.session.SearchPath()) {
-    if (!IsSearchedImplicitly(schema, x.session))
-      return Datum::Text(x.session.catalog->SchemaName(schema));
-  }
-  return Datum();
+  const std::vector<Oid>& listed = x.session.ListedSchemas();
+  return listed.empty() ? Datum() : NameOfPathSchema(listed.front(), x.session);
 }
 
 SqlResult<Datum> CurrentSchemas(Arguments arguments, Execution& x) {
   Array out{.element = type_oid::kName};
-  for (const Oid schema : x.session.SearchPath()) {
-    if (!arguments[0].boolean() && IsSearchedImplicitly(schema, x.session)) continue;
-    out.elements.push_back(Datum::Text(x.session.catalog->SchemaName(schema)));
-  }
+  for (const Oid schema :
+       arguments[0].boolean() ? x.session.SearchPath() : x.session.ListedSchemas())
+    out.elements.push_back(NameOfPathSchema(schema, x.session));
   if (!out.elements.empty())
     out.dimensions.push_back({.length = static_cast<std::int32_t>(out.elements.size())});
   return Datum(std::move(out));

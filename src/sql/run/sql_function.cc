@@ -299,8 +299,7 @@ Task<SqlResult<Datum>> CallSqlFunction(Invocation invocation) {
   COT_CO_TRY(level.Check());
   const ScopedAssign no_trigger(session.trigger, nullptr);
   const auto in_function = [&](SqlError error, std::string_view where) {
-    error.message =
-        CatalogNames(session.catalog, session.SearchPath()).WithNames(std::move(error.message));
+    error.message = session.names().WithNames(std::move(error.message));
     error.AddContext(fmt::format("SQL function \"{}\" {}", call.function->name(), where));
     return std::unexpected(std::move(error));
   };

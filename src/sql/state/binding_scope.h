@@ -24,7 +24,10 @@ class BindingScope {
   }
   /// Along search_path, and adds what each name means to `out`.
   static BindingScope Recording(SessionState& session, catalog::Bindings* out) {
-    return {session, CatalogNames::Recording(session.catalog, session.SearchPath(), out)};
+    const auto names = CatalogNames::Recording(session.catalog, session.SearchPath(), out);
+    names->rules = session.names().rules;
+    out->set_exact_names(!names->of_version_11());
+    return {session, names};
   }
   BindingScope(const BindingScope&) = delete;
   BindingScope& operator=(const BindingScope&) = delete;

@@ -53,8 +53,14 @@ HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int colum
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema) {
   if (schema.oid() == kTemporary) return EverythingOf(AclKind::kSchema);
   HeldPrivileges held = HeldOn(actor, SecurityOf(schema), AclKind::kSchema);
-  if (actor.reads_database || HasDataRole(actor)) held.privileges |= privilege::kUsage;
+  if (MayUseSchema(actor, schema)) held.privileges |= privilege::kUsage;
   return held;
+}
+
+bool MayUseSchema(const Actor& actor, const catalog::Schema& schema, bool strict) {
+  if (!strict && !schema.checks_usage()) return true;
+  return actor.owns_all() || actor.reads_database || HasDataRole(actor) ||
+         (HeldOn(actor, SecurityOf(schema), AclKind::kSchema).privileges & privilege::kUsage) != 0;
 }
 
 bool IsTrustedLanguage(std::string_view language) {
@@ -125,13 +131,20 @@ SqlStatus CheckLanguageUsage(const SessionState& session, std::string_view langu
   return DenyPrivilege("language", language);
 }
 
-SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema, bool strict) {
-  const auto found = session.catalog->schemas().find(schema);
-  if (found == session.catalog->schemas().end() || (!strict && !found->second.checks_usage()))
+SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema) {
+  const catalog::Schema* const found = session.catalog->schemas().Get(schema);
+  if (found == nullptr || MayUseSchema(*CurrentActor(session), *found)) return {};
+  return DenyPrivilege("schema", found->name());
+}
+
+SqlStatus CheckOpenSchemaCall(const SessionState& session, const catalog::Function& function) {
+  if (!function.security_definer()) return {};
+  const catalog::Schema* const schema = session.catalog->schemas().Get(function.schema());
+  if (schema == nullptr || schema->checks_usage() ||
+      MayUseSchema(*CurrentActor(session), *schema, /*strict=*/true)) {
     return {};
-  if ((HeldOnSchema(*CurrentActor(session), found->second).privileges & privilege::kUsage) != 0)
-    return {};
-  return DenyPrivilege("schema", found->second.name());
+  }
+  return DenyPrivilege("schema", schema->name());
 }
 
 PolicyScope PolicyScopeOf(const Actor& actor, const Table& table) {

@@ -21,7 +21,11 @@ HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, Acl
 HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation);
 /// Only by the column's own ACL.
 HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int column);
+/// A schema from before format version 12 is open: every role has USAGE on it, until that is first
+/// revoked from any role.
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema);
+/// Whether it has USAGE. With `strict`, it is not enough that the schema is open.
+bool MayUseSchema(const Actor& actor, const catalog::Schema& schema, bool strict = false);
 HeldPrivileges HeldOnLanguage(const Actor& actor, const Catalog& catalog, std::string_view name);
 HeldPrivileges HeldOnDatabase(const SessionState& session, const Actor& actor,
                               const std::string& database);
@@ -34,8 +38,10 @@ SqlStatus CheckDatabasePrivilege(const SessionState& session, Privileges privile
 SqlStatus CheckMayCreateIn(const SessionState& session, const Catalog& catalog, Oid schema);
 SqlStatus CheckTypeUsage(const SessionState& session, const Catalog& catalog, Oid type);
 SqlStatus CheckLanguageUsage(const SessionState& session, std::string_view language);
-/// With `strict`, USAGE is checked even if it has never been revoked on the schema (MayUseSchema).
-SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema, bool strict = false);
+SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema);
+/// The resolver lets every role into an open schema, but a SECURITY DEFINER function there needs a
+/// grant of USAGE.
+SqlStatus CheckOpenSchemaCall(const SessionState& session, const catalog::Function& function);
 
 /// For which commands a table's policies limit a role.
 enum class PolicyScope : std::uint8_t {

@@ -285,10 +285,6 @@ SqlStatus CheckMayDefine(const SessionState& session) {
   return std::unexpected(std::move(error));
 }
 
-bool MayUseSchema(const SessionState& session, Oid schema) {
-  return CheckSchemaUsage(session, schema).has_value();
-}
-
 bool IsRowSecurityActive(const SessionState& session, const Table& table) {
   return table.stored.row_security() &&
          PolicyScopeOf(*CurrentActor(session), table) == PolicyScope::kAll;

@@ -83,9 +83,6 @@ SqlStatus CheckMayExecute(const SessionState& session, const catalog::Function& 
 /// Whether it counts as the owner of everything in the database. That stands for a superuser in
 /// whatever affects only this database.
 SqlStatus CheckMayDefine(const SessionState& session);
-/// Whether names may be looked up in the schema. Earlier releases let every user do so, and that
-/// holds until USAGE on the schema is first revoked from any role.
-bool MayUseSchema(const SessionState& session, Oid schema);
 
 /// Whether policies limit the rows that it sees.
 bool IsRowSecurityActive(const SessionState& session, const Table& table);

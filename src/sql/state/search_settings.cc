@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/resolver.h"
 #include "sql/catalog/search_objects.h"
 #include "sql/state/settings.h"
 #include "sql/types/reals.h"
@@ -44,7 +45,7 @@ SqlResult<std::string> NormalSearchSetting(std::string_view name, std::string_vi
   // A session may set it before it has read the catalog, so a user's is looked up at each use.
   const auto words = SplitName(value);
   if (!words) return invalid();
-  const bool in_catalog = words->size() > 1 && (*words)[words->size() - 2] == "pg_catalog";
+  const bool in_catalog = WrittenSchema(*words) == "pg_catalog";
   const bool is_built_in = FindBuiltInSearchObject(ObjectKind::kConfiguration, words->back()) != 0;
   if (is_built_in && (in_catalog || words->size() == 1)) return "pg_catalog." + words->back();
   if (in_catalog) return invalid();

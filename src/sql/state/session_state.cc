@@ -6,8 +6,9 @@
 #include <cstdlib>
 #include <tuple>
 
-#include "sql/catalog/system_tables.h"
+#include "base/feature.h"
 #include "sql/state/activity/statement_table.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/state/search_settings.h"
 #include "sql/types/type.h"
@@ -201,49 +202,45 @@ const SessionState::Path& SessionState::PathNow() const {
   const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
   const std::uint64_t stamp = PlanStamp(*this);
+  const bool of_version_11 = maintains_view || !database.host.has_feature(Feature::kSqlNames);
+  const bool restores_dump = text.empty() && !settings.IsOn("check_function_bodies");
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&
-      path_.user == user && path_.stamp == stamp && path_.names != nullptr) {
+      path_.user == user && path_.stamp == stamp && path_.names != nullptr &&
+      path_.names->rules.of_version_11 == of_version_11 &&
+      path_.names->rules.restores_dump == restores_dump) {
     return path_;
   }
-  std::vector<Oid> out;
-  std::string_view rest = text;
-  while (!rest.empty()) {
-    const std::size_t comma = std::min(rest.find(','), rest.size());
-    const auto word = SplitName(rest.substr(0, comma));
-    rest.remove_prefix(std::min(comma + 1, rest.size()));
-    if (!word) continue;
-    const std::string name = word->back() == "$user" ? user : word->back();
-    const Oid schema = catalog->SchemaOf(name);
-    if (schema != 0 && MayUseSchema(*this, schema)) out.push_back(schema);
+  NameRules rules{.database = start.database,
+                  .of_version_11 = of_version_11,
+                  .is_unbound_definition = maintains_view,
+                  .restores_dump = restores_dump};
+  if (!maintains_view) {
+    rules.may_use = [actor = CurrentActor(*this)](const catalog::Schema& schema) {
+      return MayUseSchema(*actor, schema);
+    };
   }
-  if (std::ranges::find(out, kPgCatalog) == out.end()) out.insert(out.begin(), kPgCatalog);
-  if (own && std::ranges::count(out, kTemporary) == 0) out.insert(out.begin(), kTemporary);
-  auto names = std::make_shared<CatalogNames>(catalog, out);
+  SchemaPath schemas = ReadSearchPath(text, user, *catalog, rules);
+  auto names =
+      std::make_shared<CatalogNames>(catalog, std::move(schemas.searched), std::move(rules));
   names->roles = &roles;
   path_ = {.catalog = catalog,
            .text = text,
            .user = user,
            .stamp = stamp,
            .temporary = own,
-           .schemas = std::move(out),
+           .listed = std::move(schemas.listed),
            .names = std::move(names)};
   return path_;
 }
 
-TablePtr SessionState::FindTable(std::string_view schema, std::string_view name, bool own) const {
-  if (!schema.empty()) {
-    const Oid oid = catalog->SchemaOf(schema);
-    return oid == 0 ? nullptr : catalog->Find(oid, name);
-  }
-  TablePtr newer;  // a system table that must not hide an older table of a user
-  for (const Oid oid : SearchPath()) {
-    if (oid == kTemporary && !own) continue;
-    TablePtr table = catalog->Find(oid, name);
-    if (table == nullptr) continue;
-    if (SinceOfRelation(*table) <= kSinceBase) return table;
-    newer = std::move(table);
-  }
-  return newer;
+TablePtr SessionState::FindTable(std::string_view schema, std::string_view name) const {
+  if (schema.empty()) return LookUpTable(names(), {std::string(name)});
+  return LookUpTable(names(), {std::string(schema), std::string(name)});
+}
+
+bool SessionState::CreatesInTemporary() const {
+  const std::vector<Oid>& listed = ListedSchemas();
+  return !listed.empty() && listed.front() == kTemporary;
 }
 
 SqlResult<Oid> SessionState::CreationSchema(std::string_view schema) const {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/knob.h"
+#include "sql/catalog/resolver.h"
 #include "sql/catalog/row_types.h"
 #include "sql/session.h"
 #include "sql/state/activity/session_activity.h"
@@ -134,6 +135,8 @@ struct SessionState {
   /// While a stored definition is bound, how its names are resolved (binding_scope.h). Null: along
   /// search_path.
   std::shared_ptr<const CatalogNames> scoped_names;
+  /// It binds only the stored query of an incrementally maintained view. Set it before any lookup.
+  bool maintains_view = false;
 
   /// That the binder runs in while it binds a large statement; else null.
   Fiber* fiber = nullptr;
@@ -218,10 +221,17 @@ struct SessionState {
   static constexpr std::size_t kCallSteps = 128;
   /// Lets others have the reactor. Error: 57014.
   runtime::Task<SqlStatus> Rest();
-  /// Schemas that are looked into for a name without one, pg_catalog first.
-  const std::vector<Oid>& SearchPath() const { return PathNow().schemas; }
-  /// Null: there is none; `schema` "": by the search path.
-  TablePtr FindTable(std::string_view schema, std::string_view name, bool temporary = true) const;
+  /// Resolves names along search_path, for the current user. Valid until either or the catalog
+  /// changes.
+  const CatalogNames& names() const { return *PathNow().names; }
+  /// The schemas in which a name without one is looked up.
+  const std::vector<Oid>& SearchPath() const { return names().path(); }
+  /// Those of them that search_path lists.
+  const std::vector<Oid>& ListedSchemas() const { return PathNow().listed; }
+  /// Whether relations and routines without a schema are created in pg_temp.
+  bool CreatesInTemporary() const;
+  /// As LookUpTable, which does not check USAGE. `schema` "": by the search path.
+  TablePtr FindTable(std::string_view schema, std::string_view name) const;
   /// Where what has no schema is made. Error: 3F000.
   SqlResult<Oid> CreationSchema(std::string_view schema) const;
   /// A key that no other row ever has, later ones behind earlier ones.
@@ -248,7 +258,7 @@ struct SessionState {
     std::string user;
     std::uint64_t stamp = 0;
     bool temporary = false;
-    std::vector<Oid> schemas;
+    std::vector<Oid> listed;
     std::shared_ptr<const CatalogNames> names;
   };
   const Path& PathNow() const;

@@ -15,6 +15,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/calls.h"
 #include "sql/types/extensions/extension.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -34,18 +35,22 @@ SqlResult<Datum> FormatTypeOf(Arguments arguments, Execution& x) {
   if (modifier == -1 && !arguments[1].is_null() && type == ArrayTypeOf(type_oid::kBit))
     return Text("\"bit\"[]");
   if (FindType(type) != nullptr && !IsExtensionMember(type))
-    return Datum::Text(FormatType(type, modifier));
+    return Datum::Text(FormatBuiltInType(type, modifier, x.call.style.names));
   const std::string own = x.call.style.names->NameOf(type_oid::kRegtype, type);
   return Datum::Text(own.empty() ? "???" : own);
 }
 
 SqlResult<Datum> IsTableVisible(Arguments arguments, Execution& x) {
-  return Datum(
-      static_cast<const CatalogNames*>(x.call.style.names)->IsVisible(OidOf(arguments[0])));
+  const CatalogNames& names = *x.context()->names;
+  const Oid oid = OidOf(arguments[0]);
+  if (names.IsVisible(oid)) return Datum(true);
+  return names.NameOf(type_oid::kRegclass, oid).empty() ? Datum() : Datum(false);
 }
 SqlResult<Datum> IsTypeVisible(Arguments arguments, Execution& x) {
-  return Datum(
-      static_cast<const CatalogNames*>(x.call.style.names)->IsTypeVisible(OidOf(arguments[0])));
+  const CatalogNames& names = *x.context()->names;
+  const Oid oid = OidOf(arguments[0]);
+  if (oid >= kFirstUserOid && names.NameOf(type_oid::kRegtype, oid).empty()) return Datum();
+  return Datum(names.IsTypeVisible(oid));
 }
 SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
 /// For the kinds of objects that do not exist here, such as rules.
@@ -135,9 +140,18 @@ SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
   return Datum(ViewDefinition(*view, x.session));
 }
 
-SqlResult<Datum> IsFunctionVisible(Arguments arguments, Execution& x) {
-  const FunctionPtr own = x.session.catalog->FindFunction(OidOf(arguments[0]));
-  return Datum(own == nullptr || x.context()->names->MayMean({own->name()}, *own));
+SqlResult<Datum> IsRoutineVisible(Arguments arguments, Execution& x) {
+  const CatalogNames& names = *x.context()->names;
+  const Oid oid = OidOf(arguments[0]);
+  if (const FunctionPtr own = x.session.catalog->FindFunction(oid))
+    return IsRoutine(*own) ? Datum(IsFunctionVisible(names, *own)) : Datum();
+  if (const Function* const built_in = FindFunction(oid)) {
+    const Oid meant = LookUpSignature(names, RoutineKind::kFunction, {std::string(built_in->name)},
+                                      {built_in->arguments.begin(), built_in->arguments.end()});
+    return Datum(names.objects().FindFunction(meant) == nullptr);
+  }
+  const bool exists = oid < kFirstUserOid || !names.NameOf(type_oid::kRegproc, oid).empty();
+  return exists ? Datum(true) : Datum();
 }
 
 SqlResult<Datum> TemporarySchema(Arguments, Execution& x) {
@@ -161,12 +175,16 @@ SqlResult<Datum> ColumnComment(Arguments arguments, Execution& x) {
 
 SqlResult<Datum> ToRegclass(Arguments arguments, Execution& x) {
   const auto found = x.call.style.names->Find(type_oid::kRegclass, arguments[0].text());
+  if (!found && found.error().Is("42501")) return std::unexpected(found.error());
   return found ? Datum(std::int64_t{*found}) : Datum();
 }
 
 /// A type that there is none of is NULL, as a relation is.
 SqlResult<Datum> ToRegtype(Arguments arguments, Execution& x) {
+  if (const auto built_in = ReadTypeName(arguments[0].text()); built_in && *built_in)
+    return RegFromText(type_oid::kRegtype, arguments[0].text(), x.call.style);
   const auto found = x.call.style.names->Find(type_oid::kRegtype, arguments[0].text());
+  if (!found && found.error().Is("42501")) return std::unexpected(found.error());
   return found ? Datum(std::int64_t{*found}) : Datum();
 }
 
@@ -285,7 +303,7 @@ std::vector<SessionFunction> Particulars() {
        .since = 10,
        .arguments = {kOid},
        .result = kBool,
-       .call = IsFunctionVisible},
+       .call = IsRoutineVisible},
       {.name = "pg_my_temp_schema",
        .since = 10,
        .arguments = {},

@@ -7,6 +7,7 @@
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/state/key_grants.h"
+#include "sql/system/open_schemas.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
 
@@ -111,9 +112,9 @@ Datum DatabaseOwnerOid(std::string_view database, const Execution& x) {
 }
 
 void FillSchemas(const Catalog& catalog, Execution& x, Rows& rows) {
+  const OpenSchemas open_schemas(catalog);
   for (const auto& [oid, schema] : catalog.schemas()) {
-    // A dump revokes the initial privileges of public that are not listed.
-    const catalog::Security security = oid == kPublic ? SecurityOf(schema) : schema.security();
+    const catalog::Security security = open_schemas.ShownSecurity(schema);
     rows.Add({{"oid", Number(oid)},
               {"nspname", Text(schema.name())},
               {"nspowner", OwnerOid(security, x)},

@@ -62,13 +62,14 @@ const CatalogNames& NamesOfCollations(const Execution& x) {
   return *static_cast<const CatalogNames*>(x.call.style.names);
 }
 
-SqlResult<Datum> IsCollationVisible(Arguments a, Execution& x) {
+SqlResult<Datum> CallIsCollationVisible(Arguments a, Execution& x) {
   const auto oid = static_cast<Oid>(a[0].integer());
-  if (FindBuiltInCollation(oid) != nullptr) return Datum(true);
   const CatalogNames& names = NamesOfCollations(x);
+  if (const BuiltInCollation* const known = FindBuiltInCollation(oid))
+    return Datum(IsCollationVisible(names, known->name, oid));
   const ObjectPtr object = names.objects().FindObject(oid);
   if (object == nullptr || !object->has_collation()) return Datum();
-  return Datum(FindBuiltInCollation(object->name()) == nullptr && IsObjectVisible(names, *object));
+  return Datum(IsCollationVisible(names, object->name(), oid));
 }
 
 SqlResult<Datum> ActualCollationVersion(Arguments a, Execution& x) {
@@ -98,7 +99,7 @@ std::span<const SessionFunction> CollationFunctions() {
        .since = 10,
        .arguments = {kOid},
        .result = kBool,
-       .call = IsCollationVisible},
+       .call = CallIsCollationVisible},
       {.name = "pg_collation_actual_version",
        .arguments = {kOid},
        .result = kText,

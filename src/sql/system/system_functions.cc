@@ -12,6 +12,7 @@
 #include "sql/catalog/triggers.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
+#include "sql/system/open_schemas.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -115,7 +116,7 @@ void AddUserFunction(const catalog::Function& function, const Catalog& catalog, 
             {"prorettype", Number(function.result())},
             {"proargtypes", NumberVector(type_oid::kOid, inputs)},
             {"prosrc", Text(aggregate ? "aggregate_dummy" : std::string_view(function.body()))},
-            {"proacl", AclOf(function.security(), x)}});
+            {"proacl", AclOf(ShownRoutineSecurity(function, x.session), x)}});
   SetParameterColumns(function, rows);
   if (LanguageOf(function) == kLanguageC) rows.Set({{"prosrc", Text(function.name())}});
   if (!defaults.empty())

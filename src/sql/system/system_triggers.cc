@@ -102,7 +102,7 @@ std::string ShownTriggerCall(const catalog::Trigger& trigger, const Catalog& cat
   }
   if (const FunctionPtr function = catalog.FindFunction(trigger.function())) {
     name = Quoted(function->name());
-    if (!names.MayMean({function->name()}, *function))
+    if (!IsFunctionVisible(names, *function))
       name = Quoted(catalog.SchemaName(function->schema())) + "." + name;
   }
   std::vector<std::string> arguments;

@@ -83,6 +83,10 @@ Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* na
   }
   if (context != CastContext::kImplicit && CategoryOf(to) == 'S') return {Kind::kText};
   if (context == CastContext::kExplicit && CategoryOf(from) == 'S') return {Kind::kText};
+  if (to == type_oid::kRegclass && CategoryOf(from) == 'S' && names != nullptr &&
+      names->HasImplicitCast(from, to)) {
+    return {Kind::kText};
+  }
   return {};
 }
 
@@ -90,6 +94,11 @@ bool CanCast(Oid from, Oid to, CastContext context, const ObjectNames* names) {
   if (from == to || from == type_oid::kUnknown || to == type_oid::kAny) return true;
   if (IsPolymorphic(to)) return MayBeGiven(std::span(&from, 1), std::span(&to, 1), names);
   return static_cast<bool>(FindPathway(from, to, context, names));
+}
+
+bool ConvertsImplicitly(Oid from, Oid to, const ObjectNames* names) {
+  return CanCast(from, to, CastContext::kImplicit, names) ||
+         (names != nullptr && names->HasImplicitCast(BaseType(from, names), BaseType(to, names)));
 }
 
 std::optional<Oid> FindCommonType(std::span<const Oid> types, const ObjectNames* names) {
@@ -107,8 +116,8 @@ std::optional<Oid> FindCommonType(std::span<const Oid> types, const ObjectNames*
       common = type;
     } else if (CategoryOf(type) != CategoryOf(common)) {
       return std::nullopt;
-    } else if (!IsPreferred(common) && CanCast(common, type, CastContext::kImplicit, names) &&
-               !CanCast(type, common, CastContext::kImplicit, names)) {
+    } else if (!IsPreferred(common) && ConvertsImplicitly(common, type, names) &&
+               !ConvertsImplicitly(type, common, names)) {
       common = type;
     }
   }
@@ -120,7 +129,7 @@ SqlResult<Oid> CommonType(std::span<const Oid> types, std::string_view construct
   if (const Oid rows = CommonTypeOfMixedRows(types)) return rows;
   if (const auto common = FindCommonType(types, names)) {
     for (const Oid type : types) {
-      if (CanCast(type, *common, CastContext::kImplicit, names)) continue;
+      if (ConvertsImplicitly(type, *common, names)) continue;
       return Refuse(state::kCannotCast, fmt::format("{} could not convert type {} to {}", construct,
                                                     FormatType(type, -1), FormatType(*common, -1)));
     }

@@ -35,6 +35,8 @@ struct Pathway {
 };
 /// `to` is no type that stands for any.
 Pathway FindPathway(Oid from, Oid to, CastContext context, const ObjectNames* names = nullptr);
+/// As CanCast in an implicit context, but also by a user's cast, which only the binder can apply.
+bool ConvertsImplicitly(Oid from, Oid to, const ObjectNames* names);
 
 /// Whether it stands for any type, and must be the same wherever it is declared: anyelement,
 /// anycompatiblearray ... but not "any".

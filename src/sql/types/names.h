@@ -19,6 +19,8 @@ SqlResult<std::optional<TypeWritten>> ReadTypeName(std::string_view text);
 /// A regclass, regtype, regproc ... by its text: a number, or a name. Errors: 42704, 42883, 42P01,
 /// 42725.
 SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyle& style);
+/// As FormatType, with pg_catalog if a user's type hides it. `names` may be null.
+std::string FormatBuiltInType(Oid type, std::int32_t modifier, const ObjectNames* names);
 std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style);
 
 /// Rows of the tables by name, in order; by number, or null.

@@ -154,7 +154,7 @@ bool MayBeGiven(std::span<const Oid> given, std::span<const Oid> declared,
   for (std::size_t i = 0; i < given.size(); ++i) {
     if (IsPolymorphic(declared[i])) {
       polymorphic = true;
-    } else if (!CanCast(given[i], declared[i], CastContext::kImplicit, names)) {
+    } else if (!ConvertsImplicitly(given[i], declared[i], names)) {
       return false;
     }
   }

@@ -98,8 +98,10 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
   if (reg_type == type_oid::kRegtype) {
     const auto type = ReadTypeName(name);
     if (!type) return std::unexpected(type.error());
-    // A user's enum may hide a new type (catalog/built_in_types.h).
-    if (*type && SinceOfType((*type)->type) > kSinceBase && style.names != nullptr) {
+    // A user's type may hide a built-in one, unless that is written as a keyword.
+    const std::string word = ToLower(name.substr(0, name.find('[')));
+    if (*type && style.names != nullptr &&
+        (word.starts_with('"') || QuoteIdentifier(word) == word)) {
       const SqlResult<Oid> own = style.names->Find(reg_type, name);
       if (own && IsOfCatalog(*own)) return Integer(*own);
     }
@@ -127,6 +129,16 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
                             reg_type == type_oid::kRegtype ? "type" : "object", name));
 }
 
+std::string FormatBuiltInType(Oid type, std::int32_t modifier, const ObjectNames* names) {
+  std::string shown = FormatType(type, modifier);
+  if (names == nullptr || !names->HidesBuiltInType(type)) return shown;
+  const std::string_view word = std::string_view(shown).substr(0, shown.find('['));
+  const Type* const named = FindType(word);
+  // A keyword such as `integer` or `numeric` always means the built-in type.
+  if (named == nullptr || named->name != word || QuoteIdentifier(word) != word) return shown;
+  return std::string(kCatalog) + shown;
+}
+
 std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style) {
   if (object == 0) return "-";
   const auto oid = static_cast<Oid>(object);
@@ -134,7 +146,8 @@ std::string RegToText(Oid reg_type, std::int64_t object, const TextStyle& style)
   // Only the catalog knows the schema of an extension's type or function.
   if (IsExtensionMember(oid) && style.names != nullptr) name = style.names->NameOf(reg_type, oid);
   if (!name.empty()) return name;
-  if (reg_type == type_oid::kRegtype && FindType(oid) != nullptr) return FormatType(oid, -1);
+  if (reg_type == type_oid::kRegtype && FindType(oid) != nullptr)
+    return FormatBuiltInType(oid, -1, style.names);
   for (const MissingType& type : kMissingTypes) {
     if (reg_type == type_oid::kRegtype && type.oid == oid) return std::string(type.name);
   }

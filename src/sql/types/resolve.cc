@@ -88,7 +88,7 @@ void KeepByKnownType(Candidates& candidates, std::span<const Oid> given, const O
 }
 
 /// [PG15 §10.3], from the second step on: one is left, or it is not clear which is meant.
-void Select(Candidates& candidates, std::span<const Oid> given, const ObjectNames* names) {
+void KeepBestMatches(Candidates& candidates, std::span<const Oid> given, const ObjectNames* names) {
   std::erase_if(candidates, [&](const Candidate& c) { return !MayBeGiven(given, c.types, names); });
   if (candidates.size() <= 1) return;
   std::vector<Oid> bases;
@@ -116,6 +116,19 @@ void Select(Candidates& candidates, std::span<const Oid> given, const ObjectName
   if (candidates.size() == 1 || std::ranges::count(given, kUnknown) == 0) return;
   KeepByCategory(candidates, given);
   if (candidates.size() > 1) KeepByKnownType(candidates, given, names);
+}
+
+/// The same, but a user's cast makes no call ambiguous that has one meaning without it. The queries
+/// of foreign keys rely on that.
+void Select(Candidates& candidates, std::span<const Oid> given, const ObjectNames* names) {
+  KeepBestMatches(candidates, given, names);
+  const auto needs_users_cast = [&](const Candidate& candidate) {
+    return !std::ranges::equal(given, candidate.types, [names](Oid from, Oid to) {
+      return IsPolymorphic(to) || CanCast(from, to, CastContext::kImplicit, names);
+    });
+  };
+  if (candidates.size() > 1 && !std::ranges::all_of(candidates, needs_users_cast))
+    std::erase_if(candidates, needs_users_cast);
 }
 
 SqlResult<FunctionCall> Complete(Candidate candidate, std::span<const Oid> given,

@@ -89,6 +89,11 @@ class ObjectNames {
   virtual RowShapePtr ShapeOf(Oid type) const = 0;
   /// The subtype of a user's range or multirange type; 0: there is no such type.
   virtual Oid SubtypeOfRange(Oid /*type*/) const { return 0; }
+  /// Whether there is an implicit cast that the tables of built-in casts lack: a user's, or that
+  /// from text to regclass.
+  virtual bool HasImplicitCast(Oid /*from*/, Oid /*to*/) const { return false; }
+  /// Whether a built-in type's name means a user's type unless it has pg_catalog before it.
+  virtual bool HidesBuiltInType(Oid /*type*/) const { return false; }
   /// Those that users defined (search/configuration.h); null: there is none.
   virtual std::shared_ptr<const SearchConfiguration> SearchConfigurationOf(Oid) const {
     return nullptr;

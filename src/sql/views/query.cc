@@ -75,6 +75,7 @@ ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges, const std::str
       work_(database_),
       execution_({world, work_, session_}, parameters_, [&] {
         session_.catalog = std::move(catalog);
+        session_.maintains_view = true;
         return session_.MakeContext();
       }()) {
   execution_.yields = false;  // its callers share rows, and yield between them

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "sql/bind/overloads.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/index_classes.h"
 #include "sql/catalog/routines.h"
@@ -22,15 +23,26 @@ namespace {
 /// The OID of the operator for two values of a type. Errors: 42883, 42725.
 SqlResult<Oid> FindExclusionOperator(const Definer& definer, std::string_view name, Oid type) {
   for (const FunctionPtr& one : definer.current().FunctionsNamed(name)) {
-    if (KindOf(*one) == RoutineKind::kOperator &&
+    if (KindOf(*one) == RoutineKind::kOperator && one->extension() != 0 &&
         std::ranges::count(one->arguments(), type, &catalog::Argument::type) == 2) {
-      if (one->extension() != 0) return one->oid();
-      return Refuse("0A000", "a user-defined operator in an exclusion constraint is not supported");
+      return one->oid();
     }
   }
   const CatalogNames names = definer.names();
   COT_ASSIGN(const FunctionCall call, ResolveOperator(name, type, type, &names));
   return std::ranges::find(OperatorsNamed(name), call.function->oid, &Operator::function)->oid;
+}
+
+/// Errors: 0A000, it means a user's operator; those of CheckQualifier.
+SqlStatus CheckExclusionOperatorName(const CatalogNames& names, const DottedName& name,
+                                     const catalog::Relation& table,
+                                     const catalog::IndexPart& part) {
+  COT_TRY(CheckQualifier(names, name));
+  const Oid type =
+      part.column() == 0 ? part.type() : table.columns(static_cast<int>(part.column()) - 1).type();
+  COT_ASSIGN(const FunctionPtr own, ChooseCatalogOperator(name, type, type, names));
+  if (own == nullptr || own->extension() != 0) return {};
+  return Refuse("0A000", "a user-defined operator in an exclusion constraint is not supported");
 }
 
 /// The commutative operators of a class, which are the ones that run/constraints/exclusion.cc can
@@ -107,9 +119,8 @@ SqlStatus AddExclusion(Definer& definer, const PgQuery__Constraint& c, catalog::
                                                        COT_NODES(&c, options)));
   for (std::size_t i = 0; i < pairs.size(); ++i) {
     const Nodes name = COT_NODES(pairs[i]->list->items[1]->list, items);
-    if (name.size() > 1 && definer.current().SchemaOf(WordOf(name[name.size() - 2])) == 0)
-      return Refuse("3F000",
-                    fmt::format("schema \"{}\" does not exist", WordOf(name[name.size() - 2])));
+    COT_TRY(CheckExclusionOperatorName(definer.names(), DottedNameOf(name), *table,
+                                       index.parts(static_cast<int>(i))));
     index.mutable_parts(static_cast<int>(i))->set_exclusion_operator(std::string(LastWord(name)));
   }
   COT_TRY(SetExclusionOperators(definer, Table(*table), &index));

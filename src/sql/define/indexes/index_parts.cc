@@ -107,12 +107,11 @@ class IndexPartReader {
   }
 
   const OperatorClass* LookUp(Nodes name) const {
-    std::vector<std::string> words;
-    for (const Node* word : name) words.emplace_back(WordOf(word));
-    return LookUpOperatorClass(definer_.names(), method_.oid, words);
+    return LookUpOperatorClass(definer_.names(), method_.oid, DottedNameOf(name));
   }
 
   SqlStatus ReadClass(const PgQuery__IndexElem& element, Oid type, catalog::IndexPart* part) const {
+    COT_TRY(CheckQualifier(definer_.names(), DottedNameOf(COT_NODES(&element, opclass))));
     const Nodes name = COT_NODES(&element, opclass);
     const OperatorClass* found = name.empty() ? nullptr : LookUp(name);
     if (name.empty()) {

@@ -145,26 +145,18 @@ SqlStatus SetTriggerCondition(Definer& definer, const Node* written, const Table
 }
 
 SqlResult<Oid> FindTriggerFunction(const Definer& definer, Nodes written) {
-  std::vector<std::string> name;
-  name.reserve(written.size());
-  for (const Node* word : written) name.emplace_back(WordOf(word));
-  for (const auto& [oid, built_in] : kBuiltInTriggers) {
-    if (name.back() == built_in && (name.size() == 1 || name[name.size() - 2] == "pg_catalog"))
-      return oid;
-  }
+  const DottedName name = DottedNameOf(written);
   const CatalogNames names = definer.names();
-  const std::vector<Oid>& path = definer.session().SearchPath();
-  FunctionPtr found;
-  for (const FunctionPtr& function : definer.current().FunctionsNamed(name.back())) {
-    if (!IsRoutine(*function) || !function->arguments().empty() || !names.MayMean(name, *function))
-      continue;
-    if (found == nullptr ||
-        std::ranges::find(path, function->schema()) < std::ranges::find(path, found->schema())) {
-      found = function;
-    }
-  }
-  if (found == nullptr)
+  COT_TRY(CheckQualifier(names, name));
+  const Oid meant = LookUpSignature(names, RoutineKind::kFunction, name, {});
+  if (meant == 0)
     return Refuse("42883", fmt::format("function {}() does not exist", fmt::join(name, ".")));
+  for (const auto& [oid, built_in] : kBuiltInTriggers) {
+    if (oid == meant) return oid;
+  }
+  const FunctionPtr found = definer.current().FindFunction(meant);
+  if (found == nullptr)
+    return Refuse("42P17", fmt::format("function {} must return type trigger", name.back()));
   COT_TRY(CheckMayExecute(definer.session(), *found));
   if (found->result() != type_oid::kTrigger)
     return Refuse("42P17", fmt::format("function {} must return type trigger", found->name()));

@@ -18,48 +18,6 @@ namespace coterie::sql {
 
 namespace {
 
-std::vector<std::string> WordsOfRoutineName(Nodes name) {
-  std::vector<std::string> words;
-  for (const Node* node : name) words.emplace_back(WordOf(node));
-  return words;
-}
-
-std::vector<Oid> InputTypesOf(const catalog::Function& function) {
-  std::vector<Oid> types;
-  for (const catalog::Argument& input : function.arguments()) types.push_back(input.type());
-  return types;
-}
-
-/// The entries that a name can mean, without those that an earlier schema of the path hides.
-SqlResult<std::vector<FunctionPtr>> EntriesNamed(Definer& definer,
-                                                 const std::vector<std::string>& name,
-                                                 bool operators) {
-  const Catalog& catalog = definer.current();
-  std::vector<Oid> schemas = definer.session().SearchPath();
-  std::erase(schemas, kTemporary);
-  if (name.size() > 1) {
-    const std::string& schema = name[name.size() - 2];
-    schemas = {catalog.SchemaOf(schema)};
-    if (schemas[0] == 0)
-      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", schema));
-  }
-  std::vector<FunctionPtr> all = catalog.FunctionsNamed(name.back());
-  // A user's function comes before one of pgcrypto's, and so hides it.
-  std::ranges::sort(
-      all, {}, [](const FunctionPtr& one) { return std::pair(YieldsToUsers(*one), one->oid()); });
-  std::vector<FunctionPtr> out;
-  for (const Oid schema : schemas) {
-    for (const FunctionPtr& one : all) {
-      const bool fits = operators ? KindOf(*one) == RoutineKind::kOperator : IsRoutine(*one);
-      const auto hides = [&](const FunctionPtr& other) {
-        return InputTypesOf(*other) == InputTypesOf(*one);
-      };
-      if (fits && one->schema() == schema && std::ranges::none_of(out, hides)) out.push_back(one);
-    }
-  }
-  return out;
-}
-
 /// A procedure may also be named by the types of all its parameters, unless a mode is written.
 bool HasWrittenTypes(const catalog::Function& function, const PgQuery__ObjectWithArgs& named,
                      PgQuery__ObjectType type, const std::vector<Oid>& types) {
@@ -91,7 +49,7 @@ SqlStatus CheckRoutineKind(const catalog::Function& function, PgQuery__ObjectTyp
 }
 
 bool IsBuiltInRoutine(const CallSignature& call, bool any_types) {
-  if (call.name.size() > 1 && call.name[call.name.size() - 2] != "pg_catalog") return false;
+  if (!MayNameBuiltIn(call.name)) return false;
   const auto fits = [&](const auto& one) {
     return any_types || std::ranges::equal(one.arguments, call.types);
   };
@@ -168,13 +126,12 @@ SqlStatus CheckRoutinesUpgraded(const Definer& definer, std::string_view what) {
 }
 
 SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name) {
-  if (name.size() > 3) return Refuse("42601", "improper qualified name (too many dotted names)");
-  if (name.size() == 3) {
-    COT_TRY(
-        CheckDatabaseName(std::string(WordOf(name[0])).c_str(), definer.session().start.database));
-  }
-  const std::string_view schema = name.size() > 1 ? WordOf(name[name.size() - 2]) : "";
-  if (schema != "pg_temp") return definer.session().CreationSchema(schema);
+  const SessionState& session = definer.session();
+  const DottedName words = DottedNameOf(name);
+  COT_TRY(CheckObjectName(words, session.start.database));
+  const std::string_view schema = WrittenSchema(words);
+  if (schema.empty() ? !session.CreatesInTemporary() : schema != "pg_temp")
+    return session.CreationSchema(schema);
   COT_TRY(CheckRoutinesUpgraded(definer, "a temporary function"));
   definer.BeTemporary();
   return kTemporary;
@@ -195,7 +152,7 @@ FunctionPtr FindSameSignature(const Catalog& catalog, const catalog::Function& f
 SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithArgs& named,
                                    PgQuery__ObjectType type) {
   const bool operators = type == PG_QUERY__OBJECT_TYPE__OBJECT_OPERATOR;
-  CallSignature call{.name = WordsOfRoutineName(COT_NODES(&named, objname))};
+  CallSignature call{.name = DottedNameOf(COT_NODES(&named, objname))};
   for (const Node* node : COT_NODES(&named, objargs)) {
     if (node->node_case != COT_NODE(TYPE_NAME)) continue;  // the NONE of a prefix operator
     COT_ASSIGN(const TypeRef found, definer.NewBinder().FindTypeOf(*node->type_name));
@@ -203,7 +160,10 @@ SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithAr
   }
   if (operators && named.objargs[1]->node_case != COT_NODE(TYPE_NAME))
     return Refuse("42601", "postfix operators are not supported");
-  COT_ASSIGN(std::vector<FunctionPtr> found, EntriesNamed(definer, call.name, operators));
+  COT_ASSIGN(
+      std::vector<FunctionPtr> found,
+      ResolveFunctions(definer.names(), operators ? RoutineKind::kOperator : RoutineKind::kFunction,
+                       call.name));
   std::erase_if(found, [&](const FunctionPtr& one) {
     return !HasWrittenTypes(*one, named, type, call.types);
   });
@@ -247,10 +207,11 @@ bool NeedsNoConversion(Oid from, Oid to, const CatalogNames& names) {
 SqlResult<SupportFunction> FindSupportFunction(Definer& definer, Nodes name,
                                                const std::vector<Oid>& types, bool exact) {
   const CatalogNames names = definer.names();
-  const CallSignature written{.name = WordsOfRoutineName(name), .types = types};
+  const CallSignature written{.name = DottedNameOf(name), .types = types};
   CallSignature call{.name = written.name, .types = types, .exact_count = true};
   if (!exact) std::ranges::transform(types, call.types.begin(), StandInFor);
-  const auto chosen = ChooseOverload(call, definer.session(), names);
+  COT_TRY(CheckQualifier(names, call.name));
+  const auto chosen = ChooseOverload(call, names);
   const std::string shown = names.WithNames(DescribeCall(written));
   if (!chosen || !*chosen || (exact && (*chosen)->types != types) ||
       ((*chosen)->user != nullptr && KindOf(*(*chosen)->user) != RoutineKind::kFunction)) {

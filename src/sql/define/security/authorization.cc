@@ -11,25 +11,10 @@ namespace coterie::sql {
 
 namespace {
 
-using NameWords = std::vector<std::string>;
-
-NameWords WordsOfRelationName(const PgQuery__RangeVar& name) {
-  if (*name.schemaname == '\0') return {name.relname};
-  return {name.schemaname, name.relname};
-}
-
-NameWords WordsOfNameList(Nodes name) {
-  NameWords out;
-  for (const Node* word : name) out.emplace_back(WordOf(word));
-  return out;
-}
-
 class NameAuthorizer {
  public:
   explicit NameAuthorizer(SessionState& session)
-      : session_(session),
-        catalog_(*session.catalog),
-        names_(session.catalog, session.SearchPath()) {}
+      : session_(session), catalog_(*session.catalog), names_(session.names()) {}
 
   SqlResult<bool> Authorize(const Node& node) {
     switch (node.node_case) {
@@ -52,9 +37,9 @@ class NameAuthorizer {
       case COT_NODE(DROP_STMT):
         return Drop(*node.drop_stmt);
       case COT_NODE(ALTER_DOMAIN_STMT):
-        return OwnsType(WordsOfNameList(COT_NODES(node.alter_domain_stmt, type_name)));
+        return OwnsType(DottedNameOf(COT_NODES(node.alter_domain_stmt, type_name)));
       case COT_NODE(ALTER_ENUM_STMT):
-        return OwnsType(WordsOfNameList(COT_NODES(node.alter_enum_stmt, type_name)));
+        return OwnsType(DottedNameOf(COT_NODES(node.alter_enum_stmt, type_name)));
       case COT_NODE(TRUNCATE_STMT):
         return true;  // it checks each table, with those that it cascades to
       default:
@@ -65,11 +50,10 @@ class NameAuthorizer {
  private:
   /// An index may hide a table of a later schema from some statements and not from others, so a
   /// name can mean two relations. An index stands for its table.
-  std::vector<TablePtr> RelationsNamed(const NameWords& name) const {
-    const Oid oid = names_.FindRelation(name);
-    const std::string_view schema = name.size() > 1 ? name[name.size() - 2] : std::string_view();
-    std::vector<TablePtr> out = {catalog_.Find(oid), catalog_.FindIndex(oid).table,
-                                 session_.FindTable(schema, name.back())};
+  SqlResult<std::vector<TablePtr>> RelationsNamed(const DottedName& name) const {
+    COT_ASSIGN(TablePtr table, ResolveTable(names_, name));
+    std::vector<TablePtr> out = {catalog_.FindIndex(names_.FindRelation(name)).table,
+                                 std::move(table)};
     std::erase_if(out,
                   [](const TablePtr& one) { return one == nullptr || one->oid() < kFirstUserOid; });
     return out;
@@ -77,13 +61,13 @@ class NameAuthorizer {
 
   SqlResult<bool> Owns(const PgQuery__RangeVar* name) const {
     if (name == nullptr) return false;
-    const std::vector<TablePtr> relations = RelationsNamed(WordsOfRelationName(*name));
+    COT_ASSIGN(const std::vector<TablePtr> relations, RelationsNamed(DottedNameOf(*name)));
     for (const TablePtr& relation : relations) COT_TRY(CheckOwner(session_, *relation));
     return !relations.empty();
   }
 
   SqlResult<bool> Has(const PgQuery__RangeVar& name, Privileges privilege) const {
-    const TablePtr relation = session_.FindTable(name.schemaname, name.relname);
+    COT_ASSIGN(const TablePtr relation, ResolveTable(names_, DottedNameOf(name)));
     if (relation == nullptr || relation->oid() < kFirstUserOid) return false;
     COT_TRY(relation->kind() == 'c'
                 ? CheckTypeUsage(session_, catalog_, relation->stored.row_type())
@@ -91,7 +75,7 @@ class NameAuthorizer {
     return true;
   }
 
-  SqlResult<bool> OwnsType(const NameWords& name) const {
+  SqlResult<bool> OwnsType(const DottedName& name) const {
     const std::optional<SecuredEntry> type = FindSecuredType(catalog_, names_.FindType(name));
     if (type && !IsOwner(session_, type->security)) return DenyOwnership("type", type->name);
     return type.has_value();
@@ -99,7 +83,7 @@ class NameAuthorizer {
 
   SqlResult<bool> AlterTable(const PgQuery__AlterTableStmt& s) const {
     if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE)
-      COT_TRY(OwnsType(WordsOfRelationName(*s.relation)));
+      COT_TRY(OwnsType(DottedNameOf(*s.relation)));
     COT_ASSIGN(const bool found, Owns(s.relation));
     for (const Node* node : COT_NODES(&s, cmds)) {
       const PgQuery__AlterTableCmd& command = *node->alter_table_cmd;
@@ -146,7 +130,9 @@ class NameAuthorizer {
           return DenyOwnership("schema", schema->name);
         continue;
       }
-      for (const TablePtr& one : RelationsNamed(WordsOfNameList(COT_NODES(object->list, items)))) {
+      COT_ASSIGN(const std::vector<TablePtr> relations,
+                 RelationsNamed(DottedNameOf(COT_NODES(object->list, items))));
+      for (const TablePtr& one : relations) {
         const auto schema = FindSecured(catalog_, one->stored.schema());
         if (!schema || !IsOwner(session_, schema->security)) COT_TRY(CheckOwner(session_, *one));
       }

@@ -130,6 +130,7 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
   catalog::Security out;
   out.set_owner(owner);
   out.set_outlives_owner(OutlivesNewOwner(session_, owner));
+  out.set_follows_path(!session_.names().of_version_11());
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
   if (global == nullptr && local == nullptr) return out;
@@ -168,6 +169,9 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
   // CREATE OR REPLACE builds a new entry, and CREATE may store its entry more than once.
   const bool keeps = kind != AclKind::kSchema && (!object->has_security() || (fresh && !grants_));
   if (keeps && old->security.owner() != 0) *object->mutable_security() = old->security;
+  // Otherwise a rename would let any older object hide a built-in one.
+  if (old->name != object->name() && object->has_security() && !session_.names().of_version_11())
+    object->mutable_security()->set_follows_path(true);
   return {};
 }
 
@@ -235,7 +239,7 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Function* function
   for (const Oid oid : references.functions) {
     const FunctionPtr called = now.FindFunction(oid);
     if (called == nullptr) continue;
-    COT_TRY(CheckSchemaUsage(session_, called->schema(), called->security_definer()));
+    COT_TRY(CheckOpenSchemaCall(session_, *called));
     COT_TRY(CheckMayExecute(session_, *called));
   }
   return {};

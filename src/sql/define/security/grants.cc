@@ -131,9 +131,9 @@ class Granter {
         return schema < kFirstUserOid && schema != kPublic ? OnBuiltIn() : OnEntry(schema);
       }
       case AclKind::kRoutine: {
-        const auto routine = FindRoutine(definer_, *object.object_with_args, kind_.type);
-        if (routine) return OnEntry((*routine)->oid());
-        return routine.error().state == "42501" ? OnBuiltIn() : std::unexpected(routine.error());
+        COT_ASSIGN(const FunctionPtr routine,
+                   FindRoutine(definer_, *object.object_with_args, kind_.type));
+        return OnEntry(routine->oid());
       }
       case AclKind::kType: {
         COT_ASSIGN(const std::optional<SecuredEntry> type,

@@ -46,13 +46,9 @@ void AddNamedConstraints(const Catalog& catalog, const TablePtr& table, std::str
 /// Constraint names are unique within a table only, so a name may mean several.
 SqlResult<NamedConstraints> FindConstraints(const PgQuery__RangeVar& name,
                                             const SessionState& session) {
-  std::vector<Oid> schemas = session.SearchPath();
-  if (*name.schemaname != '\0') {
-    schemas = {session.catalog->SchemaOf(name.schemaname)};
-    if (schemas[0] == 0)
-      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name.schemaname));
-  }
-  for (const Oid schema : schemas) {
+  const DottedName words = DottedNameOf(name);
+  COT_TRY(CheckQualifier(session.names(), words));
+  for (const Oid schema : SchemasToSearch(session.names(), words, TemporarySchemaUse::kSearched)) {
     NamedConstraints found;
     for (const TablePtr& table : session.catalog->TablesWithConstraint(schema, name.relname))
       AddNamedConstraints(*session.catalog, table, name.relname, &found);

@@ -1,0 +1,111 @@
+// Name resolution across format versions and restores. test/sql/names.test has the rules that
+// PostgreSQL shares.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "door/common/testing/fake_access.h"
+#include "sql/testing/bed.h"
+#include "sql/testing/rewrite_relation.h"
+
+namespace coterie::sql {
+namespace {
+
+class NameResolution : public ::testing::Test {
+ protected:
+  NameResolution() { db.database().host.access = &users.access; }
+
+  void Define(std::string_view text) { ASSERT_EQ(db.Ask(text).error, "") << text; }
+  std::string As(std::string_view role, std::string_view text) {
+    return db.Line(fmt::format("SET LOCAL ROLE {}; {}", role, text));
+  }
+
+  testing::Bed db;
+  door::FakeAccess users{db.database().world()};
+};
+
+// Claim: a schema of version 11 allows what it did, and its ACLs say so for pg_dump.
+TEST_F(NameResolution, OlderSchemasKeepTheirAccess) {
+  db.SetVersion(11);
+  Define(R"(
+      CREATE ROLE ann; CREATE ROLE bob; CREATE SCHEMA s; GRANT USAGE ON SCHEMA s TO bob;
+      CREATE TABLE s.t AS SELECT 1 AS n; GRANT SELECT ON s.t TO ann;
+      CREATE FUNCTION s.secret() RETURNS int SECURITY DEFINER RETURN 2)");
+  db.SetVersion(12);
+  EXPECT_EQ(As("ann", "SELECT n, has_schema_privilege('s', 'usage') FROM s.t"), "1,t");
+  EXPECT_EQ(As("ann", "SELECT s.secret()"), "42501 permission denied for schema s");
+  EXPECT_EQ(As("bob", "SELECT s.secret()"), "2");
+  constexpr std::string_view kAcls =
+      "SELECT nspacl, proacl FROM pg_namespace, pg_proc WHERE nspname = 's' AND proname = 'secret'";
+  EXPECT_EQ(
+      db.Line(kAcls),
+      "{postgres=UC/postgres,bob=U/postgres,=U/postgres},{postgres=X/postgres,bob=X/postgres}");
+  Define("CREATE VIEW v AS SELECT s.secret()");
+  EXPECT_EQ(db.Line(kAcls), "{postgres=UC/postgres,bob=U/postgres},NULL");
+  Define("REVOKE USAGE ON SCHEMA s FROM PUBLIC");
+  EXPECT_EQ(As("ann", "TABLE s.t"), "42501 permission denied for schema s");
+}
+
+// Claim: statements respect a column's schema at once. No definition does until all nodes can, and
+// those of earlier releases keep their meaning.
+TEST_F(NameResolution, SchemasOfColumnsInDefinitionsWaitForTheUpgrade) {
+  db.SetVersion(11);
+  Define(R"(
+      CREATE SCHEMA a; CREATE TABLE a.t AS SELECT 1 AS n; CREATE TABLE t AS SELECT 2 AS n;
+      CREATE VIEW plain AS SELECT a.t.n FROM a.t)");
+  const std::string query = "SELECT (SELECT public.t.n FROM a.t) FROM t";
+  EXPECT_EQ(db.Line(query), "2");
+  EXPECT_EQ(db.Ask("CREATE VIEW v AS " + query).state, "0A000");
+  EXPECT_EQ(db.Ask("CREATE VIEW v AS SELECT 1 FROM a.t, t").state, "0A000");
+  db.SetVersion(12);
+  Define("CREATE VIEW v AS " + query);
+  EXPECT_EQ(db.Line("SELECT * FROM plain, v"), "1,2");
+  testing::RewriteRelation(
+      db, "v", [](catalog::Relation& view) { view.mutable_bindings()->clear_exact_names(); });
+  EXPECT_EQ(db.Line("TABLE v"), "1");
+}
+
+// Claim: a definition of version 11 keeps the built-in operator in IN.
+TEST_F(NameResolution, OlderDefinitionsKeepTheirOperators) {
+  db.SetVersion(11);
+  Define(R"(
+      CREATE FUNCTION yes(varchar, varchar) RETURNS bool RETURN true;
+      CREATE OPERATOR = (LEFTARG = varchar, RIGHTARG = varchar, FUNCTION = yes))");
+  const std::string query = "SELECT 'a'::varchar = 'b' AS one, 'a'::varchar IN ('b', 'c') AS two";
+  Define("CREATE VIEW older AS " + query);
+  db.SetVersion(12);
+  Define("CREATE VIEW newer AS " + query);
+  EXPECT_EQ(db.Line("SET search_path = ''; SELECT * FROM public.older, public.newer"), "t,f,t,t");
+}
+
+// Claim: an older function that is renamed does not hide a built-in one.
+TEST_F(NameResolution, RenamedFunctionsFollowThePath) {
+  db.SetVersion(11);
+  Define("CREATE FUNCTION f(text) RETURNS text RETURN 'own'");
+  db.SetVersion(12);
+  Define("ALTER FUNCTION f RENAME TO hashtext");
+  EXPECT_EQ(db.Line("SELECT pg_typeof(hashtext('a')), public.hashtext('a')"), "integer,own");
+}
+
+// Claim: in a restore, the constructs that cannot name their operator's schema find that of the
+// operands' type, and not that of another user.
+TEST_F(NameResolution, RestoredDefinitionsKeepTheOperatorsOfTheirTypes) {
+  Define(R"(
+      CREATE EXTENSION citext; CREATE TYPE e AS ENUM ('x', 'y'); CREATE ROLE ann;
+      CREATE FUNCTION yes(e, e) RETURNS bool RETURN true;
+      CREATE OPERATOR = (LEFTARG = e, RIGHTARG = e, FUNCTION = yes);
+      CREATE TABLE t AS SELECT 'a'::citext AS c, 'x'::e; CREATE TABLE u AS SELECT 'A'::citext AS c;
+      GRANT CREATE ON SCHEMA public TO ann; SET LOCAL ROLE ann;
+      CREATE OPERATOR >= (LEFTARG = e, RIGHTARG = e, FUNCTION = yes))");
+  Define("SELECT set_config('search_path', '', false); SET check_function_bodies = false");
+  Define(R"(
+      CREATE VIEW public.v (a, b, c, d, e, f, g, h) AS
+      SELECT NULLIF(c, 'A'), c IS DISTINCT FROM 'A', CASE c WHEN 'A' THEN 1 END, c IN ('A', 'B'),
+             c BETWEEN 'A' AND 'B', c = 'A', NULLIF(e, 'y'), e BETWEEN 'y' AND 'y'
+      FROM public.t JOIN public.u USING (c))");
+  Define("RESET check_function_bodies");
+  EXPECT_EQ(db.Line("TABLE public.v"), "NULL,f,1,t,t,f,NULL,f");
+  EXPECT_EQ(db.Line("SELECT NULLIF(c, 'A') FROM public.t"), "a");
+}
+
+}  // namespace
+}  // namespace coterie::sql
