@@ -86,6 +86,15 @@ TEST_F(NameResolution, RenamedFunctionsFollowThePath) {
   EXPECT_EQ(db.Line("SELECT pg_typeof(hashtext('a')), public.hashtext('a')"), "integer,own");
 }
 
+// Claim: a user's implicit cast does not make a foreign key's comparison ambiguous.
+TEST_F(NameResolution, CastsLeaveForeignKeysAlone) {
+  Define(R"(
+      CREATE TYPE e AS ENUM ('x'); CREATE CAST (e AS text) WITH INOUT AS IMPLICIT;
+      CREATE TABLE t (a e UNIQUE); CREATE TABLE u (a e REFERENCES t (a));
+      INSERT INTO t VALUES ('x'); INSERT INTO u VALUES ('x'))");
+  EXPECT_EQ(db.Ask("DELETE FROM t").state, "23503");
+}
+
 // Claim: in a restore, the constructs that cannot name their operator's schema find that of the
 // operands' type, and not that of another user.
 TEST_F(NameResolution, RestoredDefinitionsKeepTheOperatorsOfTheirTypes) {
