@@ -135,5 +135,6 @@ COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are 
 COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
 COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for each partition
 COT_FEATURE(kSqlNames, 12)  // new schemas check USAGE, and definitions have `exact_names`
+COT_FEATURE(kSqlExactGrants, 12)  // a grant implies no more than it does in PostgreSQL
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it

@@ -99,6 +99,60 @@ TEST(Revoke, ReachesOlderSnapshots) {
   EXPECT_EQ(db.Ask(*reader, "SELECT count(*) FROM note").state, "42501");
 }
 
+// That holds for a cached plan with an inlined function, and after the reader's own schema change.
+TEST(Revoke, OfExecuteReachesOlderSnapshots) {
+  for (const char* first : {"SELECT FROM note", "CREATE TABLE own ()"}) {
+    SecuredBed db;
+    db.Ask("CREATE FUNCTION f() RETURNS int RETURN 7; GRANT CREATE ON SCHEMA public TO north");
+    const auto reader = db.Connect();
+    db.Ask(*reader, "SET ROLE north");
+    db.Ask(*reader, "BEGIN ISOLATION LEVEL REPEATABLE READ");
+    EXPECT_EQ(db.Ask(*reader, first).error, "");
+    EXPECT_EQ(db.Line(*reader, "SELECT f()"), "7");
+    EXPECT_EQ(db.Ask("REVOKE EXECUTE ON FUNCTION f FROM PUBLIC").error, "");
+    EXPECT_EQ(db.Ask(*reader, "SELECT f()").state, "42501") << first;
+  }
+}
+
+// A snapshot has its own rows and the newest policies. Without table locks, it fails instead.
+TEST(RowSecurity, ReachesOlderSnapshots) {
+  for (const unsigned version : {11U, 12U}) {
+    SecuredBed db;
+    db.database().host.has_feature = [version](Feature one) { return HasFeature(version, one); };
+    db.Ask("CREATE TABLE other (); GRANT SELECT ON other TO north");
+    const auto reader = db.Connect();
+    db.Ask(*reader, "SET ROLE north");
+    db.Ask(*reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other");
+    EXPECT_EQ(db.Ask("ALTER POLICY own ON note USING (id > 2)").error, "");
+    db.Ask("INSERT INTO note VALUES (4, 'north', 4)");
+    EXPECT_EQ(db.Line(*reader, "SELECT id FROM note").substr(0, 5), version == 11 ? "40001" : "3");
+  }
+}
+
+// What format version 11 has granted or created keeps its access, until that is revoked.
+TEST(LegacyGrants, OutliveTheUpgrade) {
+  SecuredBed db;
+  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
+  EXPECT_EQ(db.Ask("CREATE TABLE log (id serial); GRANT INSERT ON log TO north; "
+                   "CREATE TEMP TABLE own (); GRANT ALL ON DATABASE postgres TO night")
+                .error,
+            "");
+  db.database().host.has_feature = [](Feature) { return true; };
+  constexpr std::string_view kInsert = "SET LOCAL ROLE north; INSERT INTO log DEFAULT VALUES";
+  constexpr std::string_view kList =
+      "SET LOCAL ROLE night; SELECT count(*) FROM information_schema.tables WHERE table_name = "
+      "'log'";
+  EXPECT_EQ(db.Ask(kInsert).error, "");
+  EXPECT_EQ(db.Ask("SET LOCAL ROLE north; TABLE own").error, "");
+  EXPECT_EQ(db.Line("SET LOCAL ROLE night; SELECT count(*) FROM note"), "3");
+  EXPECT_EQ(db.Line(kList), "1");
+  EXPECT_EQ(db.Ask("SET LOCAL ROLE night; SET coterie.legacy_grants = on").state, "42501");
+  db.Ask("REVOKE ALL ON DATABASE postgres FROM night");
+  db.Ask("REVOKE USAGE ON log_id_seq FROM PUBLIC");
+  EXPECT_EQ(db.Ask(kInsert).state, "42501");
+  EXPECT_EQ(db.Line(kList), "0");
+}
+
 // An inline view has all rows of its table, so it cannot be read once its owner may not see them.
 TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
   SecuredBed db;
@@ -115,6 +169,7 @@ TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
 // What a role has created with ALL on the database keeps working without that role.
 TEST(Ownership, OutlivesRolesWithTheWholeDatabase) {
   SecuredBed db;
+  db.Ask("SET coterie.legacy_grants = on");
   EXPECT_EQ(db.Ask("CREATE ROLE maker; GRANT ALL ON DATABASE postgres TO maker").error, "");
   EXPECT_EQ(db.Ask("SET ROLE maker; CREATE TABLE made (id serial); CREATE VIEW ids AS SELECT id "
                    "FROM note; RESET ROLE; GRANT SELECT ON ids TO night")

@@ -109,6 +109,9 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
         Expr::Make(Expr::Kind::kSession, type_oid::kInt8,
                    {Expr::Constant(type_oid::kRegclass, Datum(std::int64_t{stored.sequence()}))});
     value->session = SessionFunctionsNamed("nextval").front();  // the overload for regclass
+    // This argument, which no statement can write, exempts an identity column from privileges.
+    if (!stored.identity().empty())
+      value->arguments.push_back(Expr::Constant(type_oid::kBool, Datum(true)));
     return CoerceColumn(std::move(value), stored);
   }
   if (stored.default_text().empty()) return DefaultOfType(stored.type());

@@ -92,8 +92,8 @@ void Binder::BypassSecurity() {
 void Binder::EnterView(const Table& view, const Binder& outer) {
   ids_ = outer.ids_;
   depth_ = outer.depth_ + 1;
-  // Any user can create a temporary view, so it gives no rights to the tables that it reads.
-  const bool invoker = view.is_temporary() || IsViewOptionOn(view.stored, kSecurityInvoker);
+  // Any role can replace a view that belongs to the session, so that gives no rights to its tables.
+  const bool invoker = BelongsToSession(view) || IsViewOptionOn(view.stored, kSecurityInvoker);
   view_schema_ = invoker ? 0 : view.stored.schema();
   authority_ = {.role = invoker ? kCurrentRole : ActingOwnerOf(session_, view.stored.security()),
                 .expanding = outer.authority_.expanding};
@@ -118,6 +118,8 @@ RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) con
 
 SqlStatus Binder::UseRelation(const Table& relation, const PgQuery__RangeVar& name,
                               Privileges needed) {
+  if (relation.oid() == kPgLargeObject && authority_.role == kCurrentRole)
+    return CheckAnyPrivilege(session_, relation, privilege::kSelect);
   if (relation.oid() < kFirstUserOid) return {};
   uses_[relation.oid()].Of(RoleFor(relation, name)).privileges |= needed;
   return {};

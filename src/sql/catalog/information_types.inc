@@ -69,7 +69,8 @@ COT_INFORMATION_VIEW(columns, 10,
   "d0.typnamespace JOIN pg_catalog.pg_type t ON t.oid = coalesce(d0.typbasetype, a.atttypid) "
   "JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace LEFT JOIN pg_catalog.pg_attrdef "
   "d ON d.adrelid = a.attrelid AND d.adnum = a.attnum "
-  "WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')")
+  "WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v')"
+  " AND " COT_SEES_COLUMN(COT_ANY_USE))
 COT_INFORMATION_VIEW(attributes, 11,
   "SELECT current_database() AS udt_catalog, n.nspname AS udt_schema, c.relname AS udt_name, "
   "a.attname AS attribute_name, a.attnum::int AS ordinal_position, NULL::varchar AS "
@@ -84,7 +85,8 @@ COT_INFORMATION_VIEW(attributes, 11,
   "FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = a.attrelid JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_type t ON t.oid = "
   "a.atttypid JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace "
-  "WHERE c.relkind = 'c' AND a.attnum > 0 AND NOT a.attisdropped")
+  "WHERE c.relkind = 'c' AND a.attnum > 0 AND NOT a.attisdropped"
+  " AND " COT_SEES_TYPE("c.relowner", "c.reltype"))
 COT_INFORMATION_VIEW(domains, 11,
   "SELECT current_database() AS domain_catalog, n.nspname AS domain_schema, d.typname AS "
   "domain_name, "
@@ -96,7 +98,8 @@ COT_INFORMATION_VIEW(domains, 11,
   "'1'::name AS dtd_identifier FROM pg_catalog.pg_type d JOIN pg_catalog.pg_namespace n ON "
   "n.oid = d.typnamespace JOIN pg_catalog.pg_type t ON t.oid = d.typbasetype JOIN "
   "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace "
-  "WHERE d.typtype = 'd'")
+  "WHERE d.typtype = 'd'"
+  " AND " COT_SEES_TYPE("d.typowner", "d.oid"))
 COT_INFORMATION_VIEW(user_defined_types, 11,
   "SELECT current_database() AS user_defined_type_catalog, n.nspname AS "
   "user_defined_type_schema, c.relname AS user_defined_type_name, 'STRUCTURED'::varchar AS "
@@ -107,7 +110,8 @@ COT_INFORMATION_VIEW(user_defined_types, 11,
   COT_NO_MODIFIERS
   "NULL::name AS source_dtd_identifier, NULL::name AS ref_dtd_identifier FROM "
   "pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
-  "c.relkind = 'c'")
+  "c.relkind = 'c'"
+  " AND " COT_SEES_TYPE("c.relowner", "c.reltype"))
 COT_INFORMATION_VIEW(routines, 11,
   "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || "
   "'_' || p.oid)::name AS specific_name, current_database() AS routine_catalog, n.nspname AS "
@@ -120,7 +124,8 @@ COT_INFORMATION_VIEW(routines, 11,
   "tn.nspname AS type_udt_schema, t.typname AS type_udt_name, "
   COT_NO_SCOPE
   "CASE WHEN p.prokind <> 'p' THEN '0' END::name AS dtd_identifier, CASE WHEN l.lanname = "
-  "'sql' THEN 'SQL' ELSE 'EXTERNAL' END::varchar AS routine_body, p.prosrc::varchar AS "
+  "'sql' THEN 'SQL' ELSE 'EXTERNAL' END::varchar AS routine_body, "
+  COT_FOR_OWNER("p.proowner", "p.prosrc") "::varchar AS "
   "routine_definition, NULL::varchar AS external_name, upper(l.lanname)::varchar AS "
   "external_language, 'GENERAL'::varchar AS parameter_style, CASE WHEN p.provolatile = 'i' "
   "THEN 'YES' ELSE 'NO' END::varchar AS is_deterministic, 'MODIFIES'::varchar AS "
@@ -147,7 +152,8 @@ COT_INFORMATION_VIEW(routines, 11,
   "pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace JOIN "
   "pg_catalog.pg_language l ON l.oid = p.prolang LEFT JOIN (pg_catalog.pg_type t JOIN "
   "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace) ON t.oid = p.prorettype AND "
-  "p.prokind <> 'p'")
+  "p.prokind <> 'p'"
+  " WHERE " COT_SEES_ROUTINE)
 COT_INFORMATION_VIEW(parameters, 11,
   "SELECT current_database() AS specific_catalog, n.nspname AS specific_schema, (p.proname || "
   "'_' || p.oid)::name AS specific_name, a.at::int AS ordinal_position, CASE "
@@ -157,11 +163,13 @@ COT_INFORMATION_VIEW(parameters, 11,
   COT_DATA_TYPE COT_NO_MODIFIERS
   "current_database() AS udt_catalog, tn.nspname AS udt_schema, t.typname AS udt_name, "
   COT_NO_SCOPE
-  "a.at::text::name AS dtd_identifier, pg_get_function_arg_default(p.oid, a.at::int)::varchar "
+  "a.at::text::name AS dtd_identifier, "
+  COT_FOR_OWNER("p.proowner", "pg_get_function_arg_default(p.oid, a.at::int)") "::varchar "
   "AS parameter_default FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = "
   "p.pronamespace CROSS JOIN unnest(COALESCE(p.proallargtypes, p.proargtypes::oid[])) WITH "
   "ORDINALITY a(type, at) JOIN pg_catalog.pg_type t ON t.oid = a.type JOIN "
-  "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace")
+  "pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace"
+  " WHERE " COT_SEES_ROUTINE)
 COT_INFORMATION_VIEW(element_types, 11,
   "SELECT current_database() AS object_catalog, n.nspname AS object_schema, x.name AS "
   "object_name, x.kind::varchar AS object_type, x.at::text::name AS "
@@ -177,11 +185,15 @@ COT_INFORMATION_VIEW(element_types, 11,
   "('a' || x.at)::name AS dtd_identifier FROM (SELECT c.relnamespace, c.relname, CASE "
   "c.relkind WHEN 'c' THEN 'USER-DEFINED TYPE' ELSE 'TABLE' END, a.attnum, a.atttypid, "
   "a.attcollation FROM pg_catalog.pg_class c JOIN pg_catalog.pg_attribute a ON a.attrelid = "
-  "c.oid WHERE c.relkind IN ('r', 'v', 'c', 'p') AND NOT a.attisdropped UNION ALL SELECT "
+  "c.oid WHERE c.relkind IN ('r', 'v', 'c', 'p') AND NOT a.attisdropped AND CASE c.relkind WHEN "
+  "'c' THEN " COT_SEES_TYPE("c.relowner", "c.reltype") " ELSE " COT_SEES_COLUMN(COT_ANY_USE)
+  " END UNION ALL SELECT "
   "typnamespace, typname, 'DOMAIN', 1, typbasetype, typcollation FROM pg_catalog.pg_type "
-  "WHERE typtype = 'd' UNION ALL SELECT p.pronamespace, (p.proname || '_' || p.oid)::name, "
+  "WHERE typtype = 'd' AND " COT_SEES_TYPE("typowner", "oid")
+  " UNION ALL SELECT p.pronamespace, (p.proname || '_' || p.oid)::name, "
   "'ROUTINE', a.at - 1, a.type, 0 FROM pg_catalog.pg_proc p CROSS JOIN unnest(p.prorettype || "
-  "COALESCE(p.proallargtypes, p.proargtypes::oid[])) WITH ORDINALITY a(type, at)) x "
+  "COALESCE(p.proallargtypes, p.proargtypes::oid[])) WITH ORDINALITY a(type, at) WHERE "
+  COT_SEES_ROUTINE ") x "
   "(namespace, name, kind, at, type, collation_oid) JOIN pg_catalog.pg_namespace n ON n.oid = "
   "x.namespace JOIN pg_catalog.pg_type whole ON whole.oid = x.type AND whole.typlen = -1 JOIN "
   "pg_catalog.pg_type t ON t.oid = whole.typelem JOIN pg_catalog.pg_namespace tn ON tn.oid = "

@@ -49,6 +49,17 @@ std::optional<SecuredEntry> FindSecuredType(const Catalog& catalog, Oid type);
 /// The OIDs of all entries.
 std::vector<Oid> AllEntries(const Catalog& catalog);
 
+/// Whether it is a temporary object that every role of its session may use and change.
+inline bool BelongsToSession(Oid schema, const catalog::Security& security) {
+  return schema == kTemporary && !security.exact();
+}
+inline bool BelongsToSession(const Table& relation) {
+  return BelongsToSession(relation.stored.schema(), relation.stored.security());
+}
+
+/// The only system table that PUBLIC may not read. The others hold nothing confidential.
+inline constexpr Oid kPgLargeObject = 2613;
+
 AclKind AclKindOf(const Table& relation);
 /// "table", "view", "materialized view", "sequence" or "type".
 std::string_view WordOfRelation(const Table& relation);

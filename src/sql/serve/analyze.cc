@@ -10,6 +10,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/run/analyze.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/state/statistics/statistics_cache.h"
 
@@ -155,7 +156,7 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
     // PostgreSQL allows only the owner. Earlier releases allowed readers, and that stays.
-    if (!table.is_temporary() && !CheckOwner(state, table) &&
+    if (!CheckOwner(state, table) && !CurrentActor(state)->Owns(kDatabaseOwnerRole) &&
         !HasAnyPrivilege(state, table, privilege::kSelect)) {
       state.Notice("WARNING", {.state = "01000",
                                .message = fmt::format(

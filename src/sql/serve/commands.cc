@@ -304,6 +304,7 @@ Task<SqlResult<Row>> ArgumentsOfExecute(SqlSession* session, StatementPtr statem
   }
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   SessionState& state = session->state();
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   const Row none;
   Execution x({.world = state.database.world(), .work = *work, .session = state}, none,
               state.MakeContext());

@@ -127,15 +127,19 @@ bool ListsConnect(const catalog::Acl& acl, RoleId role) {
   return (HeldBy({role}, acl, kBootstrapRole).privileges & privilege::kConnect) != 0;
 }
 
-/// CONNECT and ALL are grants on keys, which the front ends and other protocols know too.
+/// CONNECT and a legacy ALL are grants on keys, which the front ends and other protocols know too.
 SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
                           const std::string& name) {
   const ActorPtr actor = ClusterActor(session);
-  if (!actor->administers) COT_TRY(CheckDatabaseExists(session, name));
+  const bool legacy = UsesLegacyGrants(session);
+  const Privileges privileges = clause.On(AclKind::kDatabase);
+  // A grant on keys may precede its keyspace.
+  if (!actor->administers || !legacy || (privileges & privilege::kConnect) == 0)
+    COT_TRY(CheckDatabaseExists(session, name));
   const catalog::Security before =
       Explicit(DatabaseSecurityIn(VisibleUsers(session), name).security(), AclKind::kDatabase);
   const bool as_owner = actor->administers || actor->roles.contains(before.owner());
-  const bool whole = clause.all && as_owner &&
+  const bool whole = clause.all && as_owner && (legacy || !clause.is_grant) &&
                      (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name));
   const bool takes = !clause.is_grant && !clause.grant_option;
   GrantClause listed = clause;
@@ -145,7 +149,6 @@ SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
     if (clause.is_grant && !clause.grant_option) std::erase(listed.grantees, grantee);
   }
   catalog::Acl after = before.acl();
-  const Privileges privileges = clause.On(AclKind::kDatabase);
   COT_TRY(ApplyGrantClause(
       session, *actor, as_owner, listed, privileges,
       {.kind = AclKind::kDatabase, .owner = before.owner(), .word = "database", .name = name},
@@ -154,6 +157,7 @@ SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
   const Privileges options = HeldBy(actor->roles, before.acl(), before.owner()).grantable;
   if ((privileges & (as_owner ? privileges : options) & privilege::kConnect) == 0) return {};
   RoleSet concerned(listed.grantees.begin(), listed.grantees.end());
+  if (takes && as_owner && !legacy) CloseDatabaseToGuests(session, name, concerned);
   if (!as_owner && !clause.is_grant) concerned.clear();
   for (const catalog::AclItem& item : before.acl().items()) {
     if (!clause.is_grant && ListsConnect(before.acl(), item.grantee()))
@@ -168,7 +172,7 @@ SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
 
 /// Its tables may have policies that were meant for the grantee.
 void WarnOfRowSecurity(SessionState& session, const std::string& name) {
-  if (name != session.start.database) return;
+  if (name != session.start.database || !UsesLegacyGrants(session)) return;
   for (const auto& [oid, table] : session.catalog->tables()) {
     if (!table->stored.row_security() || table->stored.force_row_security()) continue;
     SqlError warning{.state = "01000"};
@@ -283,7 +287,7 @@ SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& s) {
     COT_TRY(GrantOnDatabase(session, clause, name));
     if (clause.is_grant && clause.all && to_roles) WarnOfRowSecurity(session, name);
   }
-  return clause.is_grant || clause.grant_option ? SqlStatus() : CheckDatabaseRevoke(s, session);
+  return clause.is_grant || clause.grant_option ? SqlStatus() : WarnOfKeptPrivileges(s, session);
 }
 
 }  // namespace coterie::sql

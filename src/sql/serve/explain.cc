@@ -80,10 +80,10 @@ Task<SqlResult<ExplainedQuery>> PlanExplainedQuery(SqlSession* session, Statemen
                                                    Row parameters) {
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   SessionState& state = session->state();
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   Binder binder(state, statement->text, statement->parameters);
   binder.SetVariables(statement->variables);
   COT_CO_ASSIGN(const Query query, binder.BindStatement(statement->node()->explain_stmt->query));
-  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));
   ExplainedQuery out{.work = work, .parameters = std::move(parameters), .uses = binder.uses()};
   PlanVariants plans(query, binder.column_ids(), statement->text.size());

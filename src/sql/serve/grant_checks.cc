@@ -174,21 +174,24 @@ std::string FindImplicitGuest(const access::Users& users, const std::string& dat
   return "";
 }
 
-SqlStatus CheckRevokedOnDatabase(const PgQuery__GrantStmt& s, const std::string& database,
-                                 const Grantee& grantee, const access::Users& users) {
+void WarnOfKeptOnDatabase(const PgQuery__GrantStmt& s, const std::string& database,
+                          const Grantee& grantee, SessionState& session) {
   const bool all = s.n_privileges == 0;
   const bool connect = NamesPrivilege(s, "connect");
   std::string keeps;
   if (HasAllOfDatabase(grantee.own, database) || (connect && grantee.own.AllowsSome(database))) {
     keeps = grantee.name;
   } else if (grantee.is_public && (all || connect)) {
-    keeps = FindImplicitGuest(users, database);
+    keeps = FindImplicitGuest(VisibleUsers(session), database);
   }
-  if (keeps.empty()) return {};
-  return RefuseGrant(fmt::format("this REVOKE on database \"{}\" is not supported while {} keeps "
-                                 "the privilege through another grant",
-                                 database, keeps),
-                     "Any grant in a database includes CONNECT, and ALL includes CREATE.");
+  if (keeps.empty()) return;
+  SqlError warning{.state = "01006"};
+  warning.message =
+      fmt::format("{} keeps privileges on database \"{}\" through another grant", keeps, database);
+  warning.hint =
+      "Any grant in the keyspace includes CONNECT, and read,write includes all privileges. "
+      "See coterie user list.";
+  session.Notice("WARNING", std::move(warning));
 }
 
 /// CREATE comes only with ALL on the database.
@@ -215,8 +218,11 @@ SqlStatus CheckOtherObjects(const PgQuery__GrantStmt& s, const Grantee& grantee,
   if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE) {
     for (const Node* node : COT_NODES(&s, objects)) {
       const std::string database(WordOf(node));
-      COT_TRY(s.is_grant ? CheckMayCreate(s, database, grantee, users, session)
-                         : CheckRevokedOnDatabase(s, database, grantee, users));
+      if (s.is_grant) {
+        COT_TRY(CheckMayCreate(s, database, grantee, users, session));
+      } else {
+        WarnOfKeptOnDatabase(s, database, grantee, *session);
+      }
     }
     return {};
   }
@@ -316,12 +322,12 @@ SqlResult<std::vector<RoleId>> GranteeIdsOf(const PgQuery__GrantStmt& s,
 
 }  // namespace
 
-SqlStatus CheckDatabaseRevoke(const PgQuery__GrantStmt& statement, const SessionState& session) {
+SqlStatus WarnOfKeptPrivileges(const PgQuery__GrantStmt& statement, SessionState& session) {
   const access::Users& users = VisibleUsers(session);
   COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(statement, users, session));
   for (const Grantee& grantee : grantees) {
     for (const Node* node : COT_NODES(&statement, objects))
-      COT_TRY(CheckRevokedOnDatabase(statement, std::string(WordOf(node)), grantee, users));
+      WarnOfKeptOnDatabase(statement, std::string(WordOf(node)), grantee, session);
   }
   return {};
 }

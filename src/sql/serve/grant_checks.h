@@ -10,7 +10,7 @@ namespace coterie::sql {
 /// effect. Errors: 0A000, 0LP01, 3F000, 42P01, 42704, 42809.
 SqlStatus GrantByKeys(const PgQuery__GrantStmt& statement, SessionState* session);
 
-/// After a REVOKE ON DATABASE. Error: 0A000, a grantee keeps the privilege through another grant.
-SqlStatus CheckDatabaseRevoke(const PgQuery__GrantStmt& statement, const SessionState& session);
+/// After a REVOKE ON DATABASE, if a role keeps the privilege through a grant on keys.
+SqlStatus WarnOfKeptPrivileges(const PgQuery__GrantStmt& statement, SessionState& session);
 
 }  // namespace coterie::sql

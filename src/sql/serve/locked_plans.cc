@@ -85,13 +85,17 @@ Task<SqlStatus> SqlSession::PlanAndLock(Statement* statement, std::vector<Oid> p
   const catalog::Bindings* const bindings = statement->bindings;
   Variables* const variables = statement->variables;
   for (;;) {
+    statement->bindings = bindings;
+    statement->variables = variables;
     SqlStatus bound = co_await PlanInTurns(statement, parameters);
+    if (!bound && bound.error().Is("42501") && AreRightsStale(state_)) {
+      COT_CO_TRY(co_await RefreshRights(&state_));
+      continue;
+    }
     if (TryTableLocks(*statement)) co_return bound;
     COT_CO_TRY(co_await AwaitTableLocks(statement));
     if (state_.depth == 0) COT_CO_TRY(co_await EnterToPlan());
     if (statement->catalog == state_.catalog) co_return bound;
-    statement->bindings = bindings;
-    statement->variables = variables;
   }
 }
 

@@ -203,6 +203,7 @@ SqlStatus StatementPortal::RecheckRights() {
 
 Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   const bool table_locks = NeedsTableLocks(state, *statement_);
   if (table_locks) COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   // Who copies has rows only once, and who locks them wants no others to: they wait rather than

@@ -40,6 +40,7 @@ SqlResult<std::string> SourceOfBlock(const PgQuery__DoStmt& statement) {
 Task<SqlStatus> EnterForRoutine(SqlSession* session) {
   SessionState& state = session->state();
   COT_CO_TRY(co_await session->Enter());
+  if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
   state.statement_time =
       session->is_alone() ? state.transaction_time : TimestampNow(state.database.world());
   co_return SqlStatus();

@@ -24,11 +24,6 @@ namespace {
 /// All users and grants share one record of bounded size, which any login could otherwise fill.
 constexpr std::size_t kStoredSettingBytesMax = 8U << 10U;
 
-/// ApplyStoredSettings sets these without asking whether the user may.
-bool IsAdministratorsSetting(std::string_view name) {
-  return name == "session_replication_role" || name.starts_with("pg_stat_statements.");
-}
-
 /// Of a role in all databases, or of all roles in `database`.
 std::size_t BytesOfStoredSettings(const access::Users& users, std::string_view database,
                                   RoleId role) {

@@ -44,6 +44,8 @@ using ActorPtr = std::shared_ptr<const Actor>;
 bool HasOwnership(const SessionState& session);
 /// The same as an error: 0A000.
 SqlStatus CheckHasOwnership(const SessionState& session, std::string_view feature);
+/// Whether new grants and objects imply the access that they did before format version 12.
+bool UsesLegacyGrants(const SessionState& session);
 
 /// SessionState::roles, brought up to date with the settings and the users.
 RoleState& CurrentRoles(const SessionState& session);

@@ -31,7 +31,11 @@ HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, Acl
 
 HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation) {
   const AclKind kind = relation.kind() == 'S' ? AclKind::kSequence : AclKind::kTable;
-  if (actor.unrestricted || relation.is_temporary()) return EverythingOf(kind);
+  if (actor.unrestricted || BelongsToSession(relation)) return EverythingOf(kind);
+  if (relation.oid() == kPgLargeObject && !actor.reads_database &&
+      !actor.roles.contains(kReadAllRole)) {
+    return {};
+  }
   if (relation.oid() < kFirstUserOid) return {.privileges = privilege::kSelect};
   if (actor.has_database) return EverythingOf(kind);
   HeldPrivileges held = HeldBy(actor.roles, relation.stored.security(), kind);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/access/access_control.h"
+#include "sql/state/locks/schema_locks.h"
 #include "sql/state/object_rights.h"
 
 namespace coterie::sql {
@@ -27,9 +28,8 @@ bool ChangesSharedTables(const SessionState& session, const TableUses& uses, boo
 /// The relation as the newest known catalog has it, since privileges do not follow snapshots. Null:
 /// the session's is the newest.
 TablePtr NewerRelation(const SessionState& session, const Table& relation) {
-  const Catalog& newest = *session.database.catalog();
-  if (session.catalog_changed || newest.version() <= session.catalog->version()) return nullptr;
-  return newest.Find(relation.oid());
+  const Catalog* const newest = NewerCatalogFor(session, relation.oid());
+  return newest != nullptr ? newest->Find(relation.oid()) : nullptr;
 }
 
 HeldPrivileges HeldNow(const SessionState& session, const Actor& actor, const Table& relation) {
@@ -69,17 +69,27 @@ std::string PoliciesRecord(const Table& table) {
   return out;
 }
 
-/// A historical read has the policies of its time, and must not see what later ones hide.
+bool ArePoliciesEqualFor(const Actor& actor, const Table& then, const Table& now) {
+  const PolicyScope scope = PolicyScopeOf(actor, now);
+  return scope == PolicyScopeOf(actor, then) &&
+         (scope == PolicyScope::kNone || PoliciesRecord(then) == PoliciesRecord(now));
+}
+
+/// A plan has the policies of its catalog, and must not see what later ones hide.
 SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, const Table& then,
                             const Table& now) {
-  if (PolicyScopeOf(actor, now) != PolicyScope::kAll) return {};
+  if (&then == &now || ArePoliciesEqualFor(actor, then, now)) return {};
   const Settings& settings = session.settings;
   const bool stale =
       settings.Get("coterie.max_staleness") != "0" && settings.IsOn("transaction_read_only");
-  if (!stale && settings.Get("coterie.as_of").empty()) return {};
-  if (PolicyScopeOf(actor, then) == PolicyScope::kAll &&
-      PoliciesRecord(then) == PoliciesRecord(now))
-    return {};
+  if (!stale && settings.Get("coterie.as_of").empty()) {
+    // Below repeatable read, the catalog is as new as the statement.
+    if (settings.Get("transaction_isolation").starts_with("read ")) return {};
+    return Refuse("40001", fmt::format("could not serialize access due to a concurrent change of "
+                                       "the row-level security of table \"{}\"",
+                                       now.name()));
+  }
+  if (PolicyScopeOf(actor, now) != PolicyScope::kAll) return {};
   return Refuse("42501", fmt::format("cannot read table \"{}\" as of a time before its row-level "
                                      "security changed",
                                      now.name()));
@@ -178,6 +188,11 @@ SqlStatus CheckNotRestricted(const SessionState& session, std::string_view actio
 
 SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
                              std::string_view value) {
+  if (name == "coterie.legacy_grants") {
+    // It would let the owner of a database give itself the whole keyspace.
+    if (ClusterActor(session)->administers || value == "off") return {};
+    return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name));
+  }
   if (name == "session_replication_role") {
     if (CurrentActor(session)->owns_all() || value == "origin") return {};
     return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name));
@@ -193,8 +208,10 @@ SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
 
 std::uint64_t PlanStamp(const SessionState& session) {
   const RoleState& roles = CurrentRoles(session);
+  const std::uint64_t others =
+      (session.database.revocations_seen << 32U) | (roles.switched ? roles.switched->id : 0);
   return ((roles.users_revision << 1U) | (roles.row_security ? 1U : 0U)) ^
-         (roles.switched ? roles.switched->id * kStampMultiplier : 0);
+         (others * kStampMultiplier);
 }
 
 SqlStatus CheckMayChange(const SessionState& session) {
@@ -215,6 +232,25 @@ runtime::Task<SqlStatus> RefreshRights(SessionState* session) {
   COT_CO_TRY(co_await session->database.LatestCatalog(session));
   session->database.revocations_seen = revocations;
   co_return SqlStatus();
+}
+
+const Catalog* NewerCatalogFor(const SessionState& session, Oid entry) {
+  const Catalog* const newest = session.database.catalog().get();
+  const Catalog& own = *session.catalog;
+  if (!session.catalog_changed) return newest->version() > own.version() ? newest : nullptr;
+  if (session.schema_locks == nullptr) return nullptr;
+  const Catalog& base = *session.schema_locks->base();
+  if (newest->version() <= base.version() || base.Find(entry) != own.Find(entry)) return nullptr;
+  const std::optional<SecuredEntry> was = FindSecured(base, entry), is = FindSecured(own, entry);
+  const bool same =
+      was && is && was->security.SerializeAsString() == is->security.SerializeAsString();
+  return same ? newest : nullptr;
+}
+
+bool HasNewPolicies(const SessionState& session, const Catalog& newest, Oid relation) {
+  const TablePtr then = session.catalog->Find(relation), now = newest.Find(relation);
+  return then != nullptr && now != nullptr &&
+         !ArePoliciesEqualFor(*CurrentActor(session), *then, *now);
 }
 
 std::uint64_t RightsRevision(const SessionState& session) {
@@ -249,7 +285,9 @@ SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence
                               Privileges sufficient) {
   if (HasAnyPrivilege(session, sequence, sufficient)) return {};
   const TablePtr owner = session.catalog->Find(sequence.stored.sequence().owner_table());
-  if ((sufficient & privilege::kUsage) != 0 && owner != nullptr) {
+  const TablePtr newer = NewerRelation(session, sequence);
+  const bool exact = (newer != nullptr ? *newer : sequence).stored.security().exact();
+  if ((sufficient & privilege::kUsage) != 0 && owner != nullptr && !exact) {
     const ActorPtr actor = CurrentActor(session);
     if (HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate) ||
         HasOnColumns(*actor, *owner, privilege::kInsert, {})) {
@@ -264,13 +302,16 @@ bool IsOwner(const SessionState& session, const catalog::Security& of_object) {
 }
 
 SqlStatus CheckOwner(const SessionState& session, const Table& relation) {
-  if (relation.is_temporary() || IsOwner(session, relation.stored.security())) return {};
+  if (BelongsToSession(relation) || IsOwner(session, relation.stored.security())) return {};
   return DenyOwnership(WordOfRelation(relation), relation.name());
 }
 
 SqlStatus CheckMayExecute(const SessionState& session, const catalog::Function& function) {
-  if (!function.security().has_acl() ||
-      HeldOn(*CurrentActor(session), function.security(), AclKind::kRoutine).privileges != 0) {
+  const Catalog* const newest = NewerCatalogFor(session, function.oid());
+  const FunctionPtr newer = newest != nullptr ? newest->FindFunction(function.oid()) : nullptr;
+  const catalog::Security& security = (newer != nullptr ? *newer : function).security();
+  if (!security.has_acl() ||
+      HeldOn(*CurrentActor(session), security, AclKind::kRoutine).privileges != 0) {
     return {};
   }
   const std::optional<SecuredEntry> entry = FindSecured(*session.catalog, function.oid());
@@ -281,7 +322,7 @@ SqlStatus CheckMayDefine(const SessionState& session) {
   COT_TRY(CheckMayChange(session));
   if (CurrentActor(session)->owns_all()) return {};
   SqlError error = DenyPrivilege("database", session.start.database).error();
-  error.detail = "Only a superuser or a role with ALL on the database may do this.";
+  error.detail = "Only a superuser or a role with read,write on the keyspace may do this.";
   return std::unexpected(std::move(error));
 }
 

@@ -38,13 +38,13 @@ class UserSwitch {
 /// WITH HOLD", "fire deferred trigger", "execute PREPARE" and so on.
 SqlStatus CheckNotRestricted(const SessionState& session, std::string_view action);
 
-/// For every change of `role`, `session_authorization` and `session_replication_role`. Errors:
-/// 22023, 42501.
+/// For every change of `role`, `session_authorization`, `session_replication_role` and
+/// `coterie.legacy_grants`. Errors: 22023, 42501.
 SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
                              std::string_view value);
 
 /// A plan is valid only for the CurrentUser and the stamp that it was bound with. The stamp changes
-/// with roles, memberships, row_security and UserSwitch.
+/// with roles, memberships, row_security, UserSwitch and RefreshRights.
 std::uint64_t PlanStamp(const SessionState& session);
 
 // Statements.
@@ -57,6 +57,11 @@ SqlStatus CheckMayChange(const SessionState& session);
 /// with an older snapshot must notice that, so call RefreshRights before CheckRights if it holds.
 bool AreRightsStale(const SessionState& session);
 runtime::Task<SqlStatus> RefreshRights(SessionState* session);
+/// The newest known catalog, since privileges do not follow snapshots. Null: it is not newer than
+/// the session's, or the transaction has changed the entry itself. Valid until the next suspension.
+const Catalog* NewerCatalogFor(const SessionState& session, Oid entry);
+/// Whether other policies limit the current user on a relation in `newest` than in its own catalog.
+bool HasNewPolicies(const SessionState& session, const Catalog& newest, Oid relation);
 /// Changes whenever the result of CheckRightsOf may.
 std::uint64_t RightsRevision(const SessionState& session);
 
@@ -73,7 +78,7 @@ bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privile
 /// The same as an error.
 SqlStatus CheckAnyPrivilege(const SessionState& session, const Table& relation,
                             Privileges privileges);
-/// The same on a sequence. INSERT or UPDATE on the table whose column it fills counts as USAGE.
+/// The same on a sequence. Without Security.exact, INSERT or UPDATE on its table counts as USAGE.
 SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence,
                               Privileges sufficient);
 /// Whether it owns the object, or counts as the owner of everything in the database.

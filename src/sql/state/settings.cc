@@ -55,6 +55,7 @@ constexpr SettingInfo kSettings[] = {
     {"constraint_exclusion", "partition", Kind::kEnum, false, "partition,on,off"},
     {"coterie.as_of", "", Kind::kText},
     {"coterie.disabled_rules", "", Kind::kText},
+    {"coterie.legacy_grants", "off", Kind::kBool},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
     {"coterie.token", "", Kind::kText},
     {"cpu_index_tuple_cost", "0.005", Kind::kText},
@@ -471,8 +472,8 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     }
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
-    const bool guarded =
-        key == "role" || key.starts_with("session_") || key.starts_with("pg_stat_statements.");
+    const bool guarded = key == "role" || key == "coterie.legacy_grants" ||
+                         key.starts_with("session_") || key.starts_with("pg_stat_statements.");
     if (guarded && check_change) COT_TRY(check_change(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
     if (key == "client_encoding") {

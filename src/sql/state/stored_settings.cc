@@ -20,8 +20,7 @@ void ApplyStoredSettings(SessionState& session) {
         if (one.role() != role) continue;
         // An administrator has stored these, so the user needs no right to set them.
         decltype(settings.check_change) check;
-        const bool allowed = one.name() == "session_replication_role" ||
-                             one.name().starts_with("pg_stat_statements.");
+        const bool allowed = IsAdministratorsSetting(one.name());
         if (allowed) check.swap(settings.check_change);
         SqlStatus done = settings.Set(one.name(), one.value());
         if (allowed) check.swap(settings.check_change);
@@ -56,6 +55,11 @@ void ForgetStoredSettings(RoleId role, access::Users* users) {
     erase(record.mutable_comments());
     StoreDatabaseRecord(name, record, users);
   }
+}
+
+bool IsAdministratorsSetting(std::string_view name) {
+  return name == "session_replication_role" || name == "coterie.legacy_grants" ||
+         name.starts_with("pg_stat_statements.");
 }
 
 }  // namespace coterie::sql

@@ -24,4 +24,7 @@ void StoreDatabaseRecord(std::string_view database, const catalog::DatabaseSecur
 /// Removes the role's settings and its comment.
 void ForgetStoredSettings(RoleId role, access::Users* users);
 
+/// Only an administrator may store it, so ApplyStoredSettings sets it for any user.
+bool IsAdministratorsSetting(std::string_view name);
+
 }  // namespace coterie::sql

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sql/run/execution.h"
+#include "sql/state/actor.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/types/texts.h"
@@ -126,6 +127,14 @@ SqlResult<Datum> SequenceOfIdentity(std::span<const Datum> arguments, Execution&
   return column.identity().empty() ? Datum() : Number(column.sequence());
 }
 
+/// (owner): whether the views show the current user all of that role's objects, as they do a reader
+/// of the whole keyspace. PostgreSQL lacks this function.
+SqlResult<Datum> SeesAsOwner(std::span<const Datum> arguments, Execution& x) {
+  const ActorPtr actor = CurrentActor(x.session);
+  return Datum(actor->reads_database ||
+               actor->Owns(RoleOfShownOid(x.session, static_cast<Oid>(arguments[0].integer()))));
+}
+
 }  // namespace
 
 std::span<const SessionFunction> InformationSchemaFunctions() {
@@ -146,6 +155,11 @@ std::span<const SessionFunction> InformationSchemaFunctions() {
        .arguments = {kOid, kInt2},
        .result = kInt4,
        .call = PositionInIndex},
+      {.name = "_pg_sees_as_owner",
+       .since = 12,
+       .arguments = {kOid},
+       .result = kBool,
+       .call = SeesAsOwner},
       {.name = "_pg_truetypid",
        .arguments = {0, 0},
        .result = kOid,

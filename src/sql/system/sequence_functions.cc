@@ -72,9 +72,8 @@ SqlResult<TablePtr> FindSequence(const Datum& which, const Execution& x) {
 }
 
 SqlStatus CheckMayAdvance(const SessionState& session, const Table& sequence,
-                          std::string_view function, Privileges sufficient) {
+                          std::string_view function) {
   if (!sequence.is_temporary()) COT_TRY(CheckMayChange(session));
-  COT_TRY(CheckSequenceRights(session, sequence, sufficient));
   const bool read_only = session.settings.IsOn("transaction_read_only") ||
                          !session.settings.Get("coterie.as_of").empty();
   if (!read_only || sequence.is_temporary()) return {};
@@ -107,8 +106,10 @@ Task<SqlResult<TablePtr>> LockSequence(const Datum* which, Execution* x) {
 
 Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, co_await LockSequence(arguments.data(), x));
-  COT_CO_TRY(
-      CheckMayAdvance(x->session, *sequence, "nextval", privilege::kUsage | privilege::kUpdate));
+  const bool of_identity = arguments.size() > 1;  // see Binder::DefaultOf
+  if (!of_identity)
+    COT_CO_TRY(CheckSequenceRights(x->session, *sequence, privilege::kUsage | privilege::kUpdate));
+  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "nextval"));
   SessionState& session = x->session;
   const Oid oid = sequence->oid();
   SessionState::Drawn& ours = session.drawn[oid];
@@ -147,7 +148,8 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
 
 Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, co_await LockSequence(arguments.data(), x));
-  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval", privilege::kUpdate));
+  COT_CO_TRY(CheckSequenceRights(x->session, *sequence, privilege::kUpdate));
+  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval"));
   const std::int64_t value = arguments[1].integer();
   const catalog::Sequence& rules = sequence->stored.sequence();
   if (value < rules.min() || value > rules.max()) {

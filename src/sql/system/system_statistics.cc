@@ -72,7 +72,7 @@ void FillStats(const Catalog& catalog, Execution& x, Rows& rows) {
       AddStatisticsRow({.schema = schema, .relation = table->name(), .attribute = column.name()},
                        all->OfColumn(i, PlainType(column.type())), x.call.style, rows);
     }
-    if ((!table->is_temporary() && !HasAnyPrivilege(x.session, *table, privilege::kSelect)) ||
+    if (!HasAnyPrivilege(x.session, *table, privilege::kSelect) ||
         IsRowSecurityActive(x.session, *table)) {
       continue;
     }

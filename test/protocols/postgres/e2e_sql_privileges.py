@@ -21,7 +21,7 @@ GRANTS = [SELECT, INSERT, UPDATE, DELETE, TRUNCATE, "REFERENCES ON t", "TRIGGER 
           "CONNECT ON DATABASE postgres", "TEMPORARY ON DATABASE postgres", "USAGE ON SCHEMA x", "EXECUTE ON FUNCTION reads",
           "USAGE ON TYPE e", OWNER]
 
-# The single grants that allow each statement, beside ALL on the database.
+# The single grants that allow each statement, beside a legacy ALL on the database.
 NEEDS = {
     **dict.fromkeys(["TABLE t", "SELECT (SELECT 1 FROM t LIMIT 1)", "EXPLAIN TABLE t", "EXPLAIN ANALYZE TABLE t", "COPY t TO STDOUT",
                      "COPY (TABLE t) TO STDOUT", "DECLARE c CURSOR FOR TABLE t", "DECLARE c CURSOR WITH HOLD FOR TABLE t", "SELECT reads()",
@@ -41,7 +41,6 @@ NEEDS = {
     "SELECT nextval('s'), lastval()": {USE_S},
     "SELECT pg_sequence_last_value('s')": {USE_S, READ_S},
     "SELECT setval('s', 5)": {SET_S},
-    "SELECT nextval('t_id_seq')": {INSERT, UPDATE},
     **dict.fromkeys([
         "SELECT setval('t_id_seq', 1000)", "TABLE other", "SELECT FROM t FOR UPDATE", "SELECT FROM t FOR KEY SHARE",
         "DELETE FROM t WHERE ctid IS NULL", "UPDATE t SET n = n + 1",
@@ -83,7 +82,7 @@ def outcome(connection, text):
 def each_grant_allows_its_statements(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
     with session(demo) as admin, session(demo) as user:
-        expect(admin, OBJECTS)
+        expect(admin, OBJECTS, "GRANT USAGE ON t_id_seq TO u", "SET coterie.legacy_grants = on")
         expect(user, "SET ROLE u")
         for grant in [None, *GRANTS]:
             expect(admin, *[f"GRANT {grant} TO u"] * bool(grant))
@@ -108,16 +107,19 @@ def rules_without_effect_are_refused(demo):
     with session(demo) as one:
         expect(one, "CREATE DATABASE rules")
     with session(demo, dbname="rules") as one:
+        expect(one, "SET coterie.legacy_grants = on", ("GRANT TEMP ON DATABASE missing TO PUBLIC", "3D000"))
         expect(one, "CREATE TABLE pay (); CREATE FUNCTION f() RETURNS int RETURN 1; CREATE USER app; CREATE USER reader",
                "REVOKE ALL ON DATABASE rules FROM PUBLIC", "REVOKE CREATE ON SCHEMA public FROM PUBLIC",
                "GRANT ALL ON DATABASE rules TO app; GRANT SELECT ON pay TO reader")
         expect(one, *((text, "0A000") for text in (
             "REVOKE ALL ON pay FROM app", "REVOKE SELECT ON ALL TABLES IN SCHEMA public FROM app",
-            "REVOKE CONNECT ON DATABASE rules FROM app", "REVOKE CREATE ON DATABASE rules FROM app",
-            "REVOKE CREATE ON SCHEMA public FROM app", "REVOKE CONNECT ON DATABASE rules FROM reader",
-            "REVOKE CONNECT ON DATABASE rules FROM PUBLIC", "REVOKE ALL ON DATABASE rules FROM PUBLIC",
+            "REVOKE CREATE ON SCHEMA public FROM app",
             "REVOKE EXECUTE ON FUNCTION abs(int) FROM PUBLIC", "REVOKE SELECT ON pg_class FROM PUBLIC",
             "GRANT SELECT ON pay TO reader GRANTED BY app", "GRANT CREATE ON TABLESPACE pg_default TO reader")))
+        for privilege, role in (("CONNECT", "app"), ("CREATE", "app"), ("CONNECT", "reader"), ("CONNECT", "PUBLIC"), ("ALL", "PUBLIC")):
+            one.notices.clear()
+            expect(one, f"REVOKE {privilege} ON DATABASE rules FROM {role}")
+            claim("keeps privileges" in "".join(one.notices), f"revoking {privilege} from {role} warns of other grants", one.notices)
         expect(one, ("GRANT SELECT ON SCHEMA public TO reader", "0LP01"), ("GRANT USAGE ON SCHEMA missing TO reader", "3F000"),
                ("GRANT USAGE ON SEQUENCE pay TO reader", "42809"), ("ALTER TABLE pay OWNER TO missing", "42704"))
         expect(one, "ALTER TABLE pay OWNER TO app", "CREATE SCHEMA AUTHORIZATION app", "GRANT CREATE ON SCHEMA public TO app",

@@ -75,15 +75,36 @@ def other_protocols_show_nothing_hidden(demo):
 def the_past_has_todays_rules(demo):
     with login(demo, "keeper") as keeper, login(demo, "north", list(demo.nodes)[-1]) as north:
         expect(keeper, "CREATE TABLE open AS SELECT 1 AS n; CREATE TABLE closed AS SELECT 1 AS n; GRANT SELECT ON open, closed TO north")
+        expect(keeper, "CREATE FUNCTION peek() RETURNS int SECURITY DEFINER RETURN (TABLE closed)")
         before = ask(keeper, "SELECT (clock_timestamp() + '5ms')::text, pg_sleep(0.05)")[0][0]
         expect(north, f"SET coterie.as_of = '{before}'", ("TABLE open", [(1,)]), ("TABLE closed", [(1,)]))
         expect(keeper, "ALTER TABLE open ENABLE ROW LEVEL SECURITY; REVOKE SELECT ON closed FROM north")
         wait_for("the other node denies both", lambda: [ask(north, f"TABLE {name}") for name in ("open", "closed")] == ["42501"] * 2)
+        expect(north, ("SELECT peek()", [(1,)]))
+        expect(keeper, "REVOKE EXECUTE ON FUNCTION peek FROM PUBLIC")
+        wait_for("the other node denies the function", lambda: ask(north, "SELECT peek()") == "42501")
+
+
+def a_closed_database_needs_connect(demo):
+    with login(demo, "root") as root:
+        expect(root, "CREATE DATABASE shut OWNER keeper")
+    with login(demo, "keeper", dbname="shut") as keeper:
+        expect(keeper, "CREATE TABLE t (); GRANT SELECT ON t TO north")
+        with login(demo, "north", dbname="shut") as north:
+            expect(north, "TABLE t")
+        expect(keeper, "REVOKE ALL ON DATABASE shut FROM PUBLIC")
+        wait_for("no node admits the reader",
+                 lambda: all(refusal(demo, node=node, user="north", password="north", dbname="shut") for node in demo.nodes))
+        expect(keeper, "GRANT ALL ON DATABASE shut TO north")
+        with login(demo, "north", dbname="shut") as north:
+            expect(north, "TABLE t", ("DELETE FROM t", "42501"))
+    claim(http_as(demo, "north", "GET", "/keyspaces/shut/keys")[0] == 403, "ALL on a database gives no access to its keys")
 
 
 def roles_reach_no_further(demo):
     with login(demo, "root") as root:
         expect(root, "CREATE USER hr PASSWORD 'hr' CREATEROLE CREATEDB; GRANT CONNECT ON DATABASE postgres TO hr",
+               "SET coterie.legacy_grants = on",
                "CREATE USER app PASSWORD 'app'; GRANT ALL ON DATABASE postgres TO app; CREATE ROLE ops")
         claim("exempts a role" in "".join(root.notices), "ALL on a database warns of row-level security", root.notices)
     claim(coterie_as(demo, "root", "role", "grant", "ops", "read", "main").code == 0, "a role gets a grant on keys")
@@ -116,5 +137,5 @@ def a_new_user_of_the_same_name_inherits_nothing(demo):
 
 
 if __name__ == "__main__":
-    main(prepare, other_protocols_show_nothing_hidden, the_past_has_todays_rules, roles_reach_no_further,
+    main(prepare, other_protocols_show_nothing_hidden, the_past_has_todays_rules, a_closed_database_needs_connect, roles_reach_no_further,
          a_new_user_of_the_same_name_inherits_nothing, cluster=SqlCluster(nodes=2, stable_leaders=True))

@@ -13,6 +13,7 @@
 #include "sql/define/indexes/index_parts.h"
 #include "sql/define/statements.h"
 #include "sql/define/tables/table_commands.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/texts.h"
 
@@ -47,7 +48,7 @@ SqlResult<std::vector<TablePtr>> ReindexedTablesOfSchema(Definer& definer, std::
   if (schema == 0) return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name));
   const auto entry = catalog.schemas().find(schema);
   if (schema != kTemporary && entry != catalog.schemas().end() &&
-      !IsOwner(definer.session(), entry->second.security())) {
+      !IsOwner(definer.session(), SecurityOf(entry->second))) {
     return Refuse("42501", fmt::format("must be owner of schema {}", name));
   }
   std::vector<TablePtr> out;
@@ -80,7 +81,8 @@ SqlResult<std::vector<TablePtr>> ReindexedTables(Definer& definer, const PgQuery
   if (is_system && concurrently) return RefuseSystemReindex();
   if (definer.session().database.keyspace() != s.name)
     return Refuse("0A000", "can only reindex the currently open database");
-  COT_TRY(CheckMayDefine(definer.session()));
+  if (!CurrentActor(definer.session())->Owns(kDatabaseOwnerRole))
+    return DenyOwnership("database", s.name);
   if (is_system) return out;
   for (const auto& [oid, table] : definer.current().tables()) out.push_back(table);
   return out;

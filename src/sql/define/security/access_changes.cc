@@ -29,6 +29,20 @@ bool IsGuest(const SessionState& session, RoleId role) {
   return grants != nullptr && std::ranges::count(*grants, GuestGrant(session.start.database)) > 0;
 }
 
+bool IsConnectListed(const access::Users& users, const std::string& database, RoleId role) {
+  const catalog::Security security = DatabaseSecurityIn(users, database).security();
+  return (HeldBy({role}, security, AclKind::kDatabase).privileges & privilege::kConnect) != 0;
+}
+
+/// The owner's CONNECT has passed on with the database. Like any guest, it keeps that of PUBLIC.
+access::Refusal DemoteFormerOwner(access::Users& users, const std::string& database, RoleId role) {
+  return EditHolder(users, role, [&](access::Users& all, const access::Holder& holder) {
+    const bool had = RemoveGrant(all, holder, ConnectGrant(database)) == access::Refusal::kNone;
+    if (!had || !IsConnectListed(all, database, kPublicRoleId)) return access::Refusal::kNone;
+    return AddGrant(all, holder, GuestGrant(database));
+  });
+}
+
 }  // namespace
 
 SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security) {
@@ -102,10 +116,8 @@ void AdmitGuest(SessionState& session, RoleId role) {
   if (!HasOwnership(session) || IsGuest(session, role)) return;
   if (role != kPublicRoleId && !FindPrincipal(users, role)) return;
   // After REVOKE CONNECT FROM PUBLIC, the owner of a table no longer decides who connects.
-  const HeldPrivileges of_public =
-      HeldBy({kPublicRoleId}, DatabaseSecurityIn(users, session.start.database).security(),
-             AclKind::kDatabase);
-  if ((of_public.privileges & privilege::kConnect) != 0 || CurrentActor(session)->administers)
+  const bool overrides = UsesLegacyGrants(session) && CurrentActor(session)->administers;
+  if (overrides || IsConnectListed(users, session.start.database, kPublicRoleId))
     EditGrantOnKeys(session, role, GuestGrant(session.start.database), /*is_grant=*/true);
 }
 
@@ -145,20 +157,43 @@ void AuditAtCommit(SessionState& session, std::string_view text, std::string_vie
 
 RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database,
                                RoleId to) {
-  const auto make = [database, to, records = HasOwnership(session)](access::Users& users) {
+  const auto make = [database, to, records = HasOwnership(session),
+                     legacy = UsesLegacyGrants(session)](access::Users& users) {
     catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
-    if (records && OwnerOf(record.security()) != to) {
+    const RoleId from = OwnerOf(record.security());
+    if (records && from != to) {
       catalog::Security& security = *record.mutable_security();
-      if (security.has_acl()) ReplaceAclRole(OwnerOf(security), to, security.mutable_acl());
+      if (security.has_acl()) ReplaceAclRole(from, to, security.mutable_acl());
       security.set_owner(to);
       StoreDatabaseSecurity(database, record, &users);
+      const access::Refusal refusal =
+          legacy ? access::Refusal::kNone : DemoteFormerOwner(users, database, from);
+      if (refusal != access::Refusal::kNone) return refusal;
     }
     return EditHolder(users, to, [&](access::Users& all, const access::Holder& holder) {
-      return AddGrant(all, holder, DatabaseGrant(database));
+      return AddGrant(all, holder, legacy ? DatabaseGrant(database) : ConnectGrant(database));
     });
   };
   return {.what = fmt::format("ALTER DATABASE {} OWNER TO {}", database, RoleNameOf(session, to)),
           .make = make};
+}
+
+void CloseDatabaseToGuests(SessionState& session, const std::string& database,
+                           const RoleSet& roles) {
+  if (IsConnectListed(VisibleUsers(session), database, kPublicRoleId)) return;
+  const HolderEdit edit = [database](access::Users& users, const access::Holder& holder) {
+    RemoveGrant(users, holder, GuestGrant(database));
+    return access::Refusal::kNone;
+  };
+  const auto make = [roles, edit](access::Users& users) {
+    RoleSet dismissed = roles;
+    if (roles.contains(kPublicRoleId)) {
+      for (const access::Principal& one : AllPrincipals(users)) dismissed.insert(one.id());
+    }
+    for (const RoleId role : dismissed) EditHolder(users, role, edit);
+    return access::Refusal::kNone;
+  };
+  AddRoleChange(session, {.what = "", .make = make});
 }
 
 void ChangeDatabaseAcl(SessionState& session, const std::string& database,

@@ -39,8 +39,12 @@ void NoteAccessChange(SessionState& session);
 /// Has the audit log record the statement when its transaction commits.
 void AuditAtCommit(SessionState& session, std::string_view text, std::string_view tag);
 
-/// Makes the role the owner of a database, and gives it ALL on that.
+/// Makes the role the owner of a database. With legacy grants, it also gets the whole keyspace.
 RoleChange DatabaseOwnerChange(const SessionState& session, const std::string& database, RoleId to);
+/// Unless PUBLIC has CONNECT, a privilege in the database no longer lets these roles connect.
+/// kPublicRoleId stands for all roles.
+void CloseDatabaseToGuests(SessionState& session, const std::string& database,
+                           const RoleSet& roles);
 /// Does to the ACL of a database what has made `after` of `before`.
 void ChangeDatabaseAcl(SessionState& session, const std::string& database,
                        const catalog::Acl& before, const catalog::Acl& after);

@@ -131,6 +131,8 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
   out.set_owner(owner);
   out.set_outlives_owner(OutlivesNewOwner(session_, owner));
   out.set_follows_path(!session_.names().of_version_11());
+  if (kind == AclKind::kSequence || schema == kTemporary)
+    out.set_exact(owner != 0 && !UsesLegacyGrants(session_));
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
   if (global == nullptr && local == nullptr) return out;
@@ -163,7 +165,8 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
     return {};
   }
   const bool fresh = created_.contains(object->oid());
-  if (!authorized_ && !fresh && old->schema != kTemporary && !IsOwner(session_, old->security))
+  if (!authorized_ && !fresh && !BelongsToSession(old->schema, old->security) &&
+      !IsOwner(session_, old->security))
     return DenyOwnership(old->word, old->name);
   if (old->schema != schema && schema != 0) COT_TRY(CheckMayCreateIn(session_, now, schema));
   // CREATE OR REPLACE builds a new entry, and CREATE may store its entry more than once.
@@ -264,7 +267,8 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Object* object) {
 
 SqlStatus DefinitionGuard::AdmitDrop(const Catalog& now, Oid entry) const {
   const std::optional<SecuredEntry> old = authorized_ ? std::nullopt : FindSecured(now, entry);
-  if (!old || old->schema == kTemporary || IsOwner(session_, old->security)) return {};
+  if (!old || BelongsToSession(old->schema, old->security) || IsOwner(session_, old->security))
+    return {};
   const std::optional<SecuredEntry> schema = FindSecured(now, old->schema);
   if (schema && IsOwner(session_, schema->security)) return {};
   return DenyOwnership(old->word, old->name);

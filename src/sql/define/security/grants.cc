@@ -131,9 +131,9 @@ class Granter {
         return schema < kFirstUserOid && schema != kPublic ? OnBuiltIn() : OnEntry(schema);
       }
       case AclKind::kRoutine: {
-        COT_ASSIGN(const FunctionPtr routine,
-                   FindRoutine(definer_, *object.object_with_args, kind_.type));
-        return OnEntry(routine->oid());
+        const auto routine = FindRoutine(definer_, *object.object_with_args, kind_.type);
+        if (routine) return OnEntry((*routine)->oid());
+        return routine.error().state == "0A000" ? OnBuiltIn() : std::unexpected(routine.error());
       }
       case AclKind::kType: {
         COT_ASSIGN(const std::optional<SecuredEntry> type,
@@ -156,6 +156,10 @@ class Granter {
       return Refuse("42809", fmt::format("\"{}\" is a composite type", relation->name()));
     if (kind_.kind == AclKind::kSequence && relation->kind() != 'S')
       return Refuse("42809", fmt::format("\"{}\" is not a sequence", relation->name()));
+    if (relation->oid() == kPgLargeObject && clause_.is_grant) {
+      session_.Notice("WARNING", {.state = "01007",
+                                  .message = "no privileges were granted for \"pg_largeobject\""});
+    }
     return relation->oid() < kFirstUserOid ? OnBuiltIn() : OnEntry(relation->oid());
   }
 
@@ -201,8 +205,12 @@ class Granter {
           {.kind = entry.kind, .owner = before.owner(), .word = entry.word, .name = entry.name},
           relation.mutable_security()->mutable_acl()));
       const bool by_owner = ActsAsOwner(before.owner()) || actor_->Owns(before.owner());
-      if (!clause_.is_grant && !clause_.grant_option && by_owner)
+      if (!clause_.is_grant && !clause_.grant_option && by_owner) {
         RevokeKeyGrants(table, privileges);
+        // The writers of its table would otherwise keep USAGE on an older sequence.
+        if ((privileges & privilege::kUsage) != 0 && !UsesLegacyGrants(session_))
+          relation.mutable_security()->set_exact(true);
+      }
     }
     COT_TRY(OnColumns(*table, before, &relation));
     return definer_.Save(std::move(relation));

@@ -45,7 +45,7 @@ SqlStatus TransferEntry(Definer& definer, SecuredEntry entry, RoleId to) {
 SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleId to) {
   SessionState& session = definer.session();
   const ActorPtr actor = CurrentActor(session);
-  if (entry.schema != kTemporary && !actor->Owns(OwnerOf(entry.security)))
+  if (!BelongsToSession(entry.schema, entry.security) && !actor->Owns(OwnerOf(entry.security)))
     return DenyOwnership(entry.word, entry.name);
   if (OwnerOf(entry.security) == to) return false;
   COT_TRY(CheckMayBecomeOwner(session, to));
@@ -60,7 +60,7 @@ SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleI
   definer.guard().AllowAll();
   if (entry.schema == kTemporary) return true;
   AdmitGuest(session, to);
-  if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence) NoteAccessChange(session);
+  if (entry.kind != AclKind::kType) NoteAccessChange(session);
   AuditAtCommit(session, definer.text(), "OWNER TO");
   return true;
 }

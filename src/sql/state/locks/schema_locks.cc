@@ -8,6 +8,7 @@
 
 #include "sql/mutants.h"
 #include "sql/state/locks/lock_owner.h"
+#include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -304,8 +305,11 @@ Task<SqlResult<bool>> SchemaLocks::CatchUp(Work* work, bool between_statements) 
     const bool reads_old = ReadsOldDefinitions(work);
     outdated = std::ranges::any_of(std::span(held()).subspan(now_.used), [&](LockRequest lock) {
       // A reader keeps the definitions of its snapshot, which has no rows in newer storages.
-      if (lock.mode == TableLockMode::kAccessShare)
-        return !reads_old && change->ConflictsWith(lock);
+      // Policies are an exception, since they take effect at once.
+      if (lock.mode == TableLockMode::kAccessShare) {
+        return change->ConflictsWith(lock) &&
+               (!reads_old || HasNewPolicies(session_, *newest, lock.oid()));
+      }
       // A writer also has to know of attached partitions.
       if (lock.mode == TableLockMode::kRowExclusive && newest->HasChildren(lock.oid()))
         lock.mode = TableLockMode::kShareUpdateExclusive;
