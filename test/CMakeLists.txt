@@ -149,6 +149,7 @@ coterie_cluster_test(mesh_rotation_long protocols/mesh/e2e_mesh_envoy.py
                      ARGS sidecars certificates ENVIRONMENT ROTATIONS=12 PACKAGES mesh_clients)
 coterie_cluster_test(plpgsql_drawn_long protocols/postgres/e2e_plpgsql_drawn.py ENVIRONMENT PROGRAMS=2000 SEED=2 TIMEOUT 7200)
 coterie_cluster_test(sql_drawn_long protocols/postgres/e2e_sql_drawn.py ENVIRONMENT STATEMENTS=100000 SEED=3 TIMEOUT 7200)
+coterie_cluster_test(sql_drawn_names_long protocols/postgres/e2e_sql_drawn_names.py ENVIRONMENT SEEDS=4-40 TIMEOUT 3600)
 coterie_cluster_test(sql_encodings_long protocols/postgres/e2e_sql_encodings.py ENVIRONMENT STRIDE=1)
 coterie_cluster_test(sql_interleavings_long protocols/postgres/e2e_sql_interleavings.py ARGS behave ENVIRONMENT SEEDS=1001-6000 TIMEOUT 7200)
 coterie_cluster_test(sql_interleavings_nodes_long protocols/postgres/e2e_sql_interleavings.py
@@ -203,7 +204,7 @@ coterie_sanitized_cluster_test(e2e_ranges.py by_hand)
 coterie_script_test(postgres_source_packages protocols/postgres/fetch_source.py LABELS packages ARGS ${CMAKE_BINARY_DIR}/postgres_source)
 set_tests_properties(postgres_source_packages PROPERTIES FIXTURES_SETUP postgres_source)
 coterie_cluster_test(sql_isolation_specs_long protocols/postgres/sql_isolation_specs.py PACKAGES postgres_source TIMEOUT 7200)
-foreach(group types queries definitions routines extensions)
+foreach(group types queries definitions routines names extensions)
   coterie_cluster_test(sql_regress_${group}_long protocols/postgres/sql_regress.py ARGS ${group} PACKAGES postgres_source TIMEOUT 3600)
 endforeach()
 

@@ -17,6 +17,9 @@ from sql import regress
 RECORD = Path(__file__).resolve().with_suffix(".txt")
 SOURCE = BINARY.parent / "postgres_source"
 FAULTS = ["crash", "hang", "internal", "slow"]
+# These are about names and privileges, where a statement that only PostgreSQL refuses is a fault too.
+NOTHING_WRONGLY_ACCEPTED = ["create_view", "rangefuncs", "namespace", "privileges"]
+EQUAL_PERCENT_MIN = {"create_view": 90}
 STATEMENT_SECONDS = 300  # only ends a hang
 # PostgreSQL's own schedule has these from create_index.sql. Without them, some correlated subqueries take minutes.
 INDEXES = ["onek (unique1)", "onek (unique2)", "tenk1 (unique1)", "tenk1 (unique2)", "tenk1 (hundred)", "tenk1 (thousand, tenthous)"]
@@ -43,7 +46,10 @@ def answers_agree_as_recorded(pair):
             pair.prepare(*(f"CREATE INDEX ON {index}" for index in INDEXES))
         claim(kinds.total() > 0, f"{name} has statements")
         counts = kinds.total(), kinds["same"] + kinds["notices"], kinds["differs"]
-        problems += [f"{name}: {kinds[kind]} times: {regress.KINDS[kind]}" for kind in FAULTS if kinds[kind]]
+        faults = FAULTS + ["accepted"] * (name in NOTHING_WRONGLY_ACCEPTED)
+        problems += [f"{name}: {kinds[kind]} times: {regress.KINDS[kind]}" for kind in faults if kinds[kind]]
+        if 100 * counts[1] < EQUAL_PERCENT_MIN.get(name, 0) * counts[0]:
+            problems.append(f"{name}: {counts[1]} of {counts[0]} statements are equal, which is below {EQUAL_PERCENT_MIN[name]} %")
         if os.environ.get("UPDATE") == "1":
             RECORD.write_text(RECORD.read_text().replace(f"\n{line}\n", f"\n{GROUP} {name} {' '.join(map(str, counts))}\n"))
         else:
