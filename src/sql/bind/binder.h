@@ -49,6 +49,8 @@ class Binder {
   bool writes() const { return writes_; }
   /// Whether it calls a volatile function of a user, which may turn out to write.
   bool may_write() const { return may_write_; }
+  /// Grows whenever it tries to inline the body of a user's function.
+  std::size_t inlined_bodies() const { return inlined_; }
   /// Whether it names a function, an aggregate or an operator of a user, inlined or not.
   bool calls_routines() const { return calls_routines_; }
   bool calls_redis() const { return calls_redis_; }

@@ -276,11 +276,11 @@ std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const Tabl
     };
     if (index.predicate().empty() && std::ranges::all_of(index.parts(), is_column)) continue;
     if (IsBuilding(index)) continue;
-    const BindingScope scope(session, BindingsOf(index));
-    Binder binder(session, {}, {});
-    const auto entry = EntryOf(binder, table, index);
+    const auto entry = BindStoredIndex(session, table, index);
     if (!entry) continue;
     logical::IndexForm& form = forms[index.oid()];
+    form.may_drift = entry->drift == IndexDrift::kAnyTime;
+    if (entry->may_be_stale()) form.stale_rule = std::make_shared<const TableRules::Entry>(*entry);
     for (int i = 0; i < index.parts_size(); ++i) {
       const ExprPtr& value = entry->parts[static_cast<std::size_t>(i)];
       form.parts.push_back(is_column(index.parts(i)) ? nullptr : Shifted(value, first));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/index_drift.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/trigger_binder.h"
@@ -142,6 +143,7 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
   COT_TRY(RefuseParameters(inner));
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in this expression");
   may_write_ = may_write_ || inner.may_write_;
+  inlined_ += inner.inlined_;
   if (type == 0) return inner.Settle(std::move(value));
   return inner.Coerce(std::move(value), type, modifier, CastContext::kAssignment);
 }
@@ -150,6 +152,7 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
                                      const catalog::Index& index) {
   COT_TRY(CheckCollatorVersions(*table, index));
   TableRules::Entry entry{.index = &index, .parts = {}, .predicate = {}};
+  const std::size_t inlined = binder.inlined_bodies();
   for (const catalog::IndexPart& part : index.parts()) {
     if (part.column() != 0) {
       const int column = static_cast<int>(part.column()) - 1;
@@ -170,7 +173,15 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
     UseAsciiCase(entry.parts);
     UseAsciiCase(entry.predicate);
   }
+  entry.drift = binder.inlined_bodies() != inlined ? IndexDrift::kAnyTime : DriftOf(entry);
   return entry;
+}
+
+SqlResult<TableRules::Entry> BindStoredIndex(SessionState& session, const TablePtr& table,
+                                             const catalog::Index& index) {
+  const BindingScope scope(session, BindingsOf(index));
+  Binder binder(session, {}, {});
+  return EntryOf(binder, table, index);
 }
 
 SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {

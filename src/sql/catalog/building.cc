@@ -1,5 +1,6 @@
 #include "sql/catalog/building.h"
 
+#include <algorithm>
 #include <string_view>
 
 #include "sql/parse/parser.h"
@@ -27,6 +28,11 @@ std::string PredicateOf(const catalog::Index& index) {
   text.resize(text.size() - kAnd.size());
   const SqlResult<Parsed> parsed = ParseExpression(text);
   return parsed ? TextOfExpression(parsed->statement).value_or(text) : text;
+}
+
+bool IsComputedIndex(const catalog::Index& index) {
+  return (!index.predicate().empty() && index.predicate() != kMark) ||
+         std::ranges::count(index.parts(), 0U, &catalog::IndexPart::column) > 0;
 }
 
 }  // namespace coterie::sql

@@ -15,5 +15,7 @@ bool IsBuilding(const catalog::Index& index);
 void BeginBuilding(catalog::Index* index);
 /// Which rows it has, or is to have; "": all.
 std::string PredicateOf(const catalog::Index& index);
+/// Whether it has an expression or a predicate of its own.
+bool IsComputedIndex(const catalog::Index& index);
 
 }  // namespace coterie::sql

@@ -55,4 +55,12 @@ std::string PostingPrefix(const catalog::Index& index, std::string_view stored_k
   return out;
 }
 
+std::string ExclusionEntriesPrefix(const catalog::Index& index) {
+  return StorageKey(index.storage()) + '\xff';
+}
+
+std::string ValueRecordsPrefix(const catalog::Index& index) {
+  return StorageKey(index.storage()) + (IsInverted(index) ? '\xfe' : '\xff');
+}
+
 }  // namespace coterie::sql

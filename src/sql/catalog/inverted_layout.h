@@ -28,4 +28,10 @@ KeyQuery StoredKeyQuery(KeyQuery query, std::size_t part);
 /// What the entries of a key of a StoredKeyQuery begin with. It also bounds a span of such keys.
 std::string PostingPrefix(const catalog::Index& index, std::string_view stored_key);
 
+/// What the keys of an EXCLUDE constraint's entries begin with, behind those of all parts.
+std::string ExclusionEntriesPrefix(const catalog::Index& index);
+/// The same for the value records of any index (run/index/value_records.h). In a B-tree they follow
+/// all entries.
+std::string ValueRecordsPrefix(const catalog::Index& index);
+
 }  // namespace coterie::sql

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/index_entry.h"
+#include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
 #include "sql/define/indexes/backfill.h"
@@ -55,6 +57,15 @@ std::vector<bool> IndexedColumns(const TableRules& rules) {
   return wanted;
 }
 
+/// An index that cannot be bound yet gets them too, since they are never wrong.
+bool NeedsValueRecords(SessionState& session, const catalog::Relation& table,
+                       const catalog::Index& index) {
+  if (!IsComputedIndex(index) || !session.database.host.has_feature(Feature::kSqlValueRecords))
+    return false;
+  const auto rule = BindStoredIndex(session, std::make_shared<const Table>(table), index);
+  return !rule || rule->drift != IndexDrift::kNever;
+}
+
 }  // namespace
 
 PlanPtr Definer::ReadAll(const TablePtr& table) {
@@ -77,6 +88,7 @@ Task<SqlStatus> Definer::Place(Relation* table) {
     } else if (index.storage() == 0) {
       COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
       index.set_storage(storage);
+      index.set_records_values(NeedsValueRecords(session_, *table, index));
     }
   }
   co_return SqlStatus();

@@ -17,6 +17,13 @@ namespace coterie::sql {
 
 class ViewQuery;
 
+/// When the expressions and the predicate of an index may give another result for the same row.
+enum class IndexDrift : std::uint8_t {
+  kNever,
+  kWithSystem,  ///< after an update of the time zone rules or of the stemmers
+  kAnyTime,     ///< with a setting, or with the definition of a function or another object
+};
+
 /// What a table's rows must be like, and what is written with each. Expressions are about a row
 /// that begins with the table's columns.
 struct TableRules {
@@ -32,6 +39,10 @@ struct TableRules {
     const catalog::Index* index;
     std::vector<ExprPtr> parts;
     Condition predicate;  ///< which rows are in it
+    IndexDrift drift = IndexDrift::kNever;
+
+    /// Whether entries may have outlasted their rows (run/index/stale_entries.h).
+    bool may_be_stale() const { return drift == IndexDrift::kAnyTime && !index->records_values(); }
   };
   std::vector<Entry> entries{};
   /// Tables whose foreign keys refer to this one.

@@ -119,8 +119,13 @@ class UnionPlanner {
     }
     Union out;
     logical::Exprs earlier;
+    std::vector<std::size_t> order;
     for (std::size_t i = 0; i < shapes.size(); ++i) {
-      if (arms[i].empty()) continue;
+      if (!arms[i].empty()) order.push_back(i);
+    }
+    // Later scans evaluate the arms of earlier ones, and an index may disagree with that result.
+    std::ranges::stable_partition(order, [&](std::size_t i) { return !shapes[i].may_drift; });
+    for (const std::size_t i : order) {
       // Testing a row against the earlier arms takes no memory, unlike a set of the rows so far.
       logical::Exprs tests;
       if (!earlier.empty() && !COT_SQL_MUTANT(kUnionRepeats))
@@ -129,6 +134,11 @@ class UnionPlanner {
       const TableConditions group = InPlaceOfOr(tests);
       std::optional<ScanChoice> choice = CheapestScan(context_, shapes.subspan(i, 1), group);
       if (!choice || choice->reads_all_rows()) return std::nullopt;
+      if (shapes[i].may_drift && i != order.back()) {
+        choice->conditions.push_back(tests.back());
+        choice->covered = false;
+        if (choice->inverted) choice->inverted->needs_only_keys = false;
+      }
       out.cost += choice->cost;
       out.scans.push_back(DraftScan(request_, group.given, std::move(*choice)));
       earlier.insert(earlier.end(), arms[i].begin(), arms[i].end());

@@ -20,8 +20,8 @@ bool AreIndexesAlike(const catalog::Index& a, const catalog::Index& b) {
       plain || (a.parent() != 0 && a.parent() == b.parent() &&
                 a.unicode_case() == b.unicode_case() && a.common_types() == b.common_types());
   return same_meaning && a.method() == b.method() && a.unique() == b.unique() &&
-         a.primary() == b.primary() && a.predicate() == b.predicate() &&
-         std::ranges::equal(a.include(), b.include()) &&
+         a.primary() == b.primary() && a.records_values() == b.records_values() &&
+         a.predicate() == b.predicate() && std::ranges::equal(a.include(), b.include()) &&
          std::ranges::equal(a.parts(), b.parts(), same_part);
 }
 

@@ -6,6 +6,7 @@
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/index_key.h"
+#include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/plan/key_intervals.h"
 #include "sql/types/type.h"
@@ -135,7 +136,14 @@ std::vector<KeySpan> SpansOfBounds(const TableScan& plan, const Row& values,
   SpanCollector out(plan, values, zone);
   if (plan.bounds.empty()) out.AddBox({});
   for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);
-  return std::move(out).Finish();
+  std::vector<KeySpan> spans = std::move(out).Finish();
+  if (plan.index == nullptr || !plan.index->records_values()) return spans;
+  const std::string end = ValueRecordsPrefix(*plan.index);
+  std::erase_if(spans, [&end](const KeySpan& span) { return span.begin >= end; });
+  for (KeySpan& span : spans) {
+    if (span.end > end) span.end = end;
+  }
+  return spans;
 }
 
 }  // namespace coterie::sql

@@ -9,6 +9,7 @@
 #include "base/knob.h"
 #include "sql/catalog/building.h"
 #include "sql/expr/collations.h"
+#include "sql/mutants.h"
 #include "sql/plan/normal_form.h"
 #include "sql/types/letter_case.h"
 
@@ -274,6 +275,10 @@ std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Sc
   const auto found = scan.forms.find(index.oid());
   const logical::IndexForm* const form = found == scan.forms.end() ? nullptr : &found->second;
   IndexShape out{.index = &index};
+  if (form != nullptr) {
+    out.may_drift = form->may_drift;
+    if (!COT_SQL_MUTANT(kTrustsOldEntries)) out.stale_rule = form->stale_rule;
+  }
   if (!index.predicate().empty()) {
     if (form == nullptr || IsBuilding(index)) return std::nullopt;
     out.predicate = &form->predicate;

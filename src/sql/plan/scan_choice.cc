@@ -82,7 +82,7 @@ bool AreRowKeysEnough(const AccessContext& context, const ScanChoice& choice) {
   if (!context.options.indexonlyscan || context.request.scan.key >= 0 || !choice.conditions.empty())
     return false;
   // Such an entry may have outlasted its row (run/scan/row_fetcher.cc).
-  if (choice.inverted->has_expressions) return false;
+  if (choice.inverted->has_expressions && !choice.shape->index->records_values()) return false;
   ColumnSet available;
   for (const IndexShape::Part& part :
        std::span(choice.shape->parts).subspan(choice.shape->own_parts)) {
@@ -115,6 +115,7 @@ std::optional<ScanChoice> ConsiderIndex(const AccessContext& context, const Inde
     }
   }
   out.conditions = RemainingConditions(context, conditions, out);
+  if (shape.stale_rule != nullptr) return out;  // every row must be fetched
   if (out.inverted) {
     out.inverted->needs_only_keys = AreRowKeysEnough(context, out);
   } else if (out.is_secondary()) {

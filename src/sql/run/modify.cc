@@ -337,7 +337,7 @@ class ModifyCursor final : public Cursor {
 
   Task<SqlStatus> ChangeAll(Batch* rows) {
     LateLocks locks;
-    for (std::size_t i = 0, looked_upto = 0; i < rows->size(); ++i) {
+    for (std::size_t i = 0, looked_upto = 0, expected_upto = 0; i < rows->size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
       if (streams_soon_ && x_.work.streams()) {
         streams_soon_ = false;
@@ -347,7 +347,9 @@ class ModifyCursor final : public Cursor {
       if (i >= looked_upto && IsLate(changing_, row)) {
         looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
         COT_CO_ASSIGN(locks, co_await LockLateRows(std::span(*rows).subspan(i, looked_upto - i)));
+        expected_upto = i;  // what was fetched before these locks may be out of date
       }
+      if (i == expected_upto) expected_upto += ExpectRows(std::span(*rows).subspan(i));
       ++changing_;
       const auto late = locks.find(&row);
       // The next write takes its read time from the last page lock that was asked for.
@@ -372,6 +374,19 @@ class ModifyCursor final : public Cursor {
       if (!wanted || changer_.changed_table() == 0) --count_;
     }
     co_return SqlStatus();
+  }
+
+  /// Lets the writer fetch the value records of the next rows together. Returns how many those are.
+  std::size_t ExpectRows(std::span<const Row> rows) {
+    TableWriter& writer = changer_.root().writer;
+    if (plan_.tree != nullptr || !writer.has_value_records()) return rows.size();
+    rows = rows.first(std::min(rows.size(), kBatchRows.value()));
+    std::vector<std::string> keys;
+    keys.reserve(rows.size());
+    for (const Row& row : rows)
+      keys.push_back(row[static_cast<std::size_t>(plan_.key_place)].text());
+    writer.ExpectRows(std::move(keys));
+    return rows.size();
   }
 
   /// Whether the read that found the row has locked it, and it is as it was found.

@@ -81,7 +81,9 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
       (!rules.children.empty() || !table_.stored.foreign_keys().empty()) && IsReplica(x_.session);
   for (const TableRules::Entry& entry : rules.entries) {
     has_deferrable_ = has_deferrable_ || entry.index->deferrable() || IsExclusion(*entry.index);
-    has_inverted_ = has_inverted_ || IsInverted(*entry.index);
+    has_inverted_ = has_inverted_ || IsInverted(*entry.index) || entry.index->records_values();
+    has_value_records_ = has_value_records_ || entry.index->records_values();
+    has_stale_keys_ = has_stale_keys_ || (entry.index->unique() && entry.may_be_stale());
   }
 }
 
@@ -137,11 +139,17 @@ std::string TableWriter::KeyOf(const Row& row) const {
   return key;
 }
 
-Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::string key) {
+Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::string key,
+                                                           Version version, const Row* other) {
   Record out{.key = std::move(key)};
   const std::string row_key = out.key.substr(table_.prefix.size());
   const Frame frame{.row = row};
   for (const TableRules::Entry& rule : rules_.entries) {
+    if (rule.index->records_values() || rule.may_be_stale()) {
+      if (other == nullptr || !HaveSameInputs(table_, rule, *row, *other))
+        COT_CO_TRY(co_await AddDrifting(&rule, row, version, &out));
+      continue;
+    }
     if (IsInverted(*rule.index) && !IsExclusion(*rule.index)) continue;
     Row values;
     if (!rule.predicate.empty()) {
@@ -151,23 +159,57 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
     if (!x_.TryCompute(rule.parts, frame, &values)) {
       COT_CO_TRY(co_await x_.Compute(&rule.parts, frame, &values));
     }
-    if (IsInverted(*rule.index)) {
-      auto [own_key, value] = ExclusionEntryOf(rule, values, row_key);
-      out.entries.push_back({.key = std::move(own_key),
-                             .value = std::move(value),
-                             .index = rule.index,
-                             .unique = false});
-      continue;
-    }
-    EntryEncoder encoder(table_, rule);
-    encoder.Encode(*row, row_key, values);
-    out.entries.push_back({.key = std::move(encoder.key),
-                           .value = std::move(encoder.value),
-                           .index = rule.index,
-                           .unique = rule.index->unique() && encoder.comparable_bytes != 0,
-                           .values_size = rule.index->deferrable() ? encoder.comparable_bytes : 0});
+    out.entries.push_back(MakeEntry(rule, *row, row_key, std::move(values)));
   }
   co_return out;
+}
+
+TableWriter::Entry TableWriter::MakeEntry(const TableRules::Entry& rule, const Row& row,
+                                          std::string_view row_key, Row values) const {
+  if (IsInverted(*rule.index)) {
+    auto [key, value] = ExclusionEntryOf(rule, values, row_key);
+    return {.key = std::move(key), .value = std::move(value), .index = rule.index, .unique = false};
+  }
+  EntryEncoder encoder(table_, rule);
+  encoder.Encode(row, row_key, values);
+  return {.key = std::move(encoder.key),
+          .value = std::move(encoder.value),
+          .index = rule.index,
+          .unique = rule.index->unique() && encoder.comparable_bytes != 0,
+          .values_size = rule.index->deferrable() ? encoder.comparable_bytes : 0};
+}
+
+Task<SqlStatus> TableWriter::AddDrifting(const TableRules::Entry* rule, const Row* row,
+                                         Version version, Record* out) {
+  const bool records = rule->index->records_values();
+  const bool has_entry = !IsInverted(*rule->index) || IsExclusion(*rule->index);
+  if (!records && !has_entry) co_return SqlStatus();
+  const std::string row_key = out->key.substr(table_.prefix.size());
+  ValueRecord record;
+  if (records && version == Version::kStored && !COT_SQL_MUTANT(kRecomputesOldEntries)) {
+    COT_CO_ASSIGN(record, co_await value_records_.Read(rule, row, row_key));
+  } else {
+    COT_CO_ASSIGN(record.values, co_await ComputeIndexValues(&x_, rule, row));
+  }
+  if (records) out->values.emplace(rule->index, record);
+  if (!record.values || !has_entry) co_return SqlStatus();
+  Entry entry = MakeEntry(*rule, *row, row_key, std::move(*record.values));
+  if (!records && version == Version::kStored) {
+    // The entry may not exist, so an update must write it. A unique key may even be another row's.
+    entry.value.clear();
+    if (entry.unique && !COT_SQL_MUTANT(kRemovesOthersEntry)) {
+      COT_CO_ASSIGN(const std::optional<std::string> stored, co_await x_.work.Get(entry.key));
+      if (!stored || !IsEntryOfRow(*stored, row_key)) co_return SqlStatus();
+    }
+  }
+  out->entries.push_back(std::move(entry));
+  co_return SqlStatus();
+}
+
+IndexedRow TableWriter::IndexedRowOf(const Row& row, const Record& record) const {
+  return {.row = &row,
+          .key = std::string_view(record.key).substr(table_.prefix.size()),
+          .records = &record.values};
 }
 
 SqlStatus TableWriter::Write(std::string key, std::optional<std::string> value) {
@@ -194,8 +236,7 @@ Task<SqlStatus> TableWriter::InsertInvertedEntries(const Batch* rows,
   if (locks() && table_.primary() != nullptr && !COT_SQL_MUTANT(kEntriesOfOldTime))
     COT_CO_TRY(x_.work.BeginStatement());
   for (std::size_t i = 0; i < rows->size(); ++i) {
-    const IndexedRow added{.row = &(*rows)[i],
-                           .key = std::string_view((*records)[i].key).substr(table_.prefix.size())};
+    const IndexedRow added = IndexedRowOf((*rows)[i], (*records)[i]);
     COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added));
   }
   co_return SqlStatus();
@@ -209,6 +250,7 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
                   co_await RecordOf(&row, key.empty() ? KeyOf(row) : table_.prefix + key));
     records.push_back(std::move(record));
   }
+  if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys(records));
   bool postponed = false;
   if (x_.session.postponed_keys != nullptr && records.size() == 1 && key.empty()) {
     COT_CO_ASSIGN(postponed, co_await Postpone(&records.front(), &rows->front()));
@@ -248,7 +290,7 @@ Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
   for (const Row& row : *rows) {
     COT_CO_ASSIGN(Record record, co_await RecordOf(&row, table_.prefix + row.back().text()));
     if (has_deferrable_) COT_CO_TRY(co_await NoteUnchecked(&row, &record, nullptr));
-    const IndexedRow added{.row = &row, .key = row.back().text()};
+    const IndexedRow added = IndexedRowOf(row, record);
     if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added, later));
     records.push_back(std::move(record));
   }
@@ -280,15 +322,36 @@ Task<SqlStatus> TableWriter::WriteSorted(Sorter* entries) {
   }
 }
 
+Task<SqlStatus> TableWriter::DropRecorded(std::vector<Record>* records) {
+  for (const TableRules::Entry& rule : rules_.entries) {
+    if (!rule.index->records_values()) continue;
+    std::vector<std::string> keys;
+    keys.reserve(records->size());
+    for (const Record& record : *records)
+      keys.push_back(ValueRecordKey(*rule.index, record.key.substr(table_.prefix.size())));
+    COT_CO_ASSIGN(const auto stored, co_await x_.work.GetMany(std::move(keys)));
+    for (std::size_t i = 0; i < stored.size(); ++i) {
+      if (!stored[i]) continue;
+      Record& record = (*records)[i];
+      record.values.erase(rule.index);
+      std::erase_if(record.entries, [&rule](const Entry& one) { return one.index == rule.index; });
+    }
+  }
+  co_return SqlStatus();
+}
+
 Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
   std::vector<Record> records;
   std::vector<std::string> keys;  // that nobody else must have
   for (const Row& row : *rows) {
     COT_CO_ASSIGN(Record record, co_await RecordOf(&row, table_.prefix + row.back().text()));
+    records.push_back(std::move(record));
+  }
+  COT_CO_TRY(co_await DropRecorded(&records));
+  for (const Record& record : records) {
     for (const Entry& entry : record.entries) {
       if (entry.unique) keys.push_back(entry.key);
     }
-    records.push_back(std::move(record));
   }
   Work::Held held;
   if (!keys.empty()) {
@@ -305,7 +368,7 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
       if (there != nullptr) *there = entry.value;
       COT_CO_TRY(x_.work.Put(entry.key, entry.value));
     }
-    const IndexedRow added{.row = &(*rows)[i], .key = (*rows)[i].back().text()};
+    const IndexedRow added = IndexedRowOf((*rows)[i], records[i]);
     if (has_inverted_) COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, {}, added));
   }
   co_return SqlStatus();
@@ -313,9 +376,14 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
 
 Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   COT_CO_TRY(co_await Check(after));
-  COT_CO_ASSIGN(const Record old, co_await RecordOf(&before, table_.prefix + key));
-  const bool moves = table_.primary() != nullptr && KeyOf(*after) != old.key;
-  COT_CO_ASSIGN(Record now, co_await RecordOf(after, moves ? KeyOf(*after) : old.key));
+  std::string old_key = table_.prefix + key;
+  std::string new_key = table_.primary() != nullptr ? KeyOf(*after) : old_key;
+  const bool moves = new_key != old_key;
+  COT_CO_ASSIGN(const Record old, co_await RecordOf(&before, std::move(old_key), Version::kStored,
+                                                    moves ? nullptr : after));
+  COT_CO_ASSIGN(Record now, co_await RecordOf(after, std::move(new_key), Version::kNew,
+                                              moves ? nullptr : &before));
+  if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys({&now, 1}, &old));
 
   const bool keeps_keys =
       !moves && std::ranges::equal(old.entries, now.entries, {}, &Entry::key, &Entry::key);
@@ -343,9 +411,8 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     COT_CO_TRY(Put(*after, now));
   }
   if (has_inverted_) {
-    const IndexedRow was{.row = &before, .key = key};
-    const IndexedRow is{.row = after,
-                        .key = std::string_view(now.key).substr(table_.prefix.size())};
+    const IndexedRow was = IndexedRowOf(before, old);
+    const IndexedRow is = IndexedRowOf(*after, now);
     if (moves && locks()) COT_CO_TRY(x_.work.BeginStatement());  // as for an inserted row
     COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, is));
   }
@@ -368,7 +435,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
 
 Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later,
                                     txn::Departure::Kind why) {
-  COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key));
+  COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key, Version::kStored));
   if (locks_unique_keys()) {
     std::vector<Claim> claims;
     for (const Entry& entry : old.entries) {
@@ -389,7 +456,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* la
       later->Add(entry.key);
     }
   }
-  const IndexedRow was{.row = &row, .key = key};
+  const IndexedRow was = IndexedRowOf(row, old);
   if (has_inverted_)
     COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, nullptr, later));
   if (later != nullptr && later->is_unsettled()) COT_CO_TRY(co_await later->Settle());

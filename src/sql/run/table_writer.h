@@ -10,10 +10,12 @@
 
 #include "sql/plan/write.h"
 #include "sql/run/execution.h"
+#include "sql/run/index/value_records.h"
 
 namespace coterie::sql {
 
 class ViewMaintainer;
+struct IndexedRow;
 class RowStore;
 class RemovedEntries;
 class Sorter;
@@ -55,6 +57,11 @@ class TableWriter {
   /// Whichever of the three it takes, in a table without a primary key.
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);
+
+  /// Whether an index has value records, which ExpectRows lets Update and Remove read in batches.
+  bool has_value_records() const { return has_value_records_; }
+  /// As ValueRecordReader::Expect.
+  void ExpectRows(std::vector<std::string> keys) { value_records_.Expect(std::move(keys)); }
 
   /// The key, with its prefix, of the row that Insert or Update has written last.
   const std::string& last_key() const { return last_key_; }
@@ -110,9 +117,23 @@ class TableWriter {
   struct Record {
     std::string key;             // whole
     std::vector<Entry> entries;  // without those of inverted indexes, which may be very many
+    ValueRecords values{};
   };
 
-  runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key);
+  enum class Version : std::uint8_t { kNew, kStored };
+  /// `other`: the row on the other side of an update that keeps its key. An index whose expressions
+  /// may drift is left out if the update does not concern it.
+  runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key,
+                                            Version version = Version::kNew,
+                                            const Row* other = nullptr);
+  Entry MakeEntry(const TableRules::Entry& rule, const Row& row, std::string_view row_key,
+                  Row values) const;
+  /// The part of RecordOf for an index that records values or may be stale.
+  runtime::Task<SqlStatus> AddDrifting(const TableRules::Entry* rule, const Row* row,
+                                       Version version, Record* out);
+  IndexedRow IndexedRowOf(const Row& row, const Record& record) const;
+  /// Drops what a writer has indexed before an online build reached the row.
+  runtime::Task<SqlStatus> DropRecorded(std::vector<Record>* records);
   std::string KeyOf(const Row& row) const;
   /// Error: 54000.
   static SqlStatus CheckPendingKeys(std::size_t count);
@@ -131,6 +152,9 @@ class TableWriter {
     const catalog::Index* index = nullptr;
     const Row* row = nullptr;
   };
+  /// Frees the unique keys that the records need and stale entries hold. `old`: of an updated row.
+  runtime::Task<SqlStatus> FreeStaleKeys(std::span<const Record> records,
+                                         const Record* old = nullptr);
   /// Locks the keys, and then decides who has them. `inserts`: all are of new rows. Error: 23505.
   runtime::Task<SqlStatus> Take(std::vector<Claim> claims, bool inserts = false);
   runtime::Task<SqlStatus> TakeAll(const std::vector<Record>* records, const Batch* rows);
@@ -195,7 +219,10 @@ class TableWriter {
   std::shared_ptr<ViewMaintainer> views_;  // null: it has none
   bool replica_ = false;                   // session_replication_role, if it has foreign keys
   bool has_deferrable_ = false;            // or an exclusion constraint
-  bool has_inverted_ = false;
+  bool has_inverted_ = false;  // or value records, which are written with inverted entries
+  bool has_value_records_ = false;
+  bool has_stale_keys_ = false;  // a unique index may be stale
+  ValueRecordReader value_records_{x_};
   bool notes_lost_keys_ = true;
   bool remembers_ = false;  // Look adds to prefetched_
   std::set<std::string>* missing_parents_ = nullptr;

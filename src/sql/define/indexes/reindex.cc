@@ -215,6 +215,7 @@ SqlStatus AdoptIndexCopy(Definer& definer, Oid index, Oid copy) {
   if (original.index != nullptr && !original.index->primary() && !original.index->deferrable()) {
     catalog::Relation table = filled.table->stored;
     MutableIndexOf(&table, index).set_storage(filled.index->storage());
+    MutableIndexOf(&table, index).set_records_values(filled.index->records_values());
     MutableIndexOf(&table, index).set_predicate(PredicateOf(*original.index));
     *MutableIndexOf(&table, index).mutable_collators() = filled.index->collators();
     MutableIndexOf(&table, copy).set_storage(original.index->storage());

@@ -12,8 +12,6 @@ namespace coterie::sql {
 
 namespace {
 
-/// Follows the storage's key, where the entries of an inverted index have the number of a part.
-constexpr char kExclusionSpace = '\xff';
 /// What follows a group: the locks of cells, and the first bytes of AppendKey.
 constexpr char kBeforeCell = '\0', kBeforeValue = '\1', kBeforeNull = '\2';
 
@@ -30,7 +28,7 @@ std::optional<std::size_t> SortingPartOf(const catalog::Index& index, std::span<
 
 std::string ExclusionGroupOf(const catalog::Index& index, std::span<const Oid> types,
                              std::span<const Datum> values) {
-  std::string key = StorageKey(index.storage()) + kExclusionSpace;
+  std::string key = ExclusionEntriesPrefix(index);
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (IsGroupPart(index.parts(static_cast<int>(i)))) AppendKey(types[i], values[i], false, key);
   }

@@ -8,6 +8,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "sql/run/index/stale_entries.h"
 #include "sql/run/scan/span_reader.h"
 
 namespace coterie::sql {
@@ -33,6 +34,8 @@ class RowFetcher {
   /// `last_certain`: of the entries of an inverted index, those up to this row's key need no
   /// recheck. Requires: done().
   void Add(std::vector<FoundRecord> records, std::string_view last_certain = {});
+  /// The tags of later records stand for other rows than before.
+  void ForgetTags() { stale_filter_.reset(); }
   bool done() const { return next_tag() == SpanReader::kNoTag; }
   /// The least tag that may have more rows.
   std::size_t next_tag() const;
@@ -46,6 +49,8 @@ class RowFetcher {
   runtime::Task<SqlStatus> FetchRows(std::span<const Row> bases);
   /// Fills in the values of records_, which have their keys. Those without a row are removed.
   runtime::Task<SqlStatus> GetRows();
+  /// Requires: the scan has a stale_rule, and `record` is the one that was taken last.
+  runtime::Task<SqlResult<StaleEntryFilter::Verdict>> JudgeEntry(const FoundRecord* record);
   void BeginRow(std::span<const Row> bases, std::size_t tag);
   SqlStatus DecodeIndexEntry(std::string_view stored);
   SqlStatus DecodeRow(const FoundRecord& record);
@@ -68,6 +73,8 @@ class RowFetcher {
   std::size_t row_tag_ = SpanReader::kNoTag;
   std::size_t matched_tag_ = SpanReader::kNoTag;
   Row holds_;
+  std::optional<StaleEntryFilter> stale_filter_;
+  std::vector<std::size_t> entry_numbers_;  // of records_ in entries_, if the scan has a stale_rule
   // Of a join: the rows that were fetched, by their keys.
   std::unordered_map<std::string, std::optional<std::string>> cache_;
   std::size_t cache_bytes_ = 0;

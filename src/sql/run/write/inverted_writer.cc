@@ -32,14 +32,7 @@ SqlResult<SortedKeys> ExtractSortedKeys(const KeyScheme& scheme, Oid type, const
   return keys;
 }
 
-bool AreStoredAlike(Oid type, const Datum& a, const Datum& b) {
-  if (a.is_null() || b.is_null()) return a.is_null() == b.is_null();
-  if (a.is_text() && b.is_text()) return a.text() == b.text();
-  if (a.is_array() && b.is_array() && &a.array() == &b.array()) return true;
-  return EncodeValues({&type, 1}, {&a, 1}) == EncodeValues({&type, 1}, {&b, 1});
-}
-
-/// Brings one inverted index up to date with one row.
+/// Brings one index's inverted entries and value record up to date with one row.
 class InvertedChange {
  public:
   InvertedChange(Execution& x, const Table& table, const TableRules::Entry& rule, IndexedRow before,
@@ -53,18 +46,29 @@ class InvertedChange {
         removed_(removed) {}
 
   Task<SqlStatus> Run() {
-    if (!rule_.predicate.empty()) {
+    const bool records = rule_.index->records_values();
+    if (records) {
+      if (!(before_.row != nullptr ? before_ : after_).records->contains(rule_.index))
+        co_return SqlStatus();
+      COT_CO_TRY(co_await WriteRecord());
+      if (!IsInverted(*rule_.index)) co_return SqlStatus();
+      for (IndexedRow* const version : {&before_, &after_}) {
+        if (version->row != nullptr && !RecordOf(*version).values) version->row = nullptr;
+      }
+    } else if (!rule_.predicate.empty()) {
       COT_CO_TRY(co_await DropUnlessIndexed(&before_));
       COT_CO_TRY(co_await DropUnlessIndexed(&after_));
     }
     const bool stays = before_.row != nullptr && after_.row != nullptr &&
                        (before_.key == after_.key || COT_SQL_MUTANT(kEntriesStayBehind));
     for (std::size_t part = 0; part < rule_.parts.size(); ++part) {
-      if (stays && HasSameInputs(*rule_.parts[part])) continue;
+      if (stays && !records &&
+          HaveSameInputs(table_, *rule_.parts[part], *before_.row, *after_.row))
+        continue;
       Memory memory(x_);
-      COT_CO_ASSIGN(SortedKeys removed, co_await KeysOf(before_.row, part, &memory));
-      COT_CO_ASSIGN(SortedKeys added, co_await KeysOf(after_.row, part, &memory));
-      if (stays) DropCommonKeys(&removed, &added);
+      COT_CO_ASSIGN(SortedKeys removed, co_await KeysOf(&before_, part, &memory));
+      COT_CO_ASSIGN(SortedKeys added, co_await KeysOf(&after_, part, &memory));
+      if (stays && !rule_.may_be_stale()) DropCommonKeys(&removed, &added);
       if (!removed.empty()) COT_CO_TRY(co_await Write(part, &removed, before_.key, Datum()));
       if (added.empty()) continue;
       COT_CO_TRY(co_await Write(part, &added, after_.key, Datum(EncodeEntry(after_.key, ""))));
@@ -81,23 +85,40 @@ class InvertedChange {
     co_return SqlStatus();
   }
 
-  bool HasSameInputs(const Expr& part) const {
-    bool same = true;
-    ForEachPlace(part, [&](Place place) {
-      const auto at = static_cast<std::size_t>(place.slot);
-      same = same && at < table_.types.size() &&
-             AreStoredAlike(table_.types[at], (*before_.row)[at], (*after_.row)[at]);
-    });
-    return same;
+  const ValueRecord& RecordOf(const IndexedRow& version) const {
+    return version.records->at(rule_.index);
   }
 
-  Task<SqlResult<SortedKeys>> KeysOf(const Row* row, std::size_t part, Memory* memory) {
+  /// An absent record is removed too, so that the write conflicts with an index build that has
+  /// added one since it was read.
+  Task<SqlStatus> WriteRecord() {
+    std::vector<IndexPair> chunks;
+    if (after_.row != nullptr && RecordOf(after_).values)
+      chunks = EncodeValueRecord(rule_, after_.key, *RecordOf(after_).values);
+    const std::size_t old_chunks = before_.row == nullptr ? 0 : RecordOf(before_).chunks;
+    for (std::size_t i = before_.key == after_.key ? chunks.size() : 0; i < old_chunks; ++i) {
+      COT_CO_TRY(WriteKey(ValueRecordKey(*rule_.index, before_.key, i), Datum()));
+      if (MustPause()) COT_CO_TRY(co_await Pause());
+    }
+    for (IndexPair& chunk : chunks) {
+      x_.Spend(chunk.value.size());
+      COT_CO_TRY(WriteKey(std::move(chunk.key), Datum(std::move(chunk.value))));
+      if (MustPause()) COT_CO_TRY(co_await Pause());
+    }
+    co_return SqlStatus();
+  }
+
+  Task<SqlResult<SortedKeys>> KeysOf(const IndexedRow* version, std::size_t part, Memory* memory) {
+    const Row* const row = version->row;
     const KeyScheme* const scheme = KeySchemeOf(rule_.index->parts(static_cast<int>(part)));
     if (row == nullptr || scheme == nullptr) co_return SortedKeys();
     const std::vector<ExprPtr> only = {rule_.parts[part]};
     Row value;
-    if (!x_.TryInTurn(only, Frame{.row = row}, &value))
+    if (rule_.index->records_values()) {
+      value.push_back((*RecordOf(*version).values)[part]);
+    } else if (!x_.TryInTurn(only, Frame{.row = row}, &value)) {
       COT_CO_TRY(co_await x_.Compute(&only, Frame{.row = row}, &value));
+    }
     COT_CO_ASSIGN(SortedKeys keys,
                   co_await KeysOfValue(&x_, scheme, only[0]->type, std::move(value[0])));
     std::size_t bytes = 0;
@@ -126,21 +147,32 @@ class InvertedChange {
     for (const std::string& key : *keys) {
       std::string entry = PostingPrefix(*rule_.index, static_cast<char>(part) + key);
       entry += row_key;
-      if (value.is_null() && removed_ != nullptr) {
-        removed_->Add(entry);
-        if (removed_->is_unsettled()) COT_CO_TRY(co_await removed_->Settle());
-      } else if (!value.is_null() && added_ != nullptr) {
-        COT_CO_TRY(added_->Add({Datum(std::move(entry)), value}));
-      } else {
-        COT_CO_TRY(value.is_null() ? x_.work.Remove(std::move(entry))
-                                   : x_.work.Put(std::move(entry), value.text()));
-        if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
-      }
-      if (!x_.Count(1)) continue;
-      if (added_ != nullptr) COT_CO_TRY(co_await added_->Write());
-      COT_CO_TRY(co_await x_.Rest());
+      COT_CO_TRY(WriteKey(std::move(entry), value));
+      if (MustPause()) COT_CO_TRY(co_await Pause());
     }
     co_return SqlStatus();
+  }
+
+  SqlStatus WriteKey(std::string key, const Datum& value) {
+    if (!value.is_null()) {
+      return added_ != nullptr ? added_->Add({Datum(std::move(key)), value})
+                               : x_.work.Put(std::move(key), value.text());
+    }
+    if (removed_ == nullptr) return x_.work.Remove(std::move(key));
+    removed_->Add(key);
+    return {};
+  }
+
+  bool MustPause() {
+    return x_.Count(1) || x_.work.IsFull() || (removed_ != nullptr && removed_->is_unsettled());
+  }
+
+  Task<SqlStatus> Pause() {
+    if (removed_ != nullptr && removed_->is_unsettled()) COT_CO_TRY(co_await removed_->Settle());
+    if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
+    if (!x_.Count(0)) co_return SqlStatus();
+    if (added_ != nullptr) COT_CO_TRY(co_await added_->Write());
+    co_return co_await x_.Rest();
   }
 
   Execution& x_;
@@ -167,7 +199,7 @@ Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rul
                                      IndexedRow before, IndexedRow after, Sorter* added,
                                      RemovedEntries* removed) {
   for (const TableRules::Entry& rule : rules->entries) {
-    if (!IsInverted(*rule.index)) continue;
+    if (!IsInverted(*rule.index) && !rule.index->records_values()) continue;
     InvertedChange change(*execution, *rules->table, rule, before, after, added, removed);
     COT_CO_TRY(co_await change.Run());
   }

@@ -6,6 +6,7 @@
 
 #include "sql/plan/write.h"
 #include "sql/run/execution.h"
+#include "sql/run/index/value_records.h"
 #include "sql/types/inverted/key_scheme.h"
 
 namespace coterie::sql {
@@ -23,12 +24,14 @@ runtime::Task<SqlResult<std::vector<std::string>>> KeysOfValue(Execution* execut
 struct IndexedRow {
   const Row* row = nullptr;  ///< null: there is none
   std::string_view key{};    ///< behind the table's prefix
+  /// For the indexes that record values. One that is missing here stays as it is.
+  const ValueRecords* records = nullptr;
 };
 
-/// Writes and removes those entries of a table's inverted indexes that differ between two versions
-/// of a row, and flushes the transaction as needed. It takes no locks: only the holder of a row's
-/// lock writes its entries. If they are given, `added` takes the new ones as in TableWriter::Index,
-/// and `removed` the old ones.
+/// Writes and removes the value records, and those entries of inverted indexes that differ between
+/// two versions of a row, and flushes the transaction as needed. It takes no locks: only the holder
+/// of a row's lock writes its entries. If they are given, `added` takes the new ones as in
+/// TableWriter::Index, and `removed` the old ones.
 runtime::Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
                                               IndexedRow before, IndexedRow after,
                                               Sorter* added = nullptr,

@@ -65,6 +65,8 @@ bool TableLoader::MayInsert(const Insert& plan, Execution& x, const Batch& first
     return false;
   }
   if (AreUntouched(*plan.rules, x.work, Fills::kTable)) return true;
+  // The indexes of an empty table may still have stale entries.
+  if (std::ranges::any_of(plan.rules->entries, &TableRules::Entry::may_be_stale)) return false;
   // No shard could tell that a block overlaps the writes that this transaction has buffered.
   const Table& table = *plan.rules->table;
   const bool is_copy = plan.source == nullptr;
@@ -154,12 +156,13 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
           COT_CO_TRY(co_await x_.Compute(&rule.predicate, frame, &values));
         if (values[0].is_null() || !values[0].boolean()) continue;
       }
-      if (IsInverted(*rule.index)) {
-        COT_CO_TRY(co_await AddInverted(n + 1, &row, row_key));
-        continue;
-      }
       if (!x_.TryInTurn(rule.parts, frame, &values))
         COT_CO_TRY(co_await x_.Compute(&rule.parts, frame, &values));
+      if (rule.index->records_values()) COT_CO_TRY(co_await AddValueRecord(n + 1, values, row_key));
+      if (IsInverted(*rule.index)) {
+        COT_CO_TRY(co_await AddInverted(n + 1, values, row_key));
+        continue;
+      }
       EntryEncoder& encoder = encoders_[n];
       encoder.Encode(row, row_key, values);
       if (rule.index->unique()) AppendLoadPosition(keys_ + 1, encoder.value);
@@ -170,19 +173,26 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableLoader::AddInverted(std::size_t stream, const Row* row,
-                                         std::string_view row_key) {
+Task<SqlStatus> TableLoader::AddValueRecord(std::size_t stream, Row values,
+                                            std::string_view row_key) {
+  const TableRules::Entry& rule = rules_.entries[stream - 1];
+  for (IndexPair& chunk : EncodeValueRecord(rule, row_key, std::move(values))) {
+    if (rule.index->unique()) AppendLoadPosition(keys_ + 1, chunk.value);
+    COT_CO_TRY(AddEntry(stream, chunk.key, chunk.value));
+    if (sorter_.is_unsettled()) COT_CO_TRY(co_await Settle());
+  }
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> TableLoader::AddInverted(std::size_t stream, Row values, std::string_view row_key) {
   const TableRules::Entry& rule = rules_.entries[stream - 1];
   const std::string value = EncodeEntry(row_key, "");
   for (std::size_t part = 0; part < rule.parts.size(); ++part) {
     const KeyScheme* const scheme = KeySchemeOf(rule.index->parts(static_cast<int>(part)));
     if (scheme == nullptr) continue;
-    const std::vector<ExprPtr> only = {rule.parts[part]};
-    Row computed;
-    if (!x_.TryInTurn(only, Frame{.row = row}, &computed))
-      COT_CO_TRY(co_await x_.Compute(&only, Frame{.row = row}, &computed));
-    COT_CO_ASSIGN(const std::vector<std::string> keys,
-                  co_await KeysOfValue(&x_, scheme, only[0]->type, std::move(computed[0])));
+    COT_CO_ASSIGN(
+        const std::vector<std::string> keys,
+        co_await KeysOfValue(&x_, scheme, rule.parts[part]->type, std::move(values[part])));
     std::size_t bytes = 0;
     for (const std::string& key : keys) bytes += sizeof(std::string) + key.size();
     Memory memory(x_);

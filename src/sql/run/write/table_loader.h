@@ -50,8 +50,8 @@ class TableLoader {
 
   /// Error: 54000.
   SqlStatus AddEntry(std::size_t stream, std::string_view key, std::string_view value);
-  runtime::Task<SqlStatus> AddInverted(std::size_t stream, const Row* row,
-                                       std::string_view row_key);
+  runtime::Task<SqlStatus> AddInverted(std::size_t stream, Row values, std::string_view row_key);
+  runtime::Task<SqlStatus> AddValueRecord(std::size_t stream, Row values, std::string_view row_key);
   /// Keeps the sorter within its memory.
   runtime::Task<SqlStatus> Settle();
   bool ShouldIngest(const StorageLoader::Target& target);

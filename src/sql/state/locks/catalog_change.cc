@@ -83,7 +83,10 @@ void ClearRelationWriteRules(catalog::Relation& relation) {
 void ClearMaterializedStorages(catalog::Relation& relation) {
   if (!relation.materialized()) return;
   relation.clear_storage();
-  for (catalog::Index& index : *relation.mutable_indexes()) index.clear_storage();
+  for (catalog::Index& index : *relation.mutable_indexes()) {
+    index.clear_storage();
+    index.clear_records_values();
+  }
 }
 
 /// The names and OIDs that an entry takes, and the entries that it needs, as locks.
