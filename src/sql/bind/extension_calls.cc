@@ -63,6 +63,7 @@ SqlResult<ExprPtr> RoutineBinder::CallOfExtension(Resolved resolved) {
   if (function == nullptr) return binder_.BindFunction("gen_random_uuid", {}, resolved.location);
   ExprPtr out = MakeSessionCall(*function, std::move(resolved.arguments), binder_.session_);
   if (IsVolatile(*out)) ++binder_.volatiles_;
+  binder_.calls_routines_ = binder_.calls_routines_ || function->runs_queries;
   return out;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "sql/catalog/acl.h"
 #include "sql/catalog/routines.h"
 #include "sql/types/names.h"
 
@@ -76,6 +77,12 @@ class MemberBuilder {
     function.set_volatility(std::string(1, from.volatility));
     function.set_strict(from.strict);
     function.set_set(from.set);
+    if (!from.is_public && !function.security().has_acl()) {
+      catalog::AclItem& item = *function.mutable_security()->mutable_acl()->add_items();
+      item.set_grantee(OwnerOf(function.security()));
+      item.set_grantor(item.grantee());
+      item.set_privileges(privilege::kExecute);
+    }
     function.set_parallel("s");
     const std::size_t required = from.arguments.size() - from.defaults.size();
     for (std::size_t i = 0; i < from.arguments.size(); ++i) {

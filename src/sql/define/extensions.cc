@@ -127,6 +127,8 @@ SqlResult<const ExtensionDefinition*> FindInstallable(const Definer& definer,
   COT_TRY(definer.CheckUpgraded("CREATE EXTENSION"));
   if (MembersOfVersion10(name).empty())
     COT_TRY(definer.CheckUpgraded(Feature::kSqlExtensions, fmt::format("extension \"{}\"", name)));
+  if (name == "amcheck")
+    COT_TRY(definer.CheckUpgraded(Feature::kSqlAmcheck, "extension \"amcheck\""));
   if (definition->trusted || CurrentActor(definer.session())->owns_all()) return definition;
   return Refuse("42501", fmt::format("permission denied to create extension \"{}\"", name));
 }

@@ -53,6 +53,7 @@ std::vector<const SystemRowSource*> RowSourcesOf(const Table& table) {
   for (const auto list : {
 #define COT_ROW_SOURCES(name) name,
 #define COT_SESSION_FUNCTIONS(name)
+#include "sql/run/index/amcheck.h"
 #include "sql/serve/subjects.inc"
 #undef COT_SESSION_FUNCTIONS
 #undef COT_ROW_SOURCES
@@ -65,7 +66,8 @@ std::vector<const SystemRowSource*> RowSourcesOf(const Table& table) {
 }
 
 const SessionFunction* FindExtensionSessionFunction(const catalog::Function& entry) {
-  for (const auto list : {UuidOsspFunctions, TrigramSessionFunctions, StatStatementsFunctions}) {
+  for (const auto list :
+       {UuidOsspFunctions, TrigramSessionFunctions, StatStatementsFunctions, AmcheckFunctions}) {
     for (const SessionFunction& one : list()) {
       if (one.name == entry.name() &&
           std::ranges::equal(one.arguments, entry.arguments(), {}, {}, &catalog::Argument::type))

@@ -14,7 +14,7 @@ set(sql_types_sources
     encodings/conversions.cc encodings/encoding.cc
     extensions/builder.cc extensions/citext.cc extensions/distances.cc extensions/extension.cc extensions/hstore.cc extensions/hstore_functions.cc
     extensions/lquery.cc extensions/ltree.cc extensions/ltree_functions.cc extensions/ltree_keys.cc extensions/ltxtquery.cc extensions/passwords.cc
-    extensions/pgcrypto.cc extensions/stat_statements.cc
+    extensions/amcheck.cc extensions/pgcrypto.cc extensions/stat_statements.cc
     hashing/value_hash.cc
     inverted/array_keys.cc inverted/jsonb_keys.cc inverted/key_query.cc inverted/network_keys.cc inverted/operator_class_table.cc inverted/operator_classes.cc
     jsonpath/date_time.cc jsonpath/evaluator.cc jsonpath/functions.cc jsonpath/jsonpath.cc jsonpath/methods.cc jsonpath/parser.cc jsonpath/predicates.cc

@@ -46,7 +46,7 @@ class ExtensionRegistry {
       : all_{BtreeGinExtension(), BtreeGistExtension(), CitextExtension(),
              HstoreExtension(),   LtreeExtension(),     StatStatementsExtension(),
              TrigramExtension(),  PgcryptoExtension(),  UnaccentExtension(),
-             UuidOsspExtension()} {
+             UuidOsspExtension(), AmcheckExtension()} {
     std::ranges::sort(all_, {}, &ExtensionDefinition::name);
     for (const ExtensionDefinition& extension : all_) Add(extension);
   }

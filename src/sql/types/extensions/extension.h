@@ -18,7 +18,8 @@ inline constexpr Oid kFirstExtensionMember = 14000, kLastExtensionMember = 16383
 /// The first OID of each extension's block.
 inline constexpr Oid kCitextOids = 14000, kHstoreOids = 14200, kLtreeOids = 14400,
                      kPgcryptoOids = 14700, kTrigramOids = 14800, kUnaccentOids = 14900,
-                     kStatStatementsOids = 14950, kBtreeGinOids = 15000, kBtreeGistOids = 15100;
+                     kStatStatementsOids = 14950, kBtreeGinOids = 15000, kBtreeGistOids = 15100,
+                     kAmcheckOids = 15200;
 
 constexpr bool IsExtensionMember(Oid object) {
   return object >= kFirstExtensionMember && object <= kLastExtensionMember;
@@ -45,6 +46,7 @@ struct ExtensionFunction {
   std::vector<std::string_view> names{};     ///< of the arguments; may be empty
   std::vector<std::string_view> defaults{};  ///< of the last arguments, as SQL
   std::vector<Field> outputs{};              ///< OUT parameters; `result` is then `record`
+  bool is_public = true;                     ///< false: calling it needs a grant
 };
 
 /// It has the operands and the result of its function.
@@ -102,6 +104,7 @@ struct ExtensionDefinition {
 };
 
 // Each is defined with its subject, and called once. It must not look up types or functions.
+ExtensionDefinition AmcheckExtension();
 ExtensionDefinition BtreeGinExtension();
 ExtensionDefinition BtreeGistExtension();
 ExtensionDefinition CitextExtension();
