@@ -12,6 +12,7 @@ enum class Mutant {
   kTablesChange,       ///< nobody looks at a commit whether written tables are still the same
   kNoTurns,            ///< who changes the catalog does not wait for another who does
   kNoSecondLook,       ///< who has waited for a row changes it as it was found
+  kIgnoresRowVersion,  ///< an update that kept all values does not fail a test of xmin
   kLosesMovedRows,     ///< a row whose primary key has changed counts as deleted
   kLocksKeysNotRows,   ///< the row that has taken a key counts as the one that had it
   kKeepsOuterJoins,    ///< a changed row keeps the row that an outer join had found for it

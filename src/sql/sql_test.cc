@@ -255,7 +255,7 @@ TEST(Sql, UnreadClausesAreRefused) {
       {"INSERT INTO t VALUES (1) ON CONFLICT (id text_ops) DO NOTHING", "operator class"},
       {"SELECT xmlelement(name a)", "XML"},
       {"SELECT '(1,2)'::point", "point"},
-      {"SELECT xmin FROM t", "xmin"},
+      {"SELECT cmin FROM t", "cmin"},
       {"UPDATE t SET a = NULL RETURNING xmax", "xmax"},
       {"SELECT ctid FROM pg_class", "ctid"}};
   for (const auto& [text, name] : kClauses) {

@@ -151,6 +151,7 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
   COT_ASSIGN(WriteTarget::Instance excluded, target_.Instantiate());
   node_.excluded = excluded.scan->first;
   excluded.source.name = "excluded";
+  excluded.source.written = nullptr;
   excluded.source.tree = nullptr;  // its tableoid is that of the table that the statement names
   // A target that is itself called so is an error only if the statement uses the name.
   if (level_.sources[0].name == "excluded") {

@@ -102,6 +102,7 @@ SqlResult<logical::NodePtr> WriteBinder::CurrentRow(const PgQuery__CurrentOfExpr
   row->session = &Hooks<BindHooks>().current_row();
   std::vector<Oid> types = scan.table->types;
   types.insert(types.end(), {type_oid::kBytea, type_oid::kOid});
+  if (scan.has_version) types.push_back(type_oid::kXid);
   // The columns of a VALUES list get consecutive places, as those of a scan do.
   logical::Node values{.kind = logical::Kind::kValues, .rows = {Exprs()}};
   for (std::size_t i = 0; i < types.size(); ++i) {

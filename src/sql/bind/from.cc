@@ -103,7 +103,8 @@ std::shared_ptr<const logical::Scan> Binder::ScanOf(const FromItem& table) const
                                                              .first = source.places.first,
                                                              .key = key,
                                                              .forms = source.forms,
-                                                             .tree = source.tree});
+                                                             .tree = source.tree,
+                                                             .has_version = source.reads_version});
 }
 
 logical::NodePtr Binder::RowsOf(const FromItem* item) const {
@@ -213,7 +214,7 @@ SqlStatus Binder::Enter(Source source) {
 FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
   Source source{.name = std::move(name), .table = table, .named = table->oid()};
   source.places.count = static_cast<int>(table->types.size());
-  source.places.first = ids_->Take(source.places.count + 2);  // and a row's key and tableoid
+  source.places.first = ids_->Take(source.places.count + logical::kHiddenColumns);
   for (int i = 0; i < source.places.count; ++i) {
     const catalog::Column& column = table->stored.columns(i);
     const std::string_view called = context_->names->ColumnName(*table, i);

@@ -23,6 +23,7 @@ class RecheckBuilder {
     for (const RowLockTarget& target : lock.locks) {
       for (ColumnId column = target.places.first; column <= target.key_place; ++column)
         changing_.Add(column);
+      changing_.Add(target.key_place + logical::kVersionAfterKey);
     }
   }
 

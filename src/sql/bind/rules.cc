@@ -73,7 +73,7 @@ SqlResult<Query> Binder::BindReading(const TablePtr& table, std::vector<int> col
     error.hint = "Try the COPY (SELECT ...) TO variant.";
     return std::unexpected(std::move(error));
   }
-  const int first = ids_->Take(static_cast<int>(table->types.size()) + 2);
+  const int first = ids_->Take(static_cast<int>(table->types.size()) + logical::kHiddenColumns);
   Query out;
   out.root = logical::Make({.kind = logical::Kind::kScan,
                             .scan = std::make_shared<const logical::Scan>(logical::Scan{

@@ -45,11 +45,13 @@ struct Source {
   bool nullable = false;       ///< an outer join may find no row of it
   bool is_join = false;        ///< the alias of a JOIN or of its USING clause
   ExprPtr marker{};  ///< a column that is NULL only if an outer join found no row; null: none yet
-  bool scalar = false;      ///< a function whose only column is also its whole row
-  bool recursive = false;   ///< the working table of a recursive query
-  bool gives_keys = false;  ///< a table whose scan can give its rows' keys, for ctid
-  bool reads_keys = false;  ///< the statement needs them
-  ExprPtr xmax{};           ///< only in the RETURNING of an INSERT
+  bool scalar = false;         ///< a function whose only column is also its whole row
+  bool recursive = false;      ///< the working table of a recursive query
+  bool gives_keys = false;     ///< a table whose scan can give its rows' keys, for ctid
+  bool reads_keys = false;     ///< the statement needs them
+  bool reads_version = false;  ///< and their xmin
+  std::shared_ptr<logical::Scan> written{};  ///< of the table that the statement changes
+  ExprPtr xmax{};                            ///< only in the RETURNING of an INSERT
 };
 
 /// What a column reference has before the column's name.

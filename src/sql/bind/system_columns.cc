@@ -63,24 +63,31 @@ SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view
   }
   const bool inserted = source->xmax != nullptr;
   const bool has_tid = source->gives_keys || (inserted && HasComputedTid(*source));
-  if (name == "ctid" ? !has_tid : name != "xmax" || !inserted) {
+  const bool has_version = source->gives_keys || source->written != nullptr;
+  if (!(name == "ctid" && has_tid) && !(name == "xmax" && inserted) &&
+      !(name == "xmin" && has_version)) {
     SqlError error{.state = "0A000"};
     error.message = fmt::format("system column \"{}\" is not supported{}", name,
-                                name == "ctid" || name == "xmax" ? " here" : "");
-    if (name == "xmin") error.hint = "Use a version column to detect concurrent changes.";
+                                name == "cmin" || name == "cmax" ? "" : " here");
     return std::unexpected(std::move(error));
   }
   COT_TRY(RoutineBinder(binder_).CheckStorable(name));
   if (name == "xmax") return source->xmax;
-  // A ctid reveals the primary key, which may be another in each child. As in PostgreSQL, it needs
-  // SELECT on the whole table.
+  // A ctid reveals the primary key, which may be another in each child. As in PostgreSQL, it and
+  // xmin need SELECT on the whole table.
   for (int i = 0; i < source->places.count; ++i) {
     if (source->table->stored.columns(i).dropped()) continue;
     source->used.insert(i);
     if (source->relation != 0)
       binder_.uses_[source->relation].Of(source->role).AddColumn(privilege::kSelect, i);
   }
-  return TidOf(source);
+  if (name == "ctid") return TidOf(source);
+  if (!binder_.session_.database.host.has_feature(Feature::kSqlRowVersions))
+    return Refuse("0A000", "system column \"xmin\" is not supported until all nodes are upgraded");
+  source->reads_keys = source->reads_version = true;
+  if (source->written != nullptr) source->written->has_version = true;
+  const ColumnId key = source->places.first + source->places.count;
+  return Expr::Slot(key + logical::kVersionAfterKey, type_oid::kXid, -1, "xmin");
 }
 
 SqlResult<ExprPtr> SystemColumnBinder::BindColumn(const PgQuery__ColumnRef& reference) {

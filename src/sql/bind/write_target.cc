@@ -122,6 +122,7 @@ SqlResult<WriteTarget::Instance> WriteTarget::Instantiate() {
   binder.IncludeDescendants(&source, inserts ? base()->is_partitioned() : last().name->inh != 0);
   out.scan = std::make_shared<logical::Scan>(logical::Scan{
       .table = base(), .first = source.places.first, .forms = source.forms, .tree = source.tree});
+  source.written = out.scan;
   if (!base()->is_table()) {  // so it has no tableoid
     source.table = nullptr;
     source.row_type = base()->stored.row_type();

@@ -17,6 +17,7 @@ void AddScanned(const Scan& scan, ColumnSet* out) {
   AddRange(scan.first, scan.width(), out);
   if (scan.key >= 0) out->Add(scan.key);
   if (scan.tree != nullptr) out->Add(scan.table_oid());
+  if (scan.has_version) out->Add(scan.version());
 }
 
 /// How many of its first inputs' columns a node gives too.

@@ -37,6 +37,9 @@ struct IndexForm {
   std::shared_ptr<const TableRules::Entry> stale_rule{};  ///< null unless that may_be_stale
 };
 
+/// A table's columns are followed by the ids of its key, its tableoid and its xmin.
+inline constexpr int kHiddenColumns = 3, kVersionAfterKey = 2;
+
 /// A table that is read.
 struct Scan {
   TablePtr table;
@@ -47,9 +50,12 @@ struct Scan {
   ColumnId key = -1;
   std::map<Oid, IndexForm> forms{};  ///< by index; none of those that are plain
   TableTreePtr tree{};               ///< not null: its descendants are read too
+  bool has_version =
+      false;  ///< it gives its rows' xmin. Requires: `key`, unless it is inserted into.
 
   int width() const { return static_cast<int>(table->types.size()); }
   ColumnId table_oid() const { return first + width() + 1; }  ///< of a tree
+  ColumnId version() const { return first + width() + kVersionAfterKey; }
 };
 
 /// A query of WITH. Its address tells it from others.

@@ -129,6 +129,7 @@ struct RowLockTarget {
   txn::IfLocked if_locked = txn::IfLocked::kWait;
   TableTreePtr tree{};      ///< not null: the place after the key tells the row's table
   bool is_current = false;  ///< WHERE CURRENT OF has locked the row, whatever the snapshot sees
+  int version_place = -1;   ///< of the row's xmin, in an executable plan; -1: it is not read
 };
 
 /// A WHEN clause of MERGE.

@@ -209,6 +209,7 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
   ColumnSet own;
   for (int i = 0; i < scan.width(); ++i) own.Add(scan.first + i);
   if (scan.key >= 0) own.Add(scan.key);
+  if (scan.has_version) own.Add(scan.version());
   estimator.AddScan(scan);
   const indexing::AccessContext context{
       .request = request, .estimator = estimator, .options = options, .own = own};

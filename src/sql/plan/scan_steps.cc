@@ -18,6 +18,7 @@ struct ScanColumns {
   ColumnId first;
   int width;
   ColumnId key;
+  ColumnId version;
   ColumnSet needed;
 };
 
@@ -72,10 +73,12 @@ void AddScanPlaces(const ScanColumns& columns, const Drafts& drafts, Layout& lay
     outputs.push_back(output);
   }
   const int key_place = columns.key >= 0 ? layout.Add(columns.key) : -1;
+  const int version_place = columns.version >= 0 ? layout.Add(columns.version) : -1;
   for (const auto& draft : drafts) {
     draft->places = places;
     draft->outputs = outputs;
     draft->key_place = key_place;
+    draft->version_place = version_place;
   }
 }
 
@@ -152,6 +155,7 @@ void SetBuilder(const ScanRequest& request, Drafts drafts, Path* path) {
   ScanColumns ids{.first = request.scan.first,
                   .width = request.scan.width(),
                   .key = request.scan.key,
+                  .version = request.scan.has_version ? request.scan.version() : -1,
                   .needed = request.goal.needed};
   path->build = [columns = std::move(ids), scans = std::move(drafts), rows = path->rows,
                  total = path->cost](Layout& layout) -> PlanPtr {

@@ -93,7 +93,8 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   std::vector<int> places{};
   /// For the same columns: whether a step above looks at it, and not only `condition`.
   std::vector<bool> outputs{};
-  int key_place = -1;  ///< for the row's own key, if that is wanted
+  int key_place = -1;      ///< for the row's own key, if that is wanted
+  int version_place = -1;  ///< the same for its xmin
   Bounds bounds{};
   std::optional<InvertedSearch> inverted{};  ///< instead of the boxes of `bounds`
   bool unique = false;   ///< the bounds name whole keys, each of one row at most

@@ -76,6 +76,7 @@ struct TreeScanDraft {
         layout.Share(member.first + own, layout.PlaceOf(root.first + i));
     }
     if (root.key >= 0) layout.Share(member.key, layout.PlaceOf(root.key));
+    if (root.has_version) layout.Share(member.version(), layout.PlaceOf(root.version()));
   }
 };
 
@@ -89,6 +90,7 @@ class TreeScanPlanner {
         draft_(std::make_shared<TreeScanDraft>(TreeScanDraft{.root = request.scan})),
         append_(*draft_->append) {
     for (ColumnId id = root_.first; id <= root_.table_oid(); ++id) own_.Add(id);
+    if (root_.has_version) own_.Add(root_.version());
     for (const ExprPtr& one : request.conditions)
       (CanMove(*one) ? conditions_ : draft_->tested_above).push_back(one);
     needed_ = ColumnsOf(draft_->tested_above);
@@ -135,7 +137,9 @@ class TreeScanPlanner {
  private:
   /// Whether a member's scan can compute it.
   bool CanMove(const Expr& e) const {
-    return !ColumnsOf(e).Contains(root_.table_oid()) && !HasSubqueryOver(e, own_);
+    const ColumnSet used = ColumnsOf(e);
+    return !used.Contains(root_.table_oid()) && !used.Contains(root_.version()) &&
+           !HasSubqueryOver(e, own_);
   }
 
   void NoteTablesToLock(const std::vector<PrunedTree::Leaf>& leaves) {
@@ -198,8 +202,8 @@ class TreeScanPlanner {
   std::shared_ptr<const logical::Scan> ScanOfMember(const TablePtr& table) {
     std::shared_ptr<const logical::Scan>& known = scans_[{root_.first, table->oid()}];
     if (known != nullptr) return known;
-    logical::Scan scan{.table = table, .alias = root_.alias};
-    scan.first = rewriter_.ids.Take(scan.width() + 1);
+    logical::Scan scan{.table = table, .alias = root_.alias, .has_version = root_.has_version};
+    scan.first = rewriter_.ids.Take(scan.width() + logical::kHiddenColumns);
     if (root_.key >= 0) scan.key = scan.first + scan.width();
     scan.forms = Hooks<PlanHooks>().index_forms_of(rewriter_.session(), table, scan.first);
     FoldIndexForms(&scan, rewriter_.estimator);

@@ -24,6 +24,7 @@ struct Insert final : PlanStep<StepKind::kInsert>, InsertTarget {
   Condition condition{};  ///< of DO UPDATE
   std::vector<Condition> check_conditions{};
   int table_oid_place = -1;  ///< of the partition that a row went to; -1: there are none
+  int version_place = -1;    ///< of the row's xmin; -1: it is not read
   std::vector<ExprPtr> returning{};
   COT_PLAN_STEP;
 };
@@ -51,9 +52,10 @@ struct LockRows final : PlanStep<StepKind::kLockRows> {
 /// for a view.
 struct Modify final : PlanStep<StepKind::kModify>, ModifyTarget {
   PlanPtr inner;
-  Places places{};      ///< of the table's columns
-  int key_place = 0;    ///< of the row's own key, which is NULL where MERGE has found no match
-  TableTreePtr tree{};  ///< as in RowLockTarget
+  Places places{};         ///< of the table's columns
+  int key_place = 0;       ///< of the row's own key, which is NULL where MERGE has found no match
+  TableTreePtr tree{};     ///< as in RowLockTarget
+  int version_place = -1;  ///< the same
   std::vector<Assignment> assignments{};
   std::vector<Condition> check_conditions{};
   /// Of a view: OLD. Its `places` then get only the row that the triggers return.

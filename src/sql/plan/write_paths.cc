@@ -46,6 +46,7 @@ void LowerModify(const logical::Node& node, Layout& layout, Modify* modify) {
     modify->key_place = layout.PlaceOf(scan.key);
     modify->places = PlacesBefore(modify->key_place, scan.width());
     modify->tree = scan.tree;
+    if (scan.has_version) modify->version_place = layout.PlaceOf(scan.version());
   } else {
     modify->old_values = layout.Lower(node.rows[0]);
     modify->places = {.first = layout.width(), .count = scan.width()};
@@ -76,6 +77,7 @@ Path Search::LockPath(const NodePtr& node, const Goal& goal) {
     lock->inner = input->build(layout);
     lock->targets = node->locks;
     for (RowLockTarget& target : lock->targets) {
+      target.version_place = layout.PlaceOf(target.key_place + logical::kVersionAfterKey);
       target.key_place = layout.PlaceOf(target.key_place);
       target.places = PlacesBefore(target.key_place, target.places.count);
     }
@@ -101,6 +103,7 @@ Path Search::InsertPath(const NodePtr& node, const Goal& goal) {
       for (int i = 0; first >= 0 && i < node->scan->width(); ++i) layout.Add(first + i);
     }
     if (node->scan->tree != nullptr) insert->table_oid_place = layout.Add(node->scan->table_oid());
+    if (node->scan->has_version) insert->version_place = layout.Add(node->scan->version());
     insert->check_conditions = CheckConditionsOf(*node, layout);
     insert->assignments = AssignmentsOf(*node, layout);
     insert->condition = layout.LowerCondition(node->conditions);

@@ -151,6 +151,7 @@ NodePtr Rewriter::ShiftOwnColumns(const NodePtr& node, int by) {
   if (node->scan != nullptr) {
     auto scan = std::make_shared<logical::Scan>(*node->scan);
     scan->first += by;
+    if (scan->key >= 0) scan->key += by;
     for (auto& [index, form] : scan->forms) {
       for (ExprPtr& part : form.parts) part = part == nullptr ? part : Shifted(part, by);
       for (ExprPtr& condition : form.predicate) condition = Shifted(condition, by);

@@ -13,6 +13,6 @@ coterie_library(coterie_sql_run
           spill/spill_file.cc spill/value_set.cc write/after_events.cc write/entry_encoding.cc write/inverted_writer.cc write/merge.cc
           write/range_delete.cc write/removed_entries.cc write/routing.cc write/row_changer.cc write/row_changes.cc write/storage_loader.cc
           write/table_loader.cc write/triggers.cc write/tsvector_trigger.cc
-          index/amcheck.cc index/row_entries.cc index/stale_entries.cc index/value_records.cc
+          index/amcheck.cc index/row_entries.cc index/stale_entries.cc index/value_records.cc row_version.cc
           reached_tables.cc
   DEPS coterie_sql_bind OpenSSL::Crypto)

@@ -7,6 +7,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/row_locks.h"
+#include "sql/run/row_version.h"
 #include "sql/state/nested.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -50,8 +51,9 @@ Task<SqlResult<Datum>> ReadCurrentRow(Row arguments, Execution* x) {
   if (holder != table) row = ColumnMap(*table, *holder).ToAncestor(std::move(row));
   row.push_back(Datum::Text(lock.origin.key().substr(holder->prefix.size())));
   row.emplace_back(std::int64_t{holder->oid()});
+  COT_CO_ASSIGN(row.emplace_back(), VersionOfRow(*holder, *stored));
   std::vector<Oid> types = table->types;
-  types.insert(types.end(), {type_oid::kBytea, type_oid::kOid});
+  types.insert(types.end(), {type_oid::kBytea, type_oid::kOid, type_oid::kXid});
   co_return Datum(Array{.elements = std::move(row), .fields = std::move(types)});
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/run/locking.h"
+#include "sql/run/row_version.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -196,11 +197,14 @@ Task<SqlStatus> Inserter::Change(RowChanger::Member* member, std::string key, Ro
                                  Batch* out) {
   const Table& table = *member->rules->table;
   COT_CO_TRY(co_await ClaimRow(table.prefix + key));
-  COT_CO_ASSIGN(Row before, co_await member->writer.Read(key));
+  Datum version;
+  COT_CO_ASSIGN(Row before,
+                co_await member->writer.Read(key, plan_.version_place >= 0 ? &version : nullptr));
   before = member->ToRoot(std::move(before));
   // Without a lock the write must be compared with the time at which the row was read.
   if (x_.work.locks_writes()) COT_CO_TRY(x_.work.BeginStatement());
   Row wide = Widened(before, table.oid());
+  if (plan_.version_place >= 0) wide[static_cast<std::size_t>(plan_.version_place)] = version;
   std::ranges::move(excluded, wide.begin() + std::ssize(before));
   const Frame frame{.row = &wide, .outer = frame_.outer};
   Row values;
@@ -239,6 +243,8 @@ Row Inserter::Widened(Row row, Oid table) const {
   row.resize(frame_.row->size());
   if (plan_.table_oid_place >= 0)
     row[static_cast<std::size_t>(plan_.table_oid_place)] = Datum(std::int64_t{table});
+  if (plan_.version_place >= 0)
+    row[static_cast<std::size_t>(plan_.version_place)] = Datum(std::int64_t{OwnRowVersion(x_)});
   return row;
 }
 

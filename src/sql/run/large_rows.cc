@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/row_version.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -54,7 +55,7 @@ bool MayBeLarge(std::span<const Datum> row) {
 }
 
 Task<SqlStatus> PutLargeRow(Execution* x, const Table* table, std::string key, const Row* row) {
-  std::string encoded = EncodeValues(table->types, std::span(*row).first(table->types.size()));
+  std::string encoded = EncodeStoredRow(*x, *table, *row);
   if (encoded.size() <= kInlineRowBytesMax || !x->session.database.host.knows_large_rows()) {
     COT_CO_TRY(x->work.Put(std::move(key), std::move(encoded)));
     co_return co_await x->work.Flush();

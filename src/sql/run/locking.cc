@@ -11,6 +11,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/row_locks.h"
+#include "sql/run/row_version.h"
 #include "sql/run/scan/scan_counts.h"
 #include "sql/run/step_cursors.h"
 #include "sql/state/session_state.h"
@@ -97,6 +98,10 @@ class LockCursor final : public Cursor {
                                               static_cast<std::size_t>(target.places.count))));
     row[static_cast<std::size_t>(target.key_place)] =
         Datum::Text(lock.origin.key().substr(target.table->prefix.size()));
+    if (target.version_place >= 0) {
+      COT_CO_ASSIGN(row[static_cast<std::size_t>(target.version_place)],
+                    VersionOfRow(*target.table, *lock.stored));
+    }
     if (lock.has_moved) {
       COT_CO_ASSIGN(wanted, co_await RecheckRow(&x_, &plan_, frame_.outer, &row));
     }

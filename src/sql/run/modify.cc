@@ -14,6 +14,7 @@
 #include "sql/run/locking.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/row_locks.h"
+#include "sql/run/row_version.h"
 #include "sql/run/scan/found_row.h"
 #include "sql/run/spill/spill_file.h"
 #include "sql/run/step_cursors.h"
@@ -482,6 +483,9 @@ class ModifyCursor final : public Cursor {
       (*wide)[static_cast<std::size_t>(plan_.key_place) + 1] =
           Datum(std::int64_t{changer_.changed_table()});
     }
+    if (plan_.version_place >= 0 && !plan_.remove)
+      (*wide)[static_cast<std::size_t>(plan_.version_place)] =
+          Datum(std::int64_t{OwnRowVersion(x_)});
     Row& out = returned_.rows().emplace_back();
     COT_CO_TRY(co_await x_.Compute(&plan_.returning, frame, &out));
     co_return x_.Keep(out);

@@ -11,6 +11,7 @@
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/row_version.h"
 #include "sql/state/session_state.h"
 #include "txn/departures.h"
 
@@ -213,17 +214,28 @@ Task<SqlResult<LatestRow>> TakeLatestRow(Execution* x, const RowLockTarget* targ
   const ColumnMap* const columns =
       target->tree == nullptr ? nullptr : &target->tree->MemberOf(table.oid()).columns;
   const bool is_mapped = columns != nullptr && !columns->is_identity();
+  Datum version;
+  bool is_rewritten = false;  // perhaps with the same values
+  if (target->version_place >= 0) {
+    COT_CO_ASSIGN(version, VersionOfRow(table, *stored));
+    const Datum& seen = (*wide)[static_cast<std::size_t>(target->version_place)];
+    is_rewritten = !seen.is_null() && seen.integer() != version.integer() &&
+                   target->mode != txn::LockMode::kKeyShare && !COT_SQL_MUTANT(kIgnoresRowVersion);
+  }
   if (COT_SQL_MUTANT(kNoSecondLook) ||
-      (!is_large && !is_mapped && EncodeValues(target->table->types, found) == *stored)) {
+      (!is_rewritten && !is_large && !is_mapped &&
+       stored->starts_with(EncodeValues(target->table->types, found)))) {
     co_return LatestRow::kSame;
   }
   Row latest(table.types.size());
   COT_CO_TRY(ReadRow(table, std::exchange(*stored, {}), latest));
   if (is_mapped) latest = columns->ToAncestor(std::move(latest));
-  if (!lock->has_moved && IsSameRowVersion(*target, table, found, latest))
+  if (!is_rewritten && !lock->has_moved && IsSameRowVersion(*target, table, found, latest))
     co_return LatestRow::kSame;
   if (!RechecksRows(x->work)) co_return RowWasChanged();
   std::ranges::move(latest, found.begin());
+  if (target->version_place >= 0)
+    (*wide)[static_cast<std::size_t>(target->version_place)] = version;
   co_return LatestRow::kChanged;
 }
 

@@ -8,6 +8,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
+#include "sql/run/row_version.h"
 #include "sql/run/scan/scan_counts.h"
 #include "sql/state/session_state.h"
 #include "sql/state/statistics/statistics_cache.h"
@@ -174,6 +175,10 @@ SqlStatus TableStream::ReadStored(std::string_view stored) {
       row_[static_cast<std::size_t>(column.place)] =
           i < values.count ? Datum() : plan_.table->missing[i];
     }
+  }
+  if (plan_.version_place >= 0) {
+    COT_ASSIGN(row_[static_cast<std::size_t>(plan_.version_place)],
+               VersionOfRow(*plan_.table, stored));
   }
   return {};
 }

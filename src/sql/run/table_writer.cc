@@ -14,6 +14,7 @@
 #include "sql/run/hooks.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/row_version.h"
 #include "sql/run/spill/sorter.h"
 #include "sql/run/spill/spill_file.h"
 #include "sql/run/write/entry_encoding.h"
@@ -218,7 +219,7 @@ SqlStatus TableWriter::Write(std::string key, std::optional<std::string> value) 
 }
 
 SqlStatus TableWriter::Put(const Row& row, const Record& record) {
-  COT_TRY(Write(record.key, EncodeValues(table_.types, std::span(row).first(table_.types.size()))));
+  COT_TRY(Write(record.key, EncodeStoredRow(x_, table_, row)));
   for (const Entry& entry : record.entries) COT_TRY(Write(entry.key, entry.value));
   return {};
 }
@@ -484,7 +485,7 @@ Task<SqlStatus> TableWriter::Replace(std::string key, std::optional<Row> before,
   co_return written;
 }
 
-Task<SqlResult<Row>> TableWriter::Read(std::string key) {
+Task<SqlResult<Row>> TableWriter::Read(std::string key, Datum* version) {
   COT_CO_ASSIGN(std::optional<std::string> found, co_await Look(table_.prefix + key));
   if (found && IsLargeRow(*found)) {
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*found));
@@ -493,6 +494,9 @@ Task<SqlResult<Row>> TableWriter::Read(std::string key) {
   if (!found) co_return Refuse("XX002", "an index entry has no row");
   Row row(table_.types.size());
   COT_CO_TRY(ReadRow(table_, *found, row));
+  if (version != nullptr) {
+    COT_CO_ASSIGN(*version, VersionOfRow(table_, *found));
+  }
   co_return row;
 }
 

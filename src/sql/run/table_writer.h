@@ -80,8 +80,8 @@ class TableWriter {
   void RememberLookups() { remembers_ = !locks() && !has_deferrable_; }
   /// Also releases the keys that were locked for rows which were then not inserted.
   void ForgetPrefetched();
-  /// What the row behind a key has.
-  runtime::Task<SqlResult<Row>> Read(std::string key);
+  /// What the row behind a key has. `version`, if not null, gets its xmin.
+  runtime::Task<SqlResult<Row>> Read(std::string key, Datum* version = nullptr);
 
   /// Checks deferrable unique constraints, does the actions of foreign keys, and checks that those
   /// hold. To be called when the statement has changed all of its rows.

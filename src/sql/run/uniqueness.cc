@@ -16,6 +16,7 @@
 #include "sql/run/index/stale_entries.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/row_version.h"
 #include "sql/run/table_writer.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/session_state.h"
@@ -270,8 +271,7 @@ SqlStatus TableWriter::PutIfAbsent(const Row& row, const Record& record) {
     return unique && !COT_SQL_MUTANT(kInsertsBlindly) ? x_.work.PutIfAbsent(key, std::move(value))
                                                       : x_.work.Put(key, std::move(value));
   };
-  COT_TRY(put(table_.primary() != nullptr, record.key,
-              EncodeValues(table_.types, std::span(row).first(table_.types.size()))));
+  COT_TRY(put(table_.primary() != nullptr, record.key, EncodeStoredRow(x_, table_, row)));
   for (const Entry& entry : record.entries) COT_TRY(put(entry.unique, entry.key, entry.value));
   return {};
 }

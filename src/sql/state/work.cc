@@ -391,7 +391,8 @@ Task<SqlResult<Work::Savepoint>> Work::Mark() {
                       .written = written_order_.size(),
                       .wrote = wrote_order_.size(),
                       .watches = watches_.size(),
-                      .new_version = new_version_};
+                      .new_version = new_version_,
+                      .row_version = std::exchange(row_version, 0)};
 }
 
 void Work::ForgetWrittenFrom(std::size_t count) {
@@ -418,6 +419,7 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
   watches_.resize(savepoint.watches);
   for (auto& [storage, reads] : watched_reads_) reads.whole = false;
   new_version_ = savepoint.new_version;
+  row_version = 0;
   const Status done = co_await transaction->RollBackTo(savepoint.mark);
   if (!done) co_return std::unexpected(ErrorOf(done.error()));
   co_return SqlStatus();
@@ -426,6 +428,7 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
 void Work::Release(Savepoint savepoint) {
   if (transaction_ != nullptr) transaction_->Release(savepoint.mark);
   marked_storages_.resize(savepoint.depth);
+  row_version = savepoint.row_version;
   if (marked_storages_.empty()) wrote_order_.clear();
 }
 

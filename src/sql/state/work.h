@@ -260,6 +260,9 @@ class Work : public runtime::ListNode {
   bool HasWrittenTwice(Oid table) const { return written_twice_.contains(table); }
   const std::map<Oid, CatalogPtr>& written() const { return written_; }
 
+  /// Of the rows that it writes (run/row_version.h); 0: not drawn yet. Each savepoint has its own.
+  std::uint32_t row_version = 0;
+
   struct Savepoint {
     std::uint64_t mark = 0;
     std::size_t depth = 0;  ///< the savepoints before it
@@ -269,6 +272,7 @@ class Work : public runtime::ListNode {
     std::size_t wrote = 0;
     std::size_t watches = 0;
     std::uint64_t new_version = 0;
+    std::uint32_t row_version = 0;
   };
   /// Takes constant time, and usually makes no request.
   runtime::Task<SqlResult<Savepoint>> Mark();

@@ -184,6 +184,7 @@ SqlStatus TakeJoin(const logical::Node& plan, Condition* all, ViewSelect* out) {
   if (right.kind == logical::Kind::kFunction) return Cannot("functions that give rows");
   if (plan.input()->kind != logical::Kind::kScan || right.kind != logical::Kind::kScan)
     return Cannot("such joins");
+  if (plan.input()->scan->has_version || right.scan->has_version) return Cannot("xmin");
   ViewJoin& join = out->join.emplace();
   join = {.outer = plan.join == JoinKind::kLeft, .first_place = right.scan->first};
   Condition on = join.outer ? Condition() : std::exchange(*all, {});
@@ -214,6 +215,8 @@ SqlStatus TakeRows(const logical::Node* plan, ViewSelect* out) {
     COT_TRY(TakeJoin(*plan, &all, out));
   } else if (plan->kind != logical::Kind::kScan) {
     return Cannot("window functions");
+  } else if (plan->scan->has_version) {
+    return Cannot("xmin");
   } else if (plan->scan->tree != nullptr || plan->scan->table->is_partitioned()) {
     return Cannot("a table with partitions or children");
   }

@@ -45,7 +45,8 @@ bool ExpressionPusher::IsSameForAllRows(const Expr& e) const {
   if (e.kind == Expr::Kind::kSubquery) return e.constant;
   if (e.kind == Expr::Kind::kBound || !HasStack()) return false;
   if (e.kind == Expr::Kind::kSlot)
-    return e.place.depth != 0 || (e.place.slot != scan_.key_place && !ColumnAt(e.place));
+    return e.place.depth != 0 || (e.place.slot != scan_.key_place &&
+                                  e.place.slot != scan_.version_place && !ColumnAt(e.place));
   return std::ranges::all_of(e.arguments, [&](const ExprPtr& a) { return IsSameForAllRows(*a); });
 }
 

@@ -21,6 +21,7 @@ class ProgramBuilder {
     const Table& table = *scan.table;
     program_.set_table_columns(static_cast<std::uint32_t>(table.types.size()));
     program_.set_keys(scan.key_place >= 0);
+    program_.set_whole_rows(scan.version_place >= 0);
     for (std::size_t i = 0; i < scan.places.size(); ++i) {
       pushdown::Column& column = *program_.add_columns();
       column.set_type(table.types[i]);

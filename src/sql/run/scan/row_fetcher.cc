@@ -5,6 +5,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/run/large_rows.h"
+#include "sql/run/row_version.h"
 #include "sql/state/work.h"
 #include "sql/types/stored_row.h"
 
@@ -206,6 +207,10 @@ SqlStatus RowFetcher::DecodeRow(const FoundRecord& record) {
   }
   if (plan_.key_place >= 0)
     row_[static_cast<std::size_t>(plan_.key_place)] = Datum::Text(record.row_key);
+  if (plan_.version_place >= 0) {
+    COT_ASSIGN(row_[static_cast<std::size_t>(plan_.version_place)],
+               VersionOfRow(table, record.value));
+  }
   return {};
 }
 

@@ -100,7 +100,8 @@ class MergeCursor final : public Cursor {
             .places = plan_.places,
             .key_place = plan_.key_place,
             .mode = kind == Kind::kUpdate ? txn::LockMode::kNoKeyUpdate : txn::LockMode::kExclusive,
-            .tree = plan_.tree};
+            .tree = plan_.tree,
+            .version_place = plan_.version_place};
   }
 
   /// Locks nothing if the commit notices concurrent changes instead.

@@ -12,6 +12,7 @@
 #include "sql/run/constraints/first_duplicate.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/row_version.h"
 #include "sql/run/table_writer.h"
 #include "sql/run/write/inverted_writer.h"
 #include "sql/state/session_state.h"
@@ -143,7 +144,7 @@ Task<SqlStatus> TableLoader::Add(const Batch* rows) {
       if (has_primary) AppendPrimaryKey(table_, row, key);
       if (!has_primary) key += x_.session.NewRowKey();
       encoded.clear();
-      AppendValues(table_.types, std::span(row).first(table_.types.size()), encoded);
+      AppendStoredRow(x_, table_, row, encoded);
       if (has_primary) AppendLoadPosition(keys_ + 1, encoded);
       COT_CO_TRY(AddEntry(kRowStream, key, encoded));
     }

@@ -53,7 +53,7 @@ class ProgramScan final : public RowScan {
       if (fold_->AddToGroup()) return;
       if (fold_->HasRoom() || fold_->sorted()) return Send(ScanRecord::kGroup, row, key);
     }
-    Send(ScanRecord::kPassed, row, key);
+    Send(program_.whole_rows() ? ScanRecord::kWhole : ScanRecord::kPassed, row, key);
   }
 
   bool IsFull(std::size_t records_max, std::size_t bytes_max) const override {
