@@ -33,6 +33,7 @@ TABLE_SHARDS = int(os.environ.get("TABLE_SHARDS", 2000 if IS_SQL_TEST else 0))
 
 # etcdctl would give up after 5 s, and after 2 s to log in: no claim is about speed. It refuses a flag for what stands here.
 os.environ.update(ETCDCTL_COMMAND_TIMEOUT="60s", ETCDCTL_DIAL_TIMEOUT="60s", ETCDCTL_KEEPALIVE_TIMEOUT="60s")
+os.environ.setdefault("SQL_VERIFY_PLANS", "1")
 
 
 def etcdctl_within(timeout):

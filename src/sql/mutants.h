@@ -41,6 +41,11 @@ enum class Mutant {
   kOnFiltersPreservedSide,  ///< ON of a left join removes rows of the left side
   kCountOfNoGroupIsNull,    ///< a decorrelated count(*) is NULL instead of 0
   kRemovesAnyLeftJoin,      ///< a left join is dropped although it repeats rows
+  kFiltersWrongSide,        ///< a condition on both sides of a join is tested on the left one
+  kPrunesUsedColumns,       ///< a column is dropped that only a sort or a condition uses
+  kInlinesSameColumns,      ///< two copies of a WITH query produce the same columns
+  kInlinesWrites,           ///< a WITH query that writes is dropped if nothing reads it
+  kLimitsByFirstColumn,     ///< the branches of a UNION ALL are sorted by the wrong column
   kStaleSubqueries,         ///< a correlated subquery's answers outlast a change of what it reads
 
   kDecidedForEver,     ///< a plan is used with parameters that decide a condition otherwise

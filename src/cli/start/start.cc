@@ -22,6 +22,7 @@
 #include "node/host/join.h"
 #include "node/host/memory.h"
 #include "runtime/real/process_limits.h"
+#include "sql/rewrite/verify.h"
 #include "sql/state/table_shards.h"
 
 namespace coterie::cli {
@@ -111,6 +112,8 @@ int Start(const StartOptions& options) {
   configuration->node.keeps_history = true;
   knob_seed = configuration->node.knob_seed;
   sql::table_shards_max = static_cast<std::uint32_t>(options.sql_table_shards);
+  // Tests also start earlier releases, which would refuse an unknown COTERIE_ variable.
+  sql::verifies_plans = Environment("SQL_VERIFY_PLANS") == "1";
   return RunNode(std::move(configuration->node), configuration->engine);
 }
 

@@ -1,6 +1,7 @@
 #include <map>
 #include <utility>
 
+#include "sql/mutants.h"
 #include "sql/rewrite/rules.h"
 
 namespace coterie::sql {
@@ -32,13 +33,15 @@ class WithInliner {
     if (found == inlined_.end()) return scan;
     NodePtr& out = expanded_[scan];
     if (out != nullptr) return out;
-    logical::Query query =
-        readers_[found->first] > 1 ? rewriter_.Renumber(found->second) : found->second;
+    logical::Query query = readers_[found->first] > 1 && !COT_SQL_MUTANT(kInlinesSameColumns)
+                               ? rewriter_.Renumber(found->second)
+                               : found->second;
     return out = MakeCompute(std::move(query.root), scan->columns, std::move(query.outputs));
   }
 
   bool Pays(const logical::Shared& shared, const logical::Node& query) {
     using enum logical::Shared::Materialized;
+    if (COT_SQL_MUTANT(kInlinesWrites)) return true;
     if (query.is_volatile || query.kind == logical::Kind::kRecursion) return false;
     if (shared.materialized == kAlways) return false;
     return readers_[&shared] <= 1 || (shared.materialized == kNever && !rewriter_.is_hurried());

@@ -86,7 +86,7 @@ NodePtr Prune(NodePtr node, ColumnSet needed, Rewriter& rewriter) {
   }
   node = rewriter.MapSubqueries(
       node, [&](const logical::Query& query) { return PruneColumns(query, rewriter); });
-  AddUsedColumns(*node, &needed);
+  if (!COT_SQL_MUTANT(kPrunesUsedColumns)) AddUsedColumns(*node, &needed);
   std::vector<NodePtr> inputs = node->inputs;
   // A later input may look at the columns of an earlier one.
   for (std::size_t i = inputs.size(); i-- > 0;) {

@@ -108,6 +108,7 @@ class FilterPusher {
         inner || node->join == JoinKind::kSemi || COT_SQL_MUTANT(kOnFiltersPreservedSide);
     Placement to;
     const auto place = [&](const ExprPtr& one, bool to_left, bool to_right, Exprs* otherwise) {
+      if (COT_SQL_MUTANT(kFiltersWrongSide)) return to.left.push_back(one);
       const ColumnSet used = ColumnsOf(*one);
       const bool of_left = used.Intersects(left), of_right = used.Intersects(right);
       (to_left && of_left && !of_right    ? to.left

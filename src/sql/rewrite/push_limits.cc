@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/mutants.h"
 #include "sql/rewrite/rules.h"
 #include "sql/types/type.h"
 
@@ -50,6 +51,7 @@ NodePtr LimitBranches(const NodePtr& node, std::vector<SortKey> keys, const Expr
     for (SortKey& key : own) {
       const auto at = std::ranges::find(node->columns, key.column) - node->columns.begin();
       key.column = node->rows[i][static_cast<std::size_t>(at)]->place.slot;
+      if (COT_SQL_MUTANT(kLimitsByFirstColumn)) key.column = node->rows[i][0]->place.slot;
     }
     const NodePtr sorted = logical::Make({.kind = kSort, .inputs = {node->inputs[i]}, .keys = own});
     inputs.push_back(logical::Make(

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "sql/rewrite/verify.h"
-#include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -39,6 +38,11 @@ class RuleResults {
  public:
   RuleResults(logical::Query& query, Rewriter& rewriter) : query_(query), rewriter_(rewriter) {}
 
+  void VerifyBound() {
+    if (!verifies()) return;
+    if (SqlStatus valid = VerifyPlan("binding", query_); !valid)
+      rewriter_.Fail(std::move(valid.error()));
+  }
   void Adopt(std::string_view rule, logical::Query result) {
     if (verifies()) Verify(rule, result);
     query_ = std::move(result);
@@ -53,9 +57,7 @@ class RuleResults {
 
  private:
   // Once planning has failed, a rule may return any tree.
-  bool verifies() const {
-    return rewriter_.session().database.verifies_rewrites && rewriter_.status().has_value();
-  }
+  bool verifies() const { return verifies_plans && rewriter_.status().has_value(); }
   void Verify(std::string_view rule, const logical::Query& result) {
     if (SqlStatus valid = VerifyRewrite(rule, query_, result); !valid)
       rewriter_.Fail(std::move(valid.error()));
@@ -73,9 +75,10 @@ logical::Query Rewrite(logical::Query query, Rewriter& rewriter) {
   const auto applies = [&](Rule rule, bool may_match) {
     return may_match && rewriter.options.Allows(rule);
   };
-  if (!root->has_subquery && IsPlain(*root)) return query;
-  if (root->has_subquery || root->Has(Kind::kJoin)) query = rewriter.Rename(query, WithoutDepth);
   RuleResults results(query, rewriter);
+  results.VerifyBound();
+  if (!rewriter.status() || (!root->has_subquery && IsPlain(*root))) return query;
+  if (root->has_subquery || root->Has(Kind::kJoin)) query = rewriter.Rename(query, WithoutDepth);
   if (applies(Rule::kInlineWith, root->Has(Kind::kWith)))
     results.Adopt("InlineWith", InlineWith(root, rewriter));
   if (applies(Rule::kMergeSubqueries, root->Has(Kind::kCompute)))

@@ -52,6 +52,34 @@ class PlannerRules : public ::testing::Test {
   testing::Bed db;
 };
 
+// Claim: a rule that breaks the plan fails its statement with an error that names the rule.
+TEST_F(PlannerRules, VerifierNamesTheBrokenRule) {
+  const struct {
+    Mutant mutant;
+    std::string_view query, violation;
+  } cases[] = {
+      {Mutant::kFiltersWrongSide, "SELECT count(*) FROM author a JOIN book b ON a.id = b.author",
+       "PushFilters: the left side of a join uses the right side"},
+      {Mutant::kPrunesUsedColumns, "SELECT id FROM author ORDER BY -id",
+       "PruneColumns: a column is used but not produced"},
+      {Mutant::kInlinesSameColumns,
+       "WITH a AS NOT MATERIALIZED (TABLE author) SELECT count(*) FROM a x JOIN a y USING (id)",
+       "InlineWith: a column is produced twice"},
+      {Mutant::kInlinesWrites, "WITH gone AS (DELETE FROM book WHERE id = 1) SELECT 1",
+       "InlineWith: a write is lost"},
+      {Mutant::kLimitsByFirstColumn, "TABLE author UNION ALL TABLE author ORDER BY name LIMIT 1",
+       "PushLimits: a column is used with another type"}};
+  verifies_plans = true;
+  for (const auto& one : cases) {
+    active_mutant = one.mutant;
+    const testing::Seen broken = db.Ask(one.query);
+    EXPECT_EQ(broken.state, "XX000") << one.query;
+    EXPECT_TRUE((broken.error + broken.detail).contains(one.violation)) << broken.error;
+    active_mutant = Mutant::kNone;
+    EXPECT_EQ(db.Ask(one.query).error, "") << one.query;
+  }
+}
+
 // Claim: each rule keeps the result, and without it the statement reads at least three times as
 // much.
 TEST_F(PlannerRules, EachSavesRows) {

@@ -123,7 +123,6 @@ class Database {
   };
   Host host;
   std::uint32_t row_versions_drawn = 0;  ///< see run/row_version.h
-  bool verifies_rewrites = false;  ///< tests check the plan after each rule (rewrite/verify.h)
   /// Never null. The databases of a reactor share one.
   std::shared_ptr<Offloader> offloader;
   std::uint64_t revocations_seen = 0;  ///< see AreRightsStale

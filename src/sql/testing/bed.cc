@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "sql/rewrite/verify.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/catalog_lease.h"
 #include "sql/state/locks/lock_manager.h"
@@ -95,7 +96,8 @@ Bed::Bed() : sim_(runtime::SimOptions{}) {
   ranges_.executor = &sim_.world(node).executor();
   database_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
   elsewhere_ = std::make_unique<Database>(sim_.world(node), ranges_, "postgres");
-  database_->verifies_rewrites = elsewhere_->verifies_rewrites = true;
+  const char* const verify = std::getenv("SQL_VERIFY_PLANS");  // NOLINT(concurrency-mt-unsafe)
+  verifies_plans = verify == nullptr || std::string_view(verify) == "1";
   for (Database* const own : {database_.get(), elsewhere_.get()}) {
     own->lock_manager().broadcast = [this, own](table_locks::Update update) {
       Database* const other = own == database_.get() ? elsewhere_.get() : database_.get();
