@@ -137,6 +137,7 @@ COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for e
 COT_FEATURE(kSqlNames, 12)  // new schemas check USAGE, and definitions have `exact_names`
 COT_FEATURE(kSqlExactGrants, 12)  // a grant implies no more than it does in PostgreSQL
 COT_FEATURE(kSqlValueRecords, 12)  // indexes that record what they have computed for each row
+COT_FEATURE(kSqlKeyTypes, 12)  // B-trees compare as their operator class does
 COT_FEATURE(kSqlAmcheck, 12)  // the extension amcheck
 COT_FEATURE(kSqlRowVersions, 12)  // rows end with their xmin
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks

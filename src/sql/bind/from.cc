@@ -10,6 +10,7 @@
 #include "sql/bind/row_markers.h"
 #include "sql/bind/system_columns.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/index_key.h"
 #include "sql/catalog/system_tables.h"
 #include "sql/expr/collations.h"
 #include "sql/guard.h"
@@ -272,10 +273,7 @@ std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const Tabl
                                                ColumnId first) {
   std::map<Oid, logical::IndexForm> forms;
   for (const catalog::Index& index : table->stored.indexes()) {
-    const auto is_column = [](const catalog::IndexPart& part) {
-      return part.column() != 0 && !part.has_sort_key();
-    };
-    if (index.predicate().empty() && std::ranges::all_of(index.parts(), is_column)) continue;
+    if (index.predicate().empty() && std::ranges::all_of(index.parts(), IsPlainIndexPart)) continue;
     if (IsBuilding(index)) continue;
     const auto entry = BindStoredIndex(session, table, index);
     if (!entry) continue;
@@ -284,7 +282,7 @@ std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const Tabl
     if (entry->may_be_stale()) form.stale_rule = std::make_shared<const TableRules::Entry>(*entry);
     for (int i = 0; i < index.parts_size(); ++i) {
       const ExprPtr& value = entry->parts[static_cast<std::size_t>(i)];
-      form.parts.push_back(is_column(index.parts(i)) ? nullptr : Shifted(value, first));
+      form.parts.push_back(IsPlainIndexPart(index.parts(i)) ? nullptr : Shifted(value, first));
     }
     for (const ExprPtr& one : Conjuncts(entry->predicate))
       form.predicate.push_back(Shifted(one, first));

@@ -2,9 +2,15 @@
 
 #include <string>
 
+#include "coterie/sql.pb.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
+
+/// Whether the keys hold a column's own values.
+inline bool IsPlainIndexPart(const catalog::IndexPart& part) {
+  return part.column() != 0 && !part.has_sort_key() && part.key_type() == 0;
+}
 
 /// Appends one part of a B-tree's key. `nulls_reversed`: as in catalog::IndexPart.
 inline void AppendIndexKey(Oid type, const Datum& value, bool descending, bool nulls_reversed,

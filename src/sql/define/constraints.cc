@@ -88,7 +88,7 @@ SqlStatus CheckMayBackConstraint(const catalog::Index& index) {
   if (!index.predicate().empty()) return refuse("is a partial index");
   for (const catalog::IndexPart& part : index.parts()) {
     if (part.column() == 0) return refuse("contains expressions");
-    if (part.descending() || part.nulls_reversed())
+    if (part.descending() || part.nulls_reversed() || part.key_type() != 0)
       return refuse("does not have default sorting behavior");
   }
   return {};

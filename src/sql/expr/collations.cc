@@ -53,6 +53,11 @@ ExprPtr MakeSortKey(ExprPtr value, std::string_view locale, bool nondeterministi
 }
 
 ExprPtr KeyExpressionOf(const catalog::IndexPart& part, ExprPtr value) {
+  if (part.key_type() != 0) {
+    value = Expr::Make(Expr::Kind::kCast, part.key_type(), {value});
+    value->compared = value->arguments[0]->type;
+    value->context = CastContext::kExplicit;
+  }
   if (!part.has_sort_key()) return value;
   return MakeSortKey(std::move(value), part.sort_key().locale(),
                      part.sort_key().nondeterministic());

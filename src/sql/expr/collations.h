@@ -21,7 +21,7 @@ ExprPtr WithCollation(ExprPtr value, Derivation collation);
 
 /// The sort key of `value`. Requires: HasSortKeys of its type.
 ExprPtr MakeSortKey(ExprPtr value, std::string_view locale, bool nondeterministic);
-/// `value`, or its sort key if the keys of an index or a partition hold that.
+/// `value`, or its cast or sort key if the keys of an index or a partition hold that.
 ExprPtr KeyExpressionOf(const catalog::IndexPart& part, ExprPtr value);
 bool IsSortKey(const Expr& expression);
 /// The value that it is the sort key of; any other expression itself.

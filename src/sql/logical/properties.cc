@@ -13,7 +13,8 @@ bool HasUniqueIndexOn(const Scan& scan, const ColumnSet& columns) {
   // An index of a parent does not cover its children.
   if (scan.tree != nullptr && !scan.table->is_partitioned()) return false;
   const auto is_given = [&](const catalog::IndexPart& part) {
-    return part.column() != 0 && columns.Contains(scan.first + static_cast<int>(part.column()) - 1);
+    return part.column() != 0 && part.key_type() == 0 &&
+           columns.Contains(scan.first + static_cast<int>(part.column()) - 1);
   };
   return std::ranges::any_of(scan.table->stored.indexes(), [&](const catalog::Index& index) {
     return index.unique() && !index.invalid() && index.predicate().empty() &&

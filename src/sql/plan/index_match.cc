@@ -8,6 +8,7 @@
 
 #include "base/knob.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/index_key.h"
 #include "sql/expr/collations.h"
 #include "sql/mutants.h"
 #include "sql/plan/normal_form.h"
@@ -284,7 +285,7 @@ std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Sc
     out.predicate = &form->predicate;
   }
   for (const catalog::IndexPart& part : index.parts()) {
-    if (part.column() != 0 && !part.has_sort_key()) {
+    if (IsPlainIndexPart(part)) {
       out.parts.push_back(ColumnPart(part, scan));
       continue;
     }

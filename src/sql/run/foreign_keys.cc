@@ -203,6 +203,7 @@ ParentKey KeyOfParent(const Table& parent, const catalog::ForeignKey& key,
   for (const catalog::Index& index : parent.stored.indexes()) {
     if (!index.unique() || !index.predicate().empty() || index.parts_size() != columns.size())
       continue;
+    if (std::ranges::any_of(index.parts(), &catalog::IndexPart::key_type)) continue;
     ParentKey out{.key = index.primary() ? parent.prefix : StorageKey(index.storage()),
                   .row = index.primary()};
     bool all = true;

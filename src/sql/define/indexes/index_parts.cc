@@ -61,6 +61,14 @@ SqlStatus CheckClassAccepts(const Definer& definer, const OperatorClass& named, 
                                      named.name, definer.NameOf(type)));
 }
 
+/// See IndexPart.key_type: text_ops heeds the case of citext, and bpchar_ops ignores trailing
+/// blanks.
+Oid KeyTypeForClass(const OperatorClass& named, Oid type) {
+  type = RepresentationOf(type);
+  const bool differs = type == type_oid::kCitext || named.type == type_oid::kBpchar;
+  return differs && type != named.type && AcceptsType(named, type) ? named.type : 0;
+}
+
 class IndexPartReader {
  public:
   IndexPartReader(Definer& definer, const catalog::Relation& table, catalog::Index* index)
@@ -136,6 +144,8 @@ class IndexPartReader {
     if (named != nullptr && AcceptsType(*named, RepresentationOf(type))) {
       if (named != DefaultOperatorClass(method_.oid, RepresentationOf(type)))
         part->set_operator_class(named->oid);
+      if (definer_.session().database.host.has_feature(Feature::kSqlKeyTypes))
+        part->set_key_type(KeyTypeForClass(*named, type));
       if (named->name == "record_image_ops")
         return Refuse("0A000", "operator class \"record_image_ops\" is not supported");
     } else if (SqlStatus known = CheckOperatorClass(name, part->column() == 0 ? 0 : type); !known) {
@@ -180,13 +190,14 @@ class IndexPartReader {
   const AccessMethod& method_;
 };
 
-/// A default class gives way to that of the new type. A B-tree never depends on its class.
+/// A default class gives way to that of the new type. A B-tree drops a class that no longer fits.
 SqlStatus RenewOperatorClass(const Definer& definer, const catalog::Index& index, Oid type,
                              catalog::IndexPart* part) {
   if (part->type() != 0) part->set_type(type);
   const OperatorClass* const old = FindOperatorClass(part->operator_class());
   if (old == nullptr) return {};
   if (!IsInverted(index)) {
+    if (part->key_type() != 0) part->set_key_type(KeyTypeForClass(*old, type));
     if (!AcceptsType(*old, RepresentationOf(type))) part->clear_operator_class();
     return {};
   }

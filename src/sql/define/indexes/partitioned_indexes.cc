@@ -27,6 +27,7 @@ catalog::Index WithColumnsOf(const catalog::Relation& from, catalog::Index index
 bool HaveSameEntries(const catalog::Index& a, const catalog::Index& b) {
   const auto same_part = [&](const catalog::IndexPart& x, const catalog::IndexPart& y) {
     return x.column() == y.column() && x.expression() == y.expression() &&
+           (!a.unique() || x.key_type() == y.key_type()) &&
            !((x.names_collation() || y.names_collation()) &&
              AreInConflict(x.collation(), y.collation())) &&
            (a.method() == 0 || x.operator_class() == y.operator_class());

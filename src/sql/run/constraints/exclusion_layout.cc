@@ -70,9 +70,10 @@ std::string ExclusionLockKey(const std::string& group, const PositionCell& cell)
 
 ExclusionLayout::ExclusionLayout(const Table& table, const catalog::Index& index) : index_(index) {
   for (const catalog::IndexPart& part : index.parts()) {
-    const Oid type = RepresentationOf(part.has_sort_key()  ? type_oid::kBytea
-                                      : part.column() != 0 ? table.types[part.column() - 1]
-                                                           : part.type());
+    const Oid type = RepresentationOf(part.has_sort_key()    ? type_oid::kBytea
+                                      : part.key_type() != 0 ? part.key_type()
+                                      : part.column() != 0   ? table.types[part.column() - 1]
+                                                             : part.type());
     types_.push_back(type);
     tests_.push_back(nullptr);
     if (IsGroupPart(part) || part.exclusion_operator() == "<>") continue;

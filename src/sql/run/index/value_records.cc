@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "sql/catalog/index_key.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/work.h"
@@ -18,11 +19,6 @@ namespace {
 /// Small enough that the first chunks of a batch of rows fit into a statement's working memory.
 constexpr std::size_t kValueChunkBytes = 8U << 10;
 constexpr std::size_t kValueChunksAtOnce = 128;
-
-/// The row itself has the value of such a part, so the record leaves it out.
-bool IsPlainIndexPart(const catalog::IndexPart& part) {
-  return part.column() != 0 && !part.has_sort_key();
-}
 
 std::vector<Oid> RecordedTypesOf(const TableRules::Entry& rule) {
   std::vector<Oid> types;
@@ -55,6 +51,7 @@ std::string ValueRecordKey(const catalog::Index& index, std::string_view row_key
 
 std::vector<IndexPair> EncodeValueRecord(const TableRules::Entry& rule, std::string_view row_key,
                                          Row values) {
+  // The row itself has the values of plain parts.
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (IsPlainIndexPart(rule.index->parts(static_cast<int>(i)))) values[i] = Datum();
   }
