@@ -341,7 +341,7 @@ SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, Expr
       return key != groups.keys.end() &&
              std::ranges::all_of(groups.sets, [&](const auto& set) { return set[at]; });
     });
-    for (int i = 0; whole && i < source.places.count; ++i)
+    for (int i = 0; whole && i < source.places.count + logical::kHiddenColumns; ++i)
       groups.free.insert(source.places.first + i);
     if (whole && source.marker != nullptr) groups.free.insert(source.marker->place.slot);
   }

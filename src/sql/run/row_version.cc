@@ -26,7 +26,7 @@ std::uint32_t OwnRowVersion(Execution& x) {
     return version;
   std::string origin;
   PutFixed64(origin, static_cast<std::uint64_t>(x.world.WallNow().earliest_ns));
-  PutFixed32(origin, static_cast<std::uint32_t>(x.session.start.process_id));
+  PutFixed32(origin, static_cast<std::uint32_t>(x.session.start.process));
   PutFixed32(origin, ++x.session.database.row_versions_drawn);
   return version = HashToRowVersion(origin);
 }

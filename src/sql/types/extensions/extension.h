@@ -19,7 +19,7 @@ inline constexpr Oid kFirstExtensionMember = 14000, kLastExtensionMember = 16383
 inline constexpr Oid kCitextOids = 14000, kHstoreOids = 14200, kLtreeOids = 14400,
                      kPgcryptoOids = 14700, kTrigramOids = 14800, kUnaccentOids = 14900,
                      kStatStatementsOids = 14950, kBtreeGinOids = 15000, kBtreeGistOids = 15100,
-                     kAmcheckOids = 15200;
+                     kAmcheckOids = 15400;
 
 constexpr bool IsExtensionMember(Oid object) {
   return object >= kFirstExtensionMember && object <= kLastExtensionMember;
