@@ -256,6 +256,7 @@ TEST(Sql, UnreadClausesAreRefused) {
       {"SELECT xmlelement(name a)", "XML"},
       {"SELECT '(1,2)'::point", "point"},
       {"SELECT cmin FROM t", "cmin"},
+      {"SELECT xmin = pg_current_xact_id()::xid FROM t", "xmin"},
       {"UPDATE t SET a = NULL RETURNING xmax", "xmax"},
       {"SELECT ctid FROM pg_class", "ctid"}};
   for (const auto& [text, name] : kClauses) {

@@ -567,6 +567,8 @@ class Binder {
   std::map<Oid, std::shared_ptr<const TypeChecks>> type_checks_;  // null: the type has none
   bool writes_ = false;
   bool may_write_ = false;
+  bool uses_row_versions_ = false;
+  bool uses_transaction_ids_ = false;
   bool calls_routines_ = false;
   Nodes operator_name_;  // of the operator that is being resolved; empty: a construct implies it
   bool operates_by_type_ = false;

@@ -6,6 +6,7 @@
 #include "base/feature.h"
 #include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/system_columns.h"
 #include "sql/catalog/session_function.h"
 #include "sql/types/coercion.h"
 #include "sql/types/type.h"
@@ -78,6 +79,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     }
   }
   ExprPtr out = MakeSessionCall(*found, std::move(*arguments), session_);
+  COT_TRY(SystemColumnBinder(*this).NoteCall(found->name));
   if (found->set) out->location = location;
   calls_redis_ = calls_redis_ || found->on_keys;
   calls_routines_ = calls_routines_ || found->runs_queries;

@@ -38,6 +38,22 @@ ExprPtr CallOfRowIdentity(const SessionFunction& function, std::vector<ExprPtr> 
 
 }  // namespace
 
+SqlStatus SystemColumnBinder::NoteCall(std::string_view function) {
+  if (function.starts_with("txid_") || function.starts_with("pg_current_xact_id") ||
+      function == "pg_current_snapshot" || function == "pg_xact_status") {
+    binder_.uses_transaction_ids_ = true;
+  }
+  return RefuseVersionsAsIds();
+}
+
+SqlStatus SystemColumnBinder::RefuseVersionsAsIds() const {
+  if (!binder_.uses_row_versions_ || !binder_.uses_transaction_ids_) return {};
+  return std::unexpected(
+      SqlError{.state = "0A000",
+               .message = "xmin is not supported together with transaction IDs",
+               .detail = "The xmin of a row is a version number and not a transaction ID."});
+}
+
 ExprPtr SystemColumnBinder::TidOf(Source* source) {
   const Places places = source->places;
   if (!HasComputedTid(*source)) {
@@ -84,6 +100,8 @@ SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view
   if (name == "ctid") return TidOf(source);
   if (!binder_.session_.database.host.has_feature(Feature::kSqlRowVersions))
     return Refuse("0A000", "system column \"xmin\" is not supported until all nodes are upgraded");
+  binder_.uses_row_versions_ = true;
+  COT_TRY(RefuseVersionsAsIds());
   source->reads_keys = source->reads_version = true;
   if (source->written != nullptr) source->written->has_version = true;
   const ColumnId key = source->places.first + source->places.count;

@@ -15,8 +15,12 @@ class SystemColumnBinder {
   SqlResult<ExprPtr> BindColumn(const PgQuery__ColumnRef& reference);
   /// Errors: 42704, 2202H, 0A000.
   SqlResult<FromItemPtr> BindSample(const PgQuery__RangeTableSample& sample);
+  /// Notes a call of a session function. Error: 0A000, it deals in transaction IDs and the
+  /// statement uses xmin, which it would wrongly take for one.
+  SqlStatus NoteCall(std::string_view function);
 
  private:
+  SqlStatus RefuseVersionsAsIds() const;
   SqlResult<ExprPtr> ColumnOf(Source* source, std::string_view name);
   /// Requires: the source is a user's table.
   static ExprPtr TidOf(Source* source);

@@ -124,7 +124,7 @@ class UnionPlanner {
       if (!arms[i].empty()) order.push_back(i);
     }
     // Later scans evaluate the arms of earlier ones, and an index may disagree with that result.
-    std::ranges::stable_partition(order, [&](std::size_t i) { return !shapes[i].may_drift; });
+    std::ranges::sort(order, {}, [&](std::size_t i) { return std::pair(shapes[i].may_drift, i); });
     for (const std::size_t i : order) {
       // Testing a row against the earlier arms takes no memory, unlike a set of the rows so far.
       logical::Exprs tests;

@@ -12,10 +12,11 @@ namespace coterie::sql {
 
 namespace {
 
-/// Avoids the IDs that PostgreSQL reserves, and fits into an `integer`, to which programs cast it.
+/// It fits into an `integer`, to which programs cast it. It is above the first billion transaction
+/// IDs, so a program that asks for the rows since such an ID gets all of them and misses none.
 std::uint32_t HashToRowVersion(std::string_view bytes) {
-  constexpr std::uint32_t kFirst = 3;
-  return kFirst + static_cast<std::uint32_t>(PostgresHashOfBytes(bytes, 1) % (INT32_MAX - kFirst));
+  constexpr std::uint32_t kFirst = 1U << 30;
+  return kFirst + static_cast<std::uint32_t>(PostgresHashOfBytes(bytes, 1) % kFirst);
 }
 
 }  // namespace
