@@ -29,7 +29,7 @@ struct Publication {
   std::string id;
   std::string envelope;  ///< the body without raw delivery
   std::string filter_subject;
-  std::string deduplication_id;  ///< for standard queues, which several topics may share
+  std::string deduplication_id;  ///< for standard queues; includes the topic's name
 };
 
 SnsResult<SqsAttributes> ReadMessageAttributes(const SnsCall& call, const std::string& prefix) {

@@ -51,8 +51,11 @@ ChannelAccess ChannelAccessOf(const access::Rights& rights, const placement::Clu
 bool MaySubscribe(const AclRules& rules, ChannelAccess granted, std::string_view channel,
                   bool pattern) {
   if (rules.decides_channels()) return rules.AllowsChannel(channel, pattern);
-  return granted.subscribe ||
-         std::ranges::find(kServerChannels, channel) != std::end(kServerChannels);
+  return granted.subscribe || IsServerChannel(channel);
+}
+
+bool IsServerChannel(std::string_view channel) {
+  return std::ranges::find(kServerChannels, channel) != std::end(kServerChannels);
 }
 
 bool MayPublish(const AclRules& rules, ChannelAccess granted, std::string_view channel) {

@@ -29,4 +29,7 @@ bool MayPublish(const AclRules& rules, ChannelAccess granted, std::string_view c
 bool MaySeeMessage(const access::Rights& rights, const placement::ClusterMap& map,
                    std::string_view channel, std::string_view message);
 
+/// Whether it is a channel of Sentinel or of client-side caching.
+bool IsServerChannel(std::string_view channel);
+
 }  // namespace coterie::door::redis

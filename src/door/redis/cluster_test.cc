@@ -320,6 +320,8 @@ TEST_F(TwoNodes, ASubscriberThatMissedAMessageIsDisconnected) {
   Client near(world, NodeId(1)), far(world, NodeId(2)), publisher(world, NodeId(1));
   near.Ask("SUBSCRIBE c");
   far.Ask("PSUBSCRIBE *");
+  Client sentinel(world, NodeId(2));
+  sentinel.Ask("SUBSCRIBE +switch-master");
   EXPECT_EQ(publisher.Ask("SPUBLISH c other"), ":0");
   EXPECT_EQ(publisher.Ask("PUBLISH c delivered"), ":2");
   far.Run(40s);
@@ -334,6 +336,7 @@ TEST_F(TwoNodes, ASubscriberThatMissedAMessageIsDisconnected) {
   far.Run(10s);
   EXPECT_EQ(far.Take(), "(closed)");
   EXPECT_FALSE(near.closed());
+  EXPECT_FALSE(sentinel.closed());
   EXPECT_EQ(later.Take(), "(none)");
 }
 

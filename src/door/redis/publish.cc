@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "door/redis/channel_access.h"
 #include "door/redis/door_state.h"
 #include "model/redis/reply/text.h"
 
@@ -91,8 +92,10 @@ void Publisher::OnFrame(NodeId from, std::string_view body) {
 void Publisher::DisconnectOlderSubscribers(Instant lost_at) {
   std::map<std::uint64_t, Connection*> all;
   for (const Topic topic : {Topic::kChannel, Topic::kPattern, Topic::kShard}) {
-    for (const auto& [name, subscribed] : Of(topic))
-      all.insert(subscribed.begin(), subscribed.end());
+    for (const auto& [name, subscribed] : Of(topic)) {
+      // Each node produces the messages of those channels itself.
+      if (!IsServerChannel(name)) all.insert(subscribed.begin(), subscribed.end());
+    }
   }
   for (const auto& [id, connection] : all) {
     if (connection->since <= lost_at) connection->Close();

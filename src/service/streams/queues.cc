@@ -393,7 +393,7 @@ runtime::Task<Result<std::uint64_t>> StreamKeyspaces::Redrive(Queue queue, Insta
 
 runtime::Task<Status> StreamKeyspaces::Move(Queue queue, std::uint32_t partition, std::int64_t to,
                                             Instant deadline) {
-  // The leader's lines of keys survive a move. They drop records that are gone, but cannot go back.
+  // The leader caches the order of each key's records, which stays valid only if all are skipped.
   if (streams::IsInOrder(queue.name) && to != kEnd)
     co_return Fail(ErrorCode::kUnimplemented, "a queue that keeps the order of keys stays");
   if (!HasFeature(host_.control.map()->active_version, Feature::kQueueMoves))

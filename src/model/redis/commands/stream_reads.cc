@@ -17,8 +17,9 @@ namespace {
 
 /// The deliveries that fit a transaction that cannot become a large one.
 constexpr std::size_t kDeliveredMax = 2'000;
-/// A consumer that names no COUNT must advance even if the backlog exceeds the limit of a reply.
-constexpr std::size_t kDeliveredBytesMax = 16u << 20;
+/// A consumer that names no COUNT must advance even if the backlog exceeds the limit of a reply, or
+/// the memory of a script.
+constexpr std::size_t kDeliveredBytesMax = 4u << 20;
 
 struct Request {
   std::size_t count = 0;  ///< 0: all
@@ -219,6 +220,7 @@ std::vector<Stream::Entry> UndeliveredEntries(const Call& call, const Stream& st
         stream.Between(*from, kLastStreamId, std::min(count - entries.size(), kDeliveredMax));
     for (Stream::Entry& entry : page) {
       bytes += kEntryOverheadBytes + entry.words.size();
+      if (entries.size() >= kDeliveredMax && bytes > kDeliveredBytesMax) return entries;
       entries.push_back(std::move(entry));
     }
     if (page.size() < kDeliveredMax || !may_be_large || bytes >= kDeliveredBytesMax) break;
