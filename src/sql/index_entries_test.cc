@@ -222,6 +222,14 @@ TEST_F(IndexEntries, AmcheckFindsEachDamage) {
   }
 }
 
+TEST_F(IndexEntries, AmcheckKeepsTheCallersSettings) {
+  DriftingTable t(12, kBtree);
+  t.Run(
+      "INSERT INTO t VALUES (1, 1, 0); CREATE OR REPLACE FUNCTION shifted(int) RETURNS int "
+      "IMMUTABLE LANGUAGE plpgsql AS $$BEGIN RETURN set_config('my.shift', '1', false); END$$");
+  EXPECT_EQ(t.With(0, "SELECT bt_index_check('i', true); SHOW my.shift"), "0");
+}
+
 TEST_F(IndexEntries, AmcheckWaitsForVersion12) {
   testing::Bed db;
   db.SetVersion(11);

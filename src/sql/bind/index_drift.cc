@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "sql/estimate/constant_evaluator.h"
+#include "sql/guard.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 #include "sql/types/user_types.h"
 
@@ -14,13 +16,16 @@ namespace {
 bool IsTemporalLiteral(const Expr& e) {
   using namespace type_oid;
   constexpr Oid kTypes[] = {kDate, kTime, kTimetz, kTimestamp, kTimestamptz, kInterval};
-  return e.kind == Expr::Kind::kConstant && std::ranges::count(kTypes, e.type) > 0;
+  if (e.kind != Expr::Kind::kConstant) return false;
+  if (CategoryOf(e.type) == 'R') return true;  // a range, perhaps of such values
+  const Oid element = ElementOf(e.type);
+  return std::ranges::count(kTypes, element != 0 ? element : e.type) > 0;
 }
 
 /// What functions and constants depend on although they count as immutable.
 IndexDrift HiddenDriftOf(const Expr& e) {
   // A row gains and loses columns, and hstore() prints them by the session's settings.
-  if (IsComposite(e.type) || IsTemporalLiteral(e)) return IndexDrift::kAnyTime;
+  if (!HasStack() || IsComposite(e.type) || IsTemporalLiteral(e)) return IndexDrift::kAnyTime;
   if (e.type == type_oid::kRegconfig || e.type == type_oid::kRegdictionary) {
     const bool is_built_in = e.kind == Expr::Kind::kConstant && e.type == type_oid::kRegconfig &&
                              e.value.is_integer() && e.value.integer() < kFirstUserOid;

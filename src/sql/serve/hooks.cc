@@ -13,6 +13,7 @@
 #include "sql/run/current_row.h"
 #include "sql/run/extensions.h"
 #include "sql/run/hooks.h"
+#include "sql/run/index/amcheck.h"
 #include "sql/run/row_identity.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/text_search.h"
@@ -53,7 +54,6 @@ std::vector<const SystemRowSource*> RowSourcesOf(const Table& table) {
   for (const auto list : {
 #define COT_ROW_SOURCES(name) name,
 #define COT_SESSION_FUNCTIONS(name)
-#include "sql/run/index/amcheck.h"
 #include "sql/serve/subjects.inc"
 #undef COT_SESSION_FUNCTIONS
 #undef COT_ROW_SOURCES

@@ -225,7 +225,10 @@ Task<SqlResult<Datum>> CompareIndexWithTable(Row arguments, Execution* caller) {
   Execution x({.world = caller->world, .work = work, .session = session}, none, caller->context());
   IndexComparison comparison(x, found.table, std::move(rule),
                              /*recomputes=*/arguments.size() > 1 && arguments[1].boolean());
+  const Settings settings = session.settings;
   COT_CO_TRY(co_await comparison.Run());
+  // Nor may they leave a search_path of their choice in that session.
+  if (session.settings.revision() != settings.revision()) session.settings.GoBackTo(settings);
   co_return Datum::Text("");
 }
 
