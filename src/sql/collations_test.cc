@@ -158,8 +158,8 @@ TEST_F(Collations, RefuseBadInput) {
   EXPECT_EQ(compare("'a' || repeat(U&'\\0301\\0316', 501)"), "54000");
   EXPECT_EQ(compare("repeat('abcdefgh', 2 * 1024 * 1024 + 1)"), "54000");
   EXPECT_EQ(
-      db_.Ask("SELECT substring(repeat('a', 200000) || 'b' SIMILAR '%#\"a?b#\"' ESCAPE '#')").state,
-      "54000");
+      db_.Line("SELECT substring(repeat('a', 200000) || 'b' SIMILAR '%#\"a?b#\"' ESCAPE '#')"),
+      "ab");
 }
 
 }  // namespace

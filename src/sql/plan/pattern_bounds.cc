@@ -54,7 +54,7 @@ std::string_view WithoutOuterGroup(std::string_view pattern) {
 FixedPrefix PrefixOfRegex(std::string_view pattern) {
   constexpr std::string_view kQuantifiers = "*+?{", kSpecial = ".[]()^$}\\*+?{";
   FixedPrefix out;
-  if (!pattern.starts_with('^') || pattern.contains('|')) return out;
+  if (!pattern.starts_with('^') || pattern.contains('|') || pattern.contains("(?#")) return out;
   pattern = WithoutOuterGroup(pattern.substr(1));
   while (!pattern.empty()) {
     const bool escaped =

@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "sql/types/arrays.h"
 #include "sql/types/patterns.h"
+#include "sql/types/regex/variants.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
@@ -145,7 +146,6 @@ COT_SQL(NotLikeIgnoringCase, "texticnlike nameicnlike") {
 
 const Function* AsciiVariant(const Function* function) {
   static const auto variants = [] {
-    constexpr Oid kOidOffset = 1'000'000'000;
     using Call = decltype(Function::call);
     constexpr std::pair<Call, Call> kPairs[] = {{functions::Lower, AsciiLower},
                                                 {functions::Upper, AsciiUpper},
@@ -156,16 +156,16 @@ const Function* AsciiVariant(const Function* function) {
     for (const Function& original : AllFunctions()) {
       const auto* const pair =
           std::ranges::find(kPairs, original.call, &std::pair<Call, Call>::first);
-      const Call call = pair != std::end(kPairs) ? pair->second : WithAsciiPatterns(original.call);
-      if (call == nullptr) continue;
+      if (pair == std::end(kPairs)) continue;
       Function& variant = by_oid.emplace(original.oid, original).first->second;
-      variant.oid += kOidOffset;
-      variant.call = call;
+      variant.oid += kVariantOidStep;
+      variant.call = pair->second;
     }
     return by_oid;
   }();
   const auto found = variants.find(function->oid);
-  return found == variants.end() ? function : &found->second;
+  return found == variants.end() ? PatternVariant(function, RegexDialect::kVersion9)
+                                 : &found->second;
 }
 
 const Function* AsciiKeyRanges(const Function& function) {

@@ -192,54 +192,6 @@ SqlResult<std::vector<std::string>> SectionsOfSimilar(std::string_view pattern,
       "SQL regular expression may not contain more than two escape-double-quote separators");
 }
 
-/// Finds where the middle section of a pattern matches: the first one takes as little as it can,
-/// and then the middle one as much [PG15 §9.7.2]. RE2 has no such rule, so each place is tried.
-class SimilarSplitter {
- public:
-  SimilarSplitter(std::string_view text, PatternCache* cache) : text_(text), cache_(cache) {}
-
-  SqlResult<Datum> Middle(std::span<const std::string> sections) {
-    const auto group = [&](std::size_t i) { return "(?:" + sections[i] + ")"; };
-    COT_ASSIGN(const auto whole, Anchored(group(0) + group(1) + group(2)));
-    if (!whole->Matches(text_)) return Datum();
-    COT_ASSIGN(const auto first, Anchored(group(0)));
-    COT_ASSIGN(const auto rest, Anchored(group(1) + group(2)));
-    COT_ASSIGN(const auto middle, Anchored(group(1)));
-    COT_ASSIGN(const auto last, Anchored(group(2)));
-    std::size_t begin = 0, end = text_.size();
-    for (; begin < end && !Splits(*first, *rest, 0, begin); ++begin) COT_TRY(CheckWork());
-    for (; end > begin && !Splits(*middle, *last, begin, end); --end) COT_TRY(CheckWork());
-    return Datum::Text(text_.substr(begin, end - begin));
-  }
-
- private:
-  SqlResult<std::shared_ptr<const Regex>> Anchored(const std::string& pattern) const {
-    return Compile("^" + pattern + "$", {}, text_, cache_);
-  }
-
-  /// Whether `left` matches from `from` to `at`, and `right` the rest. The shorter part comes
-  /// first.
-  bool Splits(const Regex& left, const Regex& right, std::size_t from, std::size_t at) {
-    if (at < text_.size() && (text_[at] & 0xc0) == 0x80) return false;
-    const auto matches = [&](const Regex& regex, std::string_view part) {
-      steps_ += (part.size() + 100) * std::max<std::size_t>(regex.size() / 16, 1);
-      return regex.Matches(part);
-    };
-    const std::string_view before = text_.substr(from, at - from), after = text_.substr(at);
-    return before.size() <= after.size() ? matches(left, before) && matches(right, after)
-                                         : matches(right, after) && matches(left, before);
-  }
-
-  SqlStatus CheckWork() const {
-    if (steps_ <= kPatternStepsMax) return {};
-    return Refuse(state::kTooLarge, "SIMILAR pattern is too complex for a text of this length");
-  }
-
-  const std::string_view text_;
-  PatternCache* const cache_;
-  std::size_t steps_ = 0;
-};
-
 }  // namespace
 
 SqlResult<std::string> RegexOfSimilar(std::string_view pattern,
@@ -265,10 +217,10 @@ COT_SQL(NotLikeText, "textnlike namenlike") { return Answer(a, {}, false); }
 COT_SQL(LikeBytes, "bytealike") { return Answer(a, {.bytes = true}, true); }
 COT_SQL(NotLikeBytes, "byteanlike") { return Answer(a, {.bytes = true}, false); }
 COT_SQL(SubstringBySimilar, "substring(text,text,text)") {
-  COT_ASSIGN(std::vector<std::string> sections, SectionsOfSimilar(a[1].text(), a[2].text()));
-  if (sections.size() == 1) sections.insert(sections.begin(), "");
-  sections.resize(3);
-  return SimilarSplitter(a[0].text(), context.patterns).Middle(sections);
+  COT_ASSIGN(const std::string pattern, RegexOfSimilar(a[1].text(), a[2].text()));
+  COT_ASSIGN(const auto regex, Compile(pattern, {}, a[0].text(), context.patterns));
+  COT_ASSIGN(const auto match, regex->Find(0, /*with_groups=*/true));
+  return match ? Datum::Text(match->back()) : Datum();
 }
 COT_SQL(LikeEscape, "like_escape") {
   return Then(WithBackslash(a[0].text(), a[1].text()),

@@ -30,9 +30,21 @@ struct RegexOptions {
   bool literal = false;       ///< 'q'
   bool line_anchors = false;  ///< the first half of `lines` alone
   bool line_classes = false;  ///< the second half alone
+  bool expanded = false;      ///< 'x': white space and comments are ignored
+  enum class Syntax : std::uint8_t { kAdvanced, kExtended, kBasic };
+  Syntax syntax = Syntax::kAdvanced;  ///< the others override `literal`
+  bool is_from_version_12 = false;    ///< it has a letter that earlier versions refuse
 };
-/// Error: 22023.
-SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters);
+/// `options` as the letters change them. Error: 22023.
+SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters, RegexOptions options = {});
+
+enum class RegexDialect : std::uint8_t {
+  kUnicode,       ///< PostgreSQL's, with the classes and letter case of C.UTF-8
+  kVersion9,      ///< as kVersion11, but classes hold only ASCII, and RE2's escapes are allowed
+  kVersion11,     ///< RE2's rules for groups, word boundaries and letter case
+  kAsciiClasses,  ///< PostgreSQL's in the collation "C"
+  kIcuClasses,    ///< PostgreSQL's in an ICU collation
+};
 
 /// A match and its groups; a group that took no part is empty without a place.
 using RegexMatch = std::vector<std::string_view>;
@@ -40,28 +52,27 @@ using RegexMatch = std::vector<std::string_view>;
 /// The work that one call of a pattern function may take: about a second's.
 inline constexpr std::size_t kPatternStepsMax = 500'000'000;
 
+/// The searches of one pattern in one text. Errors of both: 2201B; 54000, too many steps.
 class Regex {
  public:
   virtual ~Regex() = default;
   /// From `begin` on; an empty match may be at the end. Nothing: there is none.
-  virtual std::optional<RegexMatch> Find(std::string_view text, std::size_t begin) const = 0;
+  virtual SqlResult<std::optional<RegexMatch>> Find(std::size_t begin, bool with_groups) = 0;
   /// Faster than Find, since it does not locate the match and its groups.
-  virtual bool Matches(std::string_view text) const = 0;
-  /// The most steps that a search takes for each byte of text.
+  virtual SqlResult<bool> Matches() = 0;
+  /// The most steps that RE2 takes for each byte of text.
   virtual std::size_t size() const = 0;
+  /// The steps that were taken outside RE2 so far.
+  virtual std::size_t extra_steps() const = 0;
 };
-/// Compiles `pattern` for searches in `text` only. Errors: 2201B;
-/// 0A000 for what cannot be matched in time that grows with the text's length: back references and
-/// lookaround; 54000, one search could take too many steps.
-SqlResult<std::shared_ptr<const Regex>> Compile(std::string_view pattern, RegexOptions options,
-                                                std::string_view text, PatternCache* cache);
+/// `text` outlives the result. Errors: 2201B; 0A000 for back references, which cannot be matched in
+/// time that grows with the text's length; 54000, one search could take too many steps.
+SqlResult<std::unique_ptr<Regex>> Compile(std::string_view pattern, RegexOptions options,
+                                          std::string_view text, PatternCache* cache);
+/// 54000.
+std::unexpected<SqlError> TooComplexForText(std::string_view text);
 
-/// The part of `cache` for definitions from before format version 10. Patterns that are compiled
-/// through it keep that version's meaning: classes hold only ASCII, and RE2's escapes are allowed.
-PatternCache& AsciiPatterns(PatternCache& cache);
-
-using FunctionBody = decltype(Function::call);
-/// A regular expression function as it is with AsciiPatterns(); null for other functions.
-FunctionBody WithAsciiPatterns(FunctionBody function);
+/// The part of `cache` through which patterns are compiled in another dialect than kUnicode.
+PatternCache& PatternsOf(RegexDialect dialect, PatternCache& cache);
 
 }  // namespace coterie::sql

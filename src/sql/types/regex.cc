@@ -2,10 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <map>
-#include <ranges>
 
 #include "sql/types/patterns.h"
+#include "sql/types/regex/version_11.h"
 #include "sql/types/regex_classes.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/text_search.h"
@@ -15,21 +14,15 @@ namespace coterie::sql {
 
 namespace {
 
-constexpr std::size_t kCachedMax = 32;
-constexpr std::size_t kPatternBytesMax = 256 << 10, kTranslatedBytesMax = 4 << 20;
-/// A pattern of this size may search any text.
-constexpr std::size_t kSmallPatternSize = 32;
+constexpr std::size_t kTranslatedBytesMax = 4 << 20;
 constexpr std::string_view kMark = "\\b";
 
-std::unexpected<SqlError> Bad(std::string_view why) {
-  return Refuse(state::kBadRegex, fmt::format("invalid regular expression: {}", why));
-}
 std::unexpected<SqlError> NotSupported(std::string_view what) {
   return Refuse(state::kNotSupported,
                 fmt::format("regular expressions with {} are not supported", what));
 }
 
-std::unexpected<SqlError> BadRegexEscape() { return Bad("invalid escape \\ sequence"); }
+std::unexpected<SqlError> BadRegexEscape() { return InvalidRegex("invalid escape \\ sequence"); }
 
 /// Which match an expression prefers is decided by its first quantifier, and an alternation always
 /// prefers the longest [PG15 §9.7.3.5].
@@ -59,7 +52,7 @@ class Preference {
   std::optional<bool> last_;
 };
 
-/// PostgreSQL's advanced expressions in RE2's words. `parts` are those of the text; without them
+/// A pattern of format version 11 in RE2's syntax. `parts` are those of the text; without them
 /// the pattern means what it did before format version 10.
 class Translation {
  public:
@@ -79,7 +72,7 @@ class Translation {
     while (!rest_.empty() && out_.size() <= kTranslatedBytesMax) {
       if (auto next = Next(); !next) return next;
     }
-    if (!rest_.empty()) return Bad("regular expression is too complex");
+    if (!rest_.empty()) return InvalidRegex("regular expression is too complex");
     return {};
   }
 
@@ -107,9 +100,10 @@ class Translation {
   SqlStatus ReadOptions() {
     if (!rest_.starts_with("(?") || rest_.size() < 3 || rest_[2] < 'a' || rest_[2] > 'z') return {};
     const std::size_t end = rest_.find(')');
-    if (end == std::string_view::npos) return Bad("parentheses () not balanced");
+    if (end == std::string_view::npos) return InvalidRegex("parentheses () not balanced");
     const auto read = RegexOptionsOf(rest_.substr(2, end - 2));
     if (!read) return std::unexpected(read.error());
+    if (read->is_from_version_12) return NotSupported("the options b, p, w and x");
     if (parts_) {
       const std::string_view letters = rest_.substr(2, end - 2);
       options_.fold &= !letters.contains('c');
@@ -131,7 +125,7 @@ class Translation {
       if (in.TakeDigits().empty()) return false;
       fixed = !in.Take(',');
       in.TakeDigits();
-      if (!in.Take('}')) return Bad("braces {} not balanced");
+      if (!in.Take('}')) return InvalidRegex("braces {} not balanced");
     } else if (!in.Take('*') && !in.Take('+') && !in.Take('?')) {
       return false;
     }
@@ -184,7 +178,7 @@ class Translation {
 
   SqlStatus AppendClass(std::string_view name, bool negated) {
     const auto ranges = ClassRanges(name, negated, parts_.value_or(0));
-    if (!ranges) return Bad("invalid character class");
+    if (!ranges) return InvalidRegex("invalid character class");
     has_classes_ |= negated || name != "digit";
     out_ += *ranges;
     return {};
@@ -252,7 +246,7 @@ class Translation {
     }
     const std::string_view name = rest_.substr(0, rest_.find(":]"));
     rest_.remove_prefix(name.size());
-    if (!Taken(":]")) return Bad("brackets [] not balanced");
+    if (!Taken(":]")) return InvalidRegex("brackets [] not balanced");
     return AppendClass(options_.fold && (name == "lower" || name == "upper") ? "alpha" : name,
                        false);
   }
@@ -263,8 +257,9 @@ class Translation {
     if (negated && (options_.lines || options_.line_classes))
       out_ += "\\n-\\n";  // a range, so that a - after it is itself
     do {
-      if (rest_.empty()) return Bad("brackets [] not balanced");
-      if (out_.size() > kTranslatedBytesMax) return Bad("regular expression is too complex");
+      if (rest_.empty()) return InvalidRegex("brackets [] not balanced");
+      if (out_.size() > kTranslatedBytesMax)
+        return InvalidRegex("regular expression is too complex");
       if (auto item = BracketItem(); !item) return item;
     } while (!rest_.starts_with(']'));
     Copy(1);
@@ -310,7 +305,7 @@ class Translation {
       if (rest_.substr(end).starts_with("[:")) end = rest_.find(":]", end) + 1;
       if (end == 0) break;
     }
-    if (end == 0 || end >= rest_.size()) return Bad("brackets [] not balanced");
+    if (end == 0 || end >= rest_.size()) return InvalidRegex("brackets [] not balanced");
     Copy(end + 1);
     return {};
   }
@@ -324,99 +319,25 @@ class Translation {
   bool has_classes_ = false;
 };
 
-class Compiled final : public Regex {
- public:
-  Compiled(const Translation& translation, const Compiled* for_ascii)
-      : re_(translation.expression(), OptionsOf(translation)),
-        has_classes_(translation.has_classes()),
-        shortest_(translation.shortest()),
-        // Wider classes add instructions, but no more of them are active at a time.
-        size_(for_ascii != nullptr ? for_ascii->size_
-                                   : static_cast<std::size_t>(re_.ProgramSize())) {}
-
-  const RE2& re() const { return re_; }
-  bool has_classes() const { return has_classes_; }
-  std::size_t size() const override { return size_; }
-  bool Matches(std::string_view text) const override {
-    return re_.Match({text.data(), text.size()}, 0, text.size(), RE2::UNANCHORED, nullptr, 0);
-  }
-  std::optional<RegexMatch> Find(std::string_view text, std::size_t begin) const override {
-    std::vector<re2::StringPiece> found(static_cast<std::size_t>(re_.NumberOfCapturingGroups()) +
-                                        1);
-    const re2::StringPiece all(text.data(), text.size());
-    if (!re_.Match(all, begin, text.size(), RE2::UNANCHORED, found.data(),
-                   static_cast<int>(found.size()))) {
-      return std::nullopt;
-    }
-    if (shortest_) Shorten(all, found);
-    RegexMatch match;
-    for (const auto& group : found) match.emplace_back(group.data(), group.size());
-    return match;
-  }
-
- private:
-  /// Replaces a match by the shortest one that begins at the same place.
-  void Shorten(re2::StringPiece text, std::vector<re2::StringPiece>& found) const {
-    const auto begin = static_cast<std::size_t>(found[0].data() - text.data());
-    const std::size_t end = begin + found[0].size();
-    const auto none_up_to = [&](std::size_t limit) {
-      return !re_.Match(text, begin, limit, RE2::ANCHOR_START, nullptr, 0);
-    };
-    if (begin == end || none_up_to(end - 1)) return;
-    const auto limits = std::views::iota(begin, end);
-    re_.Match(text, begin, *std::ranges::partition_point(limits, none_up_to), RE2::ANCHOR_BOTH,
-              found.data(), static_cast<int>(found.size()));
-  }
-
-  static RE2::Options OptionsOf(const Translation& translation) {
-    RE2::Options how;
-    how.set_log_errors(false);
-    how.set_case_sensitive(!translation.options().fold);
-    how.set_dot_nl(!translation.options().lines && !translation.options().line_classes);
-    how.set_longest_match(translation.longest());
-    return how;
-  }
-
-  RE2 re_;
-  bool has_classes_;
-  bool shortest_;
-  std::size_t size_;
-};
-
 }  // namespace
 
-struct PatternCache::Patterns {
-  /// `for_ascii`: the same pattern compiled for no `parts`, unless that is what is asked for.
-  SqlResult<std::shared_ptr<const Compiled>> Get(std::string_view pattern, RegexOptions options,
-                                                 UnicodeParts parts, const Compiled* for_ascii) {
-    std::string key =
-        fmt::format("{:d}{:d}{:d}{:d}{:d}{} {}", options.fold, options.lines, options.literal,
-                    options.line_anchors, options.line_classes, parts, pattern);
-    if (const auto at = known.find(key); at != known.end()) return at->second;
-    Translation translation(pattern, options, ascii_only ? std::nullopt : std::optional(parts));
-    if (auto run = translation.Run(); !run) return std::unexpected(std::move(run.error()));
-    auto compiled = std::make_shared<const Compiled>(translation, for_ascii);
-    if (!compiled->re().ok()) return Bad(Clipped(compiled->re().error(), 200));
-    if (known.size() >= kCachedMax) known.clear();
-    known.emplace(std::move(key), compiled);
-    return compiled;
-  }
-
-  std::map<std::string, std::shared_ptr<const Compiled>> known;
-  bool ascii_only = false;
-  std::optional<PatternCache> ascii;
-};
-PatternCache::PatternCache() : patterns_(std::make_unique<Patterns>()) {}
-PatternCache::~PatternCache() = default;
-
-PatternCache& AsciiPatterns(PatternCache& cache) {
-  std::optional<PatternCache>& ascii = cache.patterns().ascii;
-  if (!ascii) ascii.emplace().patterns().ascii_only = true;
-  return *ascii;
+SqlResult<Re2Expression> TranslateAsVersion11(std::string_view pattern, RegexOptions options,
+                                              RegexDialect dialect, UnicodeParts parts,
+                                              RE2::Options* how) {
+  if (options.is_from_version_12) return NotSupported("the options b, p, w and x");
+  Translation translation(pattern, options,
+                          dialect == RegexDialect::kVersion9 ? std::nullopt : std::optional(parts));
+  if (auto run = translation.Run(); !run) return std::unexpected(std::move(run.error()));
+  how->set_case_sensitive(!translation.options().fold);
+  how->set_dot_nl(!translation.options().lines && !translation.options().line_classes);
+  how->set_longest_match(translation.longest());
+  return Re2Expression{.text = translation.expression(),
+                       .shortest = translation.shortest(),
+                       .depends_on_text = translation.has_classes()};
 }
 
-SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
-  RegexOptions options;
+SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters, RegexOptions options) {
+  options.is_from_version_12 = letters.find_first_of("bpwx") != std::string_view::npos;
   for (const char& letter : letters) {
     switch (letter) {
       case 'g':
@@ -430,22 +351,25 @@ SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
         break;
       case 'm':
       case 'n':
-        options.lines = true;
-        break;
+      case 'p':
       case 's':
-        options.lines = false;
+      case 'w':
+        options.lines = letter == 'm' || letter == 'n';
+        options.line_classes = letter == 'p';
+        options.line_anchors = letter == 'w';
         break;
       case 'q':
         options.literal = true;
-        break;
-      case 'e':
-      case 't':
+        options.syntax = RegexOptions::Syntax::kAdvanced;
         break;
       case 'b':
-      case 'p':
-      case 'w':
+      case 'e':  // in PostgreSQL too, it means the extended syntax only within a pattern
+        options.syntax = RegexOptions::Syntax::kBasic;
+        break;
+      case 't':
       case 'x':
-        return NotSupported(fmt::format("option \"{}\"", letter));
+        options.expanded = letter == 'x';
+        break;
       default:
         return Refuse(state::kBadParameter,
                       fmt::format("invalid regular expression option: \"{}\"",
@@ -453,24 +377,6 @@ SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
     }
   }
   return options;
-}
-
-SqlResult<std::shared_ptr<const Regex>> Compile(std::string_view pattern, RegexOptions options,
-                                                std::string_view text, PatternCache* cache) {
-  if (pattern.size() > kPatternBytesMax) return Bad("regular expression is too complex");
-  PatternCache::Patterns own;
-  PatternCache::Patterns& patterns = cache != nullptr ? cache->patterns() : own;
-  const auto for_ascii = patterns.Get(pattern, options, 0, nullptr);
-  if (!for_ascii) return for_ascii;
-  // RE2 cannot be interrupted, so a search that might hold the thread for long does not start.
-  const std::size_t size = (*for_ascii)->size();
-  if (size > kSmallPatternSize && (size - kSmallPatternSize) * text.size() > kPatternStepsMax) {
-    return Refuse(
-        state::kTooLarge,
-        fmt::format("regular expression is too complex for a text of {} bytes", text.size()));
-  }
-  const UnicodeParts parts = (*for_ascii)->has_classes() ? UnicodePartsOf(text) : 0;
-  return parts == 0 ? for_ascii : patterns.Get(pattern, options, parts, for_ascii->get());
 }
 
 }  // namespace coterie::sql

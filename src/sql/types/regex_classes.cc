@@ -1,6 +1,7 @@
 #include "sql/types/regex_classes.h"
 
 #include <fmt/format.h>
+#include <unicode/uchar.h>
 #include <unicode/uniset.h>
 
 #include <algorithm>
@@ -47,6 +48,32 @@ const std::map<std::string_view, icu::UnicodeSet>& Classes() {
   return classes;
 }
 
+const std::map<std::string_view, icu::UnicodeSet>& AsciiClasses() {
+  static const auto classes = [] {
+    auto all = Classes();
+    for (auto& [name, members] : all) {
+      if (name != "cntrl") members.retain(0, 0x7f);
+    }
+    return all;
+  }();
+  return classes;
+}
+
+const std::map<std::string_view, icu::UnicodeSet>& IcuClasses() {
+  static const auto classes = [] {
+    constexpr std::pair<std::string_view, std::string_view> kDiffering[] = {
+        {"alnum", "[:L:][:Nd:]"}, {"alpha", "[:L:]"},
+        {"digit", "[:Nd:]"},      {"graph", "^[:Cc:][:Cf:][:Cs:][:Cn:][:Z:]"},
+        {"lower", "[:Ll:]"},      {"print", "^[:C:]"},
+        {"punct", "[:P:]"},       {"space", R"(\u0009-\u000d\u001c-\u001f\u0085[:Z:])"},
+        {"upper", "[:Lu:]"},      {"word", "[:L:][:Nd:]_"}};
+    auto all = Classes();
+    for (const auto& [name, members] : kDiffering) all[name] = SetOf(members);
+    return all;
+  }();
+  return classes;
+}
+
 }  // namespace
 
 UnicodeParts UnicodePartsOf(std::string_view text) {
@@ -63,20 +90,44 @@ UnicodeParts UnicodePartsOf(std::string_view text) {
 std::optional<std::string> ClassRanges(std::string_view name, bool negated, UnicodeParts parts) {
   const auto found = Classes().find(name);
   if (found == Classes().end()) return std::nullopt;
+  icu::UnicodeSet members = found->second;
+  return Re2Ranges(negated ? members.complement() : members, parts);
+}
+
+std::string Re2Ranges(const icu::UnicodeSet& members, UnicodeParts parts) {
   icu::UnicodeSet set(0, kPartBounds[0] - 1);
   for (std::size_t i = 0; i + 1 < kPartBounds.size(); ++i) {
     if ((parts >> i & 1U) != 0) set.add(kPartBounds[i], kPartBounds[i + 1] - 1);
   }
-  if (negated) {
-    set.removeAll(found->second);
-  } else {
-    set.retainAll(found->second);
-  }
+  set.retainAll(members);
   std::string ranges;
   for (std::int32_t i = 0; i < set.getRangeCount(); ++i) {
     ranges += fmt::format("\\x{{{:x}}}-\\x{{{:x}}}", set.getRangeStart(i), set.getRangeEnd(i));
   }
   return ranges;
+}
+
+const icu::UnicodeSet* FindClass(std::string_view name, RegexDialect dialect) {
+  const auto& all = dialect == RegexDialect::kAsciiClasses ? AsciiClasses()
+                    : dialect == RegexDialect::kIcuClasses ? IcuClasses()
+                                                           : Classes();
+  const auto found = all.find(name);
+  return found == all.end() ? nullptr : &found->second;
+}
+
+std::size_t AddOtherCases(UChar32 low, UChar32 high, RegexDialect dialect, icu::UnicodeSet* out) {
+  static const icu::UnicodeSet cased = SetOf("[:Cased:]");
+  if (dialect == RegexDialect::kAsciiClasses) high = std::min(high, 0x7f);
+  icu::UnicodeSet letters(low, high);
+  letters.retainAll(cased);
+  for (std::int32_t i = 0; i < letters.getRangeCount(); ++i) {
+    for (UChar32 letter = letters.getRangeStart(i); letter <= letters.getRangeEnd(i); ++letter) {
+      for (const UChar32 other : {u_tolower(letter), u_toupper(letter)}) {
+        if (cased.contains(other) != 0) out->add(other);
+      }
+    }
+  }
+  return static_cast<std::size_t>(letters.size());
 }
 
 }  // namespace coterie::sql

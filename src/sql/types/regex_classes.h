@@ -1,9 +1,13 @@
 #pragma once
 
+#include <unicode/uniset.h>
+
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "sql/types/patterns.h"
 
 namespace coterie::sql {
 
@@ -15,5 +19,13 @@ UnicodeParts UnicodePartsOf(std::string_view text);
 /// The characters of `parts` that are in the class `name` ("alpha") of the C.UTF-8 locale, or with
 /// `negated` those that are not, as ranges for an RE2 bracket expression. Empty: no such class.
 std::optional<std::string> ClassRanges(std::string_view name, bool negated, UnicodeParts parts);
+
+/// The same for any set.
+std::string Re2Ranges(const icu::UnicodeSet& members, UnicodeParts parts);
+
+/// Null: there is no class of that name.
+const icu::UnicodeSet* FindClass(std::string_view name, RegexDialect dialect);
+/// Adds the lower and the upper case of each letter in a range, and returns how many there are.
+std::size_t AddOtherCases(UChar32 low, UChar32 high, RegexDialect dialect, icu::UnicodeSet* out);
 
 }  // namespace coterie::sql

@@ -8,7 +8,7 @@ namespace coterie::sql {
 namespace functions {
 namespace {
 
-using Pattern = std::shared_ptr<const Regex>;
+using Pattern = std::unique_ptr<Regex>;
 
 /// In all these functions the text is the first argument and the pattern the second.
 SqlResult<Pattern> PatternOf(Arguments a, RegexOptions options, const CallContext& context) {
@@ -16,9 +16,9 @@ SqlResult<Pattern> PatternOf(Arguments a, RegexOptions options, const CallContex
 }
 
 SqlResult<Datum> Matches(Arguments a, bool fold, bool wanted, const CallContext& context) {
-  return Then(PatternOf(a, {.fold = fold}, context), [&](const Pattern& pattern) {
-    return Datum(pattern->Matches(a[0].text()) == wanted);
-  });
+  COT_ASSIGN(const Pattern pattern, PatternOf(a, {.fold = fold}, context));
+  COT_ASSIGN(const bool matches, pattern->Matches());
+  return Datum(matches == wanted);
 }
 
 /// Where the next search begins after a match: beyond it, even if it is empty.
@@ -30,14 +30,14 @@ std::size_t After(std::string_view text, const std::string_view& match) {
 
 /// Visits one match after the other from `begin` on, until `visit` returns false. Error: 54000.
 template <class Visit>
-SqlStatus ForEachMatch(const Regex& pattern, std::string_view text, std::size_t begin,
+SqlStatus ForEachMatch(Regex& pattern, std::string_view text, std::size_t begin, bool with_groups,
                        const CallContext& context, Visit visit) {
   // Each search may read the whole rest of the text, as for 'a|a.*b', and RE2 does not report how
   // far it read. So the clock limits a call that could have taken too many steps.
   constexpr std::int64_t kMicrosecondsMax = 2'000'000;
   std::optional<std::int64_t> deadline;
   for (std::size_t steps = 0; begin <= text.size();) {
-    const auto match = pattern.Find(text, begin);
+    COT_ASSIGN(const auto match, pattern.Find(begin, with_groups));
     if (!match || !visit(*match)) break;
     steps += (text.size() - begin + 1) * pattern.size();
     begin = After(text, (*match)[0]);
@@ -108,7 +108,8 @@ SqlResult<Datum> Replaced(Arguments a, std::size_t begin, std::int64_t which, Re
   std::string out;
   std::size_t copied = 0;
   std::int64_t count = 0;
-  COT_TRY(ForEachMatch(**pattern, text, begin, context, [&](const RegexMatch& match) {
+  const bool groups = a[2].text().contains('\\');
+  COT_TRY(ForEachMatch(**pattern, text, begin, groups, context, [&](const RegexMatch& match) {
     if (which > 0 && ++count != which) return true;
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     out.append(text, copied, at - copied);
@@ -152,14 +153,15 @@ SqlResult<Search> SearchOf(Arguments a, std::size_t start, std::size_t which, st
 }
 
 /// Match number `which` from `begin` on.
-SqlResult<std::optional<RegexMatch>> Nth(const Search& search, std::string_view text,
+SqlResult<std::optional<RegexMatch>> Nth(const Search& search, std::string_view text, bool groups,
                                          const CallContext& context) {
   std::optional<RegexMatch> found;
   std::int64_t count = 0;
-  COT_TRY(ForEachMatch(*search.pattern, text, search.begin, context, [&](const RegexMatch& match) {
-    if (++count == search.which) found = match;
-    return !found;
-  }));
+  COT_TRY(ForEachMatch(*search.pattern, text, search.begin, groups, context,
+                       [&](const RegexMatch& match) {
+                         if (++count == search.which) found = match;
+                         return !found;
+                       }));
   return found;
 }
 
@@ -174,7 +176,7 @@ SqlResult<Datum> Split(Arguments a, const CallContext& context, std::string_view
   const std::string_view text = a[0].text();
   BoundedElements parts(context);
   std::size_t copied = 0;
-  COT_TRY(ForEachMatch(**pattern, text, 0, context, [&](const RegexMatch& match) {
+  COT_TRY(ForEachMatch(**pattern, text, 0, false, context, [&](const RegexMatch& match) {
     // Nothing is between a match and an empty one after it, or before the text or after it.
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     const std::size_t end = at + match[0].size();
@@ -203,8 +205,8 @@ COT_SQL(SimilarToEscape, "similar_to_escape_1 similar_to_escape_2") {
 }
 
 COT_SQL(SubstringByRegex, "textregexsubstr") {
-  return Then(PatternOf(a, {}, context), [&](const Pattern& pattern) {
-    const auto match = pattern->Find(a[0].text(), 0);
+  return Then(PatternOf(a, {}, context), [&](const Pattern& pattern) -> SqlResult<Datum> {
+    COT_ASSIGN(const auto match, pattern->Find(0, true));
     return match ? GroupDatum((*match)[match->size() > 1 ? 1 : 0]) : Datum();
   });
 }
@@ -226,17 +228,16 @@ COT_SQL(ReplaceByRegexFrom,
 }
 
 COT_SQL(MatchRegex, "regexp_match_no_flags regexp_match") {
-  return Then(SearchOf(a, kNever, kNever, 2, "regexp_match", context), [&](const Search& search) {
-    const auto match = search.pattern->Find(a[0].text(), 0);
-    return match ? GroupsOf(*match) : Datum();
-  });
+  COT_ASSIGN(const Search search, SearchOf(a, kNever, kNever, 2, "regexp_match", context));
+  COT_ASSIGN(const auto match, search.pattern->Find(0, true));
+  return match ? GroupsOf(*match) : Datum();
 }
 COT_SQL(MatchRegexAll, "regexp_matches_no_flags regexp_matches") {
   const auto options = OptionsAt(a, 2);
   if (!options) return std::unexpected(options.error());
   return Then(PatternOf(a, *options, context), [&](const Pattern& pattern) -> SqlResult<Datum> {
     BoundedElements rows(context);
-    COT_TRY(ForEachMatch(*pattern, a[0].text(), 0, context, [&](const RegexMatch& match) {
+    COT_TRY(ForEachMatch(*pattern, a[0].text(), 0, true, context, [&](const RegexMatch& match) {
       return rows.Add(GroupsOf(match)) && options->all;
     }));
     return rows.Finish(type_oid::kTextArray);
@@ -253,14 +254,15 @@ COT_SQL(CountRegex, "regexp_count_no_start regexp_count_no_flags regexp_count") 
   return Then(SearchOf(a, 2, kNever, 3, "regexp_count", context),
               [&](const Search& search) -> SqlResult<Datum> {
                 std::int64_t count = 0;
-                COT_TRY(ForEachMatch(*search.pattern, a[0].text(), search.begin, context,
+                COT_TRY(ForEachMatch(*search.pattern, a[0].text(), search.begin, false, context,
                                      [&](const RegexMatch&) { return ++count > 0; }));
                 return Integer(count);
               });
 }
 COT_SQL(LikeRegex, "regexp_like_no_flags regexp_like") {
-  return Then(SearchOf(a, kNever, kNever, 2, "regexp_like", context),
-              [&](const Search& search) { return Datum(search.pattern->Matches(a[0].text())); });
+  COT_ASSIGN(const Search search, SearchOf(a, kNever, kNever, 2, "regexp_like", context));
+  COT_ASSIGN(const bool matches, search.pattern->Matches());
+  return Datum(matches);
 }
 COT_SQL(SubstringRegex,
         "regexp_substr_no_start regexp_substr_no_n regexp_substr_no_flags "
@@ -269,7 +271,7 @@ COT_SQL(SubstringRegex,
   if (group < 0) return BadParameter("subexpr", group);
   return Then(SearchOf(a, 2, 3, 4, "regexp_substr", context),
               [&](const Search& search) -> SqlResult<Datum> {
-                COT_ASSIGN(const auto match, Nth(search, a[0].text(), context));
+                COT_ASSIGN(const auto match, Nth(search, a[0].text(), group > 0, context));
                 return match && group < std::ssize(*match)
                            ? GroupDatum((*match)[static_cast<std::size_t>(group)])
                            : Datum();
@@ -285,7 +287,7 @@ COT_SQL(PlaceOfRegex,
   return Then(SearchOf(a, 2, 3, 5, "regexp_instr", context),
               [&](const Search& search) -> SqlResult<Datum> {
                 const std::string_view text = a[0].text();
-                COT_ASSIGN(const auto match, Nth(search, text, context));
+                COT_ASSIGN(const auto match, Nth(search, text, group > 0, context));
                 if (!match || group >= std::ssize(*match)) return Integer(0);
                 const std::string_view found = (*match)[static_cast<std::size_t>(group)];
                 if (found.data() == nullptr) return Integer(0);
@@ -296,33 +298,5 @@ COT_SQL(PlaceOfRegex,
               });
 }
 
-namespace {
-
-template <FunctionBody kFunction>
-SqlResult<Datum> InAscii(Arguments a, Types types, const CallContext& context) {
-  CallContext own = context;
-  std::optional<PatternCache> for_call;
-  own.patterns =
-      &AsciiPatterns(context.patterns != nullptr ? *context.patterns : for_call.emplace());
-  return kFunction(a, types, own);
-}
-
-template <FunctionBody... kFunctions>
-FunctionBody AsciiOneOf(FunctionBody function) {
-  FunctionBody found = nullptr;
-  ((found = function == kFunctions ? InAscii<kFunctions> : found), ...);
-  return found;
-}
-
-}  // namespace
 }  // namespace functions
-
-FunctionBody WithAsciiPatterns(FunctionBody function) {
-  using namespace functions;
-  return AsciiOneOf<MatchesRegex, MatchesNoRegex, MatchesRegexFolded, MatchesNoRegexFolded,
-                    SubstringByRegex, ReplaceByRegex, ReplaceByRegexFrom, MatchRegex, MatchRegexAll,
-                    SplitByRegex, SplitByRegexToRows, CountRegex, LikeRegex, SubstringRegex,
-                    PlaceOfRegex>(function);
-}
-
 }  // namespace coterie::sql

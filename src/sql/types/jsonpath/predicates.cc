@@ -136,7 +136,10 @@ JsonpathFault JsonpathEvaluator::TestPair(JsonpathNode predicate, Item left, Ite
                        patterns_ ? &*patterns_ : context_.patterns);
   if (!regex) return Fatal(std::move(regex.error()));
   steps_ += (text.size() + kStepsPerPair) * (*regex)->size();
-  return known((*regex)->Matches(text));
+  SqlResult<bool> matches = (*regex)->Matches();
+  if (!matches) return Fatal(std::move(matches.error()));
+  steps_ += (*regex)->extra_steps();
+  return known(*matches);
 }
 
 /// `out` stays nullopt if they cannot be compared.

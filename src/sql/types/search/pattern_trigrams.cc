@@ -192,6 +192,7 @@ class RegexTrigrams {
 
   /// Folding matches more than the other case: ſ for s, and ς for σ.
   Symbols SymbolsOf(icu::UnicodeSet characters) const {
+    if (folds_ && characters.contains(0x131) != 0) characters.add('I');  // the upper case of ı
     if (folds_) characters.closeOver(USET_CASE_INSENSITIVE).removeAllStrings();
     if (std::cmp_greater(characters.size(), kAlternativesMax)) return {Symbol()};
     Symbols out;
