@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "access/revoke.h"
 #include "base/feature.h"
 #include "keyspace/alteration.h"
 #include "keyspace/data_model.h"
@@ -293,6 +294,31 @@ ControlOutcome RenameKeyspace(ControlData& data, const control::Setting& command
   keyspace.mapped().promise = std::move(promise);
   all.insert(std::move(keyspace));
   return {.status = Ok(), .node = {}, .changed = true};
+}
+
+ControlOutcome RenameWithGrants(ControlData& data, const control::Setting& command) {
+  const std::string& from = command.keyspace();
+  const std::string to = command.value().substr(0, command.value().find(' '));
+  const placement::Keyspace* const found = data.map.Find(from);
+  if (found == nullptr || command.value() != RenamingText(to, found->shards.front().id))
+    return Refused({ErrorCode::kNoKeyspace, Outcome::kNotApplied, from});
+  control::Setting plain = command;
+  plain.set_value(RenamingText(to, ShardId()));
+  ControlOutcome outcome = RenameKeyspace(data, plain);
+  if (!outcome.changed) return outcome;
+  access::Users next = *data.users;
+  access::RemoveGrantsOn(next, to);
+  const auto rename = [&](std::vector<access::Grant>& grants) {
+    for (access::Grant& grant : grants) {
+      if (grant.keyspace == from) grant.keyspace = to;
+    }
+  };
+  for (auto& [name, user] : next.users) rename(user.grants);
+  for (auto& [name, role] : next.roles) rename(role.grants);
+  if (auto record = next.databases.extract(from)) next.databases[to] = std::move(record.mapped());
+  ++next.revision;
+  data.users = std::make_shared<const access::Users>(std::move(next));
+  return outcome;
 }
 
 void PrepareAnew(ControlData& data, const std::string& keyspace) {

@@ -18,6 +18,9 @@ inline constexpr char kPromiseSetting[] = "promise";
 inline constexpr char kWantedAck[] = "wanted_ack";
 /// What it is called from now on: not kept as a setting, but made so. See RenamingText.
 inline constexpr char kNameSetting[] = "name";
+/// The same, and its grants go with it. See RenameWithGrants. Requires
+/// Feature::kSqlDatabaseOptions.
+inline constexpr char kNameWithGrantsSetting[] = "name_with_grants";
 /// Drops the keyspace and keeps those grants, for a successor of the same name. Its value is
 /// ignored, and it is not stored. Requires Feature::kDropRevokesGrants.
 inline constexpr char kDropKeepingGrantsSetting[] = "drop_keeping_grants";
@@ -43,6 +46,9 @@ std::string RenamingText(std::string_view name, ShardId replaces);
 /// that go with that; its own settings come before those. Errors: kNoKeyspace, kMalformed,
 /// kPromiseContradiction, kUnimplemented; kStaleEpoch: another keyspace has the name.
 ControlOutcome RenameKeyspace(ControlData& data, const control::Setting& command);
+/// The same for a free name. The value is the RenamingText of that name and the keyspace's own
+/// first shard. The keyspace's grants replace those that the name had.
+ControlOutcome RenameWithGrants(ControlData& data, const control::Setting& command);
 /// What is wanted of a keyspace's primary has changed: what it asks for because of what was wanted
 /// before is refused.
 void PrepareAnew(ControlData& data, const std::string& keyspace);

@@ -157,6 +157,29 @@ TEST_F(ApplyAlter, AKeyspaceTakesThePlaceOfAnother) {
 
 // From version 10 on, a keyspace's grants go with it unless the drop says otherwise. Grants on
 // other names stay, whether or not those keyspaces exist.
+TEST_F(ApplyAlter, ARenamedDatabaseHasItsOwnGrantsAndNoOthers) {
+  const auto on = [](const char* name) { return access::Grant{name, {}, access::kRead}; };
+  data_.map.active_version = MinVersionOf(Feature::kSqlDatabaseOptions);
+  Create({.name = "old", .partition = keyspace::Partition::kRange});
+  access::Users users;
+  users.users["ann"].grants = {on("*"), on("old")};
+  users.roles["clerk"].grants = {on("new")};
+  users.databases["old"] = "record";
+  data_.users = std::make_shared<const access::Users>(users);
+  const ShardId identity = data_.map.Find("old")->shards.front().id;
+  EXPECT_FALSE(
+      Set("old", kNameWithGrantsSetting, RenamingText("new", ShardId(identity.value + 1))));
+  EXPECT_FALSE(Set("old", kNameWithGrantsSetting, RenamingText("cart", identity)));
+  EXPECT_EQ(*data_.users, users);
+
+  EXPECT_TRUE(Set("old", kNameWithGrantsSetting, RenamingText("new", identity)));
+  ++users.revision;
+  users.users["ann"].grants = {on("*"), on("new")};
+  users.roles["clerk"].grants = {};
+  users.databases = {{"new", "record"}};
+  EXPECT_EQ(*data_.users, users);
+}
+
 TEST_F(ApplyAlter, DroppingAKeyspaceRevokesItsGrants) {
   const auto on = [](const char* name) { return access::Grant{name, {}, access::kRead}; };
   access::Users users;

@@ -102,6 +102,10 @@ ControlOutcome Apply(ControlData& data, const control::Setting& command) {
   }
   if (command.name() == kPromiseSetting) return AlterPromise(data, command);
   if (command.name() == kNameSetting) return RenameKeyspace(data, command);
+  if (command.name() == kNameWithGrantsSetting &&
+      HasFeature(data.map.active_version, Feature::kSqlDatabaseOptions)) {
+    return RenameWithGrants(data, command);
+  }
   if (command.name() == kRaiseReplicasSetting &&
       HasFeature(data.map.active_version, Feature::kDefaultReplicas)) {
     return RaiseDefaultReplicas(data.map, command);
